@@ -60,7 +60,7 @@ func (c *conn) appendCopied(dst []byte, values []codecs.Value) []byte {
 	}
 	for i, v := range values {
 		if out.fields[i].Null = v.IsNull(); !v.IsNull() {
-			out.fields[i].Text = c.result.columns[i].Type.FormatIn(v, c.session.Settings().Zone())
+			out.fields[i].Text = c.result.columns[i].Type.FormatIn(v, c.session.Settings().Style())
 		}
 	}
 	return out.writer.AppendRow(dst, out.fields)

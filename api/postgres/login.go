@@ -217,5 +217,5 @@ func settingsOf(params map[string]string, id int32) (v *settings.Values, err err
 			v, err = v.With(name, params[name])
 		}
 	}
-	return v, err
+	return v.AsInitial(), err
 }

@@ -76,9 +76,9 @@ func (c *conn) Row(values []codecs.Value) error {
 }
 
 func (c *conn) appendFields(dst []byte, values []codecs.Value) []byte {
-	dst, zone := binary.BigEndian.AppendUint16(dst, uint16(len(values))), c.session.Settings().Zone()
+	dst, style := binary.BigEndian.AppendUint16(dst, uint16(len(values))), c.session.Settings().Style()
 	for i, v := range values {
-		dst = pgvalue.AppendField(dst, c.result.columns[i].Type, v, c.result.formats.isBinary(i), zone)
+		dst = pgvalue.AppendField(dst, c.result.columns[i].Type, v, c.result.formats.isBinary(i), style)
 	}
 	return dst
 }

@@ -26,7 +26,7 @@ const constantBytesPerWork = 32
 
 // expr binds an expression.
 func (l *level) expr(n *ast.Node) *scalar.Expr {
-	e := l.Zone.Mark(l.anyExpr(n))
+	e := l.Session.Mark(l.anyExpr(n))
 	if l.Spend(1 + len(e.Value.Str)/constantBytesPerWork); e.Size() > maxExprSize {
 		placeOf(n).refuse(logical.TooComplex("the expression has more than %d parts", maxExprSize))
 	}
@@ -313,13 +313,13 @@ func (l *level) intervalFields(nodes []*ast.Node) []*scalar.Expr {
 func (b *binder) now(at place) *scalar.Expr {
 	if b.Once {
 		b.bound.Momentary = true
-		text := b.Zone.Mark(scalar.Text(b.Now.UTC().Format(time.RFC3339Nano)))
+		text := b.Session.Mark(scalar.Text(b.Now.UTC().Format(time.RFC3339Nano)))
 		return at.check(scalar.Cast(text, sqltype.Of(sqltype.TimestampTZ)))
 	}
 	if b.nowAt < 0 {
 		b.nowAt = int(at)
 	}
-	return b.Zone.Mark(scalar.Now())
+	return b.Session.Mark(scalar.Now())
 }
 
 // keyword binds a function without parentheses, such as CURRENT_DATE.

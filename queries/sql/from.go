@@ -236,9 +236,9 @@ func (b *binder) view(t *Table, at place) *named {
 func (b *binder) bindText(text string) (_ result, err error) {
 	defer logical.Recover(&err)
 	b.Spend(len(text))
-	if z := b.Zone; z != nil {
-		defer func(outer scalar.Literals) { z.Literals = outer }(z.Literals)
-		z.Literals = scalar.StoredLiterals
+	if s := b.Session; s != nil {
+		defer func(outer scalar.Literals) { s.Literals = outer }(s.Literals)
+		s.Literals = scalar.StoredLiterals
 	}
 	return b.query(logical.Must(ParseSelect(text)).node, nil), nil
 }

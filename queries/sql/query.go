@@ -136,8 +136,8 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 			q.Uses = append(q.Uses, scan.Use)
 		}
 	}
-	if b.Zone != nil && b.Zone.Used && !o.Once {
-		return nil, b.Zone.Refuse("a materialized view that depends on the zone of the session")
+	if err := b.Session.CheckContinuous(); err != nil && !o.Once {
+		return nil, err
 	}
 	q.checkSubscription()
 	q.warnAboutTexts()
@@ -151,8 +151,8 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 func (q *Query) newBinder() *binder {
 	o := q.options
 	b := &binder{Planner: &q.planner, Options: o, statement: q.statement, bound: q, views: map[*Table]*named{}, nowAt: -1}
-	if zone := o.Settings.Zone(); zone != nil {
-		b.Zone = &scalar.Zone{Location: zone, Literals: o.Literals}
+	if style := o.Settings.Style(); style != (sqltype.Style{}) {
+		b.Session = &scalar.Session{Style: style, Literals: o.Literals}
 	}
 	return b
 }

@@ -78,7 +78,7 @@ type Close struct{ Name string }
 // DiscardAll is DISCARD ALL.
 type DiscardAll struct{}
 
-// Nothing is a statement that releases something which a session cannot have, such as UNLISTEN.
+// Nothing is a statement about something which a session cannot have, such as UNLISTEN.
 type Nothing struct{ Tag string }
 
 // CopyTo is COPY … TO STDOUT.
@@ -125,6 +125,10 @@ func (r *reader) sessionCommand(node *ast.Node) any {
 			return &Nothing{strings.ReplaceAll(target.String(), "_", " ")}
 		}
 		return &DiscardAll{}
+	case *ast.Node_ConstraintsSetStmt:
+		if n.ConstraintsSetStmt.Constraints == nil { // ALL means the deferrable ones, of which there are none
+			return &Nothing{"SET CONSTRAINTS"}
+		}
 	case *ast.Node_UnlistenStmt:
 		return &Nothing{"UNLISTEN"}
 	case *ast.Node_ListenStmt, *ast.Node_NotifyStmt:
@@ -202,8 +206,10 @@ func (r *reader) settingValue(args ...*ast.Node) string {
 	var texts []string
 	for _, arg := range args {
 		switch c := arg.GetAConst(); {
+		case arg.GetTypeCast() != nil:
+			texts = append(texts, r.zoneInterval(arg.GetTypeCast()))
 		case c == nil:
-			r.refuse(int(placeOf(arg)), "an interval as a time zone", "Write the hours east of Greenwich, such as 5.5.")
+			r.refuse(int(placeOf(arg)), "this value of a setting", "Write a constant, or call set_config().")
 		case c.GetIval() != nil:
 			texts = append(texts, optionText(&ast.Node{Node: &ast.Node_Integer{Integer: c.GetIval()}}))
 		default:
@@ -211,6 +217,21 @@ func (r *reader) settingValue(args ...*ast.Node) string {
 		}
 	}
 	return strings.Join(texts, ", ")
+}
+
+// zoneInterval returns the value for SET TIME ZONE INTERVAL. It has no fields, which are applied here.
+func (r *reader) zoneInterval(n *ast.TypeCast) string {
+	t, err := typeOf(n.TypeName)
+	if err != nil {
+		r.fail(0, err)
+		return ""
+	}
+	v, err := t.Parse(n.Arg.GetAConst().GetSval().GetSval())
+	if err != nil {
+		r.fail(int(placeOf(n.Arg)), err)
+		return ""
+	}
+	return "INTERVAL '" + t.Format(v) + "'"
 }
 
 // modes returns the settings for modes such as READ ONLY: those of this transaction, or else those of later ones.

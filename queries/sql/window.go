@@ -280,7 +280,7 @@ func (l *level) rangeBound(bound *relation.FrameBound, n *ast.Node, order []scal
 		at.unsupported("an infinite offset", "Write UNBOUNDED for a frame without a limit.")
 	}
 	var exact bool
-	localDays := l.Zone != nil && wide == sqltype.TimestampTZ && scalar.MayHaveDays(offset)
+	localDays := l.Session.HasZone() && wide == sqltype.TimestampTZ && scalar.MayHaveDays(offset)
 	if bound.Offset, exact = logical.Milliseconds(offset); !exact || localDays {
 		bound.Offset, bound.Irregular = -1, length == sqltype.Interval && wide != sqltype.Interval
 	}

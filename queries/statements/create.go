@@ -16,6 +16,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
 	"leat/queries/sqltable"
 )
 
@@ -149,7 +150,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 	if err := e.Guard.CheckSpec(body); err != nil {
 		return err
 	}
-	if e.Settings.Zone() != nil { // the query runs in UTC, so the statement must mean the same there
+	if e.Settings.Style() != (sqltype.Style{}) { // the query runs with the default settings, and must mean the same
 		catalog := e.queries.Tables(ctx, false)
 		if _, err := sql.Bind(c.Select, sql.Options{Catalog: catalog, Settings: e.Settings}); err != nil {
 			return catalog.Advise(err)

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"leat/codecs"
 	"leat/codecs/temporal"
@@ -24,8 +23,8 @@ const (
 	jsonbVersion = 1
 )
 
-// AppendField appends the length of a value and then the value, as in a row. A nil zone is UTC.
-func AppendField(dst []byte, t sqltype.Type, v codecs.Value, inBinary bool, zone *time.Location) []byte {
+// AppendField appends the length of a value and then the value, as in a row.
+func AppendField(dst []byte, t sqltype.Type, v codecs.Value, inBinary bool, style sqltype.Style) []byte {
 	dst = appendInt(dst, -1, 4)
 	start := len(dst)
 	switch {
@@ -36,7 +35,7 @@ func AppendField(dst []byte, t sqltype.Type, v codecs.Value, inBinary bool, zone
 	case t.IsInteger():
 		dst = strconv.AppendInt(dst, sqltype.Integer(v), 10)
 	default:
-		dst = append(dst, t.FormatIn(v, zone)...)
+		dst = append(dst, t.FormatIn(v, style)...)
 	}
 	binary.BigEndian.PutUint32(dst[start-4:], uint32(len(dst)-start))
 	return dst
@@ -153,7 +152,7 @@ func appendArray(dst []byte, t sqltype.Type, a sqltype.Array) []byte {
 		dst = appendInt(appendInt(dst, int64(length), 4), firstIndex(t), 4)
 	}
 	for _, element := range a.Elements {
-		dst = AppendField(dst, t.Element(), element, true, nil)
+		dst = AppendField(dst, t.Element(), element, true, sqltype.Style{})
 	}
 	return dst
 }

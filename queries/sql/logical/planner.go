@@ -13,7 +13,7 @@ import (
 // Planner makes the nodes and the columns of one statement. The zero value is ready for use, and a copy continues
 // independently. Its methods may call Refuse.
 type Planner struct {
-	Zone       *scalar.Zone // nil for UTC
+	Session    *scalar.Session // nil for the default settings
 	lastColumn scalar.ColumnID
 	work       int
 }
@@ -65,7 +65,7 @@ func Recover(err *error) {
 // Column returns a column with a new ID.
 func (p *Planner) Column(name string, t sqltype.Type) *scalar.Expr {
 	p.lastColumn++
-	return p.Zone.Mark(scalar.Column(p.lastColumn, name, t))
+	return p.Session.Mark(scalar.Column(p.lastColumn, name, t))
 }
 
 // Output returns a new column with the values of an expression.

@@ -98,6 +98,9 @@ func CallAggregate(c AggregateCall) (*Aggregate, error) {
 	if err != nil {
 		return nil, explained(err, c.Name, candidates)
 	}
+	if c.Distinct && g.Args[0].Type.Base == sqltype.Interval && call.Args[0].Type.Base == sqltype.Text {
+		return nil, onlyInDefaultStyle(c.Name + "(DISTINCT interval)") // equal intervals may have different texts
+	}
 	g.Args, g.gives = call.Args, call.Type
 	var result *Expr
 	switch build := call.fn.eval.(type) {

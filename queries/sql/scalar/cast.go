@@ -39,25 +39,25 @@ func converted(e *Expr, to sqltype.Type, context castContext) (_ *Expr, err erro
 	if e.infers != nil && e.infers.Is(sqltype.Unknown) {
 		*e.infers = to.Plain()
 	}
-	zone := e.zone
+	session := e.session
 	if e.Type.Is(sqltype.Unknown) && e.Op == OpConstant && !e.isNull() {
 		t := to.Plain()
 		if to.Base == sqltype.Interval || to.Vector { // these modifiers say how the text is read
 			t = to
 		}
-		v, err := zone.parse(t, e.Value.Str)
+		v, err := session.parse(t, e.Value.Str)
 		if err != nil {
 			return nil, err
 		}
 		e = Constant(v, t)
 	}
 	if _, ok := conversion(e.Type, to, context); ok {
-		if e, err = zone.beforeCast(e, to); err != nil {
+		if e, err = session.beforeCast(e, to); err != nil {
 			return nil, err
 		}
 	}
 	e, err = castOf(e, to, context)
-	return zone.Mark(e), err
+	return session.Mark(e), err
 }
 
 // castOf converts an expression that is not a literal, as in UTC.

@@ -36,7 +36,7 @@ func Call(name string, args ...*Expr) (*Expr, error) {
 		return nil, explained(err, name, candidates)
 	}
 	call, err = call.prepared()
-	return zoneOf(args).Mark(call), err
+	return sessionOf(args).Mark(call), err
 }
 
 // resolve chooses among signatures, and returns the call with converted arguments. It is not prepared yet.
@@ -72,7 +72,7 @@ func resolve(name string, candidates []*signature, args []*Expr) (*Expr, error) 
 	if s.result.pseudo != "" { // like max, it only passes values on
 		return call, nil
 	}
-	return call, zoneOf(args).follow(call)
+	return call, sessionOf(args).follow(call)
 }
 
 // given returns the type for which a parameter stands, given the common type of elements and that of its argument.

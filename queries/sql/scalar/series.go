@@ -24,8 +24,8 @@ func series(call *Expr) (*Set, error) {
 		args = append(args, Constant(codecs.IntValue(1), t))
 	}
 	start, step := args[0], args[2]
-	if t.IsTime() && (call.zone != nil || step.Op != OpConstant || timeReader(step)(step.Value).Months != 0) {
-		f := function{name: call.Name, eval: prepare(call.zone.timeSeries)}
+	if t.IsTime() && (call.session.HasZone() || step.Op != OpConstant || timeReader(step)(step.Value).Months != 0) {
+		f := function{name: call.Name, eval: prepare(call.session.timeSeries)}
 		return elementSet(newCall(f, t.ArrayOf(), args...)), nil
 	}
 	count := newCall(function{name: "series_length", eval: prepare(seriesLength)}, sqltype.Of(sqltype.Int8), args...)
@@ -87,7 +87,7 @@ func seriesValue(call *Expr) (evaluator, error) {
 }
 
 // timeSeries adds the step again and again, so a day that has been moved to the end of February stays the 28th.
-func (z *Zone) timeSeries(call *Expr) (evaluator, error) {
+func (s *Session) timeSeries(call *Expr) (evaluator, error) {
 	const stepWork = 512
 	t := call.Type.Base.Temporal()
 	first, last, length := timeReader(call.Args[0]), timeReader(call.Args[1]), timeReader(call.Args[2])
@@ -103,7 +103,7 @@ func (z *Zone) timeSeries(call *Expr) (evaluator, error) {
 		var values []codecs.Value
 		for temporal.Compare(x, end) != direction {
 			values = append(values, t.Text(x))
-			if x, err = z.add(t.Logical, x, step); err == nil {
+			if x, err = s.add(t.Logical, x, step); err == nil {
 				err = b.Spend(stepWork)
 			}
 			if err != nil {

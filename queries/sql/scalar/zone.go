@@ -12,13 +12,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// Zone is the time zone of a statement whose session is not in UTC. The binder marks every operand with it, and casts
-// and calls pass the mark on. Those that depend on the zone are changed to follow it, or are refused.
-type Zone struct {
-	Location *time.Location
-	Used     bool // the statement would have another meaning in UTC
-	Literals Literals
-}
+// This file makes casts and calls follow the time zone of a Session, or refuses them.
 
 // Literals says how a literal without an offset is read. A view or a default is stored as text, and its literals have
 // to be the same instants in every session.
@@ -31,114 +25,98 @@ const (
 	LiteralsToStore                 // it is refused if those two differ
 )
 
-// Mark returns e as an operand in the zone. Both may be nil.
-func (z *Zone) Mark(e *Expr) *Expr {
-	if z == nil || e == nil || e.zone == z {
-		return e
-	}
-	marked := *e
-	marked.zone = z
-	return &marked
-}
+// HasZone reports whether the session is in another zone than UTC. s may be nil.
+func (s *Session) HasZone() bool { return s != nil && s.Zone != nil }
 
-func zoneOf(args []*Expr) *Zone {
-	for _, a := range args {
-		if a.zone != nil {
-			return a.zone
-		}
-	}
-	return nil
-}
-
-// Refuse returns the error for something that only works in UTC.
-func (z *Zone) Refuse(what string) error {
+// onlyInUTC returns the error for something that only works in UTC.
+func onlyInUTC(what string) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is only supported in the time zone UTC", what).
 		WithHint("Name the zone in the statement with AT TIME ZONE, or run SET TIME ZONE 'UTC' first.")
 }
 
-// parse reads a literal. z may be nil.
-func (z *Zone) parse(t sqltype.Type, text string) (codecs.Value, error) {
+// parse reads a literal. s may be nil.
+func (s *Session) parse(t sqltype.Type, text string) (codecs.Value, error) {
 	inUTC, err := t.Parse(text)
-	if z == nil || z.Literals == StoredLiterals || !t.HasZone() || err != nil {
+	if !s.HasZone() || s.Literals == StoredLiterals || !t.HasZone() || err != nil {
 		return inUTC, err
 	}
-	v, err := t.ParseIn(text, z.Location)
-	if z.Literals == LiteralsToStore && err == nil && v != inUTC {
+	v, err := t.ParseIn(text, s.Zone)
+	if s.Literals == LiteralsToStore && err == nil && v != inUTC {
 		return v, sqlstate.Errorf(sqlstate.FeatureNotSupported,
 			"outside the time zone UTC, a time in a view or a default needs an offset").
-			WithHint("Write '%.200s'.", t.FormatIn(v, z.Location))
+			WithHint("Write '%.200s'.", t.FormatIn(v, s.Style))
 	}
-	z.Used = z.Used || v != inUTC
+	s.usedZone = s.usedZone || v != inUTC
 	return v, err
 }
 
 // shifted applies sqltime.Local or sqltime.Instant.
-func (z *Zone) shifted(
+func (s *Session) shifted(
 	e *Expr, to sqltype.Base, by func(temporal.Value, *time.Location) (temporal.Value, error),
 ) *Expr {
-	eval := ofTime(func(x temporal.Value) (temporal.Value, error) { return by(x, z.Location) })
+	eval := ofTime(func(x temporal.Value) (temporal.Value, error) { return by(x, s.Zone) })
 	return newCall(function{name: "in_session_zone", eval: eval}, sqltype.Of(to), e)
 }
 
-// beforeCast does the part of a cast that depends on the zone. It returns e if there is none. z may be nil.
-func (z *Zone) beforeCast(e *Expr, to sqltype.Type) (*Expr, error) {
+// castInZone does the part of a cast that depends on the zone. It returns e if there is none. s may be nil.
+func (s *Session) castInZone(e *Expr, to sqltype.Type) (*Expr, error) {
 	from, to := e.Type.Plain(), to.Plain()
-	if z == nil || from == to || e.isNull() || from.Base != sqltype.TimestampTZ && !to.HasZone() {
+	if !s.HasZone() || from == to || e.isNull() || from.Base != sqltype.TimestampTZ && !to.HasZone() {
 		return e, nil
 	}
 	var convert unary
-	switch z.Used = true; {
+	switch s.usedZone = true; {
 	case to.IsText():
 		to, convert = sqltype.Of(sqltype.Text), func(v codecs.Value) (codecs.Value, error) {
-			return codecs.StringValue(from.FormatIn(v, z.Location)), nil
+			return codecs.StringValue(from.FormatIn(v, s.Style)), nil
 		}
 	case from.IsText():
-		convert = func(v codecs.Value) (codecs.Value, error) { return to.ParseIn(v.Str, z.Location) }
+		convert = func(v codecs.Value) (codecs.Value, error) { return to.ParseIn(v.Str, s.Zone) }
 	case from.Array || to.Base == sqltype.TimeTZ:
-		return nil, z.Refuse("a cast from " + from.String() + " to " + to.String())
+		return nil, onlyInUTC("a cast from " + from.String() + " to " + to.String())
 	case to.Base == sqltype.TimestampTZ:
-		return z.shifted(e, to.Base, sqltime.Instant), nil
+		return s.shifted(e, to.Base, sqltime.Instant), nil
 	default:
-		return z.shifted(e, sqltype.Timestamp, sqltime.Local), nil
+		return s.shifted(e, sqltype.Timestamp, sqltime.Local), nil
 	}
 	return newCall(function{name: "in_session_zone", eval: convert}, to, e), nil
 }
 
-// follow changes a resolved call so that it computes in the zone. z may be nil.
-func (z *Zone) follow(call *Expr) error {
-	if z == nil || !dependsOnZone(call) {
+// callInZone changes a resolved call so that it computes in the zone. s may be nil.
+func (s *Session) callInZone(call *Expr) error {
+	if !s.HasZone() || !dependsOnZone(call) {
 		return nil
 	}
-	switch z.Used = true; call.Name {
+	switch s.usedZone = true; call.Name {
 	case "+", "-":
-		call.fn = &function{eval: z.sum(call)}
+		call.fn = &function{eval: s.sum(call)}
 	case "date_trunc":
-		call.fn = &function{eval: prepare(z.truncate)}
+		call.fn = &function{eval: prepare(s.truncate)}
 	case "extract", "date_part", "to_char", "age":
 		if slices.ContainsFunc(call.Args, mayNameZone) {
-			return z.Refuse(call.Name + "() with the field of a zone")
+			return onlyInUTC(call.Name + "() with the field of a zone")
 		}
 		for i, a := range call.Args {
 			if isInstant(a) {
-				call.Args[i] = z.shifted(a, sqltype.Timestamp, sqltime.Local)
+				call.Args[i] = s.shifted(a, sqltype.Timestamp, sqltime.Local)
 			}
 		}
 	case "make_timestamptz", "to_timestamp":
 		if mayNameZone(call.Args[1]) {
-			return z.Refuse(call.Name + "() with the field of a zone")
+			return onlyInUTC(call.Name + "() with the field of a zone")
 		}
 		local := newCall(*call.fn, call.Type, call.Args...)
 		call.fn = &function{eval: rewrite(func(*Expr) (*Expr, error) {
-			return z.shifted(local, sqltype.TimestampTZ, sqltime.Instant), nil
+			return s.shifted(local, sqltype.TimestampTZ, sqltime.Instant), nil
 		})}
 	case "generate_series":
-		call.zone = z
+		call.session = s
 	case "||": // it casts its operands to text
 		for i, a := range call.Args {
-			call.Args[i] = z.Mark(a)
+			call.Args[i] = s.Mark(a)
 		}
 	default:
-		return z.Refuse(call.Name + " of a timestamp with time zone")
+		return onlyInUTC(call.Name + " of a timestamp with time zone")
 	}
 	return nil
 }
@@ -180,7 +158,7 @@ func mayNameZone(e *Expr) bool {
 		strings.Contains(text, "tz") || strings.Contains(text, "of"))
 }
 
-func (z *Zone) sum(call *Expr) prepare {
+func (s *Session) sum(call *Expr) prepare {
 	swapped, minus := isInstant(call.Args[1]), call.Name == "-"
 	return ofTwoTimes(func(x, by temporal.Value) (temporal.Value, error) {
 		if swapped {
@@ -188,19 +166,19 @@ func (z *Zone) sum(call *Expr) prepare {
 		} else if minus {
 			by = by.Negated()
 		}
-		return z.add(codecs.LogicalTimestamp, x, by)
+		return s.add(codecs.LogicalTimestamp, x, by)
 	})
 }
 
-// add is sqltime.Add in the zone, which may be nil.
-func (z *Zone) add(l codecs.Logical, x, by temporal.Value) (temporal.Value, error) {
-	if z == nil {
+// add is sqltime.Add in the zone. s may be nil.
+func (s *Session) add(l codecs.Logical, x, by temporal.Value) (temporal.Value, error) {
+	if !s.HasZone() {
 		return sqltime.Add(l, x, by)
 	}
-	return sqltime.AddIn(x, by, z.Location)
+	return sqltime.AddIn(x, by, s.Zone)
 }
 
-func (z *Zone) truncate(call *Expr) (evaluator, error) {
+func (s *Session) truncate(call *Expr) (evaluator, error) {
 	read, write := timeReader(call.Args[1]), timeWriter(call.Type)
 	unit, err := parsedOnce(call.Args[0], func(name string) (sqltime.Field, error) {
 		return sqltime.UnitOf(codecs.LogicalTimestamp, name)
@@ -210,6 +188,6 @@ func (z *Zone) truncate(call *Expr) (evaluator, error) {
 		if err != nil {
 			return v, err
 		}
-		return write(f.TruncateIn(read(v), z.Location))
+		return write(f.TruncateIn(read(v), s.Zone))
 	}), err
 }

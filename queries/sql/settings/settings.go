@@ -11,6 +11,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
 )
 
 // The release of Postgres that clients are told, because they choose their statements by it.
@@ -30,7 +31,8 @@ type Values struct {
 	user, database string
 	processID      int32
 	changed        map[string]string // by names in lower case
-	zone           *time.Location
+	initial        map[string]string // the part of changed that the client has asked for at its login
+	style          sqltype.Style
 	timeout        time.Duration
 }
 
@@ -59,7 +61,17 @@ func (v *Values) Database() string { return v.orDefaults().database }
 func (v *Values) ProcessID() int32 { return v.orDefaults().processID }
 
 // Zone returns the time zone, nil for UTC.
-func (v *Values) Zone() *time.Location { return v.orDefaults().zone }
+func (v *Values) Zone() *time.Location { return v.orDefaults().style.Zone }
+
+// Style returns the settings that change the texts of values.
+func (v *Values) Style() sqltype.Style { return v.orDefaults().style }
+
+// AsInitial returns the same settings as those with which a session begins, and to which RESET returns.
+func (v *Values) AsInitial() *Values {
+	next := *v.orDefaults()
+	next.initial = next.changed
+	return &next
+}
 
 // Timeout returns statement_timeout. It is 0 if the client wants none.
 func (v *Values) Timeout() time.Duration { return v.orDefaults().timeout }
@@ -118,10 +130,10 @@ func (v *Values) With(name, value string) (*Values, error) {
 	case strings.Contains(name, "."):
 	case err != nil:
 		return nil, err
-	case d.accept == nil:
+	case d.domain.accept == nil:
 		return nil, sqlstate.Errorf(sqlstate.CantChangeRuntimeParam, "parameter %q cannot be changed", d.name)
 	default:
-		shown, ok := d.accept(&next, value)
+		shown, ok := d.domain.accept(&next, value)
 		if !ok {
 			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid value for parameter %q: %s", d.name,
 				codecs.Excerpt(value)).WithHint("%s", d.description)
@@ -146,10 +158,8 @@ func (v *Values) Bytes() (n int) {
 }
 
 func find(name string) (definition, error) {
-	for _, d := range definitions {
-		if strings.EqualFold(d.name, name) {
-			return d, nil
-		}
+	if d, ok := byName[strings.ToLower(name)]; ok {
+		return d, nil
 	}
 	return definition{}, sqlstate.Errorf(sqlstate.UndefinedObject, "unrecognized configuration parameter %s",
 		codecs.Excerpt(name)).WithHint("SHOW ALL lists the settings.")

@@ -2,6 +2,7 @@ package sqltime
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -43,6 +44,26 @@ func FormatIn(v codecs.Value, zone *time.Location) string {
 	offset := fmt.Sprintf("%c%02d:%02d:%02d", sign, seconds/3600, seconds/60%60, seconds%60)
 	offset = strings.TrimSuffix(strings.TrimSuffix(offset, ":00"), ":00")
 	return strings.Replace(Format(l, temporal.Type{Logical: l}.Text(local)), "+00", offset, 1)
+}
+
+// FormatISO returns an interval as ISO 8601 writes it, such as P1DT1H30M. Each field has its own sign.
+func FormatISO(v codecs.Value) string {
+	x, ok := temporal.Type{Logical: codecs.LogicalInterval}.Read(v)
+	if !ok || x.Infinite != 0 {
+		return Format(codecs.LogicalInterval, v)
+	}
+	field := func(n int64, unit string) string {
+		if n == 0 {
+			return ""
+		}
+		return strconv.FormatInt(n, 10) + unit
+	}
+	date := field(x.Months/12, "Y") + field(x.Months%12, "M") + field(x.Days, "D")
+	clock := field(x.Micros/Hour, "H") + field(x.Micros/Minute%60, "M")
+	if micros := x.Micros % Minute; micros != 0 || date+clock == "" {
+		clock += strconv.FormatFloat(float64(micros)/Second, 'f', -1, 64) + "S"
+	}
+	return strings.TrimSuffix("P"+date+"T"+clock, "T")
 }
 
 // FormatJSON returns the text that a value has in jsonb.

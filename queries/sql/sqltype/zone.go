@@ -33,18 +33,27 @@ func (t Type) ParseIn(text string, zone *time.Location) (codecs.Value, error) {
 	return t.Pack(a), err
 }
 
-// FormatIn is like Format, for a session in a time zone. A nil zone is UTC.
-func (t Type) FormatIn(v codecs.Value, zone *time.Location) string {
-	if zone == nil || t.Base != TimestampTZ {
+// Style has the settings of a session that change the texts of values. The zero value has the defaults.
+type Style struct {
+	Zone         *time.Location // nil for UTC
+	ISOIntervals bool           // IntervalStyle is iso_8601
+}
+
+// FormatIn is like Format, in the style of a session.
+func (t Type) FormatIn(v codecs.Value, style Style) string {
+	local, iso := style.Zone != nil && t.Base == TimestampTZ, style.ISOIntervals && t.Base == Interval
+	switch {
+	case !local && !iso:
 		return t.Format(v)
-	}
-	if !t.Array {
-		return sqltime.FormatIn(v, zone)
+	case local && !t.Array:
+		return sqltime.FormatIn(v, style.Zone)
+	case !t.Array:
+		return sqltime.FormatISO(v)
 	}
 	texts, a := Of(Text).ArrayOf(), t.Unpack(v)
 	for i, element := range a.Elements {
 		if !element.IsNull() {
-			a.Elements[i] = codecs.StringValue(sqltime.FormatIn(element, zone))
+			a.Elements[i] = codecs.StringValue(t.Element().FormatIn(element, style))
 		}
 	}
 	return texts.Format(texts.Pack(a))
