@@ -19,10 +19,19 @@ func (b *binder) systemTable(v *ast.RangeVar) *Table {
 
 // castTo is scalar.Cast, and also looks up the object for a cast to regclass and the like.
 func (b *binder) castTo(e *scalar.Expr, to sqltype.Type, at place) *scalar.Expr {
-	if !to.IsReference() {
+	isNull := e.Op == scalar.OpConstant && e.Value.IsNull()
+	if !to.Element().IsReference() || to.Array && (e.Type == to || isNull) {
 		return at.check(scalar.Cast(e, to))
 	}
-	found := at.check(b.System.Call(to.Base.Name(), e))
+	function := to.Base.Name()
+	if to.Array {
+		from := sqltype.OID
+		if e.Type.Is(sqltype.Unknown) || e.Type.Element().IsText() {
+			from = sqltype.Text
+		}
+		function, e = "_"+function, at.check(scalar.Cast(e, sqltype.Of(from).ArrayOf()))
+	}
+	found := at.check(b.System.Call(function, e))
 	if e.Op == scalar.OpConstant { // an unknown name is an error even if no row needs it
 		_, err := found.Eval()
 		at.refuse(err)

@@ -1,13 +1,16 @@
 package statements
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"leat/internal/testenv"
 	"leat/queries/sql/settings"
+	"leat/queries/sql/sqltype"
 )
 
 const describedTables = `
@@ -55,4 +58,50 @@ func TestCatalogAgainstPostgres(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A driver relies on a column that Postgres always fills, and often fails without a message if it is null or zero.
+func TestCatalogFillsWhatPostgresFills(t *testing.T) {
+	t.Parallel()
+	lacking := []string{
+		"pg_database.datfrozenxid", "pg_database.datminmxid", // there are no transaction IDs
+		"pg_attrdef.adbin",                                                // it has the text of DEFAULT 0
+		"pg_views.definition", "information_schema.views.view_definition", // the system views are not defined in SQL
+	}
+	pg, n := testenv.StartPostgres(t), start(t, Limits{})
+	pg.Query(t, "CREATE SCHEMA shop;"+describedTables)
+	n.want(describedTables, "CREATE MATERIALIZED VIEW")
+	rows := func(statement string) []string {
+		text, err := n.outcome(t.Context(), Request{SQL: statement})
+		if err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+		return strings.Split(text, "; ")
+	}
+	const isFilled = `CASE WHEN bool_and(coalesce(%s::text, '') !~ '^(|-|0( 0)*)$') THEN '%s.%[1]s' END`
+	var statements []string
+	for _, table := range rows(`SELECT attrelid::regclass::text, string_agg(quote_ident(attname), ' ') FROM pg_attribute
+		WHERE attrelid < 16384 GROUP BY 1`) {
+		name, columns, _ := strings.Cut(table, "|")
+		var tests []string
+		for column := range strings.FieldsSeq(columns) {
+			tests = append(tests, fmt.Sprintf(isFilled, column, name))
+		}
+		statements = append(statements, "SELECT count(*), concat_ws(' ', "+strings.Join(tests, ", ")+") FROM "+name)
+	}
+	for i, answer := range strings.Split(pg.Query(t, strings.Join(statements, ";")), "\n") {
+		_, wanted, _ := strings.Cut(answer, "|")
+		count, filled, _ := strings.Cut(rows(statements[i])[0], "|")
+		for column := range strings.FieldsSeq(wanted) {
+			if count != "0" && !slices.Contains(slices.Concat(strings.Fields(filled), lacking), column) {
+				t.Errorf("%s is null or zero in some rows, and never in Postgres", column)
+			}
+		}
+	}
+	var oids []string
+	for _, typ := range sqltype.All() {
+		oids = append(oids, fmt.Sprint(typ.OID()))
+	}
+	n.want(`SELECT count(*) FROM pg_type t JOIN pg_proc p ON p.oid = typreceive WHERE t.oid IN (`+
+		strings.Join(oids, ", ")+`)`, fmt.Sprint(len(oids)))
 }

@@ -92,27 +92,34 @@ const (
 	databaseOID   = 5
 	userOID       = 10
 	systemOID     = 11
+	languageOID   = 12
 	collationOID  = 100
 	btreeOID      = 403
-	arrayInOID    = 750
+	bytewiseOID   = 950
+	posixOID      = 951
 	tablespaceOID = 1663
 	publicOID     = 2200
+	validatorOID  = 2246
 	standardOID   = 13000
+	firstTypeOID  = 14000 // of the row types of system tables
 	firstOwnOID   = 1 << 14
 )
 
-// A table has a block of OIDs. These are the places in it.
+// A table has a block of OIDs. These are the places in it. An OID is unique only within its table of the catalogue, so
+// the array of the row type has the same one as the constraint.
 const (
 	ofTable = iota
 	ofIndex
 	ofConstraint
-	blockSize = 4
+	ofRowType
+	blockSize
 )
 
 // relation is a row of pg_class.
 type relation struct {
 	Entry
 	oid           uint32
+	rowType       uint32 // 0 for an index
 	schema, table string
 	details       func() Details
 	indexed       *relation // the table of an index
@@ -122,6 +129,7 @@ type relation struct {
 type objects struct {
 	relations   []*relation
 	byOID       map[uint32]*relation
+	byType      map[uint32]*relation // by the OIDs of the row type and of its array
 	byName      map[[2]string]*relation
 	schemas     map[string]uint32
 	schemaNames map[uint32]string
@@ -129,12 +137,13 @@ type objects struct {
 
 func (c *Catalog) list() *objects {
 	o := &objects{
-		byOID: map[uint32]*relation{}, byName: map[[2]string]*relation{},
+		byOID: map[uint32]*relation{}, byType: map[uint32]*relation{}, byName: map[[2]string]*relation{},
 		schemas:     map[string]uint32{systemSchema: systemOID, publicSchema: publicOID, standardSchema: standardOID},
 		schemaNames: map[uint32]string{systemOID: systemSchema, publicOID: publicSchema, standardOID: standardSchema},
 	}
 	add := func(r *relation) {
 		o.relations, o.byOID[r.oid], o.byName[[2]string{r.schema, r.table}] = append(o.relations, r), r, r
+		o.byType[r.rowType], o.byType[r.arrayType()] = r, r
 	}
 	for _, r := range systemTables() {
 		add(r)
@@ -149,6 +158,7 @@ func (c *Catalog) list() *objects {
 			o.schemas[r.schema], o.schemaNames[oid] = oid, r.schema
 		}
 		r.oid = o.freeOID(e.Name)
+		r.rowType = r.oid + ofRowType
 		add(r)
 	}
 	return o
@@ -197,7 +207,8 @@ func (r *relation) index() *relation {
 		d.Columns = append(d.Columns, Column{Name: c.Name, Type: c.Type})
 	}
 	return &relation{
-		Entry{Kind: index, Plain: true}, r.oid + ofIndex, r.schema, r.table + indexSuffix, func() Details { return d }, r,
+		Entry: Entry{Kind: index, Plain: true}, oid: r.oid + ofIndex, schema: r.schema, table: r.table + indexSuffix,
+		details: func() Details { return d }, indexed: r,
 	}
 }
 
@@ -208,6 +219,9 @@ func (r *relation) primaryKey() *relation {
 	}
 	return r.index()
 }
+
+// arrayType returns the OID of the array of the row type.
+func (r *relation) arrayType() uint32 { return r.rowType - 1 }
 
 func (r *relation) isSystem() bool { return r.schema == systemSchema || r.schema == standardSchema }
 

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strings"
@@ -33,7 +34,8 @@ var functions = sync.OnceValue(func() map[string]function {
 	list := append(sessionFunctions(), objectFunctions()...)
 	for b := sqltype.RegClass; b <= sqltype.RegProc; b++ {
 		list = append(list, function{b.Name(), "text | oid", b.Name(), castTo(b, false)},
-			function{"to_" + b.Name(), "text", b.Name(), castTo(b, true)})
+			function{"to_" + b.Name(), "text", b.Name(), castTo(b, true)},
+			function{"_" + b.Name(), "text[] | oid[]", b.Name() + "[]", castElementsTo(b)})
 	}
 	byName := map[string]function{}
 	for _, f := range list {
@@ -59,6 +61,10 @@ func sessionFunctions() []function {
 		{"pg_encoding_to_char", "int4", "name", func(c call) (any, error) {
 			return when(c.oid(0) == encodingNumber, encoding), nil
 		}},
+		{"pg_char_to_encoding", "name", "int4", func(c call) (any, error) {
+			name := strings.ToUpper(strings.ReplaceAll(c.args[0].Str, "-", ""))
+			return cmp.Or(when(name == encoding, encodingNumber), -1), nil
+		}},
 		{"pg_is_in_recovery", "", "bool", always(false)},
 		{"pg_my_temp_schema", "", "oid", always(0)},
 		{"pg_advisory_unlock_all", "", "text", always("")}, // pools call it, and no session can have such a lock
@@ -76,8 +82,11 @@ func objectFunctions() []function {
 		{"format_type", "oid int4", "text", formatType},
 		{"pg_get_userbyid", "oid", "name", userName},
 		{"pg_table_is_visible", "oid", "bool", ofRelation(func(r *relation) any { return r.isVisible() })},
-		{"pg_type_is_visible pg_collation_is_visible pg_function_is_visible pg_statistics_obj_is_visible", "oid", "bool",
+		{"pg_type_is_visible", "oid", "bool", typeIsVisible},
+		{"pg_collation_is_visible pg_function_is_visible pg_opclass_is_visible pg_statistics_obj_is_visible", "oid", "bool",
 			always(true)},
+		{"pg_get_function_result", "oid", "text", functionTypes("prorettype")},
+		{"pg_get_function_arguments pg_get_function_identity_arguments", "oid", "text", functionTypes("proargtypes")},
 		{"pg_get_viewdef", "text bool? | oid bool? | oid int4", "text", ofRelation((*relation).definition)},
 		{"pg_get_indexdef", "oid | oid int4 bool", "text", indexDefinition},
 		{"pg_get_constraintdef", "oid bool?", "text", constraintDefinition},
@@ -87,8 +96,7 @@ func objectFunctions() []function {
 
 		// The catalogue has no such objects, no comments and no sizes.
 		{"pg_get_ruledef pg_get_triggerdef pg_get_partkeydef pg_get_statisticsobjdef_columns pg_get_functiondef " +
-			"pg_get_function_result pg_get_function_arguments pg_get_function_identity_arguments", "oid bool?", "text",
-			always(nil)},
+			"pg_get_function_sqlbody", "oid bool?", "text", always(nil)},
 		{"pg_get_serial_sequence", "text text", "text", always(nil)},
 		{"obj_description shobj_description", "oid text?", "text", always(nil)},
 		{"col_description", "oid int4", "text", always(nil)},
@@ -106,7 +114,8 @@ func (c *Catalog) HasFunction(name string) bool {
 	return has
 }
 
-// Call applies a function. The name of a type like regclass means the cast to it. c is nil for a continuous query.
+// Call applies a function. The name of a type like regclass means the cast to it, and _regclass the cast to
+// its array. c is nil for a continuous query.
 func (c *Catalog) Call(name string, args ...*scalar.Expr) (*scalar.Expr, error) {
 	if c == nil {
 		return nil, errContinuous(name)
@@ -152,6 +161,25 @@ func userName(c call) (any, error) {
 		return c.settings.User(), nil
 	}
 	return fmt.Sprintf("unknown (OID=%d)", c.oid(0)), nil
+}
+
+// functionTypes returns the function that lists the types in a column of pg_proc.
+func functionTypes(column string) evaluator {
+	return func(c call) (any, error) {
+		f := builtins()["pg_proc"].byOID[c.oid(0)]
+		if f == nil {
+			return nil, nil
+		}
+		oids := []codecs.Value{valueOf(f[column])}
+		if !oids[0].IsNumber() {
+			oids = sqltype.Of(sqltype.OID).ArrayOf().Unpack(oids[0]).Elements
+		}
+		var names []string
+		for _, oid := range oids {
+			names = append(names, c.typeSpelling(uint32(sqltype.Integer(oid))))
+		}
+		return strings.Join(names, ", "), nil
+	}
 }
 
 func indexDefinition(c call) (any, error) {

@@ -25,21 +25,39 @@ func castTo(to sqltype.Base, lenient bool) evaluator {
 	}
 }
 
+// castElementsTo is like castTo, for an array of OIDs or of names.
+func castElementsTo(to sqltype.Base) evaluator {
+	return func(c call) (any, error) {
+		a := sqltype.Of(sqltype.Text).ArrayOf().Unpack(c.args[0])
+		for i, element := range a.Elements {
+			if element.IsNull() {
+				continue
+			}
+			found, err := castTo(to, false)(call{c.Catalog, []codecs.Value{element}})
+			if err != nil {
+				return nil, err
+			}
+			a.Elements[i] = valueOf(found)
+		}
+		return sqltype.Of(to).ArrayOf().Pack(a), nil
+	}
+}
+
 // nameOf returns "" if no object of the type has the OID.
 func (c *Catalog) nameOf(of sqltype.Base, oid uint32) string {
-	switch t, isType := sqltype.OfOID(oid); {
+	switch {
 	case oid == 0:
 		return noObject
-	case of == sqltype.RegType && isType:
-		return t.String()
+	case of == sqltype.RegType:
+		return c.typeSpelling(oid)
 	case of == sqltype.RegClass && c.objects().relation(oid) != nil:
 		return c.objects().relation(oid).spelling(true)
 	case of == sqltype.RegNamespace && c.objects().schemaNames[oid] != "":
 		return scalar.QuoteName(c.objects().schemaNames[oid])
 	case of == sqltype.RegRole && oid == userOID:
 		return scalar.QuoteName(c.settings.User())
-	case of == sqltype.RegProc && oid == arrayInOID:
-		return arrayIn
+	case of == sqltype.RegProc:
+		return builtins()["pg_proc"].byOID[oid].text("proname")
 	}
 	return ""
 }
@@ -53,25 +71,21 @@ func (c *Catalog) find(of sqltype.Base, v codecs.Value) (uint32, error) {
 		return uint32(oid), nil
 	}
 	if of == sqltype.RegType {
-		if t, ok := typeNamed(v.Str); ok {
-			return t.OID(), nil
+		if oid := c.typeOID(v.Str); oid != 0 {
+			return oid, nil
 		}
 		return 0, undefined(of, v.Str)
 	}
-	path, rest := scalar.SplitName(v.Str)
-	if len(path) == 3 && path[0] == c.settings.Database() {
-		path = path[1:]
-	} else if len(path) == 1 {
-		path = []string{"", path[0]}
-	}
-	switch {
-	case len(path) != 2 || rest != "":
+	switch path, rest := c.splitName(v.Str); {
+	case path == nil || rest != "":
 	case of == sqltype.RegClass:
 		if r := c.objects().named(path[0], path[1]); r != nil {
 			return r.oid, nil
 		}
-	case of == sqltype.RegProc && path[1] == arrayIn && cmp.Or(path[0], systemSchema) == systemSchema:
-		return arrayInOID, nil
+	case of == sqltype.RegProc && cmp.Or(path[0], systemSchema) == systemSchema:
+		if f := builtins()["pg_proc"].byName[path[1]]; f != nil {
+			return f.oid("oid"), nil
+		}
 	case path[0] != "":
 	case of == sqltype.RegNamespace && c.objects().schemas[path[1]] != 0:
 		return c.objects().schemas[path[1]], nil
@@ -79,6 +93,19 @@ func (c *Catalog) find(of sqltype.Base, v codecs.Value) (uint32, error) {
 		return userOID, nil
 	}
 	return 0, undefined(of, v.Str)
+}
+
+// splitName returns the schema, which may be "", and the name at the start of a text. path is nil if there is none.
+func (c *Catalog) splitName(text string) (path []string, rest string) {
+	switch path, rest = scalar.SplitName(text); {
+	case len(path) == 1:
+		return []string{"", path[0]}, rest
+	case len(path) == 2:
+		return path, rest
+	case len(path) == 3 && path[0] == c.settings.Database():
+		return path[1:], rest
+	}
+	return nil, rest
 }
 
 func undefined(of sqltype.Base, name string) error {

@@ -20,9 +20,15 @@ var standardContents = map[string]contents{
 	"key_column_usage":        aboutTables(keyRows),
 	"constraint_column_usage": aboutTables(keyRows),
 	"table_privileges":        aboutTables(privilegeRows),
-	"character_sets": fixed(row{
+	"character_sets":          {all: (*builder).characterSet},
+}
+
+func (b *builder) characterSet() {
+	b.add(row{
 		"character_set_name": encoding, "character_repertoire": "UCS", "form_of_use": encoding,
-	}),
+		"default_collate_catalog": b.settings.Database(), "default_collate_schema": systemSchema,
+		"default_collate_name": "C",
+	})
 }
 
 // aboutTables adds to the rows about a relation the columns that they all have.

@@ -38,6 +38,7 @@ var systemTables = sync.OnceValue(func() (list []*relation) {
 				d.Columns = append(d.Columns, c)
 			}
 		}
+		r.rowType = firstTypeOID + 2*uint32(len(list)) + 1
 		list = append(list, r)
 	}
 	return list
@@ -80,7 +81,7 @@ func (c *Catalog) Table(schema, table string) (*logical.Table, error) {
 	t := &logical.Table{Name: r.Name}
 	for i, column := range r.details().Columns {
 		t.Columns = append(t.Columns, logical.TableColumn{Name: column.Name, Type: column.Type, NotNull: column.NotNull})
-		if column.Name == "oid" && table != "pg_attrdef" { // defaults have no OIDs
+		if column.Name == "oid" && table != "pg_attrdef" { // two defaults may have the same OID
 			t.Key = []int{i}
 		}
 	}
@@ -116,6 +117,7 @@ func (b *builder) build(made contents) ([][]codecs.Value, error) {
 	err := b.proceed()
 	if err == nil && made.all != nil {
 		made.all(b)
+		err = b.proceed()
 	}
 	if made.each == nil {
 		return b.rows, err

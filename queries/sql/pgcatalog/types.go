@@ -1,86 +1,104 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"strings"
 
 	"leat/queries/sql/sqltype"
 )
 
+// builtinType returns the columns of pg_type that builtinsText has for a type.
+func builtinType(t sqltype.Type) row { return builtins()["pg_type"].byOID[t.OID()] }
+
+func typeName(t sqltype.Type) string { return builtinType(t).text("typname") }
+
+// types adds the built-in types. For each relation it adds the type of its rows, and the array of that type.
 func (b *builder) types() {
-	for _, t := range sqltype.All() {
-		r := row{
-			"oid": t.OID(), "typname": typeName(t), "typnamespace": systemOID, "typowner": userOID, "typtype": "b",
-			"typlen": int(t.Length()), "typcategory": categoryOf(t), "typisdefined": true, "typdelim": ",", "typtypmod": -1,
-			"typelem": when(t.Array, t.Element().OID()), "typarray": when(!t.Array, t.ArrayOf().OID()),
-			"typinput":   when(t.Array && !t.Vector, sqltype.Reference(arrayInOID, arrayIn)),
-			"typstorage": storageOf(t), "typcollation": collationOf(t),
+	hasOID, hasName := b.filter("oid"), b.filter("typname")
+	add := func(oid uint32, name string, like, own row) {
+		if hasOID(oid) && hasName(name) {
+			b.add(like.with(own).with(row{
+				"oid": oid, "typname": name, "typowner": userOID, "typisdefined": true, "typdelim": ",", "typtypmod": -1,
+			}))
 		}
-		if t.Base == sqltype.Unknown || t.Base == sqltype.Record {
-			r["typtype"] = "p"
-		}
-		b.add(r)
+	}
+	for _, r := range builtins()["pg_type"].rows {
+		add(r.oid("oid"), r.text("typname"), r, row{"typnamespace": systemOID})
+	}
+	record := sqltype.Of(sqltype.Record)
+	for _, r := range b.objects().relations {
+		schema := b.objects().schemas[r.schema]
+		add(r.rowType, r.table, builtinType(record),
+			row{"typnamespace": schema, "typtype": "c", "typcategory": "C", "typrelid": r.oid, "typarray": r.arrayType()})
+		add(r.arrayType(), "_"+r.table, builtinType(record.ArrayOf()),
+			row{"typnamespace": schema, "typtype": "b", "typcategory": "A", "typelem": r.rowType})
 	}
 }
 
-// arrayIn is the only function that has an OID. Drivers recognize the types of arrays by it.
-const arrayIn = "array_in"
+// typeOID finds a type by the name that a statement has for it. It returns 0 if there is none.
+func (c *Catalog) typeOID(name string) uint32 {
+	var t sqltype.Type
+	lower := strings.TrimPrefix(strings.ToLower(strings.Join(strings.Fields(name), " ")), systemSchema+".")
+	if element, _ := strings.CutSuffix(lower, "[]"); element == "float" { // otherwise the parser translates it
+		lower = sqltype.Float8.Name() + lower[len(element):]
+	}
+	if t.UnmarshalText([]byte(lower)) == nil {
+		return t.OID()
+	}
+	path, rest := c.splitName(name)
+	rest = strings.ReplaceAll(rest, " ", "")
+	if path == nil || rest != "" && rest != "[]" {
+		return 0
+	}
+	oid, array := c.typeWithName(path[0], path[1])
+	if rest != "" {
+		return array
+	}
+	return oid
+}
 
-func typeName(t sqltype.Type) string {
-	switch {
-	case t.Vector:
+// typeWithName looks up pg_type.typname, and returns the OIDs of the type and of its array. schema may be "".
+func (c *Catalog) typeWithName(schema, name string) (oid, array uint32) {
+	if t := builtins()["pg_type"].byName[name]; t != nil && cmp.Or(schema, systemSchema) == systemSchema {
+		return t.oid("oid"), t.oid("typarray")
+	}
+	if r := c.objects().named(schema, name); r != nil && r.Kind != index {
+		return r.rowType, r.arrayType()
+	}
+	if r := c.objects().named(schema, strings.TrimPrefix(name, "_")); r != nil && r.Kind != index {
+		return r.arrayType(), 0
+	}
+	return 0, 0
+}
+
+// typeSpelling reverses typeOID. It returns "" if no type has the OID.
+func (c *Catalog) typeSpelling(oid uint32) string {
+	if t, ok := sqltype.OfOID(oid); ok {
 		return t.String()
-	case t.Array:
-		return "_" + t.Base.Name()
 	}
-	return t.Base.Name()
-}
-
-func categoryOf(t sqltype.Type) string {
+	if t := builtins()["pg_type"].byOID[oid]; t != nil && t.oid("typelem") != 0 {
+		return c.typeSpelling(t.oid("typelem")) + "[]"
+	} else if t != nil {
+		return t.text("typname")
+	}
+	r := c.objects().byType[oid]
 	switch {
-	case t.Base == sqltype.Record:
-		return "P"
-	case t.Array:
-		return "A"
-	case t.Is(sqltype.Unknown):
-		return "X"
-	case t.Is(sqltype.Bool):
-		return "B"
-	case t.IsNumber(), t.Is(sqltype.OID), t.IsReference():
-		return "N"
-	case t.Is(sqltype.Letter):
-		return "Z"
-	case t.IsText():
-		return "S"
-	case t.Is(sqltype.Interval):
-		return "T"
-	case t.IsTime():
-		return "D"
+	case r == nil:
+		return ""
+	case oid == r.arrayType():
+		return c.typeSpelling(r.rowType) + "[]"
 	}
-	return "U"
+	return r.spelling(builtins()["pg_type"].byName[r.table] == nil)
 }
 
-func storageOf(t sqltype.Type) string {
-	switch {
-	case t.Is(sqltype.Numeric):
-		return "m"
-	case t.Length() == -1 && !t.Vector:
-		return "x"
+func typeIsVisible(c call) (any, error) {
+	if builtins()["pg_type"].byOID[c.oid(0)] != nil {
+		return true, nil
 	}
-	return "p"
-}
-
-func collationOf(t sqltype.Type) any {
-	return when(t.Element().IsText() && t.Base != sqltype.Letter, collationOID)
-}
-
-// typeNamed finds a type by the name that a statement has for it.
-func typeNamed(name string) (t sqltype.Type, ok bool) {
-	name = strings.TrimPrefix(strings.ToLower(strings.Join(strings.Fields(name), " ")), systemSchema+".")
-	if element, is := strings.CutPrefix(name, "_"); is {
-		name = element + "[]"
+	if r := c.objects().byType[c.oid(0)]; r != nil {
+		return r.isVisible() && builtins()["pg_type"].byName[r.table] == nil, nil
 	}
-	ok = t.UnmarshalText([]byte(name)) == nil || t.UnmarshalText([]byte(strings.ReplaceAll(name, `"`, ""))) == nil
-	return t, ok
+	return nil, nil
 }
 
 func formatType(c call) (any, error) {
@@ -91,7 +109,7 @@ func formatType(c call) (any, error) {
 	case c.oid(0) == 0:
 		return noObject, nil
 	case !known:
-		return "???", nil
+		return cmp.Or(c.typeSpelling(c.oid(0)), "???"), nil
 	case c.args[1].IsNull():
 		return t.String(), nil
 	}

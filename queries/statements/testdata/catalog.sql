@@ -4,7 +4,7 @@ FROM pg_catalog.pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN
 WHERE nspname OPERATOR(pg_catalog.~) '^(public|shop)$' COLLATE pg_catalog.default ORDER BY 1, 2;
 
 SELECT attrelid::regclass::text, attnum, attname, format_type(atttypid, atttypmod), atttypid, atttypmod, attlen, attndims,
-  attnotnull, attstorage, attcollation, nullif(attidentity, ''), atttypid::regtype,
+  attnotnull, attbyval, attalign, attstorage, attcollation, nullif(attidentity, ''), atttypid::regtype,
   (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum AND atthasdef)
 FROM pg_attribute WHERE attnum > 0 AND attrelid IN
   ('Orders'::regclass, 'shop."Kinds"'::regclass, 'public.paid'::regclass, 'totals'::regclass, 'orders_pkey'::regclass)
@@ -76,3 +76,38 @@ WHERE at BETWEEN '2026-01-05T00:00:00.123Z' AND '2026-02-01T00:00:00Z' GROUP BY 
 
 SELECT date_trunc('week', "public"."orders"."at" + INTERVAL '1 day') + INTERVAL '-1 day' AS "at", count(*)
 FROM "public"."orders" GROUP BY date_trunc('week', "public"."orders"."at" + INTERVAL '1 day') + INTERVAL '-1 day';
+
+SELECT t.*, r.proname, r.proargtypes::regtype[]::text ~ 'internal,oid', pg_get_function_result(r.oid),
+  pg_get_function_arguments(t.typinput), t.typsend::text::regproc::oid, t.oid::regtype, pg_type_is_visible(t.oid)
+FROM pg_type t LEFT JOIN pg_proc r ON r.oid = t.typreceive
+WHERE typname ~ '^_?(bool|int[248]|float.|numeric|text|(var|bp|)char|name|bytea|date|interval|uuid|cstring|void)$'
+  OR typname ~ '^_?(time(stamp)?(tz)?|jsonb?|oid|record|unknown|trigger)$' ORDER BY 1;
+
+SELECT * FROM pg_proc WHERE proname ~ '^(array_recv|int8recv|numeric_in|jsonb_send|varchartypmodin|bthandler)$'
+  AND prorettype::regtype <> 'trigger'::regtype ORDER BY oid;
+
+SELECT n.nspname, t.typname, t.typtype, t.typcategory, t.typreceive, t.typalign, t.typstorage, t.typlen, c.relname,
+  t.oid::regtype, format_type(t.oid, NULL), e.typname, a.typname, c.reltype = t.oid, pg_type_is_visible(t.oid),
+  t.oid::regtype::text::regtype = t.oid
+FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace LEFT JOIN pg_class c ON c.oid = t.typrelid
+  LEFT JOIN pg_type e ON e.oid = t.typelem LEFT JOIN pg_type a ON a.oid = t.typarray
+WHERE nspname IN ('public', 'shop') OR t.typname = 'pg_class' ORDER BY 1, 2;
+
+SELECT relname, reltype > 0, relfilenode > 0 FROM pg_class WHERE relnamespace = 'public'::regnamespace ORDER BY 1;
+
+SELECT '{int4,orders,json[]}'::regtype[], ARRAY[20, 114]::oid[]::regtype[], '{paid}'::text[]::regclass[],
+  '_int4'::regtype, 'pg_catalog."char"'::regtype, 'public._orders'::regtype, to_regtype('orders_pkey'), NULL::regtype[],
+  'float'::regtype, pg_char_to_encoding('utf-8'), pg_char_to_encoding('nothing');
+
+SELECT * FROM pg_timezone_names WHERE name IN ('Asia/Kolkata', 'Pacific/Honolulu', 'UTC') ORDER BY 1;
+
+SELECT relname, relid::regclass, seq_scan >= 0, idx_scan >= 0, heap_blks_hit >= 0
+FROM pg_statio_all_tables NATURAL JOIN pg_stat_all_tables WHERE schemaname = 'shop' ORDER BY 1;
+
+SELECT indexrelid::regclass::text, opcname, opcdefault, opcintype::regtype, amname, amhandler, collname
+FROM pg_index JOIN pg_opclass o ON o.oid = indclass[0] JOIN pg_am a ON a.oid = opcmethod
+  LEFT JOIN pg_collation c ON c.oid = indcollation[0]
+WHERE indrelid IN ('orders'::regclass, 'totals'::regclass, 'shop."Kinds"'::regclass) ORDER BY 1;
+
+SELECT name, unit, context, vartype FROM pg_settings
+WHERE name IN ('statement_timeout', 'max_index_keys', 'jit', 'IntervalStyle', 'TimeZone') ORDER BY lower(name);
