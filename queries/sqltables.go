@@ -3,6 +3,7 @@ package queries
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -72,14 +73,26 @@ func (m *Manager) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	return m.tables.TableKinds(ctx)
 }
 
-// StatementOf returns the member "sql" of a query; "" if it has none or cannot be read.
+// StatementOf returns the member "sql" of a query; "" if it has none or cannot be read. It is also "" if the statement
+// does not stand alone, because the members "with" or "tables" say what its names mean.
 func (m *Manager) StatementOf(ctx context.Context, query string) string {
-	var members struct{ SQL string }
+	var members struct{ SQL, With, Tables any }
 	q, err := m.catalogue.Find(query)
 	if err != nil || checkAccess(ctx, q.Name, touched(q)) != nil || json.Unmarshal(q.Spec, &members) != nil {
 		return ""
 	}
-	return members.SQL
+	if members.With != nil || members.Tables != nil {
+		return ""
+	}
+	if text, ok := members.SQL.(string); ok {
+		return text
+	}
+	var lines []string
+	list, _ := members.SQL.([]any)
+	for _, line := range list {
+		lines = append(lines, fmt.Sprint(line))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // CompileSQL returns the plan of a statement that has been bound to a result of Tables.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -180,12 +179,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 func specOf(c *sql.CreateView) (body []byte, shift int, err error) {
 	text, shift := c.Text, c.TextAt
 	if c.Columns != nil {
-		const before = "SELECT * FROM ("
-		names := make([]string, len(c.Columns))
-		for i, name := range c.Columns {
-			names[i] = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-		}
-		text, shift = fmt.Sprintf("%s%s) AS renamed (%s)", before, text, strings.Join(names, ", ")), shift-len(before)
+		text, shift = withColumnNames(text, c.Columns), shift-len(beforeRenamed)
 	}
 	body = codecs.AppendJSONString([]byte(`{"name":`), sqltable.NameOf(c.Name))
 	body = codecs.AppendJSONString(append(body, `,"sql":`...), text)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
@@ -62,7 +63,9 @@ func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
 	}
 	d := tables.Definition(t)
 	if d.Kind == sqltable.View {
-		return pgcatalog.Details{Definition: d.Select, Columns: r.columnsOfView(d, tables)}
+		return pgcatalog.Details{
+			Columns: r.columnsOfView(d, tables), Definition: func() string { return definitionOfView(d) },
+		}
 	}
 	details := pgcatalog.Details{Key: t.Key, Rows: t.Rows, Writable: d.Writable() == nil && r.Guard.Allows(Write, d.Topic)}
 	for i, c := range t.Columns {
@@ -70,13 +73,14 @@ func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
 			pgcatalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Default: d.Columns[i].Default})
 	}
 	if d.Kind == sqltable.Query {
-		details.Definition = r.queries.StatementOf(r.ctx, d.Name)
+		details.Definition = sync.OnceValue(func() string { return r.definitionOfQuery(d, tables) })
 	}
 	return details
 }
 
-func (r *relations) columnsOfView(d *sqltable.Definition, tables sql.Catalog) (columns []pgcatalog.Column) {
-	s, err := sql.ParseSelect(d.Select)
+// outputsOf returns the columns that a stored SELECT has now, or nil if it cannot be bound.
+func (r *relations) outputsOf(text string, tables sql.Catalog) []sql.Output {
+	s, err := sql.ParseSelect(text)
 	if err != nil {
 		return nil
 	}
@@ -87,7 +91,11 @@ func (r *relations) columnsOfView(d *sqltable.Definition, tables sql.Catalog) (c
 	if err != nil {
 		return nil
 	}
-	for i, c := range q.Columns {
+	return q.Columns
+}
+
+func (r *relations) columnsOfView(d *sqltable.Definition, tables sql.Catalog) (columns []pgcatalog.Column) {
+	for i, c := range r.outputsOf(d.Select, tables) {
 		if i < len(d.Columns) {
 			c.Name = d.Columns[i].Name
 		}

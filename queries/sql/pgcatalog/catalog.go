@@ -35,11 +35,12 @@ type Entry struct {
 
 // Details describe a relation. They may take a sample of its records.
 type Details struct {
-	Columns    []Column
-	Key        []int  // indexes of Columns
-	Rows       int64  // an estimate
-	Definition string // of a view
-	Writable   bool   // the client may insert rows
+	Columns  []Column
+	Key      []int // indexes of Columns
+	Rows     int64 // an estimate
+	Writable bool  // the client may insert rows
+	// Definition returns a SELECT with the columns and the rows of a view, or "" if there is none. It is nil for a table.
+	Definition func() string
 }
 
 // Column is a column of a relation.

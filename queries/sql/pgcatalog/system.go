@@ -145,7 +145,10 @@ func listing(kind Kind, prefix string) func(*builder, *relation) {
 }
 
 func (r *relation) definition() any {
-	text := strings.TrimRight(r.details().Definition, "; \t\r\n")
+	if r.details().Definition == nil {
+		return nil
+	}
+	text := r.details().Definition()
 	return when(text != "", " "+text+";") // tools cut off the semicolon that Postgres adds
 }
 
