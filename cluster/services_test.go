@@ -151,6 +151,26 @@ func TestTurns(t *testing.T) {
 	}
 }
 
+// TestDeleteTopicByID repeats a deletion after the topic has been created again, as a delayed command would.
+func TestDeleteTopicByID(t *testing.T) {
+	t.Parallel()
+	r, ctx := start(t, Config{Dir: t.TempDir()}), within(t, 60*time.Second)
+	first, err := r.CreateTopic(ctx, "t", 1)
+	if err == nil {
+		err = r.DeleteTopicByID(ctx, first.ID)
+	}
+	if _, exists := r.Topic("t"); err != nil || exists {
+		t.Fatalf("the topic exists: %t, %v", exists, err)
+	}
+	if _, err := r.CreateTopic(ctx, "t", 1); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := r.shards.meta().call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopicByID(b, first.ID) })
+	if _, exists := r.Topic("t"); err != nil || answer.Code != proposal.NoTopic || !exists {
+		t.Errorf("the new topic exists: %t; the answer is %v, %v", exists, answer.Code, err)
+	}
+}
+
 // TestTopicChangesAreFinished: the next start finishes a creation or deletion that a crash has interrupted between
 // the topic table and the data shards.
 func TestTopicChangesAreFinished(t *testing.T) {

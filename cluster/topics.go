@@ -71,6 +71,15 @@ func (t *Topics) Topic(name string) (bus.Topic, bool) {
 	return busTopic(found), true
 }
 
+// TopicByID returns a topic by its ID.
+func (t *Topics) TopicByID(id uint64) (bus.Topic, bool) {
+	found := t.shards.meta().store.TopicByID(id)
+	if found == nil {
+		return bus.Topic{}, false
+	}
+	return busTopic(found), true
+}
+
 func busTopic(t *state.Topic) bus.Topic {
 	return bus.Topic{
 		ID: t.ID, Name: t.Name, Partitions: int32(len(t.Shards)), Internal: t.Internal, CreatedMs: t.CreatedMs,
@@ -326,8 +335,32 @@ func (t *Topics) DeleteTopic(ctx context.Context, name string) error {
 	})
 }
 
+// DeleteTopicByID is like DeleteTopic for a topic that this node knows. It never deletes a later topic of that name.
+func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
+	topic, found := t.TopicByID(id)
+	switch {
+	case !found:
+		return fault.New(fault.NotFound, "unknown_topic", "There is no topic with the ID %d", id)
+	case topic.Owned:
+		return bus.OwnedError(topic.Name, bus.NoDeletion)
+	}
+	if err := t.commands.everywhere(ctx, proposal.KindDeleteTopicByID); err != nil {
+		return fmt.Errorf("delete topic %q: %w", topic.Name, err)
+	}
+	return t.deleteWith(ctx, topic.Name, func(*state.Topic) error { return nil }, func(dst []byte) []byte {
+		return proposal.EncodeDeleteTopicByID(dst, id)
+	})
+}
+
 // delete deletes a topic unless check returns an error for it.
 func (t *Topics) delete(ctx context.Context, name string, check func(*state.Topic) error) error {
+	return t.deleteWith(ctx, name, check, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
+}
+
+// deleteWith is like delete, with the command that encode appends.
+func (t *Topics) deleteWith(
+	ctx context.Context, name string, check func(*state.Topic) error, encode func([]byte) []byte,
+) error {
 	if err := t.shared.changes.lock(ctx, allChanges); err != nil {
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
@@ -339,9 +372,7 @@ func (t *Topics) delete(ctx context.Context, name string, check func(*state.Topi
 	if err != nil {
 		return err
 	}
-	answer, err := t.router.call(ctx, t.shards.meta(), len(name)+16, func(dst []byte) []byte {
-		return proposal.EncodeDeleteTopic(dst, name)
-	})
+	answer, err := t.router.call(ctx, t.shards.meta(), len(name)+32, encode)
 	if err != nil {
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}

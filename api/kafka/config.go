@@ -24,7 +24,10 @@ type Topics interface {
 	CreateHashedTopic(ctx context.Context, name string, partitions int32, hash bus.KeyHash) (bus.Topic, error)
 	GrowTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
 	DeleteTopic(ctx context.Context, name string) error
+	// DeleteTopicByID is like DeleteTopic, but never deletes a later topic of the same name.
+	DeleteTopicByID(ctx context.Context, id uint64) error
 	Topic(name string) (bus.Topic, bool)
+	TopicByID(id uint64) (bus.Topic, bool)
 	ListTopics() []bus.Topic
 	Partition(topic string, p int32) (bus.Partition, error)
 	Locate(topic string, p int32) (bus.Location, bool)
@@ -66,6 +69,8 @@ type Cluster interface {
 	ID() uint64
 	// PublicID returns the ID of the cluster. ok is false while a starting node does not know it yet.
 	PublicID() (id string, ok bool)
+	// After05 reports whether all members are known to have a release after 0.5.
+	After05(ctx context.Context) bool
 	Shards() []bus.Shard
 	Members() []bus.Member // none for a lone node
 	// Lone reports whether this node runs without a cluster.

@@ -25,8 +25,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	for _, b := range r.server.brokers.all() {
 		answer.Brokers = append(answer.Brokers, kmsg.MetadataResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
 	}
-	leaders := r.server.brokers.leaders()
-	replicas := r.server.brokers.replicas(leaders)
+	describe := r.topicDescriber(ctx)
 	if q.Topics == nil || q.Version == 0 && len(q.Topics) == 0 {
 		for _, t := range r.server.config.Node.ListTopics() {
 			if !r.sees(t.Name) {
@@ -35,35 +34,60 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 			if err := r.chargePartitions(t); err != nil {
 				return nil, err
 			}
-			answer.Topics = append(answer.Topics, r.describeTopic(t, leaders, replicas))
+			answer.Topics = append(answer.Topics, describe(t))
 		}
 		return answer, nil
 	}
-	named := make(map[string]bool)
+	names, ids := make(map[string]bool), make(map[topicID]bool)
 	for _, asked := range q.Topics {
-		if asked.Topic == nil { // by an ID, which topics do not have here
-			answer.Topics = append(answer.Topics, kmsg.MetadataResponseTopic{
-				TopicID: asked.TopicID, ErrorCode: kerr.UnknownTopicID.Code, AuthorizedOperations: math.MinInt32,
-			})
+		var t bus.Topic
+		var err error
+		failed := kmsg.NewMetadataResponseTopic()
+		switch {
+		case asked.Topic == nil && q.Version < 12: // versions 10 and 11 have the field, but Kafka does not support it
+			failed.TopicID, err = asked.TopicID, refuse(kerr.InvalidRequest.Code, "Topic IDs need version 12")
+		case asked.Topic == nil || asked.TopicID != topicID{} && q.Version >= 12: // Java's client adds an empty name
+			if ids[asked.TopicID] {
+				continue
+			}
+			ids[asked.TopicID], failed.TopicID = true, asked.TopicID
+			t, err = r.findTopicByID(ctx, asked.TopicID)
+		case names[*asked.Topic]:
 			continue
+		default:
+			names[*asked.Topic], failed.Topic = true, asked.Topic
+			t, err = r.findTopic(ctx, *asked.Topic, q.Version < 4 || q.AllowAutoTopicCreation)
 		}
-		if named[*asked.Topic] {
-			continue
-		}
-		named[*asked.Topic] = true
-		t, err := r.findTopic(ctx, *asked.Topic, q.Version < 4 || q.AllowAutoTopicCreation)
 		if err != nil {
-			answer.Topics = append(answer.Topics, kmsg.MetadataResponseTopic{
-				Topic: asked.Topic, ErrorCode: codeOf(err), AuthorizedOperations: math.MinInt32,
-			})
+			failed.ErrorCode = codeOf(err)
+			answer.Topics = append(answer.Topics, failed)
 			continue
 		}
 		if err := r.chargePartitions(t); err != nil {
 			return nil, err
 		}
-		answer.Topics = append(answer.Topics, r.describeTopic(t, leaders, replicas))
+		answer.Topics = append(answer.Topics, describe(t))
 	}
 	return answer, nil
+}
+
+// topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
+func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.MetadataResponseTopic {
+	const firstWithIDs = 10
+	announce, known := func(bus.Topic) topicID { return topicID{} }, true
+	if r.version >= firstWithIDs {
+		announce, known = r.server.ids.announcer(ctx)
+	}
+	leaders := r.server.brokers.leaders()
+	replicas := r.server.brokers.replicas(leaders)
+	return func(t bus.Topic) kmsg.MetadataResponseTopic {
+		out := r.describeTopic(t, leaders, replicas)
+		out.TopicID = announce(t)
+		if !known { // clients ask again
+			out.ErrorCode, out.Partitions = kerr.LeaderNotAvailable.Code, nil
+		}
+		return out
+	}
 }
 
 // chargePartitions reserves the memory for a topic with all its partitions in the response.

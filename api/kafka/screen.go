@@ -131,5 +131,11 @@ func topicOf(entry reflect.Value, list string) reflect.Value {
 			return reflect.Indirect(entry.FieldByName("ResourceName"))
 		}
 	}
-	return reflect.Indirect(entry.FieldByName("Topic"))
+	name := reflect.Indirect(entry.FieldByName("Topic"))
+	if name.IsValid() && name.IsZero() {
+		if id := entry.FieldByName("TopicID"); id.IsValid() && !id.IsZero() { // see findTopicByID
+			return reflect.Value{}
+		}
+	}
+	return name
 }

@@ -21,6 +21,7 @@ type Server struct {
 	limits     Limits
 	calls      map[kmsg.Key]*served // by key
 	brokers    brokers
+	ids        *topicIDs
 	groups     *coordinator.Groups
 	groupStore *groupStore
 	chunks     sync.Pool // of *chunk
@@ -42,6 +43,7 @@ func New(c Config) *Server {
 		seed:      maphash.MakeSeed(),
 		calls:     make(map[kmsg.Key]*served),
 		brokers:   brokers{cluster: c.Node, address: c.Address},
+		ids:       &topicIDs{node: c.Node},
 	}
 	s.settings = topicSettings(c.Limits)
 	for _, c := range calls() {

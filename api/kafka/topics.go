@@ -41,12 +41,16 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 	ctx, cancel := r.deadline(q.TimeoutMillis)
 	defer cancel()
 	answer := kmsg.NewPtrCreateTopicsResponse()
+	announce, _ := r.server.ids.announcer(ctx)
 	for i := range q.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
-		partitions, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
+		created, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
 		out.Topic, out.ErrorCode, out.ErrorMessage = q.Topics[i].Topic, codeOf(err), messageOf(err)
 		if err == nil {
-			out.NumPartitions, out.ReplicationFactor = partitions, int16(r.server.replicationFactor())
+			out.NumPartitions, out.ReplicationFactor = created.Partitions, int16(r.server.replicationFactor())
+		}
+		if err == nil && !q.ValidateOnly {
+			out.TopicID = announce(created)
 		}
 		if err := r.chargeSettings(values); err != nil {
 			return nil, err
@@ -61,13 +65,13 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 	return answer, nil
 }
 
-// createTopic creates a topic, or only checks that it could. It returns the number of its partitions and its settings.
+// createTopic creates a topic, or only checks that it could. It returns the topic and its settings.
 func (r *call) createTopic(
 	ctx context.Context, asked *kmsg.CreateTopicsRequestTopic, validateOnly bool,
-) (int32, []described, error) {
+) (bus.Topic, []described, error) {
 	partitions, err := r.checkNewTopic(ctx, asked)
 	if err != nil {
-		return 0, nil, err
+		return bus.Topic{}, nil, err
 	}
 	var changes []change
 	for _, c := range asked.Configs {
@@ -76,17 +80,17 @@ func (r *call) createTopic(
 	own := bus.TopicSettings{Named: make(bus.NamedSettings)}
 	warnings, err := r.server.edit(&own, changes)
 	if err != nil {
-		return 0, nil, err
+		return bus.Topic{}, nil, err
 	}
-	created := bus.Topic{Packs: true}
+	created := bus.Topic{Partitions: partitions, Packs: true}
 	if !validateOnly {
 		if created, err = r.server.config.Node.CreateTopicWith(ctx, asked.Topic, partitions, keyHash, own); err != nil {
-			return 0, nil, err
+			return bus.Topic{}, nil, err
 		}
 		r.server.warnAbout(asked.Topic, warnings)
 	}
 	values, err := r.server.describeSettings(own, created.Packs)
-	return partitions, values, err
+	return created, values, err
 }
 
 // checkNewTopic returns the number of partitions of a topic to be created.
@@ -121,16 +125,62 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 	ctx, cancel := r.deadline(q.TimeoutMillis)
 	defer cancel()
 	answer := kmsg.NewPtrDeleteTopicsResponse()
-	for _, name := range q.TopicNames {
-		err := r.mayChange(ctx, name)
-		if err == nil {
-			err = r.server.config.Node.DeleteTopic(ctx, name)
+	topics := q.Topics
+	for _, name := range q.TopicNames { // before version 6
+		topics = append(topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	}
+	entries := make(map[topicID]int) // that have only this ID
+	for _, asked := range topics {
+		if asked.Topic == nil {
+			entries[asked.TopicID]++
 		}
-		answer.Topics = append(answer.Topics, kmsg.DeleteTopicsResponseTopic{
-			Topic: &name, ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
-		})
+	}
+	announce, _ := r.server.ids.announcer(ctx)
+	for _, asked := range topics {
+		out := kmsg.DeleteTopicsResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}
+		var err error
+		switch hasName, hasID := asked.Topic != nil, asked.TopicID != (topicID{}); {
+		case hasName == hasID:
+			err = refuse(kerr.InvalidRequest.Code, "Give either the name or the ID of a topic")
+		case hasName:
+			var deleted bus.Topic
+			if deleted, err = r.deleteNamed(ctx, *asked.Topic); err == nil {
+				out.TopicID = announce(deleted)
+			}
+		case entries[asked.TopicID] == 0: // it has been refused as a duplicate
+			continue
+		case entries[asked.TopicID] > 1:
+			entries[asked.TopicID] = 0
+			err = refuse(kerr.InvalidRequest.Code, "The request has this topic ID more than once")
+		default:
+			out.Topic, err = r.deleteByID(ctx, asked.TopicID)
+		}
+		out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
+		answer.Topics = append(answer.Topics, out)
 	}
 	return answer, nil
+}
+
+// deleteNamed deletes the topic with a name, and returns it.
+func (r *call) deleteNamed(ctx context.Context, name string) (bus.Topic, error) {
+	if err := r.mayChange(ctx, name); err != nil {
+		return bus.Topic{}, err
+	}
+	t, _ := r.server.config.Node.Topic(name)
+	return t, r.server.config.Node.DeleteTopic(ctx, name)
+}
+
+// deleteByID deletes the topic with an ID. name is nil if there is none, or if the token does not cover it.
+func (r *call) deleteByID(ctx context.Context, id topicID) (name *string, err error) {
+	t, err := r.findTopicByID(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	err = r.server.config.Node.DeleteTopicByID(ctx, t.ID)
+	if fault.KindOf(err) == fault.NotFound {
+		return nil, errNoTopicID()
+	}
+	return &t.Name, err
 }
 
 // mayChange returns an error if the client cannot change a topic. Otherwise this node now has all changes of topics

@@ -199,7 +199,11 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		}
 	case proposal.KindDeleteTopic:
 		if name := r.String(); r.Err == nil {
-			code, body = a.deleteTopic(name)
+			code, body = a.deleteTopic(a.store.state.Topic(name))
+		}
+	case proposal.KindDeleteTopicByID:
+		if id := r.Uint(); r.Err == nil {
+			code, body = a.deleteTopic(a.store.state.TopicByID(id))
 		}
 	case proposal.KindOpen:
 		if ids := proposal.DecodeOpen(r); r.Err == nil {

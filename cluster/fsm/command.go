@@ -215,12 +215,11 @@ func (a *applier) growTopic(t state.Topic) (proposal.Code, []byte) {
 }
 
 // deleteTopic deletes a topic and returns its ID.
-func (a *applier) deleteTopic(name string) (proposal.Code, []byte) {
-	have := a.store.state.Topic(name)
+func (a *applier) deleteTopic(have *state.Topic) (proposal.Code, []byte) {
 	if have == nil {
 		return proposal.NoTopic, nil
 	}
-	a.do(state.DeleteTopic{Name: name})
+	a.do(state.DeleteTopic{Name: have.Name})
 	return proposal.OK, wire.AppendUint(nil, have.ID)
 }
 

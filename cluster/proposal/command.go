@@ -88,8 +88,10 @@ const (
 	// KindAfter05 is never proposed. A node that supports it has a release after 0.5.
 	KindAfter05 Kind = 42
 
+	KindDeleteTopicByID Kind = 43 // topic ID
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindAfter05
+	LastKind = KindDeleteTopicByID
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -433,6 +435,12 @@ func DecodeCreateTopic(r *wire.Reader) state.Topic {
 func EncodeDeleteTopic(dst []byte, name string) []byte {
 	start := len(dst)
 	return end(wire.AppendBytes(begin(dst, KindDeleteTopic), name), start)
+}
+
+// EncodeDeleteTopicByID is like EncodeDeleteTopic, but the command has no effect on a later topic of the same name.
+func EncodeDeleteTopicByID(dst []byte, topic uint64) []byte {
+	start := len(dst)
+	return end(wire.AppendUint(begin(dst, KindDeleteTopicByID), topic), start)
 }
 
 // EncodeOpen appends a command that opens partitions in the shard that stores them.

@@ -96,6 +96,7 @@ func TestFormat(t *testing.T) {
 			"030a000000066f7264657273020102", func(r *wire.Reader) any { return DecodeCreateTopic(r) },
 			state.Topic{Name: "orders", KeyHash: 1, Shards: []uint64{2}},
 		},
+		{"delete topic by ID", EncodeDeleteTopicByID(nil, 7), "2b0100000007", nil, nil},
 		{"delete topic", EncodeDeleteTopic(nil, "orders"), "0407000000066f7264657273", nil, nil},
 		{
 			"open", EncodeOpen(nil, 300, []int32{0, 1}), "0505000000ac02020001",

@@ -218,5 +218,7 @@ func (k *kafkaTrial) deletions() {
 		Topic: trialTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}},
 	}}})
 	k.tryAny(fetchRequest(trialTopic, 0))
-	k.try(&kmsg.DeleteTopicsRequest{TimeoutMillis: 60_000, TopicNames: []string{trialTopic, "table"}})
+	k.try(&kmsg.DeleteTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.DeleteTopicsRequestTopic{
+		{Topic: new(trialTopic)}, {Topic: new("table")},
+	}})
 }

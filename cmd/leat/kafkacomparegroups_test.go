@@ -219,7 +219,8 @@ func compareCommits(c *conversation, group, topic string) {
 	c.note("a topic that does not exist", outsider.commit(c.name("missing"), 0, 1, ""), c.offsets(group, c.name("missing"), 0))
 	c.note("a group that only has offsets", c.groupState(group), c.listedGroup(group, kmsg.ListGroupsRequest{}))
 	c.differs("leader epoch", "the epoch of a commit", c.fetchOffsets(group, topic, 1).Topics[0].Partitions[0].LeaderEpoch)
-	c.send(&kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, TimeoutMillis: 60_000})
+	c.send(&kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}},
+		TimeoutMillis: 60_000})
 	testenv.Eventually(c.t, "the offsets go with their topic", func() bool { return c.offsets(group, "") == "NONE []" })
 }
 

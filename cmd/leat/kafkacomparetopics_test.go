@@ -17,6 +17,7 @@ func topicScenarios() []scenario {
 		{"create topics", compareCreateTopics},
 		{"add partitions", compareCreatePartitions},
 		{"delete topics", compareDeleteTopics},
+		{"topic IDs", compareTopicIDs},
 		{"delete records", compareDeleteRecords},
 	}
 }
@@ -51,7 +52,7 @@ func compareMetadata(c *conversation) {
 	c.note("the brokers", len(a.Brokers), fmt.Sprint(a.Brokers[0].Host, ":", a.Brokers[0].Port) == c.address)
 	c.note("the cluster", a.ControllerID == self, a.ClusterID != nil)
 	c.note("the topic", errorName(a.Topics[0].ErrorCode), a.Topics[0].IsInternal, len(a.Topics[0].Partitions))
-	c.differs("topic IDs", "it has an ID", a.Topics[0].TopicID != [16]byte{})
+	c.note("it has an ID", a.Topics[0].TopicID != [16]byte{})
 	for _, p := range a.Topics[0].Partitions {
 		only := []int32{self}
 		c.note("a partition", errorName(p.ErrorCode), p.Leader == self, slices.Equal(p.Replicas, only),
@@ -143,6 +144,30 @@ func compareDeleteTopics(c *conversation) {
 	c.note("its metadata", c.describeTopic(topic))
 	c.topic("t", 1)
 	c.note("a new topic of that name", c.describeTopic(topic), c.produce(topic, batchOf("b")))
+}
+
+func compareTopicIDs(c *conversation) {
+	topic := c.name("t")
+	id := c.createTopics(topicToCreate(topic, 1))[0].TopicID
+	c.awaitPartitions(topic, 1)
+	c.note("the ID of a new topic", id != [16]byte{}, c.metadata(false, topic).Topics[0].TopicID == id)
+	byID := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: id}}}
+	found := c.send(byID).(*kmsg.MetadataResponse).Topics[0]
+	c.note("its metadata", errorName(found.ErrorCode), *found.Topic == topic, found.TopicID == id, len(found.Partitions))
+	remove := func(topics ...kmsg.DeleteTopicsRequestTopic) (outcomes []string) {
+		request := kmsg.NewPtrDeleteTopicsRequest()
+		request.Topics = topics
+		for _, t := range c.send(request).(*kmsg.DeleteTopicsResponse).Topics {
+			outcomes = append(outcomes, fmt.Sprint(errorName(t.ErrorCode), " ", t.Topic != nil, " ", t.TopicID == id))
+		}
+		return outcomes
+	}
+	only := kmsg.DeleteTopicsRequestTopic{TopicID: id}
+	c.note("delete by name and ID", remove(kmsg.DeleteTopicsRequestTopic{Topic: &topic, TopicID: id}))
+	c.note("delete by neither", remove(kmsg.DeleteTopicsRequestTopic{}))
+	c.note("delete an ID twice", remove(only, only))
+	c.note("delete by ID", remove(only))
+	c.note("the same again", remove(only))
 }
 
 // deleteRecords returns the error of DeleteRecords and the new start of the partition, such as "NONE 3".

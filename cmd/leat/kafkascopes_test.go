@@ -60,7 +60,7 @@ func twins() []twin {
 		twinOf("POST", "/broker/delete-before", `{"topic":"shop.t","partition":0,"before_offset":0}`,
 			&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: make([]kmsg.DeleteRecordsRequestTopicPartition, 1)}}},
 			func(a *kmsg.DeleteRecordsResponse) int16 { return a.Topics[0].Partitions[0].ErrorCode }),
-		twinOf("DELETE", path, "", &kmsg.DeleteTopicsRequest{TopicNames: []string{topic}},
+		twinOf("DELETE", path, "", &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new(topic)}}},
 			func(a *kmsg.DeleteTopicsResponse) int16 { return a.Topics[0].ErrorCode }),
 	}
 }

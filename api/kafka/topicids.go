@@ -1,0 +1,93 @@
+package kafka
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"leat/log/bus"
+)
+
+// topicID is the UUID of a topic (KIP-516). The zero value means that there is none.
+//
+// It is computed from replicated data, so it is not stored, and the computation must never change. The last eight bytes
+// are the number of the topic, which a cluster never reuses. The first eight are a hash that tells the topic from those
+// with the same number in other clusters. That includes a cluster that is restored from a backup, where the same
+// offsets may come to hold other records.
+type topicID = [16]byte
+
+// idOf returns the ID of a topic in the cluster with the given public ID.
+func idOf(cluster string, t bus.Topic) (id topicID) {
+	binary.BigEndian.PutUint64(id[:8], uint64(t.CreatedMs)) // all clusters from before release 0.5 have one public ID
+	binary.BigEndian.PutUint64(id[8:], t.ID)
+	sum := sha256.Sum256(append(id[:], cluster...))
+	copy(id[:8], sum[:])
+	id[0] &= 0x7f // in base64 the ID must not begin with a hyphen, which tools would take for an option
+	return id
+}
+
+// upgradeTimeout limits the wait for the cluster to record that all of its nodes have topic IDs.
+const upgradeTimeout = time.Second
+
+// topicIDs translates between topics and their IDs. It is safe for concurrent use.
+type topicIDs struct {
+	node     Node
+	upgraded atomic.Bool // all nodes have topic IDs
+}
+
+// announcer returns the function that gives the ID that clients are told for a topic. known is false while a starting
+// node cannot compute IDs yet.
+//
+// All IDs are zero as long as the cluster may have a node of release 0.5, which answers with zero. A client that has
+// seen an ID would ignore the metadata from such a node.
+func (ids *topicIDs) announcer(ctx context.Context) (announce func(bus.Topic) topicID, known bool) {
+	cluster, known := ids.node.PublicID()
+	if !known || !ids.isUpgraded(ctx) {
+		return func(bus.Topic) topicID { return topicID{} }, known
+	}
+	return func(t bus.Topic) topicID { return idOf(cluster, t) }, true
+}
+
+func (ids *topicIDs) isUpgraded(ctx context.Context) bool {
+	if ids.upgraded.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
+	defer cancel()
+	if ids.node.After05(ctx) {
+		ids.upgraded.Store(true)
+	}
+	return ids.upgraded.Load()
+}
+
+// find returns the topic with an ID, if this node knows it.
+func (ids *topicIDs) find(id topicID) (bus.Topic, bool) {
+	cluster, known := ids.node.PublicID()
+	t, found := ids.node.TopicByID(binary.BigEndian.Uint64(id[8:]))
+	return t, known && found && !t.Internal && idOf(cluster, t) == id
+}
+
+func errNoTopicID() error { return refuse(kerr.UnknownTopicID.Code, "There is no topic with this ID") }
+
+// findTopicByID returns the topic with an ID if the token has the scope of the call for it. Handlers have to resolve
+// IDs with it, because handle masks only names. No error has the name of the topic.
+func (r *call) findTopicByID(ctx context.Context, id topicID) (bus.Topic, error) {
+	t, found := r.server.ids.find(id)
+	if !found {
+		if err := r.server.config.Node.Confirm(ctx, bus.MetaShard); err != nil { // another node may just have created it
+			return bus.Topic{}, err
+		}
+		t, found = r.server.ids.find(id)
+	}
+	switch {
+	case !found:
+		return bus.Topic{}, errNoTopicID()
+	case r.allow(t.Name) != nil:
+		return bus.Topic{}, refuse(kerr.TopicAuthorizationFailed.Code, "The token does not cover the topic with this ID")
+	}
+	return t, nil
+}
