@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
 
 	"leat/api/access"
@@ -87,7 +88,8 @@ type metricsHandler struct {
 // produceMetrics are histograms of the durations of produce requests. They are safe for concurrent use.
 type produceMetrics struct{ queue, parse, commit, total prometheus.Histogram }
 
-// newMetrics creates and registers the request counter and the histograms of produce requests.
+// newMetrics creates and registers the request counter, the histograms of produce requests, and the standard metrics
+// of the Go runtime and the process.
 func newMetrics(all *prometheus.Registry) (requests *prometheus.CounterVec, produce *produceMetrics, err error) {
 	help := make(map[string]string)
 	for _, line := range metricTable() {
@@ -104,7 +106,10 @@ func newMetrics(all *prometheus.Registry) (requests *prometheus.CounterVec, prod
 	}
 	const name = "leat_http_requests_total"
 	requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help[name]}, []string{"route", "status"})
-	for _, c := range []prometheus.Collector{produce.queue, produce.parse, produce.commit, produce.total, requests} {
+	for _, c := range []prometheus.Collector{
+		produce.queue, produce.parse, produce.commit, produce.total, requests,
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	} {
 		if err := all.Register(c); err != nil {
 			return nil, nil, fmt.Errorf("register metrics: %w", err)
 		}
