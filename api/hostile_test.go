@@ -338,13 +338,23 @@ func TestUnknownPathsAndMethods(t *testing.T) {
 	}
 }
 
+// askHealth makes a request on a connection, which then keeps its slot.
+func askHealth(t *testing.T, c net.Conn) {
+	t.Helper()
+	_, _ = io.WriteString(c, "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	if _, err := c.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestTooManyConnections(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(c *Config) { c.Limits.Connections = 2 })
 	a, b := s.dial(), s.dial()
 	defer a.Close()
 	defer b.Close()
-	testenv.Eventually(t, "both are accepted", func() bool { return s.connections.Load() == 2 })
+	askHealth(t, a)
+	askHealth(t, b)
 	c := s.dial()
 	defer c.Close()
 	got, _ := io.ReadAll(c)

@@ -120,9 +120,9 @@ func TestSecuredSilent(t *testing.T) {
 func TestSecuredTooMany(t *testing.T) {
 	t.Parallel()
 	s, roots := serveSecured(t, func(c *Config) { c.Limits.Connections = 1 })
-	a := s.dial()
+	a := tls.Client(s.dial(), &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"})
 	defer a.Close()
-	testenv.Eventually(t, "it is accepted", func() bool { return s.connections.Load() == 1 })
+	askHealth(t, a)
 	// It is answered without being asked, which an HTTP client may not wait for.
 	c, err := tls.Dial("tcp", s.address, &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"})
 	if err != nil {

@@ -4,8 +4,10 @@
 package gate
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"leat/api/access"
 	"leat/internal/fault"
@@ -13,7 +15,7 @@ import (
 
 // Gate has what the servers of all protocols share. It is safe for concurrent use.
 type Gate struct {
-	Connections *Budget // counts the connections of all listeners, which share the file descriptors of the process
+	Connections *Connections
 	Requests    *Budget // for requests that are being received or processed
 	Responses   *Budget // for responses that are being built, or that clients have not read yet
 
@@ -24,16 +26,17 @@ type Gate struct {
 	hangups     hangups
 }
 
-// Limits are the sizes of the budgets of a Gate.
+// Limits are the limits of a Gate.
 type Limits struct {
 	Connections                 int
 	RequestBytes, ResponseBytes int64
+	LoginTimeout                time.Duration // from accepting a connection to the login of its client; 0 = 9 s
 }
 
 // New returns a gate. If there are no tokens, every client may do everything.
 func New(tokens access.Tokens, l Limits) *Gate {
 	g := &Gate{
-		Connections: NewBudget(int64(l.Connections)),
+		Connections: NewConnections(l.Connections, cmp.Or(l.LoginTimeout, loginTimeout)),
 		Requests:    NewBudget(l.RequestBytes), Responses: NewBudget(l.ResponseBytes),
 	}
 	g.credentials.Store(newCredentials(tokens))

@@ -22,7 +22,11 @@ const (
 // one goroutine may call Admit; the other methods are safe for concurrent use.
 type Listener[C comparable] struct {
 	net.Listener
-	budget *Budget // of connections
+	// Farewell returns the last message for an anonymous connection whose slot goes to a new one, or nil if there is
+	// none. It is written to the socket, below TLS. Any goroutine may call it. It is set before Admit, or is nil.
+	Farewell func(C) []byte
+
+	slots  *Connections
 	logger *slog.Logger
 	closed chan struct{}
 	once   sync.Once
@@ -31,22 +35,23 @@ type Listener[C comparable] struct {
 	logged  time.Time // of that line
 
 	mu    sync.Mutex
-	open  map[C]struct{}
+	open  map[C]*Slot
 	empty *sync.Cond
 }
 
-// Listen returns a Listener that takes 1 from the budget for each open connection.
-func Listen[C comparable](inner net.Listener, budget *Budget, logger *slog.Logger) *Listener[C] {
+// Listen returns a Listener that takes a slot for each open connection.
+func Listen[C comparable](inner net.Listener, slots *Connections, logger *slog.Logger) *Listener[C] {
 	l := &Listener[C]{
-		Listener: inner, budget: budget, logger: logger, closed: make(chan struct{}), open: make(map[C]struct{}),
+		Listener: inner, slots: slots, logger: logger, closed: make(chan struct{}), open: make(map[C]*Slot),
 	}
 	l.empty = sync.NewCond(&l.mu)
 	return l
 }
 
-// Admit waits for a connection, wraps it, and tracks it until Remove is called. It passes connections over the limit to
-// refuse, which closes them. It fails only when the listener is closed.
-func (l *Listener[C]) Admit(wrap func(net.Conn) C, refuse func(C)) (none C, err error) {
+// Admit waits for a connection, wraps it, and tracks it until Remove is called. The protocol has to report the
+// client's login to the slot. Admit passes connections that get no slot to refuse, which closes them. It fails only
+// when the listener is closed.
+func (l *Listener[C]) Admit(wrap func(net.Conn, *Slot) C, refuse func(C)) (none C, err error) {
 	for {
 		inner, err := l.Accept()
 		switch {
@@ -62,8 +67,18 @@ func (l *Listener[C]) Admit(wrap func(net.Conn) C, refuse func(C)) (none C, err 
 				return none, net.ErrClosed
 			}
 		}
-		c := wrap(inner)
-		if l.Add(c) {
+		slot := &Slot{all: l.slots, socket: inner}
+		c := wrap(inner, slot)
+		slot.farewell = func() []byte {
+			if l.Farewell == nil {
+				return nil
+			}
+			return l.Farewell(c)
+		}
+		if l.slots.take(slot) {
+			l.mu.Lock()
+			l.open[c] = slot
+			l.mu.Unlock()
 			return c, nil
 		}
 		l.logRefusal(nil)
@@ -74,7 +89,7 @@ func (l *Listener[C]) Admit(wrap func(net.Conn) C, refuse func(C)) (none C, err 
 func (l *Listener[C]) logRefusal(err error) {
 	l.refused++
 	if now := time.Now(); now.Sub(l.logged) >= refusedEvery {
-		l.logger.Warn("client connections were refused", "count", l.refused, "limit", l.budget.limit, "error", err)
+		l.logger.Warn("client connections were refused", "count", l.refused, "limit", l.slots.limit, "error", err)
 		l.refused, l.logged = 0, now
 	}
 }
@@ -85,24 +100,13 @@ func (l *Listener[C]) Close() error {
 	return l.Listener.Close()
 }
 
-// Add tracks a connection. It returns false if the limit is reached.
-func (l *Listener[C]) Add(c C) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.budget.Take(1) {
-		return false
-	}
-	l.open[c] = struct{}{}
-	return true
-}
-
 // Remove forgets a connection that has been closed.
 func (l *Listener[C]) Remove(c C) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, open := l.open[c]; open {
+	if slot, open := l.open[c]; open {
 		delete(l.open, c)
-		l.budget.Give(1)
+		slot.release()
 	}
 	if len(l.open) == 0 {
 		l.empty.Broadcast()

@@ -36,7 +36,8 @@ type conn struct {
 
 	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
 	login       login
-	buffer      []byte // for small requests
+	slot        *gate.Slot // nil once the client has logged in
+	buffer      []byte     // for small requests
 }
 
 // errClose closes the connection without a log line of its own.

@@ -7,10 +7,12 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/api/access"
 	"leat/api/gate"
 	"leat/api/kafka/recordbatch"
 	"leat/internal/testenv"
@@ -196,4 +198,37 @@ func TestPanic(t *testing.T) {
 		t.Errorf("the log has %v", lines)
 	}
 	g.dial(t, "boss").must(produceOf(1))
+}
+
+func TestLoginTimeout(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, func(s *Server) { s.config.Gate.Connections = gate.NewConnections(rigConnections, testenv.LoginTimeout) })
+	known := g.dial(t, "boss")
+	testenv.AwaitDisconnects(t, g.address, map[string]testenv.Stall{
+		"silent":          {},
+		"endless request": {First: "\x00\x00\x10\x00", Again: "\x00"},
+		"only versions":   {Again: string(frame(&kmsg.ApiVersionsRequest{}))},
+		"only handshakes": {Again: string(frame(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: plain}))},
+	})
+	known.must(produceOf(1))
+}
+
+// TestSilentClientWithoutTokens: a client that needs no login may wait long before its first request. Until then, it
+// gives way to other clients.
+func TestSilentClientWithoutTokens(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, func(s *Server) {
+		s.config.Gate = gate.New(access.Tokens{}, gate.Limits{
+			Connections: 3, RequestBytes: rigBudget, ResponseBytes: rigBudget, LoginTimeout: time.Nanosecond,
+		})
+	})
+	testenv.Eventually(t, "no client is connected", func() bool { return g.config.Gate.Connections.Used() == 0 })
+	first, second := g.dial(t, ""), g.dial(t, "")
+	for range 2 {
+		g.dial(t, "").must(produceOf(1))
+	}
+	second.must(produceOf(1))
+	if !first.ended() {
+		t.Error("the oldest silent connection is still open")
+	}
 }

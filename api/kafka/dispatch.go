@@ -38,6 +38,8 @@ func (r *call) read(size int) error {
 			size, r.server.limits.RequestBytes)
 	case size > smallRequest && !loggedIn:
 		return access.Unauthorized()
+	case size > smallRequest && !r.keepSlot(): // an anonymous connection must not wait for memory
+		return errClose
 	}
 	in, err := r.receive(size)
 	if err != nil {
@@ -59,6 +61,8 @@ func (r *call) read(size int) error {
 	switch {
 	case !header.Ok():
 		return errors.New("the header is cut short")
+	case loggedIn && !r.keepSlot(): // without tokens, the first request counts as the login
+		return errClose
 	case !loggedIn && (r.served == nil || !r.served.public):
 		return access.Unauthorized() // Kafka also closes the connection; clients report that they have to log in
 	case r.served == nil:

@@ -21,6 +21,14 @@ type login struct {
 	token  access.Digest // zero until the client has sent a password
 }
 
+// keepSlot tells the gate that the client has logged in. It returns false if that was too late.
+func (c *conn) keepSlot() bool {
+	if c.slot != nil && c.slot.LogIn() {
+		c.slot = nil
+	}
+	return c.slot == nil
+}
+
 // logIn logs the client in with what it sent: an identity to act for, a user and a password, separated by zeros.
 func (r *call) logIn(text []byte) bool {
 	ok := false
@@ -28,6 +36,7 @@ func (r *call) logIn(text []byte) bool {
 		r.token = sha256.Sum256(parts[2])
 		_, ok = r.server.config.Gate.Credentials().Login(r.token)
 	}
+	ok = ok && r.keepSlot()
 	r.login = login{begun: true, failed: !ok, token: r.token}
 	return ok
 }

@@ -68,11 +68,14 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	running.Go(func() { s.groups.Run(polls) })
 	running.Go(func() { groupUpkeep{s.groupStore, s.groups}.run(polls) })
 
-	wrap := func(accepted net.Conn) *conn {
+	wrap := func(accepted net.Conn, slot *gate.Slot) *conn {
+		if s.config.Gate.Credentials().Open() {
+			slot.WaiveTimeout() // there is no login, and some clients connect long before their first request
+		}
 		if s.config.TLS != nil {
 			accepted = tls.Server(accepted, s.config.TLS)
 		}
-		return &conn{Conn: accepted, server: s, calls: calls, polls: polls}
+		return &conn{Conn: accepted, server: s, slot: slot, calls: calls, polls: polls}
 	}
 	for {
 		c, err := listener.Admit(wrap, func(c *conn) { _ = c.Close() })

@@ -69,8 +69,8 @@ type conn struct {
 	synced   bool // the last message has been answered with ReadyForQuery
 }
 
-// serve answers a client until the connection ends, and closes it.
-func (s *Server) serve(ctx context.Context, socket net.Conn) {
+// serve answers a client until the connection ends, and closes it. keepSlot is gate.Slot.LogIn.
+func (s *Server) serve(ctx context.Context, socket net.Conn, keepSlot func() bool) {
 	c := &conn{Server: s, socket: socket, stream: socket}
 	gate.LimitUnsent(socket, unsentBytes)
 	requests := s.config.Gate.Requests
@@ -86,7 +86,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 		}
 		c.close()
 	}()
-	if err := c.start(); err != nil {
+	if err := c.start(keepSlot); err != nil {
 		c.end(err)
 		return
 	}

@@ -39,7 +39,7 @@ func FuzzMessages(f *testing.F) {
 	exchange := func(ctx context.Context, messages []byte) *bytes.Buffer {
 		pipe, _ := net.Pipe()
 		r := &recorded{Conn: pipe, in: bytes.NewReader(messages)}
-		n.serve(ctx, r)
+		n.serve(ctx, r, func() bool { return true })
 		return &r.out
 	}
 	exchange(f.Context(), slices.Concat(startupMessage(), all[0].messages, all[1].messages))

@@ -51,7 +51,7 @@ func tokensOf(text string) access.Tokens {
 const testBudget = 8 << 20
 
 // start starts a node that runs one scan at a time, and lets two wait for their cursors.
-func start(t testing.TB, tokens string) *node {
+func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	b, listener := querytest.Bus(t, nil), must(net.Listen("tcp", "127.0.0.1:0"))
 	n := &node{bus: b, address: listener.Addr().String(), log: &testenv.Tail{}}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
@@ -65,6 +65,9 @@ func start(t testing.TB, tokens string) *node {
 		Gate:   gate.New(tokensOf(tokens), gate.Limits{Connections: 1000, RequestBytes: testBudget, ResponseBytes: testBudget}),
 		Limits: Limits{SessionBytes: testBudget}, Logger: logger,
 	})
+	for _, change := range prepare {
+		change(n.Server)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = m.Run(ctx) })

@@ -42,9 +42,7 @@ const (
 type cancelKey [8]byte
 
 // start logs the client in, and begins its session.
-func (c *conn) start() error {
-	late := time.AfterFunc(c.config.Limits.Timeout, func() { c.end(errGone) })
-	defer late.Stop()
+func (c *conn) start(keepSlot func() bool) error {
 	body, err := c.negotiate()
 	if err != nil {
 		return err
@@ -56,6 +54,9 @@ func (c *conn) start() error {
 	}
 	if err := c.logIn(); err != nil {
 		return err
+	}
+	if !keepSlot() {
+		return errGone
 	}
 	c.send(&pgproto3.AuthenticationOk{})
 	id := c.lastID.Add(1) & math.MaxInt32

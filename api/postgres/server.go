@@ -31,7 +31,7 @@ type Config struct {
 type Limits struct {
 	MessageBytes int           // of one message, 16 MiB
 	SessionBytes int64         // that all sessions keep between statements, 256 MiB
-	Timeout      time.Duration // for the login, for the rest of a message, and for a client to read on: 1 minute
+	Timeout      time.Duration // for the rest of a message, and for a client to read on: 1 minute
 	Drain        time.Duration // for the last messages at shutdown, 2 s
 }
 
@@ -59,10 +59,17 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	defer running.Wait()
 	serving, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	listener := gate.Listen[net.Conn](inner, s.config.Gate.Connections, s.config.Logger)
+	if s.config.TLS == nil {
+		listener.Farewell = func(net.Conn) []byte { return tooManyClients() }
+	}
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	running.Go(func() { s.watchTokens(serving) })
 	for {
-		socket, err := listener.Admit(func(c net.Conn) net.Conn { return c }, refuse)
+		var slot *gate.Slot
+		socket, err := listener.Admit(func(c net.Conn, its *gate.Slot) net.Conn {
+			slot = its
+			return c
+		}, refuse)
 		if err != nil {
 			stop(sqlstate.Errorf(sqlstate.AdminShutdown, "terminating connection because the node is shutting down"))
 			s.drain(context.WithoutCancel(ctx), listener)
@@ -73,16 +80,20 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 		}
 		running.Go(func() {
 			defer listener.Remove(socket)
-			s.serve(serving, socket)
+			s.serve(serving, socket, slot.LogIn)
 		})
 	}
 }
 
-// refuse does not block, because the message fits into the empty buffer of the socket.
-func refuse(socket net.Conn) {
+func tooManyClients() []byte {
 	full := sqlstate.Errorf(sqlstate.TooManyConnections, "too many clients already")
 	message, _ := errorMessage("FATAL", full).Encode(nil)
-	_, _ = socket.Write(message)
+	return message
+}
+
+// refuse does not block, because the message fits into the empty buffer of the socket.
+func refuse(socket net.Conn) {
+	_, _ = socket.Write(tooManyClients())
 	_ = socket.Close()
 }
 

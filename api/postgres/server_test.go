@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"leat/api/gate"
 	"leat/internal/testenv"
 	"leat/log/bus"
 )
@@ -252,4 +253,20 @@ func TestCursorOverReplacedTable(t *testing.T) {
 	c := connect(t, start(t, "").url(""))
 	const create = `CREATE TABLE t (a text); INSERT INTO t SELECT repeat('x', 5000) FROM generate_series(1, 1000);`
 	c.want(create+`DECLARE c CURSOR FOR TABLE t; DROP TABLE t;`+create+`MOVE ALL c`, "deleted while it was being read")
+}
+
+func TestLoginTimeout(t *testing.T) {
+	t.Parallel()
+	n := start(t, "root", func(s *Server) { s.config.Gate.Connections = gate.NewConnections(10, testenv.LoginTimeout) })
+	known := must(pgconn.Connect(t.Context(), n.url("root")))
+	defer known.Close(t.Context())
+	testenv.AwaitDisconnects(t, n.address, map[string]testenv.Stall{
+		"silent":           {},
+		"endless startup":  {First: "\x00\x00\x10\x00", Again: "\x00"},
+		"no password":      {First: string(startupMessage())},
+		"endless password": {First: string(startupMessage()) + "p\x00\x00\x10\x00", Again: "x"},
+	})
+	if err := known.Ping(t.Context()); err != nil {
+		t.Error(err)
+	}
 }

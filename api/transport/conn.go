@@ -26,6 +26,7 @@ const (
 type conn struct {
 	net.Conn
 	listener *listener
+	login    login
 	state    atomic.Int32
 	held     atomic.Int64              // bytes reserved in the budget of answers until the client has read the response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
@@ -41,7 +42,7 @@ type conn struct {
 // release returns the budget that the last response reserved.
 func (c *conn) release() {
 	if n := c.held.Swap(0); n > 0 {
-		c.listener.answers.Give(n)
+		c.listener.gate.Responses.Give(n)
 	}
 }
 
@@ -54,6 +55,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n == 0 && c.state.Load() == stateIdle && errors.Is(err, os.ErrDeadlineExceeded) {
 		n, err = c.readArrived(p)
+	}
+	if !c.login.done && !c.login.scan(p[:n]) {
+		n, err = 0, io.EOF
 	}
 	if n > 0 {
 		c.state.CompareAndSwap(stateIdle, stateReceiving)

@@ -17,8 +17,7 @@ func TestConnectionKeepsItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		c := &conn{Conn: near, listener: newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)}
-		c.listener.Add(c)
+		c := &conn{Conn: near, listener: newListener(nil, nil, new(gate.Gate), time.Minute, nil), login: login{done: true}}
 		c.state.Store(stateReceiving)
 		start := time.Now()
 		for _, s := range []int{10, 25} {
@@ -47,8 +46,7 @@ func TestArrivedRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		c := &conn{Conn: near, listener: newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)}
-		c.listener.Add(c)
+		c := &conn{Conn: near, listener: newListener(nil, nil, new(gate.Gate), time.Minute, nil), login: login{done: true}}
 		go func() { _, _ = far.Write([]byte("GET")) }()
 		c.listener.drain()
 		time.Sleep(time.Second)

@@ -29,20 +29,34 @@ const (
 // listener accepts client connections for fasthttp. It answers connections over its limit with an error body.
 type listener struct {
 	*gate.Listener[*conn]
+	gate     *gate.Gate
 	tls      *tls.Config   // nil = connections are not encrypted
 	timeout  time.Duration // for the client to read one part of a response
-	answers  *gate.Budget  // budget of the responses that are being written
 	draining atomic.Bool
 	refusing chan struct{} // has an element for every refusal in progress that needs a TLS handshake
 	refusals sync.WaitGroup
 }
 
-func newListener(inner net.Listener, config *tls.Config, limit *gate.Budget, timeout time.Duration,
+func newListener(inner net.Listener, config *tls.Config, g *gate.Gate, timeout time.Duration,
 	logger *slog.Logger) *listener {
-	return &listener{
-		Listener: gate.Listen[*conn](inner, limit, logger), answers: new(gate.Budget), tls: config, timeout: timeout,
+	l := &listener{
+		Listener: gate.Listen[*conn](inner, g.Connections, logger), gate: g, tls: config, timeout: timeout,
 		refusing: make(chan struct{}, 16),
 	}
+	l.Farewell = l.farewell
+	return l
+}
+
+// farewell returns the answer for a connection that loses its slot, unless it is encrypted or has an answer already.
+func (l *listener) farewell(c *conn) []byte {
+	if l.tls != nil || c.state.Load() >= stateHandling {
+		return nil
+	}
+	return tooManyConnections()
+}
+
+func tooManyConnections() []byte {
+	return rawError(503, httperror.Overloaded("The server has reached its limit of connections"))
 }
 
 // Accept waits for a connection. It fails only when the listener is closed.
@@ -54,11 +68,11 @@ func (l *listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-func (l *listener) wrap(inner net.Conn) *conn {
+func (l *listener) wrap(inner net.Conn, slot *gate.Slot) *conn {
 	if l.tls != nil {
 		inner = secure(inner, l.tls)
 	}
-	return &conn{Conn: inner, listener: l}
+	return &conn{Conn: inner, listener: l, login: login{gate: l.gate, slot: slot}}
 }
 
 // drain ends idle connections, and gives clients that are sending a request a short time to complete it.
@@ -105,7 +119,7 @@ func (l *listener) closeAll() {
 func (l *listener) refuse(c net.Conn) {
 	answer := func(grace time.Duration) {
 		_ = c.SetDeadline(time.Now().Add(grace))
-		_, _ = c.Write(rawError(503, httperror.Overloaded("The server has reached its limit of connections")))
+		_, _ = c.Write(tooManyConnections())
 		_ = c.Close()
 	}
 	if l.tls == nil {

@@ -18,7 +18,7 @@ func TestAcceptSurvivesErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := newListener(&shortListener{Listener: inner, failures: 3}, nil, gate.NewBudget(10), time.Second, slog.New(slog.DiscardHandler))
+	l := newListener(&shortListener{Listener: inner, failures: 3}, nil, gate.New(tokens(t, "root"), gate.Limits{Connections: 10}), time.Second, slog.New(slog.DiscardHandler))
 	c, err := net.Dial("tcp", inner.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -47,6 +47,14 @@ func (l *shortListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
+// oneConn is a listener that always accepts the same connection.
+type oneConn struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l oneConn) Accept() (net.Conn, error) { return l.conn, nil }
+
 // timedConn is a connection that remembers its write deadline, and does something before
 // it is set for the first time.
 type timedConn struct {
@@ -69,9 +77,10 @@ func (c *timedConn) SetWriteDeadline(t time.Time) error {
 func TestRevokedAsItWrites(t *testing.T) {
 	t.Parallel()
 	inner := &timedConn{}
-	l := newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)
-	c := &conn{Conn: inner, listener: l}
-	l.Add(c)
+	l := newListener(oneConn{conn: inner}, nil, gate.New(tokens(t, "root"), gate.Limits{Connections: 1}), time.Minute, nil)
+	accepted, _ := l.Accept()
+	c := accepted.(*conn)
+	defer l.Remove(c)
 	c.permit.Store(&grounds{scopes: access.KV})
 	began := time.Now()
 	inner.before = func() { l.revoke(gate.New(tokens(t, "other"), gate.Limits{}).Credentials(), time.Second) }

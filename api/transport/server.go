@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -40,6 +41,7 @@ type Limits struct {
 	InFlightBytes int64         // total size of request bodies above 64 KiB in progress, 256 MiB
 	AnswerBytes   int64         // total size of responses above 64 KiB that clients have not read, 256 MiB
 	Connections   int           // at once, 16384
+	LoginTimeout  time.Duration // of all protocols, see gate.Limits
 	ReadTimeout   time.Duration // for a whole request to arrive, 30 s
 	WriteTimeout  time.Duration // for the client to read a response, or one part of a large response or stream, 30 s
 	IdleTimeout   time.Duration // between requests of a connection, 2 min
@@ -128,6 +130,7 @@ func New(c Config) *Server {
 	}
 	s.gate = gate.New(c.Tokens, gate.Limits{
 		Connections: c.Limits.Connections, RequestBytes: c.Limits.InFlightBytes, ResponseBytes: c.Limits.AnswerBytes,
+		LoginTimeout: c.Limits.LoginTimeout,
 	})
 	s.workspace = compression.NewWorkspace(largeBodies)
 	s.base, s.cancel = context.WithCancel(context.Background())
@@ -139,7 +142,7 @@ func New(c Config) *Server {
 		DisablePreParseMultipartForm: true,
 		StreamRequestBody:            true, // ReadBody reads the body, not fasthttp before the handler runs
 		BodyLimit:                    c.Limits.BodyBytes,
-		Concurrency:                  c.Limits.Connections + 64, // the limit of the listener applies first
+		Concurrency:                  math.MaxInt32, // the listener has the limit
 		ReadBufferSize:               headerBytes,
 		ReadTimeout:                  c.Limits.ReadTimeout,
 		WriteTimeout:                 c.Limits.WriteTimeout,
@@ -172,8 +175,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	}
 	address := scheme + inner.Addr().String()
 	s.url.CompareAndSwap(nil, &address)
-	l := newListener(inner, s.config.TLS, s.gate.Connections, s.limits.WriteTimeout, s.logger)
-	l.answers = s.gate.Responses
+	l := newListener(inner, s.config.TLS, s.gate, s.limits.WriteTimeout, s.logger)
 	defer l.refusals.Wait()
 	s.listener.Store(l)
 	server := s.app.Server()

@@ -28,7 +28,8 @@ func (s *Server) serve(c *fasthttp.RequestCtx) {
 		connection.revoked.Store(nil)
 		defer func() {
 			connection.state.Store(stateAnswering) // before looking at Stopping: see listener.awaitAnswers
-			if s.Stopping() {
+			// An anonymous connection is about to be closed, so its client must not send another request on it.
+			if s.Stopping() || !connection.login.done {
 				c.Response.SetConnectionClose()
 			}
 		}()
