@@ -11,6 +11,7 @@ import (
 	"leat/api/access"
 	"leat/api/httperror"
 	"leat/api/node"
+	"leat/api/queries"
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log"
@@ -22,6 +23,7 @@ type clusterHandler struct {
 	node    *node.Node
 	version string              // of the program, "" = not shown
 	backups func() BackupStatus // see Config
+	queries queries.Service
 }
 
 // lagOf returns how many log entries a node is behind the most advanced replica of a shard, nil if the node is not
@@ -213,7 +215,7 @@ type DiskState struct {
 }
 
 // state answers GET /cluster.
-func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
+func (h *clusterHandler) state(req *transport.Request) (ClusterState, error) {
 	all := h.node.AllMembers()
 	a := ClusterState{NodeID: h.node.Name, Version: h.version, RaftLogBytes: h.node.RaftLogBytes()}
 	if h.backups != nil {
@@ -243,7 +245,8 @@ func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
 		}
 		a.Nodes = append(a.Nodes, n)
 		for _, o := range m.Obstacles {
-			a.Blocked = append(a.Blocked, Blocked{m.ID, o.Task, o.Shard, o.Reason})
+			reason := queries.AudienceOf(req.Grants, h.queries).Text(o.Reason)
+			a.Blocked = append(a.Blocked, Blocked{m.ID, o.Task, o.Shard, reason})
 		}
 	}
 	return a, nil

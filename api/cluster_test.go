@@ -1,6 +1,8 @@
 package api
 
 import (
+	"net/http"
+	"strings"
 	"testing"
 
 	"leat/api/access"
@@ -240,4 +242,19 @@ func TestClusterFromANodeWithoutTheShard(t *testing.T) {
 		s.wantPart("/cluster", part)
 	}
 	s.wantPart("/metrics", `leat_node_disk_full{node="b"} 1`)
+}
+
+func TestObstacleWithAForeignTransaction(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(c *Config) { c.Tokens = tokens(t, "root:owner@admin=shop.") })
+	ofThree(s)
+	s.documents.set(func(f *fakeDocuments) {
+		f.members[1].Obstacles = []bus.Obstacle{{Reason: `The last transaction of "pay" has not ended: continue transaction "pay"`}}
+	})
+	for token, want := range map[string]int{"root": 2, "owner": 0} {
+		a := s.do("GET", "/cluster", http.NoBody, "Authorization: Bearer "+token)
+		if !strings.Contains(a.body, "has not ended") || strings.Count(a.body, `\"pay\"`) != want {
+			t.Errorf("%s gets %s", token, a.body)
+		}
+	}
 }

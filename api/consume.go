@@ -82,7 +82,7 @@ func (h *consumeHandler) consume(req *transport.Request) error {
 		}
 	}
 	if r.count == 0 {
-		r.holds = h.node.BlockingTransactions(r.topic, r.partition)
+		r.holds = h.node.BlockingTransactions(req.Grants, r.topic, r.partition)
 	}
 	return req.SendJSON(r.appendEnd(out))
 }

@@ -195,7 +195,7 @@ func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) 
 		if err != nil {
 			return a, err
 		}
-		offsets, err := h.offsets(t.Name, name, ends, owners)
+		offsets, err := h.offsets(req.Grants, t.Name, name, ends, owners)
 		if err != nil {
 			return a, err
 		}
@@ -212,11 +212,11 @@ func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) 
 // offsets returns the committed offset and the owner of each partition. owners has the member of each partition; it is
 // empty if the group has no members.
 func (h *groupHandler) offsets(
-	topic, group string, ends []bus.Partition, owners []string,
+	grants access.Grants, topic, group string, ends []bus.Partition, owners []string,
 ) (all []groupPartition, err error) {
 	all = make([]groupPartition, len(ends))
 	for i, p := range ends {
-		from, at := p.First, groupPartition{Partition: p.Partition, Next: p.Next, HeldBy: p.Hold()}
+		from, at := p.First, groupPartition{Partition: p.Partition, Next: p.Next, HeldBy: p.Hold().Shown(grants.Knows)}
 		g := bus.GroupOffset{Group: group, Topic: topic, Partition: p.Partition}
 		committed, ok, err := h.node.Committed(g)
 		if err != nil {

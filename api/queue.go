@@ -75,7 +75,7 @@ func (h *queueHandler) take(req *transport.Request) error {
 			return err
 		}
 		j.pastEnd += past
-		j.holds = append(j.holds, h.node.BlockingTransactions(j.topic.Name, p)...)
+		j.holds = append(j.holds, h.node.BlockingTransactions(req.Grants, j.topic.Name, p)...)
 	}
 	if j.pastEnd > 0 {
 		out = appendField(out, "past_end", j.pastEnd)

@@ -58,7 +58,7 @@ func New(c Config) (*transport.Server, error) {
 		pages:     newPageHandler(),
 		health:    &healthHandler{readiness: c.Readiness, server: server},
 		metrics:   &metricsHandler{registry: metrics, open: c.OpenMetrics},
-		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups},
+		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups, queries: c.Queries},
 		members:   &memberHandler{node: n},
 		topics:    &topicHandler{node: n, schemas: c.Schemas, limits: c.Limits},
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
@@ -75,7 +75,7 @@ func New(c Config) (*transport.Server, error) {
 		sql:     queries.NewSQL(c.Statements, c.Limits),
 		keys:    keys.New(n, spaces, c.Limits),
 		queries: queries.New(n, c.Queries, slots),
-		sources: sources.New(n, c.Sources),
+		sources: sources.New(n, c.Sources, queries.ReaderFilter(c.Queries)),
 		schemas: schemas.New(c.Schemas),
 
 		transactions: &transactionHandler{node: n, transactions: c.Transactions, now: c.Clock},

@@ -136,7 +136,7 @@ func (h *shareHandler) consume(req *transport.Request) error {
 		return err
 	}
 	if p.count == 0 {
-		p.holds = h.node.BlockingTransactions(m.Topic.Name, p.assignment.Partitions...)
+		p.holds = h.node.BlockingTransactions(req.Grants, m.Topic.Name, p.assignment.Partitions...)
 		if p.pastEnd, err = h.node.PastEnd(m.Topic.Name, m.Group, p.assignment.Partitions...); err != nil {
 			req.Discard(out)
 			return err

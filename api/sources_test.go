@@ -177,3 +177,19 @@ func TestSourcePageMentionsAllRoutes(t *testing.T) {
 		}
 	}
 }
+
+// TestForeignReadersOfASource: the query "totals" also reads a topic outside the prefix of the token.
+func TestForeignReadersOfASource(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, func(c *Config) { c.Sources = runSources(t, &sourcetest.Kind{}) })
+	s.want(201, "", "POST", "/queries", `{"name":"totals","source":{"topic":"t"}}`)
+	s.want(201, "", "POST", "/sources", `{"name":"shop","postgres":"shop","tables":["orders","customers"]}`)
+	if err := s.server.SetTokens(tokens(t, "root:owner@admin=shop.")); err != nil {
+		t.Fatal(err)
+	}
+	for token, readers := range map[string]string{"root": `"readers":["totals"]`, "owner": `"readers":[]`} {
+		s.sourceCalls([]string{"Authorization: Bearer " + token},
+			sourceCall{"DELETE /sources/shop", "", 409, readers},
+			sourceCall{"PUT /sources/shop", `{"postgres":"shop","tables":["orders"]}`, 409, readers})
+	}
+}

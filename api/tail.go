@@ -27,6 +27,7 @@ import (
 type tail struct {
 	*transport.Stream
 	node      *node.Node
+	grants    access.Grants
 	topic     bus.Topic
 	partition int32
 	next      log.Offset
@@ -40,7 +41,7 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	f := &tail{node: h.node, topic: t}
+	f := &tail{node: h.node, grants: req.Grants, topic: t}
 	if f.partition, err = h.node.PathPartition(req, t); err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (f *tail) run() {
 			return
 		case transport.Heartbeat:
 			beat := strconv.AppendInt([]byte(`{"next_offset":`), int64(f.next), 10)
-			beat = appendHolds(beat, f.node.BlockingTransactions(f.topic.Name, f.partition))
+			beat = appendHolds(beat, f.node.BlockingTransactions(f.grants, f.topic.Name, f.partition))
 			f.Event("heartbeat", append(beat, '}'))
 			if !f.Flush() {
 				return

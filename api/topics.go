@@ -196,7 +196,8 @@ func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err e
 	}
 	for _, p := range partitions {
 		a.Detail = append(a.Detail, describedPartition{
-			p.Partition, p.First, p.Next, p.Bytes, h.node.NameOf(all, leaders[p.Shard]), schema, p.Hidden, p.Hold(),
+			p.Partition, p.First, p.Next, p.Bytes, h.node.NameOf(all, leaders[p.Shard]), schema, p.Hidden,
+			p.Hold().Shown(req.Grants.Knows),
 		})
 	}
 	return a, nil

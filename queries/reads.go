@@ -51,11 +51,13 @@ func (o others) Writer(name, reader string) (*spec.Writer, error) {
 	return w, err
 }
 
-// Names implements spec.Others. The names of queries are not secret.
+// Names implements spec.Others. It lists the queries that the spec may read.
 func (o others) Names() (names []string) {
 	list, _ := o.catalogue.All() // an entry that cannot be decoded cannot be read either
 	for _, q := range list {
-		names = append(names, q.Name)
+		if checkAccess(o.ctx, q.Name, touched(q)) == nil {
+			names = append(names, q.Name)
+		}
 	}
 	return names
 }

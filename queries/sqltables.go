@@ -127,7 +127,7 @@ func (m *Manager) Undeclare(ctx context.Context, name string) error {
 			return err
 		}
 		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop table %s because other objects depend on it",
-			name).WithHint(`Drop the queries that read it first: "%s".`, strings.Join(readers, `", "`))
+			name).WithHint("Drop the queries that read it first.")
 	})
 }
 

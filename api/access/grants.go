@@ -26,6 +26,9 @@ func (g Grants) Allow(scopes Scope, name string) bool {
 	})
 }
 
+// Knows reports whether errors and statuses may name a topic or a transactional ID.
+func (g Grants) Knows(name string) bool { return g.Allow(Admin|Produce|Consume|Query, name) }
+
 // Have reports whether the grants include one of the scopes, whatever its prefix.
 func (g Grants) Have(scopes Scope) bool {
 	return slices.ContainsFunc(g, func(one grant) bool { return one.scope&scopes != 0 })

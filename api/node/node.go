@@ -187,11 +187,11 @@ func (n *Node) PastEnd(topic, group string, partitions ...int32) (records int64,
 }
 
 // BlockingTransactions returns the open transaction that readers wait for, for each partition that has one. It skips
-// partitions whose status cannot be read.
-func (n *Node) BlockingTransactions(topic string, partitions ...int32) (holds []*bus.Hold) {
+// partitions whose status cannot be read, and leaves out the IDs that the grants do not cover.
+func (n *Node) BlockingTransactions(grants access.Grants, topic string, partitions ...int32) (holds []*bus.Hold) {
 	for _, p := range partitions {
 		if have, err := n.Partition(topic, p); err == nil && have.HeldBy != nil {
-			holds = append(holds, have.Hold())
+			holds = append(holds, have.Hold().Shown(grants.Knows))
 		}
 	}
 	return holds

@@ -27,8 +27,8 @@ func queryName(req *transport.Request) (string, error) {
 	return name, nil
 }
 
-// query is like queryName, but also checks that the token covers the query. The names of queries are not secret: for a
-// query that the token does not cover, the error is Forbidden, not NotFound.
+// query is like queryName, but also checks that the token covers the query. All tokens share one namespace of
+// queries, so for a query that the token does not cover, the error is Forbidden, not NotFound.
 func (h *Handler) query(req *transport.Request) (name string, err error) {
 	return h.queryWith(req, access.Query)
 }

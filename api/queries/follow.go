@@ -14,6 +14,7 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries"
 	"leat/queries/results"
 )
 
@@ -39,12 +40,13 @@ const followPage = 256
 // resultStream is one followed result.
 type resultStream struct {
 	*transport.Stream
-	queries Service
-	page    page
-	rows    results.Rows // to be written next
-	began   string       // Rows.Run of the first rows
-	sent    bool         // a row has been sent
-	reason  string       // of the last "no_rows" that was sent after the last row
+	queries  Service
+	audience *queries.Audience
+	page     page
+	rows     results.Rows // to be written next
+	began    string       // Rows.Run of the first rows
+	sent     bool         // a row has been sent
+	reason   string       // of the last "no_rows" that was sent after the last row
 }
 
 // follow answers GET /queries/{name}/results?follow=1: it streams new rows until the query is complete, the limit is
@@ -62,7 +64,7 @@ func (h *Handler) follow(req *transport.Request) error {
 		p.limit -= min(p.limit, int(max(0, offset-int64(p.offset))))
 	}
 	p.offset = log.Offset(offset)
-	f := &resultStream{queries: h.queries, page: p}
+	f := &resultStream{queries: h.queries, audience: h.audience(req), page: p}
 	if err := f.read(); err != nil {
 		return err
 	}
@@ -147,7 +149,7 @@ const explainTime = time.Second
 func (f *resultStream) appendNoRows(beat []byte) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), explainTime) // a stream outlives its request's context
 	defer cancel()
-	why := f.queries.WhyNoRows(ctx, f.page.query)
+	why := f.audience.Wait(f.queries.WhyNoRows(ctx, f.page.query))
 	if why == nil || why.Reason == f.reason {
 		return beat
 	}

@@ -74,7 +74,8 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 		subscription.Close()
 	}
 	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
-	stale := func() *monitor.Stale { return h.staleFor(r.query, func() bool { return explains }) }
+	grants := req.Grants
+	stale := func() *monitor.Stale { return h.staleFor(r.query, grants, func() bool { return explains }) }
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
 		defer subscription.Close()
 		(&viewStream{Stream: s, subscription: subscription, pending: true, stale: stale}).run(base, r.query)

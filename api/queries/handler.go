@@ -29,6 +29,10 @@ type Handler struct {
 // New returns the handler for the queries of a node.
 func New(n *node.Node, queries Service, slots Slots) *Handler { return &Handler{n, queries, slots} }
 
+func (h *Handler) audience(req *transport.Request) *queries.Audience {
+	return AudienceOf(req.Grants, h.queries)
+}
+
 // Created answers a new or changed spec.
 type Created struct {
 	OK       transport.OK  `json:"ok"`
@@ -106,7 +110,7 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 		return err
 	})
 	if err != nil {
-		return h.hideForeign(req, err, plain)
+		return h.hideForeign(req, h.audience(req).Error(err), plain)
 	}
 	status := http.StatusCreated
 	if existing {
@@ -116,7 +120,8 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, queries.SaysNotRebuilt))
 	}
 	req.SetHeader("Location", "/queries/"+a.Name)
-	a.Warnings = transport.NotNil(append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...))
+	a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)
+	a.Warnings = transport.NotNil(h.audience(req).Texts(a.Warnings))
 	return req.SendValue(status, transport.TypeJSON, a)
 }
 
@@ -152,7 +157,7 @@ func (h *Handler) Validate(req *transport.Request) (a Valid, err error) {
 		a.Warnings, err = h.queries.Validate(withLimits(req.Deadline(), req), spec)
 		return err
 	})
-	a.Warnings = transport.NotNil(a.Warnings)
+	a.Warnings = transport.NotNil(h.audience(req).Texts(a.Warnings))
 	return a, err
 }
 
@@ -205,7 +210,7 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 	return Previewed{
 		Rows: transport.NotNil(p.Rows), Counts: p.Counts, Late: transport.NotNil(p.Late),
 		DeadLetters: transport.NotNil(p.DeadLetters), Truncated: p.Truncated, Partial: len(p.Gaps) > 0,
-		Warnings: append(p.Gaps, p.Mistakes...),
+		Warnings: h.audience(req).Texts(append(p.Gaps, p.Mistakes...)),
 	}, err
 }
 
@@ -218,10 +223,10 @@ type Listed struct {
 // List answers GET /queries with the queries the token covers.
 func (h *Handler) List(req *transport.Request) (Listed, error) {
 	h.node.Settle(req.Deadline(), bus.MetaShard)
-	a := Listed{Queries: []queries.Status{}}
+	a, audience := Listed{Queries: []queries.Status{}}, h.audience(req)
 	for _, q := range h.queries.List(req.Deadline()) {
 		if coversQuery(req.Grants, q.Touched) {
-			a.Queries = append(a.Queries, q)
+			a.Queries = append(a.Queries, audience.Status(q))
 		}
 	}
 	return a, nil
@@ -234,7 +239,8 @@ func (h *Handler) Get(req *transport.Request) (queries.Status, error) {
 	if err != nil {
 		return queries.Status{}, err
 	}
-	return h.queries.Get(req.Deadline(), name)
+	s, err := h.queries.Get(req.Deadline(), name)
+	return h.audience(req).Status(s), err
 }
 
 // Named answers a change of a query.
@@ -265,7 +271,7 @@ type Restarted struct {
 // Restart answers POST /queries/{name}/restart.
 func (h *Handler) Restart(req *transport.Request) (a Restarted, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
-		a.Warnings = h.queries.RestartWarnings(ctx, name)
+		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
 		return h.queries.Restart(ctx, name)
 	})
 	if err == nil {
@@ -281,7 +287,7 @@ func (h *Handler) change(
 	if a.Name, err = h.query(req); err != nil {
 		return a, err
 	}
-	return a, change(req.Deadline(), a.Name)
+	return a, h.audience(req).Error(change(req.Deadline(), a.Name))
 }
 
 // LastHour has samples of a query, oldest first.

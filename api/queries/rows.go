@@ -59,7 +59,7 @@ func (h *Handler) Results(req *transport.Request) error {
 	a.Complete, a.Changes = &rows.Complete, rows.Changes
 	if len(a.Rows) == 0 {
 		name, _ := queryName(req) // h.rows has checked it
-		a.NoRows = h.queries.WhyNoRows(req.Deadline(), name)
+		a.NoRows = h.audience(req).Wait(h.queries.WhyNoRows(req.Deadline(), name))
 	}
 	req.SetHeader(runHeader, rows.Run)
 	return req.SendValue(http.StatusOK, transport.TypeJSON, a)

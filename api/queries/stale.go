@@ -18,16 +18,19 @@ func (h *Handler) mayExplain(req *transport.Request, query string) bool {
 // stale says how old a view is, or returns nil if it is fresh. It has to be called before the rows are read, so that
 // old rows are never called fresh.
 func (h *Handler) stale(req *transport.Request, query string) *monitor.Stale {
-	return h.staleFor(query, func() bool { return h.mayExplain(req, query) })
+	return h.staleFor(query, req.Grants, func() bool { return h.mayExplain(req, query) })
 }
 
 // staleFor is like stale, for a stream, which outlives its request. mayExplain is only called for a stale view.
-func (h *Handler) staleFor(query string, mayExplain func() bool) *monitor.Stale {
+func (h *Handler) staleFor(query string, grants access.Grants, mayExplain func() bool) *monitor.Stale {
 	s := h.queries.Stale(query)
-	if s != nil && !mayExplain() {
+	switch {
+	case s == nil:
+		return nil
+	case !mayExplain():
 		return s.WithoutDetails()
 	}
-	return s
+	return AudienceOf(grants, h.queries).Stale(s)
 }
 
 // setStale sets staleHeader unless s is nil.

@@ -120,7 +120,7 @@ func (h *Handler) whyEmpty(ctx context.Context, req *transport.Request, query st
 	if first, err := h.queries.Results(query, 0, 1); err != nil || first.Next > 0 {
 		return nil
 	}
-	return h.queries.WhyNoRows(ctx, query)
+	return h.audience(req).Wait(h.queries.WhyNoRows(ctx, query))
 }
 
 // setWarnings sets warningsHeader if there are warnings.

@@ -36,14 +36,18 @@ const Readers = access.Admin | access.Consume | access.Query
 // databaseTime limits a request that asks the database, and creates or deletes a topic for each table.
 const databaseTime = time.Minute
 
+// HideReaders removes the names of the queries that the grants do not cover from an error.
+type HideReaders func(access.Grants, error) error
+
 // Handler answers the requests.
 type Handler struct {
 	node    *node.Node
 	sources Service
+	hide    HideReaders
 }
 
 // New returns the handler for the sources of a node.
-func New(n *node.Node, sources Service) *Handler { return &Handler{n, sources} }
+func New(n *node.Node, sources Service, hide HideReaders) *Handler { return &Handler{n, sources, hide} }
 
 // covers returns an error unless the token covers a source or a connection. The prefix of a token has to cover the name
 // followed by a dot, and so all topics that a source of this name can have.
@@ -115,7 +119,7 @@ func (h *Handler) Put(req *transport.Request) error {
 	}
 	a, err := h.sources.Put(req.Timeout(databaseTime), s, force)
 	if err != nil {
-		return err
+		return h.hide(req.Grants, err)
 	}
 	return sendAccepted(req, a)
 }
@@ -135,7 +139,7 @@ func (h *Handler) Validate(req *transport.Request) (a Accepted, err error) {
 	if err == nil {
 		a.Accepted, err = h.sources.Validate(req.Timeout(databaseTime), s)
 	}
-	return a, err
+	return a, h.hide(req.Grants, err)
 }
 
 // Listed has the status of sources.
@@ -237,7 +241,7 @@ func (h *Handler) Delete(req *transport.Request) (err error) {
 		return err
 	}
 	if a.Deleted, err = h.sources.Delete(req.Timeout(databaseTime), a.Name, o); err != nil {
-		return err
+		return h.hide(req.Grants, err)
 	}
 	if !a.Deleted.Deleted {
 		return req.SendValue(http.StatusAccepted, transport.TypeJSON, a)

@@ -86,3 +86,13 @@ func (p Partition) Hold() *Hold {
 	}
 	return &Hold{p.Partition, p.Withheld, p.HeldBy.ID, p.HeldBy.StartedMs, p.HeldBy.DeadlineMs}
 }
+
+// Shown returns the hold as a client sees it: with an empty ID unless the client may know it. h may be nil.
+func (h *Hold) Shown(knows func(id string) bool) *Hold {
+	if h == nil || knows(h.ID) {
+		return h
+	}
+	shown := *h
+	shown.ID = ""
+	return &shown
+}

@@ -144,7 +144,11 @@ func (d *dropping) add(ctx context.Context, o object) error {
 	}
 	dependents, err := d.dependents(ctx, o, topic)
 	for i := 0; i < len(dependents) && err == nil; i++ {
-		if other := dependents[i]; !d.cascade && !slices.Contains(d.named, other) {
+		switch other := dependents[i]; {
+		case slices.Contains(d.named, other):
+		case other.kind == sql.KindMaterializedView && d.audience().Hides(other.name):
+			return d.errForeignDependent(o)
+		case !d.cascade:
 			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop %s because %s depends on it", o, other).
 				WithHint("Drop that first, or add CASCADE to drop all that depends on it.")
 		}
@@ -152,6 +156,16 @@ func (d *dropping) add(ctx context.Context, o object) error {
 	}
 	d.ordered = append(d.ordered, o)
 	return err
+}
+
+// errForeignDependent returns the error for an object that is read by a materialized view that the client may not know.
+func (d *dropping) errForeignDependent(o object) error {
+	const message = "cannot drop %s because a materialized view that the token does not cover depends on it"
+	if d.cascade {
+		return fault.New(fault.Forbidden, "forbidden", message, o).With("scope", "query")
+	}
+	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, message, o).
+		WithHint("Ask an administrator to drop that view first.")
 }
 
 // checkTable checks the right to drop a table, and returns its topic if that would be deleted.

@@ -125,7 +125,7 @@ func (x *Executor) do(
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
 		if e.leave(); err != nil {
-			err = e.explain(ctx, err)
+			err = e.explain(ctx, e.hideForeign(err))
 			e.logCatalogFailure(err)
 		}
 	}()
@@ -236,6 +236,6 @@ func (e *execution) changedNothing() {
 
 func (e *execution) notify(notices ...string) {
 	for _, text := range notices {
-		e.to.Notice(text)
+		e.to.Notice(e.audience().Text(text))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/queries"
+	"leat/queries/sql/sqlstate"
 )
 
 // Right is something that a client may do with a topic, a table or a namespace.
@@ -38,6 +39,32 @@ func limited(ctx context.Context, g Guard) context.Context {
 		ctx = queries.WithSchemasOf(ctx, prefixes)
 	}
 	return queries.WithAccess(ctx, g.CheckTouched)
+}
+
+// audience returns what the client may be told about objects that it has not named itself.
+func (e *execution) audience() *queries.Audience {
+	if e.Guard.CheckTouched("", queries.Touched{}) == nil { // only a token without a prefix covers this
+		return nil
+	}
+	return &queries.Audience{
+		Touched:     e.queries.Touched,
+		CoversQuery: func(t queries.Touched) bool { return e.Guard.CheckTouched("", t) == nil },
+		CoversName:  func(name string) bool { return e.Guard.Allows(Read, name) || e.Guard.Allows(Write, name) },
+	}
+}
+
+// hideForeign removes the names that the client may not know from the error of a statement.
+func (e *execution) hideForeign(err error) error {
+	s := sqlstate.As(err)
+	if s == nil || s.Code != sqlstate.LockNotAvailable && s.Code != sqlstate.ObjectNotInPrerequisiteState {
+		return e.audience().Error(err)
+	}
+	audience, shown := e.audience(), *s // it says what a table or a view waits for
+	shown.Message, shown.Hint = audience.Text(s.Message), audience.Text(s.Hint)
+	if shown.Message == s.Message && shown.Hint == s.Hint {
+		return err
+	}
+	return &shown
 }
 
 type unguarded struct{}

@@ -1,0 +1,23 @@
+package queries
+
+import (
+	"leat/api/access"
+	"leat/queries"
+)
+
+// AudienceOf returns the audience for the grants of a token, or nil if they cover all queries.
+func AudienceOf(grants access.Grants, s Service) *queries.Audience {
+	if !grants.Limited(access.Query) {
+		return nil
+	}
+	return &queries.Audience{
+		Touched:     s.Touched,
+		CoversQuery: func(t queries.Touched) bool { return coversQuery(grants, t) },
+		CoversName:  grants.Knows,
+	}
+}
+
+// ReaderFilter returns a function that removes the queries that the grants do not cover from an error about readers.
+func ReaderFilter(s Service) func(access.Grants, error) error {
+	return func(grants access.Grants, err error) error { return AudienceOf(grants, s).Error(err) }
+}

@@ -1,0 +1,53 @@
+package queries
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/monitor"
+)
+
+// shopAudience covers the prefix "shop.". Each query except "missing" reads the topic of its own name.
+func shopAudience() *Audience {
+	covers := func(name string) bool { return strings.HasPrefix(name, "shop.") }
+	return &Audience{
+		Touched: func(query string) (Touched, error) {
+			if query == "missing" {
+				return Touched{}, fault.New(fault.NotFound, "unknown_query", "there is none")
+			}
+			return Touched{Topics: []string{query}}, nil
+		},
+		CoversQuery: func(t Touched) bool { return covers(t.Topics[0]) },
+		CoversName:  covers,
+	}
+}
+
+// TestAudienceOfAStatus has a query that waits for a transaction in the input of another query, whose sink it reads.
+func TestAudienceOfAStatus(t *testing.T) {
+	t.Parallel()
+	for prefix, want := range map[string]bool{"shop.": true, "pay.": false} {
+		hold := &bus.Hold{ID: prefix + `"writer"`}
+		wait := *heldInput{topic: prefix + "in", query: prefix + "copy", Hold: hold}.wait()
+		s := Status{
+			Readers: []string{prefix + "reader"}, Partitions: []PartitionStatus{{HeldBy: hold}}, Error: wait.Message,
+			Waiting: []monitor.Wait{wait}, Warnings: []string{wait.Message},
+			Stale: &monitor.Stale{Wait: monitor.Wait{Advice: fmt.Sprintf("query %q reads its results", prefix+"reader")}},
+		}
+		s.Rebuild = new(s)
+		before := string(bus.EncodeDoc(s))
+		shown := string(bus.EncodeDoc(shopAudience().Status(s)))
+		if want && shown != before || !want && strings.Contains(shown, prefix) {
+			t.Errorf("the status is %s", shown)
+		}
+		if string(bus.EncodeDoc(s)) != before {
+			t.Error("the original status has been changed")
+		}
+	}
+	const unknown = `there is no query "missing"`
+	if got := shopAudience().Text(unknown); got != unknown {
+		t.Errorf("the message is %s", got)
+	}
+}
