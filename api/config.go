@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/api/node"
 	"leat/api/queries"
 	"leat/api/schemas"
@@ -31,6 +32,7 @@ type Config struct {
 	Schemas    schemas.Registry
 	Formats    oneshot.Decoders // nil: one-shot queries and joins read JSON only
 	Readiness  Readiness
+	Freezes    gate.Freezes  // nil = none are noticed
 	Tokens     access.Tokens // empty = no token is required, unless Dev
 	Origins    []string      // of web pages that may call this node, see access.ParseOrigins
 	Limits     node.Limits

@@ -224,6 +224,6 @@ func (s *shard) mark(ctx context.Context, hold time.Duration) (uint64, error) {
 	}
 	p := proposal.EncodeTick(proposal.Begin(nil))
 	proposal.SetTime(p, s.clock.NowMs())
-	index, _, err := s.Propose(ctx, p, func() {})
+	index, _, err := s.Propose(ctx, s.leader.Load().term, p, func() {})
 	return index, err
 }

@@ -57,6 +57,9 @@ func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
 // HasLeader reports whether this node knows a leader of a shard.
 func (l *Leaders) HasLeader(shard uint64) bool { return l.shards.of(shard).leader.Load().id != 0 }
 
+// TermBegan returns when this node learned of the present leader and raft term of a shard.
+func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.of(shard).leader.Load().began }
+
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
 func (l *Leaders) LeadersChanged() <-chan struct{} { return *l.moved.Load() }
 

@@ -18,6 +18,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/membership"
 	"leat/cluster/transactions"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log"
@@ -32,6 +33,8 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
+	// Freezes is only watched in a cluster. The clients of a single node cannot repeat a request elsewhere.
+	Freezes *arrival.Freezes
 
 	config   *Config
 	identity *membership.Identity
@@ -99,7 +102,7 @@ func newNode(config *Config, lock *os.File) *Node {
 		config: config, identity: new(membership.Identity), lock: lock,
 		files: log.NewFileCache(config.FS, config.OpenFiles),
 		life:  &lifecycle{failure: make(chan error, 1)}, shards: newShards(),
-		disk: new(disk.Space),
+		disk: new(disk.Space), Freezes: new(arrival.Freezes),
 	}
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir), config.clustered())
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
@@ -112,8 +115,8 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
 	moved := make(chan struct{})
 	n.Leaders.moved.Store(&moved)
-	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk}
-	forwarding := &router{shards: n.shards, peers: n.peers, disk: n.disk, forwards: true}
+	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk, freezes: n.Freezes}
+	forwarding := &router{shards: n.shards, peers: n.peers, disk: n.disk, freezes: n.Freezes, forwards: true}
 	shared := &topicState{changes: newChangeLock()}
 	known := &commands{shards: n.shards, follow: forwarding}
 	n.Filler = &Filler{direct: direct}
@@ -199,7 +202,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
 		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
-		n.comparison.run, n.maintenance.removeLateSnapshots,
+		n.comparison.run, n.maintenance.removeLateSnapshots, n.Freezes.Run,
 	)
 }
 

@@ -50,6 +50,7 @@ type peers struct {
 	current   atomic.Pointer[members]
 	using     sync.Mutex     // held while current is replaced
 	probes    sync.WaitGroup // those that are left after a refusal end when the network is closed
+	tickets   sync.Map       // func() bool by Ticket.Number, of the commands that are being forwarded
 }
 
 // connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
@@ -75,7 +76,9 @@ func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail 
 	if err != nil {
 		return err
 	}
-	if p.network.LimitIntake(p.intake); !isNew {
+	p.network.LimitIntake(p.intake)
+	p.network.OnDroppedProposal(func(shard, client uint64) { p.shards.of(shard).sessions.noteDropped(client) })
+	if !isNew {
 		return nil
 	}
 	return p.probe(ctx, firstProbeTimeout, nil)

@@ -59,14 +59,8 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if c.Keyed {
 		keyed = &Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
-	if a.Async && s.leads() && s.store.Moves().State(c.Partition) == state.Settled {
-		if err := s.admit(keyed); err != nil {
-			return bus.Appended{}, err
-		}
-		if err := t.router.admit(ctx, s, c.SizeBytes()); err != nil {
-			return bus.Appended{}, err
-		}
-		err := s.coalescer.Submit(ctx, c.SizeBytes(), c.Encode)
+	if lead := s.leader.Load(); a.Async && lead.id == s.self && s.store.Moves().State(c.Partition) == state.Settled {
+		err := t.router.submit(ctx, s, lead, command{size: c.SizeBytes(), encode: c.Encode, keyed: keyed})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
 	encode := noting(a.Queued, c.Encode)

@@ -15,6 +15,7 @@ import (
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/tick"
 )
@@ -29,6 +30,7 @@ type router struct {
 	shards   *shards
 	peers    *peers
 	disk     *disk.Space
+	freezes  *arrival.Freezes
 	forwards bool // forward commands to the leader; otherwise return NotLeader with its address
 }
 
@@ -55,17 +57,8 @@ func (r *router) add(ctx context.Context, s *shard, size int, encode func([]byte
 // example because the shard has no leader, or if it has an idempotency key, do retries until ctx ends.
 func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Result, err error) {
 	var unknown error // the result of an attempt that may have had an effect
-	err = r.shards.retry(ctx, s.id, func(s *shard, leader uint64) (err error) {
-		switch {
-		case leader == s.self:
-			result, err = r.doHere(ctx, s, c)
-		case leader == 0:
-			err = r.peers.errNoLeader(s.id)
-		case !r.forwards:
-			err = r.notLeader(leader)
-		default:
-			result, err = r.forward(ctx, s, leader, c)
-		}
+	err = r.shards.retry(ctx, s.id, func(s *shard, _ uint64) (err error) {
+		result, err = r.attempt(ctx, s, c)
 		if f := fault.As(err); c.keyed != nil && f != nil && f.Code == raftfault.CodeUnknownOutcome {
 			unknown, err = err, raftfault.NoQuorum(err)
 		}
@@ -77,9 +70,28 @@ func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Resu
 	return result, err
 }
 
-// doHere executes a command in a shard whose leader is this node. Only the leader can refuse a write for lack of
-// disk space, because followers have to store every committed entry. And only it is sure to know all idempotency keys.
-func (r *router) doHere(ctx context.Context, s *shard, c command) (batch.Result, error) {
+// attempt sends a command to the present leader of a shard, unless its request is stale.
+func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result, error) {
+	lead := s.leader.Load()
+	if lead.id != s.self && lead.id != 0 {
+		if r.forwards {
+			return r.forward(ctx, s, lead, c)
+		}
+		return batch.Result{}, r.notLeader(lead.id) // also for a stale request: only a client that still waits follows
+	}
+	if err := r.checkFresh(ctx, s, lead); err != nil {
+		return batch.Result{}, err
+	}
+	if lead.id == 0 {
+		return batch.Result{}, r.peers.errNoLeader(s.id)
+	}
+	return r.doHere(ctx, s, lead.term, c)
+}
+
+// doHere executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
+// of disk space, because followers have to store every committed entry. And only it is sure to know all idempotency
+// keys.
+func (r *router) doHere(ctx context.Context, s *shard, term uint64, c command) (batch.Result, error) {
 	if c.grows {
 		if err := r.admit(ctx, s, c.size+c.copies); err != nil {
 			return batch.Result{}, err
@@ -88,9 +100,23 @@ func (r *router) doHere(ctx context.Context, s *shard, c command) (batch.Result,
 	if err := s.admit(c.keyed); err != nil {
 		return batch.Result{}, err
 	}
-	done, err := s.call(ctx, c.size, c.encode)
+	done, err := s.callIn(ctx, term, c.size, c.encode)
 	s.contents.Promise(done.Outcome.Index)
 	return done, err
+}
+
+// submit is like doHere for a command that needs disk space, but does not wait for the result.
+func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c command) error {
+	if err := r.checkFresh(ctx, s, lead); err != nil {
+		return err
+	}
+	if err := s.admit(c.keyed); err != nil {
+		return err
+	}
+	if err := r.admit(ctx, s, c.size); err != nil {
+		return err
+	}
+	return s.coalescer.Submit(ctx, lead.term, c.size, c.encode)
 }
 
 // admit returns an error if the shard would forget a recent idempotency key for a new one.
@@ -121,12 +147,18 @@ func timeoutMs(ctx context.Context) int64 {
 }
 
 // forward sends a command to the leader, and waits until this node has applied it too.
-func (r *router) forward(ctx context.Context, s *shard, leader uint64, c command) (batch.Result, error) {
+func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c command) (batch.Result, error) {
+	ticket, release := r.peers.newTicket(lead.id, func() bool { return r.checkFresh(ctx, s, lead) == nil })
+	defer release()
+	// The order matters: a freeze that begins after this check makes the ticket late.
+	if err := r.checkFresh(ctx, s, lead); err != nil {
+		return batch.Result{}, err
+	}
 	request := Command{Shard: s.id, Body: c.encode(make([]byte, 0, c.size)), Adds: c.grows, TimeoutMs: timeoutMs(ctx),
-		Keyed: c.keyed}
+		Keyed: c.keyed, Ticket: ticket}
 	var a Answer
-	leading, stop := r.whileLeads(ctx, s, leader)
-	err := r.peers.network.CallLarge(leading, r.peers.name(leader), "Do", &request, &a)
+	leading, stop := r.whileLeads(ctx, s, lead.id)
+	err := r.peers.network.CallLarge(leading, r.peers.name(lead.id), "Do", &request, &a)
 	stop()
 	switch {
 	case errors.Is(err, peer.ErrNotSent):

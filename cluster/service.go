@@ -42,6 +42,7 @@ type Command struct {
 	Adds      bool
 	TimeoutMs int64
 	Keyed     *Keyed // nil if the command has no idempotency key; nodes of release 0.2 do not send it
+	Ticket    Ticket
 }
 
 // Keyed is an append with an idempotency key.
@@ -89,7 +90,13 @@ func (s *service) Do(c *Command, a *Answer) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	r, err := s.router.doHere(ctx, s.router.shards.of(c.Shard), command{
+	shard := s.router.shards.of(c.Shard)
+	term := shard.leader.Load().term
+	if err := s.router.peers.checkTicket(ctx, c.Ticket); err != nil {
+		a.Refusal = refusalOf(err)
+		return nil
+	}
+	r, err := s.router.doHere(ctx, shard, term, command{
 		size: len(c.Body), encode: func(dst []byte) []byte { return append(dst, c.Body...) }, grows: c.Adds, keyed: c.Keyed,
 	})
 	if err != nil {
@@ -97,6 +104,12 @@ func (s *service) Do(c *Command, a *Answer) error {
 		return nil
 	}
 	a.Code, a.Body, a.Outcome = uint8(r.Code), r.Body, r.Outcome
+	return nil
+}
+
+// Wanted reports whether a command that this node has forwarded should still be executed. number is from its Ticket.
+func (s *service) Wanted(number uint64, wanted *bool) error {
+	*wanted = s.router.peers.isWanted(number)
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lni/dragonboat/v4"
-	"github.com/lni/dragonboat/v4/client"
 
 	"leat/cluster/batch"
 	"leat/cluster/fsm"
@@ -34,7 +33,7 @@ type shard struct {
 	pinned    atomic.Uint64 // raft term in which pin was called, 0 = another node has been elected since then
 	compared  atomic.Uint64 // latest raft index at which the state was equal to that of a majority
 	host      *dragonboat.NodeHost
-	session   *client.Session
+	sessions  sessions
 	kept      *localShard // see local
 	store     *fsm.Store  // of the replica; closed and empty if this node keeps none
 	coalescer *batch.Coalescer
@@ -51,6 +50,7 @@ type shard struct {
 type leadership struct {
 	id, term uint64        // the number of a member, 0 = no leader is known
 	since    time.Time     // when id was last changed
+	began    time.Time     // when id or term was last changed
 	changed  chan struct{} // closed when the leader changes
 }
 
@@ -81,7 +81,10 @@ func newShard(
 }
 
 // use sets the node host, before raft starts.
-func (s *shard) use(host *dragonboat.NodeHost) { s.host, s.session = host, host.GetNoOPSession(s.id) }
+func (s *shard) use(host *dragonboat.NodeHost) {
+	s.host = host
+	s.sessions.begin()
+}
 
 // leads reports whether this node is the leader of the shard.
 func (s *shard) leads() bool { return s.leader.Load().id == s.self }
@@ -140,9 +143,9 @@ func (s *shard) changeLeader(id, term uint64) bool {
 	if id != 0 && id != s.self && term > s.pinned.Load() {
 		s.pinned.Store(0)
 	}
-	next := &leadership{id: id, term: term, since: old.since, changed: make(chan struct{})}
+	next := &leadership{id: id, term: term, since: old.since, began: time.Now(), changed: make(chan struct{})}
 	if id != old.id {
-		next.since = time.Now()
+		next.since = next.began
 	}
 	s.leader.Store(next)
 	close(old.changed)
@@ -151,12 +154,15 @@ func (s *shard) changeLeader(id, term uint64) bool {
 
 // Propose implements batch.Proposer. It waits until this node has applied the entry. If the leader changes meanwhile,
 // it continues to wait for outcomeTimeout, because the next leader usually has the entry and commits it at once.
-func (s *shard) Propose(ctx context.Context, p []byte, ordered func()) (uint64, []byte, error) {
+//
+// s.leader may be outdated. Raft then forwards the entry to the new leader, but the network drops it.
+func (s *shard) Propose(ctx context.Context, term uint64, p []byte, ordered func()) (uint64, []byte, error) {
 	lead := s.leader.Load()
-	if lead.id != s.self {
+	if lead.id != s.self || lead.term != term {
 		return 0, nil, raftfault.NoQuorum(errNotLeading)
 	}
-	request, err := s.host.Propose(s.session, p, proposeTimeout)
+	session := s.sessions.next(s.id)
+	request, err := s.host.Propose(session, p, proposeTimeout)
 	if err != nil {
 		return 0, nil, host.RequestError(err)
 	}
@@ -174,6 +180,9 @@ func (s *shard) Propose(ctx context.Context, p []byte, ordered func()) (uint64, 
 		case <-changed:
 			changed, over = nil, time.After(outcomeTimeout)
 		case <-over:
+			if s.sessions.wasDropped(session.ClientID) {
+				return 0, nil, raftfault.NoQuorum(errNotLeading)
+			}
 			return 0, nil, raftfault.UnknownOutcome(errNotLeading)
 		case <-ctx.Done():
 			return 0, nil, raftfault.UnknownOutcome(context.Cause(ctx))
@@ -181,9 +190,14 @@ func (s *shard) Propose(ctx context.Context, p []byte, ordered func()) (uint64, 
 	}
 }
 
-// call submits one command and waits for its result.
+// call submits one command for the present term and waits for its result.
 func (s *shard) call(ctx context.Context, size int, encode func([]byte) []byte) (batch.Result, error) {
-	r, err := s.coalescer.Call(ctx, size, encode)
+	return s.callIn(ctx, s.leader.Load().term, size, encode)
+}
+
+// callIn is like call, for a command that must not be proposed in any other term.
+func (s *shard) callIn(ctx context.Context, term uint64, size int, encode func([]byte) []byte) (batch.Result, error) {
+	r, err := s.coalescer.Call(ctx, term, size, encode)
 	switch {
 	case err != nil:
 	case r.Code == proposal.Unreadable:

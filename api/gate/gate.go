@@ -1,6 +1,6 @@
 // Package gate admits the clients of a node, in the same way for all protocols. It accepts connections (Listener),
 // identifies them by their tokens (Credentials), bounds the memory of their requests (Budget and Account), notices when
-// they leave (Hangup), and writes the audit log (Gate.Audit).
+// they leave (Hangup), tells when their requests arrived (Arrivals), and writes the audit log (Gate.Audit).
 package gate
 
 import (
@@ -18,6 +18,7 @@ type Gate struct {
 	Connections *Connections
 	Requests    *Budget // for requests that are being received or processed
 	Responses   *Budget // for responses that are being built, or that clients have not read yet
+	Freezes     Freezes // nil = none are noticed; it must not change once clients are served
 
 	credentials atomic.Pointer[Credentials] // never nil
 	replacing   sync.Mutex                  // held while credentials is replaced

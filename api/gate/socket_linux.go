@@ -3,6 +3,7 @@ package gate
 import (
 	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -36,6 +37,30 @@ func notifyHungUp(clients []*Hangup) {
 			client.notify()
 		}
 	}
+}
+
+// lastReceived returns how long ago a socket last received data, and whether the client has closed it. It returns 0 and
+// false if the system cannot tell.
+func lastReceived(c net.Conn) (idle time.Duration, closed bool) {
+	socket, ok := socketOf(c)
+	if !ok {
+		return 0, false
+	}
+	info, err := unix.GetsockoptTCPInfo(int(socket), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0, false
+	}
+	return time.Duration(info.Last_data_recv) * time.Millisecond, info.State != unix.BPF_TCP_ESTABLISHED
+}
+
+// hasUnread reports whether a socket has data that has not been read.
+func hasUnread(c net.Conn) bool {
+	socket, ok := socketOf(c)
+	if !ok {
+		return false
+	}
+	bytes, err := unix.IoctlGetInt(int(socket), unix.SIOCINQ)
+	return err == nil && bytes > 0
 }
 
 // LimitUnsent limits the bytes that wait in a socket for the client's window to open. Without the limit, the kernel

@@ -150,7 +150,7 @@ func (r *call) alterConfigs(q *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResp
 		err := r.changeSettings(ctx, asked.ResourceType, asked.ResourceName, changes, q.ValidateOnly)
 		answer.Resources = append(answer.Resources, kmsg.AlterConfigsResponseResource{
 			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-			ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
+			ErrorCode: controllerCode(err), ErrorMessage: messageOf(err),
 		})
 	}
 	return answer, nil
@@ -169,7 +169,7 @@ func (r *call) alterSomeConfigs(q *kmsg.IncrementalAlterConfigsRequest) (*kmsg.I
 		err := r.changeSettings(ctx, asked.ResourceType, asked.ResourceName, changes, q.ValidateOnly)
 		answer.Resources = append(answer.Resources, kmsg.IncrementalAlterConfigsResponseResource{
 			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-			ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
+			ErrorCode: controllerCode(err), ErrorMessage: messageOf(err),
 		})
 	}
 	return answer, nil

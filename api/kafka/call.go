@@ -13,6 +13,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 )
 
@@ -24,9 +25,12 @@ import (
 //     allowAny, allowID or checkMembers where it acts on something else.
 //   - It calls charge before it builds a part of the response whose size does not follow from the request's, such as
 //     records or the partitions of a topic.
+//
+// A call that writes also needs a case in termShard.
 type call struct {
 	*conn
-	ctx   context.Context
+	ctx   context.Context // has stamp
+	stamp arrival.Stamp
 	polls context.Context // ends when a long poll has to end: at shutdown, or if others wait for its memory
 
 	served      *served // nil until the header has been read

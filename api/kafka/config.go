@@ -79,6 +79,8 @@ type Cluster interface {
 	Leads(shard uint64) bool
 	// ShardLeader returns the leader of a shard, 0 if there is none, and its raft term.
 	ShardLeader(shard uint64) (leader, term uint64)
+	// TermBegan returns when this node learned of that leader and term.
+	TermBegan(shard uint64) time.Time
 	// Settle is like Confirm, but returns at once while the shard has no leader.
 	Settle(ctx context.Context, shard uint64)
 	// Confirm returns once everything acknowledged before it, by any node, can be read here.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leat/api/gate"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 )
 
@@ -35,6 +36,7 @@ type conn struct {
 	busy   atomic.Int32    // requests in progress
 
 	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
+	arrivals    gate.Arrivals
 	login       login
 	slot        *gate.Slot // nil once the client has logged in
 	buffer      []byte     // for small requests
@@ -48,6 +50,7 @@ func (c *conn) serve() {
 	defer c.await(0)
 	for ; c.polls.Err() == nil; c.busy.Add(-1) {
 		_ = c.SetReadDeadline(time.Now().Add(c.server.limits.IdleTimeout))
+		c.arrivals.Expect(false)
 		var head [sizeBytes]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			return
@@ -75,7 +78,8 @@ func (c *conn) request(size int) bool {
 
 func (c *conn) newCall() *call {
 	g := c.server.config.Gate
-	r := &call{conn: c, ctx: c.calls, polls: c.polls}
+	r := &call{conn: c, polls: c.polls, stamp: arrival.Stamp{At: c.arrivals.Next()}}
+	r.ctx = arrival.NewContext(c.calls, &r.stamp)
 	r.requestMemory.Budget, r.responseMemory.Budget = g.Requests, g.Responses
 	return r
 }

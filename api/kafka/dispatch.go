@@ -122,6 +122,7 @@ func (r *call) answer() (net.Buffers, error) {
 		defer cancel()
 		defer context.AfterFunc(r.requestMemory.Budget.Shortage(), cancel)()
 	}
+	r.stamp.Shard = r.termShard()
 	response, err := r.handle()
 	r.audit(response)
 	switch {

@@ -160,6 +160,10 @@ func (r groupCall) deleteGroups(q *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroups
 	for _, name := range q.Groups {
 		out := kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: r.checkMembers(name)}
 		if out.ErrorCode == 0 {
+			out.ErrorCode = r.confirmGroup(ctx, name)
+		}
+		if out.ErrorCode == 0 {
+			ctx := r.inTermOf(ctx, r.server.config.Node.DataShard(name))
 			out.ErrorCode = int16(r.server.groups.Delete(ctx, name, func(ctx context.Context, exists bool) error {
 				return r.deleteGroup(ctx, name, exists)
 			}))

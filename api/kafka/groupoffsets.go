@@ -49,7 +49,7 @@ const (
 func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
-	member, code := memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation), r.checkGroup(q.Group)
+	member, code := memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation), r.confirmGroup(ctx, q.Group)
 	if code == 0 {
 		code = int16(r.server.groups.Committing(ctx, member))
 	}
@@ -324,6 +324,9 @@ func (r groupCall) deleteOffsets(q *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDelet
 	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrOffsetDeleteResponse()
+	if answer.ErrorCode = r.confirmGroup(ctx, q.Group); answer.ErrorCode != 0 {
+		return answer, nil
+	}
 	d, code := r.describe(ctx, q.Group)
 	switch {
 	case code != 0:

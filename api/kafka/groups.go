@@ -13,6 +13,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/kafka/coordinator"
+	"leat/internal/arrival"
 )
 
 const (
@@ -76,7 +77,7 @@ func (r groupCall) checkGroup(group string) int16 {
 	if code := r.allowGroup(group); code != 0 {
 		return code
 	}
-	if _, here := r.server.groupStore.Term(group); !here {
+	if !r.coordinates(group) {
 		return kerr.NotCoordinator.Code
 	}
 	return 0
@@ -152,7 +153,7 @@ func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse,
 	if answer.ErrorCode = r.checkCovered(q.Group, q.ProtocolType, own); answer.ErrorCode != 0 {
 		return answer, nil
 	}
-	joined := r.server.groups.Join(r.polls, request)
+	joined := r.server.groups.Join(arrival.NewContext(r.polls, &r.stamp), request)
 	if answer.ErrorCode = r.checkCovered(q.Group, joined.ProtocolType, joined.Members...); answer.ErrorCode != 0 {
 		return answer, nil // they have joined while this request was waiting
 	}

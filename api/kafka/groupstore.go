@@ -15,6 +15,8 @@ import (
 
 	"leat/api/groups"
 	"leat/api/kafka/coordinator"
+	"leat/internal/arrival"
+	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log/bus"
 )
@@ -181,6 +183,10 @@ func (s *groupStore) announce(ctx context.Context, group string) (taken bool, er
 // Save implements coordinator.Store.
 func (s *groupStore) Save(ctx context.Context, group string, r *coordinator.Record) (version uint64, err error) {
 	home, key := s.node.DataShard(group), recordPrefix+group
+	ctx = arrival.NewContext(ctx, &arrival.Stamp{At: time.Now(), Shard: home})
+	if _, here := s.Term(group); !here {
+		return 0, coordinator.NotCoordinator
+	}
 	stored, recordErr := s.node.Doc(home, key)
 	number, _, generationErr := generations{s.node}.read(home, group)
 	if err := errors.Join(recordErr, generationErr); err != nil {
@@ -204,7 +210,7 @@ func (s *groupStore) Save(ctx context.Context, group string, r *coordinator.Reco
 	}
 	t.Frees = !changed || len(r.Members) == 0 // on a full disk members can still stay and leave
 	done, err := s.node.Transact(ctx, t)
-	if bus.IsFenced(err) {
+	if bus.IsFenced(err) || fault.KindOf(err) == fault.NotLeader {
 		return 0, coordinator.NotCoordinator
 	}
 	if err != nil {

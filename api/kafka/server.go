@@ -72,10 +72,11 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 		if s.config.Gate.Credentials().Open() {
 			slot.WaiveTimeout() // there is no login, and some clients connect long before their first request
 		}
+		arrivals := gate.NewArrivals(s.config.Gate.Freezes, accepted)
 		if s.config.TLS != nil {
 			accepted = tls.Server(accepted, s.config.TLS)
 		}
-		return &conn{Conn: accepted, server: s, slot: slot, calls: calls, polls: polls}
+		return &conn{Conn: accepted, server: s, slot: slot, calls: calls, polls: polls, arrivals: arrivals}
 	}
 	for {
 		c, err := listener.Admit(wrap, func(c *conn) { _ = c.Close() })

@@ -45,7 +45,7 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 	for i := range q.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
 		created, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
-		out.Topic, out.ErrorCode, out.ErrorMessage = q.Topics[i].Topic, codeOf(err), messageOf(err)
+		out.Topic, out.ErrorCode, out.ErrorMessage = q.Topics[i].Topic, controllerCode(err), messageOf(err)
 		if err == nil {
 			out.NumPartitions, out.ReplicationFactor = created.Partitions, int16(r.server.replicationFactor())
 		}
@@ -155,7 +155,7 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 		default:
 			out.Topic, err = r.deleteByID(ctx, asked.TopicID)
 		}
-		out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
+		out.ErrorCode, out.ErrorMessage = controllerCode(err), messageOf(err)
 		answer.Topics = append(answer.Topics, out)
 	}
 	return answer, nil
@@ -220,7 +220,7 @@ func (r *call) createPartitions(q *kmsg.CreatePartitionsRequest) (*kmsg.CreatePa
 			_, err = r.server.config.Node.GrowTopic(ctx, asked.Topic, asked.Count)
 		}
 		answer.Topics = append(answer.Topics, kmsg.CreatePartitionsResponseTopic{
-			Topic: asked.Topic, ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
+			Topic: asked.Topic, ErrorCode: controllerCode(err), ErrorMessage: messageOf(err),
 		})
 	}
 	return answer, nil
@@ -264,6 +264,6 @@ func (r *call) deleteBefore(ctx context.Context, topic string, partition int32, 
 	if before < 0 || before > p.End() {
 		return 0, fault.New(fault.OutOfRange, "offset_out_of_range", "The partition ends at %d", p.End())
 	}
-	_, _, err = node.DeleteBefore(ctx, topic, partition, before)
+	_, _, err = node.DeleteBefore(r.inTermOf(ctx, r.ifLeader(p.Shard)), topic, partition, before)
 	return max(before, p.First), err
 }

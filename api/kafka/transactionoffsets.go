@@ -25,7 +25,7 @@ func (r groupCall) commitInTransaction(q *kmsg.TxnOffsetCommitRequest) (*kmsg.Tx
 	defer cancel()
 	t := bus.Transactor{ID: q.TransactionalID, Producer: q.ProducerID, Epoch: q.ProducerEpoch}
 	member := memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation)
-	code := cmp.Or(codeOf(r.allowID(access.Produce, t.ID)), r.checkGroup(q.Group))
+	code := cmp.Or(codeOf(r.allowID(access.Produce, t.ID)), r.confirmGroup(ctx, q.Group))
 	if code == 0 {
 		code = int16(r.server.groups.Transacting(ctx, member))
 	}

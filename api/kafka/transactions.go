@@ -72,7 +72,7 @@ func (r *call) checkID(scopes access.Scope, id string) int16 {
 	if id == "" {
 		return kerr.InvalidRequest.Code
 	}
-	if _, here := r.server.brokers.coordinates(r.server.config.Node.DataShard(id)); !here {
+	if !r.coordinates(id) {
 		return kerr.NotCoordinator.Code
 	}
 	return 0

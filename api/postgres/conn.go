@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -15,6 +16,7 @@ import (
 	"leat/api/access"
 	"leat/api/gate"
 	"leat/api/postgres/session"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -48,9 +50,10 @@ type conn struct {
 	grants access.Grants
 	client []any // for the audit log
 
-	mu     sync.Mutex
-	cancel context.CancelFunc // ends ctx; guarded by mu
-	ctx    context.Context    // of statements. It is replaced only after it has ended.
+	mu         sync.Mutex
+	cancel     context.CancelFunc // ends ctx; guarded by mu
+	ctx        context.Context    // of statements. It is replaced only after it has ended.
+	interrupts atomic.Uint64      // number of requests to cancel
 
 	in         *bufio.Reader
 	out        []byte
@@ -60,6 +63,9 @@ type conn struct {
 	copied     gate.Account // for the data of a COPY
 	trees      gate.Account // for the statements that are being executed
 	hangup     *gate.Hangup
+	arrivals   gate.Arrivals
+	arrived    time.Time      // of the current message
+	stamp      *arrival.Stamp // of the statements that are being executed
 
 	session  *session.Session
 	reported *settings.Values // as the client knows them
@@ -71,7 +77,7 @@ type conn struct {
 
 // serve answers a client until the connection ends, and closes it. keepSlot is gate.Slot.LogIn.
 func (s *Server) serve(ctx context.Context, socket net.Conn, keepSlot func() bool) {
-	c := &conn{Server: s, socket: socket, stream: socket}
+	c := &conn{Server: s, socket: socket, stream: socket, arrivals: gate.NewArrivals(s.config.Gate.Freezes, socket)}
 	gate.LimitUnsent(socket, unsentBytes)
 	requests := s.config.Gate.Requests
 	c.received.Budget, c.copied.Budget, c.trees.Budget = requests, requests, requests
@@ -121,6 +127,7 @@ func (c *conn) release() {
 func (c *conn) interrupt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.interrupts.Add(1)
 	c.cancel()
 }
 
@@ -131,6 +138,12 @@ func (c *conn) forgetInterrupt() {
 		defer c.mu.Unlock()
 		c.ctx, c.cancel = context.WithCancel(c.life)
 	}
+}
+
+// stamped returns the context for the statements of the current message. Their writes are refused once it is stale.
+func (c *conn) stamped() context.Context {
+	c.stamp = &arrival.Stamp{At: c.arrived}
+	return arrival.NewContext(c.ctx, c.stamp)
 }
 
 // readUntil sets the deadline for reading, without undoing the one by which the end of life interrupts a read.
@@ -148,7 +161,7 @@ func violation(format string, args ...any) *sqlstate.Error {
 // used for this, because it allocates the size that a message announces.
 func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 	c.received.Set(0)
-	head, err := c.in.Peek(headBytes)
+	head, err := c.awaitHead()
 	if err != nil {
 		return 0, nil, errGone
 	}
@@ -174,6 +187,18 @@ func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 		}
 	}
 	return kind, body, nil
+}
+
+// awaitHead waits for the head of the next message without consuming it, and notes when the message arrived.
+func (c *conn) awaitHead() ([]byte, error) {
+	c.arrivals.Expect(c.in.Buffered() > 0)
+	interrupts := c.interrupts.Load()
+	head, err := c.in.Peek(headBytes)
+	c.arrived = c.arrivals.Next()
+	if c.interrupts.Load() != interrupts { // pgx sends Terminate as soon as its request to cancel has been answered
+		c.arrived = c.arrivals.Cancelled()
+	}
+	return head, err
 }
 
 // reserve charges memory, and waits for it if it is short.

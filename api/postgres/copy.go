@@ -83,6 +83,7 @@ func (c *conn) CopyIn(ctx context.Context, f copytext.Format, columns []statemen
 	if err := c.receiveCopied(ctx, &data); err != nil {
 		return "", err
 	}
+	c.stamp.At = c.arrived // the request is complete only with its data
 	if !f.Binary {
 		return withoutEndMark(data.String()), nil
 	}

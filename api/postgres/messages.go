@@ -122,14 +122,15 @@ func (c *conn) query(m *pgproto3.Query) error {
 	}
 	c.session.ClosePortal("")
 	c.session.CloseStatement("")
-	list, err := c.session.Parse(c.ctx, m.String)
+	ctx := c.stamped()
+	list, err := c.session.Parse(ctx, m.String)
 	if err == nil && len(list) == 0 {
 		c.complete("")
 	}
 	for i := 0; i < len(list) && err == nil; i++ {
 		var tag string
 		c.result = result{}
-		if tag, err = c.session.Run(c.ctx, list[i], len(list) > 1); err == nil {
+		if tag, err = c.session.Run(ctx, list[i], len(list) > 1); err == nil {
 			c.complete(tag)
 			err = c.flushIfFull()
 		}
@@ -252,7 +253,7 @@ func (c *conn) execute(m *pgproto3.Execute) error {
 	}
 	defer c.hangup.Begin().End()
 	c.result = result{described: true, columns: p.Columns, formats: p.Formats}
-	switch tag, suspended, err := c.session.Execute(c.ctx, p, int64(max(int32(m.MaxRows), 0))); {
+	switch tag, suspended, err := c.session.Execute(c.stamped(), p, int64(max(int32(m.MaxRows), 0))); {
 	case err != nil:
 		return err
 	case suspended:

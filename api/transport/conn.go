@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"leat/api/gate"
 )
 
 // writePart is the number of bytes of a response that are written within one write timeout.
@@ -35,6 +37,8 @@ type conn struct {
 	over     atomic.Bool               // the last read failed, or the connection is closed: nothing more can be read
 	permit   atomic.Pointer[grounds]   // what authorizes the stream; nil if there is no stream
 	revoked  atomic.Pointer[time.Time] // when a revoked stream ends, even if the client has not read all of it
+	arrivals gate.Arrivals
+	arrived  time.Time // of the current request
 	once     sync.Once
 	closeErr error
 }
@@ -60,7 +64,9 @@ func (c *conn) Read(p []byte) (int, error) {
 		n, err = 0, io.EOF
 	}
 	if n > 0 {
-		c.state.CompareAndSwap(stateIdle, stateReceiving)
+		if c.state.CompareAndSwap(stateIdle, stateReceiving) {
+			c.arrived = c.arrivals.Next()
+		}
 		return n, err
 	}
 	c.over.Store(true)

@@ -8,7 +8,7 @@ import (
 // WhileConnected returns a context that ends with ctx, with the request, or when the client closes the connection. It
 // is for reading a lot and for waiting, not for changes.
 func (r *Request) WhileConnected(ctx context.Context) context.Context {
-	ctx, end := context.WithCancel(ctx)
+	ctx, end := context.WithCancel(r.stamped(ctx))
 	r.AtEnd(end)
 	r.AtEnd(r.server.gate.OnHangup(r.socket(), end).Begin().End)
 	return ctx

@@ -69,10 +69,11 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 func (l *listener) wrap(inner net.Conn, slot *gate.Slot) *conn {
+	arrivals := gate.NewArrivals(l.gate.Freezes, inner)
 	if l.tls != nil {
 		inner = secure(inner, l.tls)
 	}
-	return &conn{Conn: inner, listener: l, login: login{gate: l.gate, slot: slot}}
+	return &conn{Conn: inner, listener: l, login: login{gate: l.gate, slot: slot}, arrivals: arrivals}
 }
 
 // drain ends idle connections, and gives clients that are sending a request a short time to complete it.

@@ -18,6 +18,7 @@ import (
 	"leat/api/access"
 	"leat/api/gate"
 	"leat/api/httperror"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 )
 
@@ -174,8 +175,16 @@ func (r *Request) AtEnd(end func()) { r.ends = append(r.ends, end) }
 
 // Timeout returns a context that ends after d, with the request, or when the server has shut down.
 func (r *Request) Timeout(d time.Duration) context.Context {
-	ctx, end := context.WithTimeout(r.server.base, d)
+	ctx, end := context.WithTimeout(r.stamped(r.server.base), d)
 	r.AtEnd(end)
+	return ctx
+}
+
+// stamped adds the arrival of the request to a context, so that its writes are refused once it is stale.
+func (r *Request) stamped(ctx context.Context) context.Context {
+	if c, ok := r.http.Context().Conn().(*conn); ok && r.server.gate.Freezes != nil {
+		return arrival.NewContext(ctx, &arrival.Stamp{At: c.arrived})
+	}
 	return ctx
 }
 

@@ -83,6 +83,7 @@ type Config struct {
 	Origins []string
 	Clock   func() time.Time
 	Logger  *slog.Logger
+	Freezes gate.Freezes // nil = none are noticed
 
 	// Redirects reports whether a client may have been redirected here by another node.
 	Redirects func() bool
@@ -132,6 +133,7 @@ func New(c Config) *Server {
 		Connections: c.Limits.Connections, RequestBytes: c.Limits.InFlightBytes, ResponseBytes: c.Limits.AnswerBytes,
 		LoginTimeout: c.Limits.LoginTimeout,
 	})
+	s.gate.Freezes = c.Freezes
 	s.workspace = compression.NewWorkspace(largeBodies)
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{

@@ -28,13 +28,14 @@ const (
 
 // Proposer proposes an entry to raft and waits for the results of its commands. It has to be safe for concurrent use.
 type Proposer interface {
-	// Propose calls ordered once later proposals get behind this one, unless it returns first.
-	Propose(ctx context.Context, p []byte, ordered func()) (index uint64, answers []byte, err error)
+	// Propose calls ordered once later proposals get behind this one, unless it returns first. It refuses the entry
+	// unless this node is the leader in the given raft term.
+	Propose(ctx context.Context, term uint64, p []byte, ordered func()) (index uint64, answers []byte, err error)
 }
 
 // Coalescer combines the commands of one shard into proposals. While no proposal is in flight, it proposes the queued
 // commands at once; otherwise it only proposes batches of at least pipelinedBytes, up to the depth of the pipeline.
-// Commands reach raft in the order of their submission.
+// Commands reach raft in the order of their submission, and only in the raft term for which they were submitted.
 //
 // Clients that wait for each answer may fall into two groups that take turns, with twice as many batches as needed. See
 // patience for how a batch brings them together. A single client never waits.
@@ -70,6 +71,7 @@ type Coalescer struct {
 // afterwards.
 type batch struct {
 	buf    []byte
+	term   uint64 // for which its commands were submitted
 	count  int
 	waited bool // for expected commands, which came
 
@@ -113,14 +115,14 @@ func NewCoalescer(target Proposer, now func() int64) *Coalescer {
 
 // Submit queues a command of at most size bytes and does not wait for its result. encode appends the command to a
 // proposal; it runs before Submit returns. Submit blocks while the queue is full.
-func (c *Coalescer) Submit(ctx context.Context, size int, encode func(dst []byte) []byte) error {
-	_, _, err := c.enqueue(ctx, size, encode, false)
+func (c *Coalescer) Submit(ctx context.Context, term uint64, size int, encode func(dst []byte) []byte) error {
+	_, _, err := c.enqueue(ctx, term, size, encode, false)
 	return err
 }
 
 // Call is like Submit, but waits for the result. If ctx ends first, the outcome is unknown.
-func (c *Coalescer) Call(ctx context.Context, size int, encode func(dst []byte) []byte) (Result, error) {
-	t, direct, err := c.enqueue(ctx, size, encode, true)
+func (c *Coalescer) Call(ctx context.Context, term uint64, size int, encode func(dst []byte) []byte) (Result, error) {
+	t, direct, err := c.enqueue(ctx, term, size, encode, true)
 	if err != nil {
 		return Result{}, err
 	}
@@ -143,7 +145,7 @@ func (c *Coalescer) proposeOwn(ctx context.Context, b *batch) {
 // enqueue adds a command to a batch. If direct is true, the batch has been taken from the queue and the caller has to
 // propose it. This only happens if mayPropose is true.
 func (c *Coalescer) enqueue(
-	ctx context.Context, size int, encode func(dst []byte) []byte, mayPropose bool,
+	ctx context.Context, term uint64, size int, encode func(dst []byte) []byte, mayPropose bool,
 ) (t ticket, direct bool, err error) {
 	if size > maxCommandBytes {
 		return ticket{}, false, fault.New(fault.TooLarge, "batch_too_large",
@@ -165,7 +167,7 @@ func (c *Coalescer) enqueue(
 	if c.closed {
 		return ticket{}, false, raftfault.ShuttingDown()
 	}
-	b := c.batchFor(size)
+	b := c.batchFor(term, size)
 	before := len(b.buf)
 	b.buf = encode(b.buf)
 	c.queued += len(b.buf) - before
@@ -198,13 +200,13 @@ func (c *Coalescer) wakeWorker() {
 	}
 }
 
-// batchFor returns the batch for a command of this size, a new one if necessary. The caller holds mu.
-func (c *Coalescer) batchFor(size int) *batch {
-	if n := len(c.queue); n > 0 && len(c.queue[n-1].buf)+size <= maxBytes {
+// batchFor returns the batch for a command of this term and size, a new one if necessary. The caller holds mu.
+func (c *Coalescer) batchFor(term uint64, size int) *batch {
+	if n := len(c.queue); n > 0 && c.queue[n-1].term == term && len(c.queue[n-1].buf)+size <= maxBytes {
 		return c.queue[n-1]
 	}
 	c.created.Add(1)
-	b := &batch{done: make(chan struct{}), queuedAt: time.Now()}
+	b := &batch{term: term, done: make(chan struct{}), queuedAt: time.Now()}
 	if n := len(c.spare); n > 0 {
 		b.buf, c.spare = c.spare[n-1], c.spare[:n-1]
 	}
@@ -290,7 +292,7 @@ func (c *Coalescer) propose(ctx context.Context, b *batch) {
 	proposal.SetTime(b.buf, c.now())
 	b.sentAt = time.Now()
 	var answers []byte
-	b.index, answers, b.err = c.target.Propose(ctx, b.buf, func() { c.ordered(b) })
+	b.index, answers, b.err = c.target.Propose(ctx, b.term, b.buf, func() { c.ordered(b) })
 	b.endedAt = time.Now()
 	if b.err == nil {
 		b.answers, b.err = proposal.SplitAnswers(answers, b.count)

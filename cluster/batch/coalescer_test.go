@@ -29,7 +29,7 @@ type gate struct {
 
 func newGate() *gate { return &gate{arrived: make(chan int, 100), let: make(chan struct{}, 100)} }
 
-func (g *gate) Propose(ctx context.Context, p []byte, ordered func()) (uint64, []byte, error) {
+func (g *gate) Propose(ctx context.Context, _ uint64, p []byte, ordered func()) (uint64, []byte, error) {
 	ordered()
 	n, answers, err := answerEach(p)
 	g.mu.Lock()
@@ -74,7 +74,7 @@ func runCoalescer(t *testing.T, g *gate, depth int) (*Coalescer, context.CancelF
 
 func submit(t *testing.T, c *Coalescer, name string) ticket {
 	t.Helper()
-	tk, _, err := c.enqueue(context.Background(), len(name)+16, func(dst []byte) []byte {
+	tk, _, err := c.enqueue(context.Background(), 1, len(name)+16, func(dst []byte) []byte {
 		return proposal.EncodeDeleteTopic(dst, name)
 	}, false)
 	if err != nil {
@@ -132,7 +132,7 @@ func TestFailures(t *testing.T) {
 	cancel()
 	_, err = abandoned.wait(context.Background())
 	kind(t, err, fault.Unavailable, "shutting_down")
-	err = c.Submit(context.Background(), 1, func(dst []byte) []byte { return dst })
+	err = c.Submit(context.Background(), 1, 1, func(dst []byte) []byte { return dst })
 	kind(t, err, fault.Unavailable, "shutting_down")
 }
 
@@ -147,7 +147,7 @@ func TestDirectProposal(t *testing.T) {
 	}
 	call := func(ctx context.Context) error {
 		const name = "t"
-		got, err := c.Call(ctx, len(name)+16, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
+		got, err := c.Call(ctx, 1, len(name)+16, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
 		r := wire.Reader{Rest: got.Body}
 		if got := r.String(); err == nil && got != name {
 			t.Errorf("the answer is that of %q", got)
@@ -184,7 +184,7 @@ func TestPipeline(t *testing.T) {
 	}
 	led := make(chan error, 2)
 	lead := func() {
-		_, err := c.Call(context.Background(), 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
+		_, err := c.Call(context.Background(), 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
 		led <- err
 	}
 	go lead()
@@ -251,7 +251,7 @@ func TestEveryCommandIsAnswered(t *testing.T) {
 			clients.Go(func() {
 				for i := range 40 {
 					name := fmt.Sprint(client, "/", i, "/", string(make([]byte, r.IntN(2)*r.IntN(2*pipelinedBytes))))
-					got, err := c.Call(ctx, len(name)+16, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
+					got, err := c.Call(ctx, 1, len(name)+16, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
 					w := wire.Reader{Rest: got.Body}
 					if got := w.String(); err != nil || got != name {
 						t.Errorf("seed %d, depth %d: %.20q was answered %.20q, %v", seed, depth+1, name, got, err)
@@ -269,7 +269,7 @@ func TestEveryCommandIsAnswered(t *testing.T) {
 // echo is a proposer that answers each command with its own body, at once.
 type echo struct{}
 
-func (echo) Propose(_ context.Context, p []byte, _ func()) (uint64, []byte, error) {
+func (echo) Propose(_ context.Context, _ uint64, p []byte, _ func()) (uint64, []byte, error) {
 	var answers []byte
 	err := proposal.Visit(p, func(int64) {}, func(_ proposal.Kind, body []byte) error {
 		answers = proposal.AppendAnswer(answers, proposal.OK, body)
@@ -288,7 +288,7 @@ func TestEndOfDirectProposal(t *testing.T) {
 	}
 	outcome := make(chan error)
 	go func() {
-		_, err := c.Call(context.Background(), 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
+		_, err := c.Call(context.Background(), 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
 		outcome <- err
 	}()
 	<-g.arrived
@@ -310,7 +310,7 @@ func TestBounds(t *testing.T) {
 	c, _ := runCoalescer(t, g, 1)
 	half := make([]byte, maxBytes/2+100)
 	add := func(ctx context.Context, body []byte) error {
-		err := c.Submit(ctx, len(body)+proposal.CommandHeaderBytes, func(dst []byte) []byte {
+		err := c.Submit(ctx, 1, len(body)+proposal.CommandHeaderBytes, func(dst []byte) []byte {
 			return proposal.EncodeDeleteTopic(dst, string(body))
 		})
 		return err
@@ -327,7 +327,7 @@ func TestBounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	encode := func([]byte) []byte { panic("a command over the limit is encoded") }
-	_, err := c.Call(context.Background(), maxCommandBytes+1, encode)
+	_, err := c.Call(context.Background(), 1, maxCommandBytes+1, encode)
 	kind(t, err, fault.TooLarge, "batch_too_large")
 	full, stop := context.WithCancel(context.Background())
 	stop()
@@ -345,7 +345,7 @@ func TestBounds(t *testing.T) {
 // lateOrder is a Proposer whose proposals wait until the test says that they are ordered.
 type lateOrder struct{ arrived chan func() }
 
-func (l lateOrder) Propose(ctx context.Context, _ []byte, ordered func()) (uint64, []byte, error) {
+func (l lateOrder) Propose(ctx context.Context, _ uint64, _ []byte, ordered func()) (uint64, []byte, error) {
 	l.arrived <- ordered
 	<-ctx.Done()
 	return 0, nil, ctx.Err()

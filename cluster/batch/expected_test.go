@@ -19,7 +19,7 @@ type slowProposer struct {
 	sizes []int
 }
 
-func (s *slowProposer) Propose(_ context.Context, p []byte, ordered func()) (uint64, []byte, error) {
+func (s *slowProposer) Propose(_ context.Context, _ uint64, p []byte, ordered func()) (uint64, []byte, error) {
 	ordered()
 	n, answers, err := answerEach(p)
 	s.mu.Lock()
@@ -44,7 +44,7 @@ func runClients(t *testing.T, takes time.Duration, pause func(client int) time.D
 		clients.Go(func() {
 			for range n {
 				began := time.Now()
-				_, err := c.Call(ctx, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
+				_, err := c.Call(ctx, 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
 				if err != nil {
 					t.Error(err)
 				}
@@ -129,7 +129,7 @@ func TestClientsThatDoNotWait(t *testing.T) {
 		for range calls {
 			clients.Go(func() {
 				began := time.Now()
-				_, err := c.Call(ctx, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
+				_, err := c.Call(ctx, 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
 				if err != nil {
 					t.Error(err)
 				}

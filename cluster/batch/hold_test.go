@@ -24,7 +24,7 @@ func TestHold(t *testing.T) {
 		synctest.Wait()
 		answered := make(chan error, 10)
 		call := func() {
-			_, err := c.Call(ctx, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
+			_, err := c.Call(ctx, 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
 			answered <- err
 		}
 		for _, end := range []func(){c.Release, func() {}} {

@@ -48,7 +48,8 @@ type Network struct {
 	guard      guard
 	logger     *slog.Logger
 	complaints complaints
-	intake     Intake // nil = everything is accepted
+	intake     Intake                     // nil = everything is accepted
+	dropped    func(shard, client uint64) // see OnDroppedProposal
 
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler
@@ -86,7 +87,7 @@ func New(self Hello, shards uint64, members Members, listener net.Listener, serv
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
 		started: make(chan struct{}),
 		open:    make(map[net.Conn]string), calls: make(map[callsTo]*caller),
-		places: make(map[uint64]*place), Ended: make(chan string),
+		places: make(map[uint64]*place), Ended: make(chan string), dropped: func(uint64, uint64) {},
 	}
 	server, err := newServer(service)
 	if err != nil {

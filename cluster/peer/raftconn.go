@@ -82,6 +82,7 @@ func (c *raftConn) Close() {
 // SendMessageBatch sends a batch or drops it. Dragonboat reuses the memory of the messages afterwards, but not
 // that of their entries.
 func (c *raftConn) SendMessageBatch(batch pb.MessageBatch) error {
+	batch.Requests = c.urgent.network.dropProposals(batch.Requests)
 	if err := c.urgent.connect(); err != nil {
 		c.urgent.dropped(err)
 		return nil

@@ -96,6 +96,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		NodeID: c.NodeID, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
 		Statements:  executor,
+		Freezes:     e.node.Freezes,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Logger: logger.With("component", "api"),
 	})

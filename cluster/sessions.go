@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/lni/dragonboat/v4/client"
+)
+
+// sessions gives each proposal of a shard a raft session with its own client ID. The network reports by this ID which
+// proposals it has dropped. It is safe for concurrent use.
+type sessions struct {
+	last atomic.Uint64 // client ID
+	// dropped has the latest client IDs that were dropped, each at its value modulo the length. Far fewer proposals are
+	// in flight. If an ID is overwritten nevertheless, the outcome of its proposal is unknown.
+	dropped [64]atomic.Uint64
+}
+
+// begin chooses the first client ID at random, so that an entry from before a restart is not taken for a new proposal.
+func (s *sessions) begin() { s.last.Store(rand.Uint64() >> 1) }
+
+// next returns a session for one proposal. Raft does not keep it, and does not use it to find duplicates.
+func (s *sessions) next(shard uint64) *client.Session {
+	return &client.Session{ShardID: shard, ClientID: s.last.Add(1), SeriesID: client.NoOPSeriesID}
+}
+
+func (s *sessions) slot(id uint64) *atomic.Uint64 { return &s.dropped[id%uint64(len(s.dropped))] }
+
+func (s *sessions) noteDropped(id uint64) { s.slot(id).Store(id) }
+
+// wasDropped reports whether a proposal has certainly not reached any raft log.
+func (s *sessions) wasDropped(id uint64) bool { return s.slot(id).Load() == id }

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"leat/cluster/internal/raftfault"
+	"leat/internal/arrival"
+	"leat/internal/fault"
+)
+
+// A client that gets no answer repeats its write at another node, and continues there. If the first node carried out
+// the write later, it would overwrite newer data. These invariants prevent that:
+//
+//  1. A command is appended to the raft log only by the leader that queued it, and only in the same term. See
+//     shard.Propose.
+//  2. If a request depends on a term, its commands are neither queued nor forwarded once that term has ended.
+//  3. After a freeze, the commands of a request that arrived earlier are not forwarded. They are queued only if this
+//     node has led their shard all the time, because then the client cannot have written there in between.
+//  4. A forwarded command that reaches the leader late is queued only if its sender still waits for it, and would still
+//     send it.
+
+// errTermEnded is the error for a command whose request depends on a term that has ended. It was not executed.
+var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
+
+// errFrozen is wrapped in the error for a command whose request has waited in a freeze. Retrying it is of no use.
+var errFrozen = errors.New("the node was frozen after the request had arrived, so it was not carried out: send it again")
+
+// checkFresh returns an error if a command for a shard with this leader belongs to a stale request.
+func (r *router) checkFresh(ctx context.Context, s *shard, lead *leadership) error {
+	stamp := arrival.FromContext(ctx)
+	if stamp == nil {
+		return nil
+	}
+	changed := lead.began.After(stamp.At)
+	switch stamp.Shard {
+	case 0:
+	case s.id, arrival.EachShard:
+		if changed {
+			return errTermEnded
+		}
+	default:
+		if !r.shards.of(stamp.Shard).hasTermSince(stamp.At) {
+			return errTermEnded
+		}
+	}
+	if lead.id == s.self && !changed {
+		return nil
+	}
+	if stamp.At.Before(r.freezes.Cutoff()) {
+		return fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "%w", errFrozen)
+	}
+	return nil
+}
+
+// hasTermSince reports whether the leader and the term of the shard have not changed since a time. The leader also asks
+// raft, because s.leader is updated with a delay.
+func (s *shard) hasTermSince(t time.Time) bool {
+	lead := s.leader.Load()
+	if lead.id == s.self {
+		if _, term, _, err := s.host.GetLeaderID(s.id); err != nil || term > lead.term {
+			return false
+		}
+	}
+	return !lead.began.After(t)
+}
+
+// lateAfter is how long a forwarded command may take to reach the leader before that asks whether it is still wanted.
+const lateAfter = 500 * time.Millisecond
+
+// Ticket identifies a forwarded command at its sender. Nodes of release 0.5 and earlier send the zero Ticket.
+type Ticket struct {
+	Sender, Number uint64
+	SentMs         int64 // the sender's estimate of the leader's wall clock, which is not ahead of it; 0 = unknown
+}
+
+// newTicket returns the ticket of a command for a leader. Until the caller calls release, isWanted answers the leader
+// with the result of wanted.
+func (p *peers) newTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
+	t = Ticket{Sender: p.identity.ReplicaID, Number: rand.Uint64()}
+	if status := p.status(leader); status != nil {
+		t.SentMs = status.WallMs + p.config.Clock().Sub(status.asked).Milliseconds()
+	}
+	p.tickets.Store(t.Number, wanted)
+	return t, func() { p.tickets.Delete(t.Number) }
+}
+
+// isWanted reports whether the leader should still execute a command that this node has forwarded.
+func (p *peers) isWanted(number uint64) bool {
+	wanted, waiting := p.tickets.Load(number)
+	return waiting && wanted.(func() bool)()
+}
+
+// checkTicket returns an error if a forwarded command is late, unless its sender confirms that it is still wanted. A
+// wrong clock or a slow network only costs that call.
+func (p *peers) checkTicket(ctx context.Context, t Ticket) error {
+	if t.Sender == 0 || p.config.Clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
+		return nil
+	}
+	var wanted bool
+	if err := p.network.Call(ctx, p.name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
+		return raftfault.NoQuorum(err)
+	}
+	if !wanted {
+		return raftfault.NoQuorum(errors.New("the command reached the leader too late"))
+	}
+	return nil
+}

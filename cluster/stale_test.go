@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"leat/cluster/proposal"
+	"leat/internal/arrival"
+	"leat/internal/fault"
+	"leat/internal/testenv"
+	"leat/log/bus"
+)
+
+// TestOutdatedLeaderForwardsNothing: a node that has not yet noticed the end of its term gives raft a proposal. That
+// does not reach the new leader, and the node knows that it was not written.
+func TestOutdatedLeaderForwardsNothing(t *testing.T) {
+	t.Parallel()
+	g := startLed(t)
+	g.createTopic("orders", 1)
+	_, err := g.nodes[1].LatestPartition(within(t, testenv.Patience), "orders", 0)
+	must(t, err)
+	s := g.nodes[1].shards.of(firstDataShard)
+	lead := s.leader.Load()
+	s.setLeader(s.self, lead.term)
+	answer := make(chan error, 1)
+	go func() {
+		_, _, err := s.Propose(within(t, testenv.Patience), lead.term, proposal.EncodeTick(proposal.Begin(nil)), func() {})
+		answer <- err
+	}()
+	testenv.Eventually(t, "raft has handled the proposal", func() bool {
+		return len(answer) > 0 || s.sessions.wasDropped(s.sessions.last.Load())
+	})
+	s.setLeader(lead.id, lead.term)
+	kind(t, <-answer, fault.Unavailable, "no_quorum")
+}
+
+// TestWritesOfAnEndedTerm: a write waits in the queue of the leader while the term ends. If its request depends on the
+// term, it is refused, even if the node is the leader again. Otherwise it is stored once.
+func TestWritesOfAnEndedTerm(t *testing.T) {
+	t.Parallel()
+	g := startLed(t)
+	g.createTopic("orders", 1)
+	first, second := g.nodes[0], g.nodes[1]
+	queue := first.shards.of(firstDataShard).coalescer
+	moveTo := func(n *running) {
+		must(t, first.Forwarding().Transfer(within(t, testenv.Patience), firstDataShard, n.ID()))
+		testenv.Eventually(t, "the first node knows the leader", func() bool {
+			return first.shards.of(firstDataShard).leader.Load().id == n.ID()
+		})
+	}
+	var want []string
+	for _, leaders := range [][]*running{{second}, {second, first}} {
+		moveTo(first)
+		must(t, queue.Hold(t.Context(), testenv.Patience))
+		answers := make(map[uint64]chan error)
+		for shard, value := range map[uint64]string{0: "any term", firstDataShard: "stale", arrival.EachShard: "stale"} {
+			ctx := arrival.NewContext(within(t, testenv.Patience), &arrival.Stamp{At: time.Now(), Shard: shard})
+			answer, before := make(chan error, 1), queue.QueuedBytes()
+			answers[shard] = answer
+			go func() {
+				_, err := first.Forwarding().Append(ctx, bus.Append{Topic: "orders", Block: block(value)})
+				answer <- err
+			}()
+			testenv.Eventually(t, "the write is queued", func() bool { return queue.QueuedBytes() > before })
+		}
+		for _, n := range leaders {
+			moveTo(n)
+		}
+		queue.Release()
+		kind(t, <-answers[firstDataShard], fault.NotLeader, "not_leader")
+		kind(t, <-answers[arrival.EachShard], fault.NotLeader, "not_leader")
+		must(t, <-answers[0])
+		want = append(want, "any term")
+		g.wantValues(2, "orders", 0, want)
+	}
+
+	// A coordinator writes to other shards than its own.
+	ctx := arrival.NewContext(within(t, testenv.Patience), &arrival.Stamp{At: time.Now(), Shard: bus.MetaShard})
+	_, err := first.Forwarding().Append(ctx, bus.Append{Topic: "orders", Block: block("in time")})
+	must(t, err)
+	must(t, first.Transfer(within(t, testenv.Patience), bus.MetaShard, second.ID()))
+	_, err = first.Forwarding().Append(ctx, bus.Append{Topic: "orders", Block: block("stale")})
+	kind(t, err, fault.NotLeader, "not_leader")
+	g.wantValues(2, "orders", 0, append(want, "in time"))
+}
+
+// TestLateForwardedCommand: the leader executes a command that has been on its way for long only if the sender still
+// wants it.
+func TestLateForwardedCommand(t *testing.T) {
+	t.Parallel()
+	g := startLed(t)
+	g.createTopic("orders", 1)
+	leader, sender := g.nodes[0].ID(), g.nodes[1].peers
+	for name, c := range map[string]struct {
+		wanted, released bool
+		refusal          string
+	}{
+		"the sender waits":        {wanted: true},
+		"the request is stale":    {refusal: "no_quorum"},
+		"the sender has given up": {wanted: true, released: true, refusal: "no_quorum"},
+	} {
+		ticket, release := sender.newTicket(leader, func() bool { return c.wanted })
+		ticket.SentMs -= time.Minute.Milliseconds()
+		if c.released {
+			release()
+		}
+		command := Command{
+			Shard: firstDataShard, Body: proposal.EncodeTick(nil), TimeoutMs: testenv.Patience.Milliseconds(), Ticket: ticket,
+		}
+		var a Answer
+		must(t, sender.network.Call(within(t, testenv.Patience), sender.name(leader), "Do", &command, &a))
+		if a.Refusal.Code != c.refusal || (a.Outcome.Index == 0) != (c.refusal != "") {
+			t.Errorf("%s: got %+v, want the refusal %q", name, a, c.refusal)
+		}
+	}
+}

@@ -1,0 +1,33 @@
+// Package arrival records when a request arrived and when the process was frozen. With both, a node can refuse a write
+// that its client may have given up and repeated at another node, where it would overwrite newer data.
+package arrival
+
+import (
+	"context"
+	"math"
+	"time"
+)
+
+// Stamp says when a request arrived, and on which raft term its writes depend.
+type Stamp struct {
+	At time.Time
+	// Shard is the shard whose leader and term must not change after At. It is 0 if there is none, or EachShard.
+	Shard uint64
+}
+
+// EachShard stands for the shard to which a write goes.
+const EachShard = math.MaxUint64
+
+type stampKey struct{}
+
+// NewContext returns a context for the writes of a request. The stamp must not change once they have begun. With a nil
+// stamp, the writes do not depend on the request.
+func NewContext(ctx context.Context, s *Stamp) context.Context {
+	return context.WithValue(ctx, stampKey{}, s)
+}
+
+// FromContext returns the stamp of a request, or nil if the context does not belong to one.
+func FromContext(ctx context.Context) *Stamp {
+	s, _ := ctx.Value(stampKey{}).(*Stamp)
+	return s
+}
