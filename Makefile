@@ -61,7 +61,7 @@ PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 SLOW_PACKAGES = ./cluster ./cmd/leat ./tests/torture ./queries/source/postgres ./tests/...
 
 # These tests of faults are long runs even with one round. make faults runs them in full, and make drills once.
-LONG_FAULT_NAMES = Test(BadMemory|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)
+LONG_FAULT_NAMES = Test(BadMemory|Freezes|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)
 LONG_FAULTS = '^$(LONG_FAULT_NAMES)$$'
 
 # make test skips those names in every package, so make drills has to run every package that has one of them.
