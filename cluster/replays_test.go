@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -84,5 +85,28 @@ func TestReplaysKeepTheirRecords(t *testing.T) {
 			must(t, <-removed)
 			testenv.Eventually(t, "the records are removed", func() bool { return firstFrom2() != 2 })
 		})
+	}
+}
+
+// TestDeleteBeforeIsRefusedDuringAReplay: if the query does not save its state in time, nothing is deleted.
+func TestDeleteBeforeIsRefusedDuringAReplay(t *testing.T) {
+	t.Parallel()
+	n, err := Open(t.Context(), Config{Dir: t.TempDir()})
+	must(t, err)
+	n.KeepForReplays(new(replayingQuery).replays)
+	r, ctx := serve(t, n), within(t, testenv.Patience)
+	_, err = r.CreateTopic(ctx, "in", 1)
+	must(t, err)
+	var b log.Block
+	for range 10 {
+		b.Add(nil, []byte("x"))
+	}
+	_, err = r.Append(ctx, bus.Append{Topic: "in", Block: b})
+	must(t, err)
+	if _, _, err := r.Storage.DeleteBefore(within(t, 2*time.Second), "in", 0, 9); !strings.Contains(fmt.Sprint(err), "offset 2 on") {
+		t.Errorf("deleting the records of a replay: %v", err)
+	}
+	if deleted, _, err := r.Storage.DeleteBefore(ctx, "in", 0, 2); err != nil || deleted != 2 {
+		t.Errorf("%d of the 2 records before the replay were deleted: %v", deleted, err)
 	}
 }

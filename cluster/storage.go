@@ -250,7 +250,8 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 }
 
 // DeleteBefore deletes the records before an offset. It returns their number and the disk space that was freed in
-// bytes. Only whole segments are removed, see log.Partition.DropTrimmed.
+// bytes. Only whole segments are removed, see log.Partition.DropTrimmed. The error is Unavailable if a query needs
+// the records for a replay, see KeepForReplays.
 func (s *Storage) DeleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
@@ -269,7 +270,10 @@ func (s *Storage) deleteBefore(
 	if err != nil {
 		return 0, 0, err
 	}
-	s.awaitReplays(ctx, bus.TopicPartition{Topic: topic, Partition: partition}, min(before, old.End()))
+	at := bus.TopicPartition{Topic: topic, Partition: partition}
+	if err := s.awaitReplays(ctx, at, old.First, min(before, old.End())); err != nil {
+		return 0, 0, err
+	}
 	trim := bus.Trim{Topic: topic, Partition: partition, Before: before}
 	done, err := s.documents.Transact(ctx, bus.Txn{Shard: old.Shard, Trims: []bus.Trim{trim}})
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -17,8 +19,9 @@ import (
 )
 
 // During a backlog, the checkpoint of a query may be a few seconds ahead of its saved state, see engine.DeferredState.
-// A job saves the state when it is stopped. If it crashes instead, the next job needs the records since the last save,
-// and the spec with which they were processed.
+// A job saves the state when it is stopped. If it crashes or fails instead, another job has to compute the state again.
+// That job needs the records since the last save, and the spec with which they were processed. It runs as soon as the
+// query has failed or is paused. Until it has succeeded, Replayed keeps these records from being deleted.
 
 // originOf returns engine.Config.Origin for a version.
 func originOf(q *catalogue.Query) json.RawMessage {
@@ -28,8 +31,8 @@ func originOf(q *catalogue.Query) json.RawMessage {
 // saveOwner ends the name of the owner of a job that only saves a deferred state.
 const saveOwner = "-save"
 
-// saveDeferred computes the deferred state of a version and saves it. It uses the spec that origin describes, but the
-// limits of the plan in config, because an edit may have raised one at which the query has failed.
+// saveDeferred computes the deferred state of a version and saves it. It uses the spec that origin describes,
+// without the limits on state. The query may have failed at one of them, and this state is no larger than it was.
 func (u *runner) saveDeferred(
 	ctx context.Context, q *catalogue.Query, config engine.Config, origin json.RawMessage,
 ) error {
@@ -41,9 +44,20 @@ func (u *runner) saveDeferred(
 	if err != nil {
 		return err
 	}
-	p.MaxStateBytes, p.MaxDiskBytes = config.Plan.MaxStateBytes, config.Plan.MaxDiskBytes
+	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
 	config.Plan, config.StateNumbers, config.Origin, config.Owner = p, then.StateNumbers, origin, config.Owner+saveOwner
 	return engine.NewJob(config).SaveDeferred(ctx)
+}
+
+// saveAfterFailure saves the state of a version whose last job, the given attempt, has failed permanently.
+func (u *runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attempt int) {
+	save := func() (err error) {
+		defer u.node().Recover(fmt.Sprintf("saving the state of query %q", q.Name), &err)
+		return u.saveStopped(ctx, q, attempt+1)
+	}
+	if err := save(); err != nil && ctx.Err() == nil {
+		u.Logger.Warn("queries: the state of a failed query could not be saved", "query", q.Name, "err", err)
+	}
 }
 
 // saveTask saves the state of a paused version if its job could not, as when it was paused soon after a crash.
@@ -54,7 +68,7 @@ func (u *runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 			Name: fmt.Sprintf("saving the state of query %q", q.Name),
 			Try: func() (progressed bool, err error) {
 				attempt++
-				return false, u.savePaused(ctx, q, attempt)
+				return false, u.saveStopped(ctx, q, attempt)
 			},
 			Permanent: func(err error) bool { return !fault.Retryable(err) },
 			Failed:    func(_ error, backoff time.Duration) time.Duration { return backoff },
@@ -72,8 +86,8 @@ func (u *runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 	}
 }
 
-// savePaused is one attempt of saveTask.
-func (u *runner) savePaused(ctx context.Context, q *catalogue.Query, attempt int) error {
+// saveStopped makes one attempt to save the deferred state of a version that has no job.
+func (u *runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt int) error {
 	if err := u.Topics.Barrier(ctx, q.Shard); err != nil {
 		return err
 	}
@@ -94,12 +108,13 @@ func (u *runner) savePaused(ctx context.Context, q *catalogue.Query, attempt int
 	return u.saveDeferred(ctx, q, u.jobConfig(q, p, attempt), saved.Deferred.Origin)
 }
 
-// maxReplayAge is how long the records for a recomputation are kept after the last commit of a query, or after the
-// start of this node if that is later. A query that takes longer to continue has failed or is paused.
-const maxReplayAge = 5 * time.Minute
+// maxCommitGap is more than the time between two commits of a query that is working through a backlog.
+const maxCommitGap = 3 * time.Second
 
-// Replayed returns the records of some topics that queries would have to read again if they crashed now. It leaves out
-// the queries whose checkpoint is old or cannot be read, so that these do not keep records from being deleted.
+// Replayed returns the records of some topics that queries would have to read again if they crashed now.
+//
+// A query that is not committing cannot save its state when it finds later records deleted. So its ranges do not end
+// at its checkpoint, but include all later records. If the checkpoint cannot be read, they include all records.
 func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
 	all, _ := m.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
@@ -118,19 +133,79 @@ func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPa
 	ranges := map[bus.TopicPartition][]bus.OffsetRange{}
 	for _, v := range readers {
 		saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
-		idle := m.config.Clock.Now().Sub(time.UnixMilli(max(saved.MeasuredMs, m.progress.began.UnixMilli())))
-		if err != nil || saved.Completed || saved.Deferred == nil || idle > maxReplayAge {
+		if err != nil {
+			m.addPossibleReplays(ctx, ranges, v)
 			continue
+		}
+		commits := saved.Deferred != nil && m.isCommitting(v, &saved)
+		for at, records := range m.replaysOf(v, &saved) {
+			if !commits {
+				records.To = math.MaxInt64
+			}
+			ranges[at] = append(ranges[at], records)
+		}
+	}
+	return ranges
+}
+
+// replaysOf returns the records that a version needs to compute its deferred state. A partition occurs once for each
+// source that reads it.
+func (m *Manager) replaysOf(
+	v *catalogue.Query, saved *engine.Checkpoint,
+) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
+	return func(yield func(bus.TopicPartition, bus.OffsetRange) bool) {
+		if saved.Completed || saved.Deferred == nil {
+			return
 		}
 		for i, source := range v.Parsed.Topics() {
 			if topic, ok := m.config.Topics.Topic(source.Topic); !ok || topic.ID != saved.Sources[i].TopicID {
 				continue
 			}
 			for partition, records := range saved.Replayed(i) {
-				at := bus.TopicPartition{Topic: source.Topic, Partition: partition}
-				ranges[at] = append(ranges[at], records)
+				if !yield(bus.TopicPartition{Topic: source.Topic, Partition: partition}, records) {
+					return
+				}
 			}
 		}
 	}
-	return ranges
+}
+
+// addPossibleReplays adds all records of the sources of a version, unless its plan never defers its state.
+func (m *Manager) addPossibleReplays(
+	ctx context.Context, ranges map[bus.TopicPartition][]bus.OffsetRange, v *catalogue.Query,
+) {
+	if p, err := m.catalogue.Compile(ctx, v); err == nil && !p.Repeatable() {
+		return
+	}
+	for _, source := range v.Parsed.Topics() {
+		topic, _ := m.config.Topics.Topic(source.Topic) // one that is gone has no partitions
+		for partition := range topic.Partitions {
+			at := bus.TopicPartition{Topic: source.Topic, Partition: partition}
+			ranges[at] = append(ranges[at], bus.OffsetRange{To: math.MaxInt64})
+		}
+	}
+}
+
+// isCommitting reports whether a job of a version has recently written this checkpoint, and is still running as far as
+// this node knows.
+func (m *Manager) isCommitting(v *catalogue.Query, saved *engine.Checkpoint) bool {
+	at := time.UnixMilli(saved.MeasuredMs)
+	failure, err := m.config.failureOf(v, saved.Generation)
+	return err == nil && failure.Error == "" && !v.Paused && at.After(m.progress.began) &&
+		m.config.Clock.Now().Sub(at) <= maxCommitGap
+}
+
+// replayWarning returns the warning for a failed or paused version whose state has not been saved; "" if it has been.
+func (m *Manager) replayWarning(v *catalogue.Query, saved *engine.Checkpoint) string {
+	var topics []string
+	for at := range m.replaysOf(v, saved) {
+		topics = append(topics, at.Topic)
+	}
+	if topics == nil {
+		return ""
+	}
+	slices.Sort(topics)
+	return fmt.Sprintf("the query has not saved its state, and needs its last records to compute it again; no records "+
+		"of %s from there on are deleted or compacted until the query has continued, or is restarted or deleted",
+		spec.QuotedList(slices.Compact(topics)))
 }

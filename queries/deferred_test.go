@@ -3,12 +3,16 @@ package queries
 import (
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"leat/internal/fault"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
@@ -72,25 +76,34 @@ func TestEditAfterACrashInABacklog(t *testing.T) {
 	})
 }
 
-// TestDeferredStateFromOutside: the records since the last save are protected for some minutes, and the open windows
-// are those of that save. A query that has caught up has saved its state, and stops at once.
+// TestDeferredStateFromOutside: the records since the last save are protected while the query does not run,
+// and the open windows are those of that save. A query that has caught up has saved its state, and stops at once.
 func TestDeferredStateFromOutside(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, restart := crashedInBacklog(t)
-		want := map[bus.TopicPartition][]bus.OffsetRange{{Topic: "in"}: {{From: 0, To: 35}}}
-		if got := m.Replayed(t.Context(), []string{"in"}); !reflect.DeepEqual(got, want) {
-			t.Errorf("the query would read %v again, want %v", got, want)
-		}
+		want := map[bus.TopicPartition][]bus.OffsetRange{{Topic: "in"}: {{From: 0, To: math.MaxInt64}}}
 		open, err := m.OpenWindows(t.Context(), "q", 10)
 		if err != nil {
 			t.Fatal(err)
 		}
 		querytest.WantRows(t, "open windows", open.Rows)
-		time.Sleep(maxReplayAge + time.Second)
-		if got := m.Replayed(t.Context(), []string{"in"}); len(got) > 0 {
-			t.Errorf("a query that does not run still keeps %v", got)
+		m.progress.began = m.progress.began.Add(-time.Second) // as on a node that has seen the last commit
+		if got := m.Replayed(t.Context(), []string{"in"})[bus.TopicPartition{Topic: "in"}]; len(got) != 1 || got[0].To != 35 {
+			t.Errorf("a query that seems to be running keeps %v", got)
 		}
+		time.Sleep(maxCommitGap + time.Second)
+		for range 2 {
+			if got := m.Replayed(t.Context(), []string{"in"}); !reflect.DeepEqual(got, want) {
+				t.Errorf("the query keeps %v, want %v", got, want)
+			}
+			time.Sleep(30 * 24 * time.Hour)
+		}
+		m.must(m.Pause)
+		if s := m.status("q"); !strings.Contains(fmt.Sprint(s.Warnings), `no records of "in"`) {
+			t.Errorf("warnings %q", s.Warnings)
+		}
+		m.must(m.Resume)
 		m = restart()
 		if s, got := m.status("q"), m.Replayed(t.Context(), []string{"in"}); s.Rows.In != 60 || len(got) > 0 {
 			t.Errorf("after %d records, the query would read %v again", s.Rows.In, got)
@@ -122,4 +135,78 @@ func TestPauseAfterACrashInABacklog(t *testing.T) {
 		}
 		m.wantResults(windowRow(0, 10), windowRow(10, 10), windowRow(20, 10), windowRow(30, 10), windowRow(40, 10))
 	})
+}
+
+// lossyReads is a bus on which reading fails permanently from some offset on, while that is not negative.
+type lossyReads struct {
+	*fakebus.Bus
+	from *atomic.Int64
+}
+
+func (b lossyReads) Read(topic string, p int32, from log.Offset, most int, buf []byte) (log.Frames, error) {
+	if bad := b.from.Load(); topic == "in" && bad >= 0 && int64(from) >= bad {
+		return log.Frames{}, fault.New(fault.Corrupt, "corrupt_record", "the record is damaged")
+	}
+	return b.Bus.Read(topic, p, from, most, buf)
+}
+
+// TestFailureInABacklogLosesNothing: whatever makes a query fail, the records that its status shows as read can be
+// deleted. The query has all rows once the cause is removed.
+func TestFailureInABacklogLosesNothing(t *testing.T) {
+	t.Parallel()
+	const keys, small = 4000, 100_000
+	for _, cause := range []string{"max_state_bytes", "the limit of the node", "a damaged record"} {
+		for _, window := range []string{`{"tumbling":100000}`, `{"session":100000}`} {
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, nil)
+				for at := range keys {
+					querytest.Append(t, b, 0, fmt.Sprintf(`{"t":%d,"k":"%040d"}`, at, at))
+				}
+				querytest.Append(t, b, 0, `{"t":900000,"k":"end"}`)
+				text := func(limit int) string {
+					return named("q", fmt.Sprintf(`"source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":%s,`+
+						`"aggregate":{"n":"count()"},"max_state_bytes":%d`, window, limit))
+				}
+				var damaged atomic.Int64
+				limit, budget := 1<<30, int64(0)
+				damaged.Store(-1)
+				switch cause {
+				case "max_state_bytes":
+					limit = small
+				case "the limit of the node":
+					budget = small
+				default:
+					damaged.Store(keys / 2)
+				}
+				configure := func(c *ManagerConfig) {
+					c.Topics, c.StateBytes = lossyReads{b, &damaged}, budget
+					c.Options = engine.Options{
+						BatchRows: 50, EpochRows: 50, EpochBytes: 1000, ReadBytes: 1000, Backlog: 1, SaveInterval: time.Hour,
+					}
+				}
+				m := startManager(t, b, "one", configure)
+				m.create(text(limit))
+				settle()
+				s := m.status("q")
+				if s.State != stateFailed || s.Partitions[0].Offset == 0 {
+					t.Fatalf("%s, %s: the query is %s at offset %d", cause, window, s.State, s.Partitions[0].Offset)
+				}
+				m.stop()
+				if err := b.Trim("in", 0, log.Offset(s.Partitions[0].Offset)); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := m.edit(text(1 << 31)); err != nil {
+					t.Fatal(err)
+				}
+				budget = 0
+				damaged.Store(-1)
+				m = startManager(t, b, "two", configure)
+				defer m.stop()
+				settle()
+				if s = m.status("q"); s.Rows.Out != keys || s.State != stateRunning {
+					t.Errorf("%s, %s: the query is %s with %d rows: %s", cause, window, s.State, s.Rows.Out, s.Error)
+				}
+			})
+		}
+	}
 }

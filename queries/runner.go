@@ -116,6 +116,10 @@ func (u *runner) supervise(r *queryRun) {
 			return backoff
 		},
 	})
+	if err != nil && r.Context().Err() == nil {
+		// This comes first, so that a query that is seen to have failed has saved its state.
+		u.saveAfterFailure(r.Context(), r.query, attempt)
+	}
 	switch {
 	case r.Context().Err() != nil:
 	case err == nil:

@@ -257,6 +257,9 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if err := m.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
+	if text := m.replayWarning(q, &saved); text != "" && s.State != stateRunning {
+		s.Warnings = append(slices.Clip(s.Warnings), text)
+	}
 	for _, text := range q.KeyWarnings() {
 		s.Warnings = append(slices.Clip(s.Warnings), text+afterUpgrade)
 	}

@@ -24,7 +24,8 @@ import (
 //  2. What has happened since the last save follows from the records alone. So the state is saved together with new
 //     idle markers, and with rejected rows that a second run might order or judge differently.
 //  3. The state is saved before the job rests, evicts keyed state or completes. It is also saved when the job is
-//     stopped, and before it fails because records have been deleted. After other failures it is computed again.
+//     stopped, and before it fails because records have been deleted. After other failures it is computed again,
+//     see Job.SaveDeferred.
 
 // DeferredState describes the last epoch whose state has been saved, in the checkpoint of a later one.
 type DeferredState struct {
@@ -115,9 +116,17 @@ func (j *Job) mayDefer() bool {
 	case j.epoch.dead.Count > 0 && j.hasUnstableDeadLetters():
 		return false
 	}
-	// Compaction removes other records on each replica.
-	return (j.hasBacklog() || j.sources.bounded()) &&
-		!slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.compacted })
+	return (j.hasBacklog() || j.sources.bounded()) && !slices.ContainsFunc(j.sources.readers, j.cannotReplay)
+}
+
+// cannotReplay reports whether a later job could not read the same records of a partition since the last save.
+// Compaction removes other records on each replica. A deletion may have been decided before the state was deferred.
+func (j *Job) cannotReplay(r *partitionReader) bool {
+	saved := j.latest().Sources
+	if j.isDeferring() {
+		saved = j.latest().Deferred.Sources
+	}
+	return r.compacted || r.first > saved[r.input].Partitions[r.partition].Offset
 }
 
 // hasUnstableDeadLetters reports whether a record might be a dead letter in one run and not in another, because its

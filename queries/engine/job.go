@@ -16,6 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/headroom"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/feeds"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -205,7 +206,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	j.lastCommit = j.clock.Now()
 	j.measured = j.lastCommit
 	err := j.run(work)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || err != nil && !fault.Retryable(err) && !bus.IsFenced(err) {
 		j.saveQuietEpochs(ctx)
 	}
 	return j.explainLoss(err)

@@ -95,8 +95,8 @@ func (j *Job) quietTimer() <-chan time.Time {
 	return j.clock.After(max(0, j.quiet.next.Sub(j.clock.Now())))
 }
 
-// saveQuietEpochs is called when the job is stopped. The status has shown those records as read, so a query that is
-// paused or edited must not read them again.
+// saveQuietEpochs is called when the job is stopped or has failed. The status has shown those records as read, so they
+// may be deleted, and a query that is resumed or edited must not read them again.
 func (j *Job) saveQuietEpochs(ctx context.Context) {
 	if j.quiet.unsaved == nil {
 		return

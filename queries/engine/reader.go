@@ -25,6 +25,7 @@ type partitionReader struct {
 	compacted bool        // bus.Partition.Compacted at the last check
 	withheld  bool        // an open transaction withheld records at the last check
 	gap       bool        // it has passed offsets without records since limit was set
+	first     log.Offset  // first offset of the partition at the last check
 	end       log.Offset  // end of the partition at the last check
 	cursor    log.Cursor  // unprocessed records that have been read, from next on
 	headers   bool        // record headers are needed, too
@@ -112,7 +113,7 @@ func (r *partitionReader) hasRows(topics Topics) (bool, error) {
 	if p.Sealed {
 		r.stop = p.Next
 	}
-	r.end, r.compacted, r.withheld = p.Next, p.Compacted, p.Withheld > 0
+	r.first, r.end, r.compacted, r.withheld = p.First, p.Next, p.Compacted, p.Withheld > 0
 	return r.backlog() > 0, nil
 }
 
