@@ -152,7 +152,7 @@ func (f *ViewFollower) rest() url.Values {
 
 // Next waits for a change. It reconnects if the connection breaks or the node stops, and then repeats the changes since
 // the last Offset. After another error the next call tries again. If the code of the error is "changes_gone", as after
-// a rebuild of the query, the next call begins again with a Reset.
+// a rebuild or a change of the columns, the next call begins again with a Reset.
 func (f *ViewFollower) Next() (ViewChange, error) {
 	for {
 		var line struct {

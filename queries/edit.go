@@ -2,6 +2,8 @@ package queries
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"leat/internal/fault"
@@ -26,7 +28,7 @@ func (m *Manager) Edit(
 	if err != nil {
 		return m.sentAgain(ctx, resendEdit, body, err)
 	}
-	ended := false
+	ended, added := false, []string(nil)
 	err = m.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
@@ -42,7 +44,7 @@ func (m *Manager) Edit(
 			return true, err
 		}
 		e.Text = writtenText(body)
-		ended = q.Rebuild != nil
+		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e))
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
@@ -51,7 +53,26 @@ func (m *Manager) Edit(
 	if ended {
 		warnings = append(warnings, "this edit has ended the rebuild of the query")
 	}
+	if added != nil {
+		warnings = append(warnings, fmt.Sprintf(`the rows that were written before this edit stay in the view, and have `+
+			`no %s: "leat query edit %s --rebuild" computes them again`, spec.QuotedList(added), next.Name))
+	}
 	return next.Name, warnings, existing, nil
+}
+
+// membersThatOldRowsLack returns the members that an edit adds to a view whose rows are not all written again. Only
+// groups that never end are.
+func membersThatOldRowsLack(old, edited *catalogue.Query) (added []string) {
+	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
+		edited.Parsed.Groups().Endless() {
+		return nil
+	}
+	for _, name := range edited.Parsed.Rows.Members {
+		if !slices.Contains(old.Parsed.Rows.Members, name) {
+			added = append(added, name)
+		}
+	}
+	return added
 }
 
 // putText stores another text of the current spec of a query, or of the one that is to replace it. done is true if the

@@ -44,6 +44,7 @@ func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count in
 		return 0, err
 	}
 	defer changes.Close()
+	changes.ExpectColumns(table.Writer)
 	s := &subscriber{
 		table: table, project: newProjection(ctx, q.Simple()), out: newOutput(q.Query, to.Row, heldRows{}), pending: true,
 	}

@@ -31,6 +31,7 @@ type Subscription struct {
 	filter  *filter
 	present *Rows // nil once they have been delivered, and if the subscription was resumed
 	at      mark
+	columns promisedColumns
 
 	// shown has the hashes of the keys whose rows pass the filter, so that changes of other rows are left out. It is nil
 	// if they are not known or too many. Then every row that does not pass is withdrawn.
@@ -130,7 +131,7 @@ func (s *Subscription) checkResumed(ctx context.Context) error {
 	case s.at.offset > l.results.Next || now.ms != s.at.ms && now.ms != 0 && s.at.ms != 0:
 		return errGone(q.Name, becauseReplaced)
 	}
-	return nil
+	return s.checkResumedColumns(ctx, l)
 }
 
 // Resumed reports whether the subscription lacks the present rows. It may only be called before Next.
@@ -159,11 +160,22 @@ func (s *Subscription) Close() {
 // After all of them, the rows are those of the view at one moment. A change is valid during the call. After an error,
 // which may be that of take, the subscription cannot continue.
 func (s *Subscription) Next(ctx context.Context, take func(Change) error) error {
-	if rows := s.present; rows != nil {
-		s.present = nil
-		return s.deliver(ctx, rows, take)
-	}
 	config := &s.views.config
+	checked := func(c Change) error {
+		if c.Row != nil {
+			if err := s.columns.checkRow(s.query.Name, c.Row); err != nil {
+				return err
+			}
+		}
+		return take(c)
+	}
+	if rows := s.present; rows != nil {
+		if err := s.columns.check(ctx, config.Catalogue, s.query, s.query); err != nil {
+			return err
+		}
+		s.present = nil
+		return s.deliver(ctx, rows, checked)
+	}
 	s.docsChanged, s.catalogueChanged = config.Docs.DocsChanged(s.query.Shard), config.Catalogue.Changed()
 	q, err := config.Catalogue.Readable(s.query.Name)
 	if err != nil {
@@ -172,8 +184,11 @@ func (s *Subscription) Next(ctx context.Context, take func(Change) error) error 
 	if q.ID != s.at.id {
 		return errGone(q.Name, becauseReplaced)
 	}
+	if err := s.columns.check(ctx, config.Catalogue, s.query, q); err != nil {
+		return err
+	}
 	s.query = q
-	switch err = s.advance(ctx, take); {
+	switch err = s.advance(ctx, checked); {
 	case hasNoLog(err):
 		return errGone(q.Name, becauseReplaced)
 	case fault.KindOf(err) == fault.OutOfRange:

@@ -1,0 +1,129 @@
+package view
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/operators"
+	"leat/queries/catalogue"
+	"leat/queries/output"
+	"leat/queries/spec"
+	"leat/queries/sqltable"
+)
+
+// An edit, or a migration of a source, can change the columns of a view while its version stays the same. A subscriber
+// has been promised the columns that the view had when it subscribed. So its subscription ends if one of them is gone.
+// New columns do not end it.
+
+// ExpectColumns is for a subscriber that decodes rows into the columns of a description. The subscription then also
+// ends if one of these columns gets another type, or if a row lacks one. It may only be called before Next.
+func (s *Subscription) ExpectColumns(of *spec.Writer) {
+	s.columns = promisedColumns{list: sqltable.OfResults(sqltable.Query, of).Columns, typed: true}
+	for _, name := range of.Members {
+		s.columns.members = append(s.columns.members, member{name, append(codecs.AppendJSONString(nil, name), ':')})
+	}
+}
+
+// promisedColumns are the columns that a subscriber relies on.
+type promisedColumns struct {
+	list    []sqltable.Column // nil until they are needed
+	typed   bool              // it also relies on their types
+	members []member          // that each row has to have
+	checked uint64            // the last revision of the query that is known to have the columns
+}
+
+type member struct {
+	name string
+	text []byte // with which it begins in a row
+}
+
+// check returns an error if the revision now of a query lacks one of the columns. before is the last revision that the
+// subscription has seen.
+func (p *promisedColumns) check(ctx context.Context, c *catalogue.Catalogue, before, now *catalogue.Query) (err error) {
+	if p.checked == now.Revision || !p.typed && before.Revision == now.Revision {
+		return nil
+	}
+	if p.list == nil {
+		if p.list, err = columnsOf(ctx, c, before); err != nil {
+			return err
+		}
+	}
+	present, err := columnsOf(ctx, c, now)
+	if err != nil {
+		return err
+	}
+	for i := 0; i < len(p.list) && present != nil; i++ {
+		old := p.list[i]
+		at := slices.IndexFunc(present, func(c sqltable.Column) bool { return c.Name == old.Name })
+		switch {
+		case at < 0:
+			return errColumnGone(now.Name, old.Name)
+		case p.typed && !old.Inferred && (present[at].Inferred || present[at].Type != old.Type):
+			return errGone(now.Name, fmt.Sprintf("its column %q has another type now", old.Name))
+		}
+	}
+	p.checked = now.Revision
+	return nil
+}
+
+// columnsOf returns the columns of the results of a version. They are nil if only the rows show them, or if the spec no
+// longer compiles, so that no further rows will come.
+func columnsOf(ctx context.Context, c *catalogue.Catalogue, q *catalogue.Query) ([]sqltable.Column, error) {
+	p, err := c.Compile(ctx, q)
+	switch {
+	case err == nil:
+		return sqltable.OfResults(sqltable.Query, new(p.AsWriter())).Columns, nil
+	case fault.Retryable(err):
+		return nil, err
+	}
+	return nil, nil
+}
+
+// checkRow returns an error if a row was written with other columns. That is so for rows from before an edit, and for
+// those from after an edit of which this node has not heard yet.
+func (p *promisedColumns) checkRow(query string, row []byte) error {
+	for _, m := range p.members {
+		if bytes.Contains(row, m.text) || membersOf(row)[m.name] != nil {
+			continue
+		}
+		return fault.New(fault.OutOfRange, codeGone, `a row of the view of query %q lacks the column %q, because an edit has `+
+			`changed the columns; subscribe again without an offset, and if rows from before the edit remain, compute them `+
+			`again with "leat query edit %[1]s --rebuild"`, query, m.name)
+	}
+	return nil
+}
+
+// checkResumedColumns returns an error if the last row that the subscriber got has a column that is gone.
+func (s *Subscription) checkResumedColumns(ctx context.Context, l *logs) error {
+	present := s.query.Parsed.Rows.Members
+	if present == nil || s.at.offset <= l.results.First {
+		return nil
+	}
+	var gone error
+	_, err := l.scan(ctx, s.at.offset-1, s.at.offset, func(r record) bool {
+		for name := range membersOf(output.Readable(r.row)) {
+			if !slices.Contains(present, name) && (name != operators.WithdrawnMember || !r.withdraws()) {
+				gone = errColumnGone(s.query.Name, name)
+			}
+		}
+		return false
+	})
+	if gone != nil || fault.KindOf(err) == fault.OutOfRange { // Next finds out whether the trim matters
+		return gone
+	}
+	return err
+}
+
+func membersOf(row []byte) (members map[string]json.RawMessage) {
+	_ = json.Unmarshal(row, &members) // a row that is not an object has none
+	return members
+}
+
+func errColumnGone(query, column string) error {
+	return errGone(query, fmt.Sprintf("it no longer has the column %q", column))
+}
