@@ -103,6 +103,8 @@ type Query struct {
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`
 	DeadBytes    int64 `json:"dead_letter_bytes"`
+	// ViewWarning is the one of Warnings that says that the view keeps growing with new keys, and how to bound it.
+	ViewWarning string `json:"view_warning"`
 
 	Error    any             `json:"error"`
 	Waiting  []Wait          `json:"waiting"`

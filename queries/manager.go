@@ -126,7 +126,7 @@ func NewManager(c ManagerConfig) *Manager {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
 	m.runner = newRunner(c, m.budget, m.catalogue)
-	m.runner.preview = m.Preview
+	m.runner.preview, m.runner.viewGrows = m.Preview, m.Views.Grows
 	m.snapshots = m.newSnapshots()
 	m.history = &history{catalogue: m.catalogue, status: m.status, node: c.node()}
 	return m

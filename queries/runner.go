@@ -30,6 +30,7 @@ type runner struct {
 	runs      *supervisor.Supervisor[*queryRun]
 	saves     *supervisor.Supervisor[struct{}]                                            // see saveTask
 	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error) // Manager.Preview
+	viewGrows func(id string) bool                                                        // view.Views.Grows
 	// tablesChanged signals that a job has found a change of its tables, see followTables.
 	tablesChanged chan struct{}
 }
@@ -89,6 +90,7 @@ func (u *runner) publish(r *queryRun) {
 	node.Logger = node.Logger.With("query", r.query.Name)
 	node.Repeat(r.Context(), publishEvery, slog.LevelDebug, "queries: a report could not be stored", func() error {
 		r.monitor.CheckRecords(r.Context())
+		r.monitor.WarnOfView(u.viewWarning(r.query))
 		return p.Publish(r.Context(), r.monitor.Report(), r.found.Load())
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -42,6 +43,8 @@ type Status struct {
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`
 	DeadBytes    int64 `json:"dead_letter_bytes"`
+	// ViewWarning says that the view keeps growing with new keys. It is also in Warnings.
+	ViewWarning string `json:"view_warning,omitempty"`
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
 	Error      string           `json:"error,omitempty"`
@@ -305,6 +308,11 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
 	}
 	s.Warnings = append(s.Warnings, now.Warnings...)
+	for _, w := range now.Warnings {
+		if strings.HasPrefix(w, growingView) {
+			s.ViewWarning = w
+		}
+	}
 	describeCrashes(s, q)
 	s.Sinks, err = m.sinkStatus(q, now.Sinks)
 	for i := range s.Sinks {

@@ -74,6 +74,10 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if err := m.config.checkBeside04(ctx, p); err != nil {
 		return nil, nil, nil, err
 	}
+	if p.DropsLatest() && m.config.beside05(ctx) {
+		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", `release 0.5 has no "keep_latest", and not all `+
+			"nodes are known to have a later one: finish the upgrade of the cluster first")
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)

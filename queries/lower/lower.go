@@ -88,6 +88,10 @@ func Parse(text []byte, env spec.Environment, bind Binder, as04 bool) (*Query, s
 				maxKeyColumns)
 		}
 	}
+	if q.DropLatest != nil && !q.Flawed && q.unplanned == nil && q.Rows.HasView() && !q.HasEndingGroups() {
+		report.Invalid(q.DropLatest, `"keep_latest" can only be false if the groups end, as with windows or "ttl" over a `+
+			`stream: all rows in the view of this query are current`)
+	}
 	for _, stage := range q.All {
 		stage.Flawed = stage.Flawed || report.Found() > 0
 	}
@@ -115,6 +119,13 @@ func (q *Query) Timed() bool { return slices.ContainsFunc(q.Tree(), (*relation.N
 
 // HasStages reports whether the query has more than one stage.
 func (q *Query) HasStages() bool { return len(q.Stages)+len(q.planned) > 0 }
+
+// HasEndingGroups reports whether the view keeps the last row of groups that have ended, so that it can grow although
+// the state does not.
+func (q *Query) HasEndingGroups() bool {
+	groups := q.Groups()
+	return q.Rows.HasView() && !q.Rows.OverTables() && (q.Rows.Windowed || groups != nil && !groups.Endless())
+}
 
 // Groups returns the window of the groups in the last stage, nil if it has no groups.
 func (q *Query) Groups() *relation.Window {

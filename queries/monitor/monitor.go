@@ -51,6 +51,7 @@ type Monitor struct {
 	sinks      map[string]waitingSink // by SinkKey
 
 	changeAdvice string // see AdviseOnChange
+	viewWarning  string // see WarnOfView
 }
 
 // waitingSink is a sink that has not written since it was started, or since an error.
@@ -177,6 +178,13 @@ func (m *Monitor) HasCaughtUp() bool {
 // Warn sets the warnings that hold for as long as the job has its plan.
 func (m *Monitor) Warn(warnings []string) { m.warnings.Store(&warnings) }
 
+// WarnOfView sets the warning about the size of the query's view; "" if there is none.
+func (m *Monitor) WarnOfView(text string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.viewWarning = text
+}
+
 // Report returns the present report. Its warnings about source records are those of the last CheckRecords.
 func (m *Monitor) Report() (r Report) {
 	if w := m.records.Load(); w != nil {
@@ -214,6 +222,9 @@ func (m *Monitor) Report() (r Report) {
 	}
 	if text, ok := lullWarning(m.query, m.activity.Lull, now, now.Sub(m.lullSince)); ok && !m.ended && r.Waits == nil {
 		r.Warnings = append(r.Warnings, text)
+	}
+	if m.viewWarning != "" && !m.ended {
+		r.Warnings = append(r.Warnings, m.viewWarning)
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.sinks)) {
 		s := m.sinks[key]

@@ -71,6 +71,9 @@ func (p *Plan) Zones() codecs.ZoneRules { return p.zones }
 // Columns returns the names of the columns of the rows in the state of the query's steps, nil if these keep no rows.
 func (p *Plan) Columns() []string { return p.last().stored() }
 
+// DropsLatest reports whether trimmed results also leave the view.
+func (p *Plan) DropsLatest() bool { return p.query.DropLatest != nil }
+
 // Order returns Names.Columns if the columns are in another order without it, otherwise nil.
 func (p *Plan) Order() []string {
 	if p.last().layout.moved == nil {

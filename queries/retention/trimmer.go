@@ -91,7 +91,7 @@ func (t *Trimmer) round(ctx context.Context) error {
 	var failed []error
 	list := t.led()
 	for _, q := range list {
-		if keep := t.policy(q); keep.TTLMs > 0 || keep.MaxBytes > 0 {
+		if keep := t.policy(q); keep.TTLMs > 0 || keep.MaxBytes > 0 || q.Parsed.DropLatest != nil {
 			failed = append(failed, t.enforce(ctx, q, keep))
 		}
 		failed = append(failed, t.forgetEarlier(ctx, q))
@@ -109,11 +109,13 @@ func (t *Trimmer) led() []*catalogue.Query {
 	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return q.Parsed == nil || !t.Leads(q.Shard) })
 }
 
-// policy returns the retention of a query's logs.
-func (t *Trimmer) policy(q *catalogue.Query) bus.Retention {
+func (t *Trimmer) policy(q *catalogue.Query) bus.Retention { return Policy(q, t.Default) }
+
+// Policy returns the retention of a query's logs on a node with some defaults.
+func Policy(q *catalogue.Query, defaults bus.Retention) bus.Retention {
 	keep := q.Parsed.Results
-	keep.TTLMs = cmp.Or(keep.TTLMs, t.Default.TTLMs)
-	keep.MaxBytes = cmp.Or(keep.MaxBytes, t.Default.MaxBytes)
+	keep.TTLMs = cmp.Or(keep.TTLMs, defaults.TTLMs)
+	keep.MaxBytes = cmp.Or(keep.MaxBytes, defaults.MaxBytes)
 	return keep
 }
 
@@ -189,7 +191,11 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 		return err
 	}
 	p, err := t.Topics.Partition(topic, 0)
-	if before = min(before, taken, p.Next); err != nil || before <= p.First {
+	least := p.First + 1
+	if of == output.Results && t.hasUnwantedCopy(q) {
+		least = p.First // the copy has to go even if no result does
+	}
+	if before = min(before, taken, p.Next); err != nil || before < least {
 		return err
 	}
 	txn := bus.Txn{Shard: q.Shard}
@@ -199,7 +205,7 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 			return err
 		}
 		whole, err := t.endOfRounds(q)
-		if before = min(before, unread, whole); err != nil || before <= p.First {
+		if before = min(before, unread, whole); err != nil || before < least {
 			return err
 		}
 	}
@@ -225,6 +231,15 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 	txn.Trims = []bus.Trim{{Topic: topic, Before: before}}
 	_, err = t.Docs.Transact(ctx, txn)
 	return unlessFenced(err)
+}
+
+// hasUnwantedCopy reports whether a view still has trimmed rows although an edit has set "keep_latest" to false.
+func (t *Trimmer) hasUnwantedCopy(q *catalogue.Query) bool {
+	if q.Parsed == nil || q.Parsed.DropLatest == nil || q.Role == catalogue.Replaced {
+		return false
+	}
+	c, _, err := view.ReadCopy(t.Docs, q.Shard, q.ID)
+	return err == nil && c.From < c.End // after an error, the next round looks again
 }
 
 // endOfRounds returns the end of the last whole round in the results of a version; MaxInt64 if it has no rounds.

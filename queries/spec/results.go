@@ -8,8 +8,12 @@ func (p *parser) results(n *Node) {
 	if n == nil {
 		return
 	}
-	if !p.Object(n, `"results" is an object like {"ttl": "7d", "max_bytes": 1073741824}`, "ttl", "max_bytes") {
+	const shape = `"results" is an object like {"ttl": "7d", "max_bytes": 1073741824}`
+	if !p.Object(n, shape, "ttl", "max_bytes", "keep_latest") {
 		return
+	}
+	if latest := n.Member("keep_latest"); latest != nil && !p.Flag(latest) {
+		p.spec.DropLatest = latest
 	}
 	keep := &p.spec.Results
 	if ttl := n.Member("ttl"); ttl != nil {

@@ -37,6 +37,7 @@ type Query struct {
 	MaxDiskBytes    int64            // limit on the keys and values of the state that can be on disk; 0 = none
 	Limited         bool             // Environment.Limited; set for the whole query
 	Results         bus.Retention    // retention of each log: results, late rows and dead letters
+	DropLatest      *Node            // "keep_latest" if it is false: trimmed results also leave the view; otherwise nil
 	Zones           codecs.ZoneRules // rules of the time zones that it names
 
 	Reads Pinned // the other queries that the spec names

@@ -18,6 +18,8 @@ import (
 // A view returns the latest row of a group even after that row has been trimmed from the result log. Before rows are
 // trimmed, those that a view may still need are copied, with their keys, to the topic "$view/{id}". Each trim writes a
 // new copy after the old one. A copy has at most about one row for every group that the result log ever had.
+//
+// With "keep_latest": false, the copy is empty, so a row leaves the view when it is trimmed. See purge.go.
 
 // Copy is the document "view/{id}" in the shard of the query. The records From to End of the
 // view topic are the copy: the rows before offset Results of the result log that the view still needs. The rows of a
@@ -29,6 +31,8 @@ type Copy struct {
 	From    log.Offset `json:"from"`
 	End     log.Offset `json:"end"`
 	Results log.Offset `json:"results"`
+	// Dropped is the offset before which all rows have left the view; 0 if none has.
+	Dropped log.Offset `json:"dropped,omitempty"`
 }
 
 // Rows returns the records of the copy of the version with an ID.
@@ -89,7 +93,12 @@ func (v *Views) Trim(ctx context.Context, q *catalogue.Query, p bus.Partition, b
 		return err
 	}
 	dropped, copied := before-p.First, have.End-have.From
-	if before <= have.Results || !o.Overdue && (dropped < copied || dropped < (p.Next-p.First)/8) {
+	w := copyWriter{docs: v.config.Docs, shard: q.Shard, id: q.ID, saved: have, version: version}
+	due := before > have.Results && (o.Overdue || dropped >= copied && dropped >= (p.Next-p.First)/8)
+	if q.Parsed.DropLatest != nil && (due || copied > 0) {
+		return w.dropAll(ctx, v.config.Topics, max(before, have.Results))
+	}
+	if !due {
 		return nil
 	}
 	rows, err := v.rows(ctx, q, request{})
@@ -102,7 +111,6 @@ func (v *Views) Trim(ctx context.Context, q *catalogue.Query, p bus.Partition, b
 	if before = min(before, rows.Offset); before <= have.Results {
 		return rows.Close()
 	}
-	w := copyWriter{docs: v.config.Docs, shard: q.Shard, id: q.ID, saved: have, version: version}
 	if o.MustFree && count(rows.needed(before)) > copied+(before-p.First)/2 {
 		err = ErrManyRows
 	} else if err = output.Open(ctx, v.config.Topics, output.View.Topic(q.ID), q.Shard); err == nil {
@@ -169,10 +177,19 @@ func (w *copyWriter) add(ctx context.Context, rows log.Block) error {
 	return nil
 }
 
+// dropAll trims the results before an offset, and removes all rows before it from the view.
+func (w *copyWriter) dropAll(ctx context.Context, topics engine.Topics, results log.Offset) error {
+	if err := output.Open(ctx, topics, output.View.Topic(w.id), w.shard); err != nil {
+		return err
+	}
+	w.saved.Dropped = results
+	return w.finish(ctx, results)
+}
+
 // finish activates the copy and trims the rows that it replaces.
 func (w *copyWriter) finish(ctx context.Context, results log.Offset) error {
 	t := bus.Txn{Trims: []bus.Trim{{Topic: output.Results.Topic(w.id), Before: results}}}
-	next := Copy{From: w.from, End: w.end, Results: results}
+	next := Copy{From: w.from, End: w.end, Results: results, Dropped: w.saved.Dropped}
 	if !w.begun { // all rows were replaced or withdrawn, so there is nothing to copy
 		next.From, next.End = w.saved.End, w.saved.End
 	}

@@ -50,6 +50,7 @@ type rig struct {
 	log       []modelRow
 	whole     *log.Offset // the end of the last round; nil if the query has no rounds
 	watermark int64
+	dropped   int // the rows before this offset have left the view
 }
 
 type modelRow struct {
@@ -174,7 +175,7 @@ func (r *rig) want(by string, window *int64) (list []int) {
 	seen, found := map[modelRow]bool{}, map[int]bool{}
 	for at, row := range slices.Backward(r.log[:*cmp.Or(r.whole, new(log.Offset(len(r.log))))]) {
 		place := modelRow{group: row.group, start: row.start}
-		if found[row.group] || seen[place] || window != nil && row.start != *window {
+		if at < r.dropped || found[row.group] || seen[place] || window != nil && row.start != *window {
 			continue
 		}
 		if seen[place] = true; !row.withdrawn {

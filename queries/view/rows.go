@@ -27,6 +27,7 @@ type Rows struct {
 	index  index
 	from   []byte // see request
 	filter *filter
+	copy   Copy // says which rows of the table have left the view
 	// For needed: see logs.keepsWindows and logs.closed.
 	keepsWindows bool
 	closed       int64
@@ -95,7 +96,22 @@ func (rows *Rows) selected(ctx context.Context) iter.Seq[record] {
 }
 
 func (rows *Rows) records() iter.Seq[record] {
-	return scanPrefix(rows.cursor, rows.table.prefix(rows.index.Space), rows.from)
+	return func(yield func(record) bool) {
+		for r := range scanPrefix(rows.cursor, rows.table.prefix(rows.index.Space), rows.from) {
+			if !rows.copy.hasDropped(r.at) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// latest returns the latest row of a group. It is valid until the cursor moves.
+func (rows *Rows) latest(group []byte) (_ record, found bool) {
+	r, found := rows.table.latest(rows.cursor, group)
+	if !found || rows.copy.hasDropped(r.at) {
+		return record{}, false
+	}
+	return r, true
 }
 
 // needed returns the rows before a position that the view has, or may have again after withdrawals. Those of a group
@@ -111,7 +127,7 @@ func (rows *Rows) needed(before log.Offset) iter.Seq[record] {
 				c.SeekGE(key)
 			}
 			for _, r := range list {
-				if r.at < before && !yield(r) {
+				if r.at < before && !rows.copy.hasDropped(r.at) && !yield(r) {
 					return
 				}
 			}
@@ -140,6 +156,9 @@ type request struct {
 	row    *codecs.Type // see tableType
 	// anyEpoch accepts the epoch that the table has. Otherwise it has to reach the end of the logs.
 	anyEpoch bool
+	// purges makes the request delete the rows that have left the view. Only RunViews does that for large views, unless
+	// it does not follow them.
+	purges bool
 	// yields is called between two batches with the number of records that are left. If it returns true, the request
 	// ends with errBehind. It may be nil.
 	yields func(left log.Offset) bool
@@ -233,6 +252,8 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 			return nil, errBehind(left)
 		}
 		return nil, t.advance(ctx, l, v)
+	case h.Purged < l.copy.Dropped && (want.purges || !l.disk || !v.hasReplica(l.query)):
+		return nil, t.purge(ctx, l.copy, v.batchBytes)
 	case want.by.Path == nil:
 		ix = &index{Space: latestSpace}
 	case ix == nil || ix.Missing != nil:
@@ -245,6 +266,7 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 	}
 	rows := &Rows{
 		Offset: h.Next, table: t, index: *ix, from: want.from, filter: want.filter, keepsWindows: l.keepsWindows(),
+		copy: l.copy,
 	}
 	if rows.closed = l.closed; h.Next < l.results.Next {
 		rows.closed = math.MinInt64
@@ -261,7 +283,8 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 func (t *table) canFollow(ctx context.Context, l *logs) (bool, error) {
 	h := &t.header
 	if h.Name.ID == "" {
-		*h, t.verified = header{Name: t.name, Copy: l.copy, Next: l.copy.first(), Target: l.copy.first()}, true
+		*h = header{Name: t.name, Copy: l.copy, Next: l.copy.first(), Target: l.copy.first(), Purged: l.copy.Dropped}
+		t.verified = true
 	}
 	// The table is ahead if another request has seen a later trim, or if the replica is still applying its raft log.
 	ahead := func() bool { return h.Copy.Results > l.copy.Results || !t.verified && h.Target > l.results.Next }

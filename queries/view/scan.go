@@ -22,7 +22,7 @@ func (v *Views) Lookup(
 		return found, false, err
 	}
 	for _, group := range groups {
-		if r, ok := rows.table.latest(rows.cursor, shortGroup(group)); ok && len(found.Bytes) <= maxBytes {
+		if r, ok := rows.latest(shortGroup(group)); ok && len(found.Bytes) <= maxBytes {
 			found.Add(nil, r.row)
 		}
 	}

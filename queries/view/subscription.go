@@ -251,7 +251,7 @@ func (s *Subscription) readChanges(
 		row := r.row
 		if r.withdraws() {
 			if row = nil; after != nil && after.keepsWindows {
-				latest, _ := after.table.latest(after.cursor, r.group)
+				latest, _ := after.latest(r.group)
 				row = latest.row
 			}
 		}

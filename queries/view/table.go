@@ -47,6 +47,8 @@ type header struct {
 	// as after the restore of a backup.
 	TargetMs int64
 	Indexes  []index
+	// Purged is the position before which the table has no rows that have left the view.
+	Purged log.Offset `json:",omitempty"`
 }
 
 // table has the latest row of each group.
@@ -64,6 +66,7 @@ type table struct {
 	// pending are the positions of the records that have to be applied to get from header.Next to horizon.
 	pending []log.Offset
 	horizon log.Offset
+	purging purgeProgress
 }
 
 // prefix returns the beginning of the keys of a space, with room for a short key.

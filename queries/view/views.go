@@ -54,6 +54,7 @@ type Views struct {
 	config  Config
 	tables  tables
 	decoded decodedDocs
+	growth  growth
 	// longRun is held for a run of runBytes, so that only one is in memory. Others have batchBytes meanwhile.
 	longRun sync.Mutex
 	// These are smaller in tests.
@@ -138,7 +139,7 @@ func (v *Views) find(
 		}
 		row = nil
 		for i, group := range groups {
-			r, found := rows.table.latest(rows.cursor, group)
+			r, found := rows.latest(group)
 			if found && (window == nil || i == 0 && r.start == *window) {
 				row = bytes.Clone(r.row)
 				break

@@ -55,6 +55,7 @@ func (v *Views) warm(ctx context.Context) error {
 			failed = append(failed, v.warmOne(ctx, q, jobs))
 		}
 	}
+	v.growth.keep(current)
 	now, windows := v.config.Clock.Now(), 0
 	v.tables.dropIf(ctx, func(t *table) bool {
 		if t.name.Windowed {
@@ -79,12 +80,15 @@ func (v *Views) warmOne(ctx context.Context, q *catalogue.Query, jobs []*catalog
 		return err
 	}
 	l.disk = true
-	rows, err := v.open(ctx, l, request{yields: func(left log.Offset) bool {
+	rows, err := v.open(ctx, l, request{purges: true, yields: func(left log.Offset) bool {
 		return left > manyRecords && slices.ContainsFunc(jobs, func(other *catalogue.Query) bool {
 			return (other == q || v.config.Leads(other.Shard)) && v.hasBacklog(other)
 		})
 	}})
 	if err == nil {
+		if q.Parsed.HasEndingGroups() {
+			v.growth.measure(q.ID, rows)
+		}
 		return rows.Close()
 	}
 	if f := fault.As(err); f != nil && f.Code == codeBehind {

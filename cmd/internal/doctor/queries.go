@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/client"
 	"leat/internal/usertext"
@@ -12,8 +13,8 @@ import (
 // maxQueryFindings limits the lines about queries, because one cause, such as a full disk, may stop all of them.
 const maxQueryFindings = 10
 
-// checkQueries warns of queries that have failed, stand still, are stale or are close to a limit, and of sinks that
-// wait or have skipped rows.
+// checkQueries warns of queries that have failed, stand still, are stale or are close to a limit, of views that
+// keep growing, and of sinks that wait or have skipped rows.
 func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 	list, err := d.Client.Queries().List(ctx)
 	if err != nil || len(list.Queries) == 0 {
@@ -95,6 +96,9 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 	}
 	if q.StateWarning != "" {
 		warn(q.StateWarning, fmt.Sprintf(`"leat query top %s" shows which step has the state`, q.Name))
+	}
+	if message, advice, grows := strings.Cut(q.ViewWarning, "; "); grows {
+		warn(message, advice)
 	}
 	if s := q.Stale; s != nil {
 		warn(fmt.Sprintf("its result is stale, %v old: %s", s.Age(), s.Message), s.Advice)

@@ -24,6 +24,7 @@ func TestDoctorOfQueries(t *testing.T) {
 		{`{"name":"q","sinks":[{"log":"results","kv":"n","skipped":1200}]}`, 1, statusWarn, "kv n has skipped 1,200", "query show q"},
 		{`{"name":"q","rebuild":` + waits + "}", 1, statusWarn, `the rebuild of query "q": it is down`, "start it"},
 		{`{"name":"q","state":"running","state_warning":"nearly full"}`, 1, statusWarn, "nearly full", "query top q"},
+		{`{"name":"q","state":"running","view_warning":"it grows; bound it"}`, 1, statusWarn, `query "q": it grows`, "bound it"},
 		{`{"name":"q","state":"running","partitions":[{"lag":50,"lag_ms":5000}]}`, 1, StatusOK, "none", ""},
 		{`{"name":"q","state":"running","state_memory_bytes":2000,"state_disk_bytes":9000,"state_misses":7,"state_spilled":true}`,
 			2, StatusOK, `2 kB in memory, 9 kB on disk; query "q" has only a part in memory, and has read from disk 7 times`, ""},
