@@ -45,8 +45,7 @@ func (m *Manager) waitPaused(ctx context.Context, name string, r *queryRun) erro
 	}
 }
 
-// Resume continues a paused query. It has no effect on others. To retry a failed query from its
-// last epoch, pause and resume it.
+// Resume continues a paused query, or retries a failed one from its last epoch. It has no effect on others.
 func (m *Manager) Resume(ctx context.Context, name string) error {
 	_, err := m.setPaused(ctx, "resume", name, false)
 	return err
@@ -55,7 +54,8 @@ func (m *Manager) Resume(ctx context.Context, name string) error {
 // setPaused pauses or resumes a query, and returns the query as it was before.
 func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool) (before *catalogue.Query, err error) {
 	err = m.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
-		if before = q; q.Paused == paused {
+		before = q
+		if q.Paused == paused && (paused || !slices.ContainsFunc(q.Jobs(), m.hasFailed)) {
 			return true, nil
 		}
 		e := q.Entry

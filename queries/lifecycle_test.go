@@ -236,3 +236,32 @@ func TestResultsDoNotReadTheSource(t *testing.T) {
 		m.stop()
 	})
 }
+
+// TestResumeRetriesAFailedQuery: it needs no pause first. A query that is running is not interrupted.
+func TestResumeRetriesAFailedQuery(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"a":1}`})
+		m := startManager(t, b, "one")
+		defer m.stop()
+		m.create(`{"name":"q","source":{"topic":"in"}}`)
+		m.must(m.Pause)
+		querytest.Append(t, b, 0, `{"a":2}`, `{"a":3}`)
+		if err := b.Trim("in", 0, 2); err != nil {
+			t.Fatal(err)
+		}
+		var generations []uint64
+		for _, want := range []string{stateFailed, stateRunning, stateRunning} {
+			m.must(m.Resume)
+			settle()
+			s := m.status("q")
+			if s.State != want {
+				t.Fatalf("the query is %s, want %s: %s", s.State, want, s.Error)
+			}
+			generations = append(generations, s.Checkpoint.Generation)
+		}
+		if m.wantResults(`{"a":1}`, `{"a":3}`); generations[1] != generations[2] {
+			t.Errorf("the generations are %v", generations)
+		}
+	})
+}

@@ -123,7 +123,7 @@ func Table() []Entry {
 		{"query_exists", "409", "A query with this name already exists, with a different spec.",
 			"Change it with `PUT /queries/NAME`, or choose another name."},
 		{"query_failed", "409", "The query has failed; the message says why.",
-			"Correct the cause, then pause and resume it."},
+			"Correct the cause, then resume it."},
 		{"query_has_readers", "409", "The change would break the queries in `readers`, which read this one.",
 			"Change or delete them first."},
 		{"query_restarted", "409", "The query was restarted while you followed it.", "Follow it again from offset 0."},

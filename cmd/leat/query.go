@@ -53,7 +53,7 @@ func specFrom(name string, in io.Reader) ([]byte, error) {
 // specCommand completes a command that sends a query spec. outcome returns its output if the server accepts the query.
 func (s *session) specCommand(c *cobra.Command,
 	send func(queries client.Queries, ctx context.Context, spec []byte) (client.Accepted, error),
-	outcome func(name string) string) *cobra.Command {
+	outcome func(ctx context.Context, c *client.Client, name string) string) *cobra.Command {
 	var file string
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
 	once(c.Flags(), "file")
@@ -65,7 +65,7 @@ func (s *session) specCommand(c *cobra.Command,
 		accepted, err := send(c.Queries(), cmd.Context(), spec)
 		return s.answer(accepted.JSON(), err, func(w io.Writer) error {
 			s.warn(accepted.Warnings...)
-			return line("%s", outcome(accepted.Name))(w)
+			return line("%s", outcome(cmd.Context(), c, accepted.Name))(w)
 		})
 	})
 	return c
@@ -76,7 +76,24 @@ func newQueryCreate(s *session) *cobra.Command {
 		Use:     "create -f SPEC.json",
 		Short:   "Start a query, unless it already exists with the same spec",
 		Example: "  leat query create -f delays_by_day.json",
-	}, client.Queries.Create, func(name string) string { return "query " + name + " is running" })
+	}, client.Queries.Create, createdOutcome)
+}
+
+// createdOutcome describes a query after "query create". One that already existed may not be running.
+func createdOutcome(ctx context.Context, c *client.Client, name string) string {
+	switch stateOf(ctx, c, name) {
+	case "paused":
+		return fmt.Sprintf(`query %s is paused; "leat query resume %[1]s" continues it`, name)
+	case "failed":
+		return fmt.Sprintf(`query %s has failed; "leat query show %[1]s" says why`, name)
+	}
+	return "query " + name + " is running"
+}
+
+// stateOf returns the state of a query; "" if its status cannot be read.
+func stateOf(ctx context.Context, c *client.Client, name string) string {
+	status, _ := c.Queries().Get(ctx, name) // the command itself has succeeded
+	return status.State
 }
 
 func newQueryValidate(s *session) *cobra.Command {
@@ -84,7 +101,7 @@ func newQueryValidate(s *session) *cobra.Command {
 		Use:     "validate -f SPEC.json",
 		Short:   "Check a query spec and list all problems",
 		Example: "  leat query validate -f delays_by_day.json",
-	}, client.Queries.Validate, func(string) string { return "the spec is good" })
+	}, client.Queries.Validate, func(context.Context, *client.Client, string) string { return "the spec is good" })
 }
 
 func newQueryList(s *session) *cobra.Command {
@@ -318,7 +335,7 @@ func newQueryActions(s *session) []*cobra.Command {
 		do                   func(queries client.Queries, ctx context.Context, name string) (client.Answer, error)
 	}{
 		{"pause", "Stop a query until it is resumed", "is paused", client.Queries.Pause},
-		{"resume", "Continue a paused query where it stopped", "is running", client.Queries.Resume},
+		{"resume", "Continue a paused or failed query where it stopped", "is running", client.Queries.Resume},
 		{"restart", "Start a query over, with empty state and results", "begins again", client.Queries.Restart},
 		{"delete", "Stop a query and delete its state and results", "is deleted", client.Queries.Delete},
 	} {
@@ -332,7 +349,13 @@ func newQueryActions(s *session) []*cobra.Command {
 				if json.Unmarshal(done.JSON(), &answer) == nil {
 					s.warn(answer.Warnings...)
 				}
-				return s.answer(done.JSON(), err, line("query %s %s", args[0], action.outcome))
+				return s.answer(done.JSON(), err, func(w io.Writer) error {
+					outcome := action.outcome
+					if action.name == "resume" && stateOf(cmd.Context(), c, args[0]) == "completed" {
+						outcome = "has completed, and reads nothing more"
+					}
+					return line("query %s %s", args[0], outcome)(w)
+				})
 			}),
 		})
 	}

@@ -88,8 +88,8 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 		found = append(found, Finding{"queries", statusWarn, subject + ": " + message, fix})
 	}
 	if q.State == "failed" {
-		warn(fmt.Sprintf("it has failed: %v", q.Error), fmt.Sprintf(`remove the cause; then "leat query pause %s" and `+
-			`"leat query resume %[1]s" continue it from its last epoch`, q.Name))
+		warn(fmt.Sprintf("it has failed: %v", q.Error),
+			fmt.Sprintf(`remove the cause; then "leat query resume %s" continues it from its last epoch`, q.Name))
 	}
 	if q.State == "paused" && q.Error != nil {
 		warn(fmt.Sprint(q.Error), "the log of the node that crashed has the details")
