@@ -1991,6 +1991,7 @@ export interface components {
             state_warning?: string;
             table?: boolean;
             text?: string;
+            view_warning?: string;
             waiting?: {
                 advice: string;
                 message: string;
@@ -4896,6 +4897,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuilding?: boolean;
                         warnings: string[];
                     };
                 };
@@ -4910,6 +4912,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuilding?: boolean;
                         warnings: string[];
                     };
                 };
@@ -5066,6 +5069,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuilding?: boolean;
                         warnings: string[];
                     };
                 };
@@ -5080,6 +5084,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuilding?: boolean;
                         warnings: string[];
                     };
                 };

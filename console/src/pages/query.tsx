@@ -139,6 +139,17 @@ function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) 
   const restart = async () => {
     if (await ask(`Restart ${name}?`, 'Its results and state are emptied, and all records are read again.', 'Restart')) await act(name, 'restart', `${name} starts over`, reload)
   }
+  const rebuild = async () => {
+    const what = 'All records are read again with the same spec, while the query keeps running. When that has caught up, all its rows are added to the results.'
+    if (!(await ask(`Rebuild ${name}?`, what, 'Rebuild', false))) return
+    try {
+      const { rebuilding, warnings } = await call('put', '/queries/{query}', { path: { query: name }, query: { state: 'rebuild' }, body: writtenSpec(query) })
+      tell(rebuilding === false ? sentence(warnings.join('; ')) : `${name} is being rebuilt`)
+      reload()
+    } catch (error) {
+      tellFailure(error)
+    }
+  }
   const remove = async () => {
     if (!(await ask(`Delete ${name}?`, 'Its results, late rows and dead letters are deleted. What it wrote to other topics stays.', 'Delete'))) return
     try {
@@ -164,6 +175,11 @@ function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) 
       <a class="button" href={link(['queries', name, 'edit'])}>
         Edit
       </a>
+      {query['rebuild'] === undefined && (
+        <button type="button" onClick={() => void rebuild()}>
+          Rebuild
+        </button>
+      )}
       <button type="button" onClick={() => void restart()}>
         Restart
       </button>
