@@ -188,6 +188,8 @@ var replacements = [][2]string{
 	{"hassuffix ends_with", `s endsWith "a"`},
 	{"regexp_like regexp_matches regexp_match", `s matches "^a"`},
 	{"lag previous", `"lag": {"by": ["id"], "values": {"previous": "x"}, "within": "1d"} beside "select", and previous here`},
+	{"row_number rank dense_rank percent_rank cume_dist ntile lead nth_value",
+		`it in "over": {"by": "at", "values": {"n": "row_number()"}} beside "select", and n here`},
 	{"log", "ln(x) or log10(x)"},
 	{"mod", "a % b"},
 	{"pi", "radians(180)"},

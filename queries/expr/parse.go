@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -33,6 +34,7 @@ func parse(text string, names Scope, timed bool) (*Expr, error) {
 	if w.failure != nil {
 		if strings.Contains(w.failure.message, "() is not available") {
 			w.failure.message += nameHint(text)
+			return nil, cmp.Or(sqlInstead(text), w.failure)
 		}
 		return nil, w.failure
 	}
@@ -103,7 +105,7 @@ func newWalker(text string, names Scope) (*walker, ast.Node, *parseError) {
 			failure = syntaxError(written, origin[min(at.From, len(origin)-1)], at.Message)
 			failure.message += nameHint(written)
 		}
-		return nil, nil, failure
+		return nil, nil, cmp.Or(sqlInstead(written), failure)
 	}
 	return &walker{scope: names, origin: origin, large: large}, tree.Node, nil
 }
