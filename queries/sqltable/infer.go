@@ -2,6 +2,7 @@ package sqltable
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"leat/codecs"
@@ -24,6 +25,7 @@ func (d *Definition) NeedsSample() bool {
 // jsonb.
 func (d *Definition) Infer(rows [][]byte) {
 	bases := map[string]sqltype.Base{}
+	long := map[string]bool{} // the members with a number that a float would round
 	var visitor jsoncodec.Visitor
 	note := func(name string, v codecs.Value) error {
 		before, known := bases[name]
@@ -35,6 +37,9 @@ func (d *Definition) Infer(rows [][]byte) {
 			name = strings.Clone(name)
 			bases[name] = both
 		}
+		if !long[name] && hasMoreDigitsThanFloat(v) {
+			long[strings.Clone(name)] = true
+		}
 		if !known && d.Sampled {
 			d.Columns = append(d.Columns, Column{Name: name, Type: sqltype.Of(sqltype.JSONB), Inferred: true})
 		}
@@ -44,10 +49,37 @@ func (d *Definition) Infer(rows [][]byte) {
 		_ = visitor.Each(row, note) // the query reports a record that is not an object
 	}
 	for i, c := range d.Columns {
-		if base := bases[c.Name]; c.Inferred && base != sqltype.Unknown {
+		base := bases[c.Name]
+		if base == sqltype.Float8 && long[c.Name] {
+			base = sqltype.Numeric
+		}
+		if c.Inferred && base != sqltype.Unknown {
 			d.Columns[i].Type = sqltype.Of(base)
 		}
 	}
+}
+
+// hasMoreDigitsThanFloat reports whether an Int or a Float is written with digits that a float64 would lose. A float
+// that is merely written with more digits than it needs, such as 0.10000000000000001, loses none.
+func hasMoreDigitsThanFloat(v codecs.Value) bool {
+	const exactIntegers, exactDigits = 1 << 53, 15
+	if v.Kind != codecs.Float {
+		return v.Kind == codecs.Int && (v.Int() > exactIntegers || v.Int() < -exactIntegers)
+	}
+	written := significantDigits(v.Str)
+	if len(written) <= exactDigits {
+		return false
+	}
+	as := func(precision int) string {
+		return significantDigits(strconv.FormatFloat(v.Float(), 'e', precision, 64))
+	}
+	return written != as(-1) && written != as(len(written)-1)
+}
+
+// significantDigits returns the digits of a number in JSON, without zeros at either end.
+func significantDigits(number string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
 }
 
 // baseOf returns the narrowest type that is inferred for a value of JSON, Unknown for null.
