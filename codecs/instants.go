@@ -2,6 +2,7 @@ package codecs
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -279,6 +280,28 @@ func ParseTimeOfDay(text string) (ms int64, ok bool) {
 
 // plainSpaces replaces the spaces of typography, which Java and browsers write before AM and PM, by plain ones.
 var plainSpaces = strings.NewReplacer("\u00a0", " ", "\u2009", " ", "\u202f", " ")
+
+// PlainTime rewrites a time in one of the notations of Instants as "2024-03-05 14:07:00.250 +01:00". It keeps the time
+// of day, all digits of the fraction, and the offset or the name of the zone if there is one. ok is false for other
+// texts, and for numbers.
+func PlainTime(s string) (plain string, ok bool) {
+	s = strings.TrimSpace(plainSpaces.Replace(s))
+	if strings.HasPrefix(s, "/Date(") {
+		ms, err := Instants{}.Text(s)
+		return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000 -07:00"), err == nil
+	}
+	p := timeParser{rest: s}
+	if p.parse() != "" {
+		return "", false
+	}
+	zone := p.zoneName
+	if p.zoned {
+		zone = time.Time{}.In(time.FixedZone("", p.offset*60)).Format("-07:00")
+	}
+	plain = fmt.Sprintf("%04d-%02d-%02d %02d:%02d:%02d%s %s", p.year, p.month, p.day, p.hour, p.minute, p.second,
+		p.fraction, zone)
+	return strings.TrimSpace(plain), true
+}
 
 // spelled parses the notations that ParseTime does not accept.
 func (r Instants) spelled(s string) (ms int64, err error) {

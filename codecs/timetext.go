@@ -28,6 +28,7 @@ type timeParser struct {
 	year, month, day     int
 	hour, minute, second int
 	ms                   int
+	fraction             string // all digits of the fraction of a second, with a point before them
 	zoned                bool
 	offset               int    // minutes east of Greenwich
 	zoneName             string // such as Europe/Berlin, if there is no offset
@@ -246,7 +247,7 @@ func (p *timeParser) clock() (reason string) {
 		if !ok {
 			return notATime
 		}
-		p.ms, p.rest = ms, rest
+		p.ms, p.fraction, p.rest = ms, "."+p.rest[1:len(p.rest)-len(rest)], rest
 	}
 	return p.halfDay()
 }

@@ -1,7 +1,9 @@
 package sqltable
 
 import (
+	"cmp"
 	"encoding/base64"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/temporal"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltime"
 	"leat/queries/sql/sqltype"
 )
 
@@ -20,6 +23,7 @@ type conversion struct {
 	cells        int // the index in a batch
 	notNull      bool
 	keepsNumbers bool // see Definition.millisecondColumn
+	isEventTime  bool
 	unit         codecs.TimeUnit
 	zone         *time.Location
 
@@ -112,6 +116,7 @@ func (c *conversion) text(t sqltype.Type, v codecs.Value) (codecs.Value, error) 
 	p, ok := parseTime(v.Str)
 	switch inUTC := strings.HasSuffix(v.Str, "Z"); {
 	case !ok:
+		return c.otherNotation(t, v)
 	case t.Base == sqltype.Date:
 		if len(v.Str) == len(time.DateOnly) {
 			return v, nil
@@ -128,6 +133,36 @@ func (c *conversion) text(t sqltype.Type, v codecs.Value) (codecs.Value, error) 
 	}
 	return t.Parse(v.Str)
 }
+
+// otherNotation reads a text that is not in ISO 8601 as a value of a type with a date. It accepts what Postgres does,
+// and then what the event time of a spec does.
+func (c *conversion) otherNotation(t sqltype.Type, v codecs.Value) (codecs.Value, error) {
+	number, isNumber := codecs.ParseNumber(strings.TrimSpace(v.Str))
+	isNumber = isNumber && c.isEventTime
+	// Postgres would take some of these numbers for dates: 1767600101 is the first of January 176760.
+	if isNumber && codecs.PlausibleUnit(number) == cmp.Or(c.unit, codecs.Milliseconds) {
+		return c.timeOfNumber(t, number)
+	}
+	at, err := sqltime.ParseIn(t.Base.Logical(), v.Str, c.zone)
+	if err == nil && !offsetAfterName.MatchString(v.Str) {
+		return t.FitTime(at)
+	}
+	if isNumber {
+		if _, refused := (codecs.Instants{Unit: c.unit}).Of(v); refused == nil {
+			return c.timeOfNumber(t, number)
+		}
+	}
+	if plain, ok := codecs.PlainTime(v.Str); ok {
+		at, err = sqltime.ParseIn(t.Base.Logical(), plain, c.zone)
+	}
+	if err != nil {
+		return v, err
+	}
+	return t.FitTime(at)
+}
+
+// offsetAfterName matches the zone GMT+0100 of JavaScript, which Postgres takes for 100 hours west of Greenwich.
+var offsetAfterName = regexp.MustCompile(`(GMT|UTC)[+-]\d{4}`)
 
 // timestamp returns a time as a value of a type with a date. v is the cell that it comes from.
 func (c *conversion) timestamp(t sqltype.Type, v codecs.Value, at time.Time) (codecs.Value, error) {
@@ -153,6 +188,9 @@ func (c *conversion) timestamp(t sqltype.Type, v codecs.Value, at time.Time) (co
 func (c *conversion) timeOfNumber(t sqltype.Type, v codecs.Value) (codecs.Value, error) {
 	if !v.IsFinite() || v.Kind != codecs.Int && c.unit == codecs.UnstatedUnit && !sqltype.Digits(v).IsWhole() {
 		return v, mismatch(t, v) // a fraction suggests seconds
+	}
+	if t.Base == sqltype.Date && v.Kind == codecs.Int && v.Int() < 1e8 && codecs.ApparentUnit(v) == codecs.Dates {
+		return t.Parse(c.keep(strconv.AppendInt(c.texts, v.Int(), 10)))
 	}
 	of := temporal.Type{Logical: t.Base.Logical()}
 	if !temporal.HasDate(of.Logical) {

@@ -77,7 +77,8 @@ func (d *Definition) Converting(plain codecs.Decoder, paths []codecs.Path, zone 
 			continue
 		}
 		to := conversion{Column: c, cells: i, notNull: d.refusesNull(c), keepsNumbers: c == d.millisecondColumn()}
-		if to.zone = cmp.Or(zone, time.UTC); c == d.TimeColumn() {
+		to.zone, to.isEventTime = cmp.Or(zone, time.UTC), c == d.TimeColumn()
+		if to.isEventTime {
 			to.unit, _ = codecs.ParseTimeUnit(d.Option("event_time_unit"))
 		}
 		dec.columns = append(dec.columns, to)
@@ -89,8 +90,8 @@ func (d *Definition) Converting(plain codecs.Decoder, paths []codecs.Path, zone 
 func (d *Definition) Signature(paths []codecs.Path) string {
 	var parts []string
 	for _, c := range d.Converting(nil, paths, nil).(*decoder).columns {
-		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull, c.keepsNumbers,
-			c.unit))
+		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull,
+			c.keepsNumbers, c.isEventTime, c.unit))
 	}
 	slices.Sort(parts)
 	return fmt.Sprintf("%q %q %s", d.Name, d.Option("time_zone"), strings.Join(parts, ", "))

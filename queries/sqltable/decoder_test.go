@@ -128,3 +128,36 @@ func TestRecordKeys(t *testing.T) {
 		t.Errorf("a null key gives %v", err)
 	}
 }
+
+// TestNotationsOfTimes: a declared column reads what Postgres does, and what the event time of a spec does.
+func TestNotationsOfTimes(t *testing.T) {
+	const inBerlin, seconds = `"time_zone":"Europe/Berlin"`, `"event_time":"a","event_time_unit":"s"`
+	for _, c := range []struct{ of, options, values, want string }{
+		{"timestamptz", "", `"20/Dec/2026:06:30:00 +0100"|"[20/Dec/2026:05:30:00 +0000]"|"20/Dec/2026:05:30:00"|` +
+			`"2026-12-20:05:30:00"|"2026/12/20 05:30:00"|"Sun Dec 20 05:30:00 2026"|"Sun, 20 Dec 2026 00:30:00 EST"|` +
+			`"Sun Dec 20 2026 06:30:00 GMT+0100 (CET)"|"2026-12-20 06:30:00 +0100 CET m=+0.5"|"2026-12-20-05.30.00"|` +
+			`"2026-12-20T06:30:00+01:00[Europe/Berlin]"|"/Date(1797744600000+0100)/"|"12/20/2026 5:30 AM"|` +
+			`"Sun Dec 20 2026 06:30:00 GMT+0100"`,
+			`"2026-12-20T05:30:00.000000Z"`},
+		{"timestamptz", "", `"2026-12-20 05:30:00,123456"|"20/Dec/2026:06:30:00.123456 +0100"`,
+			`"2026-12-20T05:30:00.123456Z"`},
+		{"timestamptz", inBerlin, `"2026/12/20 06:30:00"|"20/Dec/2026:06:30:00"|"20/Dec/2026:05:30:00 +0000"|` +
+			`"2026-12-20-06.30.00"`, `"2026-12-20T05:30:00.000000Z"`},
+		{"timestamp", inBerlin, `"20/Dec/2026:06:30:00 +0500"|"2026-12-20 06:30:00 +0500 PKT m=+1"`,
+			`"2026-12-20T06:30:00.000000Z"`},
+		{"date", "", `"20/Dec/2026:23:30:00 -0500"|20261220|"20261220"`, `"2026-12-20"`},
+		{"timestamptz", seconds, `"1767600101"|"1767600101.0"|1767600101`, `"2026-01-05T08:01:41.000000Z"`},
+		{"timestamptz", `"event_time":"a"`, `"1767600101250"`, `"2026-01-05T08:01:41.250000Z"`},
+		{"timestamptz", "", `"12"|"soon"|"20/Dez/2026:06:30:00"`, "22007"},
+	} {
+		d := tableOf(t, c.of)
+		if err := json.Unmarshal([]byte("{"+c.options+"}"), &d.Options); err != nil {
+			t.Fatal(err)
+		}
+		for value := range strings.SplitSeq(c.values, "|") {
+			if got := decoded(d, value); got != c.want {
+				t.Errorf("%s as %s with %s: got %s, want %s", value, c.of, c.options, got, c.want)
+			}
+		}
+	}
+}

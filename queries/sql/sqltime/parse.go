@@ -67,6 +67,7 @@ type reader struct {
 
 	date      []string // the numbers of the date, as they are written
 	month     int64    // if it is written as a name
+	inDate    bool     // the next part follows a separator of the date, so it is no hour, even in 20/Dec/2026:06:30
 	julian    bool     // the only number counts days
 	clock     clock
 	hasClock  bool
@@ -111,7 +112,7 @@ func (r *reader) numeric() {
 	n := r.take(digits)
 	beginsDate := len(r.date) > 0 || startsWith(r.rest, "-/") && strings.Count(r.rest, r.rest[:1]) > 1
 	switch {
-	case startsWith(r.rest, ":"):
+	case startsWith(r.rest, ":") && !r.inDate:
 		r.setClock(n + r.take(digits+":."))
 	case r.hasDate() || !temporal.HasDate(r.logical) && !beginsDate:
 		r.require(r.hasDate() == temporal.HasDate(r.logical))
@@ -128,9 +129,7 @@ func (r *reader) numeric() {
 
 // separator skips what stands between two parts of a date.
 func (r *reader) separator() {
-	if !r.hasDate() {
-		r.take("-/.")
-	}
+	r.inDate = !r.hasDate() && r.take("-/.") != "" && startsWith(r.rest, digits+letters)
 }
 
 // word reads a part that begins with a letter.
