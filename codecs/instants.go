@@ -51,6 +51,9 @@ func ParseTimeUnit(name string) (u TimeUnit, ok bool) {
 // Name returns the short name of the unit: s, ms, us or ns.
 func (u TimeUnit) Name() string { return timeUnits[u].name }
 
+// PerSecond returns how many of the unit make a second.
+func (u TimeUnit) PerSecond() int64 { return timeUnits[u].perSecond }
+
 // String returns the long name of the unit, such as "seconds".
 func (u TimeUnit) String() string { return timeUnits[u].title }
 

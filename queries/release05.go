@@ -2,6 +2,9 @@ package queries
 
 import "context"
 
+// planner05 is the highest sql.PlannerVersion that a node of release 0.5 runs.
+const planner05 = 1
+
 // beside05 reports whether the cluster may still have a node of release 0.5 or earlier.
 func (c *ManagerConfig) beside05(ctx context.Context) bool {
 	return c.After05 != nil && !c.After05(ctx)

@@ -12,6 +12,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 )
 
 // newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
@@ -21,6 +22,9 @@ func (m *Manager) newNames(ctx context.Context) plan.Names {
 	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
 	if m.config.beside04(ctx) {
 		names.Keys = plan.Keys04
+	}
+	if m.config.beside05(ctx) {
+		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
 	}
 	return names
 }

@@ -13,6 +13,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/rows"
+	"leat/codecs"
 
 	"github.com/spf13/cobra"
 )
@@ -217,7 +218,8 @@ func timeColumns(g *output.Table) {
 			continue
 		}
 		for _, row := range g.Rows {
-			if ms, err := strconv.ParseInt(row[i], 10, 64); err == nil {
+			if n, err := strconv.ParseInt(row[i], 10, 64); err == nil {
+				ms, _ := codecs.Moment(codecs.IntValue(n)) // in SQL, bounds have the unit of their column
 				row[i] = instant(ms)
 			}
 		}

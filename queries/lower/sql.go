@@ -1,9 +1,11 @@
 package lower
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -15,8 +17,11 @@ import (
 type Statement struct {
 	*sql.Query
 	Tables *sqltable.Catalog
+	// Outdated means that the query keeps the plan of an earlier sql.PlannerVersion, and that the newest has another.
+	Outdated bool
 
-	sources []sql.Use // by spec.Query.Sources
+	newest  *sql.Query // by the newest version; nil if that has the same tables, or refuses the statement
+	sources []sql.Use  // by spec.Query.Sources
 }
 
 // Binder binds the member "sql". It returns nil after it has reported a problem.
@@ -40,8 +45,27 @@ func BindTo(tables sqltable.Resolver) Binder {
 		if s.Found() > before {
 			return nil
 		}
+		if tables := bound.Tables.Newest(); tables != nil {
+			bound.newest, err = sql.Bind(parsed, sql.Options{Catalog: tables})
+			bound.Outdated = err != nil || !bound.SamePlan(bound.newest)
+		}
 		return bound
 	}
+}
+
+// NewestUnits is like Units, but also knows the units that the planner of a stored query ignores.
+func (bound *Statement) NewestUnits() []codecs.TimeUnit {
+	return cmp.Or(bound.newest, bound.Query).Units()
+}
+
+// PlannerWarning says that the statement has an outdated plan, and what to do. It is "" for other queries.
+func (q *Query) PlannerWarning() string {
+	if q.Statement == nil || !q.Statement.Outdated {
+		return ""
+	}
+	return fmt.Sprintf(`query %q keeps the plan of release 0.5, which ignores event_time_unit: windows take seconds and `+
+		`other units for milliseconds, and joins and window functions keep all rows; when all nodes have a later `+
+		`release, "leat query edit %[1]s --rebuild" corrects that`, q.Name)
 }
 
 // addSources gives the query a source for each table. bound may be nil.
@@ -74,6 +98,9 @@ func (b *binder) statement() bool {
 		b.Invalid(emit, `the rows of this statement change, and are never final: leave "emit" out, or group by a window`)
 	}
 	q.Notices = append(q.Notices, bound.Warnings...)
+	if bound.Outdated {
+		q.Notices = append(q.Notices, q.PlannerWarning())
+	}
 	for _, name := range bound.Tables.Unused() {
 		q.Notices = append(q.Notices, fmt.Sprintf(`%q in "tables" has no effect, because the statement does not name it`, name))
 	}

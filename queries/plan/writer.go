@@ -49,38 +49,56 @@ func (p *Plan) AsWriter() spec.Writer {
 	}
 	if bound := p.query.Statement; bound != nil { // its values have the notation of the tables of sources
 		w.Evolves, w.OfTables, w.Zone = true, true, "UTC"
-		for _, c := range bound.Columns {
-			w.SQLTypes = append(w.SQLTypes, c.Type)
+		for i, unit := range bound.NewestUnits() {
+			w.SQLTypes = append(w.SQLTypes, bound.Columns[i].Type)
+			addUnit(&w, bound.Columns[i].Member, unit.Name())
 		}
 	}
-	w.EventTime = timeMember(rows)
+	if member, unit := timeMember(rows); unit == "" {
+		w.EventTime = member
+	} else {
+		w.CountedTime = member
+		addUnit(&w, member, unit)
+	}
 	return w
 }
 
-// timeMember returns the member in which a stage passes on the event time of a stream, "" if there is none.
-func timeMember(rows *relation.Node) string {
+// addUnit adds a member to w.TimeUnits, unless the name of its unit is "".
+func addUnit(w *spec.Writer, member, unit string) {
+	if unit == "" {
+		return
+	}
+	if w.TimeUnits == nil {
+		w.TimeUnits = map[string]string{}
+	}
+	w.TimeUnits[member] = unit
+}
+
+// timeMember returns the member in which a stage passes on the event time of a stream, "" if there is none. unit is
+// the name of its unit, if the source states one.
+func timeMember(rows *relation.Node) (member, unit string) {
 	source, read := relation.Find[relation.Source](rows)
 	if rows.Order != relation.Partitioned {
-		return ""
+		return "", ""
 	}
 	name := ""
 	if scan, n := relation.Find[relation.Scan](read); n != nil {
 		from := scan.From.(*Source)
 		if _, isField := source.EventTime.Expr.Column(); from.Writer != nil {
-			name = from.Writer.EventTime
-		} else if isField && from.Instants.Unit == codecs.UnstatedUnit && cmp.Or(from.Instants.Zone, time.UTC) == time.UTC {
-			name = onlyMember(source.EventTime.Expr.Tree.Field())
+			name, unit = cmp.Or(from.Writer.EventTime, from.Writer.CountedTime), from.Writer.TimeUnits[from.Writer.CountedTime]
+		} else if isField && cmp.Or(from.Instants.Zone, time.UTC) == time.UTC {
+			name, unit = onlyMember(source.EventTime.Expr.Tree.Field()), from.Instants.Unit.Name()
 		}
 	} else if _, union := relation.Find[relation.Union](read); union != nil && len(union.Inputs) == 1 {
-		name = timeMember(union.Inputs[0])
+		name, unit = timeMember(union.Inputs[0])
 	}
 	for _, member := range append([]string{name}, rows.Members...) {
 		e, err := rows.Value(codecs.MemberPath(member))
 		if name != "" && err == nil && e.Yields(relation.Column{ID: read.Resolve(codecs.MemberPath(name))}) {
-			return member
+			return member, unit
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // keyMembersOf returns a key as readers store it.

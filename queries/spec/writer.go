@@ -31,6 +31,10 @@ type Writer struct {
 	SQLTypes []sqltype.Type `json:"sql_types,omitempty"`
 	// EventTime is a member with the event time of the rows, if that is known. Release 0.4 does not write it.
 	EventTime string `json:"event_time,omitempty"`
+	// TimeUnits has the members that count the time since 1970 in a stated unit, with its name. If the event time is among
+	// them, it is named by CountedTime instead of EventTime, which release 0.5 takes for milliseconds.
+	TimeUnits   map[string]string `json:"time_units,omitempty"`
+	CountedTime string            `json:"counted_time,omitempty"`
 	// Silent means that the query writes no rows, because its groups never end.
 	Silent bool `json:"silent,omitempty"`
 	// Evolves means that members come from envelopes, so that their types are only known from the records.

@@ -22,7 +22,10 @@ import (
 
 // PlannerVersion is stored with a query, whose state fits only the plan that it was created with. A change that gives a
 // statement other operators with state needs a new version, and must not apply to the queries of earlier ones.
-const PlannerVersion = 1
+//
+//   - Version 1 is that of release 0.5. It takes every integer time for milliseconds.
+//   - Version 2 applies Column.Unit. The catalog does not set it for earlier versions.
+const PlannerVersion = 2
 
 // Name is the name of a table as the parser has folded it. Schema is "" if it is absent or "public".
 type Name struct{ Schema, Table string }
@@ -120,7 +123,8 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 	if b.systemTables > 0 && o.Describe == nil {
 		q.root = b.Materialize(q.root)
 	}
-	q.timed, q.Warnings = b.UseEventTime(q.root, logical.Timing{Continuous: !o.Once})
+	timed, warnings := b.UseEventTime(q.root, logical.Timing{Continuous: !o.Once})
+	q.timed, q.Warnings = timed, append(q.Warnings, warnings...)
 	q.staging = staging.Statement{Once: o.Once, NowAt: b.nowAt}
 	if !o.Once && s.node.SortClause != nil && s.node.LimitCount == nil && s.node.LimitOffset == nil &&
 		s.node.DistinctClause == nil {
@@ -210,6 +214,9 @@ func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err
 	stages, read = staging.Stages(&planner, root, q.staging, o)
 	return stages, read, nil
 }
+
+// Units returns the unit of each of Columns, as Column.Unit has it.
+func (q *Query) Units() []codecs.TimeUnit { return logical.Units(q.root)[:len(q.Columns)] }
 
 // Explain describes the plan, with a line for each operation.
 func (q *Query) Explain() string { return logical.Explain(q.timed) }

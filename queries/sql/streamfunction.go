@@ -1,12 +1,14 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
@@ -19,6 +21,8 @@ const (
 	maxOverlap = 10_000
 	// foreverMs is how long a version of as_of() is valid by default: a hundred years.
 	foreverMs = 36500 * 24 * int64(time.Hour/time.Millisecond)
+
+	wrongTimeType = "the time must be a timestamp or an integer of milliseconds, not type %s"
 )
 
 // streamUsage shows how a function that takes a table is called. It returns "" for other names.
@@ -104,10 +108,17 @@ func (l *level) withWindows(function string, table from, column *ast.Node, w rel
 		t = at.check(scalar.Cast(t, sqltype.Of(sqltype.Int8)))
 	case base == sqltype.Date:
 		t = at.check(scalar.Cast(t, sqltype.Of(sqltype.Timestamp)))
+	case t.Type.IsNumber() || t.Type.IsText():
+		at.refuse(sqlstate.Errorf(sqlstate.InvalidParameterValue, wrongTimeType, t.Type).
+			WithHint("Declare the column as timestamptz, with event_time_unit = 's' if its numbers are seconds. %s",
+				streamUsage(function)))
 	case t.Type.Array || base != sqltype.Timestamp && base != sqltype.TimestampTZ:
-		at.misused(function, "the time must be a timestamp or an integer of milliseconds, not type %s", t.Type)
+		at.misused(function, wrongTimeType, t.Type)
 	}
-	op := logical.Windows{Window: w, Time: t}
+	op := logical.Windows{Window: w, Time: t, Unit: logical.UnitOf(l.rows, t)}
+	if op.Unit == codecs.Seconds {
+		l.roundToSeconds(function, &op.Window)
+	}
 	op.Start, op.End = l.Column(relation.WindowStart, t.Type.Plain()), l.Column(relation.WindowEnd, t.Type.Plain())
 	if w.SessionMs == 0 {
 		l.rows = l.New(op, l.rows)
@@ -121,6 +132,18 @@ func (l *level) withWindows(function string, table from, column *ast.Node, w rel
 	})
 	fields = append(fields, field{name: op.Start.Name, value: op.Start}, field{name: op.End.Name, value: op.End})
 	return result{rows: l.rows, fields: fields}.item(table.items[0].name)
+}
+
+// roundToSeconds rounds up the lengths of windows whose bounds are integers of seconds.
+func (l *level) roundToSeconds(function string, w *relation.Window) {
+	for _, ms := range []*int64{&w.TumblingMs, &w.EveryMs, &w.HoppingMs, &w.SessionMs} {
+		rounded := (*ms + 999) / 1000 * 1000
+		if rounded != *ms {
+			l.bound.Warnings = append(l.bound.Warnings, fmt.Sprintf("the time of %s() counts whole seconds, so the length "+
+				"of %d ms is rounded up to %d ms: for shorter lengths, declare the column as timestamptz", function, *ms, rounded))
+		}
+		*ms = rounded
+	}
 }
 
 // assignSessions adds the bounds of sessions to the rows that are about to be grouped. Each combination of the other

@@ -39,6 +39,7 @@ type Resolver interface {
 type Catalog struct {
 	resolver Resolver
 	once     bool
+	planner  int                    // see sql.PlannerVersion
 	spec     *spec.Statement        // nil unless the statement is that of a spec
 	given    map[string]*Definition // by the members of "tables"
 
@@ -57,7 +58,7 @@ type entry struct {
 
 // NewCatalog returns the catalog for a statement. once is sql.Options.Once.
 func NewCatalog(r Resolver, once bool) *Catalog {
-	return &Catalog{resolver: r, once: once, entries: map[string]*entry{}}
+	return &Catalog{resolver: r, once: once, planner: plannerOf(r), entries: map[string]*entry{}}
 }
 
 // Table implements sql.Catalog.
@@ -90,6 +91,9 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		served.Topic, served.Changes, e.whole = ViewPrefix+w.Name, false, &served
 	}
 	e.table = e.whole.table(c.once)
+	if c.planner >= unitsPlanner {
+		e.whole.addUnits(e.table)
+	}
 	for _, other := range c.entries {
 		if other.found.Kind == e.found.Kind && other.found.Name == e.found.Name && other.given == e.given {
 			e = other

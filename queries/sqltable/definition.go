@@ -55,7 +55,10 @@ type Definition struct {
 	Options map[string]json.RawMessage `json:"options,omitempty"`
 	// EventTime is the column with the event time of a Query or a Stage. That of a topic is an option.
 	EventTime string `json:"event_time,omitempty"`
-	HasSchema bool   `json:"has_schema,omitempty"`
+	// TimeUnits and CountedTime are those of the spec.Writer of a Query or a Stage.
+	TimeUnits   map[string]string `json:"time_units,omitempty"`
+	CountedTime string            `json:"counted_time,omitempty"`
+	HasSchema   bool              `json:"has_schema,omitempty"`
 	// Sampled means that the names of the columns are those in the newest records, so that other records may have more.
 	Sampled bool   `json:"sampled,omitempty"`
 	Select  string `json:"select,omitempty"` // of a View

@@ -35,13 +35,13 @@ func OfSource(t *spec.SourceTable) *Definition {
 
 // OfResults returns the table with the rows of a Query or a Stage. Infer has to complete it if NeedsSample says so.
 func OfResults(kind Kind, w *spec.Writer) *Definition {
-	d := &Definition{Name: w.Name, Kind: kind, Changes: w.Table, Writer: w}
+	d := &Definition{Name: w.Name, Kind: kind, Changes: w.Table, TimeUnits: w.TimeUnits, Writer: w}
 	d.SetColumns(w.Row.Type())
 	for i := range min(len(w.SQLTypes), len(d.Columns)) {
 		d.Columns[i].Type, d.Columns[i].Inferred = w.SQLTypes[i], false
 	}
 	if !w.Table {
-		d.EventTime = w.EventTime
+		d.EventTime, d.CountedTime = w.EventTime, w.CountedTime
 	}
 	// The groups of a stream with "ttl" come again, so only a window makes their key unique.
 	for i := 0; i < len(w.Key) && w.ExactKey == nil && (w.Table || w.Windowed); i++ {

@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/spec"
+	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -39,6 +40,19 @@ func CatalogOf(s *spec.Statement, r Resolver) *Catalog {
 		c.given[n.Name] = d
 	}
 	return c
+}
+
+// Newest returns a catalog with the tables that c has looked up, for the newest version of the planner. It returns nil
+// if that version would see the same tables. c has to be a result of CatalogOf.
+func (c *Catalog) Newest() *Catalog {
+	for _, e := range c.entries {
+		if c.planner < unitsPlanner && e.whole.hasUnits() {
+			newest := NewCatalog(ForPlanner(c.Pins(), sql.PlannerVersion), false)
+			newest.spec, newest.given = c.spec, c.given
+			return newest
+		}
+	}
+	return nil
 }
 
 // Unused returns the members of "tables" that the statement has not named.
@@ -122,7 +136,8 @@ func (d *Definition) matchColumns(records *Definition) {
 		}
 		if ok && (name == c.Name || d.index(name) < 0) {
 			found := &records.Columns[records.index(name)]
-			if c.Cells, c.Member = found.Cells, ""; found.member() != c.Name {
+			c.Cells, c.Member = found.Cells, ""
+			if found.member() != c.Name {
 				c.Member = found.member()
 			}
 		}

@@ -20,7 +20,7 @@ type Pins struct {
 
 // Pins returns the tables that have been looked up.
 func (c *Catalog) Pins() *Pins {
-	p := &Pins{Planner: sql.PlannerVersion, Tables: map[string]*Definition{}}
+	p := &Pins{Planner: c.planner, Tables: map[string]*Definition{}}
 	for name, e := range c.entries {
 		stored := *e.found
 		stored.Writer, stored.Described, stored.Origins = nil, nil, nil
@@ -56,6 +56,34 @@ func (p *Pins) Resolve(r Request) (*Definition, error) {
 	}
 }
 
+// planned is a result of ForPlanner.
+type planned struct {
+	Resolver
+	version int
+}
+
+// ForPlanner returns the tables of a resolver for statements that get the plans of a sql.PlannerVersion.
+func ForPlanner(r Resolver, version int) Resolver { return planned{r, version} }
+
+// plannerOf returns the version of the planner for the statements that name the tables of a resolver.
+func plannerOf(r Resolver) int {
+	if p, is := r.(*Pins); is && p != nil {
+		return p.Planner
+	}
+	if p, is := r.(planned); is {
+		return p.version
+	}
+	return sql.PlannerVersion
+}
+
+// withPlanner returns a resolver with the version of the planner that p has, or that of present if p is nil.
+func (p *Pins) withPlanner(present Resolver, f ResolverFunc) Resolver {
+	if p == nil {
+		return ForPlanner(f, plannerOf(present))
+	}
+	return ForPlanner(f, p.Planner)
+}
+
 // ResolverFunc implements Resolver with a function.
 type ResolverFunc func(Request) (*Definition, error)
 
@@ -63,9 +91,9 @@ type ResolverFunc func(Request) (*Definition, error)
 func (f ResolverFunc) Resolve(r Request) (*Definition, error) { return f(r) }
 
 // Renewed returns the tables for a query that is computed again with the same spec. It follows the types that
-// databases and other queries have now. Declarations, views and inferred types stay as they are.
+// databases and other queries have now. Declarations, views, inferred types and the planner stay as they are.
 func (p *Pins) Renewed(present Resolver) Resolver {
-	return ResolverFunc(func(r Request) (*Definition, error) {
+	return p.withPlanner(present, func(r Request) (*Definition, error) {
 		d := p.find(r)
 		if d == nil {
 			return present.Resolve(r)
@@ -84,7 +112,7 @@ func (p *Pins) Renewed(present Resolver) Resolver {
 // Extended returns the tables for a statement that has been edited. The query keeps the types that its state was
 // computed with, and learns the columns and the tables that it did not have.
 func (p *Pins) Extended(present Resolver) Resolver {
-	return ResolverFunc(func(r Request) (*Definition, error) {
+	return p.withPlanner(present, func(r Request) (*Definition, error) {
 		d := p.find(r)
 		switch {
 		case d == nil || d.Kind == Stage:
@@ -161,7 +189,7 @@ func (p *Pins) WithWriter(w *spec.Writer) *Pins {
 // ReadAlike reports whether two versions of a query read the same tables in the same way, apart from their columns.
 func (p *Pins) ReadAlike(other *Pins) bool {
 	sameOption := func(a, b json.RawMessage) bool { return bytes.Equal(a, b) }
-	return p.Planner == other.Planner && maps.EqualFunc(p.Tables, other.Tables, func(a, b *Definition) bool {
+	return maps.EqualFunc(p.Tables, other.Tables, func(a, b *Definition) bool {
 		return a.Name == b.Name && a.Topic == b.Topic && a.Changes == b.Changes && slices.Equal(a.Key, b.Key) &&
 			a.Select == b.Select && maps.EqualFunc(a.Options, b.Options, sameOption)
 	})

@@ -4,17 +4,20 @@ import (
 	"maps"
 	"slices"
 
+	"leat/codecs"
+	"leat/dataflow"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )
 
-// mark says how a column of a stream follows from the event time of its row. The zero value is the event time itself.
-// Otherwise the column is a bound of the window that ends at the next multiple of everyMs.
+// mark says how a column of a stream follows from the event time of its row. If everyMs is 0, it is the event time
+// itself. Otherwise the column is a bound of the window that ends at the next multiple of everyMs.
 type mark struct {
 	sizeMs, everyMs int64
 	isEnd           bool
+	unit            codecs.TimeUnit // see TableColumn.Unit
 }
 
 // marks has the marked columns of a node. A node that has any is a stream.
@@ -22,8 +25,10 @@ type marks map[scalar.ColumnID]mark
 
 func (m marks) isTime(e *scalar.Expr) bool {
 	k, marked := m[columnOf(e)]
-	return marked && k == mark{}
+	return marked && k == mark{unit: k.unit}
 }
+
+func (m marks) unit(e *scalar.Expr) codecs.TimeUnit { return m[columnOf(e)].unit }
 
 // bound returns the mark of the first expression that is the bound of a window, and otherwise the zero value.
 func (m marks) bound(list ...*scalar.Expr) mark {
@@ -88,7 +93,7 @@ func (t *timer) visit(n *Node) (*Node, marks) {
 	case Scan:
 		for i, c := range op.Table.Columns {
 			if c.Name == op.Table.EventTime && !op.Table.Changes {
-				out[op.Columns[i].Column] = mark{}
+				out[op.Columns[i].Column] = mark{unit: c.Unit}
 			}
 		}
 	case Share:
@@ -120,10 +125,42 @@ func (t *timer) visit(n *Node) (*Node, marks) {
 			return t.New(op, n.Inputs...), in.ofWindows(op.WindowMs)
 		}
 	case Over:
-		op.InEventTime = t.Continuous && len(op.Order) == 1 && in.isTime(op.Order[0].Expr) && !op.Order[0].Descending
-		return t.New(op, n.Inputs...), nil
+		return t.New(t.over(op, in), n.Inputs...), nil
 	}
 	return n, out
+}
+
+// over lets window functions follow the watermark if their rows are ordered by event time. An integer of microseconds
+// or nanoseconds does not qualify, because the order of the rows within a millisecond would be lost.
+func (t *timer) over(op Over, in marks) Over {
+	if !t.Continuous || len(op.Order) != 1 || op.Order[0].Descending || !in.isTime(op.Order[0].Expr) {
+		return op
+	}
+	unit := in.unit(op.Order[0].Expr)
+	op.InEventTime = unit == codecs.UnstatedUnit || unit == codecs.Seconds
+	if unit != codecs.Seconds {
+		return op
+	}
+	op.Calls = slices.Clone(op.Calls)
+	for i := range op.Calls {
+		c := &op.Calls[i]
+		for end, bound := range []*relation.FrameBound{&c.Frame.Start, &c.Frame.End} {
+			if c.Range[end] != nil && bound.Offset > 0 {
+				bound.Offset = ceilMilliseconds(bound.Offset, unit)
+			}
+		}
+	}
+	return op
+}
+
+// ceilMilliseconds converts a length that is not negative to milliseconds, rounded up. The result is at most
+// dataflow.MaxEventTime if the unit is seconds.
+func ceilMilliseconds(n int64, unit codecs.TimeUnit) int64 {
+	if unit == codecs.Seconds {
+		return min(n, dataflow.MaxEventTime/1000) * 1000
+	}
+	perMs := unit.PerSecond() / 1000
+	return (n + perMs - 1) / perMs
 }
 
 func (t *timer) union(op Union, inputs []*Node) (*Node, marks) {
@@ -150,7 +187,7 @@ func (t *timer) assign(op Windows, n *Node) (*Node, marks) {
 	} else if t.Continuous {
 		t.windows[rows] = n
 		if ms := op.Window.TumblingMs; ms > 0 {
-			out[op.Start.Column], out[op.End.Column] = mark{ms, ms, false}, mark{ms, ms, true}
+			out[op.Start.Column], out[op.End.Column] = mark{ms, ms, false, op.Unit}, mark{ms, ms, true, op.Unit}
 		}
 	}
 	if op.Window.SessionMs > 0 {
@@ -167,7 +204,8 @@ func (t *timer) windowsOf(op Aggregate, in *Node) (*relation.Window, *Node, mark
 		bounds, rest := Reads(w.Start, w.End), op
 		_, rest.Keys = divide(op.Keys, func(k Output) bool { return bounds.Contains(columnOf(k.Expr)) })
 		if size, every := lengthsOf(&w.Window); len(rest.Keys) < len(op.Keys) && !reads(rest).Meets(bounds) {
-			return &w.Window, n.Inputs[0], marks{w.Start.Column: {size, every, false}, w.End.Column: {size, every, true}}
+			start, end := mark{size, every, false, w.Unit}, mark{size, every, true, w.Unit}
+			return &w.Window, n.Inputs[0], marks{w.Start.Column: start, w.End.Column: end}
 		}
 	}
 	if ms := t.marks[in].bound(valuesOf(op.Keys)...).everyMs; ms > 0 {
@@ -198,11 +236,11 @@ func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
 			op.Keys = append(op.Keys, key)
 			continue
 		}
-		value := timeAt(start, key.Column.Type)
+		value := timeAt(start, key.Column.Type, k.unit)
 		if k.isEnd {
-			value = timeAt(end, key.Column.Type)
+			value = timeAt(end, key.Column.Type, k.unit)
 		} else if k.sizeMs != size {
-			value = call("-", value, length(value, k.sizeMs-size))
+			value = call("-", value, length(value, k.unit, k.sizeMs-size))
 		}
 		if outputs = append(outputs, Output{key.Column, value}); !t.Early && k.everyMs > 0 && k.sizeMs%k.everyMs == 0 {
 			out[key.Column.Column] = k
@@ -211,10 +249,10 @@ func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
 	return t.Extend(t.New(op, in), outputs...), out
 }
 
-// timeAt converts a column of milliseconds to a type of times.
-func timeAt(ms *scalar.Expr, t sqltype.Type) *scalar.Expr {
+// timeAt converts a column of milliseconds to a type of times. unit is that of an integer.
+func timeAt(ms *scalar.Expr, t sqltype.Type, unit codecs.TimeUnit) *scalar.Expr {
 	if t.IsInteger() {
-		return ms
+		return inUnit(ms, unit)
 	}
 	return scalar.Decode(scalar.Column(ms.Column, ms.Name, t), expr.InstantType())
 }

@@ -168,7 +168,7 @@ type OverCall struct {
 	Function string // see relation.OverCall; "" for the aggregate in Call
 	Args     []*scalar.Expr
 	// Frame lacks the values of the bounds of a range, which are in Range. The Offset of such a bound is in milliseconds,
-	// or -1 if it cannot be said in these.
+	// or -1 if it cannot be said in these. Until UseEventTime, that of an integer key is in the unit of the key.
 	Frame relation.Frame
 	Range [2]*scalar.Expr
 }
@@ -207,9 +207,10 @@ func (e Expand) rewrite(m mapping) Op {
 // Windows makes a row for each window of time that contains a row, and adds its bounds. UseEventTime removes it.
 type Windows struct {
 	Window     relation.Window
-	Time       *scalar.Expr   // a timestamp, or milliseconds
-	Partition  []*scalar.Expr // the keys of sessions
-	Start, End *scalar.Expr   // the columns that it adds; they have the type of Time
+	Time       *scalar.Expr    // a timestamp, or an integer in Unit
+	Unit       codecs.TimeUnit // see UnitOf
+	Partition  []*scalar.Expr  // the keys of sessions
+	Start, End *scalar.Expr    // the columns that it adds; they have the type and the unit of Time
 }
 
 func (w Windows) columns(in []*Node) []*scalar.Expr {

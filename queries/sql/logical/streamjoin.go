@@ -1,10 +1,12 @@
 package logical
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -66,17 +68,22 @@ func joinInWindows(op *Join, l, r marks, right Set) (out marks) {
 // the marks of the output, whose rows have the later of the two times.
 func joinInInterval(op *Join, l, r marks) marks {
 	reach := relation.Reach{BeforeMs: math.MaxInt64, AfterMs: math.MaxInt64}
+	unitOf := func(time *scalar.Expr) codecs.TimeUnit { return cmp.Or(l.unit(time), r.unit(time)) }
 	_, rest := divide(op.Conditions, func(c *scalar.Expr) (implied bool) {
 		low, high, strict, ok := ordering(c)
-		if isCall(c, "=") && slices.ContainsFunc(c.Args, l.isTime) && slices.ContainsFunc(c.Args, r.isTime) {
+		if isCall(c, "=") && slices.ContainsFunc(c.Args, l.isTime) && slices.ContainsFunc(c.Args, r.isTime) &&
+			unitOf(c.Args[0]) == unitOf(c.Args[1]) {
 			reach = relation.Reach{}
 		}
 		if !ok {
 			return false
 		}
-		low, lowMs := shifted(low)
-		high, highMs := shifted(high)
-		switch distance := max(0, highMs-lowMs); {
+		low, lowShift := shifted(low)
+		high, highShift := shifted(high)
+		unit := unitOf(low)
+		switch distance := ceilMilliseconds(max(0, highShift-lowShift), unit); {
+		case unit != unitOf(high):
+			return false
 		case l.isTime(low) && r.isTime(high):
 			reach.BeforeMs = min(reach.BeforeMs, distance)
 		case r.isTime(low) && l.isTime(high):
@@ -84,8 +91,8 @@ func joinInInterval(op *Join, l, r marks) marks {
 		default:
 			return false
 		}
-		// A timestamp has microseconds, which its event time lacks.
-		return !strict && highMs >= lowMs && low.Type.IsInteger()
+		// Event times lack the fractions of a millisecond that timestamps and smaller units have.
+		return !strict && highShift >= lowShift && low.Type.IsInteger() && unit.PerSecond() <= 1000
 	})
 	if max(reach.BeforeMs, reach.AfterMs) == math.MaxInt64 {
 		return nil
@@ -99,8 +106,9 @@ func joinInInterval(op *Join, l, r marks) marks {
 	return nil
 }
 
-// shifted returns the parts of a time to which a constant length is added.
-func shifted(e *scalar.Expr) (time *scalar.Expr, ms int64) {
+// shifted returns the parts of a time to which a constant length is added. The length is in milliseconds for a
+// timestamp, and in the unit of the time for an integer.
+func shifted(e *scalar.Expr) (time *scalar.Expr, length int64) {
 	if isCall(e, "+", "-") {
 		if ms, ok := Milliseconds(e.Args[1]); ok && e.Name == "+" {
 			return e.Args[0], ms

@@ -12,7 +12,7 @@ type Table struct {
 	Columns []TableColumn
 	Key     []int // the indexes of columns that are unique together; nil if none are known
 	Changes bool  // rows may be replaced or deleted; otherwise they are a stream
-	// EventTime is the name of the column with the event time of a stream, as a timestamp or in milliseconds. It is "" if
+	// EventTime is the name of the column with the event time of a stream, as a timestamp or an integer. It is "" if
 	// there is none.
 	EventTime string
 	Rows      int64 // an estimate by which joins are ordered; 0 if there is none
@@ -35,6 +35,8 @@ type TableColumn struct {
 	NotNull bool
 	Path    codecs.Path  // in a record; the zero Path stands for the member Name
 	Stored  *codecs.Type // of the cells that the decoder gives, see scalar.Decode; nil if they are values of Type
+	// Unit is set for an integer that counts the time since 1970 in another unit than milliseconds.
+	Unit codecs.TimeUnit
 }
 
 // Use is a way in which a statement reads a table.

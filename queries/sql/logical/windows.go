@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/relation"
 	"leat/queries/sql/scalar"
@@ -32,17 +33,17 @@ func Milliseconds(e *scalar.Expr) (ms int64, ok bool) {
 	return int64(f), f == math.Trunc(f) && math.Abs(f) <= dataflow.MaxEventTime
 }
 
-// length returns a length of time that can be added to a time.
-func length(time *scalar.Expr, ms int64) *scalar.Expr {
+// length returns a length of time that can be added to a time. unit is that of an integer.
+func length(time *scalar.Expr, unit codecs.TimeUnit, ms int64) *scalar.Expr {
 	if time.Type.IsInteger() {
-		return scalar.Int(ms)
+		return inUnit(scalar.Int(ms), unit)
 	}
 	return cast(scalar.Text(fmt.Sprint(ms, " milliseconds")), sqltype.Interval)
 }
 
 // floor rounds a time down to a multiple of a length since 1970.
-func floor(time *scalar.Expr, ms int64) *scalar.Expr {
-	step := length(time, ms)
+func floor(time *scalar.Expr, unit codecs.TimeUnit, ms int64) *scalar.Expr {
+	step := length(time, unit, ms)
 	if time.Type.IsInteger() {
 		return call("-", time, call("%", call("+", call("%", time, step), step), step))
 	}
@@ -55,14 +56,14 @@ func (p *Planner) computeWindows(w Windows, in *Node) *Node {
 		return p.computeSessions(w, in)
 	}
 	size, every := lengthsOf(&w.Window)
-	start := floor(w.Time, every)
+	start := floor(w.Time, w.Unit, every)
 	if size != every {
 		var ordinal *scalar.Expr
 		in, ordinal = p.Repeat(in, scalar.Int((size+every-1)/every))
-		start = call("-", start, call("*", length(w.Time, every), call("-", ordinal, scalar.Int(1))))
-		in = p.Filter(in, call("<", w.Time, call("+", start, length(w.Time, size))))
+		start = call("-", start, call("*", length(w.Time, w.Unit, every), call("-", ordinal, scalar.Int(1))))
+		in = p.Filter(in, call("<", w.Time, call("+", start, length(w.Time, w.Unit, size))))
 	}
-	return p.Extend(in, Output{w.Start, start}, Output{w.End, call("+", start, length(w.Time, size))})
+	return p.Extend(in, Output{w.Start, start}, Output{w.End, call("+", start, length(w.Time, w.Unit, size))})
 }
 
 // lengthsOf returns the size of tumbling or hopping windows, and the time between their starts.
@@ -80,7 +81,7 @@ func (p *Planner) computeSessions(w Windows, in *Node) *Node {
 		})})
 		return result
 	}
-	byTime, gap := Sorting{w.Partition, []scalar.SortKey{{Expr: w.Time}}}, length(w.Time, w.Window.SessionMs)
+	byTime, gap := Sorting{w.Partition, []scalar.SortKey{{Expr: w.Time}}}, length(w.Time, w.Unit, w.Window.SessionMs)
 	previous := OverCall{Function: "lag", Args: []*scalar.Expr{w.Time}, Frame: DefaultFrame()}
 	previous.Column = p.Column("previous", w.Time.Type)
 	in = p.Over(p.Filter(in, scalar.Not(scalar.IsNull(w.Time))), Over{Sorting: byTime, Calls: []OverCall{previous}})

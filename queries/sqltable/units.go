@@ -1,0 +1,44 @@
+package sqltable
+
+import (
+	"leat/codecs"
+	"leat/queries/sql"
+)
+
+// unitsPlanner is the first sql.PlannerVersion that knows the units of integer times.
+const unitsPlanner = 2
+
+// unitOf returns the stated unit of an integer column that counts the time since 1970.
+func (d *Definition) unitOf(c *Column) codecs.TimeUnit {
+	if !c.Type.IsInteger() {
+		return codecs.UnstatedUnit
+	}
+	name := d.TimeUnits[c.member()]
+	if c == d.TimeColumn() {
+		name = d.Option("event_time_unit")
+	}
+	unit, _ := codecs.ParseTimeUnit(name)
+	return unit
+}
+
+// hasUnits reports whether addUnits may change the table.
+func (d *Definition) hasUnits() bool {
+	return d.Options["event_time_unit"] != nil || len(d.TimeUnits) > 0
+}
+
+// addUnits completes a result of table with the units of its integer times, and with the event time among them.
+func (d *Definition) addUnits(t *sql.Table) {
+	if !d.hasUnits() {
+		return
+	}
+	for i := range d.Columns {
+		c := &d.Columns[i]
+		unit := d.unitOf(c)
+		if unit != codecs.UnstatedUnit && (c == d.TimeColumn() || c.member() == d.CountedTime) {
+			t.EventTime = c.Name
+		}
+		if unit != codecs.Milliseconds {
+			t.Columns[i].Unit = unit
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package queries
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/monitor"
+	"leat/queries/sql"
+	"leat/queries/sql/sqltype"
+	"leat/queries/sqltable"
+)
+
+// These entries were written by release 0.5, apart from "id" and "shard". Only the plan of w depends on the unit.
+const (
+	windowsOf05 = `{"name":"w","spec":{"name":"w","sql":"select window_start, count(*) as n from tumble(t, ts, interval ` +
+		`'1 minute') group by 1"},"stateful_nodes":[{"id":"window","number":4,"columns":["window_start_2","count"]}],` +
+		tablesOf05
+	countOf05 = `{"name":"c","spec":{"name":"c","sql":"select count(*) as n from t"},"stateful_nodes":[{"id":"(1).window",` +
+		`"number":0,"columns":["count"]},{"id":"(1).rows","number":1,"columns":["count"]},{"id":"left","number":2},` +
+		`{"id":"join","number":3,"columns":["right.count"]}],` + tablesOf05
+	tablesOf05 = `"formats":["json"],"sql":{"planner":1,"tables":{"t":{"name":"t","kind":"table","topic":"t","columns":` +
+		`[{"name":"ts","type":"bigint"}],"options":{"event_time":"ts","event_time_unit":"s"},"made_topic":1,"rows":2}}},` +
+		`"sessions":1,"release":"0.4","exact_keys":true}`
+
+	outdatedPlan = `keeps the plan of release 0.5`
+)
+
+// declareSeconds declares the table t, with two rows that are a minute apart.
+func (s *sourceScene) declareSeconds() {
+	s.fill("t", `{"ts":946000810}`, `{"ts":946000870}`)
+	s.check(s.Declare(s.t.Context(), sqltable.Definition{
+		Name: "t", Kind: sqltable.Declared, Columns: []sqltable.Column{{Name: "ts", Type: sqltype.Of(sqltype.Int8)}},
+		Options: map[string]json.RawMessage{"event_time": []byte(`"ts"`), "event_time_unit": []byte(`"s"`)},
+	}, false))
+}
+
+func (s *sourceScene) stored(name string) *catalogue.Query {
+	q, err := s.catalogue.Find(name)
+	s.check(err)
+	return q
+}
+
+func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
+	withOrders(t, func(t *testing.T, s *sourceScene) {
+		s.declareSeconds()
+		for _, text := range []string{windowsOf05, countOf05} {
+			var e catalogue.Entry
+			s.check(json.Unmarshal([]byte(text), &e))
+			s.check(s.catalogue.Change(t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+				e.ID, e.Shard = ids.Next(), s.bus.NewShard("")
+				return false, catalogue.Put(t, e)
+			}))
+		}
+		s.wantWarnings("w", outdatedPlan, "never close")
+		s.wantWarnings("c")
+		s.wantTable("w", `{"window_start":945960000,"n":2}`)
+		if said := monitor.Messages(s.Caveats("w")); len(said) != 1 || !strings.Contains(said[0], outdatedPlan) {
+			t.Errorf("readers are told %q", said)
+		}
+
+		// Neither an edit nor another node changes the plan.
+		old := s.stored("w")
+		edited := strings.Replace(string(old.Spec), "select", "SELECT", 1)
+		s.check(s.send(s.Edit, edited))
+		s.stop()
+		s.managed = startManager(t, s.bus, "two", func(c *ManagerConfig) { c.Sinks = s.bus.Sinks() })
+		s.produce("t", `{"ts":946000930}`)
+		s.wantWarnings("w", outdatedPlan, "never close")
+		s.wantTable("w", `{"window_start":945960000,"n":3}`)
+		if now := s.stored("w"); now.ID != old.ID || now.SQL.Planner != planner05 || s.status("w").Rows.In != 3 {
+			t.Errorf("version %s of planner %d has read %+v", now.ID, now.SQL.Planner, s.status("w").Rows)
+		}
+
+		s.check(s.send(s.Rebuild, edited))
+		s.wantWarnings("w")
+		s.wantTable("w", `{"window_start":946000860,"n":1}`) // the latest window that has closed
+	})
+}
+
+func TestNewViewsBeside05HaveItsPlanner(t *testing.T) {
+	var upgraded atomic.Bool
+	withOrders(t, func(t *testing.T, s *sourceScene) {
+		s.declareSeconds()
+		const statement = "SELECT count(*) FROM tumble(t, ts, '1 minute') GROUP BY window_start"
+		_, warnings, _, err := s.Create(t.Context(), []byte(sqlSpec("during", statement)))
+		s.check(err)
+		if planner := s.stored("during").SQL.Planner; planner != 1 || !strings.Contains(strings.Join(warnings, ""), outdatedPlan) {
+			t.Errorf("planner %d, with the warnings %q", planner, warnings)
+		}
+		upgraded.Store(true)
+		s.create(sqlSpec("after", statement))
+		if planner := s.stored("after").SQL.Planner; planner != sql.PlannerVersion {
+			t.Errorf("planner %d", planner)
+		}
+	}, func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return upgraded.Load() } })
+}
