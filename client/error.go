@@ -34,6 +34,8 @@ type Error struct {
 	SourceProblems []SourceProblem
 	// Stale is set if a row was not found in a view that is stale.
 	Stale *Stale
+	// Warnings are set if a row was not found in a view whose query has left out rows.
+	Warnings []string
 	// SQLState is the code that Postgres has for the error of a statement, and Hint says what to write instead.
 	SQLState, Hint string
 	// Position is the number of the character in the SQL at which the error is, from 1; 0 if unknown. Completed is the
@@ -133,6 +135,7 @@ func refusal(server *url.URL, status int, body []byte) *Error {
 		Line      int       `json:"line"`
 		Problems  []Problem `json:"problems"`
 		Stale     *Stale    `json:"stale"`
+		Warnings  []string  `json:"warnings"`
 		SQLState  string    `json:"sqlstate"`
 		Hint      string    `json:"hint"`
 		Position  int       `json:"position"`
@@ -147,7 +150,7 @@ func refusal(server *url.URL, status int, body []byte) *Error {
 			Message: fmt.Sprintf("the server answered %d %s and no explanation", status, http.StatusText(status))}
 	}
 	e := &Error{Status: status, Code: content.Error, Message: content.Message, Problems: content.Problems,
-		Line: content.Line, JSON: body, Stale: content.Stale,
+		Line: content.Line, JSON: body, Stale: content.Stale, Warnings: content.Warnings,
 		SQLState: content.SQLState, Hint: content.Hint, Position: content.Position, Completed: content.Completed,
 		undone: content.Retryable && content.Error != "unknown_outcome" && content.Written+content.Completed == 0}
 	if e.Code == "invalid_source" {

@@ -268,11 +268,12 @@ const (
 // Rows are consecutive rows of a query.
 type Rows struct {
 	Rows     []json.RawMessage
-	Next     int64 // offset at which to continue
-	Complete *bool // no more rows will follow; nil for logs that have no end
-	Skipped  int64 // requested rows that have been deleted
-	NoRows   *Wait // why there are no results at the offset; nil if Rows has some
-	Changes  bool  // see Query.Changes
+	Next     int64    // offset at which to continue
+	Complete *bool    // no more rows will follow; nil for logs that have no end
+	Skipped  int64    // requested rows that have been deleted
+	NoRows   *Wait    // why there are no results at the offset; nil if Rows has some
+	Changes  bool     // see Query.Changes
+	Warnings []string // which rows the results lack, because they were late or had errors
 }
 
 // Rows returns rows from one of the query's logs, beginning at an offset: at most limit, or all existing rows if limit
@@ -299,13 +300,15 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 			Skipped  int64
 			NoRows   *Wait `json:"no_rows"`
 			Changes  bool
+			Warnings []string
 		}](ctx, q.client, path, query)
 		if err != nil {
 			return all, err
 		}
 		all.Rows = append(all.Rows, page.Rows...)
 		all.Next, all.Complete, all.Skipped = page.Next, page.Complete, all.Skipped+page.Skipped
-		if all.Changes = page.Changes; len(all.Rows) == 0 {
+		all.Changes, all.Warnings = page.Changes, page.Warnings
+		if len(all.Rows) == 0 {
 			all.NoRows = page.NoRows
 		}
 		if len(page.Rows) == 0 {
@@ -318,9 +321,10 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 // OpenRows are the rows that the open windows of a query would give if its sources ended now.
 type OpenRows struct {
 	Answer
-	Rows      []json.RawMessage `json:"rows"`      // the oldest window first
-	Truncated bool              `json:"truncated"` // there are more
-	Watermark *int64            `json:"watermark"` // nil before the first event time
+	Rows      []json.RawMessage `json:"rows"`               // the oldest window first
+	Truncated bool              `json:"truncated"`          // there are more
+	Watermark *int64            `json:"watermark"`          // nil before the first event time
+	Warnings  []string          `json:"warnings,omitempty"` // see Rows
 }
 
 // Open returns at most limit rows of the windows that have not closed yet. 0 means as many as one answer can have.
@@ -344,11 +348,15 @@ type Follower struct {
 	skipped int64  // deleted rows to be reported with the next row
 	run     string // identifies the rows to which offset refers; a restarted query begins another run
 	ended   bool
-	noRows  *func(Wait) // may be nil; a pointer, so that Follower is comparable
+	noRows  *func(Wait)   // may be nil; a pointer, so that Follower is comparable
+	warn    *func(string) // likewise
 }
 
 // OnNoRows sets a function that Next calls when no row has come for a few seconds, and again when the reason changes.
 func (f *Follower) OnNoRows(explain func(Wait)) { f.noRows = &explain }
+
+// OnWarning sets a function that Next calls when the query first leaves out a kind of row, once for each connection.
+func (f *Follower) OnWarning(warn func(text string)) { f.warn = &warn }
 
 // Follow follows the results of a query from an offset on, until the query is complete or limit rows were returned; 0
 // means no limit.
@@ -376,7 +384,8 @@ type followLine struct {
 		Next int64 `json:"next_offset"`
 	} `json:"skipped"`
 	Heartbeat struct {
-		NoRows *Wait `json:"no_rows"`
+		NoRows   *Wait    `json:"no_rows"`
+		Warnings []string `json:"warnings"`
 	} `json:"heartbeat"`
 }
 
@@ -405,6 +414,10 @@ func (f *Follower) Next() (Row, error) {
 				f.ended = f.limit == 0
 			}
 			return f.report(line.Row), nil
+		case line.Heartbeat.Warnings != nil && f.warn != nil && *f.warn != nil:
+			for _, text := range line.Heartbeat.Warnings {
+				(*f.warn)(text)
+			}
 		case line.Heartbeat.NoRows != nil && f.noRows != nil && *f.noRows != nil:
 			(*f.noRows)(*line.Heartbeat.NoRows)
 		default:

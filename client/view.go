@@ -17,6 +17,8 @@ type View struct {
 	// If the query has keys and none were given, Row is nil, and these are as in the first ViewPage.
 	Rows []json.RawMessage `json:"rows,omitempty"`
 	Next string            `json:"next,omitempty"`
+	// Warnings say which rows the query has left out.
+	Warnings []string `json:"warnings,omitempty"`
 	// Stale is nil if the view is fresh.
 	Stale *Stale `json:"stale,omitempty"`
 }
@@ -63,7 +65,7 @@ type ViewPage struct {
 	Answer
 	Rows []json.RawMessage `json:"rows"`
 	Next string            `json:"next"` // "" if there are no more
-	// Warnings say why the filter may not select the rows that were meant.
+	// Warnings say which rows the query has left out, and why the filter may not select the rows that were meant.
 	Warnings []string `json:"warnings,omitempty"`
 	// Stale is nil if the view is fresh.
 	Stale *Stale `json:"stale,omitempty"`
@@ -91,7 +93,7 @@ type ViewDownload struct {
 	Stale    *Stale   // nil if the view was fresh
 }
 
-// DownloadView is like ExportView, but also returns the warnings about the filter, and the age of a stale view.
+// DownloadView is like ExportView, but also returns the warnings, and the age of a stale view.
 func (q Queries) DownloadView(
 	ctx context.Context, name string, order ViewOrder, format string, to io.Writer,
 ) (done ViewDownload, err error) {
@@ -112,7 +114,7 @@ func (q Queries) DownloadView(
 type ViewChange struct {
 	// Reset means that all rows of the view follow, so the caller has to forget those that it has.
 	Reset bool `json:"reset,omitempty"`
-	// Warnings may come with Reset; see ViewPage.
+	// Warnings may come with Reset or Offset, each once for a connection; see ViewPage.
 	Warnings []string `json:"warnings,omitempty"`
 	// Key identifies a row. It is the text of a JSON array with the values of the group. Row is the new row, or nil if
 	// the key has none any more. The caller may never have got a row with that key.

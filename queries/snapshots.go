@@ -6,11 +6,15 @@ import (
 
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/monitor"
 	"leat/queries/snapshot"
 )
 
 // Snapshots returns the reader of the present rows of tables, for statements that run once.
 func (m *Manager) Snapshots() *snapshot.Reader { return m.snapshots }
+
+// Caveats says what the rows of a query lack, see snapshot.Reader.Caveats. It is cheap enough for every read of a view.
+func (m *Manager) Caveats(name string) []monitor.Caveat { return m.snapshots.Caveats(name) }
 
 func (m *Manager) newSnapshots() *snapshot.Reader {
 	c, confirm := &m.config, m.config.Confirm

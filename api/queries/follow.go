@@ -27,6 +27,8 @@ import (
 //	{"complete":true,"next_offset":1}                      last, of a bounded run
 //	{"ok":false,"error":…}                                 last, of an error
 //
+// When the query first leaves out a kind of row, a heartbeat with the member "warnings" follows.
+//
 // As server-sent events: the meta line is the data of the event "meta", a row is
 // the data of an unnamed event whose id is its offset, the others are the data of
 // the events "skipped", "heartbeat", "complete" and "error".
@@ -43,10 +45,11 @@ type resultStream struct {
 	queries  Service
 	audience *queries.Audience
 	page     page
-	rows     results.Rows // to be written next
-	began    string       // Rows.Run of the first rows
-	sent     bool         // a row has been sent
-	reason   string       // of the last "no_rows" that was sent after the last row
+	rows     results.Rows    // to be written next
+	began    string          // Rows.Run of the first rows
+	sent     bool            // a row has been sent
+	reason   string          // of the last "no_rows" that was sent after the last row
+	warnings func() []string // those that have not been sent
 }
 
 // follow answers GET /queries/{name}/results?follow=1: it streams new rows until the query is complete, the limit is
@@ -64,7 +67,7 @@ func (h *Handler) follow(req *transport.Request) error {
 		p.limit -= min(p.limit, int(max(0, offset-int64(p.offset))))
 	}
 	p.offset = log.Offset(offset)
-	f := &resultStream{queries: h.queries, audience: h.audience(req), page: p}
+	f := &resultStream{queries: h.queries, audience: h.audience(req), page: p, warnings: h.newWarnings(req, p.query)}
 	if err := f.read(); err != nil {
 		return err
 	}
@@ -89,6 +92,9 @@ func (f *resultStream) read() (err error) {
 func (f *resultStream) run() {
 	f.Event("meta", fmt.Appendf(nil, `{"query":%q,"next_offset":%d,"run":%q}`, f.page.query, f.page.offset, f.began))
 	for {
+		if warnings := f.warnings(); warnings != nil { // before the rows, at which a client with a limit stops
+			f.Event("heartbeat", append(appendWarnings(f.heartbeat(), warnings), '}'))
+		}
 		f.appendRows()
 		switch {
 		case f.rows.Complete:
@@ -133,13 +139,17 @@ func (f *resultStream) waitForRows() bool {
 	case transport.Ended:
 		return false
 	}
+	f.Event("heartbeat", append(f.appendNoRows(f.heartbeat()), '}'))
+	return f.Flush()
+}
+
+// heartbeat returns the data of a heartbeat without its closing brace.
+func (f *resultStream) heartbeat() []byte {
 	watermark := "null"
 	if f.rows.Watermark != nil {
 		watermark = strconv.FormatInt(*f.rows.Watermark, 10)
 	}
-	beat := fmt.Appendf(nil, `{"next_offset":%d,"watermark":%s`, f.page.offset, watermark)
-	f.Event("heartbeat", append(f.appendNoRows(beat), '}'))
-	return f.Flush()
+	return fmt.Appendf(nil, `{"next_offset":%d,"watermark":%s`, f.page.offset, watermark)
 }
 
 // explainTime limits the time that a heartbeat waits for its explanation.

@@ -23,7 +23,8 @@ import (
 //	{"heartbeat":{"offset":"7-2-176…"}}      likewise, after a time without changes
 //	{"ok":false,"error":…}                   last, of an error
 //
-// While the view is stale, "consistent" and "heartbeat" also have the member "stale".
+// While the view is stale, "consistent" and "heartbeat" also have the member "stale". When the query first leaves out
+// a kind of row, a "consistent" follows that has the member "warnings".
 //
 // A key is a string, because JavaScript would round large numbers in an array, and so merge different keys.
 //
@@ -36,6 +37,7 @@ type viewStream struct {
 	subscription *view.Subscription
 	pending      bool // the last event does not end a round
 	stale        func() *monitor.Stale
+	warnings     func() []string // those that have not been sent
 }
 
 // errEnded means that the client is gone, or that the stream has got its last event.
@@ -76,9 +78,11 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
 	grants := req.Grants
 	stale := func() *monitor.Stale { return h.staleFor(r.query, grants, func() bool { return explains }) }
+	stream := &viewStream{subscription: subscription, pending: true, stale: stale, warnings: h.newWarnings(req, r.query)}
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
 		defer subscription.Close()
-		(&viewStream{Stream: s, subscription: subscription, pending: true, stale: stale}).run(base, r.query)
+		stream.Stream = s
+		stream.run(base, r.query)
 	})
 }
 
@@ -102,8 +106,8 @@ func (s *viewStream) run(ctx context.Context, query string) {
 			s.Fail(err)
 			return
 		}
-		if s.pending {
-			s.mark("consistent")
+		if warnings := s.warnings(); s.pending || warnings != nil {
+			s.mark("consistent", warnings)
 		}
 		if !s.Flush() || !s.wait(ctx) {
 			return
@@ -126,8 +130,8 @@ func (s *viewStream) send(c view.Change) error {
 	return nil
 }
 
-// mark adds an event with the offset, and with the age of a stale view.
-func (s *viewStream) mark(event string) {
+// mark adds an event with the offset and some warnings, and with the age of a stale view.
+func (s *viewStream) mark(event string, warnings []string) {
 	offset := s.subscription.Offset()
 	s.TextID(offset)
 	data := fmt.Appendf(nil, `{"offset":%q`, offset)
@@ -135,7 +139,7 @@ func (s *viewStream) mark(event string) {
 		text, _ := codecs.MarshalJSON(stale) // cannot fail
 		data = append(append(data, `,"stale":`...), text...)
 	}
-	s.Event(event, append(data, '}'))
+	s.Event(event, append(appendWarnings(data, warnings), '}'))
 	s.pending = false
 }
 
@@ -145,7 +149,7 @@ func (s *viewStream) wait(ctx context.Context) bool {
 	defer stop()
 	wake := s.Wait(s.subscription.Changed(ctx))
 	if wake == transport.Heartbeat {
-		s.mark("heartbeat")
+		s.mark("heartbeat", nil)
 	}
 	return wake != transport.Ended
 }

@@ -10,9 +10,10 @@ import (
 // OpenRows has the rows of open windows.
 type OpenRows struct {
 	OK        transport.OK      `json:"ok"`
-	Rows      []json.RawMessage `json:"rows"`      // the oldest window first
-	Truncated bool              `json:"truncated"` // there are more rows
-	Watermark *int64            `json:"watermark"` // null before the first event time
+	Rows      []json.RawMessage `json:"rows"`               // the oldest window first
+	Truncated bool              `json:"truncated"`          // there are more rows
+	Watermark *int64            `json:"watermark"`          // null before the first event time
+	Warnings  []string          `json:"warnings,omitempty"` // as in Rows
 }
 
 // Open answers GET /queries/{name}/open.
@@ -30,5 +31,8 @@ func (h *Handler) Open(req *transport.Request) (a OpenRows, err error) {
 		return a, err
 	}
 	open, err := h.queries.OpenWindows(ctx, name, limit)
-	return OpenRows{Rows: transport.NotNil(open.Rows), Truncated: open.Truncated, Watermark: open.Watermark}, err
+	return OpenRows{
+		Rows: transport.NotNil(open.Rows), Truncated: open.Truncated, Watermark: open.Watermark,
+		Warnings: h.warnings(req, name),
+	}, err
 }

@@ -57,8 +57,9 @@ func (h *Handler) Results(req *transport.Request) error {
 		rows.Mark() // a has the same slice
 	}
 	a.Complete, a.Changes = &rows.Complete, rows.Changes
+	name, _ := queryName(req) // h.rows has checked it
+	a.Warnings = h.warnings(req, name)
 	if len(a.Rows) == 0 {
-		name, _ := queryName(req) // h.rows has checked it
 		a.NoRows = h.audience(req).Wait(h.queries.WhyNoRows(req.Deadline(), name))
 	}
 	req.SetHeader(runHeader, rows.Run)
@@ -73,6 +74,8 @@ type Rows struct {
 	Skipped  int64             `json:"skipped,omitempty"`  // rows before the first one that have been deleted
 	Complete *bool             `json:"complete,omitempty"` // results only: a bounded run has ended
 	Changes  bool              `json:"changes,omitempty"`  // results only: rows may replace or withdraw earlier ones
+	// Warnings say which rows the results lack, because they were late or had errors.
+	Warnings []string `json:"warnings,omitempty"`
 	// NoRows says why a page of results is empty, and what helps.
 	NoRows *monitor.Wait `json:"no_rows,omitempty"`
 }

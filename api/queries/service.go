@@ -64,6 +64,8 @@ type Service interface {
 	View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error)
 	// Stale says how old the result is, and why; nil if it is fresh. It is cheap enough for every read of a view.
 	Stale(name string) *monitor.Stale
+	// Caveats says which rows the query and those that it reads have left out. It is as cheap as Stale.
+	Caveats(name string) []monitor.Caveat
 	// ViewInOrder returns the latest rows of all groups, sorted. Errors are those of View.
 	ViewInOrder(ctx context.Context, name string, order view.Order) (view.Page, error)
 	// OpenView is like ViewInOrder, but returns a snapshot of all rows.

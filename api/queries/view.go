@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"leat/api/access"
@@ -26,7 +27,7 @@ const ViewScopes = access.Query | access.View
 // offsetHeader is the header of a download of a view that has the offset from which its changes can be followed.
 const offsetHeader = "Leat-Offset"
 
-// warningsHeader is the header of a download or scrape that has a JSON array of warnings about the filter.
+// warningsHeader is the header of a download or scrape that has a JSON array with Viewed.Warnings.
 const warningsHeader = "Leat-Warnings"
 
 // scrapeTime limits a scrape. Unlike a page, it cannot continue in the next call, and its filter may have to read the
@@ -44,6 +45,8 @@ type Viewed struct {
 	OK  transport.OK    `json:"ok"`
 	Row json.RawMessage `json:"row,omitempty"`
 	*ViewedPage
+	// Warnings say which rows the query has left out, and why a filter may not select the rows that were meant.
+	Warnings []string `json:"warnings,omitempty"`
 	// Stale is present if the rows do not follow the database of their source at present.
 	Stale *monitor.Stale `json:"stale,omitempty"`
 }
@@ -52,8 +55,6 @@ type Viewed struct {
 type ViewedPage struct {
 	Rows []json.RawMessage `json:"rows"`
 	Next *string           `json:"next"` // null on the last page
-	// Warnings say why the filter may not select the rows that were meant.
-	Warnings []string `json:"warnings,omitempty"`
 	// NoRows says why the query has written no row yet, and what helps.
 	NoRows *monitor.Wait `json:"no_rows,omitempty"`
 }
@@ -89,9 +90,8 @@ func (h *Handler) View(req *transport.Request) error {
 		r.order.Limit = min(cmp.Or(r.order.Limit, node.DefaultPage), node.MaxPage)
 		var page view.Page
 		page, err = h.queries.ViewInOrder(ctx, r.query, r.order)
-		a.ViewedPage = &ViewedPage{
-			Rows: transport.NotNil(page.Rows), Next: transport.OrNull(page.Next), Warnings: page.Warnings,
-		}
+		a.ViewedPage = &ViewedPage{Rows: transport.NotNil(page.Rows), Next: transport.OrNull(page.Next)}
+		a.Warnings = page.Warnings
 		if err == nil && len(page.Rows) == 0 {
 			a.NoRows = h.whyEmpty(ctx, req, r.query)
 		}
@@ -101,6 +101,10 @@ func (h *Handler) View(req *transport.Request) error {
 			err = fault.New(fault.NotFound, "not_found", "query %q has written no row: %s; %s", r.query, why.Message,
 				why.Advice).With("no_rows", why)
 		}
+	}
+	a.Warnings = slices.Concat(a.Warnings, h.warnings(req, r.query))
+	if len(a.Warnings) > 0 && fault.KindOf(err) == fault.NotFound { // the row may be among those that were left out
+		err = fault.As(err).With("warnings", a.Warnings)
 	}
 	if a.Stale != nil && fault.KindOf(err) == fault.NotFound { // the database may have the row by now
 		return fault.As(err).With("stale", a.Stale)
@@ -176,7 +180,7 @@ func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 		return err
 	}
 	out, err := rows.AppendPrometheus(ctx, req.Out())
-	setWarnings(req, rows.Warnings())
+	setWarnings(req, slices.Concat(rows.Warnings(), h.warnings(req, r.query)))
 	setStale(req, stale)
 	if err := cmp.Or(rows.Close(), err); err != nil {
 		req.Discard(out)
@@ -197,7 +201,7 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 		contentType, write = typeCSV, rows.WriteCSV
 		req.SetHeader("Content-Disposition", `attachment; filename="`+r.query+`.csv"`)
 	}
-	setWarnings(req, rows.Warnings())
+	setWarnings(req, slices.Concat(rows.Warnings(), h.warnings(req, r.query)))
 	setStale(req, stale)
 	req.SetHeader(offsetHeader, rows.Resume())
 	req.SetHeader("Cache-Control", "no-store")

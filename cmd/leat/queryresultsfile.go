@@ -44,7 +44,7 @@ func (r rowRange) writeTo(ctx context.Context, s *session, queries client.Querie
 	if err != nil {
 		return err
 	}
-	first.noteMisleading(s, query, &status)
+	first.noteRebuild(s, &status)
 	latest := fmt.Sprintf(`"leat query view %s --to FILE" writes only the latest row of each key or group`, query)
 	switch {
 	case status.Changes:
@@ -82,6 +82,8 @@ func (s *session) writeRows(ctx context.Context, name, query string, row *codecs
 // full, so that it does not follow a busy query for ever.
 func (r *rowRange) each(s *session, read func(offset int64, limit int) (client.Rows, error),
 	put func(row []byte) error) error {
+	var warnings []string // of the last page, which has the newest numbers
+	defer func() { s.warn(warnings...) }()
 	for done := 0; r.limit == 0 || done < r.limit; done += pageRows {
 		most := pageRows
 		if r.limit > 0 {
@@ -92,6 +94,7 @@ func (r *rowRange) each(s *session, read func(offset int64, limit int) (client.R
 			return err
 		}
 		s.noteSkipped(page.Skipped)
+		warnings = page.Warnings
 		for _, row := range page.Rows {
 			if err := put(row); err != nil {
 				return err

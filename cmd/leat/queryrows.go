@@ -70,7 +70,11 @@ func (r rowRange) print(ctx context.Context, s *session, queries client.Queries,
 		Skipped  int64             `json:"skipped,omitempty"`
 		NoRows   *client.Wait      `json:"no_rows,omitempty"`
 		Changes  bool              `json:"changes,omitempty"`
-	}{true, page.Rows, page.Next, page.Complete, page.Skipped, page.NoRows, page.Changes}, func(w io.Writer) error {
+		Warnings []string          `json:"warnings,omitempty"`
+	}{
+		true, page.Rows, page.Next, page.Complete, page.Skipped, page.NoRows, page.Changes, page.Warnings,
+	}, func(w io.Writer) error {
+		defer s.warn(page.Warnings...)
 		s.noteSkipped(page.Skipped)
 		if page.NoRows != nil {
 			s.noteNoRows(*page.NoRows)
@@ -107,30 +111,18 @@ func (r rowRange) noteOnTable(ctx context.Context, s *session, queries client.Qu
 	if err != nil {
 		return
 	}
-	if r.noteMisleading(s, query, &status); status.Changes && r.offset <= status.ResultsFrom {
+	r.noteRebuild(s, &status)
+	if status.Changes && r.offset <= status.ResultsFrom {
 		fmt.Fprintf(s.err, "leat: these are changes, and later rows replace earlier ones; \"leat query view %s\" "+
 			"prints the latest\n", query)
 	}
 }
 
-// noteMisleading says that results begin with rows from before a rebuild, or that rows were late or could not be
-// processed. It says nothing on later pages.
-func (r rowRange) noteMisleading(s *session, query string, status *client.Query) {
-	if r.offset > status.ResultsFrom {
-		return
-	}
+// noteRebuild says that results begin with rows from before a rebuild.
+func (r rowRange) noteRebuild(s *session, status *client.Query) {
 	if r.offset < status.ResultsFrom {
 		fmt.Fprintf(s.err, "leat: the rows before offset %d are from before the last rebuild; "+
 			"\"--offset %[1]d\" prints only the new ones\n", status.ResultsFrom)
-	}
-	if late := status.Rows.Late; late > 0 {
-		fmt.Fprintf(s.err, "leat: the results leave out %s of %d read; \"leat query late %s\" shows them\n"+
-			"  to count them, raise \"max_out_of_orderness\" in the source with \"leat query edit %[3]s --rebuild\"\n",
-			plural(int(late), "late row"), status.Rows.In, query)
-	}
-	if dead := status.Rows.Dead + status.Rows.FailedPanes; dead > 0 {
-		fmt.Fprintf(s.err, "leat: the results leave out %s that could not be processed; "+
-			"\"leat query dead-letters %s\" shows why\n", plural(int(dead), "row"), query)
 	}
 }
 
@@ -138,6 +130,7 @@ func (r rowRange) noteMisleading(s *session, query string, status *client.Query)
 func (r rowRange) printOpen(ctx context.Context, s *session, queries client.Queries, query string) error {
 	open, err := queries.Open(ctx, query, r.limit)
 	return s.answer(open.JSON(), err, func(w io.Writer) error {
+		defer s.warn(open.Warnings...)
 		if len(open.Rows) == 0 {
 			fmt.Fprintln(s.err, "leat: no open window has a row")
 			return nil
@@ -320,6 +313,7 @@ func (r rowRange) follow(ctx context.Context, s *session, queries client.Queries
 			s.noteNoRows(why)
 		}
 	})
+	rows.OnWarning(func(text string) { s.warn(text) })
 	var silent outage
 	printer := &rowPrinter{w: s.out}
 	for {

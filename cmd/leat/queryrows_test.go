@@ -29,21 +29,16 @@ func TestFollowExplainsPauses(t *testing.T) {
 func TestMissingRowsAreExplained(t *testing.T) {
 	t.Parallel()
 	const row, none = `{"rows":[{"n":1}]}`, `{"rows":[],"no_rows":{"reason":"source","message":"copy","advice":"wait"}}`
+	const lacking = `{"rows":[{"n":1}],"warnings":["rows are left out"]}`
 	for _, c := range []struct{ command, results, status, want string }{
 		{"view q", none, "", "leat: no new rows: copy\n  wait\n"},
 		{"view q --limit 5", none, "", "leat: no new rows: copy\n  wait\n"},
 		{"view q", row, "", "leat: the view has no rows\n"},
 		{"view q --filter n>1", none, "", ""},
 		{"results q --limit 1", row, `"rows":{"in":9}`, ""},
-		{"results q --limit 1", row, `"rows":{"in":9,"late":4}`,
-			`leat: the results leave out 4 late rows of 9 read; "leat query late q" ` +
-				"shows them\n" + `  to count them, raise "max_out_of_orderness" in the source with ` +
-				`"leat query edit q --rebuild"` + "\n"},
-		{"results q --limit 1", row, `"rows":{"dead_lettered":1,"failed_panes":1}`,
-			"leat: the results leave out 2 rows that could not be " +
-				`processed; "leat query dead-letters q" shows why` + "\n"},
-		{"results q --limit 1 --offset 1", row, `"rows":{"late":4}`, ""},
-		{"results q --limit 1 -o json", row, `"rows":{"late":4}`, ""},
+		{"results q --limit 1", lacking, "", "warning: rows are left out\n"},
+		{"results q --limit 1 --offset 1", lacking, "", "warning: rows are left out\n"},
+		{"results q --limit 1 -o json", lacking, "", ""},
 		{"results q --limit 1", row, `"results_from":2`, "leat: the rows before offset 2 are from before the last rebuild; " +
 			`"--offset 2" prints only the new ones` + "\n"},
 		{"results q --limit 1 --offset 2", row, `"results_from":2`, ""},

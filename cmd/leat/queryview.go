@@ -106,7 +106,10 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 		return f.printPage(ctx, s, queries, name)
 	}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
-		found.Stale = refused.Stale
+		found.Stale, found.Warnings = refused.Stale, refused.Warnings
+	}
+	if err != nil || s.format == output.FormatTable { // JSON has them as a member
+		s.warn(found.Warnings...)
 	}
 	s.warnIfStale(found.Stale)
 	return s.answer(found.JSON(), err, func(w io.Writer) error {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/usertext"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -72,6 +71,9 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 			w.futile = stale != nil && stale.Stalled
 			err = w.awaitView(ctx, t.Writer)
 			w.futile = false
+			for _, c := range r.Caveats(t.Writer.Name) {
+				notices.add("%s", c.Message)
+			}
 		default:
 			topic, _ := r.config.Topics.Topic(t.Topic)
 			_, err = w.ends(ctx, topic)
@@ -321,29 +323,17 @@ func (w *waiting) checkPopulated(q *catalogue.Query) error {
 	return nil
 }
 
-// hasReached reports whether a query has processed its inputs up to goal. If so, it notes the rows that the view lacks.
+// hasReached reports whether a query has processed its inputs up to goal.
 func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, error) {
 	activity, local := w.config.Jobs.Activity(q)
 	saved, err := w.checkpoints.load(w.config.Docs, q)
 	if saved == nil {
 		return false, err
 	}
-	c := &saved.Checkpoint
-	if u := activity.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
-		c = u
-	}
+	c := saved.latest(&activity)
 	begun := c.Epoch > 0 || activity.Settled != nil ||
 		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.writtenMs)) > firstEpochTime
-	reached := saved.Completed || begun && c.HasEmitted(goal)
-	if failed := c.Rows.DeadLettered + c.Rows.FailedPanes; reached && failed > 0 {
-		w.notices.add(`view %q has left out rows with errors (%s since it began); "leat query dead-letters %[1]s" shows them`,
-			q.Name, usertext.Thousands(failed))
-	}
-	if reached && c.Rows.Late > 0 {
-		w.notices.add(`view %q has left out late rows (%s since it began); max_out_of_orderness of a table says how long `+
-			`they are awaited`, q.Name, usertext.Thousands(c.Rows.Late))
-	}
-	return reached, nil
+	return saved.Completed || begun && c.HasEmitted(goal), nil
 }
 
 // maxCheckpoints is the number of decoded checkpoints at which all are forgotten.

@@ -199,6 +199,15 @@ func TestViewsSayWhatTheyHaveLeftOut(t *testing.T) {
 		CREATE MATERIALIZED VIEW a AS SELECT sum(1 / v) FROM t; TABLE a`, `2; view "a" has left out rows with errors (1 …`)
 	n.want(`CREATE MATERIALIZED VIEW b AS SELECT count(*) FROM tumble(t, at, '1 day') GROUP BY window_start; TABLE b`,
 		`1; view "b" has left out late rows (1 …`)
+	n.want(`CREATE MATERIALIZED VIEW c AS TABLE a; CREATE MATERIALIZED VIEW d AS TABLE c; TABLE d`,
+		`2; view "a" has left out rows with errors (1 …`)
+	if err := n.manager.Pause(t.Context(), "a"); err != nil {
+		t.Fatal(err)
+	}
+	got, err := n.outcome(t.Context(), Request{SQL: `INSERT INTO t VALUES ('2020-01-04', 1); TABLE a`})
+	if !strings.Contains(got, "has left out rows with errors") {
+		t.Errorf("a paused view: %s, %v", got, err)
+	}
 }
 
 func TestWarningsAboutRecordsAreNotices(t *testing.T) {

@@ -6,9 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"leat/codecs"
+	"leat/queries/monitor"
 	"leat/queries/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
@@ -27,6 +29,7 @@ type subscriber struct {
 	text    []byte
 	pending bool      // the next offset has to be sent
 	sent    time.Time // when the last one was
+	warn    func()    // passes on the caveats that are new
 }
 
 // subscribe passes on the rows of a view and then its changes, until an error or the LIMIT ends it.
@@ -39,7 +42,8 @@ func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count in
 		return 0, nil
 	}
 	e.leave() // it has been admitted if its text is long
-	changes, err := e.follow(ctx, table, q.Subscription.Offset)
+	var told monitor.Told
+	changes, err := e.follow(ctx, table, q.Subscription.Offset, &told)
 	if err != nil {
 		return 0, err
 	}
@@ -48,6 +52,7 @@ func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count in
 	s := &subscriber{
 		table: table, project: newProjection(ctx, q.Simple()), out: newOutput(q.Query, to.Row, heldRows{}), pending: true,
 	}
+	s.warn = func() { e.notify(told.News(e.queries.Caveats(table.Name))...) }
 	for wasStale := e.queries.Stale(table.Name) != nil; err == nil; {
 		stale := e.queries.Stale(table.Name)
 		if stale != nil && !wasStale {
@@ -72,7 +77,10 @@ func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition
 	return e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{}, &snapshot.Notices{})
 }
 
-func (e *execution) follow(ctx context.Context, table *sqltable.Definition, offset string) (*view.Subscription, error) {
+// follow waits for a view and subscribes to it. It adds the caveats that it has passed on to told.
+func (e *execution) follow(
+	ctx context.Context, table *sqltable.Definition, offset string, told *monitor.Told,
+) (*view.Subscription, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	var notices snapshot.Notices
@@ -81,12 +89,16 @@ func (e *execution) follow(ctx context.Context, table *sqltable.Definition, offs
 		return nil, err
 	}
 	e.notify(notices...)
+	told.News(slices.DeleteFunc(e.queries.Caveats(table.Name), func(c monitor.Caveat) bool {
+		return !slices.Contains(notices, c.Message)
+	}))
 	return e.queries.FollowView(ctx, table.Name, view.Order{}, offset)
 }
 
 // round passes on the changes up to the next moment at which the rows are consistent, and waits for more.
 func (s *subscriber) round(ctx context.Context, changes *view.Subscription, to Stream) error {
 	err := changes.Next(ctx, s.change)
+	s.warn()
 	if err == nil && s.pending {
 		err = s.add("consistent", sql.OffsetColumn, changes.Offset(), nil)
 		s.sent = time.Now()

@@ -3,6 +3,7 @@ package statements
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -70,6 +71,40 @@ func TestHeartbeatsWhileOtherQueriesChange(t *testing.T) {
 		cancel()
 		if err := <-ended; offsets.Load() != 2 {
 			t.Errorf("got %d offsets and then %v, want the first one and a heartbeat", offsets.Load(), err)
+		}
+	})
+}
+
+// noticeStream is a rowStream that keeps its notices.
+type noticeStream struct {
+	rowStream
+	notices chan string
+}
+
+func (s noticeStream) Notice(text string) { s.notices <- text }
+
+func TestSubscriptionSaysOnceThatRowsAreLeftOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE t (v int); CREATE MATERIALIZED VIEW v AS SELECT sum(v) FROM t; TABLE v`, "NULL")
+		parsed, err := sql.Parse("SELECT * FROM subscribe(v)")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		to, ended := noticeStream{func() {}, make(chan string, 10)}, make(chan error)
+		r := Request{Settings: settings.New("ada", "leat", 1)}
+		go func() { ended <- n.ExecutePrepared(ctx, r, &Prepared{Statement: parsed[0]}, to) }()
+		for range 2 {
+			synctest.Wait()
+			n.produce("t", nil, `{"v":1.5}`)
+			time.Sleep(2 * heartbeat) // of the bubble
+		}
+		cancel()
+		<-ended
+		if len(to.notices) != 1 || !strings.HasPrefix(<-to.notices, `view "v" has left out rows with errors (1 `) {
+			t.Errorf("want one notice about the first row; %d are left", len(to.notices))
 		}
 	})
 }

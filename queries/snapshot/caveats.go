@@ -1,0 +1,49 @@
+package snapshot
+
+import (
+	"slices"
+
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/monitor"
+)
+
+// Caveats says which rows a query has left out, and whether it has an outdated plan. It says the same about the queries
+// that it reads, also through others. A caller that has read rows before the call gets all caveats about those rows.
+func (r *Reader) Caveats(name string) (list []monitor.Caveat) {
+	q, err := r.config.Catalogue.Readable(name)
+	if err != nil { // reading its rows fails too
+		return nil
+	}
+	found := []*catalogue.Query{q}
+	for i := 0; i < len(found); i++ {
+		list = append(list, r.ownCaveats(found[i])...)
+		for k := range found[i].Reads {
+			writer, err := r.version(&found[i].Reads[k]) // the counts of another version say nothing about these rows
+			if err == nil && !slices.ContainsFunc(found, func(q *catalogue.Query) bool { return q.ID == writer.ID }) {
+				found = append(found, writer)
+			}
+		}
+	}
+	return list
+}
+
+func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
+	activity, _ := r.config.Jobs.Activity(q)
+	saved, _ := r.checkpoints.load(r.config.Docs, q) // the status has the error
+	if saved != nil {
+		list = monitor.LeftOut(q.Name, &saved.latest(&activity).Rows)
+	}
+	if text := q.Parsed.PlannerWarning(); text != "" {
+		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
+	}
+	return list
+}
+
+// latest returns the checkpoint, or the progress that its job on this node has made since.
+func (c *checkpoint) latest(a *engine.Activity) *engine.Checkpoint {
+	if u := a.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
+		return u
+	}
+	return &c.Checkpoint
+}
