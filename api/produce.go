@@ -31,6 +31,7 @@ type produceHandler struct {
 	now        func() time.Time
 	blocks     sync.Pool // of *log.Block
 	files      records.Turns
+	tables     declarations
 	autoCreate bool // creates topics that do not exist
 	async      bool // default for requests without mode and acks, as is everywhere
 	everywhere bool
@@ -157,9 +158,11 @@ func (h *produceHandler) produceFile(req *transport.Request, p produceOptions, f
 	}
 	block := h.block()
 	defer h.giveBlock(block)
+	var undeclared error
+	file.Declared = h.declaredCells(req, p.topic.Name, &undeclared)
 	p.warnings, err = p.common.File(req.WhileConnected(req.UntilShutdown()), block, file,
 		batchShare*h.limits.BodyBytes, h.files, req.Reserve)
-	if err != nil {
+	if err := cmp.Or(undeclared, err); err != nil {
 		return err
 	}
 	if block.Count == 0 {

@@ -103,6 +103,8 @@ func routeTable(h handlers) []route {
 		{"GET", "/broker/topics/:topic/search", access.Consume, []string{"partition", "before", "text", "filter", "limit"},
 			answers(h.browse.Search),
 			"Search a partition, the newest records first."},
+		{"GET", "/broker/topics/:topic/columns", reading, nil, answers(h.produce.columns),
+			"The columns that tables declare for the records of a topic."},
 		{"POST", "/broker/topics/:topic/produce", access.Produce, producing,
 			sends[appendedAnswer](h.produce.produce).reads([]byte(nil)),
 			"Append the body as one record."},

@@ -64,7 +64,7 @@ func New(c Config) (*transport.Server, error) {
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
 		retention: &retentionHandler{node: n},
 		produce: &produceHandler{
-			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(),
+			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(), tables: c.Queries,
 			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere,
 		},
 		consume: consume,

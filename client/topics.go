@@ -16,6 +16,13 @@ type Created struct {
 	Warnings   []string `json:"warnings"`
 }
 
+// DeclaredColumns returns the columns that CREATE TABLE has declared for a topic, with the names that its records have.
+// Nodes of release 0.5 answer with the status 404.
+func (c *Client) DeclaredColumns(ctx context.Context, topic string) ([]SQLColumn, error) {
+	found, err := get[struct{ Columns []SQLColumn }](ctx, c, Path("broker", "topics", topic, "columns"), nil)
+	return found.Columns, err
+}
+
 // TopicOptions are settings of a new topic. The zero value has the defaults of the node.
 type TopicOptions struct {
 	Partitions *int

@@ -118,6 +118,11 @@ func (m *Manager) Declarations(ctx context.Context) ([]*sqltable.Definition, err
 	return m.tables.Declarations(ctx)
 }
 
+// DeclaredMembers returns the members that tables declare for the records of a topic. It checks no access.
+func (m *Manager) DeclaredMembers(topic string) ([]sqltable.Member, error) {
+	return m.tables.DeclaredMembers(topic)
+}
+
 // Undeclare removes a table or a view. It deletes a topic that was created with the table, and fails if a query reads
 // that topic.
 func (m *Manager) Undeclare(ctx context.Context, name string) error {

@@ -10,6 +10,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/results"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 	"leat/queries/view"
 )
 
@@ -66,6 +67,8 @@ type Service interface {
 	Stale(name string) *monitor.Stale
 	// Caveats says which rows the query and those that it reads have left out. It is as cheap as Stale.
 	Caveats(name string) []monitor.Caveat
+	// DeclaredMembers returns what CREATE TABLE has declared for the records of a topic.
+	DeclaredMembers(topic string) ([]sqltable.Member, error)
 	// ViewInOrder returns the latest rows of all groups, sorted. Errors are those of View.
 	ViewInOrder(ctx context.Context, name string, order view.Order) (view.Page, error)
 	// OpenView is like ViewInOrder, but returns a snapshot of all rows.

@@ -26,9 +26,10 @@ const (
 
 // File is a file in the body of a request. The extension of its name tells whether it is a table.
 type File struct {
-	Name  string
-	Bytes []byte
-	Hints recordfile.Hints
+	Name     string
+	Bytes    []byte
+	Hints    recordfile.Hints
+	Declared recordfile.Declared // may be nil
 }
 
 // Turns limits how many compressed files are read at the same time; the others wait. However small such a file is, its
@@ -124,7 +125,7 @@ func (c *Common) eachOfFile(
 ) (notes []string, err error) {
 	in, err := recordfile.Open(&stoppable{ctx, file.Bytes, recordfile.IsCompressed(file.Bytes)},
 		recordfile.Options{
-			Name: file.Name, Hints: file.Hints, MaxRecord: textPerRecord * c.Limit,
+			Name: file.Name, Hints: file.Hints, Declared: file.Declared, MaxRecord: textPerRecord * c.Limit,
 			MaxCopy: max(textPerRecord*int64(limit), int64(len(file.Bytes))),
 		})
 	if err == nil {

@@ -83,6 +83,7 @@ no JSON
 		{request: "DELETE /broker/topics/spread"},
 		{request: "GET /broker/topics", has: "flights"},
 		{request: "GET /broker/topics/{topic}", has: `"next_offset":6`},
+		{request: "GET /broker/topics/{topic}/columns", has: `"columns":[]`},
 		{request: "GET /broker/topics/{topic}/records?limit=2", has: "UA194"},
 		{request: "GET /broker/topics/{topic}/search?text=ua1714", has: "UA1714"},
 		{request: "GET /broker/consume/{topic}/{group}/{partition}?offset=1&limit=2", has: "UA1696"},

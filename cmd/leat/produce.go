@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,6 +50,7 @@ becomes a JSON record.
 
 Text may be UTF-8 or UTF-16, and files may be compressed with gzip or zstd. The layout and the
 column types of CSV and TSV are detected. If they are ambiguous, a warning says which flag to set.
+Columns that CREATE TABLE has declared as text or jsonb are read as such.
 
 -f also accepts a folder, or a quoted pattern such as 'lake/**/*.parquet'. A subfolder with a name
 like city=York adds the column city to the rows of its files.
@@ -287,7 +289,8 @@ type upload struct {
 	bar        *progress
 	read       atomic.Int64 // bytes of all files
 	total      produced
-	unanswered bool // a batch has failed, so it may or may not be written
+	declared   *declaredColumns // set by the first call of open
+	unanswered bool             // a batch has failed, so it may or may not be written
 }
 
 // produceLines appends every record of one input.
@@ -300,6 +303,12 @@ func produceLines(ctx context.Context, c *client.Client, p production, in io.Rea
 // open returns the records of an input.
 func (u *upload) open(ctx context.Context, in input, hints recordfile.Hints) (*recordfile.Reader, error) {
 	o := u.format.FileOptions(in.name, hints)
+	if u.declared == nil {
+		u.declared = newDeclaredColumns(ctx, u.client, u.topic)
+	}
+	if u.format.IsPlain() && !u.envelope { // a schema has types of its own
+		o.Declared = u.declared.cells
+	}
 	if u.envelope { // the lines are not rows
 		in.path = ""
 	}
@@ -349,7 +358,7 @@ func (u *upload) send(ctx context.Context, in input) error {
 	defer cancel()
 	for {
 		lines, ok, err := next()
-		if err != nil {
+		if err := cmp.Or(u.declared.err(), err); err != nil {
 			return err
 		}
 		if !ok {

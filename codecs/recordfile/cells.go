@@ -18,7 +18,7 @@ type rowReader struct {
 	text      []byte
 	ends      []int // ends of the cells in text
 	cells     []string
-	// exact keeps the line ends within cells as they are, instead of making them LF, and fills quotedCells.
+	// exact keeps the line ends within cells as they are, instead of making them LF.
 	exact       bool
 	quotedCells []int // the indexes of the cells of the last row that have quotes
 }
@@ -97,9 +97,8 @@ func (r *rowReader) splitQuoted(n int) (int, error) {
 		line := r.in.ahead()[:n]
 		if open := n - len(bytes.TrimLeft(line[at:], " ")); open < n && line[open] == '"' {
 			var err error
-			if r.padded = r.padded || open > at; r.exact {
-				r.quotedCells = append(r.quotedCells, len(r.ends))
-			}
+			r.padded = r.padded || open > at
+			r.quotedCells = append(r.quotedCells, len(r.ends))
 			if at, n, err = r.quoted(open, n); err != nil {
 				return 0, err
 			}

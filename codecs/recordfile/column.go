@@ -25,14 +25,15 @@ type reading struct {
 
 // column is a column of a table.
 type column struct {
-	name    string
-	member  []byte // JSON text of a member before its value, with the preceding comma
-	text    bool   // it has been declared as text
-	forms   form   // of its cells so far
-	passed  form   // of the cells that have been returned
-	reading reading
-	numbers int // number of numeric cells in the sample
-	words   int // number of words in the sample
+	name     string
+	member   []byte // JSON text of a member before its value, with the preceding comma
+	text     bool   // it has been declared as text
+	declared Cells
+	forms    form // of its cells so far
+	passed   form // of the cells that have been returned
+	reading  reading
+	numbers  int // number of numeric cells in the sample
+	words    int // number of words in the sample
 	// endsWithZero is true if the sample has a number like 1.200, whose last digit is needless after a decimal point.
 	endsWithZero bool
 	// The first cells of some forms, for messages.
@@ -103,6 +104,8 @@ func (c *column) read(s signs) reading {
 	f := c.forms
 	decimal := s.said
 	switch {
+	case c.declared != DetectedCells:
+		return reading{kind: asText}
 	case f == 0:
 		return reading{kind: asNothing}
 	case !c.text && f&^isMissing == isTruth:
@@ -144,6 +147,8 @@ func (c *column) append(dst []byte, cell string, f form) []byte {
 	switch {
 	case f == 0, f == isMissing && c.reading.kind != asText:
 		return append(dst, "null"...)
+	case c.declared == JSONCells:
+		return appendJSONCell(dst, cell)
 	case c.reading.kind == asText:
 		if text, ok := textFormula(strings.TrimSpace(cell)); ok {
 			return codecs.AppendJSONString(dst, text)

@@ -95,9 +95,7 @@ func (s *fileSet) openNext() error {
 		return err
 	}
 	s.current.complete(s.file, s.types, &o, false)
-	for _, name := range o.Texts {
-		s.current.ReadAsText(name)
-	}
+	o.declare(s.current)
 	if first {
 		s.schema = s.current.schema
 	} else if s.current.schema != s.schema {

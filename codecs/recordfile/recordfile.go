@@ -54,6 +54,8 @@ type Options struct {
 	Hints  Hints // for tables
 	// Texts names columns of tables and folders that are text. Unlike those of Hints.Text, they need not exist.
 	Texts []string
+	// Declared is called only for the columns of tables and folders. It may be nil.
+	Declared Declared
 	// Fits reports whether rows may get a member from a folder. nil means that they may get any.
 	Fits func(member string) bool
 	// MarkDeletions adds "__deleted": "true" to the deletions among the changes of a sink or an export, so that they
@@ -66,7 +68,8 @@ type Options struct {
 }
 
 func (o *Options) isText(column string) bool {
-	return slices.Contains(o.Hints.Text, column) || slices.Contains(o.Texts, column)
+	return slices.Contains(o.Hints.Text, column) || slices.Contains(o.Texts, column) ||
+		o.Declared != nil && o.Declared(column) == TextCells
 }
 
 // Reader reads the records of a file. Not safe for concurrent use.
@@ -98,9 +101,7 @@ func Open(in io.Reader, o Options) (*Reader, error) {
 	f, types := place(File{Path: o.Path}), folderTypes{}
 	types.learn(f)
 	r.complete(f, types, &o, true)
-	for _, name := range o.Texts {
-		r.ReadAsText(name)
-	}
+	o.declare(r)
 	return r, nil
 }
 

@@ -155,6 +155,11 @@ func (t *table) learn(sample *rowReader) {
 		}
 	}
 	t.padded = t.padded || t.in.padded || sample.padded
+	t.chooseReadings()
+}
+
+// chooseReadings determines from the cells so far how the columns are read.
+func (t *table) chooseReadings() {
 	t.signs.found = decimalOf(t.columns)
 	for i := range t.columns {
 		t.columns[i].reading = t.columns[i].read(t.signs)
@@ -198,11 +203,12 @@ func (t *table) at() int { return t.in.line }
 // next returns the next row that is not empty.
 func (t *table) next() ([]byte, error) {
 	for {
-		cells, err := t.in.next()
+		written, err := t.in.next()
 		if err != nil {
 			return nil, err
 		}
-		if cells = withoutEmptyEnd(cells); len(cells) == 0 || t.isHeader(cells) ||
+		cells := withoutEmptyEnd(written)
+		if len(cells) == 0 || t.isHeader(cells) ||
 			slices.Contains(t.hints.SkipLines, t.at()) {
 			continue
 		}
@@ -217,8 +223,11 @@ func (t *table) next() ([]byte, error) {
 		t.row = append(t.row[:0], '{')
 		for i := range t.columns {
 			cell := ""
-			if i < len(cells) {
-				cell = cells[i]
+			if i < len(written) {
+				cell = written[i]
+			}
+			if t.forms[i] == 0 && strings.TrimSpace(cell) == "" && t.isBlankText(i, cell) {
+				t.forms[i] = isWord
 			}
 			if t.padded {
 				cell = strings.TrimLeft(cell, " ")

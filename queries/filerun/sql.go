@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/codecs/formats"
+	"leat/codecs/recordfile"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
@@ -84,10 +85,8 @@ func (t *inputTables) Resolve(r sqltable.Request) (*sqltable.Definition, error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range given.Columns {
-		if c.Type.IsText() {
-			f.in.file.ReadAsText(c.Name)
-		}
+	if members := given.Members(); members != nil {
+		f.in.file.Declare(func(column string) recordfile.Cells { return sqltable.CellsOf(members, column) })
 	}
 	d := &sqltable.Definition{Name: input.Topic, Kind: sqltable.Topic, Topic: input.Topic, Changes: reader.Table}
 	names := plan.Names{Topics: t.opened, Formats: t.formats()}

@@ -90,6 +90,18 @@ func (c *Catalog) Declarations(ctx context.Context) (list []*sqltable.Definition
 	return list, err
 }
 
+// DeclaredMembers returns the members that tables declare for the records of a topic, whoever the caller is.
+func (c *Catalog) DeclaredMembers(topic string) (members []sqltable.Member, _ error) {
+	docs, err := c.config.Docs.Docs(bus.MetaShard, declarationPrefix)
+	for _, doc := range docs {
+		d, bad := decode(doc)
+		if bad == nil && d.Kind == sqltable.Declared && d.Topic == topic { // one that cannot be decoded reads no topic
+			members = append(members, d.Members()...)
+		}
+	}
+	return members, err
+}
+
 func checkName(name string) error {
 	if bus.ValidTopic(name) {
 		return nil

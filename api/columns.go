@@ -1,0 +1,56 @@
+package api
+
+import (
+	"sync"
+
+	"leat/api/access"
+	"leat/api/node"
+	"leat/api/transport"
+	"leat/codecs/recordfile"
+	"leat/log/bus"
+	"leat/queries/sqltable"
+)
+
+// declarations finds what CREATE TABLE says about the records of topics.
+type declarations interface {
+	DeclaredMembers(topic string) ([]sqltable.Member, error)
+}
+
+type declaredColumn struct {
+	Name string `json:"name"` // in the records
+	Type string `json:"type"` // as Postgres spells it
+}
+
+type columnsAnswer struct {
+	OK      transport.OK     `json:"ok"`
+	Columns []declaredColumn `json:"columns"`
+}
+
+// columns answers GET /broker/topics/{topic}/columns. The topic need not exist, because a producer may create it.
+func (h *produceHandler) columns(req *transport.Request) (columnsAnswer, error) {
+	a := columnsAnswer{Columns: []declaredColumn{}}
+	topic, err := node.TopicName(req, access.Admin|access.Produce|access.Consume)
+	if err != nil {
+		return a, err
+	}
+	members, err := h.declaredMembers(req, topic)
+	for _, m := range members {
+		a.Columns = append(a.Columns, declaredColumn{m.Name, m.Type.String()})
+	}
+	return a, err
+}
+
+func (h *produceHandler) declaredMembers(req *transport.Request, topic string) ([]sqltable.Member, error) {
+	h.node.Settle(req.Deadline(), bus.MetaShard) // the table may just have been created through another node
+	return h.tables.DeclaredMembers(topic)
+}
+
+// declaredCells returns how a file for a topic is read. The declarations are looked up only for a file with columns;
+// failure is set if that fails.
+func (h *produceHandler) declaredCells(req *transport.Request, topic string, failure *error) recordfile.Declared {
+	members := sync.OnceValue(func() (list []sqltable.Member) {
+		list, *failure = h.declaredMembers(req, topic)
+		return list
+	})
+	return func(column string) recordfile.Cells { return sqltable.CellsOf(members(), column) }
+}

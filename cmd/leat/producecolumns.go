@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"leat/client"
+	"leat/codecs/recordfile"
+	"leat/queries/sqltable"
+)
+
+// declaredColumns has the columns that tables declare for a topic. It asks the node only when a file turns out to have
+// columns. It is safe for concurrent use.
+type declaredColumns struct {
+	load func() ([]sqltable.Member, error)
+
+	mu      sync.Mutex
+	failure error
+}
+
+func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *declaredColumns {
+	return &declaredColumns{load: sync.OnceValues(func() (members []sqltable.Member, _ error) {
+		columns, err := c.DeclaredColumns(ctx, topic)
+		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
+			return nil, nil // a node of release 0.5 lacks the call
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the declared columns of %q: %w", topic, err)
+		}
+		for _, column := range columns {
+			m := sqltable.Member{Name: column.Name}
+			if m.Type.UnmarshalText([]byte(column.Type)) == nil { // a later release may have more types
+				members = append(members, m)
+			}
+		}
+		return members, nil
+	})}
+}
+
+// cells implements recordfile.Declared. The rows of a file must not be sent if err reports a failure afterwards.
+func (d *declaredColumns) cells(column string) recordfile.Cells {
+	members, err := d.load()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failure = err
+	return sqltable.CellsOf(members, column)
+}
+
+func (d *declaredColumns) err() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failure
+}
