@@ -143,7 +143,7 @@ func (t *sourceTable) check() *incompleteError {
 	switch {
 	case change.Effect != tablechange.Unaffected:
 		e.reason, e.lasts = "it has changed since the statement began: "+change.String(), true
-	case !t.cut.Whole && !t.stored.HasLastState():
+	case !t.cut.Whole && !t.stored.HasLastState(t.cut.End):
 		e.reason, e.lasts = t.absence(), stopped
 	case !t.cut.Whole && t.joined && !stopped:
 		e.reason = t.absence() + ", and its last complete state is older than the other tables in the statement"

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
@@ -183,6 +184,12 @@ func TestIncompleteTablesAreNotShown(t *testing.T) {
 			backfill(s)
 			s.paused.Store(true)
 		}, fails, fails},
+		"copy in place of a backfill of the first columns": {func(s *shop) {
+			s.fill("v")
+			s.describe(tableT, store.Following, "v", "v")
+			s.commit()
+			s.describe(tableT, store.Copying, "v")
+		}, waits, waits},
 		"copy in place of a backfill": {func(s *shop) {
 			backfill(s)
 			s.commit()
@@ -200,6 +207,29 @@ func TestIncompleteTablesAreNotShown(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestTableThatAnEarlierReleaseHasStopped: its description does not say whether it has a last complete state.
+func TestTableThatAnEarlierReleaseHasStopped(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startShop(t)
+		s.fill("w")
+		s.fill("v")
+		s.describe(tableT, store.Stopped, "v")
+		s.commit()
+		now := s.writer.Tables()[tableT].Table()
+		old := store.Table{
+			Name: now.Name, Topic: now.Topic, State: now.State, Key: now.Key, Columns: now.Columns,
+			SchemaVersion: now.SchemaVersion, LeftMs: now.LeftMs,
+		}
+		topic, _ := s.bus.Topic("shop.t")
+		_, err := s.bus.Transact(t.Context(), bus.Txn{
+			Shard: fakebus.DataShard, Puts: []bus.Doc{{Key: store.TableKey("shop", topic.ID), Value: bus.EncodeDoc(old)}},
+		})
+		s.check(err)
+		s.wantReads(lastState, lastState)
+	})
 }
 
 func TestSelectWaitsForABackfill(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"strconv"
 
+	"leat/log"
 	"leat/log/bus"
 )
 
@@ -51,9 +52,9 @@ type Table struct {
 	// LeftMs is the bus.Cut.ClockMs of the last cut that had the table before it left the cut. It is 0 if the table has
 	// never left it, or if release 0.4 has written the document. The TableWriter sets it.
 	LeftMs int64 `json:"left_ms,omitempty"`
-	// LeftVersion is the SchemaVersion that all rows had in that cut. It is 0 if some had yet to be backfilled, or if
-	// release 0.5 has written the document. The TableWriter sets it.
-	LeftVersion uint64 `json:"left_version,omitempty"`
+	// LastStateFits says whether all rows had the present columns and key in that cut. It is nil if release 0.5 or earlier
+	// has written the document, and may be nil until the table first leaves the cut. The TableWriter sets it.
+	LastStateFits *bool `json:"last_state_fits,omitempty"`
 	// Detail belongs to the kind of the source.
 	Detail json.RawMessage `json:"detail,omitempty"`
 
@@ -64,8 +65,14 @@ type Table struct {
 }
 
 // HasLastState reports whether a table that is not part of the cut has been part of it with its present columns and
-// key. The records before its bus.TopicCut.End then still show the state that it had there.
-func (t *Table) HasLastState() bool { return t.LeftMs != 0 && t.LeftVersion == t.SchemaVersion }
+// key. The records before end, which is its bus.TopicCut.End, then still show the state that it had there.
+func (t *Table) HasLastState(end log.Offset) bool {
+	if t.LastStateFits != nil {
+		return *t.LastStateFits
+	}
+	// A table that release 0.5 or earlier has stopped stays readable, because no copy will replace its rows.
+	return t.LeftMs != 0 && t.SchemaVersion == 0 || t.State == Stopped && end > 0
+}
 
 // Column describes a member of the rows.
 type Column struct {

@@ -31,16 +31,17 @@ func (t *TableWriter) Table() Table { return t.table }
 // mark. In state Following, it joins the next cut that is noted.
 func (t *TableWriter) Describe(table Table) {
 	table.Topic, table.SchemaVersion = t.table.Topic, t.table.SchemaVersion
-	table.LeftMs, table.LeftVersion = t.table.LeftMs, t.table.LeftVersion
+	table.LeftMs, table.LastStateFits = t.table.LeftMs, t.table.LastStateFits
 	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {
 		table.SchemaVersion++
+		table.LastStateFits = new(false)
 	}
 	t.table, t.described = table, true
 	t.noteLeaving()
 	t.touch()
 }
 
-// noteLeaving sets Table.LeftMs and Table.LeftVersion if the table leaves the cut with the next mark.
+// noteLeaving sets Table.LeftMs and Table.LastStateFits if the table leaves the cut with the next mark.
 func (t *TableWriter) noteLeaving() {
 	t.w.mu.Lock()
 	defer t.w.mu.Unlock()
@@ -48,10 +49,8 @@ func (t *TableWriter) noteLeaving() {
 	if t.belongsToCut() || !last.Whole {
 		return
 	}
-	t.table.LeftMs, t.table.LeftVersion, t.described = t.w.cut.ClockMs, last.SchemaVersion, true
-	if len(last.PendingColumns) > 0 {
-		t.table.LeftVersion = 0
-	}
+	fits := last.SchemaVersion == t.table.SchemaVersion && len(last.PendingColumns) == 0
+	t.table.LeftMs, t.table.LastStateFits, t.described = t.w.cut.ClockMs, &fits, true
 }
 
 // Next returns the offset that the next record gets.
