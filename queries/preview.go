@@ -14,6 +14,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/sample"
+	"leat/queries/source/store"
 	"leat/queries/spec"
 )
 
@@ -139,7 +140,7 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap strin
 
 // sourceGap says that a source does not have all of its rows yet; "" if it has. copying is from engine.AtCuts.
 func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
-	if slices.Contains(copying, s.Topic) {
+	if slices.Contains(copying, s.Topic) || !s.Cuts && m.isIncomplete(s) {
 		return fmt.Sprintf(`topic %q does not have the whole table yet; "leat source list" shows how far its source is`,
 			s.Topic)
 	}
@@ -156,6 +157,21 @@ func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
 		}
 	}
 	return ""
+}
+
+// isIncomplete reports whether s reads the table of a source during a copy, or a column of it during a backfill.
+func (m *Manager) isIncomplete(s *plan.Source) bool {
+	topic, _ := m.config.Topics.Topic(s.Topic)
+	if !topic.Owned {
+		return false
+	}
+	at, err := m.config.Topics.Partition(topic.Name, 0)
+	if err != nil { // reading the records fails too
+		return false
+	}
+	cut, err := store.LoadCut(m.config.Docs, at.Shard, topic.Source())
+	part := cut.Topics[topic.ID]
+	return err == nil && (!part.Whole || s.ReadsAny(part.PendingColumns))
 }
 
 // untilEnd returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -230,6 +231,28 @@ func TestTableThatAnEarlierReleaseHasStopped(t *testing.T) {
 		s.check(err)
 		s.wantReads(lastState, lastState)
 	})
+}
+
+func TestPreviewSaysThatATableIsIncomplete(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	s.want(`CREATE TABLE e (k int, at timestamptz) WITH (event_time = 'at')`, "CREATE TABLE")
+	check := func(want bool) {
+		t.Helper()
+		s.commit()
+		for _, sql := range []string{`SELECT sum(v) FROM shop.t`, `SELECT v FROM e JOIN as_of(shop.t, e.at) t USING (k)`} {
+			preview, err := s.manager.Preview(t.Context(), fmt.Appendf(nil, `{"name":"p","sql":%q}`, sql), 100, 10)
+			if err != nil || strings.Contains(strings.Join(preview.Gaps, "\n"), "whole table") != want {
+				t.Errorf("the preview of %s has the gaps %q and the error %v", sql, preview.Gaps, err)
+			}
+		}
+	}
+	s.fill("v")
+	check(false)
+	s.describe(tableT, store.Following, "v", "v")
+	check(true)
+	s.describe(tableT, store.Copying, "v")
+	check(true)
 }
 
 func TestSelectWaitsForABackfill(t *testing.T) {
