@@ -38,7 +38,7 @@ type age struct {
 	query string
 	// source is the first of the causes that concern a source as a whole.
 	source monitor.Wait
-	// stalled means that there is another cause, here or in a query that this one reads.
+	// stalled is monitor.Stale.Stalled. It includes the causes in the queries that this one reads.
 	stalled bool
 }
 
@@ -46,11 +46,10 @@ func (a *age) addCause(cause monitor.Wait, query string) {
 	if cause.Precedes(a.cause) {
 		a.cause, a.query = cause, query
 	}
-	_, ofSource := cause.AsSourceWait()
-	if ofSource && cause.Precedes(a.source) {
+	if _, ok := cause.AsSourceWait(); ok && cause.Precedes(a.source) {
 		a.source = cause
 	}
-	a.stalled = a.stalled || !ofSource && cause.Reason != ""
+	a.stalled = a.stalled || cause.Stalls()
 }
 
 // stale returns nil unless the query has a result, and that is stale.

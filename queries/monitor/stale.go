@@ -20,7 +20,7 @@ type Stale struct {
 	Wait
 	// Query names the query at which the cause is, if that is another one that this query reads.
 	Query string `json:"query,omitempty"`
-	// Stalled is false if only sources are at fault, so that the query still applies the changes that its inputs have.
+	// Stalled is true if one of the causes keeps the query from applying the changes that its inputs have.
 	Stalled bool `json:"-"`
 }
 
@@ -65,6 +65,15 @@ func (w Wait) AsSourceWait() (_ Wait, ok bool) {
 	return Wait{waitSource, "the query gets no new changes, because " + w.Message, w.Advice},
 		strings.HasPrefix(w.Reason, "source_")
 }
+
+// Stalls reports whether a cause of a stale result keeps the query from applying the changes that its inputs have.
+func (w Wait) Stalls() bool {
+	_, ofSource := w.AsSourceWait()
+	return w.Reason != "" && !ofSource && !w.Delays()
+}
+
+// Delays reports whether a cause of a stale result lets the query run, although it may take long to reach some changes.
+func (w Wait) Delays() bool { return w.Reason == staleBehind || w.Reason == staleTransaction }
 
 // WithoutDetails returns s for a client that may read only the view. The message may quote rows, the names of tables,
 // and errors of the database.

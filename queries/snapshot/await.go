@@ -22,6 +22,9 @@ const (
 	firstLook, longestLook = 250 * time.Microsecond, 50 * time.Millisecond
 	// firstEpochTime is how long a job on another node gets for the rows that follow from no record, such as a count of 0.
 	firstEpochTime = 500 * time.Millisecond
+	// delayedPatience limits the wait for a view that is stale although its query runs. Often that query needs only a
+	// moment, as after it has been resumed, or when a transaction holds back only one of its inputs.
+	delayedPatience = 500 * time.Millisecond
 )
 
 // waiting is one call of Await.
@@ -61,13 +64,18 @@ type Patience struct {
 // have processed them. It adds a notice for each table that is still behind when its patience ends. It does not wait
 // for a view that is paused, has failed, or is known to be stale for a reason that keeps it from processing them.
 func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (err error) {
-	w := waiting{Reader: r, until: time.Now().Add(p.Most), patience: p, notices: notices}
+	began := time.Now()
+	w := waiting{Reader: r, patience: p, notices: notices}
 	for _, t := range tables {
+		w.until = began.Add(p.Most)
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
 		case sqltable.Query:
 			stale := r.config.Jobs.Stale(t.Writer.Name)
 			w.noticeStale(t.Writer.Name, stale)
+			if stale != nil && stale.Delays() && !p.Writes {
+				w.until = began.Add(min(p.Most, delayedPatience))
+			}
 			w.futile = stale != nil && stale.Stalled
 			err = w.awaitView(ctx, t.Writer)
 			w.futile = false
@@ -146,7 +154,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	topics := w.config.Topics
 	at, err := topics.Partition(topic, p)
 	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
-		if w.futile && !w.patience.Writes || time.Now().After(w.until) {
+		if w.futile && !w.patience.Writes || time.Until(w.until) <= 0 {
 			why := monitor.TransactionWait(topic, at.Hold())
 			if w.patience.Writes {
 				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).

@@ -63,6 +63,51 @@ func TestViewOfAPausedSourceSeesOtherWrites(t *testing.T) {
 	})
 }
 
+// TestResumedViewIsAwaited: the view is stale because its changes are old, but its query is about to apply them.
+func TestResumedViewIsAwaited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startShop(t)
+		s.fill("v")
+		s.want(`CREATE MATERIALIZED VIEW m AS SELECT sum(v) FROM shop.t; TABLE m`, "30")
+		resumeAfter := func(v int, commitTime time.Duration) {
+			s.check(s.manager.Pause(t.Context(), "m"))
+			synctest.Wait()
+			s.bus.SetTime(time.Now().UnixMilli())
+			s.put(tableT, 1, "v", v)
+			s.commit()
+			time.Sleep(time.Minute)
+			s.bus.commitTime.Store(int64(commitTime))
+			s.check(s.manager.Resume(t.Context(), "m"))
+		}
+		resumeAfter(11, 20*time.Millisecond)
+		s.wantAfter(0, time.Second, `TABLE m`, "31…")
+		resumeAfter(12, 3*time.Second)
+		s.wantAfter(0, time.Second, `TABLE m`, `31; view "m" is stale…`)
+		s.bus.commitTime.Store(0)
+	})
+}
+
+// TestOldTransactionHidesNoOtherWrites: the view is stale, but the transaction holds back only one of its inputs.
+func TestOldTransactionHidesNoOtherWrites(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE held (k int); CREATE TABLE own (k int);
+			CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM (TABLE held UNION ALL TABLE own) u; TABLE m`, "0")
+		n.bus.SetTime(time.Now().UnixMilli())
+		if _, err := n.bus.Begin("job", "held", 0, []byte(`{"k":1}`)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		n.bus.commitTime.Store(int64(100 * time.Millisecond))
+		n.wantAfter(0, time.Second, `INSERT INTO own VALUES (1); TABLE m`, `1; view "m" is stale…`)
+		n.produce("held", nil, `{"k":2}`)
+		n.wantAfter(0, time.Second, `TABLE m`, `1; view "m" is stale…`)
+		n.bus.commitTime.Store(0)
+	})
+}
+
 func TestPausedViewDoesNotWaitForItsInputs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
