@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"leat/queries/catalogue"
@@ -73,26 +72,30 @@ func (m *Manager) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	return m.tables.TableKinds(ctx)
 }
 
-// StatementOf returns the member "sql" of a query; "" if it has none or cannot be read. It is also "" if the statement
-// does not stand alone, because the members "with" or "tables" say what its names mean.
-func (m *Manager) StatementOf(ctx context.Context, query string) string {
+// StoredStatement is the member "sql" of a query.
+type StoredStatement struct {
+	Text string
+	// Tables has the tables as the query knows them. It is nil if the members "with" or "tables" of the spec say what
+	// names in the text mean.
+	Tables *sqltable.Catalog
+}
+
+// StatementOf returns the statement of a query. It has no Text if the query has none or cannot be read.
+func (m *Manager) StatementOf(ctx context.Context, query string) (s StoredStatement) {
 	var members struct{ SQL, With, Tables any }
 	q, err := m.catalogue.Find(query)
 	if err != nil || checkAccess(ctx, q.Name, touched(q)) != nil || json.Unmarshal(q.Spec, &members) != nil {
-		return ""
+		return s
 	}
-	if members.With != nil || members.Tables != nil {
-		return ""
+	s.Text, _ = members.SQL.(string)
+	lines, _ := members.SQL.([]any)
+	for _, line := range lines {
+		s.Text += fmt.Sprintln(line)
 	}
-	if text, ok := members.SQL.(string); ok {
-		return text
+	if members.With == nil && members.Tables == nil {
+		s.Tables = sqltable.NewCatalog(q.SQL, true)
 	}
-	var lines []string
-	list, _ := members.SQL.([]any)
-	for _, line := range list {
-		lines = append(lines, fmt.Sprint(line))
-	}
-	return strings.Join(lines, "\n")
+	return s
 }
 
 // CompileSQL returns the plan of a statement that has been bound to a result of Tables.

@@ -12,11 +12,12 @@ import (
 // This file makes the definitions that the catalogue shows. Tools save them as CREATE VIEW name AS definition, without
 // a list of columns. So a definition has to give the columns of its view by itself.
 
-const beforeRenamed = "SELECT * FROM ("
+// withColumnNames puts these texts around a SELECT.
+const beforeRenamed, afterRenamed = "SELECT * FROM (", ") AS renamed ("
 
 // withColumnNames returns a SELECT whose first columns have other names.
 func withColumnNames(text string, names []string) string {
-	return beforeRenamed + text + ") AS renamed (" + quotedList(names) + ")"
+	return beforeRenamed + text + afterRenamed + quotedList(names) + ")"
 }
 
 func quotedList(names []string) string {
@@ -43,17 +44,37 @@ func definitionOfView(d *sqltable.Definition) string {
 	return withColumnNames(text, namesOf(d.Columns))
 }
 
-// definitionOfQuery names the columns of a materialized view if * now stands for others than at its creation.
+// definitionOfQuery returns the definition of a materialized view. tables are the present ones.
 func (r *relations) definitionOfQuery(d *sqltable.Definition, tables sql.Catalog) string {
-	text := bareStatement(r.queries.StatementOf(r.ctx, d.Name))
-	if !mayHaveStar(text) {
+	stored := r.queries.StatementOf(r.ctx, d.Name)
+	text := bareStatement(stored.Text)
+	switch {
+	case text == "":
+		return ""
+	case stored.Tables == nil:
+		return `/* needs "tables" or "with" from the spec of its query */ ` + text
+	case !mayHaveStar(text):
 		return text
 	}
-	own, present := namesOf(d.Columns), r.outputsOf(text, tables)
-	if present == nil || slices.EqualFunc(present, own, func(c sql.Output, name string) bool { return c.Name == name }) {
-		return text
+	// A list of column names applies by position, so the columns have to be chosen before they are renamed.
+	before, after := "", ""
+	if end := strings.LastIndex(text, afterRenamed); end > 0 && strings.HasPrefix(text, beforeRenamed) {
+		if _, err := sql.ParseSelect(text[len(beforeRenamed):end]); err == nil {
+			before, text, after = beforeRenamed, text[len(beforeRenamed):end], text[end:]
+		}
 	}
-	return "SELECT " + quotedList(own) + " FROM (" + text + ") AS original"
+	original, present := outputNames(r.outputsOf(text, stored.Tables)), outputNames(r.outputsOf(text, tables))
+	if original != nil && present != nil && !slices.Equal(original, present) {
+		text = "SELECT " + quotedList(original) + " FROM (" + text + ") AS original"
+	}
+	return before + text + after
+}
+
+func outputNames(outputs []sql.Output) (names []string) {
+	for _, c := range outputs {
+		names = append(names, c.Name)
+	}
+	return names
 }
 
 // mayHaveStar is false if a statement is certain to name each of its columns.

@@ -10,7 +10,10 @@ func TestSavedViewsAreLoadedWithTheSameColumns(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
 	n.want(`CREATE TABLE trips (start text, stop text); INSERT INTO trips VALUES ('Hull', 'York')`, "INSERT 0 1")
-	n.produce("in", nil, `{"b": 1, "c": 2}`)
+	n.want(`CREATE TABLE t (b int) WITH (topic = 'other')`, "CREATE TABLE")
+	for _, topic := range []string{"in", "other"} {
+		n.produce(topic, nil, `{"b": 1, "c": 2}`)
+	}
 	create := func(members string) {
 		if _, _, _, err := n.manager.Create(t.Context(), []byte(`{"name": "v", `+members+`}`)); err != nil {
 			t.Fatal(err)
@@ -29,8 +32,9 @@ func TestSavedViewsAreLoadedWithTheSameColumns(t *testing.T) {
 		{"", `"sql": "SELECT DISTINCT start AS stop, stop AS start FROM trips -- back"`, swapped},
 		{"", `"sql": ["SELECT DISTINCT start AS stop, -- back", "stop AS start FROM trips; -- all"]`, swapped},
 		{"MATERIALIZED VIEW", `AS SELECT DISTINCT * FROM "in" WHERE b = 1`, `b|c: 1|2`},
+		{"MATERIALIZED VIEW", `(x, y, z) AS SELECT DISTINCT * FROM other JOIN trips ON b = 1`, `x|y|z|stop: 1|2|Hull|York`},
 	}
-	for i, c := range cases {
+	for _, c := range cases {
 		kind, listing := "MATERIALIZED VIEW", `SELECT definition FROM pg_matviews WHERE matviewname = 'v'`
 		if c.kind == "VIEW" {
 			kind, listing = c.kind, `SELECT definition FROM pg_views WHERE viewname = 'v'`
@@ -40,8 +44,8 @@ func TestSavedViewsAreLoadedWithTheSameColumns(t *testing.T) {
 		} else {
 			n.want("CREATE "+c.kind+" v "+c.rest, "CREATE…")
 		}
-		if i == len(cases)-1 { // * then stands for another column too
-			n.produce("in", nil, `{"a": 0, "b": 5, "c": 6}`)
+		if _, rest, ok := strings.Cut(c.rest, "DISTINCT * FROM "); ok { // * then stands for another column too
+			n.produce(strings.Trim(strings.Fields(rest)[0], `"`), nil, `{"a": 0, "b": 5, "c": 6}`)
 		}
 		saved, _ := n.outcome(t.Context(), Request{SQL: `SELECT pg_get_viewdef('v'::regclass, true)`})
 		n.want(listing, saved)
@@ -57,5 +61,6 @@ func TestSavedViewsAreLoadedWithTheSameColumns(t *testing.T) {
 
 	// By itself, this statement would read another topic.
 	create(`"sql": "SELECT DISTINCT * FROM trips", "tables": {"trips": {"topic": "in"}}`)
-	n.want(`SELECT pg_get_viewdef('v')`, "NULL")
+	n.want(`SELECT pg_get_viewdef('v')`,
+		` /* needs "tables" or "with" from the spec of its query */ SELECT DISTINCT * FROM trips;`)
 }
