@@ -55,14 +55,16 @@ type recentQuery struct {
 
 // find returns the table of a query if it still holds, or nil. Further results make a sample and the estimate of the
 // rows out of date. That is ignored for a second, unless the sample was small. The origins of its columns may
-// change without further results.
+// change without further results, so the table of a query over a source holds for a second at most.
 func (r *recentQueries) find(name string, now recentQuery) *sqltable.Definition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch then := r.byName[name]; {
+	then := r.byName[name]
+	isRecent := now.at.Sub(then.at) < time.Second
+	switch {
 	case then.revision != now.revision:
-	case then.end == now.end && then.end > 0 && then.table.Writer.Sources == nil,
-		now.at.Sub(then.at) < time.Second && (then.end >= sqltable.SampleRows || !then.table.NeedsSample()):
+	case then.end == now.end && then.end > 0 && (isRecent || then.table.Writer.Sources == nil),
+		isRecent && (then.end >= sqltable.SampleRows || !then.table.NeedsSample()):
 		return then.table
 	}
 	return nil
