@@ -271,6 +271,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	}
 	if err = m.addReads(&s, q); ages && q.Role == catalogue.Current {
 		m.addStale(&s, q)
+		s.Warnings = append(slices.Clip(s.Warnings), m.tables.TextWarnings(q)...)
 	}
 	return s, err
 }

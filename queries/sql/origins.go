@@ -34,6 +34,11 @@ func (q *Query) warnAboutTexts() {
 	q.Warnings, q.Momentary = append(q.Warnings, found.Warnings...), q.Momentary || found.Momentary
 }
 
+// TextWarnings returns those warnings for a stored query, given Table.Origins of the tables that it reads.
+func (q *Query) TextWarnings(of func(*Table) map[string]sqltype.Origin) []string {
+	return q.analyzeTexts(of).Warnings
+}
+
 // Origins returns Table.Origins for the results of a continuous query, given those of the tables that it reads.
 func (q *Query) Origins(of func(*Table) map[string]sqltype.Origin) map[string]sqltype.Origin {
 	origins := map[string]sqltype.Origin{}

@@ -68,11 +68,30 @@ type lineage struct {
 	queries map[string]origins // by name, as far as they are known
 }
 
+// TextWarnings returns the warnings about the columns that the statement of a query treats as plain text, although
+// Postgres would not.
+func (c *Catalog) TextWarnings(q *catalogue.Query) []string {
+	g := &lineage{Catalog: c}
+	inputs := g.ofInputs(q)
+	if len(inputs) == 0 || q.Parsed.Statement == nil {
+		return nil
+	}
+	return q.Parsed.Statement.TextWarnings(g.ofTablesIn(q, inputs))
+}
+
 func (g *lineage) ofQuery(q *catalogue.Query) origins {
+	inputs := g.ofInputs(q)
+	if len(inputs) == 0 || q.Parsed.Statement == nil {
+		return inputs // a spec has no statement to follow, so a member is taken to be the input with the same name
+	}
+	return q.Parsed.Statement.Origins(g.ofTablesIn(q, inputs))
+}
+
+// ofInputs returns the origins of all tables and queries that a query reads.
+func (g *lineage) ofInputs(q *catalogue.Query) origins {
 	if q.Parsed == nil || len(q.Tables)+len(q.Reads) == 0 {
 		return nil
 	}
-	// A spec has no statement to follow, so a member is taken to be the column of its inputs that has the same name.
 	inputs := origins{}
 	for i := range q.Tables {
 		maps.Copy(inputs, g.ofTopic(q.Tables[i].Topic))
@@ -80,12 +99,13 @@ func (g *lineage) ofQuery(q *catalogue.Query) origins {
 	for i := range q.Reads {
 		maps.Copy(inputs, g.ofName(q.Reads[i].Name))
 	}
-	statement := q.Parsed.Statement
-	if statement == nil || len(inputs) == 0 {
-		return inputs
-	}
-	return statement.Origins(func(t *sql.Table) origins {
-		switch d := statement.Tables.Definition(t); {
+	return inputs
+}
+
+// ofTablesIn returns a function that finds the origins of a table in the statement of a query. inputs is from ofInputs.
+func (g *lineage) ofTablesIn(q *catalogue.Query, inputs origins) func(*sql.Table) origins {
+	return func(t *sql.Table) origins {
+		switch d := q.Parsed.Statement.Tables.Definition(t); {
 		case d == nil:
 		case d.Kind == sqltable.Source:
 			return g.ofTopic(d.Topic)
@@ -95,7 +115,7 @@ func (g *lineage) ofQuery(q *catalogue.Query) origins {
 			return inputs
 		}
 		return nil
-	})
+	}
 }
 
 func (g *lineage) ofName(query string) origins {

@@ -169,3 +169,20 @@ func TestTextNoticesForASourceOfRelease05(t *testing.T) {
 		s.wantTextNotices(`SELECT max(level), min(name) FROM m`, "level name")
 	})
 }
+
+// TestTextWarningsInTheStatus: they follow the present description of the table, which a stored query does not have.
+func TestTextWarningsInTheStatus(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	s.describeTickets(false)
+	s.want(`CREATE MATERIALIZED VIEW m AS TABLE shop.t; CREATE MATERIALIZED VIEW direct AS SELECT min(name) FROM shop.t;
+		CREATE MATERIALIZED VIEW reader AS SELECT min(name) FROM m`, "CREATE MATERIALIZED VIEW")
+	s.describeTickets(true)
+	for view, want := range map[string]int{"m": 0, "direct": 1, "reader": 1} {
+		status, err := s.other.manager.Get(t.Context(), view)
+		s.check(err)
+		if strings.Count(strings.Join(status.Warnings, "\n"), `column "name" of "shop.t" has the collation "de"`) != want {
+			t.Errorf("the warnings of %s are %q, want %d about the collation", view, status.Warnings, want)
+		}
+	}
+}
