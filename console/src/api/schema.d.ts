@@ -360,6 +360,26 @@ export interface paths {
         patch: operations["patch_broker_topics_topic"];
         trace?: never;
     };
+    "/broker/topics/{topic}/columns": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * The columns that tables declare for the records of a topic.
+         * @description Needs a token with the scope admin or produce or consume, unless the server has no tokens.
+         */
+        get: operations["get_broker_topics_topic_columns"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/broker/topics/{topic}/groups": {
         parameters: {
             query?: never;
@@ -2023,6 +2043,7 @@ export interface components {
             ok: true;
             rows: unknown[];
             skipped?: number;
+            warnings?: string[];
         };
         SchemaError: {
             error_code: number;
@@ -3113,6 +3134,44 @@ export interface operations {
                         partitions: number;
                         topic: string;
                         warnings: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    get_broker_topics_topic_columns: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The columns that tables declare for the records of a topic. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        columns: {
+                            name: string;
+                            type: string;
+                        }[];
+                        /** @constant */
+                        ok: true;
                     };
                 };
             };
@@ -5270,6 +5329,7 @@ export interface operations {
                         ok: true;
                         rows: unknown[];
                         truncated: boolean;
+                        warnings?: string[];
                         watermark: number | null;
                     };
                 };
