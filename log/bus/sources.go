@@ -82,7 +82,8 @@ type TopicCut struct {
 	// that yet. The table is not whole for a reader of one of them, or of whole rows. It is empty while the cluster has a
 	// node of release 0.4.
 	PendingColumns []string `json:"pending_columns,omitempty"`
-	// SchemaVersion counts the changes of the columns and the key before End. The description of the table has the same
-	// number, unless it is from another time. It is 0 before the first change, and if release 0.4 has written the cut.
+	// SchemaVersion counts the changes of the columns, their enums and the key before End. The description of the table
+	// has the same number, unless it is from another time. It is 0 before the first change, and if release 0.4 has written
+	// the cut.
 	SchemaVersion uint64 `json:"schema_version,omitempty"`
 }

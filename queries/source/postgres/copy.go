@@ -301,7 +301,8 @@ func (r *run) messageArrived() error {
 	}
 	r.endCopy()
 	d := t.detail
-	t.state, t.detail = store.Following, detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Parts: d.Parts}
+	t.state = store.Following
+	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Parts: d.Parts, Enums: d.Enums}
 	if t.detail.Parts.Copying = nil; t.suspicion == nil {
 		t.keepIdentity(t.seen)
 	}

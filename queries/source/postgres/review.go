@@ -33,6 +33,7 @@ func (r *run) review(seen observation) error {
 				return err
 			}
 			r.reviewTable(t)
+			r.reviewLabels(t)
 			t.reviewOmitted()
 			t.reviewRestriction()
 			if t.suspicion == nil && t.storesAll() {

@@ -53,6 +53,9 @@ type detail struct {
 	// seen it yet. It is 0 if there is none.
 	Unseen uint32 `json:"unseen,omitempty"`
 
+	// Enums is from the last observation. It is kept in every state.
+	Enums enumLabels `json:"enums,omitzero"`
+
 	// NeedsRequest means that the table has stopped for a reason that the catalogs do not show.
 	NeedsRequest bool `json:"needs_request,omitempty"`
 }
@@ -190,7 +193,9 @@ func (r *run) leave(t *table, state store.State, reason string, needsRequest boo
 	}
 	r.clearSuspicion(t)
 	t.state, t.migration = state, nil
-	t.detail = detail{Shape: t.detail.Shape, Truncated: t.detail.Truncated, NeedsRequest: needsRequest}
+	t.detail = detail{
+		Shape: t.detail.Shape, Truncated: t.detail.Truncated, NeedsRequest: needsRequest, Enums: t.detail.Enums,
+	}
 	t.describe(func(d *store.Table) { d.Reason, d.Request = reason, t.Request })
 	r.epoch++
 }

@@ -36,6 +36,8 @@ type Table struct {
 	SchemaVersion uint64 `json:"schema_version,omitempty"`
 	// NewNames has the present names of renamed columns by their former ones.
 	NewNames map[string]string `json:"new_names,omitempty"`
+	// LabelChanges has what has happened to the labels of the enums in the columns, oldest first.
+	LabelChanges []LabelChange `json:"label_changes,omitempty"`
 
 	State State `json:"state"`
 	// Reason says why the table has stopped and what helps, or why it is copied again.
@@ -72,6 +74,18 @@ func (t *Table) HasLastState(end log.Offset) bool {
 	}
 	// A table that release 0.5 or earlier has stopped stays readable, because no copy will replace its rows.
 	return t.LeftMs != 0 && t.SchemaVersion == 0 || t.State == Stopped && end > 0
+}
+
+// LabelChange says that a value of an enum has another label now, or has been removed. From equals To if the value has
+// been removed, and if it has come back after that.
+type LabelChange struct {
+	Column  string `json:"column"`
+	From    string `json:"from"`
+	To      string `json:"to"`
+	Removed bool   `json:"removed,omitempty"`
+	// SchemaVersion is that of the first description with the change. TableWriter.Describe sets it. The changes of one
+	// version are simultaneous, as when two labels are swapped.
+	SchemaVersion uint64 `json:"schema_version"`
 }
 
 // Column describes a member of the rows.

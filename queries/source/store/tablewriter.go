@@ -28,13 +28,21 @@ type TableWriter struct {
 func (t *TableWriter) Table() Table { return t.table }
 
 // Describe replaces the description of the table. In any state but Following, the table leaves the cut with the next
-// mark. In state Following, it joins the next cut that is noted.
+// mark. In state Following, it joins the next cut that is noted. Table.LabelChanges can only be appended to.
 func (t *TableWriter) Describe(table Table) {
 	table.Topic, table.SchemaVersion = t.table.Topic, t.table.SchemaVersion
 	table.LeftMs, table.LastStateFits = t.table.LeftMs, t.table.LastStateFits
-	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {
+	known := t.table.LabelChanges
+	added := table.LabelChanges[min(len(known), len(table.LabelChanges)):]
+	same := slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)
+	if t.table.Columns != nil && !same || len(added) > 0 {
 		table.SchemaVersion++
 		table.LastStateFits = new(false)
+	}
+	table.LabelChanges = slices.Clip(known)
+	for _, c := range added {
+		c.SchemaVersion = table.SchemaVersion
+		table.LabelChanges = append(table.LabelChanges, c)
 	}
 	t.table, t.described = table, true
 	t.noteLeaving()

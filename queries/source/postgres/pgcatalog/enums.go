@@ -49,6 +49,19 @@ func (s *snapshot) enumsOf(oid uint32) *Enums {
 	return e
 }
 
+// AddLabels adds the text of each label to a map, by its OID. e may be nil.
+func (e *Enums) AddLabels(texts map[uint32]string) {
+	if e == nil {
+		return
+	}
+	for _, l := range e.labels {
+		texts[l.OID] = l.Text
+	}
+	for _, part := range e.parts {
+		part.AddLabels(texts)
+	}
+}
+
 // All reports whether each label in the text of a value belongs to its enum, and is accepted.
 func (e *Enums) All(text []byte, accept func(Label) bool) bool {
 	switch {

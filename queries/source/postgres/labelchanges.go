@@ -1,0 +1,72 @@
+package postgres
+
+import (
+	"maps"
+	"slices"
+
+	"leat/queries/source/store"
+)
+
+// enumLabels has the labels of the enums in the columns of a table.
+type enumLabels struct {
+	System  string                       `json:"system"`  // see origin
+	Columns map[string]map[uint32]string `json:"columns"` // the texts by the name of the column and the OID of the label
+}
+
+// reviewLabels adds to store.Table.LabelChanges what the last observation shows, so that the queries which name a label
+// can stop.
+func (r *run) reviewLabels(t *table) {
+	was := t.detail.Enums
+	if len(t.seen.Columns) == 0 || len(t.seen.Enums) == 0 && was.Columns == nil {
+		return
+	}
+	now := enumLabels{System: r.position.Origin.System, Columns: map[string]map[uint32]string{}}
+	for _, c := range t.seen.Columns {
+		if e := t.seen.Enums[c.Number]; e != nil {
+			now.Columns[c.Name] = map[uint32]string{}
+			e.AddLabels(now.Columns[c.Name])
+		}
+	}
+	if was.System == now.System && maps.EqualFunc(was.Columns, now.Columns, maps.Equal) {
+		return
+	}
+	t.detail.Enums = now
+	t.describe(func(d *store.Table) {
+		d.LabelChanges = slices.Concat(d.LabelChanges, labelChanges(was, now, d.LabelChanges))
+	})
+}
+
+// labelChanges compares two observations. earlier has the changes before the first of them.
+//
+// A label counts as removed if its column has got another enum that lacks it. Applications do that to remove or rename
+// a value within a transaction.
+func labelChanges(was, now enumLabels, earlier []store.LabelChange) (changes []store.LabelChange) {
+	formerTexts := map[uint32]string{}
+	if was.System == now.System { // in another server, the same OID may be that of another label
+		for _, labels := range was.Columns {
+			maps.Copy(formerTexts, labels)
+		}
+	}
+	for _, column := range slices.Sorted(maps.Keys(now.Columns)) {
+		before, after := was.Columns[column], now.Columns[column]
+		textsBefore, textsAfter := slices.Sorted(maps.Values(before)), slices.Sorted(maps.Values(after))
+		var renamed []string
+		for _, oid := range slices.Sorted(maps.Keys(after)) {
+			text := after[oid]
+			isRemoval := func(c store.LabelChange) bool { return c.Removed && c.Column == column && c.From == text }
+			if former, known := formerTexts[oid]; known && former != text {
+				changes = append(changes, store.LabelChange{Column: column, From: former, To: text})
+				renamed = append(renamed, former)
+			}
+			if slices.ContainsFunc(earlier, isRemoval) && !slices.Contains(textsBefore, text) {
+				changes = append(changes, store.LabelChange{Column: column, From: text, To: text})
+			}
+		}
+		for _, text := range textsBefore {
+			if _, exists := slices.BinarySearch(textsAfter, text); !exists && !slices.Contains(renamed, text) {
+				changes = append(changes, store.LabelChange{Column: column, From: text, To: text, Removed: true})
+			}
+		}
+	}
+	return changes
+}
