@@ -56,13 +56,18 @@ func (m *Manager) Create(
 		if err != nil {
 			return true, err
 		}
+		seen, err := m.labelsSeen(ctx, plan)
+		if err != nil {
+			return true, err
+		}
 		id := ids.Next()
 		return false, catalogue.Put(t, catalogue.Entry{
 			Name: plan.Name, CreatedMs: m.config.Clock.Now().UnixMilli(),
 			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03, ExactKeys: plan.ExactKeys, StatefulNodes: statefulNodes(plan, beside03), SQL: plan.SQLPins()},
+				Beside03: beside03, ExactKeys: plan.ExactKeys, StatefulNodes: statefulNodes(plan, beside03), SQL: plan.SQLPins(),
+				LabelsSeen: seen},
 		})
 	})
 	if err != nil {

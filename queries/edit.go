@@ -128,6 +128,11 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if err := m.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
+	if !slices.Equal(old.Strings(), next.Strings()) {
+		if e.LabelsSeen, err = m.labelsSeen(ctx, next); err != nil {
+			return err
+		}
+	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
 	if e.Reads, e.Tables = next.Reads(), next.SourceTables(); e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()

@@ -132,7 +132,8 @@ func (m *Manager) checkReadersFit(ctx context.Context, next *catalogue.Query) er
 func (m *Manager) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
 	var entries []catalogue.Entry
 	err := m.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
-		if old, err := m.catalogue.Compile(ctx, v); err == nil && !p.ReadsAlike(old) {
+		old, err := m.catalogue.Compile(ctx, v)
+		if err == nil && !p.ReadsAlike(old) && !m.continuesWidened(ctx, p, old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
 				"fit the new spec, because other members tell the rows apart: state=rebuild (leat query edit --rebuild) "+
 				"computes both anew", v.Name).With("readers", []string{v.Name})

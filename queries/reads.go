@@ -150,7 +150,8 @@ func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
 		}
 		v := newest(now)
 		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, Sessions: v.Sessions,
-			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters, ExactKeys: v.ExactKeys}
+			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters, ExactKeys: v.ExactKeys,
+			LabelsSeen: v.LabelsSeen}
 		if err := m.pinAgain(ctx, v, &next); err != nil {
 			return true, err
 		}

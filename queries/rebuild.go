@@ -77,11 +77,14 @@ func (m *Manager) Rebuild(
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
 				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03), SQL: next.SQLPins()}
+			if e.Rebuild.LabelsSeen, err = m.labelsSeen(ctx, next); err != nil {
+				return true, err
+			}
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
-			losses = append(m.losses().Warnings(q, built), m.retypedSince04(ctx, q, next)...)
+			losses = slices.Concat(m.losses().Warnings(q, built), m.retypedSince04(ctx, q, next), m.formerLabels(ctx, q, built))
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
 			}
@@ -176,7 +179,7 @@ func (m *Manager) advanceRebuild(ctx context.Context, q *catalogue.Query) (done 
 	if changed, err := m.followTables(ctx, q); changed || err != nil {
 		return false, err
 	}
-	if q.Rebuild == nil || q.Paused {
+	if q.Rebuild == nil || q.Paused || m.heldBy(q.Rebuild) != nil {
 		return true, nil
 	}
 	ready, err := m.rebuildHasCaughtUp(q)

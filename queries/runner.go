@@ -3,6 +3,7 @@ package queries
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -111,6 +112,9 @@ func (u *runner) supervise(r *queryRun) {
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.overtaken(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
+			if errors.Is(err, engine.ErrTablesChanged) { // the job has waited until the change was undone
+				return 0
+			}
 			if isTrouble(err, backoff) {
 				u.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
 				r.monitor.JobFailed(err)
@@ -164,7 +168,7 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	if err != nil {
 		return err
 	}
-	r.monitor.WatchRecords(u.Topics, catalogue.SourceTables{Topics: u.Topics, Docs: u.Docs}, p)
+	r.monitor.WatchRecords(u.Topics, p)
 	config := u.jobConfig(r.query, p, attempt)
 	config.Topics, config.Writers, config.Values = topics, writers, valuesUntil(r.Context(), u.Values)
 	config.SkipDeleted = failure.Deleted && failure.Resumes < r.query.Resumes

@@ -229,7 +229,7 @@ func TestKeysOfASource(t *testing.T) {
 	})
 }
 
-// TestStreamOverAChangedTable: a query that reads the records as a stream has no cuts to wait at, so it gets a warning.
+// TestStreamOverAChangedTable: a query that reads the records as a stream stops if it names a column that is gone.
 func TestStreamOverAChangedTable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -18,11 +18,13 @@ import (
 	"leat/queries/tablechange"
 )
 
-// A job stops before a cut at which a table no longer fits its plan, so the query keeps its last result. The node that
-// runs the job then does the first of these that is possible:
+// A job stops when a table no longer fits its plan, so the query keeps its last result. The node that runs the job then
+// does the first of these that is possible:
 //
-//   - If the query only passes the changed columns on, it gets their present description and continues with its state.
+//   - If the change does not affect the rows so far, the query gets the present description of the table and continues
+//     with its state, see adopt.go. That holds for columns that it only passes on, and for a longer varchar.
 //   - If the spec still has its meaning and nothing is lost by computing the results again, the query is rebuilt.
+//   - If the state fits the new type, the query continues with it, and only the further rows get that type.
 //   - The status says what the user has to edit.
 
 // reporter returns engine.Config.Report for a job of a run.
@@ -72,32 +74,58 @@ func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed
 
 // followChange makes version v of a query follow its tables, or returns the reason why it cannot.
 func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obstacle string, err error) {
-	present := m.config.names(ctx, nil, nil).Tables
 	old, err := m.catalogue.Compile(ctx, v)
 	if err != nil {
 		return "", err
 	}
-	change, err := old.ChangeOfTables(present)
-	if err != nil || change.Effect == tablechange.Unaffected { // it has been undone
+	present, err := old.PresentTables(m.config.names(ctx, nil, nil).Tables)
+	if err != nil {
 		return "", err
+	}
+	change := old.ChangeOfTables(present, false)
+	switch change.Effect {
+	case tablechange.Unaffected: // it has been undone
+		return "", nil
+	case tablechange.Relabeled:
+		return "it names that value", nil
 	}
 	dependents, err := m.catalogue.Dependents(q.Name)
 	if err != nil {
 		return "", err
 	}
 	needsTypes := dependents != nil || slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.HasTypes() })
-	if change.Effect == tablechange.Reshaped || change.Effect == tablechange.Retyped && !needsTypes {
-		if err = m.adoptColumns(ctx, q, old, change.Effect); !isRefusal(err) { // refused if a reader needs a missing column
-			return "", err
+	mayAdopt := !(change.Retypes && needsTypes) &&
+		(change.Effect <= tablechange.Retyped || change.Effect == tablechange.Converted && old.IsStateless())
+	var refusal error
+	if mayAdopt && !change.Rewrites {
+		if refusal = m.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
+			return "", refusal
 		}
 	}
-	if obstacle, err = m.checkSpec(ctx, v, old); obstacle != "" || err != nil {
-		return obstacle, err
+	if obstacle, err = m.checkSpec(ctx, v, old); obstacle == "" && err == nil {
+		obstacle, err = m.rebuildForChange(ctx, q, change, dependents)
+	} else if change.Effect == tablechange.Converted {
+		mayAdopt = false
 	}
+	if obstacle != "" && mayAdopt && change.Rewrites {
+		if refusal = m.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
+			return "", refusal
+		}
+	}
+	if obstacle != "" && refusal != nil {
+		obstacle = whyNotAdopted(refusal) + ", and " + obstacle
+	}
+	return obstacle, err
+}
+
+// rebuildForChange rebuilds a query whose spec fits the present tables, or returns the reason why that may do harm.
+func (m *Manager) rebuildForChange(
+	ctx context.Context, q *catalogue.Query, change tablechange.Change, dependents []*catalogue.Query,
+) (obstacle string, err error) {
 	if change.Converts && dependents != nil {
 		return fmt.Sprintf("query %q reads its results, and may need the former type", dependents[0].Name), nil
 	}
-	for _, one := range append([]*catalogue.Query{v}, dependents...) {
+	for _, one := range append([]*catalogue.Query{newest(q)}, dependents...) {
 		if loss := lossByRebuild(one, change); loss != "" {
 			return fmt.Sprintf("query %q would have to be rebuilt, and %s", one.Name, loss), nil
 		}
@@ -115,41 +143,6 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obst
 func isRefusal(err error) bool {
 	f := fault.As(err)
 	return f != nil && (f.Kind == fault.Invalid || f.Kind == fault.Unprocessable || f.Code == codeHasReaders)
-}
-
-// adoptColumns gives the newest version of a query the present columns of its whole rows. p is its plan. It does
-// nothing if the tables have changed once more, with a greater effect than the one that the caller has found.
-func (m *Manager) adoptColumns(ctx context.Context, q *catalogue.Query, p *plan.Plan, found tablechange.Effect) error {
-	tables, err := p.WithPresentColumns(m.config.names(ctx, nil, nil).Tables)
-	if err != nil {
-		return err
-	}
-	if change, _ := p.ChangeOfTables(tables); change.Effect > found { // pinned tables give no error
-		return nil
-	}
-	v := newest(q)
-	next := v.Version
-	next.Tables = tables
-	adopted := q.WithVersion(next, v.Role)
-	if _, err := m.catalogue.Compile(ctx, adopted); err != nil {
-		return err
-	}
-	return m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := m.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
-			return true, nil
-		}
-		e := now.Entry
-		if e.Resumes++; v.Role == catalogue.Building {
-			e.Rebuild = &next
-		} else {
-			e.Version = next
-		}
-		if err := m.editReaders(ctx, t, adopted); err != nil {
-			return true, err
-		}
-		return false, catalogue.Put(t, e)
-	})
 }
 
 // checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be
@@ -197,14 +190,18 @@ func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	return ""
 }
 
-// isOutdated reports whether a rebuild would give a version other keys or types, although its spec stays the same. next
-// is a new plan for that spec.
+// isOutdated reports whether a rebuild would give a version other keys, types or labels, although its spec stays the
+// same. next is a new plan for that spec.
 func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query, next *plan.Plan) bool {
-	if v.Tables == nil && v.SQL == nil {
+	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
 		return false
 	}
 	p, err := m.catalogue.Compile(ctx, v)
-	return err == nil && (p.IsOutdated(m.config.names(ctx, nil, nil).Tables) || p.TablesDiffer(next))
+	if err != nil {
+		return false
+	}
+	present, _ := p.PresentTables(m.config.names(ctx, nil, nil).Tables) // after an error there is nothing to compare with
+	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped || p.TablesDiffer(next)
 }
 
 // misfitCause describes a reader that cannot be rebuilt for the new version of its writer.

@@ -273,7 +273,7 @@ func TestMoreDigits(t *testing.T) {
 	}
 }
 
-// TestMoreDigitsInAStream: a query without cuts cannot wait, so it warns that its sink stores too few digits.
+// TestMoreDigitsInAStream: a query without cuts also stops before its sink would round a value.
 func TestMoreDigitsInAStream(t *testing.T) {
 	t.Parallel()
 	for _, members := range []string{"", `,"select":{"v":"v"}`} {
@@ -286,10 +286,10 @@ func TestMoreDigitsInAStream(t *testing.T) {
 			s.create(named("q", `"source":{"topic":"shop.t"},"sink":{"topic":"out","format":"avro"}`+members))
 			s.describe(idKey, tableState{columns: "id:int v:decimal(9,3)"}.described(store.Following).Columns...)
 			s.commit(`2={"id":2,"v":1.234}`)
-			s.rowsOf("q")
+			rows := s.rowsOf("q")
 			said := strings.Join(s.status("q").Warnings, "\n")
-			if !strings.Contains(said, "may round") || !strings.Contains(said, editIt) {
-				t.Errorf("with %q, the status says %q", members, said)
+			if len(rows) != 1 || !strings.Contains(said, "to decimal(9,3)") || !strings.Contains(said, editIt) {
+				t.Errorf("with %q, the results are %s, and the status says %q", members, rows, said)
 			}
 		})
 	}

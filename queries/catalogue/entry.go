@@ -67,10 +67,13 @@ type Version struct {
 	// last edited.
 	Reads spec.Pinned `json:"reads,omitempty"`
 	// Tables describes the topics of sources that the spec reads, as they were when the version was created. An edit adds
-	// the columns that are new, and the columns of whole rows follow the tables.
+	// the columns that are new. Wider types, and the columns of whole rows, follow the tables.
 	Tables spec.PinnedTables `json:"tables,omitempty"`
 	// SQL describes the tables that the member "sql" names, as they were when the version was created.
 	SQL *sqltable.Pins `json:"sql,omitempty"`
+	// LabelsSeen says which changes of enums are older than the strings in the spec. A rebuild that the user has not asked
+	// for keeps it.
+	LabelsSeen plan.LabelsSeen `json:"labels_seen,omitempty"`
 	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
 	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
 	Sessions int `json:"sessions,omitempty"`

@@ -163,5 +163,8 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 		return nil, problems.Fault()
 	}
 	p.ConsiderReaders(func() int { return c.readerDigits(context.WithoutCancel(ctx), q.Name) })
+	p.ConsiderLabels(q.LabelsSeen, func(topic string) []codecs.Path {
+		return c.upstreamPaths(context.WithoutCancel(ctx), q, topic)
+	})
 	return p, nil
 }

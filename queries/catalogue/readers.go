@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/sink"
@@ -90,6 +91,28 @@ func (c *Catalogue) readerDigits(ctx context.Context, name string) (least int) {
 		}
 	}
 	return least
+}
+
+// upstreamPaths returns the fields of a topic that the queries which a version reads depend on. If it cannot tell at
+// the moment, it returns the whole row.
+func (c *Catalogue) upstreamPaths(ctx context.Context, v *Query, topic string) (paths []codecs.Path) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // for a schema that this node does not have yet
+	defer cancel()
+	for i := range v.Reads {
+		if !slices.Contains(v.Reads[i].Topics, topic) {
+			continue
+		}
+		writer, err := c.Find(v.Reads[i].Name)
+		if err != nil {
+			return []codecs.Path{{}}
+		}
+		p, err := c.Compile(ctx, writer)
+		if err != nil {
+			return []codecs.Path{{}}
+		}
+		paths = append(paths, p.PathsIn(topic)...)
+	}
+	return paths
 }
 
 // Chain returns the names of queries, each of which reads the next, from one to another; nil if there is no such chain.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,7 +36,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err := j.finishCommits(pending); err != nil {
 		return err
 	}
-	if err := j.store.checkReplaced(j.plan); err != nil {
+	if err := cmp.Or(j.store.checkReplaced(j.plan), j.watch.check()); err != nil {
 		return err
 	}
 	for i, marker := range markers {

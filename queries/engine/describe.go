@@ -17,10 +17,14 @@ func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
 		of.Width, declared[c.Name] = c.Width, c.Declared
 		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Name, Type: of})
 	}
-	return &spec.SourceTable{
+	d := &spec.SourceTable{
 		Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames, Declared: declared,
 		SchemaVersion: t.SchemaVersion,
 	}
+	for _, c := range t.LabelChanges {
+		d.LabelChanges = append(d.LabelChanges, spec.LabelChange(c))
+	}
+	return d
 }
 
 // columnType returns the type that a column has in queries. Any column may be null, because constraints can be dropped.

@@ -121,6 +121,7 @@ type Job struct {
 	changes changes
 	catchUp catchUp
 	rounds  *rounds
+	watch   tableWatch
 	tables  string // Config.Tables
 	time    timeKeeper
 	quiet   quietEpochs
@@ -177,7 +178,10 @@ func NewJob(c Config) *Job {
 // source topic is gone. The caller decides by the kind whether to start another job from the
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
-	return j.runUntil(ctx, func() error { return context.Cause(ctx) })
+	if !j.transient {
+		j.watch = newTableWatch(j.plan, j.topics, j.store.docs)
+	}
+	return j.awaitTables(ctx, j.runUntil(ctx, func() error { return context.Cause(ctx) }))
 }
 
 // runUntil is Run for a job that also ends with the error of stopped, once its state has been saved.

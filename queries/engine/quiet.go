@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -68,7 +69,7 @@ func (j *Job) endEpoch(ctx context.Context) error {
 		j.quiet.next = j.quiet.next.Add(j.quietInterval())
 		return j.commit(ctx, false)
 	}
-	if err := j.store.checkReplaced(j.plan); err != nil {
+	if err := cmp.Or(j.store.checkReplaced(j.plan), j.watch.check()); err != nil {
 		return err
 	}
 	next, err := j.nextCheckpoint()

@@ -30,6 +30,9 @@ func (j *Job) open(ctx context.Context) error {
 		case err == nil && j.store.saved.Completed:
 			return nil
 		case err == nil:
+			if err := j.watch.check(); err != nil { // before the job takes its first cut
+				return err
+			}
 			if err := j.restore(ctx); err != nil {
 				return j.store.unlessFenced(err)
 			}

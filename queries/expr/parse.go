@@ -110,6 +110,23 @@ func newWalker(text string, names Scope) (*walker, ast.Node, *parseError) {
 	return &walker{scope: names, origin: origin, large: large}, tree.Node, nil
 }
 
+// Strings returns the values of the string literals in a text, which need not be a valid expression.
+func Strings(text string) (values []string) {
+	for _, t := range tokenize([]rune(text)) {
+		if t.kind != tokenText {
+			continue
+		}
+		tree, err := parser.Parse(t.text)
+		if err != nil {
+			continue
+		}
+		if literal, is := tree.Node.(*ast.StringNode); is {
+			values = append(values, literal.Value)
+		}
+	}
+	return values
+}
+
 // largeLiterals finds integers beyond an int64, which the parser refuses, and replaces them by
 // floats for it.
 func largeLiterals(text string) (string, map[int]codecs.Value) {

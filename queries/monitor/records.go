@@ -28,11 +28,11 @@ type recordWatch struct {
 }
 
 // WatchRecords makes the report warn of source records that do not fit the plan of the job.
-func (m *Monitor) WatchRecords(topics engine.SourceTopics, tables spec.SourceTables, p *plan.Plan) {
+func (m *Monitor) WatchRecords(topics engine.SourceTopics, p *plan.Plan) {
 	var w *recordWatch // stays nil if no record can lead to a warning
 	if p.ExpectsKinds() || p.SourceTables() != nil || p.MarkerWarning() != "" ||
 		slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
-		w = &recordWatch{names: plan.Names{Topics: topics, Records: topics, Tables: tables}, plan: p}
+		w = &recordWatch{names: plan.Names{Topics: topics, Records: topics}, plan: p}
 		w.warnings.Store(new(spec.Warnings))
 	}
 	m.records.Store(w)
@@ -42,8 +42,8 @@ func (m *Monitor) WatchRecords(topics engine.SourceTopics, tables spec.SourceTab
 // schemaWait is how long a check waits for a schema that this node does not have yet.
 const schemaWait = time.Second
 
-// CheckRecords updates the warnings about the tables of sources, and about source records if the topics have grown
-// since the last call. It may wait up to a second for a schema; if that is not enough, the previous warnings stay.
+// CheckRecords updates the warnings about source records if the topics have grown since the last call. It may wait up
+// to a second for a schema; if that is not enough, the previous warnings stay.
 func (m *Monitor) CheckRecords(ctx context.Context) {
 	w := m.records.Load()
 	if w == nil {
@@ -71,5 +71,9 @@ func (m *Monitor) CheckRecords(ctx context.Context) {
 			w.end, w.records = end, append(warnings, values...)
 		}
 	}
-	w.warnings.Store(new(slices.Concat(w.records, w.plan.NoticeTables(w.names.Tables))))
+	warnings := slices.Clone(w.records)
+	if text := w.plan.MarkerWarning(); text != "" {
+		warnings = append(warnings, text)
+	}
+	w.warnings.Store(&warnings)
 }

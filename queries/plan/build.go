@@ -97,7 +97,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 	if p.HasStages() { // there may be more nodes than numbers
 		b.Graph.NumberConsecutively()
 	}
-	if err := numberState(b.Graph, b.stateful, p.stored); err != nil {
+	if err := p.numberState(b.Graph, b.stateful); err != nil {
 		return Pipeline{}, errOtherState(p.Name, err)
 	}
 	return b.Pipeline, nil

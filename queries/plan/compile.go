@@ -56,6 +56,7 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 		return nil, nil, problems
 	}
 	p.stored = n.StatefulNodes
+	p.keepIntegerSums()
 	return p, n.warnings(ctx, p, b), nil
 }
 

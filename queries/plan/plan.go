@@ -46,6 +46,10 @@ type Plan struct {
 	follows []string           // the sources whose cuts it follows, also through other queries
 	figures map[string]Figures // by the ids of the nodes, see Live; nil = none
 
+	keepsSums     bool                             // see KeepsIntegerSums
+	labelsSeen    LabelsSeen                       // see ConsiderLabels
+	upstreamPaths func(topic string) []codecs.Path // likewise; may be nil
+
 	query    *Query           // with types
 	zones    codecs.ZoneRules // see Zones
 	sinkRows codecs.RowFormat // writes the rows for the sink of the results; nil = they are JSON

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,6 +41,9 @@ func (c *catalog) readTable(s *topicSource) {
 	}
 	f := rowformat.Table(table, present)
 	id, _ := json.Marshal(table.Row.Stored()) // it has only numbers and strings
+	if s.spec.Table == nil && len(table.NewNames) > 0 {
+		f, id = rowformat.Changes(table, present), fmt.Appendf(id, " renamed %q", table.NewNames)
+	}
 	s.Format, s.FormatID, fields.Format = f, "table "+string(id), f
 	if fields.Zone == nil {
 		fields.Zone = time.UTC

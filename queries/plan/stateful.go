@@ -74,13 +74,14 @@ func (b *building) noteState(of step) {
 }
 
 // numberState gives the operators with state their numbers: those in the stored list, if the query has one.
-func numberState(g *dataflow.Graph, nodes, stored []StatefulNode) error {
-	numbers := g.StateNumbers()
+func (p *Plan) numberState(g *dataflow.Graph, nodes []StatefulNode) error {
+	numbers, stored := g.StateNumbers(), p.stored
 	if stored != nil && len(stored) != len(nodes) {
 		return fmt.Errorf("it has the state of %d operators, and the plan has %d", len(stored), len(nodes))
 	}
 	for i := range nodes {
-		if at := slices.IndexFunc(stored, nodes[i].fits); at >= 0 {
+		fits := func(other StatefulNode) bool { return p.fitsState(nodes[i], other) }
+		if at := slices.IndexFunc(stored, fits); at >= 0 {
 			numbers[i] = stored[at].Number
 		} else if stored != nil {
 			return fmt.Errorf("it has no state for step %q with the columns %q", nodes[i].ID, nodes[i].Columns)

@@ -3,7 +3,9 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"sync"
 
+	"leat/codecs"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/tablechange"
@@ -13,7 +15,7 @@ import (
 func (s *Source) Expects() tablechange.Expected {
 	return tablechange.Expected{
 		Table: s.described, ByPrimaryKey: s.byPrimaryKey, Paths: s.Paths, SinkDigits: s.sinkDigits,
-		ReaderDigits: s.readerDigits, SQL: s.sqlTable,
+		ReaderDigits: s.readerDigits, SQL: s.sqlTable, Stream: !s.Table,
 	}
 }
 
@@ -33,39 +35,100 @@ func (p *Plan) ConsiderReaders(digits func() int) {
 	}
 }
 
-// ChangeOfTables compares the tables that the query reads at cuts with their present descriptions.
-func (p *Plan) ChangeOfTables(present spec.SourceTables) (c tablechange.Change, _ error) {
-	for i := range p.Sources {
-		if s := &p.Sources[i]; s.Cuts && s.described != nil {
-			now, err := present.SourceTable(s.Topic)
-			if err != nil {
-				return c, err
-			}
-			c.Compare(s.Expects(), now)
-		}
-	}
-	return c, nil
+// LabelsSeen has, by the topic of a table, the spec.LabelChange.SchemaVersion of the last change of its enums before a
+// spec was written. It lacks the tables without such a change.
+type LabelsSeen map[string]uint64
+
+// ConsiderLabels says which labels of enums the strings of the query mean. upstream returns the fields of a table that
+// the queries which it reads depend on. It is only called after a label has changed.
+func (p *Plan) ConsiderLabels(seen LabelsSeen, upstream func(topic string) []codecs.Path) {
+	p.labelsSeen, p.upstreamPaths = seen, upstream
 }
 
-// WithPresentColumns returns SourceTables with the present columns of the tables whose whole rows the query reads at
-// cuts. A plan for the result has the state of this one, unless the effect of the change is Outdated.
-func (p *Plan) WithPresentColumns(present spec.SourceTables) (spec.PinnedTables, error) {
-	tables := slices.Clone(p.SourceTables())
-	for i := range tables {
-		t := &tables[i]
-		passes := func(s Source) bool { return s.Topic == t.Topic && s.Cuts && s.Expects().PassesRows() }
-		if !slices.ContainsFunc(p.Sources, passes) {
-			continue
+// Strings returns the string constants of the query.
+func (p *Plan) Strings() []string {
+	if bound := p.query.Statement; bound != nil {
+		return append(p.query.Strings(), bound.Strings...)
+	}
+	return p.query.Strings()
+}
+
+// PathsIn returns the fields of a topic that the query depends on, also through other queries if ConsiderLabels has
+// been called.
+func (p *Plan) PathsIn(topic string) (paths []codecs.Path) {
+	for i := range p.Sources {
+		if p.Sources[i].Topic == topic {
+			paths = append(paths, p.Sources[i].Paths...)
 		}
-		now, err := present.SourceTable(t.Topic)
+	}
+	if p.upstreamPaths != nil {
+		paths = append(paths, p.upstreamPaths(topic)...)
+	}
+	return paths
+}
+
+// TopicsToWatch returns the topics that may be those of tables whose changes concern the query, sorted. With
+// betweenCuts, it returns only those for which it is not enough to compare the columns at each cut.
+func (p *Plan) TopicsToWatch(betweenCuts bool) (topics []string) {
+	hasStrings := len(p.Strings()) > 0
+	for i := range p.Sources {
+		switch s := &p.Sources[i]; {
+		case s.described != nil && (hasStrings || !s.Cuts || !betweenCuts):
+			topics = append(topics, s.Topic)
+		case s.Writer != nil && hasStrings:
+			topics = append(topics, s.Writer.Topics...)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// PresentTables returns the descriptions that ChangeOfTables needs.
+func (p *Plan) PresentTables(present spec.SourceTables) (tables spec.PinnedTables, _ error) {
+	for _, topic := range p.TopicsToWatch(false) {
+		now, err := present.SourceTable(topic)
 		if err != nil {
 			return nil, err
 		}
 		if now != nil {
-			t.Row = now.Row
+			tables = append(tables, *now)
 		}
 	}
 	return tables, nil
+}
+
+// ChangeOfTables compares the tables of the query with their present descriptions. With betweenCuts, it leaves out the
+// columns and the keys of the tables that it reads at cuts.
+func (p *Plan) ChangeOfTables(present spec.PinnedTables, betweenCuts bool) (c tablechange.Change) {
+	constants := p.Strings()
+	for i := range present {
+		now := &present[i]
+		for k := range p.Sources {
+			if s := &p.Sources[k]; s.Topic == now.Topic && !(s.Cuts && betweenCuts) {
+				c.Compare(s.Expects(), now)
+			}
+		}
+		paths := sync.OnceValue(func() []codecs.Path { return p.PathsIn(now.Topic) })
+		c.CompareLabels(tablechange.LabelUse{Strings: constants, Since: p.labelsSeen[now.Topic], Paths: paths}, now)
+	}
+	return c
+}
+
+// AdoptedTables returns SourceTables for a query that continues with its state after a change, see tablechange.Adopted.
+func (p *Plan) AdoptedTables(present spec.PinnedTables) spec.PinnedTables {
+	tables := slices.Clone(p.SourceTables())
+	for i := range tables {
+		var readings []tablechange.Expected
+		for k := range p.Sources {
+			if s := &p.Sources[k]; s.Topic == tables[i].Topic && s.described != nil {
+				readings = append(readings, s.Expects())
+			}
+		}
+		if now, _ := present.SourceTable(tables[i].Topic); now != nil && readings != nil {
+			tables[i] = tablechange.Adopted(readings, now)
+		}
+	}
+	return tables
 }
 
 // LostKey describes a "key" in the spec that was the key of its table for an earlier plan, and does not tell the rows
@@ -83,38 +146,4 @@ func (p *Plan) LostKey(earlier *Plan) string {
 		}
 	}
 	return ""
-}
-
-// NoticeTables returns the warnings about the tables of a running query. A query that reads a table without cuts cannot
-// stop before a change, so it gets a warning about that.
-func (p *Plan) NoticeTables(present spec.SourceTables) (warnings spec.Warnings) {
-	var c tablechange.Change
-	for i := range p.Sources {
-		if s := &p.Sources[i]; s.described != nil && !s.Cuts {
-			now, _ := present.SourceTable(s.Topic) // after an error there is nothing to compare with
-			c.Compare(s.Expects(), now)
-		}
-	}
-	if c.Effect == tablechange.Outdated || c.Outgrown {
-		harm := "reads null for a missing column"
-		if c.Outgrown {
-			harm = "a sink may round or refuse values with more digits"
-		}
-		warnings = append(warnings, fmt.Sprintf(`%s, but the query still expects the table as it was, and %s: `+
-			`"leat query edit %s --rebuild" computes the results again, with or without a change of the spec`, c, harm, p.Name))
-	}
-	if text := p.MarkerWarning(); text != "" {
-		warnings = append(warnings, text)
-	}
-	return warnings
-}
-
-// IsOutdated reports whether a table has changed in a way that concerns the query, however it reads that table.
-func (p *Plan) IsOutdated(present spec.SourceTables) bool {
-	var c tablechange.Change
-	for i := range p.Sources {
-		now, _ := present.SourceTable(p.Sources[i].Topic) // after an error there is nothing to compare with
-		c.Compare(p.Sources[i].Expects(), now)
-	}
-	return c.Effect >= tablechange.Retyped
 }

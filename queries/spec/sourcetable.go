@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -14,12 +15,36 @@ type SourceTable struct {
 	Name  string   // as the database writes it
 	Key   []string // the names of its columns; empty if it has no key
 	Row   *codecs.Type
-	// NewNames has the present names of renamed columns by their former ones, for messages. It is not stored.
+	// NewNames has the present names of renamed columns by their former ones.
 	NewNames map[string]string
-	// Declared has the types of the columns as the database writes them, by their names. It is not stored either.
+	// Declared has the types of the columns as the database writes them, by their names. It is not stored.
 	Declared map[string]string
 	// SchemaVersion is the bus.TopicCut.SchemaVersion of the cuts that have these columns. It is not stored either.
 	SchemaVersion uint64
+	// LabelChanges has the changes of the enums in the columns, oldest first. It is not stored either.
+	LabelChanges []LabelChange
+}
+
+// LabelChange is the type of the same name in package store of sources.
+type LabelChange struct {
+	Column, From, To string
+	Removed          bool
+	SchemaVersion    uint64
+}
+
+// OtherNames returns the names that a column has had besides the given one, sorted. That may be a former name too.
+func (t *SourceTable) OtherNames(column string) (names []string) {
+	present := cmp.Or(t.NewNames[column], column)
+	if present != column {
+		names = append(names, present)
+	}
+	for former, name := range t.NewNames {
+		if name == present && former != column {
+			names = append(names, former)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // storedTable is the stored form of a SourceTable.
@@ -29,12 +54,15 @@ type storedTable struct {
 	Key   []string          `json:"key"`
 	Row   codecs.StoredType `json:"row"`
 	// Widths has the codecs.Type.Width of the columns that have one, by their names.
-	Widths map[string]int `json:"padded,omitempty"`
+	Widths   map[string]int    `json:"padded,omitempty"`
+	NewNames map[string]string `json:"new_names,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (t SourceTable) MarshalJSON() ([]byte, error) {
-	stored := storedTable{Topic: t.Topic, Name: t.Name, Key: t.Key, Row: t.Row.Stored(), Widths: map[string]int{}}
+	stored := storedTable{
+		Topic: t.Topic, Name: t.Name, Key: t.Key, Row: t.Row.Stored(), Widths: map[string]int{}, NewNames: t.NewNames,
+	}
 	for _, f := range t.Row.Fields {
 		if f.Type.Width > 0 {
 			stored.Widths[f.Name] = f.Type.Width
@@ -49,7 +77,9 @@ func (t *SourceTable) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &stored); err != nil {
 		return err
 	}
-	*t = SourceTable{Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.Row.Type()}
+	*t = SourceTable{
+		Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.Row.Type(), NewNames: stored.NewNames,
+	}
 	for i, f := range t.Row.Fields {
 		if width := stored.Widths[f.Name]; width > 0 {
 			padded := *f.Type // columns may share their type

@@ -38,6 +38,9 @@ func (l *level) anyExpr(n *ast.Node) *scalar.Expr {
 	case *ast.Node_ColumnRef:
 		return l.column(node.ColumnRef).value
 	case *ast.Node_AConst:
+		if text := node.AConst.GetSval(); text != nil && !l.Once {
+			l.bound.Strings = append(l.bound.Strings, text.Sval)
+		}
 		return literal(node.AConst)
 	case *ast.Node_ParamRef:
 		return l.parameter(int(node.ParamRef.Number), place(node.ParamRef.Location))

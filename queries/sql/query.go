@@ -74,6 +74,8 @@ type Query struct {
 	Uses       []Use    // the tables that are read
 	Namespaces []string // those in which keys are looked up
 	Warnings   []string
+	// Strings has the quoted literals, including those of the views that are read. It is not set with Options.Once.
+	Strings []string
 
 	Subscription *Subscription // nil unless the statement reads subscribe()
 	Sets         []Setting     // the calls of set_config(), which the caller has to apply

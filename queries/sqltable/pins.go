@@ -186,6 +186,30 @@ func (p *Pins) WithWriter(w *spec.Writer) *Pins {
 	return next
 }
 
+// Widened returns the pins of a query that keeps its state although columns of sources have other types now. present
+// has the same tables with those types. The query gets no new columns, so that SELECT * keeps its meaning.
+func (p *Pins) Widened(present *Pins) *Pins {
+	next := *p
+	next.Tables = maps.Clone(p.Tables)
+	for name, d := range p.Tables {
+		now := present.Tables[name]
+		if now == nil || d.Kind != Source && d.Kind != Stage {
+			continue
+		}
+		wider := *d
+		wider.Columns = slices.Clone(d.Columns)
+		for i := range wider.Columns {
+			c := &wider.Columns[i]
+			if at := now.index(c.Name); at >= 0 {
+				c.Type, _ = c.Type.Widened(now.Columns[at].Type)
+				c.Cells = now.Columns[at].Cells
+			}
+		}
+		next.Tables[name] = &wider
+	}
+	return &next
+}
+
 // ReadAlike reports whether two versions of a query read the same tables in the same way, apart from their columns.
 func (p *Pins) ReadAlike(other *Pins) bool {
 	sameOption := func(a, b json.RawMessage) bool { return bytes.Equal(a, b) }

@@ -2,6 +2,7 @@
 package tablechange
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,18 +21,23 @@ type Effect uint8
 const (
 	Unaffected Effect = iota
 	Reshaped          // whole rows, which the query only passes on, have gained or lost a column
+	Widened           // a column has further values, or a stream has it under another name
 	Retyped           // a column that the query only passes on has another type
-	Outdated          // the key has changed, or a column that the query names is missing or has another type
+	Converted         // a column that the query names has another type
+	Outdated          // the key has changed, or a column that the query names is missing
+	Relabeled         // a value of an enum no longer has the label by which the query names it
 )
 
 // Change is the difference between the tables that a query was planned for and the present ones, as far as it concerns
 // the query.
 type Change struct {
 	Effect Effect
-	// Retypes means that a column has another type, and Converts that this is not just a wider one.
+	// Retypes means that a column has another type for sinks and readers, and Converts that this is not just a wider one.
 	Retypes, Converts bool
-	Outgrown          bool     // a decimal has more digits than a sink stores
-	details           []string // of the changes with the greatest effect
+	// Rewrites means that rows which have been processed might give other results now, for example with more decimal
+	// places, or without an overflow.
+	Rewrites bool
+	details  []string // of the changes with the greatest effect
 }
 
 // maxDetails limits the changes that a message lists.
@@ -57,6 +63,7 @@ func (c *Change) add(e Effect, format string, args ...any) {
 // Expected is what a query expects of a table that it reads.
 type Expected struct {
 	Table        *spec.SourceTable // as it was when the query was planned; nil if the topic is not that of a source
+	Stream       bool              // the query reads all records, and not only the present rows
 	ByPrimaryKey bool              // the query tells rows apart by Table.Key
 	Paths        []codecs.Path     // the fields that it reads; an empty path is the whole row
 	// SQL has the types with which a statement reads the table; nil if a spec reads it.
@@ -72,7 +79,16 @@ func (s Expected) PassesRows() bool {
 	return slices.ContainsFunc(s.Paths, func(p codecs.Path) bool { return len(p.Steps()) == 0 })
 }
 
-// Compare adds the changes of one table. now is its present description, and may be nil.
+// presentName returns the name by which the present description has a column of Table. Only a stream follows a column
+// that has been renamed.
+func (s Expected) presentName(column string, now *spec.SourceTable) string {
+	if s.Stream {
+		return cmp.Or(now.NewNames[column], column)
+	}
+	return column
+}
+
+// Compare adds the changes of the columns and the key of one table. now is its present description, and may be nil.
 func (c *Change) Compare(s Expected, now *spec.SourceTable) {
 	if s.Table == nil || now == nil {
 		return
@@ -80,44 +96,71 @@ func (c *Change) Compare(s Expected, now *spec.SourceTable) {
 	if s.ByPrimaryKey && !slices.Equal(s.Table.Key, now.Key) {
 		c.add(Outdated, "the key of table %s has changed from %s to %s", now.Name, KeyText(s.Table), KeyText(now))
 	}
+	now = withFormerNames(now, s.Table)
 	was, is := columnTypes(s.Table), columnTypes(now)
-	for _, path := range s.Paths {
-		if steps := path.Steps(); len(steps) > 0 {
-			c.compareColumn(s, now, steps[0].Member, was, is, true)
-		}
-	}
+	var sqlNow *sqltable.Definition
 	if s.SQL != nil && now.Declared != nil {
-		c.compareSQLTypes(s, now)
+		sqlNow = sqltable.OfSource(now)
+	}
+	for _, path := range s.Paths {
+		if len(path.Steps()) == 0 {
+			continue
+		}
+		name := path.Steps()[0].Member
+		present := s.presentName(name, now)
+		if s.Stream && is[present] != nil {
+			c.compareNames(s.Table, now, name)
+		}
+		c.compareColumn(s, now, name, was[name], is[present], true)
+		if sqlNow != nil && was[name] != nil && is[present] != nil && extends(was[name], is[present]) {
+			c.compareSQLTypes(now, s.SQL.ColumnAt(path), sqlNow.ColumnAt(codecs.MemberPath(present)))
+		}
 	}
 	if !s.PassesRows() {
 		return
 	}
 	for _, name := range slices.Concat(rowformat.ColumnNames(s.Table.Row), rowformat.ColumnNames(now.Row)) {
-		c.compareColumn(s, now, name, was, is, false)
+		c.compareColumn(s, now, name, was[name], is[name], false)
 	}
 }
 
-// compareSQLTypes adds the changes that matter only to SQL, such as that from integer to bigint.
-func (c *Change) compareSQLTypes(s Expected, now *spec.SourceTable) {
-	present, was, is := sqltable.OfSource(now), columnTypes(s.Table), columnTypes(now)
-	for _, path := range s.Paths {
-		before, after := s.SQL.ColumnAt(path), present.ColumnAt(path)
-		if before != nil && after != nil && before.Type != after.Type && alike(was[before.Name], is[before.Name]) {
-			c.add(Outdated, "column %s of table %s has changed from %s to %s", columnText(before.Name), now.Name, before.Type,
-				after.Type)
-		}
+// compareNames adds a change if the records of a stream may have a column under a name that the query does not know.
+func (c *Change) compareNames(pinned, now *spec.SourceTable, name string) {
+	followed := pinned.NewNames[name]
+	switch other := cmp.Or(now.NewNames[followed], followed); {
+	case followed != "" && now.NewNames[name] == "" && other != name && rowformat.Column(now.Row, other) != nil:
+		c.add(Outdated, "%s, and another column has its name now", RenamedText(pinned, name))
+	case followed == now.NewNames[name] && slices.Equal(pinned.OtherNames(name), now.OtherNames(name)):
+	case now.NewNames[name] != "":
+		c.add(Widened, "%s", RenamedText(now, name))
+	default:
+		c.add(Widened, "column %s of table %s has had another name", columnText(name), now.Name)
 	}
 }
 
-// compareColumn adds the change of one column. named means that the query does more than pass it on in whole rows.
-func (c *Change) compareColumn(
-	s Expected, now *spec.SourceTable, name string, was, is map[string]*codecs.Type, named bool,
-) {
+// compareSQLTypes adds a change that may matter only to SQL, such as that from integer to bigint.
+func (c *Change) compareSQLTypes(now *spec.SourceTable, before, after *sqltable.Column) {
+	if before == nil || after == nil {
+		return
+	}
+	effect := Converted
+	if wider, ok := before.Type.Widened(after.Type); ok && wider == before.Type {
+		return
+	} else if ok {
+		effect = Widened
+	}
+	c.Rewrites = c.Rewrites || effect == Converted || !before.Type.WritesAlike(after.Type)
+	c.addType(effect, now, before.Name, before.Type.String(), after.Type.String())
+}
+
+// compareColumn adds the change of one column. before or after is nil if the table lacks it. named means that the query
+// does more than pass it on in whole rows.
+func (c *Change) compareColumn(s Expected, now *spec.SourceTable, name string, before, after *codecs.Type, named bool) {
 	missing, retyped := Reshaped, Retyped
 	if named {
-		missing, retyped = Outdated, Outdated
+		missing, retyped = Outdated, Converted
 	}
-	switch before, after := was[name], is[name]; {
+	switch {
 	case before == nil && after != nil:
 		c.add(Reshaped, "table %s has the new column %s", now.Name, columnText(name))
 	case before == nil:
@@ -126,11 +169,18 @@ func (c *Change) compareColumn(
 	case after == nil:
 		c.add(missing, "table %s no longer has the column %s", now.Name, columnText(name))
 	case !alike(before, after) || s.outgrowsSink(before, after):
-		c.Outgrown = c.Outgrown || alike(before, after)
-		c.Retypes, c.Converts = true, c.Converts || !widens(before, after)
-		c.add(retyped, "column %s of table %s has changed from %s to %s", columnText(name), now.Name, typeName(before),
-			typeName(after))
+		c.Retypes, c.Converts, c.Rewrites = true, c.Converts || !widens(before, after), c.Rewrites || named
+		if named && gainsFraction(before, after) {
+			retyped = Widened
+		}
+		c.addType(retyped, now, name, typeName(before), typeName(after))
+	case s.SQL == nil && withDigitsOfBoth(before, after) != before: // readers in SQL would round to the former digits
+		c.addType(Widened, now, name, typeName(before), typeName(after))
 	}
+}
+
+func (c *Change) addType(e Effect, t *spec.SourceTable, column, from, to string) {
+	c.add(e, "column %s of table %s has changed from %s to %s", columnText(column), t.Name, from, to)
 }
 
 // RenamedText says which name a column has now. former is a key of t.NewNames.

@@ -2,6 +2,7 @@ package tablechange
 
 import (
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/codecs/temporal"
@@ -15,6 +16,43 @@ func alike(a, b *codecs.Type) bool {
 	}
 	decimal := codecs.Kinds(codecs.Decimal)
 	return a.Kinds.Values() == decimal && b.Kinds.Values() == decimal || typeName(a) == typeName(b)
+}
+
+// RowsAlike reports whether two types of rows have the same columns, apart from the digits of decimals.
+func RowsAlike(a, b *codecs.Type) bool {
+	return slices.EqualFunc(a.Fields, b.Fields, func(a, b codecs.TypeField) bool {
+		return a.Name == b.Name && alike(a.Type, b.Type)
+	})
+}
+
+// gainsFraction reports whether integers have become decimals.
+func gainsFraction(from, to *codecs.Type) bool {
+	if from.Items != nil && to.Items != nil {
+		return gainsFraction(from.Items, to.Items)
+	}
+	return from.Kinds.Values() == codecs.Kinds(codecs.Int) && to.Kinds.Values() == codecs.Kinds(codecs.Decimal)
+}
+
+// extends reports whether specs can compute with the values of one type as if they had the other.
+func extends(from, to *codecs.Type) bool { return alike(from, to) || gainsFraction(from, to) }
+
+// withDigitsOfBoth returns a type with enough digits for the decimals of two types that are alike. It returns from
+// itself if that has enough.
+func withDigitsOfBoth(from, to *codecs.Type) *codecs.Type {
+	both := *from
+	switch {
+	case from.Items != nil:
+		both.Items = withDigitsOfBoth(from.Items, to.Items)
+	case from.Precision > 0 && to.Precision > 0:
+		both.Scale = max(from.Scale, to.Scale)
+		both.Precision = max(from.Precision-from.Scale, to.Precision-to.Scale) + both.Scale
+	default:
+		both.Precision, both.Scale = 0, 0
+	}
+	if both.Items == from.Items && both.Precision == from.Precision && both.Scale == from.Scale {
+		return from
+	}
+	return &both
 }
 
 // outgrowsSink is outgrows for the sinks of the query and of its readers.

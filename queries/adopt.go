@@ -1,0 +1,73 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+	"leat/queries/tablechange"
+)
+
+// errOtherState refuses to adopt a change.
+var errOtherState = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
+
+// adoptTables lets the newest version of a query and its readers continue with their state after a change of its
+// tables. old is its plan. If they cannot, the error is one for which isRefusal holds.
+func (m *Manager) adoptTables(
+	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
+) error {
+	v := newest(q)
+	next := v.Version
+	next.Tables = old.AdoptedTables(present)
+	if v.SQL != nil {
+		names := m.config.names(ctx, v.Formats, v.SchemasOf)
+		names.Tables, names.Dialect, names.Keys, names.Others = next.Tables, v.Dialect(), v.KeyRule(), v.Reads
+		names.SQLTables = v.SQL.Renewed(m.tables.Resolver(ctx, names))
+		parsed, problems := names.Parse(v.Spec)
+		if len(problems) > 0 {
+			return problems.Fault()
+		}
+		next.SQL = v.SQL.Widened(parsed.SQLPins())
+	}
+	p, err := m.catalogue.Compile(ctx, q.WithVersion(next, v.Role))
+	if err != nil {
+		return err
+	}
+	if !m.continuesWidened(ctx, p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
+		return errOtherState
+	}
+	return m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := m.catalogue.Find(q.Name)
+		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
+			return true, nil
+		}
+		e := now.Entry
+		if e.Resumes++; v.Role == catalogue.Building {
+			e.Rebuild = &next
+		} else {
+			e.Version = next
+		}
+		if err := m.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
+			return true, err
+		}
+		return false, catalogue.Put(t, e)
+	})
+}
+
+// continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
+func (m *Manager) continuesWidened(ctx context.Context, p, old *plan.Plan) bool {
+	return p.ContinuesWidened(old) && !(p.KeepsIntegerSums() && m.config.beside05(ctx))
+}
+
+// whyNotAdopted returns the reason in a refusal of adoptTables.
+func whyNotAdopted(refusal error) string {
+	f := fault.As(refusal)
+	if readers, _ := f.Detail["readers"].([]string); len(readers) > 0 {
+		return fmt.Sprintf("query %q, which depends on its results, does not fit the change", readers[0])
+	}
+	return f.Message
+}

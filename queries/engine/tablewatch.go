@@ -1,0 +1,169 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/plan"
+	tablestore "leat/queries/source/store"
+	"leat/queries/spec"
+)
+
+// Cuts do not protect a job from all changes of a table. It may read the records as a stream, which has no cuts, and it
+// may name a label of an enum that reaches it through another query.
+//
+// A source stores the description of a table before the first record that needs it, or together with that. So the job
+// reads without a check, and compares the descriptions before it ends an epoch. If they do not fit the plan, it gives
+// up the epoch, and waits until the query gets another plan or the change is undone.
+//
+// A label may be renamed and get its name back while the job reads the records in between. So every change of a label
+// ends the job. The next one begins at a newer cut, and waits until the queries that it reads have passed the change.
+
+// ErrTablesChanged ends a job that has given up an epoch. The next job can begin at once.
+var ErrTablesChanged error = fault.New(fault.Unavailable, "not_ready", "a table of the query has changed")
+
+// tableCheck is the time between two comparisons while a job waits.
+const tableCheck = 250 * time.Millisecond
+
+// tableWatch compares a plan with the descriptions of its tables. The zero value has no tables.
+type tableWatch struct {
+	plan   *plan.Plan
+	topics Topics
+	docs   Documents
+	tables []watchedTable
+	change string // the result of the last comparison, see CutWait.Change
+	// fitted means that a comparison has found no change, and that the writers had the present labels then.
+	fitted bool
+}
+
+type watchedTable struct {
+	topic          bus.Topic
+	shard, version uint64 // of the document
+	stored         tablestore.Table
+	present        *spec.SourceTable // nil if the table has no columns yet
+}
+
+func newTableWatch(p *plan.Plan, topics Topics, docs Documents) tableWatch {
+	w := tableWatch{plan: p, topics: topics, docs: docs}
+	for _, name := range p.TopicsToWatch(true) {
+		if topic, ok := topics.Topic(name); ok && topic.Owned {
+			w.tables = append(w.tables, watchedTable{topic: topic})
+		}
+	}
+	return w
+}
+
+// check returns ErrTablesChanged if a table does not fit the plan. Like cuts.describe, it compares such a table each
+// time.
+func (w *tableWatch) check() error {
+	compare, relabeled := !w.fitted || w.change != "", false
+	for i := range w.tables {
+		t := &w.tables[i]
+		labelChanges := len(t.stored.LabelChanges)
+		newer, err := w.load(t)
+		if err != nil {
+			return fmt.Errorf("read the columns of the table of %s: %w", t.topic.Name, err)
+		}
+		compare, relabeled = compare || newer, relabeled || len(t.stored.LabelChanges) > labelChanges
+	}
+	if !compare || w.tables == nil {
+		return nil
+	}
+	var present spec.PinnedTables
+	for _, t := range w.tables {
+		if t.present != nil {
+			present = append(present, *t.present)
+		}
+	}
+	w.change = w.plan.ChangeOfTables(present, true).String()
+	if w.change == "" && !w.fitted {
+		var err error
+		if w.change, err = w.laggingWriter(); err != nil {
+			return err
+		}
+		w.fitted, relabeled = w.change == "", false
+	}
+	if w.change != "" || relabeled && len(w.plan.Strings()) > 0 {
+		return ErrTablesChanged
+	}
+	return nil
+}
+
+// laggingWriter describes a query that the job reads, and whose results may still have former labels. It returns "" if
+// there is none.
+func (w *tableWatch) laggingWriter() (string, error) {
+	for _, t := range w.tables {
+		if !leftForLabels(&t.stored) {
+			continue
+		}
+		for _, writer := range w.plan.Reads() {
+			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) { // or its clock may be another's
+				continue
+			}
+			results, err := w.topics.Partition(writer.Topic(), 0)
+			if err != nil {
+				return "", fmt.Errorf("look at the results of query %q: %w", writer.Name, err)
+			}
+			saved, _, err := LoadCheckpoint(w.docs, results.Shard, writer.ID)
+			if err != nil {
+				return "", err
+			}
+			if !saved.Completed && saved.WholeMs != 0 && saved.WholeMs <= t.stored.LeftMs {
+				return fmt.Sprintf("query %q does not have the present labels of table %s yet", writer.Name, t.stored.Name), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// leftForLabels reports whether the labels of a table may have changed since it last left the cut, and it has rows to
+// copy. Only then its readers are sure to commit a round after Table.LeftMs.
+func leftForLabels(t *tablestore.Table) bool {
+	changed := t.LastStateFits != nil && !*t.LastStateFits
+	return t.LabelChanges != nil && changed && (t.State != tablestore.Following || t.Copied > 0)
+}
+
+// load updates a description, and reports whether its document has changed.
+func (w *tableWatch) load(t *watchedTable) (newer bool, err error) {
+	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID { // the query that reads it fails
+		return false, nil
+	}
+	p, err := w.topics.Partition(t.topic.Name, 0)
+	if err != nil {
+		return false, err
+	}
+	doc, err := w.docs.Doc(p.Shard, tablestore.TableKey(t.topic.Source(), t.topic.ID))
+	if err != nil || doc.Version == 0 || doc.Version == t.version && p.Shard == t.shard {
+		return false, err
+	}
+	stored, err := bus.DecodeDoc[tablestore.Table](doc)
+	if err != nil {
+		return false, err
+	}
+	t.shard, t.version, t.stored, t.present = p.Shard, doc.Version, stored, DescribeTable(t.topic.Name, &stored)
+	return true, nil
+}
+
+// awaitTables is called with the result of a run, which has released its state. If a change of a table is the cause, it
+// returns only when ctx ends or the tables fit again.
+func (j *Job) awaitTables(ctx context.Context, cause error) error {
+	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
+		return cause
+	}
+	for ctx.Err() == nil && errors.Is(j.watch.check(), ErrTablesChanged) && j.watch.change != "" {
+		cause = ErrTablesChanged
+		if j.reports != nil {
+			j.reports(Activity{Phase: Resting, Settled: j.settled.last, Cut: CutWait{Change: j.watch.change}})
+		}
+		select {
+		case <-ctx.Done():
+		case <-j.clock.After(tableCheck):
+		}
+	}
+	return cause
+}
