@@ -62,6 +62,7 @@ type migrating struct {
 
 	paused        []string // the paths of the source and the queries that are paused
 	migrations    int
+	probes        int // see checkAsOf
 	kinds, faults map[string]int
 	recent        []string // the last events, for a failure
 }
@@ -82,9 +83,18 @@ func followShop(t *testing.T, r *rand.Rand) *migrating {
 	w.commit(t, shopTables)
 	w.create(t, "/sources", `{"name":"shop","postgres":"shop",
 		"tables":["clock","customers","orders","sales","history",{"table":"visits","insert_only":true}]}`)
+	patiently(t, "SQL knows the columns of all tables", func() error {
+		const all = "EXPLAIN SELECT 1 FROM shop.clock, shop.customers, shop.orders, shop.sales, shop.history"
+		if a := w.client.call(t.Context(), http.MethodPost, "/sql", nil, all); a.status != http.StatusOK {
+			return fmt.Errorf("status %d, %v: %s", a.status, a.err, a.body)
+		}
+		return nil
+	})
+	w.client.must(t, http.MethodPost, "/sql", nil, shopDeclarations)
 	for _, q := range w.queries {
 		w.create(t, "/queries", fmt.Sprintf(`{"name":%q,%s}`, q.name, q.spec))
 	}
+	w.create(t, "/queries", asOfSpec)
 	w.catchUp(t)
 	var watcher sync.WaitGroup
 	c, s := dial(t, w.urls[0]), connect()
@@ -224,6 +234,7 @@ func (w *migrating) catchUp(t *testing.T) {
 	for _, q := range w.queries {
 		w.await(t, q)
 	}
+	w.checkAsOf(t)
 	w.note("all have caught up")
 }
 

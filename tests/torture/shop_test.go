@@ -47,7 +47,8 @@ type migration struct {
 
 func newShop(r *rand.Rand) *shop {
 	return &shop{
-		r: r, names: map[string]string{"customers": "customers", "amount": "amount"}, days: []int{0},
+		r: r, names: map[string]string{"customers": "customers", "amount": "amount", "city": "city"},
+		days:       []int{0},
 		unfinished: map[string]func() migration{},
 	}
 }
@@ -72,7 +73,7 @@ func (s *shop) write() string {
 	id, n, day := s.r.IntN(20), s.r.IntN(100), s.days[s.r.IntN(len(s.days))]
 	tier := fmt.Sprintf("(enum_range(NULL::tier))[cardinality(enum_range(NULL::tier)) - %d]", n%2)
 	all := []string{
-		fmt.Sprintf(`INSERT INTO {customers} (id, name, city, tier) VALUES (%d, 'name%d', 'city%[1]d', %[3]s)
+		fmt.Sprintf(`INSERT INTO {customers} (id, name, {city}, tier) VALUES (%d, 'name%d', 'city%[1]d', %[3]s)
 			ON CONFLICT DO NOTHING; INSERT INTO orders (id, customer, {amount}, fee)
 			SELECT coalesce(max(id), 0) + 1, %[1]d, %[2]d, 2 FROM orders`, id, n, tier),
 		fmt.Sprintf(`UPDATE {customers} SET tier = %s WHERE id = %d`, tier, id),
@@ -152,7 +153,8 @@ func (s *shop) migrateColumns() migration {
 	i := slices.Index(s.extras, column)
 	switch n := s.r.IntN(5); {
 	case n == 0:
-		return alter("widen a column", fmt.Sprintf("ALTER name TYPE varchar(%d)", 100+s.serial))
+		return alter("widen a column", fmt.Sprintf(`ALTER name TYPE varchar(%d);
+			UPDATE customers SET name = rpad(name, %[1]d, 'x') WHERE id %% 5 = 0`, 100+s.serial))
 	case i >= 0 && n == 1:
 		return alter("drop a column and add it again", drop+", "+add)
 	case i >= 0 && n == 2:
@@ -170,11 +172,17 @@ func (s *shop) migrateColumns() migration {
 }
 
 func (s *shop) migrateCustomers() migration {
-	switch s.r.IntN(10) {
+	const swapLabels = `DO $$ DECLARE other text := (enum_range(NULL::tier))[2]; BEGIN
+		ALTER TYPE tier RENAME VALUE 'basic' TO 'swapped';
+		EXECUTE format('ALTER TYPE tier RENAME VALUE %L TO %L', other, 'basic');
+		EXECUTE format('ALTER TYPE tier RENAME VALUE ''swapped'' TO %L', other); END $$`
+	switch s.r.IntN(13) {
 	case 0:
 		return migration{name: "swap the names of two columns", sql: swapColumns("customers", "name", "city")}
 	case 1:
-		return migration{name: "rewrite a column", sql: `ALTER TABLE customers ALTER name TYPE varchar(100) USING reverse(name)`}
+		return migration{
+			name: "rewrite a column", sql: `ALTER TABLE customers ALTER name TYPE varchar(100) USING left(reverse(name), 100)`,
+		}
 	case 2, 3:
 		return migration{name: "swap a table", sql: `CREATE TABLE fresh (LIKE customers INCLUDING ALL);
 			INSERT INTO fresh TABLE customers; UPDATE fresh SET city = reverse(city);
@@ -189,6 +197,14 @@ func (s *shop) migrateCustomers() migration {
 	case 7:
 		return s.inTwo("customers", "change the replica identity",
 			"ALTER TABLE customers REPLICA IDENTITY FULL", "ALTER TABLE customers REPLICA IDENTITY DEFAULT")
+	case 8:
+		return s.inTwo("customers", "rename a value that queries name",
+			"ALTER TYPE tier RENAME VALUE 'basic' TO 'plain'", "ALTER TYPE tier RENAME VALUE 'plain' TO 'basic'")
+	case 9:
+		return s.inTwo("customers", "swap two values of an enum", swapLabels,
+			strings.Replace(swapLabels, "(enum_range(NULL::tier))[2]", "enum_first(NULL::tier)", 1))
+	case 10:
+		return s.rename("customers", "rename a column", "ALTER TABLE customers RENAME %s TO %s", "city", "town")
 	}
 	return s.maintain("customers")
 }

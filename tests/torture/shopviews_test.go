@@ -42,7 +42,7 @@ func shopQueries() []*shopQuery {
 	}
 	orders := withClock("orders", "customer", "amount")
 	orders.sql = strings.Replace(orders.sql, "sum(amount)", "sum({amount})", 1)
-	return []*shopQuery{
+	return append([]*shopQuery{
 		{name: "clock", spec: `"source":` + table("clock"), sql: `TABLE clock`},
 		{name: "customers", spec: `"source":` + table("customers"), sql: `TABLE {customers}`},
 		{name: "history", spec: `"source":` + table("history"), sql: `TABLE history`},
@@ -51,7 +51,7 @@ func shopQueries() []*shopQuery {
 			spec: fmt.Sprintf(`"join":{"on":[["0 + 1","id"]],"left":%s,"right":%s},
 				"select":{"id":"left.id","name":"left.name","city":"left.city","tier":"left.tier","step":"right.step"},
 				"sink":{"postgres":"shop","table":"names","key":"id"}`, table("customers"), table("clock")),
-			sql: `SELECT c.id, name, city, tier, step FROM {customers} c, clock`,
+			sql: `SELECT c.id, name, {city} AS city, tier, step FROM {customers} c, clock`,
 		},
 		{
 			name: "tiers", hasSink: true,
@@ -63,7 +63,7 @@ func shopQueries() []*shopQuery {
 		},
 		orders, withClock("sales", "day", "amount"), withClock("history", "kind", "amount"),
 		withClock("visits", "page", "page"),
-	}
+	}, shopSQLViews()...)
 }
 
 // asJSON returns SQL for the rows of a statement as one JSON array.
