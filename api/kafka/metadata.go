@@ -74,18 +74,15 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 // topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
 func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.MetadataResponseTopic {
 	const firstWithIDs = 10
-	announce, known := func(bus.Topic) topicID { return topicID{} }, true
+	announce := noID
 	if r.version >= firstWithIDs {
-		announce, known = r.server.ids.announcer(ctx)
+		announce = r.server.ids.announcer(ctx)
 	}
 	leaders := r.server.brokers.leaders()
 	replicas := r.server.brokers.replicas(leaders)
 	return func(t bus.Topic) kmsg.MetadataResponseTopic {
 		out := r.describeTopic(t, leaders, replicas)
 		out.TopicID = announce(t)
-		if !known { // clients ask again
-			out.ErrorCode, out.Partitions = kerr.LeaderNotAvailable.Code, nil
-		}
 		return out
 	}
 }

@@ -15,20 +15,25 @@ import (
 // topicID is the UUID of a topic (KIP-516). The zero value means that there is none.
 //
 // It is computed from replicated data, so it is not stored, and the computation must never change. The last eight bytes
-// are the number of the topic, which a cluster never reuses. The first eight are a hash that tells the topic from those
-// with the same number in other clusters. That includes a cluster that is restored from a backup, where the same
-// offsets may come to hold other records.
+// are the number of the topic, which a cluster never reuses. The first eight are a hash of its name and creation time.
+// They tell it from a topic with the same number in another cluster, or in a cluster that was restored from a backup.
+//
+// The hash leaves out the ID of the cluster, which changes in a restore. Some producers, such as that of franz-go, fail
+// for good when the ID of their topic changes.
 type topicID = [16]byte
 
-// idOf returns the ID of a topic in the cluster with the given public ID.
-func idOf(cluster string, t bus.Topic) (id topicID) {
-	binary.BigEndian.PutUint64(id[:8], uint64(t.CreatedMs)) // all clusters from before release 0.5 have one public ID
+// idOf returns the ID of a topic.
+func idOf(t bus.Topic) (id topicID) {
+	binary.BigEndian.PutUint64(id[:8], uint64(t.CreatedMs))
 	binary.BigEndian.PutUint64(id[8:], t.ID)
-	sum := sha256.Sum256(append(id[:], cluster...))
+	sum := sha256.Sum256(append(id[:], t.Name...))
 	copy(id[:8], sum[:])
 	id[0] &= 0x7f // in base64 the ID must not begin with a hyphen, which tools would take for an option
 	return id
 }
+
+// noID is the ID of every topic for clients that are not told IDs.
+func noID(bus.Topic) topicID { return topicID{} }
 
 // upgradeTimeout limits the wait for the cluster to record that all of its nodes have topic IDs.
 const upgradeTimeout = time.Second
@@ -39,17 +44,15 @@ type topicIDs struct {
 	upgraded atomic.Bool // all nodes have topic IDs
 }
 
-// announcer returns the function that gives the ID that clients are told for a topic. known is false while a starting
-// node cannot compute IDs yet.
+// announcer returns the function that gives the ID that clients are told for a topic.
 //
 // All IDs are zero as long as the cluster may have a node of release 0.5, which answers with zero. A client that has
 // seen an ID would ignore the metadata from such a node.
-func (ids *topicIDs) announcer(ctx context.Context) (announce func(bus.Topic) topicID, known bool) {
-	cluster, known := ids.node.PublicID()
-	if !known || !ids.isUpgraded(ctx) {
-		return func(bus.Topic) topicID { return topicID{} }, known
+func (ids *topicIDs) announcer(ctx context.Context) func(bus.Topic) topicID {
+	if !ids.isUpgraded(ctx) {
+		return noID
 	}
-	return func(t bus.Topic) topicID { return idOf(cluster, t) }, true
+	return idOf
 }
 
 func (ids *topicIDs) isUpgraded(ctx context.Context) bool {
@@ -66,9 +69,8 @@ func (ids *topicIDs) isUpgraded(ctx context.Context) bool {
 
 // find returns the topic with an ID, if this node knows it.
 func (ids *topicIDs) find(id topicID) (bus.Topic, bool) {
-	cluster, known := ids.node.PublicID()
 	t, found := ids.node.TopicByID(binary.BigEndian.Uint64(id[8:]))
-	return t, known && found && !t.Internal && idOf(cluster, t) == id
+	return t, found && !t.Internal && idOf(t) == id
 }
 
 func errNoTopicID() error { return refuse(kerr.UnknownTopicID.Code, "There is no topic with this ID") }

@@ -31,15 +31,15 @@ func topicOutcome(code int16, name *string, id topicID) string {
 // TestTopicIDsAreStable pins the computation, because clients fail if an upgrade changes the ID of a topic.
 func TestTopicIDsAreStable(t *testing.T) {
 	t.Parallel()
-	topic := bus.Topic{ID: 7, CreatedMs: 1_700_000_000_000}
-	id := idOf("leat", topic)
-	if got := hex.EncodeToString(id[:]); got != "77154be709056b8a0000000000000007" {
+	topic := bus.Topic{ID: 7, Name: "orders", CreatedMs: 1_700_000_000_000}
+	id := idOf(topic)
+	if got := hex.EncodeToString(id[:]); got != "19dcf190f49275950000000000000007" {
 		t.Errorf("the ID is %s", got)
 	}
 	for what, other := range map[string]topicID{
-		"a restored cluster":              idOf("MkU3OEVBNTcwNTJENDM2Qk", topic),
-		"another cluster from before 0.5": idOf("leat", bus.Topic{ID: 7, CreatedMs: topic.CreatedMs + 1}),
-		"another topic":                   idOf("leat", bus.Topic{ID: 8, CreatedMs: topic.CreatedMs}),
+		"a later topic":  idOf(bus.Topic{ID: 7, Name: "orders", CreatedMs: topic.CreatedMs + 1}),
+		"another name":   idOf(bus.Topic{ID: 7, Name: "refunds", CreatedMs: topic.CreatedMs}),
+		"another number": idOf(bus.Topic{ID: 8, Name: "orders", CreatedMs: topic.CreatedMs}),
 	} {
 		if other == id {
 			t.Errorf("%s has the same ID", what)
