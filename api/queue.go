@@ -12,6 +12,7 @@ import (
 	"leat/api/groups"
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -86,6 +87,7 @@ func (h *queueHandler) take(req *transport.Request) error {
 // await waits until the queue has records for the request, and leases them, or until the wait time is over.
 func (h *queueHandler) await(ctx context.Context, req *transport.Request, j *job, out []byte, buffer *[]byte,
 	wait time.Duration) ([]byte, error) {
+	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because a lease overwrites nothing
 	waiting := req.WhileConnected(req.Timeout(wait))
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, j.topic.Name))
 	for {

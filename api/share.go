@@ -13,6 +13,7 @@ import (
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -208,6 +209,7 @@ func (h *shareHandler) readAssigned(
 func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, buffer *[]byte, wait time.Duration,
 ) ([]byte, error) {
 	ctx := req.WhileConnected(req.Timeout(wait + h.limits.CallTimeout))
+	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because the writes of a member are fenced
 	end := time.Now().Add(wait)
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, p.member.Topic.Name))
 	for p.count == 0 && time.Now().Before(end) {

@@ -213,7 +213,7 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	if err != nil {
 		return fail(err)
 	}
-	ctx = arrival.NewContext(ctx, nil) // the change is committed, so it is completed even if the request is stale
+	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
 	topic = t.shards.topic(name)
 	if answer.Code == proposal.NoTopic || topic == nil {
 		return bus.Topic{}, errUnknownTopic(name)
@@ -281,7 +281,7 @@ func (t *Topics) proposeTopic(
 	if err != nil {
 		return fail(err)
 	}
-	ctx = arrival.NewContext(ctx, nil) // the change is committed, so it is completed even if the request is stale
+	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
 	r := &wire.Reader{Rest: answer.Body}
 	id, partitions := r.Uint(), int(r.Uint())
 	if answer.Code == proposal.TopicExists && partitions != len(shards) {
@@ -382,7 +382,7 @@ func (t *Topics) deleteWith(
 	if answer.Code == proposal.NoTopic {
 		return errUnknownTopic(name)
 	}
-	ctx = arrival.NewContext(ctx, nil) // the change is committed, so it is completed even if the request is stale
+	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
 	r := &wire.Reader{Rest: answer.Body}
 	id, shards := r.Uint(), t.shards.data()
 	if topic.ID == id {

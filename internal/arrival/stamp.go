@@ -20,11 +20,13 @@ const EachShard = math.MaxUint64
 
 type stampKey struct{}
 
-// NewContext returns a context for the writes of a request. The stamp must not change once they have begun. With a nil
-// stamp, the writes do not depend on the request.
+// NewContext returns a context for the writes of a request. The stamp must not change once they have begun.
 func NewContext(ctx context.Context, s *Stamp) context.Context {
 	return context.WithValue(ctx, stampKey{}, s)
 }
+
+// WithoutStamp returns a context for writes that are carried out even if their request is stale.
+func WithoutStamp(ctx context.Context) context.Context { return NewContext(ctx, nil) }
 
 // FromContext returns the stamp of a request, or nil if the context does not belong to one.
 func FromContext(ctx context.Context) *Stamp {

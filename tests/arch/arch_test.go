@@ -163,7 +163,7 @@ var layers = map[string][]string{
 	"console":                    {"examples", "operators/aggregates", "queries/expr/functions", "queries/plan", "queries/spec", "queries/sql/scalar"},
 	"api/jsonschema":             {},
 	"api/groups":                 {"log", "log/bus", "internal/fault", "internal/tick"},
-	"api":                        {"queries/sqltable", "codecs/recordfile", "api/sources", "queries/source", "queries/source/store", "console", "api/access", "api/gate", "api/groups", "api/jsonschema", "api/httperror", "api/keys", "api/node", "api/queries", "api/records", "api/schemas", "api/transport", "cluster/kv", "queries", "queries/monitor", "queries/engine", "queries/oneshot", "codecs", "codecs/registry", "log", "log/bus", "internal/fault", "internal/usertext"},
+	"api":                        {"internal/arrival", "queries/sqltable", "codecs/recordfile", "api/sources", "queries/source", "queries/source/store", "console", "api/access", "api/gate", "api/groups", "api/jsonschema", "api/httperror", "api/keys", "api/node", "api/queries", "api/records", "api/schemas", "api/transport", "cluster/kv", "queries", "queries/monitor", "queries/engine", "queries/oneshot", "codecs", "codecs/registry", "log", "log/bus", "internal/fault", "internal/usertext"},
 	"api/sources":                {"api/access", "api/node", "api/transport", "queries/source", "log/bus", "internal/fault"},
 	"api/node":                   {"api/access", "api/httperror", "api/transport", "cluster/kv", "log/bus", "internal/fault", "log"},
 	"api/keys":                   {"api/access", "api/httperror", "api/node", "api/transport", "cluster/kv", "codecs", "log/bus", "internal/fault"},

@@ -68,6 +68,40 @@ func TestStaleWrites(t *testing.T) {
 	f.end(t)
 }
 
+// TestPollsOutlastAFreeze: a worker and a member of a group wait at a follower while it is frozen. Both get the record
+// that is written afterwards, although the node has to write for that.
+func TestPollsOutlastAFreeze(t *testing.T) {
+	t.Parallel()
+	const frozen, leader = 0, 1
+	f := startFreezer(t)
+	c, attempts := dial(t, f.urls[leader]), 0
+	// The freeze may come before a poll has begun to wait. That poll is refused, so the scene is repeated.
+	testenv.Succeeds(t, "both polls get the record", func() (failure error) {
+		attempts++
+		topic := fmt.Sprint("t", attempts)
+		f.leadAll(t, leader)
+		c.must(t, http.MethodPost, "/broker/topics", nil, fmt.Sprintf(`{"name":%q,"partitions":1}`, topic))
+		var polls []net.Conn
+		for _, path := range []string{"/broker/queue/%s/workers?", "/broker/consume/%s/readers?member=a&"} {
+			conn := testenv.Dial(t, strings.TrimPrefix(f.urls[frozen], "http://"))
+			_, _ = fmt.Fprintf(conn, "GET "+path+"wait_ms=30000 HTTP/1.0\r\nHost: localhost\r\n\r\n", topic)
+			polls = append(polls, conn)
+		}
+		for range 10 { // each takes as long as a write of a poll
+			dial(t, f.urls[frozen]).must(t, http.MethodPost, "/kv/pace/key", nil, "value")
+		}
+		f.freeze(t, frozen, func() {})
+		c.must(t, http.MethodPost, "/broker/topics/"+topic+"/produce", nil, "{}")
+		for _, conn := range polls {
+			if got, _ := io.ReadAll(conn); !strings.Contains(string(got), `"count":1`) {
+				failure = errors.Join(failure, errors.New(string(got)))
+			}
+		}
+		return failure
+	})
+	f.end(t)
+}
+
 // staleScene has the objects that the writes of one freeze would change. Each write has its own.
 type staleScene struct {
 	f              *freezer
