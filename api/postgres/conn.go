@@ -191,7 +191,9 @@ func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 
 // awaitHead waits for the head of the next message without consuming it, and notes when the message arrived.
 func (c *conn) awaitHead() ([]byte, error) {
-	c.arrivals.Expect(c.in.Buffered() > 0)
+	if !c.synced { // otherwise ready has done it
+		c.arrivals.Expect(c.in.Buffered() > 0)
+	}
 	interrupts := c.interrupts.Load()
 	head, err := c.in.Peek(headBytes)
 	c.arrived = c.arrivals.Next()

@@ -92,6 +92,8 @@ func (c *conn) ready() error {
 	c.skipping, c.synced = false, true
 	c.reportSettings()
 	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
+	// After the flush, the reply of a quick client would look like a message that has waited behind this one.
+	c.arrivals.Expect(c.in.Buffered() > 0)
 	return c.Flush()
 }
 
