@@ -319,7 +319,7 @@ func TestFilesOfOtherRuns(t *testing.T) {
 	}{
 		{"q", "an earlier run", func(m *managed) { m.must(m.Restart) }},
 		{"q", "an earlier run", func(m *managed) { m.must(m.Delete); m.create(spec) }},
-		{"r", "query q wrote it", func(m *managed) { m.create(strings.Replace(spec, `"q"`, `"r"`, 1)) }},
+		{"r", `1 in all: query "q" wrote there too`, func(m *managed) { m.create(strings.Replace(spec, `"q"`, `"r"`, 1)) }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l, b := newLake(t), querytest.Bus(t, []string{`{"n":0}`})

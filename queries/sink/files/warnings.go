@@ -108,9 +108,12 @@ func othersWarning(to *sink.Sink, saved *filesRun) string {
 	if !ok {
 		return ""
 	}
-	text := fmt.Sprintf("the folder of sink %s has files of other runs, %d in all, such as %s", to, saved.Others.Count,
-		saved.Others.Example)
-	switch offset, restored := saved.Before[name.Run]; {
+	text := fmt.Sprintf("the folder of sink %s has files of other runs, %d in all", to, saved.Others.Count)
+	offset, restored := saved.Before[name.Run]
+	if restored || saved.Others.Own { // the name of a file begins with that of its query, which the reader may not know
+		text += ", such as " + saved.Others.Example
+	}
+	switch {
 	case restored:
 		text += fmt.Sprintf(": the files %s-%s-* from the number %s on were written after the backup that was restored, so "+
 			"their rows may come again; delete or move them unless they have rows that the restore has lost", name.Query,
@@ -123,8 +126,8 @@ func othersWarning(to *sink.Sink, saved *filesRun) string {
 		text += fmt.Sprintf(": an earlier run of this query wrote it, so readers may find %s; delete or move the "+
 			"files %s-%s-* if the present run replaces them", problem, name.Query, name.Run)
 	default:
-		text += fmt.Sprintf(`: query %s wrote it, and readers take the rows of both queries for one table; delete or move `+
-			`its files, or rebuild this query with another "path"`, name.Query)
+		text += fmt.Sprintf(`: query %q wrote there too, and readers take the rows of both queries for one table; `+
+			`delete or move its files, or rebuild this query with another "path"`, name.Query)
 	}
 	return text + "; this warning ends when they are gone and the sink writes again"
 }
