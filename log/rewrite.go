@@ -46,11 +46,15 @@ type Rewriting struct {
 	// End is one of Sealed.Ends. Later segments stay as they are.
 	End Offset
 	// Drop reports whether a record is removed, and may be asked twice. Afterwards, each key must have one record up to
-	// End.
+	// End. The last record before End is kept whatever Drop says, because snapshots and moves learn from it where the
+	// partition continues.
 	Drop func(r *Record) bool
 	// Pace is called after that many bytes were read or written. An error ends the rewriting.
 	Pace func(bytes int) error
 }
+
+// drops reports whether a record is removed.
+func (w *Rewriting) drops(r *Record) bool { return r.Offset < w.End-1 && w.Drop(r) }
 
 // RewrittenTo returns the highest End with which Rewrite has been called since the partition was opened.
 func (p *Partition) RewrittenTo() Offset {
@@ -151,7 +155,7 @@ func (p *Partition) anyDropped(s segment, w *Rewriting) (found bool, err error) 
 	err = p.runs(s, w.Pace, func(r *run) error {
 		c, err := p.records(r, &buf)
 		if err == nil {
-			found, err = dropsAny(c, w.Drop)
+			found, err = dropsAny(c, w.drops)
 		}
 		if found {
 			return errFound
@@ -195,7 +199,7 @@ func (p *Partition) replace(s segment, suffix string) (*replacement, error) {
 }
 
 func (r *replacement) copy(s segment, w *Rewriting) error {
-	return r.p.runs(s, w.Pace, func(from *run) error { return r.addRun(from, w.Drop) })
+	return r.p.runs(s, w.Pace, func(from *run) error { return r.addRun(from, w.drops) })
 }
 
 // addRun appends the records of a run that are not dropped. A packed batch stays packed if it loses none.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -180,3 +181,55 @@ func TestRepairDuringRewrite(t *testing.T) {
 }
 
 func isTemporary(name string) bool { return strings.HasSuffix(name, ".tmp") }
+
+// writeSegments appends a sealed segment for each count, with one frame of that many records.
+func writeSegments(t *testing.T, p *log.Partition, counts ...int) {
+	t.Helper()
+	for _, count := range counts {
+		mustAppend(t, p, log.Batch{RaftIndex: p.LastRaftIndex() + 1, Blocks: []log.Block{plainBlock(p.Next(), count)}})
+		must(t, p.Seal())
+	}
+	mustSync(t, p)
+}
+
+func noPace(int) error { return nil }
+
+func TestRewriteKeepsTheLastRecord(t *testing.T) {
+	t.Parallel()
+	for end, want := range map[log.Offset][]log.Offset{3: {2, 3, 4}, 5: {4}} {
+		p := mustOpen(t, crashfs.New(1), log.Options{})
+		writeSegments(t, p, 3, 2)
+		_, err := p.Rewrite(log.Rewriting{End: end, Pace: noPace, Drop: func(*log.Record) bool { return true }})
+		must(t, err)
+		if got, err := readAll(p, 0, 1<<16, 1<<16); err != nil || !slices.Equal(got, want) {
+			t.Errorf("rewritten up to %d: records %v, %v, want %v", end, got, err, want)
+		}
+	}
+}
+
+// TestReplacedByRecordsToCome repairs a segment from a replica that is further ahead, and in which a later record has
+// replaced the last one. The replica lacks its last record until the later one arrives. That is no damage.
+func TestReplacedByRecordsToCome(t *testing.T) {
+	t.Parallel()
+	ahead := mustOpen(t, crashfs.New(1), log.Options{})
+	writeSegments(t, ahead, 2, 1)
+	_, err := ahead.Rewrite(log.Rewriting{End: 3, Pace: noPace, Drop: func(r *log.Record) bool { return r.Offset == 1 }})
+	must(t, err)
+
+	disk := crashfs.New(1)
+	p := mustOpen(t, disk, log.Options{Repair: from(ahead)})
+	writeSegments(t, p, 2)
+	_, err = p.Rewrite(log.Rewriting{End: 2, Pace: noPace, Drop: func(*log.Record) bool { return false }})
+	must(t, err)
+	name := listing(t, disk, ".seg")[0]
+	data := content(t, disk, name)
+	data[len(data)-1]++
+	overwrite(t, disk, name, data)
+	if _, err := p.Read(1, 100, nil); fault.KindOf(err) != fault.Unavailable {
+		t.Errorf("before the later record: %v", err)
+	}
+	writeSegments(t, p, 1)
+	if frames, err := p.Read(1, 100, nil); err != nil || frames.Next() != 3 {
+		t.Errorf("after it: up to %d, %v", frames.Next(), err)
+	}
+}

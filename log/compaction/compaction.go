@@ -52,9 +52,7 @@ func Run(p *log.Partition, o Options) (freedBytes int64, err error) {
 		end = sealed.Ends[i]
 	}
 	return p.Rewrite(log.Rewriting{End: end, Pace: o.Pace, Drop: func(r *log.Record) bool {
-		// The last record stays, because snapshots and moves learn from it where the partition continues.
-		return r.Offset < end-1 &&
-			(k.replaced(r) || r.Key != nil && r.Null() && r.Offset < o.Deletions || o.Aborted(r.Offset))
+		return k.replaced(r) || r.Key != nil && r.Null() && r.Offset < o.Deletions || o.Aborted(r.Offset)
 	}})
 }
 

@@ -382,35 +382,3 @@ func TestHeaders(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
-
-// TestReplacedByRecordsToCome: a replica that has got the compacted segments of one that is ahead of it lacks its last
-// records until the later ones arrive. That is no damage.
-func TestReplacedByRecordsToCome(t *testing.T) {
-	t.Parallel()
-	p, err := log.Open(dir, log.Options{FS: crashfs.New(1), Root: "/"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	add := func(key string) error {
-		b := log.Batch{RaftIndex: p.LastRaftIndex() + 1, Blocks: make([]log.Block, 1)}
-		b.Blocks[0].Add([]byte(key), []byte("value"))
-		_, err := p.Append(b)
-		return err
-	}
-	if err := errors.Join(add("a"), add("b"), p.Seal()); err != nil {
-		t.Fatal(err)
-	}
-	last := func(r *log.Record) bool { return r.Offset == 1 }
-	if _, err := p.Rewrite(log.Rewriting{End: 2, Pace: noPace, Drop: last}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := p.Read(1, 100, nil); fault.KindOf(err) != fault.Unavailable {
-		t.Errorf("before the later record: %v", err)
-	}
-	if err := add("b"); err != nil {
-		t.Fatal(err)
-	}
-	if frames, err := p.Read(1, 100, nil); err != nil || frames.Next() != 3 {
-		t.Errorf("after it: up to %d, %v", frames.Next(), err)
-	}
-}
