@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -83,12 +84,25 @@ func (f Frames) Next() Offset { return f.next }
 // Empty reports whether there are no records at or after the requested offset.
 func (f Frames) Empty() bool { return f.start == f.end }
 
-// Stored returns the frames as StoredFrames takes them. Those of ReadStored are as they are stored.
+// Stored returns the frames as StoredFrames takes them. Those of ReadStored are as they are stored, except that the
+// first one always has the gap flag if it begins after the requested offset. On disk it lacks the flag if only the
+// segment before it has been rewritten or replaced.
 func (f Frames) Stored() []byte {
 	if f.part.count > 0 {
 		return frameOf(nil, f.part.base, f.part.timeMs, f.part.block(f.buf[f.start:f.end]), true).buf
 	}
-	return f.buf[f.start:f.end]
+	stored := f.buf[f.start:f.end]
+	if f.Empty() {
+		return stored
+	}
+	first := decodeFrame(stored)
+	if first.gap || first.base <= f.from {
+		return stored
+	}
+	first.gap = true
+	stored = slices.Clone(stored)
+	putFrameHeader((*[frameHeaderBytes]byte)(stored), first, []Block{first.block(stored[frameHeaderBytes:first.size])})
+	return stored
 }
 
 // SizeBytes returns the size of the frames.

@@ -233,3 +233,28 @@ func TestReplacedByRecordsToCome(t *testing.T) {
 		t.Errorf("after it: up to %d, %v", frames.Next(), err)
 	}
 }
+
+// TestCopyDuringRewrite reads for another replica while only the first of two segments has been rewritten. That one has
+// lost its last record, and the first frame of the other was not written after a gap.
+func TestCopyDuringRewrite(t *testing.T) {
+	t.Parallel()
+	p := mustOpen(t, crashfs.New(1), log.Options{SegmentBytes: 100})
+	writeSegments(t, p, 3, 3)
+	interrupted := errors.New("interrupted")
+	_, err := p.Rewrite(log.Rewriting{
+		End: p.Next(), Drop: func(r *log.Record) bool { return r.Offset == 2 },
+		Pace: func(int) error {
+			if p.Sealed(p.Next(), p.LastRaftIndex()).Compact > 0 {
+				return interrupted
+			}
+			return nil
+		},
+	})
+	if !errors.Is(err, interrupted) {
+		t.Fatalf("both segments were rewritten at once: %v", err)
+	}
+	want := []log.Offset{0, 1, 3, 4, 5}
+	if got, err := readAll(p, 0, 1<<16, 1<<16); err != nil || !slices.Equal(got, want) {
+		t.Errorf("records %v, %v, want %v", got, err, want)
+	}
+}
