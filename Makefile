@@ -74,7 +74,7 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # collections in the compiler. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
 QUICK_BUILD = -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-test drills check clients: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+test drills check clients seeds: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 .PHONY: test
 test drills: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
@@ -108,6 +108,15 @@ check: ## format, modules, vet, static analysis, a build for arm64, and the cons
 	$(GO) tool $(TOOLS) staticcheck ./...
 	GOOS=linux GOARCH=arm64 $(GO) build ./...
 	console/check
+
+# Random tests have fixed seeds unless LEAT_SEED is set, so that make test has the same result in every run.
+faults migrations fuzz seeds: export LEAT_SEED ?= fresh
+
+SEEDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Seed|Rand)' .)))
+
+.PHONY: seeds
+seeds: ## the tests of make test in the packages that have random ones, with fresh seeds
+	$(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m -skip $(LONG_FAULTS) $(SEEDED_PACKAGES)
 
 .PHONY: race
 race: ## the tests under the race detector (needs a C compiler)
@@ -154,7 +163,7 @@ kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-
 	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run 'Kafka|Kcat' -count=1 -timeout 20m -v
 
 .PHONY: fuzz
-fuzz: ## CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL against Postgres, then every fuzz target for FUZZ=30s
+fuzz: seeds ## make seeds, CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL against Postgres, then every fuzz target for FUZZ=30s
 	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -count=1 -timeout 4h -v
 	LEAT_SQL_STATEMENTS=$(STATEMENTS) $(GO) test ./tests/sql -run TestRandomStatements -count=1 -timeout 4h -v
 	LEAT_SQL_CALLS=300 $(GO) test ./queries/sql/scalar -count=1 -timeout 1h -run TestExpressionsAgainstPostgres

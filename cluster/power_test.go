@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/log/crashfs"
@@ -101,7 +102,7 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testenv.Seeds(t, 6) {
 		if acked, lost := cutThePower(t, seed, func(*crashfs.Disk) {}); lost > 0 || acked == 0 {
 			t.Fatalf("seed %d: %d of %d acknowledged records lost", seed, lost, acked)
 		}
@@ -111,7 +112,7 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 // TestPowerCutIsNoticedWithoutSync: on a disk whose syncs do nothing, the test above finds lost records.
 func TestPowerCutIsNoticedWithoutSync(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testenv.Seeds(t, 6) {
 		if _, lost := cutThePower(t, seed, (*crashfs.Disk).IgnoreSyncs); lost > 0 {
 			return
 		}

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 )
 
 func TestBlockRoundTrip(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(t, 20) {
+	for seed := range testenv.Seeds(t, 21) {
 		h := &history{}
 		made := h.grow(rand.New(rand.NewPCG(seed, 6)))
 		at := 0

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -52,7 +53,7 @@ func joined(t *testing.T, h *history) *log.Partition {
 func TestRepair(t *testing.T) {
 	t.Parallel()
 	disk, h, point := written(t, 5, small(), 100, 12)
-	seed := seeds(t, 0)[0]
+	seed := testenv.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 9))
 	same := mustOpen(t, copied(t, disk), small())
 	for name, replica := range map[string]*log.Partition{"the same frames": same, "joined frames": joined(t, h)} {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -70,7 +71,7 @@ func TestSkipDoesNotLookAhead(t *testing.T) {
 // TestReadFiltered hides batches and records in the middle of frames, before and after a compaction.
 func TestReadFiltered(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(t, 4) {
+	for seed := range testenv.Seeds(t, 5) {
 		var k packing
 		rng, p := rand.New(rand.NewPCG(seed, 7)), mustOpen(t, crashfs.New(seed).FS(), k.options())
 		var hidden []bool

@@ -8,10 +8,8 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -20,24 +18,6 @@ import (
 )
 
 const dir = "/data/7"
-
-// seeds returns the seeds of a random test: the one in LEAT_SEED, or n fixed
-// ones and a new one.
-func seeds(t *testing.T, n int) []uint64 {
-	t.Helper()
-	if s := os.Getenv("LEAT_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{seed}
-	}
-	all := []uint64{rand.Uint64()}
-	for i := range n {
-		all = append(all, uint64(i))
-	}
-	return all
-}
 
 // rerun says how to run a failed random test again.
 func rerun(t *testing.T, seed uint64) string {

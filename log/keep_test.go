@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -12,7 +13,7 @@ import (
 // The newest frames that fit are kept, over segments, trims and the empty log.
 func TestOffsetKeeping(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(50) {
+	for seed := range testenv.Seeds(t, 50) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		p, err := log.Open("/p", log.Options{FS: crashfs.New(seed).FS(), SegmentBytes: 600, IndexBytes: 128})
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -24,7 +25,7 @@ type walkthrough struct {
 // batches, which have to agree at every step.
 func TestAgainstModel(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(t, 40) {
+	for seed := range testenv.Seeds(t, 41) {
 		w := walkthrough{rng: rand.New(rand.NewPCG(seed, 1)), point: &log.SyncPoint{}}
 		w.options = log.Options{
 			FS:           sometimesCached(crashfs.New(seed), seed),

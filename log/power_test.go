@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -15,7 +16,7 @@ import (
 // be there, and nothing that was not appended.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(t, 8) {
+	for seed := range testenv.Seeds(t, 9) {
 		for _, links := range []bool{false, true} {
 			if err := powerCuts(crashfs.New(seed), seed, links); err != nil {
 				t.Fatalf("with linked frames: %t: %v\n%s", links, err, rerun(t, seed))
@@ -28,7 +29,7 @@ func TestPowerCut(t *testing.T) {
 // syncs do nothing.
 func TestPowerCutNeedsSync(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		disk := crashfs.New(seed)
 		disk.IgnoreSyncs()
 		if powerCuts(disk, seed, seed%4 > 1) == nil {
@@ -178,7 +179,7 @@ func (e *electric) check(left *crashfs.Disk, depth int) error {
 // What a SyncPoint vouches for after that has to be there all the same.
 func TestPowerCutAfterFailedSync(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		disk := crashfs.New(seed)
 		o := log.Options{Root: "/", SegmentBytes: 200}
 		p := mustOpen(t, disk, o)

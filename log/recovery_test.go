@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -126,7 +127,7 @@ func TestDamage(t *testing.T) {
 		t.Fatalf("%d segments are too few for the test", n)
 	}
 	detected := 0
-	seed := seeds(t, 0)[0]
+	seed := testenv.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
 	for _, name := range listing(t, disk, "") {
 		good := content(t, disk, name)

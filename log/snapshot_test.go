@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -13,7 +14,7 @@ import (
 // they were trimmed and the partition was closed.
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(100) {
+	for seed := range testenv.Seeds(t, 100) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		p, err := log.Open("/p", log.Options{FS: crashfs.New(seed).FS(), SegmentBytes: 600, IndexBytes: 128})
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -62,7 +63,7 @@ func searchByReading(t *testing.T, p *log.Partition, ms int64) log.Timestamped {
 // TestSearchTimestamp compares searches with a scan while the log is appended to, trimmed, compacted, cut and reopened.
 func TestSearchTimestamp(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(t, 10) {
+	for seed := range testenv.Seeds(t, 11) {
 		rng, files := rand.New(rand.NewPCG(seed, 5)), crashfs.New(seed).FS()
 		options := log.Options{SegmentBytes: 1500, IndexBytes: 8}
 		p, raftIndex, uncut := mustOpen(t, files, options), log.RaftIndex(0), log.RaftIndex(0)

@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -17,7 +18,7 @@ import (
 // start returns to the checkpoint, and it can be interrupted at any step as well.
 func TestPowerCutDuringAStartAfterAPowerCut(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		rng := rand.New(rand.NewPCG(seed, 6))
 		entries := (&script{rng: rng}).entries(60)
 		disk := crashfs.New(seed)

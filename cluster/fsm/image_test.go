@@ -13,6 +13,7 @@ import (
 	"leat/cluster/internal/durable"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log/crashfs"
 )
 
@@ -60,7 +61,7 @@ func imaged(t *testing.T, seed uint64, disk *crashfs.Disk) (m *Machine, more fun
 // checkpoint that names it.
 func TestPowerCutWhileAnImageIsMade(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		disk := crashfs.New(seed)
 		m, more, calm := imaged(t, seed, disk)
 		var cuts []*crashfs.Disk

@@ -15,6 +15,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -214,7 +215,7 @@ func apply(rng *rand.Rand, m *Machine, entries []sm.Entry, index uint64) error {
 // cut, ends with the same state as an undisturbed one.
 func TestMachineRecoversToTheSameState(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(150) {
+	for seed := range testenv.Seeds(t, 150) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 1))
@@ -256,7 +257,7 @@ func TestMachineRecoversToTheSameState(t *testing.T) {
 // was restored from a snapshot.
 func TestReplicasAreEqual(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testenv.Seeds(t, 40) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		entries := (&script{rng: rng}).entries(60)
 		a, _ := openMachine(t, crashfs.New(1), "b0")
@@ -289,7 +290,7 @@ func TestReplicasAreEqual(t *testing.T) {
 // kept.
 func TestUpdateKeepsNoEntry(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		entries := (&script{rng: rand.New(rand.NewPCG(seed, 3))}).entries(60)
 		a, _ := openMachine(t, crashfs.New(1), "b0")
 		b, _ := openMachine(t, crashfs.New(1), "b0")
@@ -315,7 +316,7 @@ func TestUpdateKeepsNoEntry(t *testing.T) {
 // must not replace the newer one.
 func TestOlderCheckpointComesLast(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testenv.Seeds(t, 60) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		entries := (&script{rng: rng}).entries(60)
 		disk := crashfs.New(seed)

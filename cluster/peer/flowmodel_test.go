@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/internal/testenv"
 )
 
 // remoteState is the state that dragonboat's leader has for a replica.
@@ -140,7 +142,7 @@ func (m *replication) disturb(r *rand.Rand, command func() []byte) {
 func TestFlowNeverStalls(t *testing.T) {
 	t.Parallel()
 	zeros := make([]byte, windowBytes/2)
-	for seed := range uint64(1000) {
+	for seed := range testenv.Seeds(t, 1000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		command := func() []byte { return zeros[:[]int{10, 10, backlogBytes, len(zeros)}[r.IntN(4)]] }
 		m := &replication{leader: make([]pb.Entry, 1), replica: make([]uint64, 1)}

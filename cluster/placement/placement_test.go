@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // cluster simulates nodes and shards. A change takes effect some steps after it was planned.
@@ -120,7 +122,7 @@ func (c *cluster) lose(i int) {
 // loads, and no move endangers a shard.
 func TestPlan(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(5) {
+	for seed := range testenv.Seeds(t, 5) {
 		c := start(t, seed, 24, 3)
 		for next := uint64(4); next < 40; next++ {
 			if len(c.nodes) > 5 && c.random.IntN(4) == 0 {

@@ -181,7 +181,7 @@ func TestFailedSync(t *testing.T) {
 func TestPowerCutAfterFailedSync(t *testing.T) {
 	t.Parallel()
 	for failing := 1; failing <= 4; failing++ { // the last ones are those of a new segment
-		for seed := range uint64(8) {
+		for seed := range testenv.Seeds(t, 8) {
 			disk := crashfs.New(seed)
 			o := Options{FS: disk.FS(), SegmentBytes: 2500}
 			db := open(t, "/raft", o)

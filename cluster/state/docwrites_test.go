@@ -15,7 +15,7 @@ import (
 func TestRestoredStateIsTheSame(t *testing.T) {
 	t.Parallel()
 	keys := []string{"", "a", "a\x00", "a\x00\x00", "ab", "kv/users/1", "kv/users/10", "kv/users/10000001", "kv/users/10000002", "z"}
-	for seed := range uint64(300) {
+	for seed := range testenv.Seeds(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		live := New()
 		var ops []byte

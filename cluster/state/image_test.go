@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 )
 
@@ -55,7 +56,7 @@ func pieces(t *testing.T, v *View, size int) (all [][]byte) {
 // read beside the changes, for the race detector.
 func TestViewStays(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(2) {
+	for seed := range testenv.Seeds(t, 2) {
 		rng := rand.New(rand.NewPCG(seed, 9))
 		s, calm := New(), New()
 		both := func(n int) {

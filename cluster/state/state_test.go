@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 )
 
@@ -68,7 +69,7 @@ func randomProducer(rng *rand.Rand, id PartitionID) Op {
 // and stay so under further operations.
 func TestReplayAndImageAgree(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(200) {
+	for seed := range testenv.Seeds(t, 200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		applied, replayed := New(), New()
 		var ops []byte

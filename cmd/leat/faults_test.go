@@ -33,14 +33,7 @@ const (
 func TestFaultsKill(t *testing.T) {
 	t.Parallel()
 	rounds := variable(t, "LEAT_FAULT_ROUNDS", 3)
-	seed := variable(t, "LEAT_FAULT_SEED", int(time.Now().UnixNano()&0x7fffffff))
-	defer func() {
-		if t.Failed() {
-			t.Logf("run it again: LEAT_FAULT_SEED=%d LEAT_FAULT_ROUNDS=%d go test ./cmd/leat -run TestFaultsKill", seed, rounds)
-		}
-	}()
-	t.Logf("seed %d, %d rounds", seed, rounds)
-	f := &faults{dir: t.TempDir(), rand: rand.New(rand.NewPCG(uint64(seed), 0)), history: newHistory(), windows: map[string]int64{}}
+	f := &faults{dir: t.TempDir(), rand: testenv.Rand(t), history: newHistory(), windows: map[string]int64{}}
 	f.start(t)
 	f.prepare(t)
 	for round := range rounds {

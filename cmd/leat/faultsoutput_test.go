@@ -95,13 +95,7 @@ func TestFaultsOutput(t *testing.T) {
 	t.Parallel()
 	const every = 2 * time.Second
 	seconds := variable(t, "LEAT_FAULT_SECONDS", 4)
-	seed := variable(t, "LEAT_FAULT_SEED", int(time.Now().UnixNano()&0x7fffffff))
-	defer func() {
-		if t.Failed() {
-			t.Logf("run it again: LEAT_FAULT_SEED=%d LEAT_FAULT_SECONDS=%d go test ./cmd/leat -run TestFaultsOutput", seed, seconds)
-		}
-	}()
-	f := &faults{dir: t.TempDir(), rand: rand.New(rand.NewPCG(uint64(seed), 0))}
+	f := &faults{dir: t.TempDir(), rand: testenv.Rand(t)}
 	f.start(t)
 	startOutput(t, dial(t, f.server.url))
 	kills := max(2, seconds*int(time.Second)/int(every))
@@ -133,7 +127,7 @@ func TestFaultsOutput(t *testing.T) {
 			t.Errorf("the load shows too little of %s: %+v", q.name, r)
 		}
 		rows += got.Rows.Out + got.Rows.Dead + got.Rows.Late
-		t.Logf("%d kills, seed %d, %s: %+v", kills, seed, q.name, got.Rows)
+		t.Logf("%d kills, %s: %+v", kills, q.name, got.Rows)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow/keyed"
 	"leat/dataflow/keyed/keyedtest"
+	"leat/internal/testenv"
 )
 
 // rig has a store with two spaces, and the entries that they should have. Its disk gets the snapshots late.
@@ -227,7 +228,7 @@ func (r *rig) checkScan(key, from string, limit int) {
 func TestAgreesWithMaps(t *testing.T) {
 	t.Parallel()
 	var misses int64
-	for seed := range uint64(40) {
+	for seed := range testenv.Seeds(t, 40) {
 		r := newDividedRig(t, seed)
 		for range 150 {
 			for range r.random.IntN(40) {
@@ -257,7 +258,7 @@ func TestAgreesWithMaps(t *testing.T) {
 // TestRewriteMakesOlderRecordsObsolete changes and evicts entries during the pass, and restores from where it began.
 func TestRewriteMakesOlderRecordsObsolete(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testenv.Seeds(t, 60) {
 		r := newDividedRig(t, seed)
 		for range 600 {
 			r.operate()

@@ -5,13 +5,15 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // TestRows adds, replaces and removes rows at random. Each is found with its text, views keep theirs, and the memory stays
 // near that of the texts.
 func TestRows(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var rows Rows
 		var index Index

@@ -31,7 +31,7 @@ const rounds = 5
 
 // TestAgainstPostgres compares the view of each query with the rows of Postgres after each round. By default the data
 // is small and always the same, and the statements in SQL only follow the first two rounds. With LEAT_TPCH_SCALE the
-// data has that scale, and a random seed or LEAT_SEED.
+// data has that scale, and the seed that LEAT_SEED selects.
 func TestAgainstPostgres(t *testing.T) {
 	views, err := os.ReadFile("questions.sql")
 	if err != nil {

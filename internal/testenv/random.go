@@ -1,6 +1,8 @@
 package testenv
 
 import (
+	"hash/crc32"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -9,15 +11,23 @@ import (
 	"testing"
 )
 
-// Seed returns the seed for a random test: the number in LEAT_SEED or, if that is empty, a different one each time. A
-// test that fails logs the command that runs it again with the same seed.
-func Seed(t testing.TB) uint64 {
+// freshSeeds limits fresh seeds, so that tests can convert them to int and add to them.
+const freshSeeds = 1 << 30
+
+// SeedOr returns the seed for a random test. LEAT_SEED is a number, or "fresh" for a different seed each time. If it is
+// empty, the seed is the fixed one, so that the test has the same input in every run. A test that fails with another
+// seed logs the command that runs it again.
+func SeedOr(t testing.TB, fixed uint64) uint64 {
 	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv("LEAT_SEED"); text != "" {
+	text := os.Getenv("LEAT_SEED")
+	if text == "" {
+		return fixed
+	}
+	seed := rand.Uint64N(freshSeeds)
+	if text != "fresh" {
 		var err error
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("LEAT_SEED: %v", err)
+			t.Fatalf(`LEAT_SEED is %q, want a number or "fresh"`, text)
 		}
 	}
 	t.Cleanup(func() {
@@ -27,6 +37,25 @@ func Seed(t testing.TB) uint64 {
 		}
 	})
 	return seed
+}
+
+// Seed is SeedOr with a fixed seed that is derived from the name of the test, so that subtests have different ones.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	return SeedOr(t, uint64(crc32.ChecksumIEEE([]byte(t.Name())))%freshSeeds)
+}
+
+// Seeds returns n consecutive seeds. The first is that of SeedOr, with 0 as the fixed one.
+func Seeds(t testing.TB, n int) iter.Seq[uint64] {
+	t.Helper()
+	first := SeedOr(t, 0)
+	return func(yield func(uint64) bool) {
+		for i := range uint64(n) {
+			if !yield(first + i) {
+				return
+			}
+		}
+	}
 }
 
 // Rand returns a random number generator that starts from the Seed of a test. It is not safe for concurrent use.

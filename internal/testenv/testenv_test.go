@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -44,10 +45,24 @@ func TestSeedRunsAgain(t *testing.T) {
 	}
 }
 
-func TestSeedIsNewEachTime(t *testing.T) {
+func TestSeedsAreFixed(t *testing.T) {
 	t.Setenv("LEAT_SEED", "")
-	if a, b := Seed(t), Seed(t); a == b {
-		t.Errorf("twice %d", a)
+	seed := Seed(t)
+	if again := Seed(t); again != seed {
+		t.Errorf("the seed is %d, and then %d", seed, again)
+	}
+	if other := Seed(&failing{}); other == seed {
+		t.Errorf("two tests have the seed %d", seed)
+	}
+	if seeds := slices.Collect(Seeds(t, 3)); !slices.Equal(seeds, []uint64{0, 1, 2}) {
+		t.Errorf("the seeds are %v", seeds)
+	}
+}
+
+func TestFreshSeeds(t *testing.T) {
+	t.Setenv("LEAT_SEED", "fresh")
+	if a, b, c := Seed(t), Seed(t), Seed(t); a == b && b == c {
+		t.Errorf("the seed is always %d", a)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -102,8 +103,7 @@ func noPace(int) error { return nil }
 // must remain, from random offsets on.
 func TestRandomRuns(t *testing.T) {
 	t.Parallel()
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, rand.Uint64()}
-	for _, seed := range seeds {
+	for seed := range testenv.Seeds(t, 13) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			if err := run(seed); err != nil {

@@ -8,12 +8,13 @@ import (
 	"leat/codecs"
 	"leat/codecs/codecstest"
 	"leat/dataflow"
+	"leat/internal/testenv"
 )
 
 // TestJoinIsMerge: two partials that were joined give what they give side by side.
 func TestJoinIsMerge(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(200) {
+	for seed := range testenv.Seeds(t, 200) {
 		r := rand.New(rand.NewPCG(seed, 79))
 		for _, f := range allFunctions {
 			fn := f.Name

@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/crew"
+	"leat/internal/testenv"
 	"leat/operators/internal/statetest"
 )
 
@@ -96,7 +97,7 @@ func (r *rig) step(room int) (done bool) {
 // between. Rounds that are interrupted by further input still end with the right rows.
 func TestNet(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testenv.Seeds(t, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random, r := rand.New(rand.NewPCG(seed, 1)), newRig(t)
 			feed := func() {

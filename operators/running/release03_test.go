@@ -11,6 +11,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
 	"leat/operators/internal/operatortest"
@@ -20,7 +21,7 @@ import (
 // release reads running groups as sessions, so groups with a time to live pass through those at each restart.
 func TestContinuesFromTheStateLog(t *testing.T) {
 	t.Parallel()
-	for seed := range 2 * len(aggregates.Functions) {
+	for seed := range testenv.Seeds(t, 2*len(aggregates.Functions)) {
 		t.Run(fmt.Sprint("stream ", seed), func(t *testing.T) {
 			s := newStreamRun(t, seed)
 			if s.release03 = true; s.config.TTLMs > 0 {
@@ -29,7 +30,7 @@ func TestContinuesFromTheStateLog(t *testing.T) {
 			s.run()
 		})
 	}
-	for seed := range len(aggregates.Functions) {
+	for seed := range testenv.Seeds(t, len(aggregates.Functions)) {
 		t.Run(fmt.Sprint("table ", seed), func(t *testing.T) { runTable(t, seed, func(x *rig) { x.release03 = true }) })
 	}
 }

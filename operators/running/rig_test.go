@@ -324,14 +324,14 @@ func (r *rig) wantView(want map[int64]string) {
 }
 
 // someFunctions returns a few of the functions. Each is among those of several consecutive seeds.
-func someFunctions(r *rand.Rand, seed int, table bool) (fns []string) {
+func someFunctions(r *rand.Rand, seed uint64, table bool) (fns []string) {
 	var all []string
 	for _, f := range aggregates.Functions {
 		if !table || f.FollowsTables() {
 			all = append(all, f.Name)
 		}
 	}
-	return []string{all[seed%len(all)], all[r.IntN(len(all))], all[r.IntN(len(all))]}[:1+r.IntN(3)]
+	return []string{all[int(seed)%len(all)], all[r.IntN(len(all))], all[r.IntN(len(all))]}[:1+r.IntN(3)]
 }
 
 // someValue returns one of about n numbers, or null. The keys of some of them begin with those of others.

@@ -12,6 +12,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
 	"leat/operators/internal/operatortest"
@@ -39,14 +40,14 @@ func newSessions(t testing.TB, c Config) *sessions.Aggregate {
 	return model
 }
 
-func newStreamRun(t testing.TB, seed int) *streamRun {
-	r := rand.New(rand.NewPCG(uint64(seed), 1))
+func newStreamRun(t testing.TB, seed uint64) *streamRun {
+	r := rand.New(rand.NewPCG(seed, 1))
 	c := Config{TTLMs: []int64{0, 3, 12, 40}[r.IntN(4)], Aggregates: calls(someFunctions(r, seed, false)...),
 		Partitions: testSources, Changes: r.IntN(3) > 0, Strict: r.IntN(5) == 0, Starts: true}
 	if r.IntN(2) == 0 {
 		c.Having = oddCount{}
 	}
-	s := &streamRun{rig: newRig(t, c, rand.New(rand.NewPCG(uint64(seed), 2))), input: r, model: newSessions(t, c)}
+	s := &streamRun{rig: newRig(t, c, rand.New(rand.NewPCG(seed, 2))), input: r, model: newSessions(t, c)}
 	s.modelOut.width = s.out.width
 	return s
 }
@@ -142,16 +143,16 @@ func (s *streamRun) finalRows(of *results) string {
 // is in memory or on disk.
 func TestGroupsAreSessions(t *testing.T) {
 	t.Parallel()
-	for seed := range 4 * len(aggregates.Functions) {
+	for seed := range testenv.Seeds(t, 4*len(aggregates.Functions)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newStreamRun(t, seed).run() })
 	}
 }
 
 // runTable changes the rows of a table at random, and compares the results with those over the remaining rows.
-func runTable(t testing.TB, seed int, prepare func(*rig)) {
-	r := rand.New(rand.NewPCG(uint64(seed), 3))
+func runTable(t testing.TB, seed uint64, prepare func(*rig)) {
+	r := rand.New(rand.NewPCG(seed, 3))
 	c := Config{Aggregates: calls(someFunctions(r, seed, true)...), Changes: true, Table: true}
-	x := newRig(t, c, rand.New(rand.NewPCG(uint64(seed), 4)))
+	x := newRig(t, c, rand.New(rand.NewPCG(seed, 4)))
 	prepare(x)
 	keys, values := 1+r.Int64N(3), []int{50, 300}[r.IntN(2)]
 	var table []row
@@ -206,7 +207,7 @@ func plainResults(t testing.TB, specs []aggregates.Spec, table []row) map[int64]
 // TestGroupsOfTables: the groups grow beyond the size of an entry, and shrink to nothing.
 func TestGroupsOfTables(t *testing.T) {
 	t.Parallel()
-	for seed := range 2 * len(aggregates.Functions) {
+	for seed := range testenv.Seeds(t, 2*len(aggregates.Functions)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runTable(t, seed, func(*rig) {}) })
 	}
 }

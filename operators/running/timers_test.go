@@ -12,6 +12,7 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/dataflow/keyed/keyedtest"
+	"leat/internal/testenv"
 )
 
 // storedTimers has timers in a store.
@@ -54,7 +55,7 @@ func TestTimersAreASortedSet(t *testing.T) {
 		t   dataflow.Time
 		key string
 	}
-	for seed := range uint64(40) {
+	for seed := range testenv.Seeds(t, 40) {
 		r, q, model := rand.New(rand.NewPCG(seed, 1)), newStoredTimers(), map[pair]bool{}
 		times, keys, prefix := 1+r.Int64N(60), 1+r.IntN(40), strings.Repeat("k", r.IntN(3)*r.IntN(30))
 		for round := range 30 {

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/testenv"
 	"leat/operators/aggregates"
 )
 
@@ -16,9 +17,9 @@ import (
 // also if it changes at each restart and the output takes few rows at a time.
 func TestWorkersChangeNothing(t *testing.T) {
 	t.Parallel()
-	run := func(seed int, workers ...int) (rows []result, sizes []string) {
+	run := func(seed uint64, workers ...int) (rows []result, sizes []string) {
 		s := newStreamRun(t, seed)
-		s.rand, s.workers, s.out.Room, s.moreKeys = nil, workers[0], seed%3, int64(seed%2*20)
+		s.rand, s.workers, s.out.Room, s.moreKeys = nil, workers[0], int(seed%3), int64(seed%2*20)
 		s.build()
 		s.settled = func() {
 			s.workers = workers[len(sizes)%len(workers)]
@@ -28,7 +29,7 @@ func TestWorkersChangeNothing(t *testing.T) {
 		s.run()
 		return s.out.rows, sizes
 	}
-	for seed := range len(aggregates.Functions) {
+	for seed := range testenv.Seeds(t, len(aggregates.Functions)) {
 		wantRows, wantSizes := run(seed, 1)
 		for _, workers := range [][]int{{2}, {7, 1, 2}}[min(1, seed%3):] {
 			if rows, sizes := run(seed, workers...); !slices.Equal(rows, wantRows) || !slices.Equal(sizes, wantSizes) {

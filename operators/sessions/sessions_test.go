@@ -324,7 +324,7 @@ func naiveSessions(logs [][]sessionRow) (rows []string) {
 // the steps of the watermark, the chunks and the restarts.
 func TestSessionsAreThoseOfTheDefinition(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(400) {
+	for seed := range testenv.Seeds(t, 400) {
 		r := rand.New(rand.NewPCG(seed, 77))
 		n := int64(0)
 		delay := dataflow.Time(r.IntN(60))
@@ -380,7 +380,7 @@ func TestManySessionsOfAKey(t *testing.T) {
 // are folded and partial sessions joined.
 func TestSemantics07SessionsRepeat(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(150) {
+	for seed := range testenv.Seeds(t, 150) {
 		r := rand.New(rand.NewPCG(seed, 78))
 		delay := dataflow.Time(r.IntN(60))
 		logs := randomSessionLogs(r, delay, func() codecs.Value {

@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/internal/operatortest"
@@ -17,7 +18,7 @@ import (
 // number of workers, also if that changes at a restart.
 func TestAnyNumberOfWorkers(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range testenv.Seeds(t, 12) {
 		want := traceSessions(t, seed, 1)
 		for _, workers := range [][]int{{2}, {7, 1, 2}} {
 			if got := traceSessions(t, seed, workers...); !slices.Equal(got, want) {

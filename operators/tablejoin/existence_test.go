@@ -5,13 +5,14 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/operators/joins"
 )
 
 // TestSemiAndAnti is like TestJoin for the joins that keep left rows.
 func TestSemiAndAnti(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(80) {
+	for seed := range testenv.Seeds(t, 80) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 2))
 			r := randomRig(t, random)

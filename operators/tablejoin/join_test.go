@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"leat/dataflow"
+	"leat/internal/testenv"
 )
 
 // randomRig returns a join of any kind, with small limits.
@@ -73,7 +74,7 @@ func changeAtRandom(r *rig, random *rand.Rand, pause func()) {
 // of any size, between which the state is evicted and restored.
 func TestJoin(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(80) {
+	for seed := range testenv.Seeds(t, 80) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			r := randomRig(t, random)

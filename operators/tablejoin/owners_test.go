@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators"
 	"leat/operators/joins"
 )
@@ -67,7 +68,7 @@ func observe(t *testing.T, seed uint64, workers ...int) []string {
 // TestWorkers: the batches, the dead letters and the stored entries do not depend on the number of workers.
 func TestWorkers(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testenv.Seeds(t, 60) {
 		want := observe(t, seed, 1)
 		for _, workers := range [][]int{{2}, {7, 1, 2}} {
 			got := observe(t, seed, workers...)

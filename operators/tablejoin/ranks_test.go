@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/internal/operatortest"
 	"leat/operators/joins"
 )
@@ -28,8 +29,8 @@ func comparing(c *operatortest.Compared, existence joins.Existence, ranked bool)
 // same dead letters. Some of the joins begin with a state that has no ranks.
 func TestRanksChangeNoResult(t *testing.T) {
 	t.Parallel()
-	for seed := range 60 {
-		random, c := rand.New(rand.NewPCG(uint64(seed), 5)), operatortest.Comparisons()[seed%6]
+	for seed := range testenv.Seeds(t, 60) {
+		random, c := rand.New(rand.NewPCG(seed, 5)), operatortest.Comparisons()[seed%6]
 		c.Mixed = true
 		existence, noIDs := joins.Semi+joins.Existence(random.IntN(2)), [2]bool{random.IntN(2) == 0}
 		l := limits{batch: 1 + random.IntN(8), page: 1 + random.IntN(8), copied: 32}

@@ -13,13 +13,14 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/testenv"
 )
 
 // TestRollingUpgrade: the join goes on from any snapshot that it has written for release 0.3. At some point it moves
 // its state to the keyed log.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(80) {
+	for seed := range testenv.Seeds(t, 80) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 2))
 			r := randomRig(t, random)

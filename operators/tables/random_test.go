@@ -12,6 +12,7 @@ import (
 	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/statetest"
@@ -157,7 +158,7 @@ func rowOf(id, email int, text string) string {
 // changes, and forgets the deleted rows.
 func TestAgainstModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range testenv.Seeds(t, 12) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		f := newFollower(t, byID, 2, random)
 		f.rig.Release03 = seed%3 == 0
@@ -238,7 +239,7 @@ func randomEvents(random *rand.Rand, step, partitions int) []event {
 // TestDisturbed: aliases, carryovers and truncations have the same effects when the state is evicted and restored.
 func TestDisturbed(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(24) {
+	for seed := range testenv.Seeds(t, 24) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		key, partitions := int(seed%2), int(1+seed/2%2)
 		calm, f := newFollower(t, key, partitions, nil), newFollower(t, key, partitions, random)

@@ -12,6 +12,7 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/crew"
 	"leat/dataflow/keyed/keyedtest"
+	"leat/internal/testenv"
 	"leat/log"
 )
 
@@ -317,7 +318,7 @@ func follow(t *testing.T, s shape, seed uint64, unusual int, workers ...int) *di
 func TestWorkers(t *testing.T) {
 	t.Parallel()
 	for _, s := range shapes() {
-		for seed := range uint64(24) {
+		for seed := range testenv.Seeds(t, 24) {
 			unusual := []int{0, 10, 40}[seed%3]
 			want := follow(t, s, seed, unusual, 1)
 			for _, workers := range [][]int{{2, 7}, {7, 1, 2}} {

@@ -11,6 +11,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/operatortest"
 	"leat/operators/internal/statetest"
@@ -90,7 +91,7 @@ func randomInterval(random *rand.Rand, now dataflow.Time) dataflow.Interval {
 // rows that are still to enter or leave. That also holds with full outputs, evictions and restarts.
 func TestFilter(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testenv.Seeds(t, 40) {
 		random, stream := rand.New(rand.NewPCG(seed, 1)), seed%2 == 0
 		rig := statetest.New(t, func() *Filter { return newFilter(stream) })
 		out := &result{t: t, rows: map[dataflow.Interval]int{}}

@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators/internal/statetest"
 )
@@ -126,7 +127,7 @@ func feed(t *testing.T, op dataflow.Operator, b *dataflow.Batch, out dataflow.Em
 // TestStream: the results have the first rows so far, and the state has no others.
 func TestStream(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testenv.Seeds(t, 60) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		c := StreamConfig{Config: randomRanking(random), Identity: []int{4}, TTLMs: 12 * random.Int64N(2)}
 		ordered := c.TTLMs > 0 || random.IntN(2) == 0
@@ -155,7 +156,7 @@ func TestStream(t *testing.T) {
 // TestTableInWindows: the rows of open windows change, and those of closed windows are final and leave no state.
 func TestTableInWindows(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testenv.Seeds(t, 60) {
 		random := rand.New(rand.NewPCG(seed, 4))
 		c := randomExtent(random)
 		rig := statetest.New(t, func() *Table { return NewTable(c, Rows{Identity: []int{0}, Windowed: true}, "") })
@@ -198,7 +199,7 @@ func TestTableInWindows(t *testing.T) {
 // TestTableOfSessions: of the sessions that have ended, only the first ones are kept.
 func TestTableOfSessions(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testenv.Seeds(t, 30) {
 		random := rand.New(rand.NewPCG(seed, 5))
 		c := randomExtent(random)
 		rig := statetest.New(t, func() *Table { return NewTable(c, Rows{Identity: []int{0}, Sessions: true}, "") })

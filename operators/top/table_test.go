@@ -12,6 +12,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/statetest"
 )
@@ -61,7 +62,7 @@ func (r *results) Dead(*dataflow.Batch, int, string)                       { r.t
 // evicted or restored in between, and if the query is edited at a restart.
 func TestTable(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(150) {
+	for seed := range testenv.Seeds(t, 150) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var config Config
 		rig := statetest.New(t, func() *Table {

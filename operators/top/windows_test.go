@@ -12,6 +12,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators/internal/operatortest"
 	"leat/operators/internal/statetest"
@@ -157,7 +158,7 @@ func runWindows(t *testing.T, seed uint64, workers ...int) (trace []string) {
 // TestWindows: each window gives its first rows once and in order, and leaves no state, for any number of workers.
 func TestWindows(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testenv.Seeds(t, 30) {
 		if one, several := runWindows(t, seed, 1), runWindows(t, seed, 2, 7, 1); !slices.Equal(one, several) {
 			t.Fatalf("seed %d: several workers give %v, one gives %v", seed, several, one)
 		}

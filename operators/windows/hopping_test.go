@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/codecstest"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/internal/operatortest"
@@ -109,7 +110,7 @@ func drainAll(t testing.TB, a *Aggregate, room int) []string {
 // half of which has left, are restored from incremental and full snapshots.
 func TestHoppingStateRoundTrip(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testenv.Seeds(t, 60) {
 		r := rand.New(rand.NewPCG(seed, 33))
 		a := newHopping(t, int64(seed%2))
 		var log []dataflow.StateEntry

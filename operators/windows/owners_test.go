@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/crew"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/operators/internal/operatortest"
@@ -205,7 +206,7 @@ func run(t *testing.T, seed uint64, plain bool, workers ...int) []string {
 // TestWorkersAndSummariesChangeNothing compares with one worker that merges every pane for each window.
 func TestWorkersAndSummariesChangeNothing(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testenv.Seeds(t, 30) {
 		want := run(t, seed, true, 1)
 		for _, workers := range [][]int{{[]int{1, 2, 7}[seed/5%3]}, {7, 1, 2}} {
 			got := run(t, seed, false, workers...)

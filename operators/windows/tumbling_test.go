@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/codecstest"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/internal/operatortest"
@@ -96,7 +97,7 @@ func drain(t testing.TB, a *Aggregate, room int) []string {
 // goes on as the one that wrote them, also from the middle of a window's close.
 func TestStateRoundTrip(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testenv.Seeds(t, 40) {
 		r := rand.New(rand.NewPCG(seed, 21))
 		a := newAggregate(t)
 		var log []dataflow.StateEntry

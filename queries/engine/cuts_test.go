@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
@@ -372,7 +373,7 @@ var invariants = []struct{ name, members, rows string }{
 func TestTransfers(t *testing.T) {
 	t.Parallel()
 	partial := 0
-	for seed := range uint64(8) {
+	for seed := range testenv.Seeds(t, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withBank(t, func(r *bankRig) { partial += runTransfers(r, rand.New(rand.NewPCG(seed, 46))) })
 		})

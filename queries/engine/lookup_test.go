@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
@@ -279,7 +280,7 @@ func TestLookupWithoutLeader(t *testing.T) {
 // of values is what was read when their rows were taken, once for each row.
 func TestLookupOfWhatChanges(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testenv.Seeds(t, 30) {
 		random := rand.New(rand.NewPCG(seed, 7))
 		logs := make([][]string, 1+random.IntN(3))
 		total := 0

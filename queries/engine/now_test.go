@@ -11,6 +11,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
@@ -177,7 +178,7 @@ func TestAlarms(t *testing.T) {
 func TestNoFalseAlarms(t *testing.T) {
 	t.Parallel()
 	for i, spec := range unpaidSpecs {
-		for seed := range uint64(9) {
+		for seed := range testenv.Seeds(t, 9) {
 			withTimedRig(t, spec, func(r *timedRig) {
 				r.options = Options{ReadSeed: seed, BatchRows: 1 + int(seed/3), EpochRows: 1 + int(seed/3)*7}
 				catchUp := r.start

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // gcPercent is for many short cases that leave nothing behind: collecting after every few
@@ -28,7 +30,7 @@ const defaultCases = 200
 // TestOracle holds the engine against the oracle, each case in JSON, again in mixed
 // formats with schemas that change from record to record, and some once more with records
 // that are written with other versions of the query's schema. LEAT_ORACLE_CASES says over how many
-// cases, LEAT_ORACLE_SEED which one is the first.
+// cases, LEAT_SEED which one is the first.
 func TestOracle(t *testing.T) {
 	t.Parallel()
 	debug.SetGCPercent(gcPercent)
@@ -80,17 +82,14 @@ func TestOracle(t *testing.T) {
 }
 
 // eachCase runs a test for consecutive seeds, on all processors, until it fails three times. LEAT_ORACLE_CASES is the
-// number of seeds, which it returns, and LEAT_ORACLE_SEED the first one.
+// number of seeds, which it returns, and LEAT_SEED the first one.
 func eachCase(t *testing.T, cases uint64, run func(seed uint64) error) uint64 {
 	t.Helper()
-	first := uint64(1)
-	for name, into := range map[string]*uint64{"LEAT_ORACLE_CASES": &cases, "LEAT_ORACLE_SEED": &first} {
-		if s := os.Getenv(name); s != "" {
-			n, err := strconv.ParseUint(s, 10, 64)
-			if err != nil {
-				t.Fatalf("%s: %v", name, err)
-			}
-			*into = n
+	first := testenv.SeedOr(t, 1)
+	if s := os.Getenv("LEAT_ORACLE_CASES"); s != "" {
+		var err error
+		if cases, err = strconv.ParseUint(s, 10, 64); err != nil {
+			t.Fatalf("LEAT_ORACLE_CASES: %v", err)
 		}
 	}
 	var next, failed atomic.Uint64
@@ -167,6 +166,6 @@ func explain(ctx context.Context, seed uint64, err error) string {
 	}
 	c = Shrink(c, fails)
 	_, _, left := check(ctx, c)
-	return fmt.Sprintf("seed %d: %v\n\nshrunk: %v\n%s\n%+v\nrerun with: LEAT_ORACLE_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracle$' ./tests/oracle",
+	return fmt.Sprintf("seed %d: %v\n\nshrunk: %v\n%s\n%+v\nrerun with: LEAT_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracle$' ./tests/oracle",
 		seed, err, left, c, newSchedule(c), seed)
 }

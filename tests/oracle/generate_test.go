@@ -3,12 +3,14 @@ package oracle
 import (
 	"strings"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // TestGenerateRepeats: a seed says all of a case.
 func TestGenerateRepeats(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(50) {
+	for seed := range testenv.Seeds(t, 50) {
 		if a, b := Generate(seed).String(), Generate(seed).String(); a != b {
 			t.Fatalf("seed %d makes two cases:\n%s\n%s", seed, a, b)
 		}
@@ -24,7 +26,7 @@ func TestGenerateReaches(t *testing.T) {
 			reached[what]++
 		}
 	}
-	for seed := range uint64(500) {
+	for seed := range testenv.Seeds(t, 500) {
 		c := Generate(seed)
 		o := Evaluate(c)
 		if n := o.Counts; n.In != n.Used+n.Filtered+n.Late+n.DeadLettered {

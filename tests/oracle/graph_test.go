@@ -21,7 +21,7 @@ import (
 const defaultGraphs = defaultCases * 3 / 4
 
 // TestGraphs holds queries of several stages against the oracle. LEAT_ORACLE_CASES says over how many graphs,
-// LEAT_ORACLE_SEED which one is the first.
+// LEAT_SEED which one is the first.
 func TestGraphs(t *testing.T) {
 	t.Parallel()
 	debug.SetGCPercent(gcPercent)
@@ -80,7 +80,7 @@ func explainGraph(ctx context.Context, g *Graph, first error) string {
 		return true
 	})
 	return fmt.Sprintf("seed %d: %.300v\n\nshrunk: %v\n%s%+v\n"+
-		"rerun with: LEAT_ORACLE_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^TestGraphs$' ./tests/oracle",
+		"rerun with: LEAT_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^TestGraphs$' ./tests/oracle",
 		g.Seed, first, last, g, newGraphRun(g).s)
 }
 

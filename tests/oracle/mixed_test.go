@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"strings"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // TestInFormatsReaches: the records of the cases are in all forms, and mean the same.
@@ -11,7 +13,7 @@ func TestInFormatsReaches(t *testing.T) {
 	t.Parallel()
 	reached := map[string]int{}
 	most := 0
-	for seed := range uint64(200) {
+	for seed := range testenv.Seeds(t, 200) {
 		c := Generate(seed)
 		mixed := InFormats(c)
 		most = max(most, len(mixed.Schemas))
@@ -58,7 +60,7 @@ func TestInFormatsReaches(t *testing.T) {
 func TestInVersionsReaches(t *testing.T) {
 	t.Parallel()
 	reached := map[string]int{}
-	for seed := range uint64(100) {
+	for seed := range testenv.Seeds(t, 100) {
 		_, wrote := InVersions(Generate(seed))
 		for what := range wrote {
 			reached[what]++

@@ -35,7 +35,7 @@ func TestGraphsOverASource(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				if err := checkSourceGraph(t.Context(), overSource(g)); err != nil {
-					t.Errorf("%v\n%s\nrerun with: LEAT_ORACLE_SEED=%d LEAT_ORACLE_CASES=1 go test "+
+					t.Errorf("%v\n%s\nrerun with: LEAT_SEED=%d LEAT_ORACLE_CASES=1 go test "+
 						"-run '^TestGraphsOverASource$' ./tests/oracle", err, g, seed)
 				}
 			})

@@ -32,7 +32,7 @@ func TestTables(t *testing.T) {
 			withdrawn.Add(1)
 		}
 		if err != nil {
-			return fmt.Errorf("seed %d: %w\n%s\nrerun with: LEAT_ORACLE_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^TestTables$' "+
+			return fmt.Errorf("seed %d: %w\n%s\nrerun with: LEAT_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^TestTables$' "+
 				"./tests/oracle", seed, err, c.JSON())
 		}
 		return nil

@@ -26,7 +26,7 @@ import (
 
 // TestOracleTogether runs random queries over one topic at the same time, so that they share decoded records. They begin,
 // stop and continue at random moments, while the topic gets records and partitions. Each has to give what the oracle
-// gives for it alone. LEAT_ORACLE_CASES and LEAT_ORACLE_SEED work as for TestOracle, but how the queries meet also
+// gives for it alone. LEAT_ORACLE_CASES and LEAT_SEED work as for TestOracle, but how the queries meet also
 // depends on the scheduler: a seed that has failed once may take several runs to fail again.
 func TestOracleTogether(t *testing.T) {
 	t.Parallel()
@@ -35,7 +35,7 @@ func TestOracleTogether(t *testing.T) {
 	eachCase(t, defaultCases/20, func(seed uint64) error {
 		n, err := runTogether(t.Context(), seed)
 		if compared.Add(n); err != nil {
-			return fmt.Errorf("seed %d: %w\nrerun with: LEAT_ORACLE_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracleTogether$' "+
+			return fmt.Errorf("seed %d: %w\nrerun with: LEAT_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracleTogether$' "+
 				"-count=100 -failfast ./tests/oracle", seed, err, seed)
 		}
 		return nil
@@ -78,6 +78,7 @@ type sharing struct {
 	ended bool               // the query has read everything
 	ends  int                // partitions at whose end the job waits
 	seen  progress
+	luck  *rand.Rand // decides when the job is stopped, when reading fails and when time passes
 }
 
 // progress is what the checkpoints of a query have said.
@@ -192,7 +193,7 @@ func (s *sharedTopic) newQuery(of *generator, number int) *sharing {
 	addJoinCalendar(c)
 	q.setZone()
 	one := &sharing{sharedTopic: s, id: fmt.Sprint("q", number), c: c, held: &fakebus.Values{}, options: newSchedule(c).options,
-		stops: g.IntN(4), fails: pick(&g, 0, 0, 0, 3)}
+		stops: g.IntN(4), fails: pick(&g, 0, 0, 0, 3), luck: rand.New(rand.NewPCG(seed, 11))}
 	(&caseRun{held: one.held}).hold(c)
 	one.options.BatchRows, one.options.Backlog = pick(&g, 1, 3, 10, 40), pick(&g, 1, 10, 50)
 	one.options.ReadBytes = pick(&g, 200, 1000, 5000, 20_000)
@@ -256,7 +257,7 @@ func (q *sharing) run() {
 	q.stop, q.ends, q.calls = stop, 0, -1
 	if q.stops > 0 {
 		q.stops--
-		q.calls = 1 + rand.IntN(60)
+		q.calls = 1 + q.luck.IntN(60)
 	}
 	q.mu.Unlock()
 	q.jobs++
@@ -303,13 +304,14 @@ const unreadable = "the records cannot be read"
 // Read fails a few times.
 func (q *sharing) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	q.mu.Lock()
-	fails := topic == sharedName && q.fails > 0 && rand.IntN(30) == 0
+	fails := topic == sharedName && q.fails > 0 && q.luck.IntN(30) == 0
+	panics := q.luck.IntN(2) == 0
 	if fails {
 		q.fails--
 	}
 	q.mu.Unlock()
 	switch {
-	case fails && rand.IntN(2) == 0:
+	case fails && panics:
 		panic(unreadable)
 	case fails:
 		return log.Frames{}, fault.New(fault.Unavailable, "no_quorum", unreadable)
@@ -356,8 +358,11 @@ func (q *sharing) Wait(topic string, p int32, after log.Offset) (<-chan struct{}
 
 // Quiet moves log time forward now and then.
 func (q *sharing) Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error) {
-	if rand.IntN(4) == 0 {
-		q.Pass(rand.Int64N(2 * spanMs))
+	q.mu.Lock()
+	passes, ms := q.luck.IntN(4) == 0, q.luck.Int64N(2*spanMs)
+	q.mu.Unlock()
+	if passes {
+		q.Pass(ms)
 	}
 	return q.Bus.Quiet(ctx, topic, p, spanMs)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/api/kafka/recordbatch"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -79,7 +80,7 @@ func TestKeptRecords(t *testing.T) {
 	codecs := []kgo.CompressionCodec{
 		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
 	}
-	for seed := range uint64(25) {
+	for seed := range testenv.Seeds(t, 25) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		batch, _ := batchOf(randomRecords(rng, 2+rng.IntN(30))...)
 		if !checkKept(t, compressedWith(t, codecs[seed%5], batch)) {

@@ -17,6 +17,7 @@ import (
 
 	"leat/api/kafka/recordbatch"
 	"leat/codecs/compression"
+	"leat/internal/testenv"
 	"leat/log"
 )
 
@@ -88,7 +89,7 @@ func randomRecords(rng *rand.Rand, count int) []log.Record {
 // TestRoundTrip encodes random records and decodes them to the same block.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(200) {
+	for seed := range testenv.Seeds(t, 200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		batch, want := batchOf(randomRecords(rng, 1+rng.IntN(20))...)
 		var got log.Block

@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/aggregates"
 	"leat/operators/internal/operatortest"
 	"leat/operators/sessions"
@@ -108,7 +109,7 @@ func (g *largeGroup) advance(w dataflow.Time) {
 // while panes and partial sessions are added, sessions merge in both directions, and windows close.
 func TestChangesOfLargeGroups(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range testenv.Seeds(t, 4) {
 		r, hopping := rand.New(rand.NewPCG(seed, 1)), seed%2 == 0
 		span := map[bool]int{true: 500, false: 90}[hopping]
 		g, w := newLargeGroup(t, hopping, true, "collect"), dataflow.Time(0)
