@@ -44,10 +44,9 @@ func (q Queries) Edit(ctx context.Context, name string, spec []byte) (done Accep
 
 // Rebuild replaces the spec of a query after the results of the new spec have been computed from the start. Until then
 // Query.Rebuild has the progress. The spec may be unchanged. During a rebuild with another spec, the spec that the
-// query runs with cancels that rebuild. Like Restart, the call is not repeated if its outcome is unknown.
+// query runs with cancels that rebuild.
 func (q Queries) Rebuild(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return call[Accepted](ctx, q.client, Request{Method: http.MethodPut, Path: Path("queries", name),
-		Query: url.Values{"state": {"rebuild"}}, Body: spec})
+	return q.send(ctx, http.MethodPut, Path("queries", name), url.Values{"state": {"rebuild"}}, spec)
 }
 
 func (q Queries) send(ctx context.Context, method, path string, query url.Values, spec []byte) (Accepted, error) {
