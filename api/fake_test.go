@@ -527,6 +527,8 @@ func (f *fakeQueries) Resume(_ context.Context, name string) error {
 	return f.alter(name, func(q *fakeQuery) { q.paused = false })
 }
 
+func (f *fakeQueries) ResumeWarnings(string) spec.Warnings { return nil }
+
 func (f *fakeQueries) Restart(_ context.Context, name string) error {
 	return f.alter(name, func(q *fakeQuery) { q.paused, q.run, q.rows = false, q.run+1, nil })
 }

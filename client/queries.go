@@ -213,7 +213,8 @@ func (q Queries) Pause(ctx context.Context, name string) (Answer, error) {
 	return q.act(ctx, name, "pause")
 }
 
-// Resume continues a paused or failed query where it stopped.
+// Resume continues a paused or failed query where it stopped. A query that has failed because records were deleted has
+// to be paused first; otherwise the response has the member "warnings".
 func (q Queries) Resume(ctx context.Context, name string) (Answer, error) {
 	return q.act(ctx, name, "resume")
 }

@@ -81,3 +81,18 @@ func (m *Manager) hasFailed(v *catalogue.Query) bool {
 	s, err := m.status(v, false)
 	return err == nil && s.State == stateFailed
 }
+
+// lacksRecords reports whether the job of a version has failed because records were deleted before it read them, and
+// has not been told to continue without them.
+func (m *Manager) lacksRecords(v *catalogue.Query) bool {
+	if r := m.runner.runs.Find(v.ID); r != nil { // it may not have stored its failure yet
+		_, err := r.status()
+		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.query.Resumes == v.Resumes
+	}
+	saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
+	if err != nil {
+		return false
+	}
+	failure, _ := m.config.failureOf(v, saved.Generation) // after an error, hasFailed is false too
+	return failure.Deleted && failure.Resumes == v.Resumes
+}

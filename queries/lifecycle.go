@@ -2,11 +2,13 @@ package queries
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/spec"
 )
 
 // Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
@@ -46,16 +48,34 @@ func (m *Manager) waitPaused(ctx context.Context, name string, r *queryRun) erro
 }
 
 // Resume continues a paused query, or retries a failed one from its last epoch. It has no effect on others.
+//
+// A query that has failed because records were deleted would continue without them. So it has to be paused first, and a
+// repeated request cannot lose rows.
 func (m *Manager) Resume(ctx context.Context, name string) error {
 	_, err := m.setPaused(ctx, "resume", name, false)
 	return err
+}
+
+// ResumeWarnings returns a warning if Resume would leave a failed query as it is.
+func (m *Manager) ResumeWarnings(name string) spec.Warnings {
+	q, err := m.catalogue.Find(name)
+	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), m.lacksRecords) {
+		return nil
+	}
+	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
+		`read them; to continue without them, run "leat query pause %s" and "leat query resume %[1]s"`, name)}
+}
+
+// mayRetry reports whether a job of a query has failed, and none would skip records if it ran again.
+func (m *Manager) mayRetry(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Jobs(), m.hasFailed) && !slices.ContainsFunc(q.Jobs(), m.lacksRecords)
 }
 
 // setPaused pauses or resumes a query, and returns the query as it was before.
 func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool) (before *catalogue.Query, err error) {
 	err = m.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		before = q
-		if q.Paused == paused && (paused || !slices.ContainsFunc(q.Jobs(), m.hasFailed)) {
+		if q.Paused == paused && (paused || !m.mayRetry(q)) {
 			return true, nil
 		}
 		e := q.Entry

@@ -242,6 +242,33 @@ func TestResumeRetriesAFailedQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
+		var damaged atomic.Int64
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Topics = lossyReads{b, &damaged} })
+		defer m.stop()
+		m.create(`{"name":"q","source":{"topic":"in"}}`)
+		settle()
+		if s := m.status("q"); s.State != stateFailed {
+			t.Fatalf("the query is %s", s.State)
+		}
+		damaged.Store(-1)
+		var generations []uint64
+		for range 2 {
+			m.must(m.Resume)
+			settle()
+			generations = append(generations, m.status("q").Checkpoint.Generation)
+		}
+		m.wantResults(`{"a":1}`)
+		if generations[0] != generations[1] {
+			t.Errorf("the generations are %v", generations)
+		}
+	})
+}
+
+// TestResumeAloneSkipsNoRecords: a request that is repeated, at any node, does not decide that records are given up.
+func TestResumeAloneSkipsNoRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"a":1}`})
 		m := startManager(t, b, "one")
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
@@ -250,18 +277,17 @@ func TestResumeRetriesAFailedQuery(t *testing.T) {
 		if err := b.Trim("in", 0, 2); err != nil {
 			t.Fatal(err)
 		}
-		var generations []uint64
-		for _, want := range []string{stateFailed, stateRunning, stateRunning} {
-			m.must(m.Resume)
+		other := startManager(t, b, "two")
+		other.stop() // it answers requests, and runs no query
+		for _, node := range []*managed{m, m, other} {
+			node.must(node.Resume)
 			settle()
-			s := m.status("q")
-			if s.State != want {
-				t.Fatalf("the query is %s, want %s: %s", s.State, want, s.Error)
+			if s, said := m.status("q"), node.ResumeWarnings("q"); s.State != stateFailed || len(said) != 1 {
+				t.Fatalf("the query is %s, with the warnings %q", s.State, said)
 			}
-			generations = append(generations, s.Checkpoint.Generation)
 		}
-		if m.wantResults(`{"a":1}`, `{"a":3}`); generations[1] != generations[2] {
-			t.Errorf("the generations are %v", generations)
-		}
+		m.must(m.Pause)
+		m.must(m.Resume)
+		m.wantResults(`{"a":1}`, `{"a":3}`)
 	})
 }

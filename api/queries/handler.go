@@ -257,19 +257,23 @@ func (h *Handler) Delete(req *transport.Request) (Named, error) {
 // Pause answers POST /queries/{name}/pause.
 func (h *Handler) Pause(req *transport.Request) (Named, error) { return h.change(req, h.queries.Pause) }
 
-// Resume answers POST /queries/{name}/resume.
-func (h *Handler) Resume(req *transport.Request) (Named, error) {
-	return h.change(req, h.queries.Resume)
-}
-
-// Restarted answers a restart of a query.
-type Restarted struct {
+// Started answers a call that resumes or restarts a query.
+type Started struct {
 	Named
 	Warnings spec.Warnings `json:"warnings,omitempty"`
 }
 
+// Resume answers POST /queries/{name}/resume.
+func (h *Handler) Resume(req *transport.Request) (a Started, err error) {
+	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
+		a.Warnings = h.queries.ResumeWarnings(name)
+		return h.queries.Resume(ctx, name)
+	})
+	return a, err
+}
+
 // Restart answers POST /queries/{name}/restart.
-func (h *Handler) Restart(req *transport.Request) (a Restarted, err error) {
+func (h *Handler) Restart(req *transport.Request) (a Started, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
 		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
 		return h.queries.Restart(ctx, name)

@@ -45,6 +45,8 @@ type Service interface {
 	Pause(ctx context.Context, name string) error
 	Resume(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error
+	// ResumeWarnings returns a warning if Resume would leave a failed query as it is.
+	ResumeWarnings(name string) spec.Warnings
 	// RestartWarnings returns a warning for each sink that would lose keys for good if the query were restarted now.
 	RestartWarnings(ctx context.Context, name string) spec.Warnings
 	// History returns samples of the last hour, oldest first.

@@ -351,8 +351,8 @@ func newQueryActions(s *session) []*cobra.Command {
 				}
 				return s.answer(done.JSON(), err, func(w io.Writer) error {
 					outcome := action.outcome
-					if action.name == "resume" && stateOf(cmd.Context(), c, args[0]) == "completed" {
-						outcome = "has completed, and reads nothing more"
+					if action.name == "resume" {
+						outcome = resumedOutcome(stateOf(cmd.Context(), c, args[0]), answer.Warnings)
 					}
 					return line("query %s %s", args[0], outcome)(w)
 				})
@@ -360,6 +360,17 @@ func newQueryActions(s *session) []*cobra.Command {
 		})
 	}
 	return commands
+}
+
+// resumedOutcome describes a query after "query resume". Without a warning, a failed query is about to run again.
+func resumedOutcome(state string, warnings []string) string {
+	switch {
+	case state == "completed":
+		return "has completed, and reads nothing more"
+	case state == "failed" && len(warnings) > 0:
+		return "has failed, and is not resumed"
+	}
+	return "is running"
 }
 
 func newQueryEdit(s *session) *cobra.Command {

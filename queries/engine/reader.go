@@ -131,7 +131,7 @@ func (r *partitionReader) read(b *recordBatch, topics Topics, readBytes, rows, b
 	frames, err := topics.Read(r.topic, r.partition, r.next, readBytes, r.buf)
 	if fault.KindOf(err) == fault.OutOfRange {
 		return fault.New(fault.OutOfRange, "offset_out_of_range", "the records of %s from offset %d on were deleted before "+
-			"the query read them: resume it to continue without them (%w)", r, r.next, err)
+			"the query read them: pause and resume it to continue without them (%w)", r, r.next, err)
 	}
 	if err != nil {
 		return fmt.Errorf("read %s from offset %d: %w", r, r.next, err)
