@@ -82,7 +82,11 @@ func (m *Manager) describe(ctx context.Context, v *catalogue.Query) (*spec.Write
 	if err != nil {
 		return nil, nil, err
 	}
-	w, t := p.AsWriter(), touchedByVersion(v)
+	w, err := m.catalogue.AsWriter(ctx, v, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	t := touchedByVersion(v)
 	slices.Sort(t.Topics)
 	slices.Sort(t.Subjects)
 	w.ID, w.Topics, w.Subjects = v.ID, slices.Compact(t.Topics), slices.Compact(t.Subjects)

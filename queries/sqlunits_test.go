@@ -3,6 +3,7 @@ package queries
 import (
 	"context"
 	"encoding/json"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -96,6 +97,51 @@ func TestNewViewsBeside05HaveItsPlanner(t *testing.T) {
 		s.create(sqlSpec("after", statement))
 		if planner := s.stored("after").SQL.Planner; planner != sql.PlannerVersion {
 			t.Errorf("planner %d", planner)
+		}
+	}, func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return upgraded.Load() } })
+}
+
+// forgetUnits removes what release 0.5 did not store about the queries that a query reads.
+func (s *sourceScene) forgetUnits(name string) {
+	text := regexp.MustCompile(`,"time_units":{[^}]*}|,"counted_time":"[^"]*"`).ReplaceAll(bus.EncodeDoc(s.stored(name).Entry), nil)
+	var e catalogue.Entry
+	s.check(json.Unmarshal(text, &e))
+	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		return false, catalogue.Put(t, e)
+	}))
+}
+
+// TestReadersOf05KnowTheUnitsOfTheirWriters: the unit is found through any number of views of release 0.5, both for the
+// warning and for the plan of a rebuild.
+func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
+	var upgraded atomic.Bool
+	withOrders(t, func(t *testing.T, s *sourceScene) {
+		s.declareSeconds()
+		windows := func(from string) string {
+			return sqlSpec("over_"+from, "SELECT window_start, count(*) AS n FROM tumble("+from+", ts, '1 minute') GROUP BY 1")
+		}
+		s.create(sqlSpec("a", "SELECT ts FROM t"))
+		s.create(sqlSpec("b", "SELECT ts FROM a"))
+		s.create(named("c", `"source":{"query":"b"}`))
+		writers := []string{"a", "b", "c"}
+		for _, from := range writers {
+			s.create(windows(from))
+		}
+		for _, from := range writers {
+			s.forgetUnits(from)
+			s.forgetUnits("over_" + from)
+		}
+		upgraded.Store(true)
+		for _, from := range writers {
+			name := "over_" + from
+			s.wantWarnings(from)
+			s.wantWarnings(name, outdatedPlan, "never close")
+			if said := monitor.Messages(s.Caveats(name)); len(said) != 1 || !strings.Contains(said[0], outdatedPlan) {
+				t.Errorf("readers of %s are told %q", name, said)
+			}
+			s.check(s.send(s.Rebuild, windows(from)))
+			s.wantWarnings(name)
+			s.wantTable(name, `{"window_start":946000800,"n":1}`)
 		}
 	}, func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return upgraded.Load() } })
 }

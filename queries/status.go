@@ -266,7 +266,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	for _, text := range q.KeyWarnings() {
 		s.Warnings = append(slices.Clip(s.Warnings), text+afterUpgrade)
 	}
-	if text := q.Parsed.PlannerWarning(); text != "" && !slices.Contains(s.Warnings, text) {
+	if text := m.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
 	if err = m.addReads(&s, q); ages && q.Role == catalogue.Current {

@@ -3,6 +3,7 @@ package catalogue
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -27,6 +28,8 @@ type Query struct {
 	Earlier   []*Query
 	Discarded []*Query
 	Role      Role
+
+	withUnits atomic.Pointer[Query] // the result of Catalogue.withUnits; nil until it is needed
 }
 
 // Role is the relation of a version to its query.

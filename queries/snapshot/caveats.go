@@ -34,7 +34,7 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 	if saved != nil {
 		list = monitor.LeftOut(q.Name, &saved.latest(&activity).Rows)
 	}
-	if text := q.Parsed.PlannerWarning(); text != "" {
+	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
 	}
 	return list

@@ -8,6 +8,9 @@ import (
 // unitsPlanner is the first sql.PlannerVersion that knows the units of integer times.
 const unitsPlanner = 2
 
+// IgnoresUnits reports whether the planner of a query takes every integer time for milliseconds.
+func (p *Pins) IgnoresUnits() bool { return p.Planner < unitsPlanner }
+
 // unitOf returns the stated unit of an integer column that counts the time since 1970.
 func (d *Definition) unitOf(c *Column) codecs.TimeUnit {
 	if !c.Type.IsInteger() {
