@@ -37,7 +37,7 @@ func (d *Definition) Infer(rows [][]byte) {
 			name = strings.Clone(name)
 			bases[name] = both
 		}
-		if !long[name] && hasMoreDigitsThanFloat(v) {
+		if !long[name] && HasMoreDigitsThanFloat(v) {
 			long[strings.Clone(name)] = true
 		}
 		if !known && d.Sampled {
@@ -59,12 +59,27 @@ func (d *Definition) Infer(rows [][]byte) {
 	}
 }
 
-// hasMoreDigitsThanFloat reports whether an Int or a Float is written with digits that a float64 would lose. A float
-// that is merely written with more digits than it needs, such as 0.10000000000000001, loses none.
-func hasMoreDigitsThanFloat(v codecs.Value) bool {
+// InferredFloat returns the column at a path of the records if double precision was inferred for it, otherwise nil.
+func (d *Definition) InferredFloat(path codecs.Path) *Column {
+	within, _ := debezium.Column(path)
+	if c := d.ColumnAt(within); c != nil && c.Inferred && c.Type.Is(sqltype.Float8) {
+		return c
+	}
+	return nil
+}
+
+// HasMoreDigitsThanFloat reports whether a value is a number with digits that a float64 may lose. A float that is
+// merely written with more digits than it needs, such as 0.10000000000000001, loses none.
+func HasMoreDigitsThanFloat(v codecs.Value) bool {
 	const exactIntegers, exactDigits = 1 << 53, 15
-	if v.Kind != codecs.Float {
-		return v.Kind == codecs.Int && (v.Int() > exactIntegers || v.Int() < -exactIntegers)
+	switch v.Kind {
+	case codecs.Int:
+		return v.Int() > exactIntegers || v.Int() < -exactIntegers
+	case codecs.Uint, codecs.Decimal:
+		return len(significantDigits(string(codecs.AppendJSON(nil, v)))) > exactDigits
+	case codecs.Float:
+	default:
+		return false
 	}
 	written := significantDigits(v.Str)
 	if len(written) <= exactDigits {

@@ -1,0 +1,56 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/spec"
+	"leat/queries/sqltable"
+)
+
+// inferredFloats returns those of Paths for whose columns SQL has inferred double precision.
+func (s *Source) inferredFloats() (paths []codecs.Path) {
+	for _, path := range s.Paths {
+		if s.convertsColumns() && s.sqlTable.InferredFloat(path) != nil {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// InfersFloats reports whether NoticeRounding can have warnings.
+func (p *Plan) InfersFloats() bool {
+	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.inferredFloats() != nil })
+}
+
+// NoticeRounding returns a warning for each column of inferred floats that has longer numbers in the last records of
+// its topic. added is the most records that a partition has got since the last call. n needs Topics and Records.
+func (n Names) NoticeRounding(ctx context.Context, p *Plan, added int64) (warnings spec.Warnings) {
+	for _, s := range p.Sources {
+		paths, table := s.inferredFloats(), s.sqlTable
+		if paths == nil {
+			continue
+		}
+		topic, _ := n.Topics.Topic(s.Topic)
+		records := n.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
+		s.sqlTable = nil // this copy of the source decodes the numbers as they are written
+		columns := s.decode(ctx, paths, records)
+		for i := 0; columns != nil && i < len(paths); i++ {
+			for row := range columns.Rows {
+				if sqltable.HasMoreDigitsThanFloat(columns.Cols[i].Value(row)) {
+					warnings = append(warnings, roundingWarning(p.Name, table.Name, table.InferredFloat(paths[i]).Name))
+					break
+				}
+			}
+		}
+	}
+	return warnings
+}
+
+func roundingWarning(query, table, column string) string {
+	return fmt.Sprintf(`column %q of %q was inferred as double precision, which rounds some of its numbers to about 16 `+
+		`digits; declare it as numeric with CREATE TABLE or in "tables", then run "leat query edit %s --rebuild"`,
+		column, table, query)
+}
