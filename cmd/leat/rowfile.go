@@ -150,6 +150,10 @@ func (f *rowFile) warnings() []string {
 	if p, ok := f.out.(*rows.ParquetFile); ok {
 		return p.Warnings()
 	}
+	if p, ok := f.out.(planSink); ok && p.HasRoundedIntegers() {
+		return []string{fmt.Sprintf(`long integers are rounded in %s, because their member may also have fractions; `+
+			`convert it in "select" with int(x) or string(x), or write .parquet or .ndjson`, f.name)}
+	}
 	return nil
 }
 

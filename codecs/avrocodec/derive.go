@@ -18,9 +18,19 @@ import (
 //
 // The error has the member whose type is unknown or cannot be represented in Avro.
 func SchemaOf(name string, row *codecs.Type, before *Schema) (string, *codecs.MemberError) {
+	return derive(name, row, before, false)
+}
+
+// ExactSchemaOf is like SchemaOf without a previous schema. A value that may be a float or an exact number is a union
+// of their types, because a double would round long integers.
+func ExactSchemaOf(name string, row *codecs.Type) (string, *codecs.MemberError) {
+	return derive(name, row, nil, true)
+}
+
+func derive(name string, row *codecs.Type, before *Schema, exact bool) (string, *codecs.MemberError) {
 	d := deriver{
 		typeWriter: typeWriter{full: true, names: map[string]bool{}, written: map[*node]bool{}},
-		records:    map[*codecs.TypeField]string{}, fit: fit{every: true, seen: map[fitPair]bool{}},
+		records:    map[*codecs.TypeField]string{}, fit: fit{every: true, seen: map[fitPair]bool{}}, exact: exact,
 	}
 	var root *node
 	if before != nil {
@@ -37,6 +47,7 @@ type deriver struct {
 	typeWriter // writes the types that are kept from the previous schema
 	records    map[*codecs.TypeField]string
 	fit        fit
+	exact      bool // see ExactSchemaOf
 }
 
 // only returns n if it is of the given kind, or its first branch of that kind if n is a union, else nil. n may be nil.
@@ -141,6 +152,10 @@ func (d *deriver) value(dst []byte, t *codecs.Type, before *node, nullable bool,
 		return nil, &codecs.MemberError{Reason: "its type is not known", Unknown: true}
 	case values.Has(codecs.String) && values.Has(codecs.Bytes):
 		return nil, wrong("it may be a string or bytes, which cannot be told apart")
+	case values.Has(codecs.Float) && d.exact:
+		if values.Has(codecs.Decimal) {
+			values &^= codecs.Kinds(codecs.Uint) // a union can have only one decimal
+		}
 	case values.Has(codecs.Float):
 		values &^= codecs.AnyInt | codecs.Kinds(codecs.Decimal)
 	case values.Has(codecs.Decimal):

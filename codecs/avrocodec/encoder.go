@@ -27,6 +27,7 @@ type Encoder struct {
 	root   *node
 	fields map[*node]map[string]int // index of each field by name, for each record
 	rounds bool                     // see Round
+	lossy  bool                     // see HasRoundedIntegers
 }
 
 // NewEncoder returns an encoder for records of s.
@@ -39,6 +40,18 @@ func NewEncoder(s *Schema) *Encoder {
 func (e *Encoder) Round() *Encoder {
 	e.rounds = true
 	return e
+}
+
+// HasRoundedIntegers reports whether a long integer has been encoded as a float or a double.
+func (e *Encoder) HasRoundedIntegers() bool { return e.lossy }
+
+// IsLongInteger reports whether a value of JSON is an integer beyond the range in which a double has every integer.
+func IsLongInteger(v codecs.Value) bool {
+	const exact = 1 << 53
+	if v.Kind == codecs.Int {
+		return v.Int() > exact || v.Int() < -exact
+	}
+	return v.Kind == codecs.Uint || v.Kind == codecs.Decimal
 }
 
 // AppendJSON appends the record for a row in JSON. The row need not be an object if the schema is of another type. On
@@ -90,6 +103,7 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 	case intType, long:
 		return appendInteger(dst, n, v)
 	case float, double:
+		e.lossy = e.lossy || IsLongInteger(v.Value)
 		return appendNumber(dst, n, v)
 	case stringType:
 		if v.Value.Kind == codecs.String {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/avrocodec"
 	"leat/codecs/internal/datum"
 )
 
@@ -22,8 +23,9 @@ type Shape struct {
 // observed describes the values at one place in all rows so far.
 type observed struct {
 	kinds   codecs.KindSet
-	digits  int // length of the longest whole number with more than 64 bits
-	objects int // number of values that were objects
+	digits  int  // length of the longest whole number with more than 64 bits
+	long    bool // some value is an integer that a float may round
+	objects int  // number of values that were objects
 	names   []string
 	members map[string]*observed
 	present map[string]int // number of objects that have the member
@@ -49,6 +51,7 @@ func (s *Shape) Add(row []byte) error {
 
 func (s *Shape) add(o *observed, d datum.Datum) {
 	o.kinds |= codecs.Kinds(d.Value.Kind)
+	o.long = o.long || avrocodec.IsLongInteger(d.Value)
 	switch d.Value.Kind {
 	case codecs.Decimal:
 		o.digits = max(o.digits, len(d.Value.Str), len("18446744073709551615"))
@@ -95,7 +98,7 @@ func (o *observed) element() *observed {
 // Names returns the names of the members of the rows, in the order of their first occurrence.
 func (s *Shape) Names() []string { return s.row.names }
 
-// Type returns the type that covers all rows.
+// Type returns the type that covers all rows. Integers beside fractions count as floats, unless some of them are long.
 func (s *Shape) Type() *codecs.Type {
 	row := s.row // the type is an object even if there were no rows
 	row.kinds |= codecs.Kinds(codecs.Object)
@@ -106,6 +109,9 @@ func (s *Shape) Type() *codecs.Type {
 // they are the rows themselves.
 func (o *observed) typeOf(isRow bool) *codecs.Type {
 	t := &codecs.Type{Kinds: o.kinds, Precision: o.digits}
+	if o.kinds.Has(codecs.Float) && !o.long {
+		t.Kinds &^= codecs.AnyInt
+	}
 	odd := func(name string) bool { return name == "" || codecs.FieldName(name) != name }
 	switch {
 	case !o.kinds.Has(codecs.Object):
@@ -137,6 +143,7 @@ func (o *observed) typeOf(isRow bool) *codecs.Type {
 // join adds the values of another place.
 func (o *observed) join(other *observed) {
 	o.kinds |= other.kinds
+	o.long = o.long || other.long
 	o.digits = max(o.digits, other.digits)
 	o.objects += other.objects
 	for _, name := range other.names {

@@ -37,7 +37,7 @@ func TestShape(t *testing.T) {
 		t.Errorf("the members are %s", names)
 	}
 	var file bytes.Buffer
-	out, err := NewRowFile(&file, "rows", shape.Type(), container.Zstandard, [16]byte{1})
+	out, err := shape.NewRowFile(&file, "rows", container.Zstandard, [16]byte{1})
 	for i := 0; err == nil && i < len(rows); i++ {
 		err = out.Append([]byte(rows[i]))
 	}
@@ -47,7 +47,12 @@ func TestShape(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in, err := container.NewReader(&file)
+	wantRowsInFile(t, &file, want)
+}
+
+func wantRowsInFile(t *testing.T, file io.Reader, want []string) {
+	t.Helper()
+	in, err := container.NewReader(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,5 +94,38 @@ func TestShapeRefuses(t *testing.T) {
 	}
 	if err := shape.Add([]byte("{" + wide.String()[1:] + "}")); err == nil || !strings.Contains(err.Error(), "different members") {
 		t.Errorf("%v", err)
+	}
+}
+
+// TestLongIntegersBesideFractions: a file for a shape keeps their digits, and one for a type reports their loss.
+func TestLongIntegersBesideFractions(t *testing.T) {
+	t.Parallel()
+	for _, values := range []string{
+		"0.5 1", "0.5 12345678901234567", "-9007199254740993 0.5 null", "0.5 18446744073709551615 9007199254740993",
+		"0.5 123456789012345678901234567890 18446744073709551615 9007199254740993", "[0.5,12345678901234567]",
+	} {
+		var shape Shape
+		var rows []string
+		for value := range strings.FieldsSeq(values) {
+			rows = append(rows, `{"v":`+value+`}`)
+			if err := shape.Add([]byte(rows[len(rows)-1])); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var file bytes.Buffer
+		exact, err := shape.NewRowFile(&file, "rows", container.Null, [16]byte{1})
+		typed, typedErr := NewRowFile(io.Discard, "rows", shape.Type(), container.Null, [16]byte{1})
+		err = errors.Join(err, typedErr)
+		for i := 0; err == nil && i < len(rows); i++ {
+			err = errors.Join(exact.Append([]byte(rows[i])), typed.Append([]byte(rows[i])))
+		}
+		if err != nil || exact.Close() != nil {
+			t.Fatal(values, err)
+		}
+		short := values == "0.5 1"
+		if typed.HasRoundedIntegers() == short || bytes.Contains(file.Bytes(), []byte(`"long"`)) == short {
+			t.Errorf("%s: rounded %t, file %q", values, typed.HasRoundedIntegers(), file.Bytes())
+		}
+		wantRowsInFile(t, &file, rows)
 	}
 }

@@ -120,7 +120,7 @@ func NewFile(out *os.File, kind, name string, codec container.Codec) (Writer, er
 		case kind == FileTSV:
 			return recordfile.NewTableWriter(out, shape.Names(), '\t')
 		}
-		rows, err := formats.NewRowFile(out, name, shape.Type(), codec, SyncMarker())
+		rows, err := shape.NewRowFile(out, name, codec, SyncMarker())
 		if member, ok := errors.AsType[*codecs.MemberError](err); ok {
 			return nil, fmt.Errorf("no Avro schema can be made for the rows: %w; name one with --schema, or write .ndjson",
 				member)
