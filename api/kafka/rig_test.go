@@ -42,10 +42,16 @@ type rig struct {
 // newRig starts a rig. If prepare is not nil, it can change the server before it runs.
 func newRig(t testing.TB, prepare func(*Server)) *rig {
 	t.Helper()
+	return newRigWithReplays(t, prepare, nil)
+}
+
+func newRigWithReplays(t testing.TB, prepare func(*Server), replays cluster.Replays) *rig {
+	t.Helper()
 	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir(), DataShards: 2, Unpacker: recordbatch.NewUnpacker(t.TempDir())})
 	if err != nil {
 		t.Fatal(err)
 	}
+	node.KeepForReplays(replays)
 	run := func(stage func(context.Context) error) {
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan error, 1)
