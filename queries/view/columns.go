@@ -100,12 +100,15 @@ func (p *promisedColumns) checkRow(query string, row []byte) error {
 
 // checkResumedColumns returns an error if the last row that the subscriber got has a column that is gone.
 func (s *Subscription) checkResumedColumns(ctx context.Context, l *logs) error {
-	present := s.query.Parsed.Rows.Members
-	if present == nil || s.at.offset <= l.results.First {
+	if s.at.offset <= l.results.First {
 		return nil
 	}
+	present, err := s.presentMembers(ctx)
+	if present == nil {
+		return err
+	}
 	var gone error
-	_, err := l.scan(ctx, s.at.offset-1, s.at.offset, func(r record) bool {
+	_, err = l.scan(ctx, s.at.offset-1, s.at.offset, func(r record) bool {
 		for name := range membersOf(output.Readable(r.row)) {
 			if !slices.Contains(present, name) && (name != operators.WithdrawnMember || !r.withdraws()) {
 				gone = errColumnGone(s.query.Name, name)
@@ -117,6 +120,18 @@ func (s *Subscription) checkResumedColumns(ctx context.Context, l *logs) error {
 		return gone
 	}
 	return err
+}
+
+// presentMembers returns the members that new rows have; nil if only the rows show them.
+func (s *Subscription) presentMembers(ctx context.Context) (members []string, _ error) {
+	if named := s.query.Parsed.Rows.Members; named != nil {
+		return named, nil
+	}
+	columns, err := columnsOf(ctx, s.views.config.Catalogue, s.query) // whole rows have those of their table
+	for _, c := range columns {
+		members = append(members, c.Name)
+	}
+	return members, err
 }
 
 func membersOf(row []byte) (members map[string]json.RawMessage) {
