@@ -3,7 +3,7 @@ import { parseJson, type Json, type JsonObject } from './json'
 
 /** The logs that a query keeps, as tabs name them. */
 export type LogName = 'results' | 'late' | 'dead'
-export type Tail = { rows: Json[]; first: number; path: string }
+export type Tail = { rows: Json[]; first: number; path: string; warnings?: string[] | undefined }
 
 const paths = { results: '/queries/{query}/results', late: '/queries/{query}/late', dead: '/queries/{query}/dead-letters' } as const
 
@@ -43,7 +43,7 @@ export async function tailOf(log: LogName, query: QueryStatus, limit: number, si
     answer = await read(end - limit, mostRows)
   }
   ends.set(key, answer.next_offset)
-  return { rows: (answer.rows as Json[]).slice(-limit).reverse(), first: answer.next_offset - 1, path }
+  return { rows: (answer.rows as Json[]).slice(-limit).reverse(), first: answer.next_offset - 1, path, warnings: answer.warnings }
 }
 
 /** All rows of the present spec, oldest first. If they are changes, they are marked as such. */

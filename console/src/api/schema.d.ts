@@ -1303,7 +1303,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Resume a paused query.
+         * Resume a paused or failed query.
          * @description Needs a token with the scope query, unless the server has no tokens.
          */
         post: operations["post_queries_query_resume"];
@@ -5509,7 +5509,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Resume a paused query. */
+            /** @description Resume a paused or failed query. */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -5519,6 +5519,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        warnings?: string[];
                     };
                 };
             };

@@ -27,12 +27,14 @@ export function Query({ name }: { name: string }) {
   const asked = route.value.params.get('show')
   const show: Show = asked === 'late' || asked === 'dead' || asked === 'spec' ? asked : 'results'
   const known = useRef<number | undefined>(undefined) // the query whose history is loaded
+  const caveats = useRef<string[] | undefined>(undefined) // of the results and the view; they stay on other tabs
   const live = useLive(async (signal) => {
     const query = await call('get', '/queries/{query}', { path: { query: name }, signal })
     if (isStale(name) || known.current !== query.created_ms) await loadHistory(name, signal)
     known.current = query.created_ms
     record(query)
     const tail = show === 'spec' ? undefined : await tailOf(show, query, shownRows, signal)
+    if (show === 'results') caveats.current = tail?.warnings
     return { query, tail, of: show }
   }, `query/${name}/${show}`)
   // The page does not wait for the plan, which needs a majority of the nodes. If it fails, the status says what is wrong.
@@ -75,6 +77,11 @@ export function Query({ name }: { name: string }) {
       {troublesOf(query).map((trouble, i) => (
         <TroubleNote key={i} trouble={trouble} name={name} reload={live.reload} />
       ))}
+      {caveats.current && (
+        <div class="stack" style={{ marginBottom: '12px' }}>
+          <Warnings texts={caveats.current} />
+        </div>
+      )}
       <Rebuild query={query} />
       {query.catching_up && query.catching_up.left > 0 && (
         <p class="note" style={{ marginBottom: '12px' }}>
@@ -128,7 +135,7 @@ function Missing({ name, error }: { name: string; error: unknown }) {
 const act = (name: string, what: 'pause' | 'resume' | 'restart', done: string, reload: () => void): Promise<void> =>
   attempt(() => call('post', `/queries/{query}/${what}`, { path: { query: name } }), done, reload)
 
-/** A failed query goes on after a pause. */
+/** The pause lets a query continue even if records were deleted before it read them. */
 async function retry(name: string, reload: () => void): Promise<void> {
   await act(name, 'pause', 'Paused', () => undefined)
   await act(name, 'resume', `${name} goes on`, reload)

@@ -214,7 +214,7 @@ function Partitions({ topic }: { topic: Described }) {
           <td class="right">{count(p.first_offset)}</td>
           <td class="right">{count(p.next_offset)}</td>
           {aborted && <td class="right">{count(p.hidden ?? 0)}</td>}
-          {held && <td class="cell">{p.held_by ? `${plural(p.held_by.records, 'record')}, by ${p.held_by.transactional_id}` : '–'}</td>}
+          {held && <td class="cell">{p.held_by ? `${plural(p.held_by.records, 'record')}, by ${p.held_by.transactional_id || 'another producer'}` : '–'}</td>}
           <td class="right nowrap">{bytes(p.bytes)}</td>
           <td class="nowrap">{p.leader === null ? 'none' : `node ${p.leader}`}</td>
         </tr>

@@ -5,7 +5,10 @@ import { may } from '../session'
 import { duration, plural } from '../ui/format'
 import { ask, attempt, Time } from '../ui/parts'
 
-/** A transaction of a Kafka producer, and the records of a topic that readers cannot see until it ends. */
+/**
+ * A transaction of a Kafka producer, and the records of a topic that readers cannot see until it ends. `id` is empty if
+ * the token does not cover it.
+ */
 export type Hold = { id: string; topic: string; records: number; ageMs: number; deadlineMs: number }
 
 // Transactions that last until a checkpoint of their producer are normal. Short ones are not worth a note.
@@ -80,13 +83,17 @@ export function Holds({ holds, reload }: { holds: Hold[]; reload: () => void }) 
       {holds.slice(0, shownHolds).map(({ id, topic, records, ageMs, deadlineMs }) => (
         <p key={`${topic}\n${id}`} class={ageMs >= overdueAfterMs ? 'note amber' : 'note'}>
           The transaction{' '}
-          <b>
-            <bdi>{id}</bdi>
-          </b>{' '}
+          {id === '' ? (
+            'of another producer'
+          ) : (
+            <b>
+              <bdi>{id}</bdi>
+            </b>
+          )}{' '}
           has been open for {duration(ageMs)}, and holds back {plural(records, 'record')} of{' '}
           <a href={link(['topics', topic], { show: 'partitions' })}>{topic}</a>. It times out at{' '}
           <Time ms={deadlineMs} />.{' '}
-          {may('admin', id) && (
+          {id !== '' && may('admin', id) && (
             <button type="button" class="plain" onClick={() => void abort(id)}>
               Abort
             </button>
