@@ -9,6 +9,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 	"leat/queries/tablechange"
 )
 
@@ -24,14 +25,10 @@ func (m *Manager) adoptTables(
 	next := v.Version
 	next.Tables = old.AdoptedTables(present)
 	if v.SQL != nil {
-		names := m.config.names(ctx, v.Formats, v.SchemasOf)
-		names.Tables, names.Dialect, names.Keys, names.Others = next.Tables, v.Dialect(), v.KeyRule(), v.Reads
-		names.SQLTables = v.SQL.Renewed(m.tables.Resolver(ctx, names))
-		parsed, problems := names.Parse(v.Spec)
-		if len(problems) > 0 {
-			return problems.Fault()
+		var err error
+		if next.SQL, err = m.widenedPins(ctx, &next); err != nil {
+			return err
 		}
-		next.SQL = v.SQL.Widened(parsed.SQLPins())
 	}
 	p, err := m.catalogue.Compile(ctx, q.WithVersion(next, v.Role))
 	if err != nil {
@@ -56,6 +53,18 @@ func (m *Manager) adoptTables(
 		}
 		return false, catalogue.Put(t, e)
 	})
+}
+
+// widenedPins returns the tables of a version's SQL with the types that follow from its Tables and Reads.
+func (m *Manager) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
+	names := m.config.names(ctx, v.Formats, v.SchemasOf)
+	names.Tables, names.Dialect, names.Keys, names.Others = v.Tables, v.Dialect(), v.KeyRule(), v.Reads
+	names.SQLTables = v.SQL.Renewed(m.tables.Resolver(ctx, names))
+	parsed, problems := names.Parse(v.Spec)
+	if len(problems) > 0 {
+		return nil, problems.Fault()
+	}
+	return v.SQL.Widened(parsed.SQLPins()), nil
 }
 
 // continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.

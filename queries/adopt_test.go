@@ -180,7 +180,9 @@ var waysOfTables = map[string]string{
 	"reader":          "SELECT * FROM shop.t | SELECT v, count(*) AS n FROM w JOIN sales ON id = item GROUP BY v",
 	"reader of spec":  followed + " | SELECT v FROM w JOIN sales ON id = item",
 	"spec as reader":  "SELECT item, v FROM " + withSale + " | " + perValue,
-	"stage":           `"with":{"s":{` + followed + `}},"sql":"SELECT v FROM s JOIN sales ON id = item",` + salesTable,
+	"stage as reader": followed + ` | "with":{"s":{"source":{"query":"w"}}},` +
+		`"sql":"SELECT v FROM s JOIN sales ON id = item",` + salesTable,
+	"stage": `"with":{"s":{` + followed + `}},"sql":"SELECT v FROM s JOIN sales ON id = item",` + salesTable,
 }
 
 func eachWay(t *testing.T, name string, test func(t *testing.T, way string), ways ...map[string]string) {

@@ -89,7 +89,12 @@ func (m *Manager) revise(
 			if next == nil || !edit && v == q && q.Rebuild != nil { // only its new spec will read the new version
 				continue
 			}
-			w, p, err := m.describe(ctx, next)
+			var w *spec.Writer
+			var p *plan.Plan
+			next, err := m.withWidenedStages(ctx, next)
+			if err == nil {
+				w, p, err = m.describe(ctx, next)
+			}
 			if err != nil {
 				if err = m.blame(ctx, v, err); err != nil {
 					return err
@@ -105,6 +110,19 @@ func (m *Manager) revise(
 		}
 	}
 	return nil
+}
+
+// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it names,
+// and their types follow from the new descriptions too.
+func (m *Manager) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
+	if !q.SQL.HasStages() {
+		return q, nil
+	}
+	next := q.Version
+	if next.SQL, err = m.widenedPins(ctx, &next); err != nil {
+		return nil, err
+	}
+	return q.WithVersion(next, q.Role), nil
 }
 
 // blame returns the error for a reader that does not compile after a change, nil if it did not before either.

@@ -186,6 +186,13 @@ func (p *Pins) WithWriter(w *spec.Writer) *Pins {
 	return next
 }
 
+// HasStages reports whether one of the tables is a member of "with". p may be nil.
+func (p *Pins) HasStages() bool {
+	return p != nil && slices.ContainsFunc(slices.Collect(maps.Values(p.Tables)), func(d *Definition) bool {
+		return d.Kind == Stage
+	})
+}
+
 // Widened returns the pins of a query that keeps its state although columns of sources have other types now. present
 // has the same tables with those types. The query gets no new columns, so that SELECT * keeps its meaning.
 func (p *Pins) Widened(present *Pins) *Pins {
