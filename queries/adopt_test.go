@@ -260,6 +260,36 @@ func TestWiderTypes(t *testing.T) {
 	}
 }
 
+// TestMoreDecimalPlaces: the rows of a group are retracted one by one, with more places than they were added with.
+func TestMoreDecimalPlaces(t *testing.T) {
+	t.Parallel()
+	finer := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(10,4)", Precision: 10, Scale: 4}
+	perItem := func(list string) string { return "SELECT item, " + list + " FROM " + withSale + " GROUP BY item" }
+	ways := map[string]string{
+		"sums":         perItem("sum(v) AS v, avg(v) AS mean"),
+		"products":     perItem("sum(v * 1) AS v, sum(v * v) AS squares, sum(v / 7) AS quotients, variance(v) AS spread"),
+		"running sums": "SELECT sum(v) OVER (ORDER BY item) AS v FROM " + withSale,
+	}
+	cents := store.Column{Type: store.Decimal, Declared: "numeric(8,2)", Precision: 8, Scale: 2}
+	eachWay(t, "sums", func(t *testing.T, way string) {
+		s := newItemScene(t, cents, "7.00", "8.00")
+		s.createWay(way, "")
+		s.sell(1, 1, 1, 2, 2)
+		s.migrate(func(d *store.Table) { d.Columns[1] = finer }, "1.2345", "8.0000")
+		s.sell(2)
+		s.put("1.2345", "0.0001")
+		s.wantCurrent(way, "3.7035")
+	}, ways)
+	finest := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(30,22)", Precision: 30, Scale: 22}
+	eachWay(t, "quotients", func(t *testing.T, way string) {
+		s := newItemScene(t, cents, "1.50")
+		s.createWay(way, "")
+		s.sell(1, 1)
+		s.migrate(func(d *store.Table) { d.Columns[1] = finest }, "3.5000000000000000000000")
+		s.wantCurrent(way, "0.5")
+	}, map[string]string{"of rows": "SELECT v / 7 AS v FROM " + withSale, "of groups": perItem("avg(v) / 7 AS v")})
+}
+
 // TestWiderKey: the key of a join becomes a bigint on one side only.
 func TestWiderKey(t *testing.T) {
 	t.Parallel()

@@ -103,14 +103,21 @@ func (tableSums) retract(p *Groups, w []uint64, in *operand) {
 	p.settleUnit(w)
 }
 
-// rescale gives the sum of the decimals the largest scale of those that are left.
+// rescale gives the sum of the decimals the largest scale of those that are left, but only drops zeros.
+//
+// The counts by scale are wrong after a column has got more decimal places, because a value that was added as 1.50 is
+// then retracted as 1.5000.
 func (p *Groups) rescale(w []uint64) {
-	digits := ""
-	if counts := scalesOf(p.textAt(w[sumScales])); len(counts) > 0 {
-		total, _ := decimal.Parse(p.textAt(w[sumDigits]))
-		digits = total.Round(len(counts) - 1).String() // exact: the digits that it drops are zeros
+	counts := scalesOf(p.textAt(w[sumScales]))
+	total, _ := decimal.Parse(p.textAt(w[sumDigits]))
+	if len(counts) == 0 && total.Sign() == 0 {
+		w[sumDigits] = p.store(w[sumDigits], "")
+		return
 	}
-	w[sumDigits] = p.store(w[sumDigits], digits)
+	rounded := total.Round(max(0, len(counts)-1))
+	if rounded.Scale() >= total.Scale() || rounded.Cmp(total) == 0 {
+		w[sumDigits] = p.store(w[sumDigits], rounded.String())
+	}
 }
 
 // settleUnit makes the sum of integers and floats what it would be if only the values that are left had been added.
