@@ -309,10 +309,13 @@ func TestStateThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	cents := store.Column{Type: store.Decimal, Declared: "numeric(8,2)", Precision: 8, Scale: 2}
 	finer := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(10,4)", Precision: 10, Scale: 4}
+	finest := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(30,22)", Precision: 30, Scale: 22}
 	for _, c := range []struct {
 		from, to  store.Column
 		statement string
 	}{
+		{cents, finest, "SELECT v / 9 AS v, count(*) AS n FROM " + withSale + " GROUP BY 1"},
+		{cents, finest, "SELECT max(sqrt(v)) AS v FROM " + withSale},
 		{cents, finer, "SELECT v::text AS v, count(*) AS n FROM " + withSale + " GROUP BY 1"},
 		{cents, finer, "SELECT max(ARRAY[v]) AS v FROM " + withSale},
 		{cents, store.Column{Name: "v", Type: store.Decimal, Declared: "numeric"}, "SELECT max(v) AS v FROM " + withSale},

@@ -117,18 +117,38 @@ func (p *Plan) aggregateStates() (list []string) {
 	return list
 }
 
+// A quotient with up to 16 digits before the point has at least 4 after it, whatever the scale of its operands is.
+const quotientWhole, quotientScale = 16, 4
+
 // retractsAlike reports whether a statement computes the same from the stored rows as an old plan did. Otherwise it
 // could not retract their results.
 func (p *Plan) retractsAlike(old *Plan) bool {
-	rewritten, retracts := false, p.Changes
+	readsTable := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.Table })
+	if !p.Changes && !readsTable {
+		return true
+	}
+	use := p.query.Statement.NumberUse()
+	changesResults := func(t sqltype.Type) bool {
+		return use.ShowsScale || use.Approximates && (t.Scale > quotientScale || t.Size-t.Scale > quotientWhole)
+	}
+	return use.IntegerDivisions == old.query.Statement.NumberUse().IntegerDivisions &&
+		!slices.ContainsFunc(p.rescaledColumns(old), changesResults)
+}
+
+// rescaledColumns returns the types of the numeric columns that a statement reads with other decimal places than an old
+// plan did.
+func (p *Plan) rescaledColumns(old *Plan) (types []sqltype.Type) {
 	for i := range p.Sources {
 		s := &p.Sources[i]
-		retracts = retracts || s.Table
-		rewritten = rewritten || s.sqlTable != nil && slices.ContainsFunc(s.Paths, func(path codecs.Path) bool {
+		if s.sqlTable == nil {
+			continue
+		}
+		for _, path := range s.Paths {
 			before, after := old.Sources[i].sqlTable.ColumnAt(path), s.sqlTable.ColumnAt(path)
-			return before != nil && after.Type.Base == sqltype.Numeric && !before.Type.WritesAlike(after.Type)
-		})
+			if before != nil && after.Type.Base == sqltype.Numeric && !before.Type.WritesAlike(after.Type) {
+				types = append(types, after.Type)
+			}
+		}
 	}
-	before, after := old.query.Statement.NumberUse(), p.query.Statement.NumberUse()
-	return !retracts || before.IntegerDivisions == after.IntegerDivisions && !(rewritten && after.ShowsScale)
+	return types
 }
