@@ -329,7 +329,10 @@ func TestStateThatDoesNotFit(t *testing.T) {
 			before := s.result("q")
 			s.migrate(func(d *store.Table) { d.Columns[1] = c.to }, "9")
 			s.sell(1)
-			s.wantStopped(before, "column v of table public.t has changed")
+			s.wantStopped(before, fmt.Sprintf("because column v of table public.t has changed from %s to %s", c.from.Declared, c.to.Declared))
+			if stale := s.status("q").Stale; stale != nil && strings.Count(stale.Message, "has changed") != 1 {
+				t.Errorf("the message repeats the change: %s", stale.Message)
+			}
 		})
 	}
 }

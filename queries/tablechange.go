@@ -112,7 +112,7 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obst
 			return "", refusal
 		}
 	}
-	if obstacle != "" && refusal != nil {
+	if obstacle != "" && refusal != nil && !strings.Contains(obstacle, whyNotAdopted(refusal)) {
 		obstacle = whyNotAdopted(refusal) + ", and " + obstacle
 	}
 	return obstacle, err

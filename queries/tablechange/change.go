@@ -173,10 +173,23 @@ func (c *Change) compareColumn(s Expected, now *spec.SourceTable, name string, b
 		if named && gainsFraction(before, after) {
 			retyped = Widened
 		}
-		c.addType(retyped, now, name, typeName(before), typeName(after))
+		from, to := s.typeNames(now, name, before, after)
+		c.addType(retyped, now, name, from, to)
 	case s.SQL == nil && withDigitsOfBoth(before, after) != before: // readers in SQL would round to the former digits
 		c.addType(Widened, now, name, typeName(before), typeName(after))
 	}
+}
+
+// typeNames names the former and the present type of a column. For a statement, it uses the names of SQL.
+func (s Expected) typeNames(now *spec.SourceTable, column string, before, after *codecs.Type) (from, to string) {
+	if s.SQL != nil && now.Declared != nil {
+		was := s.SQL.ColumnAt(codecs.MemberPath(column))
+		is := sqltable.OfSource(now).ColumnAt(codecs.MemberPath(s.presentName(column, now)))
+		if was != nil && is != nil && was.Type != is.Type {
+			return was.Type.String(), is.Type.String()
+		}
+	}
+	return typeName(before), typeName(after)
 }
 
 func (c *Change) addType(e Effect, t *spec.SourceTable, column, from, to string) {
