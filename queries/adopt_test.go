@@ -425,7 +425,6 @@ func TestRenamedLabels(t *testing.T) {
 		"elements":       paid + "v = ANY (ARRAY[$$paid$$])",
 		"case":           "SELECT id, CASE v WHEN 'paid' THEN 1 END AS n FROM shop.t",
 		"subquery":       "SELECT item FROM sales WHERE item IN (" + paid + "v = 'paid')",
-		"as_of":          "SELECT DISTINCT item FROM " + asOf + " WHERE v = 'paid'",
 		"reader":         "SELECT id, v AS state FROM shop.t | SELECT id FROM w WHERE state = 'paid'",
 		"spec":           followed + `,"filter":"v in ['paid', 'sent']","select":{"id":"id"}`,
 		"condition":      followed + `,"filter":[{"field":"v","op":"eq","value":"paid"}],"select":{"id":"id"}`,
@@ -455,9 +454,6 @@ func TestRenamedLabels(t *testing.T) {
 			if s.wantCurrent(way, before); len(s.rowsOf("q")) != results {
 				t.Errorf("while the change was undone, the results have become %s", s.rowsOf("q"))
 			}
-			if strings.Contains(way, "as_of") { // the sales so far were made under the former labels
-				return
-			}
 			stop()
 			last := way[strings.LastIndex(way, "|")+1:]
 			s.check(s.send(s.Rebuild, specOfWay("q", strings.TrimSpace(strings.ReplaceAll(last, "paid", c.paid)))))
@@ -481,8 +477,40 @@ func TestRenamedLabels(t *testing.T) {
 	}, others)
 }
 
-// TestEditAfterARenamedLabel: a stream continues after an edit of its strings. A rebuild with the former label gets a
-// warning.
+// TestLabelsOfOldRecords: undoing a rename does not help a query over all records, because some of them have the other
+// label. It needs both.
+func TestLabelsOfOldRecords(t *testing.T) {
+	t.Parallel()
+	eachWay(t, "undone", func(t *testing.T, way string) {
+		s := newItemScene(t, store.Column{Type: store.Text, Declared: "state"}, `"paid"`)
+		s.createWay(way, "")
+		s.sell(1)
+		before := s.result("q")
+		s.migrate(relabel("paid", "settled"), `"settled"`)
+		s.sell(1)
+		s.wantStopped(before, "name both labels")
+		s.migrate(relabel("settled", "paid"), `"paid"`)
+		s.sell(1)
+		s.wantStopped(before, `some records have the value "paid" of column v of table public.t as "settled"`)
+
+		last := strings.TrimSpace(way[strings.LastIndex(way, "|")+1:])
+		both := specOfWay("q", strings.ReplaceAll(last, "'paid'", "'paid', 'settled'"))
+		_, warnings, _, err := s.Rebuild(t.Context(), []byte(both))
+		if s.check(err); strings.Contains(strings.Join(warnings, "\n"), "adapted") {
+			t.Errorf("the rebuild has the warnings %q", warnings)
+		}
+		settle()
+		if got := s.result("q"); got != `{"n":3}` || s.status("q").Stale != nil {
+			t.Errorf("after the edit, the query has %s and the age %+v", got, s.status("q").Stale)
+		}
+	}, map[string]string{
+		"as_of":  "SELECT count(*) AS n FROM " + asOf + " WHERE v IN ('paid')",
+		"reader": "SELECT item, v FROM " + asOf + " | SELECT count(*) AS n FROM w WHERE v IN ('paid')",
+	})
+}
+
+// TestEditAfterARenamedLabel: a stream continues after an edit that names the new label. A rebuild with only the
+// former label gets a warning.
 func TestEditAfterARenamedLabel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -494,12 +522,14 @@ func TestEditAfterARenamedLabel(t *testing.T) {
 		s.migrate(relabel("paid", "settled"), `"open"`, `"settled"`)
 		s.check(s.send(s.Edit, named("q", stream+`"v == 'paid'","results":{"ttl":"1d"}`)))
 		s.wantStopped(`{"id":1}`, `renamed to "settled"`)
+		s.check(s.send(s.Edit, named("q", stream+`"v in ['paid', 'sent']"`)))
+		s.wantStopped(`{"id":1}`, `renamed to "settled"`)
 		s.check(s.send(s.Edit, named("q", stream+`"v in ['paid', 'settled']"`)))
 		s.wantRows("q", `{"id":1}`, `{"id":2}`)
 
 		s.wantTable("through", `{"id":1}`)
 		_, warnings, _, err := s.Rebuild(t.Context(), []byte(sqlSpec("through", "SELECT * FROM paid")))
-		if s.check(err); !strings.Contains(strings.Join(warnings, "\n"), "still has the former label") {
+		if s.check(err); !strings.Contains(strings.Join(warnings, "\n"), "the spec has not been adapted") {
 			t.Errorf("the rebuild has the warnings %q", warnings)
 		}
 	})

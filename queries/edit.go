@@ -92,7 +92,8 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 	return false, catalogue.Put(t, e)
 }
 
-// edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets.
+// edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets, as
+// far as the state depends on them.
 func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
 	saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
 	if err != nil {
@@ -128,10 +129,8 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if err := m.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
-	if !slices.Equal(old.Strings(), next.Strings()) {
-		if e.LabelsSeen, err = m.labelsSeen(ctx, next); err != nil {
-			return err
-		}
+	if e.LabelsSeen, err = m.editedLabelsSeen(ctx, q, old, next); err != nil {
+		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
 	if e.Reads, e.Tables = next.Reads(), next.SourceTables(); e.StateNumbers == nil && e.StatefulNodes == nil {

@@ -2,10 +2,10 @@ package queries
 
 import (
 	"context"
+	"slices"
 
 	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/tablechange"
 )
 
 // labelsSeen returns catalogue.Version.LabelsSeen for a spec that the user sends now.
@@ -23,18 +23,28 @@ func (m *Manager) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Label
 	return seen, err
 }
 
-// formerLabels returns a warning if the spec that is to replace version v still names a label that has changed since v
-// was written.
-func (m *Manager) formerLabels(ctx context.Context, v, next *catalogue.Query) []string {
-	asBefore := next.Version
-	asBefore.LabelsSeen = v.LabelsSeen
-	p, err := m.catalogue.Compile(ctx, v.WithVersion(asBefore, next.Role))
-	if err != nil {
-		return nil // the job of the rebuild reports it
+// editedLabelsSeen returns catalogue.Version.LabelsSeen for an edit of version v, which has the plan old. An edit that
+// does not deal with a changed label leaves the query stopped.
+func (m *Manager) editedLabelsSeen(
+	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
+) (plan.LabelsSeen, error) {
+	present, err := old.PresentTables(m.config.names(ctx, nil, nil).Tables)
+	if err != nil || slices.Equal(old.Strings(), next.Strings()) || old.LabelsKeptBy(next, present) != "" {
+		return v.LabelsSeen, err
 	}
-	present, _ := p.PresentTables(m.config.names(ctx, nil, nil).Tables) // after an error there is nothing to compare with
-	if change := p.ChangeOfTables(present, false); change.Effect == tablechange.Relabeled {
-		return []string{change.String() + ", but the spec still has the former label"}
+	return m.labelsSeen(ctx, next)
+}
+
+// formerLabels returns a warning if version v names a label that has changed, and the plan that is to replace it has
+// not been adapted.
+func (m *Manager) formerLabels(ctx context.Context, v *catalogue.Query, next *plan.Plan) []string {
+	old, err := m.catalogue.Compile(ctx, v)
+	if err != nil {
+		return nil
+	}
+	present, _ := old.PresentTables(m.config.names(ctx, nil, nil).Tables) // after an error there is nothing to compare
+	if kept := old.LabelsKeptBy(next, present); kept != "" {
+		return []string{kept + ", but the spec has not been adapted to that"}
 	}
 	return nil
 }

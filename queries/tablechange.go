@@ -15,6 +15,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/sink"
+	"leat/queries/spec"
 	"leat/queries/tablechange"
 )
 
@@ -54,12 +55,9 @@ func (m *Manager) heldBy(v *catalogue.Query) *monitor.Monitor {
 func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
 	if v := newest(q); m.heldBy(v) != nil {
-		obstacle, err := m.followChange(ctx, q, v)
-		if obstacle == "" {
+		if advice, err = m.followChange(ctx, q, v); advice == "" {
 			return true, err
 		}
-		advice = fmt.Sprintf(`undo that change, or adapt the spec with "leat query edit %s --rebuild"; the query does not `+
-			`follow by itself, because %s`, q.Name, obstacle)
 	} else if m.config.hasFailed(q.Rebuild) {
 		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
 			`"leat query edit %[1]s --rebuild"`, q.Name)
@@ -72,8 +70,8 @@ func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed
 	return false, nil
 }
 
-// followChange makes version v of a query follow its tables, or returns the reason why it cannot.
-func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obstacle string, err error) {
+// followChange makes version v of a query follow its tables, or returns what the user has to do.
+func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (advice string, err error) {
 	old, err := m.catalogue.Compile(ctx, v)
 	if err != nil {
 		return "", err
@@ -83,12 +81,28 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obst
 		return "", err
 	}
 	change := old.ChangeOfTables(present, false)
-	switch change.Effect {
-	case tablechange.Unaffected: // it has been undone
+	obstacle := "it names that value"
+	switch {
+	case change.Effect == tablechange.Unaffected: // it has been undone
 		return "", nil
-	case tablechange.Relabeled:
-		return "it names that value", nil
+	case change.MixesLabels:
+		return fmt.Sprintf(`it reads old records too, which keep their label, so name both labels in the spec with `+
+			`"leat query edit %s --rebuild"`, q.Name), nil
+	case change.Effect != tablechange.Relabeled:
+		if obstacle, err = m.followColumns(ctx, q, old, present, change); obstacle == "" {
+			return "", err
+		}
 	}
+	return fmt.Sprintf(`undo that change, or adapt the spec with "leat query edit %s --rebuild"; the query does not `+
+		`follow by itself, because %s`, q.Name, obstacle), nil
+}
+
+// followColumns makes the newest version of a query follow a change of columns or keys, or returns the reason why it
+// cannot. old is its plan.
+func (m *Manager) followColumns(
+	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables, change tablechange.Change,
+) (obstacle string, err error) {
+	v := newest(q)
 	dependents, err := m.catalogue.Dependents(q.Name)
 	if err != nil {
 		return "", err

@@ -166,8 +166,8 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 		return nil, problems.Fault()
 	}
 	p.ConsiderReaders(func() int { return c.readerDigits(context.WithoutCancel(ctx), q.Name) })
-	p.ConsiderLabels(q.LabelsSeen, func(topic string) []codecs.Path {
-		return c.upstreamPaths(context.WithoutCancel(ctx), q, topic)
+	p.ConsiderLabels(q.LabelsSeen, func(topic string, streams bool) []codecs.Path {
+		return c.upstreamPaths(context.WithoutCancel(ctx), q, topic, streams)
 	})
 	return p, nil
 }

@@ -93,9 +93,9 @@ func (c *Catalogue) readerDigits(ctx context.Context, name string) (least int) {
 	return least
 }
 
-// upstreamPaths returns the fields of a topic that the queries which a version reads depend on. If it cannot tell at
-// the moment, it returns the whole row.
-func (c *Catalogue) upstreamPaths(ctx context.Context, v *Query, topic string) (paths []codecs.Path) {
+// upstreamPaths returns plan.Plan.PathsIn of the queries that a version reads. If it cannot tell at the moment, it
+// returns the whole row.
+func (c *Catalogue) upstreamPaths(ctx context.Context, v *Query, topic string, streams bool) (paths []codecs.Path) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // for a schema that this node does not have yet
 	defer cancel()
 	for i := range v.Reads {
@@ -110,7 +110,7 @@ func (c *Catalogue) upstreamPaths(ctx context.Context, v *Query, topic string) (
 		if err != nil {
 			return []codecs.Path{{}}
 		}
-		paths = append(paths, p.PathsIn(topic)...)
+		paths = append(paths, p.PathsIn(topic, streams)...)
 	}
 	return paths
 }

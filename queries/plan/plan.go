@@ -46,9 +46,9 @@ type Plan struct {
 	follows []string           // the sources whose cuts it follows, also through other queries
 	figures map[string]Figures // by the ids of the nodes, see Live; nil = none
 
-	keepsSums     bool                             // see KeepsIntegerSums
-	labelsSeen    LabelsSeen                       // see ConsiderLabels
-	upstreamPaths func(topic string) []codecs.Path // likewise; may be nil
+	keepsSums     bool                                           // see KeepsIntegerSums
+	labelsSeen    LabelsSeen                                     // see ConsiderLabels
+	upstreamPaths func(topic string, streams bool) []codecs.Path // likewise; may be nil
 
 	query    *Query           // with types
 	zones    codecs.ZoneRules // see Zones

@@ -3,7 +3,6 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"sync"
 
 	"leat/codecs"
 	"leat/queries/sink"
@@ -39,9 +38,9 @@ func (p *Plan) ConsiderReaders(digits func() int) {
 // spec was written. It lacks the tables without such a change.
 type LabelsSeen map[string]uint64
 
-// ConsiderLabels says which labels of enums the strings of the query mean. upstream returns the fields of a table that
-// the queries which it reads depend on. It is only called after a label has changed.
-func (p *Plan) ConsiderLabels(seen LabelsSeen, upstream func(topic string) []codecs.Path) {
+// ConsiderLabels says which labels of enums the strings of the query mean. upstream returns PathsIn of the queries that
+// this one reads. It is only called after a label has changed.
+func (p *Plan) ConsiderLabels(seen LabelsSeen, upstream func(topic string, streams bool) []codecs.Path) {
 	p.labelsSeen, p.upstreamPaths = seen, upstream
 }
 
@@ -54,15 +53,18 @@ func (p *Plan) Strings() []string {
 }
 
 // PathsIn returns the fields of a topic that the query depends on, also through other queries if ConsiderLabels has
-// been called.
-func (p *Plan) PathsIn(topic string) (paths []codecs.Path) {
+// been called. With streams, it returns only those whose earlier values matter too.
+func (p *Plan) PathsIn(topic string, streams bool) (paths []codecs.Path) {
+	readsChanges := false // of a query that depends on the topic
 	for i := range p.Sources {
-		if p.Sources[i].Topic == topic {
-			paths = append(paths, p.Sources[i].Paths...)
+		s := &p.Sources[i]
+		if s.Topic == topic && !(streams && s.Table) {
+			paths = append(paths, s.Paths...)
 		}
+		readsChanges = readsChanges || !s.Table && s.Writer != nil && slices.Contains(s.Writer.Topics, topic)
 	}
 	if p.upstreamPaths != nil {
-		paths = append(paths, p.upstreamPaths(topic)...)
+		paths = append(paths, p.upstreamPaths(topic, streams && !readsChanges)...)
 	}
 	return paths
 }
@@ -100,7 +102,6 @@ func (p *Plan) PresentTables(present spec.SourceTables) (tables spec.PinnedTable
 // ChangeOfTables compares the tables of the query with their present descriptions. With betweenCuts, it leaves out the
 // columns and the keys of the tables that it reads at cuts.
 func (p *Plan) ChangeOfTables(present spec.PinnedTables, betweenCuts bool) (c tablechange.Change) {
-	constants := p.Strings()
 	for i := range present {
 		now := &present[i]
 		for k := range p.Sources {
@@ -108,10 +109,24 @@ func (p *Plan) ChangeOfTables(present spec.PinnedTables, betweenCuts bool) (c ta
 				c.Compare(s.Expects(), now)
 			}
 		}
-		paths := sync.OnceValue(func() []codecs.Path { return p.PathsIn(now.Topic) })
-		c.CompareLabels(tablechange.LabelUse{Strings: constants, Since: p.labelsSeen[now.Topic], Paths: paths}, now)
+		c.CompareLabels(p.labelUse(now.Topic), now)
 	}
 	return c
+}
+
+// LabelsKeptBy describes the changes of labels that stop the query, and to which the spec of another plan has not been
+// adapted. It returns "" if there are none.
+func (p *Plan) LabelsKeptBy(next *Plan, present spec.PinnedTables) string {
+	var c tablechange.Change
+	for i := range present {
+		c.CompareKeptLabels(p.labelUse(present[i].Topic), &present[i], next.Strings())
+	}
+	return c.String()
+}
+
+func (p *Plan) labelUse(topic string) tablechange.LabelUse {
+	paths := func(streams bool) []codecs.Path { return p.PathsIn(topic, streams) }
+	return tablechange.LabelUse{Strings: p.Strings(), Since: p.labelsSeen[topic], Paths: paths}
 }
 
 // AdoptedTables returns SourceTables for a query that continues with its state after a change, see tablechange.Adopted.

@@ -21,7 +21,7 @@ type Effect uint8
 const (
 	Unaffected Effect = iota
 	Reshaped          // whole rows, which the query only passes on, have gained or lost a column
-	Widened           // a column has further values, or a stream has it under another name
+	Widened           // a column has a wider type, or a stream has it under another name
 	Retyped           // a column that the query only passes on has another type
 	Converted         // a column that the query names has another type
 	Outdated          // the key has changed, or a column that the query names is missing
@@ -37,7 +37,9 @@ type Change struct {
 	// Rewrites means that rows which have been processed might give other results now, for example with more decimal
 	// places, or without an overflow.
 	Rewrites bool
-	details  []string // of the changes with the greatest effect
+	// MixesLabels means that the query reads records with two labels of a value. Undoing the rename does not help then.
+	MixesLabels bool
+	details     []string // of the changes with the greatest effect
 }
 
 // maxDetails limits the changes that a message lists.

@@ -17,31 +17,59 @@ type LabelUse struct {
 	Strings []string // its string constants
 	// Since is the spec.LabelChange.SchemaVersion of the last change before these were written; 0 if there was none.
 	Since uint64
-	// Paths returns the fields of the table that the query depends on. It is only called if it names a changed label.
-	Paths func() []codecs.Path
+	// Paths returns the fields of the table that the query depends on. With streams, it returns only those that it reads
+	// in all records. It is only called if the query names a changed label.
+	Paths func(streams bool) []codecs.Path
+}
+
+// names reports whether the query names the former label of a change, and reads its column.
+func (use LabelUse) names(l spec.LabelChange, now *spec.SourceTable, streams bool) bool {
+	isRead := func(path codecs.Path) bool {
+		steps := path.Steps()
+		return len(steps) == 0 || steps[0].Member == l.Column || slices.Contains(now.OtherNames(l.Column), steps[0].Member)
+	}
+	return anyHasLabel(use.Strings, l.From) && slices.ContainsFunc(use.Paths(streams), isRead)
 }
 
 // CompareLabels adds the changes of the labels that a query names.
 func (c *Change) CompareLabels(use LabelUse, now *spec.SourceTable) {
+	c.compareLabels(use, now, func(spec.LabelChange) bool { return true })
+}
+
+// CompareKeptLabels is like CompareLabels, but leaves out the changes to which a new spec has been adapted. That is so
+// if its strings lack the former label, or have the new one too.
+func (c *Change) CompareKeptLabels(use LabelUse, now *spec.SourceTable, next []string) {
+	c.compareLabels(use, now, func(l spec.LabelChange) bool {
+		return anyHasLabel(next, l.From) && (l.Removed || !anyHasLabel(next, l.To))
+	})
+}
+
+func (c *Change) compareLabels(use LabelUse, now *spec.SourceTable, counts func(spec.LabelChange) bool) {
 	if len(now.LabelChanges) == 0 {
 		return
 	}
 	if use.Since > now.LabelChanges[len(now.LabelChanges)-1].SchemaVersion { // the topic has been created again
 		use.Since = 0
 	}
-	for _, l := range netChanges(now.LabelChanges, use.Since) {
-		isNamed := func(text string) bool { return hasLabel(text, l.From) }
-		isRead := func(path codecs.Path) bool {
-			steps := path.Steps()
-			return len(steps) == 0 || steps[0].Member == l.Column || slices.Contains(now.OtherNames(l.Column), steps[0].Member)
+	net := netChanges(now.LabelChanges, use.Since)
+	for _, l := range net {
+		switch {
+		case !counts(l) || !use.names(l, now, false):
+		case l.Removed:
+			c.add(Relabeled, "column %s of table %s no longer has the value %q", columnText(l.Column), now.Name, l.From)
+		default:
+			c.add(Relabeled, "the value %q of column %s of table %s has been renamed to %q", l.From, columnText(l.Column),
+				now.Name, l.To)
 		}
-		if !slices.ContainsFunc(use.Strings, isNamed) || !slices.ContainsFunc(use.Paths(), isRead) {
+	}
+	for _, l := range now.LabelChanges {
+		if l.SchemaVersion <= use.Since || l.From == l.To || !counts(l) || !use.names(l, now, true) {
 			continue
 		}
-		if l.Removed {
-			c.add(Relabeled, "column %s of table %s no longer has the value %q", columnText(l.Column), now.Name, l.From)
-		} else {
-			c.add(Relabeled, "the value %q of column %s of table %s has been renamed to %q", l.From, columnText(l.Column),
+		c.MixesLabels = true
+		remains := func(n spec.LabelChange) bool { return n.Column == l.Column && n.From == l.From }
+		if !slices.ContainsFunc(net, remains) {
+			c.add(Relabeled, "some records have the value %q of column %s of table %s as %q", l.From, columnText(l.Column),
 				now.Name, l.To)
 		}
 	}
@@ -66,6 +94,10 @@ func netChanges(all []spec.LabelChange, since uint64) (net []spec.LabelChange) {
 		}
 	}
 	return slices.DeleteFunc(net, func(l spec.LabelChange) bool { return l.From == l.To && !l.Removed })
+}
+
+func anyHasLabel(texts []string, label string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return hasLabel(text, label) })
 }
 
 // hasLabel reports whether a string is a label, or has it as an element, as '{open,paid}' and 'open|paid' do.

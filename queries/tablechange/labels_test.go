@@ -32,7 +32,12 @@ func TestCompareLabels(t *testing.T) {
 		{"back", 0, ""},
 	} {
 		var change Change
-		paths := func() []codecs.Path { return []codecs.Path{codecs.MemberPath("v")} }
+		paths := func(streams bool) []codecs.Path {
+			if streams {
+				return nil
+			}
+			return []codecs.Path{codecs.MemberPath("v")}
+		}
 		change.CompareLabels(LabelUse{Strings: []string{c.text}, Since: c.since, Paths: paths}, now)
 		if change.String() != c.want {
 			t.Errorf("%s since %d: the change is %q, want %q", c.text, c.since, change, c.want)
