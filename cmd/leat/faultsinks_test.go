@@ -97,8 +97,9 @@ func (f *faults) checkSinks(t *testing.T, c *caller, want expected) {
 			t.Errorf("key %s holds %s, %v, and should hold %s", key, got, err, row)
 		}
 		body, err := c.get(t.Context(), client.Path("queries", "per_key", "view"), url.Values{"key": {key}})
-		if view := `{"ok":true,"row":` + row + `}`; err != nil || string(body) != view {
-			t.Errorf("the view of %s is %s, %v, and should be %s", key, body, err, view)
+		var view struct{ Row json.RawMessage }
+		if err != nil || json.Unmarshal(body, &view) != nil || string(view.Row) != row {
+			t.Errorf("the view of %s is %s, %v, and should have the row %s", key, body, err, row)
 		}
 	}
 	if f.stale != "" {
