@@ -23,6 +23,8 @@ type declaredColumns struct {
 
 func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *declaredColumns {
 	return &declaredColumns{load: sync.OnceValues(func() (members []sqltable.Member, _ error) {
+		ctx, cancel := finishing(ctx) // the rows that were read before an interrupt are still sent
+		defer cancel()
 		columns, err := c.DeclaredColumns(ctx, topic)
 		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
 			return nil, nil // a node of release 0.5 lacks the call
