@@ -253,6 +253,7 @@ func TestCursorOverReplacedTable(t *testing.T) {
 	c := connect(t, start(t, "").url(""))
 	const create = `CREATE TABLE t (a text); INSERT INTO t SELECT repeat('x', 5000) FROM generate_series(1, 1000);`
 	c.want(create+`DECLARE c CURSOR FOR TABLE t; DROP TABLE t;`+create+`MOVE ALL c`, "deleted while it was being read")
+	c.want(`DECLARE d CURSOR FOR TABLE t; DROP TABLE t; MOVE ALL d`, "deleted while it was being read")
 }
 
 func TestLoginTimeout(t *testing.T) {

@@ -123,11 +123,20 @@ func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) error {
 // checkTopics returns an error if a source topic does not exist, or is another one.
 func (j *Job) checkTopics() error {
 	for i := range j.plan.Sources {
-		if _, ok := j.topics.Topic(j.plan.Sources[i].Topic); !ok {
-			return errNoTopic(j.plan.Sources[i].Topic)
+		name := j.plan.Sources[i].Topic
+		if _, ok := j.topics.Topic(name); ok {
+			continue
 		}
+		if j.plan.IsOnce() && len(j.store.saved.Sources) > 0 {
+			return errDeletedMeanwhile(name)
+		}
+		return errNoTopic(name)
 	}
 	return j.store.checkReplaced(j.plan)
+}
+
+func errDeletedMeanwhile(topic string) error {
+	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
 }
 
 // checkReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
@@ -137,7 +146,7 @@ func (s *store) checkReplaced(p *plan.Plan) error {
 		topic, ok := s.topics.Topic(p.Sources[i].Topic)
 		if of := &s.saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
 			if p.IsOnce() {
-				return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic.Name)
+				return errDeletedMeanwhile(topic.Name)
 			}
 			return fault.New(fault.NotFound, "unknown_topic",
 				"source topic %q was deleted; the topic that has its name now is another one: POST /queries/%s/restart "+
