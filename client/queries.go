@@ -377,8 +377,12 @@ func (f *Follower) rest() url.Values {
 // followLine is a line of a followed result, see api/follow.go.
 type followLine struct {
 	Row
-	Meta     *struct{ Run string } `json:"meta"`
-	Complete bool                  `json:"complete"`
+	Meta *struct {
+		Run      string
+		Warnings []string
+	} `json:"meta"`
+	Complete bool     `json:"complete"`
+	Warnings []string `json:"warnings"` // with Complete
 	Deleted  *struct {
 		Rows int64 `json:"rows"`
 		Next int64 `json:"next_offset"`
@@ -405,6 +409,7 @@ func (f *Follower) Next() (Row, error) {
 					Message: "the query was restarted while the connection was broken", Suggestion: "follow it again from offset 0"}
 			}
 			f.run = line.Meta.Run
+			f.tell(line.Meta.Warnings)
 		case line.Deleted != nil:
 			f.skipped, f.offset = f.skipped+line.Deleted.Rows, line.Deleted.Next
 		case line.Row.Row != nil:
@@ -414,17 +419,26 @@ func (f *Follower) Next() (Row, error) {
 				f.ended = f.limit == 0
 			}
 			return f.report(line.Row), nil
-		case line.Heartbeat.Warnings != nil && f.warn != nil && *f.warn != nil:
-			for _, text := range line.Heartbeat.Warnings {
-				(*f.warn)(text)
-			}
+		case line.Heartbeat.Warnings != nil:
+			f.tell(line.Heartbeat.Warnings)
 		case line.Heartbeat.NoRows != nil && f.noRows != nil && *f.noRows != nil:
 			(*f.noRows)(*line.Heartbeat.NoRows)
 		default:
 			f.ended = line.Complete // else it is a heartbeat
+			f.tell(line.Warnings)
 		}
 	}
 	return f.report(Row{}), io.EOF
+}
+
+// tell passes warnings to the function of OnWarning.
+func (f *Follower) tell(warnings []string) {
+	if f.warn == nil || *f.warn == nil {
+		return
+	}
+	for _, text := range warnings {
+		(*f.warn)(text)
+	}
 }
 
 // report adds the number of deleted rows to the value that Next returns.

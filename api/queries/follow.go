@@ -27,7 +27,8 @@ import (
 //	{"complete":true,"next_offset":1}                      last, of a bounded run
 //	{"ok":false,"error":…}                                 last, of an error
 //
-// When the query first leaves out a kind of row, a heartbeat with the member "warnings" follows.
+// The member "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete", or in
+// an extra heartbeat. Like every heartbeat, that is only sent when the client has all rows so far.
 //
 // As server-sent events: the meta line is the data of the event "meta", a row is
 // the data of an unnamed event whose id is its offset, the others are the data of
@@ -90,22 +91,25 @@ func (f *resultStream) read() (err error) {
 
 // run writes the stream. It ends when the client disconnects or reads nothing for the write timeout.
 func (f *resultStream) run() {
-	f.Event("meta", fmt.Appendf(nil, `{"query":%q,"next_offset":%d,"run":%q}`, f.page.query, f.page.offset, f.began))
+	meta := fmt.Appendf(nil, `{"query":%q,"next_offset":%d,"run":%q`, f.page.query, f.page.offset, f.began)
+	f.Event("meta", append(appendWarnings(meta, f.warnings()), '}'))
 	for {
-		if warnings := f.warnings(); warnings != nil { // before the rows, at which a client with a limit stops
-			f.Event("heartbeat", append(appendWarnings(f.heartbeat(), warnings), '}'))
-		}
 		f.appendRows()
 		switch {
 		case f.rows.Complete:
 			if !f.sent { // a browser that connects again needs an id, as if of the row before
 				f.ID(max(0, int64(f.page.offset)-1))
 			}
-			f.Last("complete", fmt.Appendf(nil, `{"complete":true,"next_offset":%d}`, f.page.offset))
+			last := fmt.Appendf(nil, `{"complete":true,"next_offset":%d`, f.page.offset)
+			f.Last("complete", append(appendWarnings(last, f.warnings()), '}'))
 			return
 		case len(f.rows.Rows) == 0 && f.rows.Stopped != nil:
 			f.Fail(f.rows.Stopped)
 			return
+		case len(f.rows.Rows) == 0:
+			if warnings := f.warnings(); warnings != nil {
+				f.Event("heartbeat", append(appendWarnings(f.heartbeat(), warnings), '}'))
+			}
 		}
 		if !f.Flush() || f.page.limit == 0 {
 			return

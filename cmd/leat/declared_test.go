@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -104,6 +105,13 @@ func TestEveryReadSaysThatRowsAreLeftOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer follower.Close()
+	following, stop := context.WithCancel(deadline(t))
+	defer stop()
+	results, err := queries.Follow(following, "m", 0, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer results.Close()
 	n.run("produce", "pay", `{"k":"b","amount":12.5}`)
 	var change client.ViewChange
 	for change.Warnings == nil {
@@ -111,7 +119,15 @@ func TestEveryReadSaysThatRowsAreLeftOut(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	answers := map[string]string{"the follower": change.Warnings[0]}
+	answers := map[string]string{"the follower": change.Warnings[0], "the follower of results": ""}
+	results.OnWarning(func(text string) {
+		answers["the follower of results"] = text
+		stop()
+	})
+	n.run("produce", "pay", `{"k":"a","amount":1}`)
+	for err == nil {
+		_, err = results.Next()
+	}
 	for _, view := range []string{"m", "above"} {
 		for _, text := range []string{"TABLE %s", "SELECT * FROM %s WHERE k = 'a'"} {
 			text = fmt.Sprintf(text, view)
