@@ -315,6 +315,41 @@ func TestPayloadOfALoneNode(t *testing.T) {
 	}
 }
 
+// TestPayloadOfTheLastAppend: damage in the last append before a kill is not taken for a torn write, which would give
+// its offsets to other records.
+func TestPayloadOfTheLastAppend(t *testing.T) {
+	t.Parallel()
+	for name, harm := range payloadHarms() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			disk := &metered{FS: log.OS()}
+			c, ctx := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}, within(t, testenv.Patience)
+			r := start(t, c)
+			_, err := r.CreateTopic(ctx, "orders", 2)
+			must(t, err)
+			for _, a := range []bus.Append{
+				{Block: block("before")}, {Block: block(largeValue(1)), Partition: 1}, {Block: block(largeValue(0), "second")},
+			} {
+				a.Topic = "orders"
+				_, err := r.Append(ctx, a)
+				must(t, err)
+			}
+			disk.dead.Store(true)
+			must(t, r.stop())
+			disk.dead.Store(false)
+			harmPayload(t, c.Dir, 0, harm)
+			c.CheckpointEvery = 20 * time.Millisecond
+			r = start(t, c)
+			if torn := r.raftLog.DB().Torn(); torn != "" {
+				t.Fatalf("the acknowledged append was cut off, and is in %s", torn)
+			}
+			_, err = r.Append(ctx, bus.Append{Topic: "orders", Block: block("after")})
+			must(t, err)
+			wantLostRecords(t, r)
+		})
+	}
+}
+
 func wantLostRecords(t *testing.T, r *running) {
 	t.Helper()
 	testenv.Eventually(t, "the node reports the damage", func() bool {

@@ -24,6 +24,8 @@ type batch struct {
 	offsets []int
 	linked  bool         // a record refers to payload files
 	pieces  *payloadSync // makes the pieces of its records durable; nil if they are already
+
+	confirms bool // it only shows that the batch before it was synced, see DB.confirm
 }
 
 func (b *batch) reset() {

@@ -140,8 +140,10 @@ func (j *journal) write(b *batch) (rolled bool, err error) {
 		}
 		seg, rolled = j.active(), true
 	}
-	if err := j.zeroAhead(seg, int64(len(b.buf))); err != nil {
-		return rolled, j.fail(err)
+	if !b.confirms { // a confirmation says nothing about the size of the next batch
+		if err := j.zeroAhead(seg, int64(len(b.buf))); err != nil {
+			return rolled, j.fail(err)
+		}
 	}
 	b.seal(j.commit.durable.Load(), seg.seed, seg.end)
 	if _, err := seg.file.WriteAt(b.buf, seg.end); err != nil {

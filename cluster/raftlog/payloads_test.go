@@ -209,7 +209,7 @@ func TestDamagedPayload(t *testing.T) {
 		"a missing end":     {func(p []byte) []byte { return p[:len(p)-1] }, "log_truncated", true},
 		"a missing file":    {nil, "log_truncated", true},
 	} {
-		for _, end := range []string{"running", "closed", "followed", "last"} {
+		for _, end := range []string{"running", "closed", "followed", "last", "unconfirmed"} {
 			t.Run(name+", "+end, func(t *testing.T) {
 				disk := crashfs.New(1)
 				o := withPayloads(disk, 0)
@@ -220,6 +220,12 @@ func TestDamagedPayload(t *testing.T) {
 				file := log.PayloadName("", db.Payload(1, 1, 2, Stream{1}).File)
 				if end == "followed" {
 					save(t, db, update(1, 1, pb.State{Term: 1, Commit: 2}, nil))
+				}
+				if end == "unconfirmed" { // a power cut has lost the record that follows the sync
+					seg := db.journal.active()
+					if err := seg.file.Truncate(seg.end - headerSize); err != nil {
+						t.Fatal(err)
+					}
 				}
 				good, _ := readDisk(disk, file)
 				if c.damage != nil {
@@ -235,7 +241,7 @@ func TestDamagedPayload(t *testing.T) {
 				} else {
 					db = open(t, damagedDir, o)
 				}
-				if c.torn && end == "last" {
+				if c.torn && end == "unconfirmed" {
 					if len(iterate(t, db, 1, 1, 1, 3, noLimit)) != 1 || len(payloadNames(t, db)) > 0 || db.Torn() == "" {
 						t.Error("the entry was not cut off")
 					}

@@ -26,6 +26,13 @@ func (db *DB) SaveRaftState(updates []pb.Update, _ uint64) error {
 	if err != nil {
 		return fmt.Errorf("save raft state: %w", err)
 	}
+	if placed.sync != nil {
+		rolledAgain, err := db.confirm(b, &updates[0])
+		if err != nil {
+			return fmt.Errorf("save raft state: %w", err)
+		}
+		rolled = rolled || rolledAgain
+	}
 	if sync {
 		db.index.markDurable(updates)
 	}
@@ -35,6 +42,17 @@ func (db *DB) SaveRaftState(updates []pb.Update, _ uint64) error {
 		}
 	}
 	return nil
+}
+
+// confirm writes a record after a batch whose pieces have just been synced. Without a later record, a start could not
+// tell a damaged piece from a torn one, and would cut off acknowledged entries. The record matters only for the durable
+// LSN in its header, so it repeats the state of the update's replica. It is not synced. b is an empty batch.
+func (db *DB) confirm(b *batch, u *pb.Update) (rolled bool, err error) {
+	if err := b.addState(u.ShardID, u.ReplicaID, db.index.metadata(u.ShardID, u.ReplicaID).state); err != nil {
+		return false, err
+	}
+	b.confirms = true
+	return db.journal.append(b, false)
 }
 
 // encode appends the records of the updates. sync reports whether raft needs them to be durable: everything except a

@@ -12,7 +12,7 @@ import (
 
 // A batch and its pieces are synced at the same time, so a power cut may keep the batch without them. That is a torn
 // write too. A start therefore only applies a batch with new pieces when it knows that the batch was synced, or has
-// verified them.
+// verified them. DB.confirm lets it know that of every batch that was acknowledged, unless a power cut followed.
 
 // heldBatch is a complete batch that is not applied yet.
 type heldBatch struct {
