@@ -109,7 +109,7 @@ func (p *peers) use(list membership.List, version uint64) {
 	}
 	for replica, other := range old.others {
 		if next.others[replica] == nil {
-			p.network.Drop(other.ID) // when the node connects again, it receives the reason for the refusal
+			p.network.Drop(other.ID, replica) // when the node connects again, it receives the reason for the refusal
 		}
 	}
 }

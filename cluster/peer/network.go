@@ -59,7 +59,7 @@ type Network struct {
 	end      context.CancelFunc
 	tasks    sync.WaitGroup
 	mu       sync.Mutex
-	open     map[net.Conn]string // the other node, "" = not known yet
+	open     map[net.Conn]*Hello // of the other side, nil until it has arrived
 	closed   bool
 	calls    map[callsTo]*caller
 	dialling singleflight.Group // new connections for calls
@@ -86,7 +86,7 @@ func New(self Hello, shards uint64, members Members, listener net.Listener, serv
 		self: self, shards: shards, members: members, listener: listener, logger: logger,
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
 		started: make(chan struct{}),
-		open:    make(map[net.Conn]string), calls: make(map[callsTo]*caller),
+		open:    make(map[net.Conn]*Hello), calls: make(map[callsTo]*caller),
 		places: make(map[uint64]*place), Ended: make(chan string), dropped: func(uint64, uint64) {},
 	}
 	server, err := newServer(service)
@@ -132,7 +132,7 @@ func (n *Network) accept(server callServer) {
 			}
 			continue
 		}
-		if !n.track(conn, "") {
+		if !n.track(conn, nil) {
 			continue
 		}
 		n.tasks.Go(func() {
@@ -161,8 +161,9 @@ func (n *Network) Close() error {
 	return err
 }
 
-// track registers a connection for Close. It returns false if Close has been called.
-func (n *Network) track(conn net.Conn, node string) bool {
+// track registers a connection for Close. It returns false if Close has been called. It has to be called again with the
+// hello of the other side before Greet, so that a removed member is either refused or found by Drop.
+func (n *Network) track(conn net.Conn, with *Hello) bool {
 	setUserTimeout(conn, userTimeout)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -170,16 +171,17 @@ func (n *Network) track(conn net.Conn, node string) bool {
 		_ = conn.Close()
 		return false
 	}
-	n.open[conn] = node
+	n.open[conn] = with
 	return true
 }
 
-// Drop closes all connections with a node. Greet decides again about later ones.
-func (n *Network) Drop(node string) {
+// Drop closes all connections with a member, but not those with a member that has replaced it under the same name.
+// Greet decides again about later ones.
+func (n *Network) Drop(node string, member uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for conn, with := range n.open {
-		if with == node {
+		if with != nil && with.Node == node && speaksFor(with, member) {
 			_ = conn.Close()
 		}
 	}
@@ -252,12 +254,12 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to node %q: %w", node, err)
 	}
-	if !n.track(tcp, node) {
+	if !n.track(tcp, nil) {
 		return nil, fault.New(fault.Unavailable, "shutting_down", "the node is shutting down")
 	}
 	conn, err := n.guard.secureDial(ctx, tcp, node)
 	if err == nil {
-		err = n.introduce(conn, hello)
+		err = n.introduce(conn, tcp, hello)
 	}
 	if err != nil {
 		n.untrack(tcp)
@@ -267,8 +269,8 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 	return &tracked{Conn: conn, network: n, tcp: tcp}, nil
 }
 
-// introduce sends the hello and reads the answer.
-func (n *Network) introduce(conn net.Conn, hello *Hello) error {
+// introduce sends the hello and reads the answer. tcp is the connection under conn.
+func (n *Network) introduce(conn, tcp net.Conn, hello *Hello) error {
 	node := hello.To
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
@@ -287,6 +289,9 @@ func (n *Network) introduce(conn net.Conn, hello *Hello) error {
 	}
 	if answer.Node != node {
 		return fault.New(fault.Conflict, "other_node", "there is node %q where %q is expected", answer.Node, node)
+	}
+	if !n.track(tcp, &answer.Hello) {
+		return fault.New(fault.Unavailable, "shutting_down", "the node is shutting down")
 	}
 	if err := n.members.Greet(answer.Hello, hello.Kind == kindProbe); err != nil {
 		return err
@@ -308,7 +313,7 @@ func (n *Network) take(tcp net.Conn, server callServer) error {
 	if err := readHello(in, &hello); err != nil {
 		return err
 	}
-	if !n.track(tcp, hello.Node) || hello.Kind != kindProbe && !n.begun() {
+	if !n.track(tcp, &hello) || hello.Kind != kindProbe && !n.begun() {
 		return nil
 	}
 	err = hello.check(&n.self)

@@ -387,3 +387,35 @@ func TestLargeCall(t *testing.T) {
 	giveUp()
 	large.Wait()
 }
+
+// TestDrop: the removal of a member closes its connections in both directions, but not those of its replacement, which
+// has the same name.
+func TestDrop(t *testing.T) {
+	t.Parallel()
+	a, b := open(t, "x", "a"), open(t, "x", "b")
+	a.knows("b", b)
+	b.knows("a", a)
+	var doubled int
+	err := errors.Join(a.Call(t.Context(), "b", "Double", 1, &doubled), b.Call(t.Context(), "a", "Double", 1, &doubled))
+	if err != nil {
+		t.Fatal(err)
+	}
+	usable := func() (n int) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for conn := range a.open {
+			if conn.SetDeadline(time.Time{}) == nil {
+				n++
+			}
+		}
+		return n
+	}
+	a.Drop("b", b.self.Replica+1)
+	if n := usable(); n != 2 {
+		t.Errorf("%d of 2 connections with the replacement are left", n)
+	}
+	a.Drop("b", b.self.Replica)
+	if n := usable(); n != 0 {
+		t.Errorf("%d connections with the removed member are left", n)
+	}
+}
