@@ -143,6 +143,22 @@ func TestRefusedChanges(t *testing.T) {
 	}
 }
 
+// TestChangeAfterAMissedPoll: a member that has missed a poll, but answers now, counts for the majority.
+func TestChangeAfterAMissedPoll(t *testing.T) {
+	for name, request := range map[string]func(w *world) error{
+		"removal":     func(w *world) error { return w.remove("c") },
+		"replacement": func(w *world) error { _, err := w.add("c", 3); return err },
+	} {
+		simulate(t, 1, three, func(w *world) {
+			w.stop(3)
+			w.nodes[2].missedPoll = true
+			if err := request(w); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
 // TestGrow: a cluster gets a data shard for each member with the highest priority. Every shard has three replicas, the
 // members keep the same number of them, and the new shard is filled once.
 func TestGrow(t *testing.T) {

@@ -45,6 +45,7 @@ type node struct {
 	r                *reconfigurer
 	state            Member
 	starting, behind bool
+	missedPoll       bool     // it counts as unreachable until it is polled again
 	empty            bool     // its replicas have applied nothing
 	damaged          []uint64 // shards
 	old              *List    // what it uses instead of the current list, until it calls Read
@@ -210,10 +211,16 @@ func (n *node) List() List {
 	return List{List: new(n.list.Clone()), Version: n.version, Copies: 3}
 }
 
-func (n *node) Ready() bool                                { return !n.starting }
-func (n *node) SizeBytes(uint64) int64                     { return 1 << 20 }
-func (n *node) Unreachable() string                        { return "" }
-func (n *node) Poll(_ context.Context, member uint64) bool { return n.nodes[member] != nil }
+func (n *node) Ready() bool            { return !n.starting }
+func (n *node) SizeBytes(uint64) int64 { return 1 << 20 }
+func (n *node) Unreachable() string    { return "" }
+func (n *node) Poll(_ context.Context, member uint64) bool {
+	other := n.nodes[member]
+	if other != nil {
+		other.missedPoll = false
+	}
+	return other != nil
+}
 
 func (n *node) DataShards() []uint64 { return slices.Sorted(maps.Keys(n.groups))[1:] }
 
@@ -235,7 +242,7 @@ func (g *group) replicaOf(member uint64) uint64 {
 }
 
 func (n *node) Member(id uint64) Member {
-	if other := n.nodes[id]; other != nil {
+	if other := n.nodes[id]; other != nil && !other.missedPoll {
 		return other.state
 	}
 	return Member{}

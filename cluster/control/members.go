@@ -3,6 +3,7 @@ package control
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"leat/cluster/membership"
 	"leat/internal/fault"
@@ -24,7 +25,7 @@ func (c *Controller) AddMember(
 ) (membership.Member, error) {
 	return c.change(ctx, store, func(l List) (replica uint64, changed bool, err error) {
 		if replaces != 0 {
-			return c.replace(l, &m, replaces)
+			return c.replace(ctx, l, &m, replaces)
 		}
 		if present := l.Node(m.ID); present != nil {
 			switch {
@@ -65,7 +66,9 @@ func nodeOf(m *bus.Member) membership.Node {
 }
 
 // replace adds a member that replaces one that has lost its data directory.
-func (c *Controller) replace(l List, m *bus.Member, replaces uint64) (replica uint64, changed bool, err error) {
+func (c *Controller) replace(
+	ctx context.Context, l List, m *bus.Member, replaces uint64,
+) (replica uint64, changed bool, err error) {
 	old, present := l.Replica(replaces), l.Node(m.ID)
 	if present != nil && present.ReplicaID > replaces && present.State != membership.Leaving {
 		return present.ReplicaID, false, nil // already replaced by an earlier call
@@ -82,7 +85,7 @@ func (c *Controller) replace(l List, m *bus.Member, replaces uint64) (replica ui
 	if other := c.blocksRemoving(l, m.ID); other != nil {
 		return 0, false, errChanging(other)
 	}
-	if err := c.checkQuorum(l, old); err != nil {
+	if err := c.checkQuorum(ctx, l, old); err != nil {
 		return 0, false, err
 	}
 	old.State = membership.Leaving
@@ -118,7 +121,7 @@ func (c *Controller) RemoveMember(ctx context.Context, store Store, id string) (
 		if other := c.blocksRemoving(l, id); other != nil {
 			return 0, false, errChanging(other)
 		}
-		if err := c.checkQuorum(l, m); err != nil {
+		if err := c.checkQuorum(ctx, l, m); err != nil {
 			return 0, false, err
 		}
 		m.State = membership.Leaving
@@ -145,7 +148,7 @@ func errChanging(m *membership.Member) error {
 }
 
 // checkQuorum returns an error if too few members would remain without m, or if no majority of them is reachable.
-func (c *Controller) checkQuorum(l List, m *membership.Member) error {
+func (c *Controller) checkQuorum(ctx context.Context, l List, m *membership.Member) error {
 	rest := make(map[uint64]bool)
 	for _, other := range l.Voting() {
 		if other.ReplicaID != m.ReplicaID && l.VotesOnMetadata(other.ReplicaID) {
@@ -160,10 +163,24 @@ func (c *Controller) checkQuorum(l List, m *membership.Member) error {
 			"Without %q there would be %d members, which is no cluster", m.ID, len(rest))
 	}
 	if !c.majority(rest) {
+		c.pollUnreachable(ctx, rest) // one failed poll is no reason to refuse
+	}
+	if !c.majority(rest) {
 		return fault.New(fault.Conflict, "quorum_at_risk",
 			"Without %q there would be %d members, of which this node does not reach a majority", m.ID, len(rest))
 	}
 	return nil
+}
+
+// pollUnreachable polls those of the members that did not answer their last poll, all at the same time.
+func (c *Controller) pollUnreachable(ctx context.Context, members map[uint64]bool) {
+	var polls sync.WaitGroup
+	for member := range members {
+		if !c.reaches(member) {
+			polls.Go(func() { c.View.Poll(ctx, member) })
+		}
+	}
+	polls.Wait()
 }
 
 // change calls decide with the list of members, writes the list if decide has changed it, and returns the member with
