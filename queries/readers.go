@@ -112,8 +112,8 @@ func (m *Manager) revise(
 	return nil
 }
 
-// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it names,
-// and their types follow from the new descriptions too.
+// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it
+// names, and their types follow from the new descriptions too.
 func (m *Manager) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
 	if !q.SQL.HasStages() {
 		return q, nil

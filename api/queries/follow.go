@@ -27,8 +27,8 @@ import (
 //	{"complete":true,"next_offset":1}                      last, of a bounded run
 //	{"ok":false,"error":…}                                 last, of an error
 //
-// The member "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete", or in
-// an extra heartbeat. Like every heartbeat, that is only sent when the client has all rows so far.
+// The member "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete",
+// or in an extra heartbeat. Like every heartbeat, that is only sent when the client has all rows so far.
 //
 // As server-sent events: the meta line is the data of the event "meta", a row is
 // the data of an unnamed event whose id is its offset, the others are the data of
