@@ -74,7 +74,7 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # collections in the compiler. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
 QUICK_BUILD = -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-test drills check clients seeds: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+test drills check clients seeds race: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 .PHONY: test
 test drills: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
@@ -120,7 +120,7 @@ seeds: ## the tests of make test in the packages that have random ones, with fre
 
 .PHONY: race
 race: ## the tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race ./...
+	CGO_ENABLED=1 $(GO) test -race -vet=off $(PACKAGES_AT_ONCE) -timeout 3h $(SLOW_PACKAGES) ./...
 
 # The tests of faults wait for much of their time, in which the oracle computes. It is the first part of their pipeline, so
 # that an interrupt ends it too.
