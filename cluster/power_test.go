@@ -77,7 +77,7 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 					return
 				}
 				book.add(v, a.Base)
-				if i == 20+int(seed) {
+				if i == 20+int(seed%6) {
 					select {
 					case enough <- struct{}{}:
 					default:

@@ -69,7 +69,7 @@ func TestTable(t *testing.T) {
 			if config.N == 0 || config.IsPlain() && random.IntN(4) == 0 {
 				config = Config{By: by(1, random.IntN(2) == 0), N: 1 + random.IntN(5), Keys: 1}
 				config.Per = []dataflow.Expr{dataflow.Column(2)}[:random.IntN(2)]
-				if seed >= 100 {
+				if seed%150 >= 100 {
 					config.Offset, config.Ties = int(seed%4), seed%4 == 0 || random.IntN(2) == 0
 					config.N = []int{config.N, config.N, math.MaxInt}[seed%3]
 				}

@@ -180,7 +180,7 @@ func TestNoFalseAlarms(t *testing.T) {
 	for i, spec := range unpaidSpecs {
 		for seed := range testenv.Seeds(t, 9) {
 			withTimedRig(t, spec, func(r *timedRig) {
-				r.options = Options{ReadSeed: seed, BatchRows: 1 + int(seed/3), EpochRows: 1 + int(seed/3)*7}
+				r.options = Options{ReadSeed: seed, BatchRows: 1 + int(seed/3%3), EpochRows: 1 + int(seed/3%3)*7}
 				catchUp := r.start
 				switch seed % 3 {
 				case 1: // the backlog comes from a pause
