@@ -80,9 +80,12 @@ func (m *replication) receive(in *pb.Message) {
 // hear lets the flow and the leader process an answer.
 func (m *replication) hear(in *pb.Message) {
 	more := m.flow.answered(in)
+	if !in.Reject { // even without progress, because an overtaken refusal may have moved next below match
+		m.next = max(m.next, in.LogIndex+1)
+	}
 	switch was := m.state; {
 	case !in.Reject && in.LogIndex > m.match:
-		m.match, m.next, m.state = in.LogIndex, max(m.next, in.LogIndex+1), replicating
+		m.match, m.state = in.LogIndex, replicating
 		if was != replicating {
 			m.next = m.match + 1
 		}
