@@ -25,6 +25,8 @@ type input struct {
 	parts []part // by partition and pane
 	all   []cell // of all parts
 	param int64
+	// decimals says that the argument is always a decimal, see inKeys.
+	decimals bool
 }
 
 var functions = []function{
@@ -56,7 +58,12 @@ var functions = []function{
 		counts := tally(in.all)
 		var texts []string
 		for _, key := range byFrequency(counts)[:min(len(counts), int(in.param))] {
-			texts = append(texts, fmt.Sprintf(`{"value":%s,"count":%d}`, key, counts[key]))
+			text := key
+			if in.decimals {
+				at := slices.IndexFunc(in.all, func(c cell) bool { return c.v.key() == key })
+				text = in.all[at].v.common().decimals().json()
+			}
+			texts = append(texts, fmt.Sprintf(`{"value":%s,"count":%d}`, text, counts[key]))
 		}
 		return list(texts)
 	}},

@@ -43,7 +43,7 @@ func (a *Aggregate) fold(rows [][]entry, i int) (value, bool) {
 	if of := ofTables[a.Fn]; a.OfTable && of != nil {
 		fold = func(in input) value { return of(in.all) }
 	}
-	if v := fold(input{parts, all, a.Param}); v.kind != missing {
+	if v := fold(input{parts, all, a.Param, a.Arg.isDecimal()}); v.kind != missing {
 		if a.OfTable && slices.Contains(inKeysOfTables, a.Fn) && a.Fn != "collect" {
 			v = v.common()
 		}
