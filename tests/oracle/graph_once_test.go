@@ -5,8 +5,22 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 )
+
+// beforeGrowth has the topics of a run without the records that caseRun.grow has appended behind their ends.
+type beforeGrowth struct{ *caseRun }
+
+// Partition implements engine.SourceTopics.
+func (b beforeGrowth) Partition(topic string, number int32) (bus.Partition, error) {
+	p, err := b.caseRun.Partition(topic, number)
+	if err == nil {
+		p.Next = log.Offset(len(b.c.Logs[b.c.partitionOf(topic, int(number))]))
+	}
+	return p, err
+}
 
 // checkOnce runs a bounded graph over tables again as a single SELECT would. It has to write exactly the final rows,
 // and no dead letter unless a final row fails.
@@ -24,7 +38,8 @@ func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome) e
 	c := engine.Config{
 		Plan: e.plan.Once(), Clock: bubbleClock{}, Values: e.held, Options: e.s.options, NowMs: new(slices.Max(g.Rounds)),
 	}
-	if _, err := engine.RunScratch(ctx, c, e, engine.Output{Results: collect(&rows), DeadLetters: collect(&dead)}); err != nil {
+	output := engine.Output{Results: collect(&rows), DeadLetters: collect(&dead)}
+	if _, err := engine.RunScratch(ctx, c, beforeGrowth{e}, output); err != nil {
 		return fmt.Errorf("once: %w", err)
 	}
 	for _, text := range dead {
