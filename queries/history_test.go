@@ -42,7 +42,10 @@ func TestHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if len(m.history.samples) > 0 {
+		m.history.mu.Lock()
+		left := len(m.history.samples)
+		m.history.mu.Unlock()
+		if left > 0 {
 			t.Error("a deleted query has samples")
 		}
 		m.stop()

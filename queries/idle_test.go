@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -173,11 +174,10 @@ func (b *lateQuiet) Quiet(ctx context.Context, name string, p int32, spanMs int6
 }
 
 // leapClock leaps with each look at it, and its timers never fire.
-type leapClock struct{ now time.Time }
+type leapClock struct{ looks atomic.Int64 }
 
 func (c *leapClock) Now() time.Time {
-	c.now = c.now.Add(time.Hour)
-	return c.now
+	return time.Time{}.Add(time.Duration(c.looks.Add(1)) * time.Hour)
 }
 func (c *leapClock) After(time.Duration) <-chan time.Time { return nil }
 

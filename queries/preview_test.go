@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -140,11 +141,11 @@ func deleteCheckpoint(b *fakebus.Bus, id string) error {
 // endedContext is over from the second look at it on.
 type endedContext struct {
 	context.Context
-	looks *int
+	looks *atomic.Int32
 }
 
 func (c endedContext) Err() error {
-	if *c.looks++; *c.looks > 6 {
+	if c.looks.Add(1) > 6 {
 		return context.DeadlineExceeded
 	}
 	return nil
@@ -153,7 +154,7 @@ func (c endedContext) Err() error {
 func TestPreviewEndsWithItsTime(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`})
-	looks := 0
+	var looks atomic.Int32
 	p, err := previewManager(b).Preview(endedContext{t.Context(), &looks}, []byte(`{"name":"q","source":{"topic":"in"}}`), 100, 100)
 	if err != nil || !p.Truncated {
 		t.Errorf("%+v, %v", p, err)
