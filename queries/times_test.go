@@ -358,8 +358,8 @@ func TestRebuildOfRelease04(t *testing.T) {
 		for x, want := range map[string]int{"day ?? at": 1, "string(day) ?? string(at)": 0} {
 			other := strings.NewReplacer("day ?? at", x, "id == 1", "id == 2").Replace(text)
 			_, warnings, _, err := s.Rebuild(t.Context(), []byte(other))
-			// The last warning says that the query is paused.
-			if err != nil || len(warnings) != want+1 || want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
+			if err != nil || len(warnings) != want+1 || !strings.Contains(warnings[want], "paused") ||
+				want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
 				t.Errorf("%s: warnings %q, error %v", x, warnings, err)
 			}
 		}
