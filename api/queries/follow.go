@@ -50,7 +50,7 @@ type resultStream struct {
 	began    string          // Rows.Run of the first rows
 	sent     bool            // a row has been sent
 	reason   string          // of the last "no_rows" that was sent after the last row
-	warnings func() []string // those that have not been sent
+	warnings func() []string // returns each warning once
 }
 
 // follow answers GET /queries/{name}/results?follow=1: it streams new rows until the query is complete, the limit is

@@ -37,7 +37,7 @@ type viewStream struct {
 	subscription *view.Subscription
 	pending      bool // the last event does not end a round
 	stale        func() *monitor.Stale
-	warnings     func() []string // those that have not been sent
+	warnings     func() []string // returns each warning once
 }
 
 // errEnded means that the client is gone, or that the stream has got its last event.
