@@ -252,10 +252,8 @@ func TestContainerFile(t *testing.T) {
 func TestRunsInAnEmptyRoot(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
-	build := exec.Command("go", "build", "-o", filepath.Join(root, "leat"), ".")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := testenv.Build(filepath.Join(root, "leat")); err != nil {
+		t.Fatal(err)
 	}
 	binary, err := elf.Open(filepath.Join(root, "leat"))
 	if err != nil {

@@ -62,7 +62,13 @@ func launchWith(t testing.TB, dir string, environment []string, args ...string) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(self, append([]string{"serve", "--port", "0", "--data-dir", dir}, args...)...)
+	return launchProgram(t, self, dir, environment, args...)
+}
+
+// launchProgram starts leat serve with the program at a path.
+func launchProgram(t testing.TB, program, dir string, environment []string, args ...string) *child {
+	t.Helper()
+	cmd := exec.Command(program, append([]string{"serve", "--port", "0", "--data-dir", dir}, args...)...)
 	cmd.Env = append(os.Environ(), execVariable+"=1", "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "RF_HA_ENABLED=")
 	cmd.Env = append(cmd.Env, environment...)
 	return &child{Process: testenv.Start(t, cmd)}
@@ -72,6 +78,19 @@ func launchWith(t testing.TB, dir string, environment []string, args ...string) 
 func start(t testing.TB, dir string, args ...string) *child {
 	t.Helper()
 	c := launch(t, dir, args...)
+	c.url = c.Ready(t)
+	return c
+}
+
+// startReleased is start for tests that limit the memory or the time of a node. The race detector multiplies both, so
+// this node runs the program as it is released instead of the test binary.
+func startReleased(t testing.TB, dir string) *child {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "leat")
+	if err := testenv.Build(program); err != nil {
+		t.Fatal(err)
+	}
+	c := launchProgram(t, program, dir, nil)
 	c.url = c.Ready(t)
 	return c
 }

@@ -70,7 +70,7 @@ func hostileTopic(t *testing.T, url string) (names []string, records [][]byte) {
 // are all there. What a decoder allocates for each is counted by codecstest.RunHostile.
 func TestHostileRecords(t *testing.T) {
 	t.Parallel()
-	server := start(t, t.TempDir())
+	server := startReleased(t, t.TempDir())
 	c := dial(t, server.url)
 	names, records := hostileTopic(t, server.url)
 	c.mustPost(t, "/broker/topics", map[string]any{"name": "hostile", "partitions": 1})

@@ -129,7 +129,7 @@ func schemaCalls(t *testing.T, s *codecstest.HostileSchema) map[string]struct {
 // open no file and call nobody.
 func TestHostileSchemas(t *testing.T) {
 	t.Parallel()
-	server := start(t, t.TempDir())
+	server := startReleased(t, t.TempDir())
 	c := dial(t, server.url)
 	c.mustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 1})
 	for subject, schema := range map[string]map[string]string{

@@ -29,10 +29,7 @@ var binary = sync.OnceValues(func() (string, error) {
 		return path, nil
 	}
 	path := filepath.Join(buildDir(), "leat")
-	if out, err := exec.Command("go", "build", "-o", path, "leat/cmd/leat").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build leat: %w\n%s", err, out)
-	}
-	return path, nil
+	return path, testenv.Build(path)
 })
 
 func TestMain(m *testing.M) {
