@@ -6,27 +6,134 @@ import (
 	"testing"
 )
 
-// folders has the top-level folders from the bottom to the top.
+// folders has the top-level folders from the bottom to the top. A package imports nothing from a higher folder.
 var folders = []string{
-	"internal", "client", "examples", "log", "codecs", "dataflow", "operators", "queries", "cluster", "console", "api",
-	"cmd", "tests",
+	"internal", "client", "examples", "log", "codecs", "dataflow", "operators", "queries", "connectors", "cluster", "console",
+	"api", "cmd", "tests",
 }
 
-// TestFoldersImportOneWay keeps the table layers from allowing an import of a higher folder.
-func TestFoldersImportOneWay(t *testing.T) {
-	t.Parallel()
-	height := func(pkg string) int {
-		folder, _, _ := strings.Cut(pkg, "/")
-		return slices.Index(folders, folder)
+// ban forbids imports that the order of the folders would allow. Each of its folders includes the folders below it.
+type ban struct {
+	in      string // the folders whose packages it applies to, separated by spaces
+	imports string // the folders that they must not import
+	except  string // the folders among those that they may import all the same
+	reason  string
+}
+
+var bans = []ban{
+	{
+		in: "client", imports: "internal",
+		reason: "other programs import it, and cannot import internal packages",
+	},
+	{
+		in: "log codecs dataflow operators queries connectors cluster console api", imports: "client",
+		reason: "a node does not call its own HTTP interface",
+	},
+	{
+		in: "cluster", imports: "codecs dataflow operators queries connectors",
+		reason: "it replicates bytes without knowing what they mean",
+	},
+	{
+		in: "api console", imports: "cluster connectors", except: "cluster/kv",
+		reason: "they declare the interfaces that they need, and the node's wiring supplies them",
+	},
+	{
+		in: "api", imports: "dataflow operators",
+		reason: "it runs queries only through the packages in queries",
+	},
+	{
+		in: "queries/expr queries/relation", imports: "queries", except: "queries/expr queries/relation",
+		reason: "the tree and its expressions do not depend on the language of a query, or on how it runs",
+	},
+	{
+		in: "queries/spec queries/lower queries/sql queries/plan", imports: "queries/engine queries/catalogue",
+		reason: "a plan does not depend on what is running",
+	},
+	{
+		in: "queries/source", imports: "queries/spec queries/plan queries/catalogue queries/engine",
+		reason: "a source writes topics, and does not know the queries that read them",
+	},
+}
+
+// within reports whether a package is in or below one of the folders in a list that is separated by spaces.
+func within(pkg, list string) bool {
+	return slices.ContainsFunc(strings.Fields(list), func(folder string) bool {
+		return pkg == folder || strings.HasPrefix(pkg, folder+"/")
+	})
+}
+
+// height returns the position of a package's top-level folder in folders, or -1.
+func height(pkg string) int {
+	folder, _, _ := strings.Cut(pkg, "/")
+	return slices.Index(folders, folder)
+}
+
+// forTests reports whether a package only helps tests, as its name says.
+func forTests(pkg string) bool {
+	return strings.HasSuffix(pkg, "test") || strings.HasSuffix(pkg, "/fakebus") ||
+		within(pkg, "internal/testenv log/crashfs tests")
+}
+
+// importRefusal returns why a package must not import another package of the module, or "" if it may.
+func importRefusal(pkg, imported string) string {
+	if height(imported) > height(pkg) {
+		return "it is in a higher folder"
 	}
-	for pkg, allowed := range layers {
-		if height(pkg) < 0 {
-			t.Errorf("%s is not in one of the folders %v", pkg, folders)
+	if forTests(imported) && !forTests(pkg) {
+		return "it is for tests"
+	}
+	for _, b := range bans {
+		if within(pkg, b.in) && within(imported, b.imports) && !within(imported, b.except) {
+			return b.reason
 		}
-		for _, other := range allowed {
-			if height(other) > height(pkg) {
-				t.Errorf("%s may import %s, which is in a higher folder", pkg, other)
+	}
+	return ""
+}
+
+// TestImports checks the imports of all files except tests.
+func TestImports(t *testing.T) {
+	t.Parallel()
+	for _, s := range sources(t) {
+		if height(s.pkg) < 0 {
+			t.Errorf("%s is not in one of the folders %v", s.path, folders)
+		}
+		if s.test {
+			continue
+		}
+		for _, path := range s.imports() {
+			if path == "log" {
+				t.Errorf("%s: the standard library's log is not used here; slog is", s.path)
 			}
+			imported, ours := strings.CutPrefix(path, "leat/")
+			if !ours {
+				continue
+			}
+			if reason := importRefusal(s.pkg, imported); reason != "" {
+				t.Errorf("%s may not import %s: %s", s.path, imported, reason)
+			}
+		}
+	}
+}
+
+func TestImportRefusal(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		pkg, imported string
+		allowed       bool
+	}{
+		{"queries/plan", "operators/top", true},
+		{"operators/top", "queries/plan", false},
+		{"queries", "connectors", false},
+		{"queries", "cluster", false},
+		{"cluster/fsm", "queries", false},
+		{"api/keys", "cluster/kv", true},
+		{"api/keys", "cluster", false},
+		{"queries/plan", "queries/engine", false},
+		{"queries/engine", "log/crashfs", false},
+		{"queries/querytest", "log/crashfs", true},
+	} {
+		if reason := importRefusal(c.pkg, c.imported); (reason == "") != c.allowed {
+			t.Errorf("%s imports %s: got the refusal %q, want allowed = %v", c.pkg, c.imported, reason, c.allowed)
 		}
 	}
 }
@@ -36,13 +143,15 @@ func TestPackageComments(t *testing.T) {
 	t.Parallel()
 	comments := map[string]int{}
 	for _, s := range sources(t) {
+		count := comments[s.pkg]
 		if s.file.Doc != nil {
-			comments[s.pkg]++
+			count++
 		}
+		comments[s.pkg] = count
 	}
-	for pkg := range layers {
-		if comments[pkg] != 1 {
-			t.Errorf("%s has %d package comments", pkg, comments[pkg])
+	for pkg, count := range comments {
+		if count != 1 {
+			t.Errorf("%s has %d package comments", pkg, count)
 		}
 	}
 }
