@@ -8,7 +8,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs/recordfile"
 	"leat/log/bus"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // declarations finds what CREATE TABLE says about the records of topics.

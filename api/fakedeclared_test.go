@@ -2,7 +2,7 @@ package api
 
 import (
 	"leat/queries/monitor"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // The fake queries leave out no rows and declare no tables. The tests of cmd/leat check both with a real node.

@@ -8,9 +8,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
-	"leat/queries/tablechange"
+	"leat/queries/sql/sqltable"
 )
 
 // errOtherState refuses to adopt a change.

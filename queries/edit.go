@@ -11,8 +11,8 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
-	"leat/queries/tablechange"
 )
 
 // Edit replaces the spec of a query, which continues with its state, results and sinks: rows after its last epoch are

@@ -21,7 +21,7 @@ import (
 	"leat/queries/sink/topic"
 	"leat/queries/snapshot"
 	"leat/queries/source"
-	"leat/queries/sqlcatalog"
+	"leat/queries/sql/sqlcatalog"
 	"leat/queries/supervisor"
 	"leat/queries/view"
 )

@@ -14,7 +14,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // maxOpenBytes is the largest state from which OpenWindows reads, because it restores a copy of it.

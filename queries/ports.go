@@ -7,7 +7,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/sqlcatalog"
+	"leat/queries/sql/sqlcatalog"
 )
 
 // Topics is the replicated log. Errors are faults.

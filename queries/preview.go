@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/plan"
-	"leat/queries/sample"
+	"leat/queries/plan/sample"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 )

@@ -13,7 +13,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

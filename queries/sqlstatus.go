@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"leat/queries/plan"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // SQLStatus describes the member "sql" of a query, for clients that cannot read SQL.

@@ -12,9 +12,9 @@ import (
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/sql"
+	"leat/queries/sql/sqlcatalog"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqlcatalog"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // The calls in this file apply the limits of WithAccess and WithSchemasOf. Their errors are faults, or have a SQLSTATE.

@@ -18,8 +18,8 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/source/store"
 	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sqltable"
 )
 
 // sqlSpec returns a spec with a statement and further members.

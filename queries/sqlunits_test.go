@@ -12,8 +12,8 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
 	"leat/queries/sql"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sqltable"
 )
 
 // These entries were written by release 0.5, apart from "id" and "shard". Only the plan of w depends on the unit.

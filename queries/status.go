@@ -16,7 +16,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/results"
 	"leat/queries/sink"
 	"leat/queries/sink/targets"

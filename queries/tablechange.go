@@ -14,9 +14,9 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/tablechange"
 )
 
 // A job stops when a table no longer fits its plan, so the query keeps its last result. The node that runs the job then

@@ -7,7 +7,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // Touched has the names of all topics and schema subjects that a query reads or writes.

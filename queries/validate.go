@@ -12,7 +12,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // newNames returns the names for checking a new spec. The names include the last records of the sources, which may show

@@ -10,7 +10,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/results"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 	"leat/queries/view"
 )
 

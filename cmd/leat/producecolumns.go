@@ -9,7 +9,7 @@ import (
 
 	"leat/client"
 	"leat/codecs/recordfile"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // declaredColumns has the columns that tables declare for a topic. It asks the node only when a file turns out to have

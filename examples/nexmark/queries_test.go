@@ -15,7 +15,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // stream is events over several partitions, around a midnight and out of order by up to

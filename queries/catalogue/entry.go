@@ -10,7 +10,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // Entry is the document of a query. Paused, Resumes and Crashes may change, and an edit changes Spec too. A restart

@@ -6,7 +6,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -11,7 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/output"
-	"leat/queries/sample"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 

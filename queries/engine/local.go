@@ -9,7 +9,7 @@ import (
 
 	"leat/log"
 	"leat/queries/plan"
-	"leat/queries/sample"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 

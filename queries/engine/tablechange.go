@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"leat/log/bus"
+	"leat/queries/plan/tablechange"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
-	"leat/queries/tablechange"
 )
 
 // A plan is made for the key and the columns that its tables had at some time. A cut counts only if the tables still

@@ -10,7 +10,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/sample"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 

@@ -1,6 +1,6 @@
 package plan
 
-import "leat/queries/relation"
+import "leat/queries/plan/relation"
 
 // AggregateAfter04 returns the name of an aggregate function of the query's groups that release 0.4 lacks, "" if there
 // is none.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/operators/tablerows"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // asTable is the step of a relation.AsTable.

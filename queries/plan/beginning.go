@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"leat/queries/output"
-	"leat/queries/sample"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"leat/operators"
 	"leat/operators/joins"
 	"leat/operators/tables"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // building is a graph to which steps add their operators.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

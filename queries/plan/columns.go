@@ -3,7 +3,7 @@ package plan
 import (
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // columns numbers the columns of some rows in the order in which steps first use them, so a field that nothing uses is

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"leat/queries/expr"
-	"leat/queries/lower"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
 // Compile compiles the text of a query to a plan, or returns all of its problems.

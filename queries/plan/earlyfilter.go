@@ -6,7 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // earlyFilter is the step of a source that tests conjuncts of the filter after the joins, see relation.PushFilters.

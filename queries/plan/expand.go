@@ -8,7 +8,7 @@ import (
 	"leat/operators"
 	"leat/operators/tablerows"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // expand is the step of a relation.Expand. The rows of a stream stay in their partitions, and so have the limits of

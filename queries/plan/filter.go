@@ -3,7 +3,7 @@ package plan
 import (
 	"leat/operators"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // ofStage is the source of a filter that belongs to none.

@@ -14,7 +14,7 @@ import (
 	"leat/operators/sessions"
 	"leat/operators/windows"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

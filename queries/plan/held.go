@@ -7,7 +7,7 @@ import (
 	"leat/operators/distinct"
 	"leat/operators/held"
 	"leat/operators/lag"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

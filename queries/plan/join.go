@@ -12,7 +12,7 @@ import (
 	"leat/operators/joins"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

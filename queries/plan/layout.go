@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 )
 

@@ -7,7 +7,7 @@ import (
 	"leat/operators/lookupcache"
 	"leat/operators/tables"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // KeyValues are the key-value namespaces that lookups read.

@@ -8,8 +8,8 @@ import (
 	"leat/codecs"
 	"leat/operators"
 	"leat/queries/expr"
-	"leat/queries/relation"
-	"leat/queries/rowformat"
+	"leat/queries/plan/relation"
+	"leat/queries/plan/rowformat"
 )
 
 // maxAdvisedMembers limits the members that a warning lists for "select".

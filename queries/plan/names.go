@@ -5,11 +5,11 @@ import (
 
 	"leat/codecs"
 	"leat/queries/output"
-	"leat/queries/rowformat"
-	"leat/queries/sample"
+	"leat/queries/plan/rowformat"
+	"leat/queries/plan/sample"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // Topics is the table of topics that specs are checked against.

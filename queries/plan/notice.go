@@ -8,8 +8,8 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/log"
-	"leat/queries/rowformat"
-	"leat/queries/sample"
+	"leat/queries/plan/rowformat"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // TestRefusedNow: each misuse of now() has one problem, which says what works.

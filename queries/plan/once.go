@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"leat/operators/consolidation"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // Once returns a copy of the plan that reads what its topics have, and computes only the final rows of each step. So a

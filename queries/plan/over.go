@@ -10,7 +10,7 @@ import (
 	"leat/operators/over"
 	"leat/operators/stages"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

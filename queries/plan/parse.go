@@ -2,9 +2,9 @@ package plan
 
 import (
 	"leat/codecs"
-	"leat/queries/lower"
 	"leat/queries/sink/targets"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
 // Query is a parsed query with its relational tree.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -10,10 +10,10 @@ import (
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
-	"leat/queries/lower"
 	"leat/queries/output"
-	"leat/queries/rowformat"
+	"leat/queries/plan/rowformat"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
 // The source of the stage that stands for another query reads the result log of that query, see spec.Writer. The value

@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // Repeatable reports whether the results and their order follow from the records of the source topics and from the

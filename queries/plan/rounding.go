@@ -7,7 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // inferredFloats returns those of Paths for whose columns SQL has inferred double precision.

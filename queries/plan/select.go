@@ -8,7 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/operators"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

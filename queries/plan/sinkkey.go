@@ -10,8 +10,8 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/output"
-	"leat/queries/relation"
-	"leat/queries/rowformat"
+	"leat/queries/plan/relation"
+	"leat/queries/plan/rowformat"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -6,7 +6,7 @@ import (
 
 	"leat/operators"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 )
 

@@ -12,7 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"

@@ -11,7 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // Source is a topic to read, with the settings for its event time.

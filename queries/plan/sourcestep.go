@@ -9,7 +9,7 @@ import (
 	"leat/codecs/debezium"
 	"leat/operators"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

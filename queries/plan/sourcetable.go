@@ -8,10 +8,10 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/lower"
-	"leat/queries/rowformat"
+	"leat/queries/plan/rowformat"
+	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
-	"leat/queries/tablechange"
+	"leat/queries/spec/lower"
 )
 
 // The topic of a source has the rows of a table, see spec.SourceTable. A query decodes them with the types that the

@@ -7,10 +7,10 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/lower"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 	"leat/queries/sql"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // HasSQL reports whether the query is written in SQL.

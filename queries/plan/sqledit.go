@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // SameStatement reports whether two plans compute the same from the same tables, as far as that depends on "sql". The

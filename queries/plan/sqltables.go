@@ -10,7 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // The columns of a topic or a stage are found by compiling a query that only reads it. So formats, schemas and

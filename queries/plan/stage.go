@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // stage is one stage of a plan: a chain of steps that begins with one source, or with the sources of its joins. The

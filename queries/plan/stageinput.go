@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 	"leat/operators/stages"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // readStages prepares a source whose rows come from a relation.Union of earlier stages.

@@ -10,7 +10,7 @@ import (
 	"leat/operators"
 	"leat/operators/stages"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // stepRows is the ID of the last step of a stage that others read.

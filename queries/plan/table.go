@@ -9,10 +9,10 @@ import (
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
-	"leat/queries/lower"
-	"leat/queries/relation"
-	"leat/queries/rowformat"
+	"leat/queries/plan/relation"
+	"leat/queries/plan/rowformat"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
 // table is the step of a source that is a table. It keeps the newest row of each key, so that later steps get the rows

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/queries/plan/tablechange"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/tablechange"
 )
 
 // Expects returns what the query expects of the table whose rows a source has.

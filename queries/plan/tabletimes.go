@@ -7,8 +7,8 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/relation"
-	"leat/queries/sample"
+	"leat/queries/plan/relation"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 	"leat/operators/stages"
 	"leat/operators/top"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

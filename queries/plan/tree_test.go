@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // TestTreeWithoutSpec: the phases after lowering need nothing but the tree. One that is made by hand gets the plan and

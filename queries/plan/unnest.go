@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/operators"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // unnest is the step of a relation.Unnest.

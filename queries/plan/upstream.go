@@ -7,7 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/windows"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sink"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/operators/tablerows"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // constants are the rows of a source that reads a relation.Values.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"leat/dataflow"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
+	"leat/queries/plan/tablechange"
 	"leat/queries/sink"
 	"leat/queries/sql/sqltype"
-	"leat/queries/tablechange"
 )
 
 // When a column gets a wider type, the same spec gets another plan. In SQL that plan may have other operators, because

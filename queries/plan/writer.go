@@ -7,9 +7,9 @@ import (
 
 	"leat/codecs"
 	"leat/operators"
-	"leat/queries/lower"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
 // Reads returns the other queries that the query reads; nil if there are none.

@@ -14,7 +14,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"leat/operators"
 	"leat/queries/engine"
 	"leat/queries/output"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // A table with a key is a topic, in which only a scan finds the newest record of a key. So the first lookup makes an

@@ -9,8 +9,8 @@ import (
 
 	"leat/codecs"
 	"leat/log"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sqltable"
 )
 
 const (

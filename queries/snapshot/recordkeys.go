@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // CheckRecordKeys returns an error if the producer of a table gives its records other keys than statements do. A row

@@ -21,7 +21,7 @@ import (
 	"leat/queries/source"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 	"leat/queries/view"
 	"leat/queries/writers"
 )

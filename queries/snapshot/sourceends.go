@@ -13,10 +13,10 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
 	"leat/queries/source"
 	"leat/queries/source/store"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/tablechange"
 )
 
 // A statement reads the table of a source only up to an offset at which the table had a state of the database:

@@ -10,7 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 	"leat/queries/view"
 )
 

@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/suggest"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 var (

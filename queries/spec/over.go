@@ -7,7 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // Over is the member "over", or an element of its list.

@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/suggest"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // The members of a query and of a source.

@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/log/bus"
 	"leat/queries/expr"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 )
 
 // Query is a query as written in the spec. Its syntax has been checked and defaults are set, but names are not resolved

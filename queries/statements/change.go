@@ -13,8 +13,8 @@ import (
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sqltable"
 )
 
 // assignment has the columns to which a statement gives values.

@@ -15,8 +15,8 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sqltable"
 )
 
 func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"leat/queries/sql"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
-	"leat/queries/sqltable"
 )
 
 // This file makes the definitions that the catalogue shows. Tools save them as CREATE VIEW name AS definition, without

@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // object is what DROP can remove. Its kind is "" for any other table, and if there is none.

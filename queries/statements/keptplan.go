@@ -12,7 +12,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // keptPlan is a SELECT by key that has been bound and compiled for any values of its parameters, because that takes

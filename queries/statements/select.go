@@ -16,8 +16,8 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sqltable"
 )
 
 // bound is a SELECT with the tables to which its names refer.

@@ -14,7 +14,7 @@ import (
 	"leat/queries/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 	"leat/queries/view"
 )
 

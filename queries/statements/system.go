@@ -13,7 +13,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // systemCatalog returns pg_catalog and information_schema for the binding of a statement.

@@ -10,7 +10,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

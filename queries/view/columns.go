@@ -13,7 +13,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/output"
 	"leat/queries/spec"
-	"leat/queries/sqltable"
+	"leat/queries/sql/sqltable"
 )
 
 // An edit, or a migration of a source, can change the columns of a view while its version stays the same. A subscriber

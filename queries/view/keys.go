@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

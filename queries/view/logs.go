@@ -14,7 +14,7 @@ import (
 	"leat/queries/decoded"
 	"leat/queries/engine"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

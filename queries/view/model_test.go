@@ -23,7 +23,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/localstore"
 	"leat/queries/output"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/supervisor"
 )
 

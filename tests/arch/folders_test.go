@@ -42,11 +42,11 @@ var bans = []ban{
 		reason: "it runs queries only through the packages in queries",
 	},
 	{
-		in: "queries/expr queries/relation", imports: "queries", except: "queries/expr queries/relation",
+		in: "queries/expr queries/plan/relation", imports: "queries", except: "queries/expr queries/plan/relation",
 		reason: "the tree and its expressions do not depend on the language of a query, or on how it runs",
 	},
 	{
-		in: "queries/spec queries/lower queries/sql queries/plan", imports: "queries/engine queries/catalogue",
+		in: "queries/spec queries/plan", imports: "queries/engine queries/catalogue",
 		reason: "a plan does not depend on what is running",
 	},
 	{

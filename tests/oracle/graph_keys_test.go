@@ -11,7 +11,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 

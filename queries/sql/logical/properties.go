@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sql/scalar"
 )
 

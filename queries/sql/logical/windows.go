@@ -8,7 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )

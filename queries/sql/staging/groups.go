@@ -1,7 +1,7 @@
 package staging
 
 import (
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"

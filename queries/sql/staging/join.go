@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"

@@ -8,7 +8,7 @@ package staging
 import (
 	"slices"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"

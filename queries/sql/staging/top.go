@@ -3,7 +3,7 @@ package staging
 import (
 	"cmp"
 
-	"leat/queries/relation"
+	"leat/queries/plan/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 )

@@ -1,0 +1,131 @@
+package lower
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/plan/relation"
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// Statement is the member "sql" of a query, bound to its tables.
+type Statement struct {
+	*sql.Query
+	Tables *sqltable.Catalog
+	// Outdated means that the query keeps the plan of an earlier sql.PlannerVersion, and that the newest has another.
+	Outdated bool
+
+	newest  *sql.Query // by the newest version; nil if that has the same tables, or refuses the statement
+	sources []sql.Use  // by spec.Query.Sources
+}
+
+// Binder binds the member "sql". It returns nil after it has reported a problem.
+type Binder func(*spec.Statement) *Statement
+
+// BindTo returns the Binder for the tables of a resolver, see sqltable.CatalogOf.
+func BindTo(tables sqltable.Resolver) Binder {
+	return func(s *spec.Statement) *Statement {
+		before := s.Found()
+		bound := &Statement{Tables: sqltable.CatalogOf(s, tables)}
+		parsed, err := sql.ParseSelect(s.SQL)
+		if err == nil && s.Found() == before {
+			bound.Query, err = sql.Bind(parsed, sql.Options{Catalog: bound.Tables})
+		}
+		if err == nil && bound.Query != nil && len(bound.Columns) == 0 { // such as SELECT * over a topic without records
+			err = sqlstate.Errorf(sqlstate.UndefinedColumn, "the rows of the query would have no columns")
+		}
+		if err != nil {
+			s.AddSQL(s.Query().SQL, bound.Tables.Advise(err))
+		}
+		if s.Found() > before {
+			return nil
+		}
+		if tables := bound.Tables.Newest(); tables != nil {
+			bound.newest, err = sql.Bind(parsed, sql.Options{Catalog: tables})
+			bound.Outdated = err != nil || !bound.SamePlan(bound.newest)
+		}
+		return bound
+	}
+}
+
+// NewestUnits is like Units, but also knows the units that the planner of a stored query ignores.
+func (bound *Statement) NewestUnits() []codecs.TimeUnit {
+	return cmp.Or(bound.newest, bound.Query).Units()
+}
+
+// PlannerWarning says that the statement has an outdated plan, and what to do. It is "" for other queries.
+func (q *Query) PlannerWarning() string {
+	if q.Statement == nil || !q.Statement.Outdated {
+		return ""
+	}
+	return fmt.Sprintf(`query %q keeps the plan of release 0.5, which ignores event_time_unit: windows take seconds and `+
+		`other units for milliseconds, and joins and window functions keep all rows; when all nodes have a later `+
+		`release, "leat query edit %[1]s --rebuild" corrects that`, q.Name)
+}
+
+// addSources gives the query a source for each table. bound may be nil.
+func (bound *Statement) addSources(s *spec.Statement) {
+	if bound == nil {
+		return
+	}
+	bound.sources, s.Query().Namespaces = bound.Uses, slices.Clone(bound.Namespaces)
+	for _, r := range bound.Tables.Readings(bound.Uses) {
+		s.Read(r)
+	}
+}
+
+// statement makes the stages of the query's statement, whose sources have been lowered. It reports whether it could.
+func (b *binder) statement() bool {
+	q, bound := b.stage, b.bound
+	if q.Statement = bound; q.Flawed {
+		return false
+	}
+	stages, read, err := bound.Stages(sql.StageOptions{
+		Name: q.Name, EveryMs: q.ChangesEveryMs, Early: q.Changes, LatenessMs: q.AllowedLateness,
+		Source: func(u sql.Use) *relation.Node { return q.Inputs[slices.Index(bound.sources, u)].rows },
+	})
+	if q.unplanned = err; err != nil {
+		b.AddSQL(q.SQL, err)
+		return false
+	}
+	q.planned, q.Rows, q.read = stages[:len(stages)-1], stages[len(stages)-1], read
+	if emit := q.At.Member("emit"); emit != nil && !q.Changes && q.Rows.IsTable() {
+		b.Invalid(emit, `the rows of this statement change, and are never final: leave "emit" out, or group by a window`)
+	}
+	q.Notices = append(q.Notices, bound.Warnings...)
+	if bound.Outdated {
+		q.Notices = append(q.Notices, q.PlannerWarning())
+	}
+	for _, name := range bound.Tables.Unused() {
+		q.Notices = append(q.Notices, fmt.Sprintf(`%q in "tables" has no effect, because the statement does not name it`, name))
+	}
+	return true
+}
+
+// orderSources puts the sources of a statement in the order in which its stages read them, which is that of the
+// checkpoints. Only the first lowering shows this order.
+func (q *Query) orderSources() {
+	sources, inputs := q.Sources, q.Inputs
+	q.Sources, q.Inputs = nil, nil
+	for _, use := range q.read {
+		i := slices.Index(q.Statement.sources, use)
+		q.Sources, q.Inputs = append(q.Sources, sources[i]), append(q.Inputs, inputs[i])
+	}
+	q.Statement.sources = q.read
+}
+
+// SQLPins returns what a stored query needs to bind its statement in the same way again; nil if it has none.
+func (q *Query) SQLPins() *sqltable.Pins {
+	if q.Statement == nil {
+		return nil
+	}
+	return q.Statement.Tables.Pins()
+}
+
+// IsOneStage reports whether the statement needs no stages besides those of the tables that it reads.
+func (q *Query) IsOneStage() bool { return len(q.planned) == 0 }

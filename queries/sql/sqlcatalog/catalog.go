@@ -1,0 +1,172 @@
+// Package sqlcatalog finds the tables that SQL can name on a node, and stores the declarations of CREATE TABLE and
+// CREATE VIEW as replicated documents.
+package sqlcatalog
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/sql/sqltable"
+)
+
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	engine.Topics
+	ListTopics() []bus.Topic
+	// CreateTopicWith fails with Conflict if the topic exists.
+	CreateTopicWith(
+		ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
+	) (bus.Topic, error)
+	DeleteTopic(ctx context.Context, name string) error
+}
+
+// Config has what a Catalog needs.
+type Config struct {
+	Topics  Topics
+	Docs    catalogue.Documents
+	Queries *catalogue.Catalogue
+	Clock   engine.Clock
+	// Settings returns those of a topic. If it is nil, a topic counts as compacted once it has been.
+	Settings func(topic string) (bus.TopicSettings, error)
+	// Allow and AllowQuery return an error unless the caller may read a topic, a namespace or a view, or else a query.
+	Allow      func(ctx context.Context, name string) error
+	AllowQuery func(context.Context, *catalogue.Query) error
+	// Preview returns rows that a spec makes of the newest records.
+	Preview func(ctx context.Context, spec []byte) ([][]byte, error)
+}
+
+// Catalog has the tables of a node. It is safe for concurrent use.
+type Catalog struct {
+	config Config
+	recent recentQueries
+}
+
+// New returns a catalog.
+func New(c Config) *Catalog { return &Catalog{config: c} }
+
+// lookup implements sqltable.Resolver for one call.
+type lookup struct {
+	*Catalog
+	ctx   context.Context
+	names plan.Names
+}
+
+// Resolver returns the present tables. names provides the formats, the other queries and the tables of sources.
+func (c *Catalog) Resolver(ctx context.Context, names plan.Names) sqltable.Resolver {
+	names.Records, names.Pins, names.Columns = nil, nil, nil
+	return &lookup{c, ctx, names}
+}
+
+// schemas are the prefixes with which a name says what it stands for.
+var schemas = map[string]sqltable.Kind{"kv": sqltable.Namespace, "query": sqltable.Query, "topic": sqltable.Topic}
+
+// Resolve implements sqltable.Resolver.
+func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
+	if r.Kind == sqltable.Stage {
+		return l.names.StageTable(l.ctx, r, func(*plan.Plan) ([][]byte, error) { return l.config.Preview(l.ctx, r.Spec) })
+	}
+	if r.Given != nil && r.Given.Option("topic") != "" {
+		r.Name, r.Kind = r.Given.Option("topic"), sqltable.Topic
+	}
+	if d, err := l.exactly(r); d != nil || err != nil {
+		return d, err
+	}
+	written := r.Name
+	if schema, rest, ok := strings.Cut(r.Name, "."); ok && r.Kind == "" && schemas[schema] != "" {
+		r.Name, r.Kind = rest, schemas[schema]
+		if d, err := l.exactly(r); d != nil || err != nil {
+			return d, err
+		}
+	}
+	// The table may just have been created through another node, or its name may have capital letters.
+	if err := l.config.Topics.Barrier(l.ctx, bus.MetaShard); err != nil {
+		return nil, err
+	}
+	known := l.TableNames(l.ctx)
+	if name, ok := sqltable.Match(r.Name, known); ok {
+		r.Name = name
+		if d, err := l.exactly(r); d != nil || err != nil {
+			return d, err
+		}
+	}
+	if err := l.config.Allow(l.ctx, r.Name); err != nil { // the answer is the same as if the topic existed
+		return nil, err
+	}
+	if r.Name == r.Reader {
+		return nil, sqltable.Unknown(written, nil).WithHint("A query cannot read its own results.")
+	}
+	return nil, sqltable.Unknown(written, known)
+}
+
+// exactly returns the table with exactly the requested name, nil if there is none. A declaration comes first. A topic
+// comes before a query, unless it is the sink of that query.
+func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
+	switch r.Kind {
+	case sqltable.Namespace:
+		return sqltable.OfNamespace(r.Name), cmp.Or(l.config.Allow(l.ctx, r.Name), checkName(r.Name))
+	case "":
+		if d, err := l.declaration(r.Name); err != nil {
+			return nil, err
+		} else if d != nil {
+			return l.declared(d)
+		}
+	}
+	topic, isTopic := l.config.Topics.Topic(r.Name)
+	isTopic = isTopic && !topic.Internal && r.Kind != sqltable.Query
+	if r.Kind != sqltable.Topic && r.Name != r.Reader {
+		switch q, err := l.config.Queries.Find(r.Name); {
+		case fault.KindOf(err) == fault.NotFound:
+		case err != nil:
+			return nil, err
+		case !isTopic || writesOwnName(q):
+			return l.query(q, r)
+		}
+	}
+	if !isTopic {
+		return nil, nil
+	}
+	return l.topic(topic, r.Given)
+}
+
+// TableNames returns the sorted names of the topics, queries and declarations that the caller may read.
+func (c *Catalog) TableNames(ctx context.Context) []string {
+	return slices.Sorted(maps.Keys(c.TableKinds(ctx)))
+}
+
+// TableKinds returns what each of TableNames stands for.
+func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
+	kinds := map[string]sqltable.Kind{}
+	for _, t := range c.config.Topics.ListTopics() {
+		if t.Internal || c.config.Allow(ctx, t.Name) != nil {
+			continue
+		}
+		if kinds[t.Name] = sqltable.Topic; t.Owned {
+			kinds[t.Name] = sqltable.Source
+		}
+	}
+	// What cannot be decoded cannot be read either.
+	queries, _ := c.config.Queries.All()
+	for _, q := range queries {
+		if c.config.AllowQuery(ctx, q) == nil && (kinds[q.Name] == "" || writesOwnName(q)) {
+			kinds[q.Name] = sqltable.Query
+		}
+	}
+	declared, _ := c.Declarations(ctx)
+	for _, d := range declared {
+		kinds[d.Name] = d.Kind
+	}
+	return kinds
+}
+
+func writesOwnName(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Sinks, func(s sink.Sink) bool { return s.Topic == q.Name })
+}

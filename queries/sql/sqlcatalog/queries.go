@@ -1,0 +1,81 @@
+package sqlcatalog
+
+import (
+	"sync"
+	"time"
+
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/output"
+	"leat/queries/sql/sqltable"
+)
+
+// query returns the table with the results of a query; nil if that has just been deleted.
+func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Definition, error) {
+	if err := l.config.AllowQuery(l.ctx, q); err != nil {
+		return nil, err
+	}
+	results, _ := l.config.Topics.Partition(output.Results.Topic(q.ID), 0) // a query that has not started has none
+	now := recentQuery{revision: q.Revision, end: results.Next, at: l.config.Clock.Now()}
+	if d := l.recent.find(q.Name, now); d != nil && r.Reader == "" {
+		return d, nil
+	}
+	w, err := l.names.Others.Writer(q.Name, r.Reader)
+	if w == nil || err != nil {
+		return nil, err
+	}
+	d := sqltable.OfResults(sqltable.Query, w)
+	d.Origins = (&lineage{Catalog: l.Catalog}).ofQuery(q)
+	if d.Rows = int64(results.Next); d.NeedsSample() {
+		rows := append(l.newest(output.View.Topic(w.ID)), l.newest(w.Topic())...)
+		if len(rows) == 0 { // it may be new, or wait for its first window
+			rows, _ = l.config.Preview(l.ctx, q.Spec) // without rows, the columns are jsonb
+		}
+		d.Infer(rows)
+	}
+	if now.table = d; r.Reader == "" {
+		l.recent.add(q.Name, now)
+	}
+	return d, nil
+}
+
+// recentQueries keeps the tables of queries for statements that run once, because it takes much longer to describe a
+// query than to look up one of its rows.
+type recentQueries struct {
+	mu     sync.Mutex
+	byName map[string]recentQuery
+}
+
+type recentQuery struct {
+	revision uint64
+	end      log.Offset // of its results
+	at       time.Time
+	table    *sqltable.Definition
+}
+
+// find returns the table of a query if it still holds, or nil. Further results make a sample and the estimate of the
+// rows out of date. That is ignored for a second, unless the sample was small. The origins of its columns may
+// change without further results, so the table of a query over a source holds for a second at most.
+func (r *recentQueries) find(name string, now recentQuery) *sqltable.Definition {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	then := r.byName[name]
+	isRecent := now.at.Sub(then.at) < time.Second
+	switch {
+	case then.revision != now.revision:
+	case then.end == now.end && then.end > 0 && (isRecent || then.table.Writer.Sources == nil),
+		isRecent && (then.end >= sqltable.SampleRows || !then.table.NeedsSample()):
+		return then.table
+	}
+	return nil
+}
+
+func (r *recentQueries) add(name string, q recentQuery) {
+	const most = 1024 // so that deleted queries do not add up
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byName == nil || len(r.byName) >= most {
+		r.byName = map[string]recentQuery{}
+	}
+	r.byName[name] = q
+}
