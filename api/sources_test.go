@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"leat/api/transport"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/source"
 	"leat/queries/source/sourcetest"
-	"leat/queries/supervisor"
 )
 
 // noSources returns a manager that has no sources and knows no kind of them.

@@ -10,7 +10,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/supervisor"
+	"leat/queries/engine/supervisor"
 )
 
 // A query that crashes its node does so again after each restart, because it continues with the same records. In a

@@ -14,8 +14,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/spec"
-	"leat/queries/supervisor"
 )
 
 // During a backlog, the checkpoint of a query may be a few seconds ahead of its saved state, see engine.DeferredState.

@@ -8,8 +8,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/output"
-	"leat/queries/supervisor"
 )
 
 // failureRecord is the document "failed/{id}" in the shard of the query. It tells the other nodes

@@ -12,9 +12,9 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/internal/fault"
+	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
 	"leat/queries/querytest"
-	"leat/queries/supervisor"
 )
 
 // The versions of a schema; v1 to v2 adds a field and widens another, v3 drops one.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/queries/catalogue"
-	"leat/queries/supervisor"
+	"leat/queries/engine/supervisor"
 )
 
 // The history of a query covers the last hour.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/statecopy"
+	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
-	"leat/queries/statecopy"
-	"leat/queries/supervisor"
 )
 
 // onDisk runs a query whose state does not fit in memory, with a real local store. It does not use synctest, because

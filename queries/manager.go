@@ -13,7 +13,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
@@ -22,7 +23,6 @@ import (
 	"leat/queries/snapshot"
 	"leat/queries/source"
 	"leat/queries/sql/sqlcatalog"
-	"leat/queries/supervisor"
 	"leat/queries/view"
 )
 

@@ -11,9 +11,9 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/output"
 	"leat/queries/sink"
-	"leat/queries/supervisor"
 )
 
 // startSinks starts a goroutine for each target that the versions of a query write to. The goroutine first copies the

@@ -8,8 +8,8 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
-	"leat/queries/supervisor"
 )
 
 // The states of a query.

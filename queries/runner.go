@@ -13,10 +13,10 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/feeds"
+	"leat/queries/engine/feeds"
+	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
 	"leat/queries/plan"
-	"leat/queries/supervisor"
 	"leat/queries/writers"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
+	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 	"leat/queries/sink"
-	"leat/queries/supervisor"
 )
 
 func kvManager(t *testing.T, b *fakebus.Bus, spaces *fakebus.Spaces, owner string) *managed {

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/queries/engine/localstore"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/feeds"
+	"leat/queries/engine/feeds"
 	"leat/queries/querytest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/feeds"
 	"leat/queries/fakebus"
-	"leat/queries/feeds"
 	"leat/queries/querytest"
 	tablestore "leat/queries/source/store"
 )

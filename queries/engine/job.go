@@ -17,7 +17,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/feeds"
+	"leat/queries/engine/feeds"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"

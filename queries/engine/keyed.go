@@ -7,7 +7,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/keyedlog"
+	"leat/queries/engine/keyedlog"
 	"leat/queries/output"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/feeds"
+	"leat/queries/engine/feeds"
 	"leat/queries/plan"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/keyedlog"
+	"leat/queries/engine/keyedlog"
 	"leat/queries/output"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/log"
-	"leat/queries/feeds"
+	"leat/queries/engine/feeds"
 )
 
 // maxMinReaders is the number of readers that share chunks even if there are more processors: see feeds.Partition.

@@ -15,8 +15,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/feeds"
 	"leat/queries/fakebus"
-	"leat/queries/feeds"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 )

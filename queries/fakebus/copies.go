@@ -11,7 +11,7 @@ import (
 	"leat/dataflow/keyed/keyedtest"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/keyedlog"
+	"leat/queries/engine/keyedlog"
 	"leat/queries/output"
 )
 

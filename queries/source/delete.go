@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/supervisor"
+	"leat/queries/engine/supervisor"
 )
 
 // A deletion marks the entry. The leader of the metadata shard then deletes the topics and documents, drops the slot,

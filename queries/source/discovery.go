@@ -10,8 +10,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/supervisor"
 	"leat/queries/source/store"
-	"leat/queries/supervisor"
 )
 
 const (

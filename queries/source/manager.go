@@ -12,9 +12,9 @@ import (
 	"leat/internal/fault"
 	"leat/internal/suggest"
 	"leat/log/bus"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/source/store"
-	"leat/queries/supervisor"
 )
 
 // Topics is the replicated log. Errors are faults.

@@ -14,8 +14,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/localstore"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

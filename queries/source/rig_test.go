@@ -13,12 +13,12 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/source"
 	"leat/queries/source/sourcetest"
 	"leat/queries/source/store"
-	"leat/queries/supervisor"
 )
 
 // rig is a cluster and its database, in the simulated time of a test.

@@ -11,8 +11,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/supervisor"
 	"leat/queries/source/store"
-	"leat/queries/supervisor"
 )
 
 // report is the document in which the node that runs a source tells the others how it is doing.

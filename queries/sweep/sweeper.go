@@ -12,9 +12,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/output"
 	"leat/queries/sink"
-	"leat/queries/supervisor"
 	"leat/queries/view"
 )
 

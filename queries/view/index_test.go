@@ -12,7 +12,7 @@ import (
 	"leat/codecs/codecstest"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
 	"leat/queries/output"
 )
 

@@ -20,11 +20,11 @@ import (
 	"leat/operators"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/output"
 	"leat/queries/plan/relation"
-	"leat/queries/supervisor"
 )
 
 const (

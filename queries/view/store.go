@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
 )
 
 // store has the entries of tables, sorted by key.

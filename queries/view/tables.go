@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/internal/fault"
-	"leat/queries/localstore"
-	"leat/queries/supervisor"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 )
 
 const (

@@ -20,11 +20,11 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"
-	"leat/queries/supervisor"
 )
 
 // The memory for views is a quarter of that for the state of queries, within these limits.

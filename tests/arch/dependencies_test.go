@@ -26,7 +26,7 @@ var doors = map[string]string{
 	"github.com/santhosh-tekuri":        "codecs/registry",
 	"github.com/expr-lang/expr":         "queries/expr",
 	"github.com/sqlc-dev/oliphant":      "queries/sql",
-	"github.com/cockroachdb/pebble":     "queries/localstore",
+	"github.com/cockroachdb/pebble":     "queries/engine/localstore",
 	"github.com/jackc/pgx":              "api/postgres cmd/leat queries/sink/postgres queries/source/postgres tests/torture tests/bench tests/sql",
 	"github.com/jackc/pglogrepl":        "queries/source/postgres",
 	"github.com/parquet-go":             "codecs/parquetfile",

@@ -16,8 +16,8 @@ import (
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/queries/engine"
+	"leat/queries/engine/keyedlog"
 	"leat/queries/fakebus"
-	"leat/queries/keyedlog"
 	"leat/queries/output"
 	"leat/queries/plan"
 )

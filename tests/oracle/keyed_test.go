@@ -11,8 +11,8 @@ import (
 	"leat/dataflow/keyed"
 	"leat/log"
 	"leat/queries/engine"
+	"leat/queries/engine/keyedlog"
 	"leat/queries/fakebus"
-	"leat/queries/keyedlog"
 	"leat/queries/output"
 )
 

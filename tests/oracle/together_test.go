@@ -19,8 +19,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/feeds"
 	"leat/queries/fakebus"
-	"leat/queries/feeds"
 	"leat/queries/plan"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"leat/internal/headroom"
 	"leat/internal/tick"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
 )
 
 // The files of a crashLog in the data directory. They only have to outlast the process, not the machine, so they are

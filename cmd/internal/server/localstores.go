@@ -8,9 +8,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/headroom"
-	"leat/queries/localstore"
-	"leat/queries/statecopy"
-	"leat/queries/supervisor"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/statecopy"
+	"leat/queries/engine/supervisor"
 )
 
 // localDir is the folder of the local stores in the data directory.

@@ -20,9 +20,9 @@ import (
 	"leat/internal/tick"
 	"leat/log"
 	"leat/queries"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/statecopy"
 	"leat/queries/source"
-	"leat/queries/statecopy"
 )
 
 const (

@@ -19,6 +19,7 @@ import (
 	"leat/queries"
 	"leat/queries/browse"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/oneshot"
 	"leat/queries/plan"
 	"leat/queries/retention"
@@ -26,7 +27,6 @@ import (
 	"leat/queries/sink/topic"
 	"leat/queries/source"
 	"leat/queries/statements"
-	"leat/queries/supervisor"
 )
 
 // Checks that the types implement the interfaces, which are declared by the packages that use them.

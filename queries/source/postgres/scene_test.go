@@ -24,8 +24,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/localstore"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

@@ -10,8 +10,8 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/localstore"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/source/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
 )
 
 // Topics is the replicated log. Errors are faults.

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 
 	"leat/log"
-	"leat/queries/keyedlog"
+	"leat/queries/engine/keyedlog"
 	"leat/queries/output"
 )
 

@@ -12,8 +12,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/keyedlog"
-	"leat/queries/localstore"
+	"leat/queries/engine/keyedlog"
+	"leat/queries/engine/localstore"
 	"leat/queries/output"
 )
 

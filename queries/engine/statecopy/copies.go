@@ -14,9 +14,9 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/output"
-	"leat/queries/supervisor"
 )
 
 // Topics is the replicated log. Errors are faults.

@@ -8,7 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/supervisor"
+	"leat/queries/engine/supervisor"
 )
 
 // Each write of a copy leads to compactions whose cost hardly depends on its size, while a job reads a few megabytes of

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
 )
 
 func processorTime() time.Duration {

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/engine"
-	"leat/queries/localstore"
+	"leat/queries/engine/localstore"
 )
 
 // large returns a rig whose checkpoint says that the state is large, and whose log is long enough for that.

@@ -9,10 +9,10 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/queries/engine"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/localstore"
 	"leat/queries/querytest"
-	"leat/queries/supervisor"
 )
 
 // BenchmarkValuesOnDisk runs groups whose values take several times the memory of their query. Run it with

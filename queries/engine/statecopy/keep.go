@@ -13,8 +13,8 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
 	"leat/queries/output"
-	"leat/queries/supervisor"
 )
 
 const (

@@ -17,11 +17,11 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/keyedlog"
+	"leat/queries/engine/localstore"
+	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/keyedlog"
-	"leat/queries/localstore"
 	"leat/queries/output"
-	"leat/queries/supervisor"
 )
 
 const id = "7"
