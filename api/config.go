@@ -12,7 +12,7 @@ import (
 	"leat/api/queries"
 	"leat/api/schemas"
 	"leat/api/sources"
-	"leat/queries/oneshot"
+	"leat/queries/adhoc/oneshot"
 )
 
 // Readiness reports whether the node can serve: Ready returns nil, or the reason why it cannot.

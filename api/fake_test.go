@@ -19,7 +19,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
-	"leat/queries/browse"
+	"leat/queries/adhoc/browse"
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/results"

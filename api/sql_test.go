@@ -15,11 +15,11 @@ import (
 	"leat/codecs"
 	"leat/internal/testenv"
 	running "leat/queries"
+	"leat/queries/adhoc/statements"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/statements"
 )
 
 // newExecutor returns an executor with topics of its own, whose continuous queries do not run.

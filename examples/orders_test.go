@@ -11,7 +11,7 @@ import (
 
 	"leat/codecs/avrocodec"
 	"leat/codecs/avrocodec/container"
-	"leat/queries/filerun"
+	"leat/queries/adhoc/filerun"
 )
 
 const orders = "orders"

@@ -18,7 +18,7 @@ import (
 
 	_ "github.com/ncruces/go-sqlite3/driver"
 
-	"leat/queries/filerun"
+	"leat/queries/adhoc/filerun"
 )
 
 // stillClock stands still.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/log/bus"
+	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
@@ -20,7 +21,6 @@ import (
 	"leat/queries/sink"
 	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"
-	"leat/queries/snapshot"
 	"leat/queries/source"
 	"leat/queries/sql/sqlcatalog"
 	"leat/queries/view"

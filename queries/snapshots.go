@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 
+	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/monitor"
-	"leat/queries/snapshot"
 )
 
 // Snapshots returns the reader of the present rows of tables, for statements that run once.

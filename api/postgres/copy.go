@@ -13,10 +13,10 @@ import (
 	"leat/api/gate"
 	"leat/api/postgres/pgvalue"
 	"leat/codecs"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/statements"
 )
 
 // copyOut is a COPY … TO STDOUT. Each row is one message, because clients rely on that.

@@ -16,9 +16,9 @@ import (
 	"leat/api/gate"
 	"leat/internal/testenv"
 	"leat/queries"
+	"leat/queries/adhoc/statements"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
-	"leat/queries/statements"
 )
 
 // node is a server over a log in memory.

@@ -9,11 +9,11 @@ import (
 
 	"leat/api/postgres/pgvalue"
 	"leat/api/postgres/session"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/statements"
 )
 
 // answerMessages answers the messages after the login, and returns why the connection ends.

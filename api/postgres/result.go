@@ -13,8 +13,8 @@ import (
 	"leat/api/postgres/pgvalue"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/statements"
 )
 
 // result says how the rows of the current statement are written.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"leat/api/gate"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/statements"
 )
 
 // Config has the parts of a Server.

@@ -10,7 +10,7 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/log"
-	"leat/queries/browse"
+	"leat/queries/adhoc/browse"
 )
 
 // Browse answers the requests for decoded records.

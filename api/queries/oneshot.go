@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/oneshot"
+	"leat/queries/adhoc/oneshot"
 )
 
 // oneshotBytes is the approximate amount of memory that one source of a one-shot query may use. Reading the source

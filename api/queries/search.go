@@ -8,7 +8,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/log"
-	"leat/queries/browse"
+	"leat/queries/adhoc/browse"
 )
 
 // searchTime is after how long a search answers with what it has found.

@@ -6,7 +6,7 @@ import (
 
 	"leat/log"
 	"leat/queries"
-	"leat/queries/browse"
+	"leat/queries/adhoc/browse"
 	"leat/queries/monitor"
 	"leat/queries/results"
 	"leat/queries/spec"

@@ -19,9 +19,9 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
-	"leat/queries/statements"
 )
 
 // SQLScopes are the scopes of which a token needs one to send statements. Each statement checks its own.

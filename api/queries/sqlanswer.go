@@ -10,11 +10,11 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/statements"
 )
 
 // SQLAnswer has the result of the last statement of a request.

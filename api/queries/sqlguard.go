@@ -10,7 +10,7 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/queries"
-	"leat/queries/statements"
+	"leat/queries/adhoc/statements"
 )
 
 // sqlGuard implements statements.Guard with the grants of a token. It is safe for concurrent use.

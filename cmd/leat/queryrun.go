@@ -22,8 +22,8 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/queries/adhoc/filerun"
 	"leat/queries/engine"
-	"leat/queries/filerun"
 	"leat/queries/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
-	"leat/queries/filerun"
+	"leat/queries/adhoc/filerun"
 )
 
 func newQueryTest(s *session) *cobra.Command {

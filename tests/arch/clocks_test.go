@@ -13,10 +13,10 @@ const timeless = "log codecs dataflow operators queries connectors cluster/state
 // clocked has the packages in those folders that may read the machine's clock, with the reason.
 var clocked = map[string]string{
 	"log/bus":                   "a call waits for a partition that is being moved",
-	"queries/filerun":           "it waits for more lines from a pipe",
+	"queries/adhoc/filerun":     "it waits for more lines from a pipe",
 	"queries/engine/localstore": "writing and closing wait for the disk for a limited time",
-	"queries/snapshot":          "a statement has deadlines",
-	"queries/statements":        "a statement has deadlines, and a time at which it began",
+	"queries/adhoc/snapshot":    "a statement has deadlines",
+	"queries/adhoc/statements":  "a statement has deadlines, and a time at which it began",
 	"queries/sql/pgcatalog":     "the offset of a time zone depends on the date",
 	"queries/source/postgres":   "connections have deadlines, and Postgres expects regular messages",
 }

@@ -12,8 +12,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries"
+	"leat/queries/adhoc/statements"
 	"leat/queries/fakebus"
-	"leat/queries/statements"
 )
 
 type clock struct{}

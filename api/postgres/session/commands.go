@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/statements"
 )
 
 // run executes a statement to its end.

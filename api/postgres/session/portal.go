@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/statements"
 )
 
 // Portal is a statement with the values of its parameters. A cursor is a portal that DECLARE has made.

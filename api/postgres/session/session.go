@@ -10,12 +10,12 @@ import (
 
 	"leat/api/gate"
 	"leat/codecs"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/statements"
 )
 
 // Client gets the results of statements. Its first methods are those of statements.Stream.

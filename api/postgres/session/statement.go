@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"leat/api/gate"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/statements"
 )
 
 // Statement is a prepared statement. It is immutable. It has no syntax tree, because drivers prepare hundreds of

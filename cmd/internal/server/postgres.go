@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"leat/api/postgres"
-	"leat/queries/statements"
+	"leat/queries/adhoc/statements"
 )
 
 func (c *Settings) checkSQLPort() error {

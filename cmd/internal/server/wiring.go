@@ -17,16 +17,16 @@ import (
 	"leat/codecs/inline"
 	"leat/codecs/registry"
 	"leat/queries"
-	"leat/queries/browse"
+	"leat/queries/adhoc/browse"
+	"leat/queries/adhoc/oneshot"
+	"leat/queries/adhoc/statements"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
-	"leat/queries/oneshot"
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
-	"leat/queries/statements"
 )
 
 // Checks that the types implement the interfaces, which are declared by the packages that use them.

@@ -12,7 +12,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/snapshot"
+	"leat/queries/adhoc/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/queries/adhoc/snapshot"
 	"leat/queries/monitor"
-	"leat/queries/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"

@@ -8,7 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/snapshot"
+	"leat/queries/adhoc/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
