@@ -23,8 +23,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/results"
+	"leat/queries/results/view"
 	"leat/queries/spec"
-	"leat/queries/view"
 )
 
 // fakeTopics is a node of one process whose partitions are real logs in a

@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 )

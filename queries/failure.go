@@ -9,7 +9,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // failureRecord is the document "failed/{id}" in the shard of the query. It tells the other nodes

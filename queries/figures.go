@@ -6,9 +6,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/catalogue"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
+	"leat/queries/results/output"
 )
 
 // Plan returns the plan of a query, with the figures of the last epoch, in the format json, text or

@@ -13,9 +13,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/results"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

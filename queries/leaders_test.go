@@ -14,8 +14,8 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // leadership tells which of two nodes leads everything.

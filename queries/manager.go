@@ -17,13 +17,13 @@ import (
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
-	"leat/queries/retention"
+	"leat/queries/results/retention"
+	"leat/queries/results/view"
 	"leat/queries/sink"
 	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
 	"leat/queries/sql/sqlcatalog"
-	"leat/queries/view"
 )
 
 // ManagerConfig has what a manager needs. Topics, Docs, Clock and Owner are required.

@@ -19,8 +19,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/results"
+	"leat/queries/results/output"
 )
 
 // station is a node of a cluster in this process, with the queries that run there.

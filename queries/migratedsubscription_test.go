@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // TestSubscriptionsAfterAMigration: a subscription ends if a column of its view is gone, whether it was open during the

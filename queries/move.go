@@ -10,9 +10,9 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/monitor"
-	"leat/queries/output"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 	"leat/queries/sink"
-	"leat/queries/view"
 )
 
 // Mover moves queries to another shard, where its leader runs them. A query runs in the old shard until its logs are

@@ -8,10 +8,10 @@ import (
 	"leat/dataflow"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/results"
+	"leat/queries/results/output"
 )
 
 // WhyNoRows explains to a reader who is at the end of the results why there is no next row. It returns nil if the query

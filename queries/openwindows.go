@@ -12,9 +12,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 )
 
 // maxOpenBytes is the largest state from which OpenWindows reads, because it restores a copy of it.

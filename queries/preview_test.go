@@ -17,8 +17,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 func previewManager(b *fakebus.Bus) *Manager {

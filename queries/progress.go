@@ -11,9 +11,9 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/monitor"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

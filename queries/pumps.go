@@ -12,7 +12,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

@@ -15,7 +15,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/fakebus"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // joinOfThree returns a query over the tables a, b and c. first and second are further members of its two joins.

@@ -12,9 +12,9 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/view"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 )
 
 func nested(depth int) string { return strings.Repeat("[", depth) + "0" + strings.Repeat("]", depth) }

@@ -13,9 +13,9 @@ import (
 	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/view"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 )
 
 // named returns a spec with a name and further members.

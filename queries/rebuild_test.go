@@ -16,8 +16,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 	"leat/queries/sink/webhook"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/output"
 	"leat/queries/results"
+	"leat/queries/results/output"
 )
 
 // Results returns rows of a query's result log.

@@ -17,7 +17,7 @@ import (
 	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
 	"leat/queries/plan"
-	"leat/queries/writers"
+	"leat/queries/results/writers"
 )
 
 // runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it.

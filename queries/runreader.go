@@ -11,8 +11,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/plan"
+	"leat/queries/results/writers"
 	"leat/queries/spec"
-	"leat/queries/writers"
 )
 
 // awaitWriters returns when some queries have started, so that their logs exist.

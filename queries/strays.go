@@ -11,7 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // Strays are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard

@@ -5,10 +5,10 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
+	"leat/queries/results/sweep"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/sweep"
 )
 
 // addSweep prepares the sink of a version for sweeps, if the view of the version defines the keys of that sink.

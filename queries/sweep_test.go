@@ -17,7 +17,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // keyedTarget is a kind of keyed sink, with the name "out".

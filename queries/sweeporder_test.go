@@ -11,7 +11,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // lateResults is a bus on which results are committed only once it is released, and wake no sink. So a sink that was

@@ -15,7 +15,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // keyed is a record of the topic "in". An empty key is none.

@@ -10,8 +10,8 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/results/view"
 	"leat/queries/source/store"
-	"leat/queries/view"
 )
 
 // The results in this file are those of Postgres, in the notation of a source.

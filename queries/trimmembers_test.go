@@ -9,8 +9,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
-	"leat/queries/view"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 )
 
 // kept is what a node has of a query's results.

@@ -12,9 +12,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // keeping has a manager bound what queries keep. short is how many bytes are missing.

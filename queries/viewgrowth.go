@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"leat/queries/catalogue"
-	"leat/queries/retention"
+	"leat/queries/results/retention"
 )
 
 // growingView begins the warning about a view that grows with ever new keys.

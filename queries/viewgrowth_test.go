@@ -9,8 +9,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // TestViewsWithEverNewKeys: for each kind of view whose groups end, an edit with "keep_latest" bounds the view, and

@@ -13,9 +13,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/view"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 )
 
 // inOrder reads all pages of a view.

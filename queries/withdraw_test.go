@@ -10,8 +10,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // TestChangesOfSessions: a session that becomes part of another one withdraws its row,

@@ -11,7 +11,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/monitor"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // A followed view as NDJSON, one JSON value a line:

@@ -9,9 +9,9 @@ import (
 	"leat/queries/adhoc/browse"
 	"leat/queries/monitor"
 	"leat/queries/results"
+	"leat/queries/results/view"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
-	"leat/queries/view"
 )
 
 // Service has the methods for continuous queries. Every method is safe for concurrent use; errors are faults: NotFound

@@ -18,7 +18,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/monitor"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 // ViewScopes are the scopes of which a token needs one to read a view.

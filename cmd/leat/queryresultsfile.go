@@ -9,7 +9,7 @@ import (
 
 	"leat/client"
 	"leat/codecs"
-	queryoutput "leat/queries/output"
+	queryoutput "leat/queries/results/output"
 )
 
 // pageRows is the number of rows that are asked for at once.

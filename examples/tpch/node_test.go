@@ -19,7 +19,7 @@ import (
 	"leat/log"
 	"leat/queries"
 	"leat/queries/fakebus"
-	"leat/queries/view"
+	"leat/queries/results/view"
 )
 
 const partitions = 3

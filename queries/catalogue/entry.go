@@ -7,8 +7,8 @@ import (
 	"leat/codecs"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )

@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // outputBuffer is the sink of the graph. It collects the output of some batches of a source, or

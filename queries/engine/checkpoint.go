@@ -6,7 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // If the changes of the state are too large for the transaction of the checkpoint, earlier transactions with the same

@@ -10,8 +10,8 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/plan/sample"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -19,9 +19,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/feeds"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
 )

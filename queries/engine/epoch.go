@@ -5,7 +5,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // RowCounts count the rows of a query. At every checkpoint, In = Used + Filtered + Late + DeadLettered. LateWindows

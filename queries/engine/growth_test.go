@@ -9,8 +9,8 @@ import (
 
 	"leat/internal/testenv"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // TestPartitionsAreAdded: while a query runs, and while it does not, its topics get partitions. State that was saved

@@ -6,8 +6,8 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // maxProbes limits the event times from which HighestBefore estimates.

@@ -18,8 +18,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/feeds"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

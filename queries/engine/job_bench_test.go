@@ -8,9 +8,9 @@ import (
 
 	"leat/codecs/codecstest"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // benchBus makes a topic with n events of 192 bytes in each partition, 1000 keys and

@@ -17,8 +17,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // maxTxnBytes is what a transaction has to stay below.

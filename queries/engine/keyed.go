@@ -8,7 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/keyedlog"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // The keyed state of a query has a log of its own, see package keyedlog. Each epoch appends the entries that have

@@ -11,8 +11,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // airports are the namespace "airports" of the tests here.

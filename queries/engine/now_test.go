@@ -14,8 +14,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // bubbleClock is the clock of a test in package synctest.

@@ -7,8 +7,8 @@ import (
 
 	"leat/codecs/codecstest"
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // BenchmarkPause reports the most processor time and the most bytes of the state log between two checkpoints, for two

@@ -12,8 +12,8 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // heldCommits is a bus on which each transaction with records waits until the test lets it pass.

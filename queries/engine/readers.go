@@ -3,7 +3,7 @@ package engine
 import (
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Another query may read the results of this one. It gets event times and watermarks from the stamps of the rows, see

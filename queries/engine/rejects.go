@@ -6,8 +6,8 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // rejectEncoder writes the records of the late and the dead-letter log:

@@ -9,7 +9,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // replay applies the committed entries of the state log to the operators.

@@ -9,8 +9,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // TestTailOfAnotherTime: a query goes on after epochs that were cut off, in which

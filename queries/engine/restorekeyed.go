@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine/keyedlog"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // keyedMark is the key of a record in each full snapshot of the state log, once the keyed state has its own log. It

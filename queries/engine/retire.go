@@ -7,7 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Retire ends the run of a query for good: after that, no job can claim the query or append to its logs. The ends of

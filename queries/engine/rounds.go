@@ -6,7 +6,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. These may take several

@@ -8,9 +8,9 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // ordersAndPayments returns a bus with orders in the topic "in", and their payments in "paid".

@@ -8,7 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // The state log has the state of the Stateful operators (see dataflow/state.go), epoch by epoch. Each epoch appends the

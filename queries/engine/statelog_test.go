@@ -11,8 +11,8 @@ import (
 	"leat/dataflow"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 )
 
 // residentSpec returns a bounded query over the topic "in".

@@ -11,7 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // store writes the checkpoint of a query and the data that belongs to it. Every write is fenced

@@ -12,7 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine/keyedlog"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Copy is a local copy of the keyed log of a query, in memory. It implements engine.Copy, and advances only when it is

@@ -8,9 +8,9 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

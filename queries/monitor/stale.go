@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

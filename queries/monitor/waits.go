@@ -8,7 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/source/store"
 	"leat/queries/spec"

@@ -3,8 +3,8 @@ package plan
 import (
 	"fmt"
 
-	"leat/queries/output"
 	"leat/queries/plan/sample"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"leat/codecs"
-	"leat/queries/output"
 	"leat/queries/plan/rowformat"
 	"leat/queries/plan/sample"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"

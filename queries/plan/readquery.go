@@ -10,8 +10,8 @@ import (
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
-	"leat/queries/output"
 	"leat/queries/plan/rowformat"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )

@@ -9,9 +9,9 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/rowformat"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

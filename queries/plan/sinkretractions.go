@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"leat/operators"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

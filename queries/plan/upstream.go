@@ -6,8 +6,8 @@ import (
 
 	"leat/dataflow"
 	"leat/operators/windows"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

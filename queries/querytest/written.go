@@ -8,7 +8,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Logs has the logs of queries.

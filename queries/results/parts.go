@@ -7,7 +7,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // RowKeys computes the keys that rows have in a target.

@@ -5,7 +5,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Skip is a row that could not be written.

@@ -15,7 +15,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Pump copies one log of a query to its sink.

@@ -12,7 +12,7 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/fakebus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // wholeValues are the keys of rows that consist of their key.

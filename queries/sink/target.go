@@ -7,7 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -18,8 +18,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // checkAccounted restores the last checkpoint into new operators, and fails unless they count the same bytes of state as

@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/fakebus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // keyedSchedule is the part of a schedule that decides where keyed state is kept.

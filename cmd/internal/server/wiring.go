@@ -23,7 +23,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
-	"leat/queries/retention"
+	"leat/queries/results/retention"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"

@@ -20,7 +20,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/expr"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

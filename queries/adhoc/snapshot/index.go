@@ -17,7 +17,7 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/engine"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sql/sqltable"
 )
 

@@ -17,13 +17,13 @@ import (
 	"leat/queries/engine/decoded"
 	"leat/queries/monitor"
 	"leat/queries/plan"
+	"leat/queries/results/view"
+	"leat/queries/results/writers"
 	"leat/queries/sink"
 	"leat/queries/source"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
-	"leat/queries/view"
-	"leat/queries/writers"
 )
 
 // Config has the parts of a node that a Reader uses.

@@ -10,8 +10,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/results/view"
 	"leat/queries/sql/sqltable"
-	"leat/queries/view"
 )
 
 // topics are the topics of one run. Those of the log end where they did when it began.

@@ -12,10 +12,10 @@ import (
 	"leat/codecs"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/monitor"
+	"leat/queries/results/view"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
-	"leat/queries/view"
 )
 
 // heartbeat is the time without changes after which a subscription repeats its offset.

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/queries/results/view"
 	"leat/queries/sql"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/view"
 )
 
 // follower has the rows of a subscription in SQL, and those of one to the view itself, as HTTP has it.

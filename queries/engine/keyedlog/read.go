@@ -6,7 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Reader reads the log of one query. It is not safe for concurrent use. Errors are faults, those of the context, or

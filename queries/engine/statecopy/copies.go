@@ -16,7 +16,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Topics is the replicated log. Errors are faults.

@@ -14,7 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/engine/localstore"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // storePrefix is followed by the ID in the name of a store.

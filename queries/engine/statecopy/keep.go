@@ -14,7 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/keyedlog"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // position says how far a copy has followed its log. It is stored with the entries, as next in 8 bytes and the stamp.

@@ -21,7 +21,7 @@ import (
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 const id = "7"

@@ -14,7 +14,7 @@ import (
 	"leat/codecs/parquetfile"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/sink/internal/rawjson"
 )

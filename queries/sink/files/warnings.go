@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/recordfile"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

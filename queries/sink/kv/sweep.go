@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink/internal/rawjson"
 )
 

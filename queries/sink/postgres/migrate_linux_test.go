@@ -9,8 +9,8 @@ import (
 	"leat/codecs"
 	"leat/log"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 	. "leat/queries/sink"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	. "leat/queries/sink"
 )
 

@@ -16,9 +16,9 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
 	. "leat/queries/sink"
 	"leat/queries/sink/postgres"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

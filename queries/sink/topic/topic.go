@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -6,7 +6,7 @@ import (
 
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/sql/sqltable"
 )
 

@@ -23,8 +23,8 @@ import (
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/fakebus"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 )
 
 const (

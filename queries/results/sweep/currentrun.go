@@ -9,8 +9,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // filter is a condition on rows. A nil filter holds for all. It is not safe for concurrent use.

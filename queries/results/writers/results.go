@@ -12,10 +12,10 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 	"leat/queries/spec"
-	"leat/queries/view"
 )
 
 // resultLog is the result log of a query, as one job of another query reads it. It implements engine.Writer.

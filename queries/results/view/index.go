@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/codecs/temporal"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // maxIndexes is the number of orders that a table maintains. Another one replaces that which was used longest ago.

@@ -18,7 +18,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // reads returns the number of records that a function makes the views read.

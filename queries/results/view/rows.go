@@ -13,7 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Rows are the rows of a view at the end of one epoch, or of one round if the query has rounds. They do not hold up the

@@ -13,7 +13,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // writeGroups commits one row of about 100 bytes for each of some groups. The model does not get them.

@@ -9,7 +9,7 @@ import (
 
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 const (

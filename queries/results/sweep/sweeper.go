@@ -13,9 +13,9 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 	"leat/queries/sink"
-	"leat/queries/view"
 )
 
 // Sweeper implements sink.Sweeper for the current version of a query. It is not safe for concurrent use.

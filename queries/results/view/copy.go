@@ -12,7 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // A view returns the latest row of a group even after that row has been trimmed from the result log. Before rows are

@@ -12,9 +12,9 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
+	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // TestDroppedRowsLeaveTheView: no way of reading finds a trimmed row, before or after the purge, and the purge frees

@@ -11,7 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/operators"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )

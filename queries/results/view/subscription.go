@@ -12,7 +12,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Change sets or withdraws the row with a key.

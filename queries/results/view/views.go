@@ -22,8 +22,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

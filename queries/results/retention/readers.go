@@ -8,8 +8,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
-	"leat/queries/view"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 )
 
 // Results are not trimmed before all queries that read them have done so. A reader may be created through another node

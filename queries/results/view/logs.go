@@ -13,8 +13,8 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/decoded"
-	"leat/queries/output"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -20,9 +20,9 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
-	"leat/queries/output"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
 	"leat/queries/sink"
-	"leat/queries/view"
 )
 
 // trimEvery is the interval at which the retention of results is enforced.

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/catalogue"
-	"leat/queries/output"
+	"leat/queries/results/output"
 )
 
 // Order describes a request for the latest rows of all groups in order.
