@@ -12,7 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/sourcetest"
 )

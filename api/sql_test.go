@@ -16,8 +16,8 @@ import (
 	"leat/internal/testenv"
 	running "leat/queries"
 	"leat/queries/adhoc/statements"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )

@@ -16,8 +16,8 @@ import (
 	"leat/codecs/protocodec"
 	"leat/log"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // encoders write rows in JSON as records of the two schemas of formats/.

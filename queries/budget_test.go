@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestSemantics04Budget: a query whose state goes beyond its budget fails and says why;

@@ -10,8 +10,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // stallingBus lets a test stop a job before it reads the topic "lines" from an offset on.

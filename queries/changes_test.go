@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestChanges: the present row of a group and window comes out with each epoch in which

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // fakeCrashLog is the CrashLog of one process.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )
 

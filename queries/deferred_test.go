@@ -15,8 +15,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // crashedInBacklog returns a manager that does not run, with a query whose node has crashed after 35 of 60 records. The

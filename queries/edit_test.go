@@ -10,8 +10,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // edit changes the spec of "q".

@@ -9,9 +9,9 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // orderColumns are the columns of a table with the Connect type and name of each.

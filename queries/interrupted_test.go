@@ -13,8 +13,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // interruptible is a query whose results are the same in every order of the conditions in its filter and of the members

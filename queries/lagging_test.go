@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

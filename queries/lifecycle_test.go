@@ -12,8 +12,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 func (m *managed) must(call func(context.Context, string) error) {

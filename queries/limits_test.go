@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // startWithDisk starts a manager whose only query can continue on disk.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // failingValues are namespaces that lose their leader between Fresh and the read of the key "b".

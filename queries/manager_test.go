@@ -13,8 +13,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
 )
 

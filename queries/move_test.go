@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 const newShard = fakebus.DataShard + 1

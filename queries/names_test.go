@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestNamesAsRecordsHaveThem: a field has the same name wherever a spec may name one.

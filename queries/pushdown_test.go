@@ -14,7 +14,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
 )
 

@@ -12,8 +12,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

@@ -15,8 +15,8 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	"leat/queries/sink/webhook"
 )

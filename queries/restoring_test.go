@@ -12,8 +12,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // slowStateBus is a bus on which the logs with the state of queries can be slow to read. Like a real one, it says when

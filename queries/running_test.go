@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 const runningSpec = `{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"aggregate":{"n":"count()"},"emit":"changes",`

@@ -16,8 +16,8 @@ import (
 	"leat/codecs"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // membersOf returns the JSON of each member of a row.

@@ -18,8 +18,8 @@ import (
 	"leat/codecs/parquetfile"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sink/files"
 )
 

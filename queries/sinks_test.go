@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 func sinkManager(t *testing.T, b *fakebus.Bus, sinks *fakebus.Sinks, owner string) *managed {

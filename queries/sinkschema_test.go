@@ -10,9 +10,9 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/internal/fault"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sink"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/queries/engine/localstore"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

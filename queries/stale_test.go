@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

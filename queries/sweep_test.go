@@ -15,8 +15,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
 )
 

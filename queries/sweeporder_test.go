@@ -10,7 +10,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

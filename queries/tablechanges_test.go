@@ -13,8 +13,8 @@ import (
 	"leat/codecs/formatstest"
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
 )
 

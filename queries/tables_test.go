@@ -12,8 +12,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sink/webhook"
 )
 

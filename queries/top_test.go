@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 
 	"leat/internal/fault"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // bids are the records of the tests of "top". Those with the same id replace each other in a table.

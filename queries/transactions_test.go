@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/fakebus"
 	"leat/queries/monitor"
+	"leat/queries/querytest/fakebus"
 )
 
 // These tests cover what depends on time or on the size of a backlog. TestReadersOfTransactions in cmd/leat covers each

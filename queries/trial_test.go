@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // trial is what a bounded query has written, and its counts.

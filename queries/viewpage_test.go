@@ -12,8 +12,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
 )

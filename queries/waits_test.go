@@ -14,9 +14,9 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/monitor"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // faultyBus is a bus of which one function at a time does not work.

@@ -9,8 +9,8 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

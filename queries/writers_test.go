@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 // fakeLetters is a node whose transactions and commits can fail, whether they are applied or not.

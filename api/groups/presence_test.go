@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestTwoCallsOfOneMember: of two calls that wait under the same name, only one is given records. The other one does

@@ -17,8 +17,8 @@ import (
 	"leat/internal/testenv"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // node is a server over a log in memory.

@@ -10,8 +10,8 @@ import (
 
 	"leat/codecs/codecstest"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqltable"
 )
 

@@ -18,7 +18,7 @@ import (
 	"leat/codecs/formatstest"
 	"leat/log"
 	"leat/queries"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

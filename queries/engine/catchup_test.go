@@ -6,9 +6,9 @@ import (
 
 	"leat/log"
 	"leat/operators"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // startSources returns the first checkpoint of a plan, and its readers without any operators.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestChangesBeyondAnEpoch: changes that take several epochs all come out, each once.

@@ -10,8 +10,8 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // slowCommits is a bus on which the first epoch with results is not durable before records behind it have

@@ -6,9 +6,9 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

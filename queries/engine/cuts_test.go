@@ -13,8 +13,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/feeds"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	tablestore "leat/queries/source/store"
 )
 

@@ -15,8 +15,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

@@ -14,8 +14,8 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/codecs/protocodec"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // shopRows are the events of a shop in a format: with the id 1 in front, but for JSON.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/internal/testenv"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

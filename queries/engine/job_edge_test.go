@@ -16,8 +16,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 func trialConfig(b *fakebus.Bus, plan *plan.Plan, o Options) Config {

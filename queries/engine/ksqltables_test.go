@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // tableCase is a question about tables with the answer that ksqlDB gives in its query validation tests. Values are JSON

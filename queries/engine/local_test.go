@@ -10,8 +10,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // sealedBus is a bus that nothing is appended to any more.

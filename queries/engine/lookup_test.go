@@ -10,8 +10,8 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // numbered returns n records. # in the pattern stands for the number of the record.

@@ -14,9 +14,9 @@ import (
 	"leat/codecs/protocodec"
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // The records of TestMetaLikeFields. Fields trace, at, o and p repeat the header Trace, the append time, the offset and the

@@ -12,9 +12,9 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 func planOnce(t testing.TB, b *fakebus.Bus, members string) *plan.Plan {

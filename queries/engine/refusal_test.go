@@ -17,8 +17,8 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

@@ -16,9 +16,9 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/feeds"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // sharedQueries read different members, begin at different places, and add columns of their own.

@@ -9,8 +9,8 @@ import (
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // watchedCopy calls a function before each eviction.

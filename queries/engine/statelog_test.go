@@ -10,8 +10,8 @@ import (
 
 	"leat/dataflow"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

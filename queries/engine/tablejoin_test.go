@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestJoinedTablesAreKeptOnce: a join of wide rows adds little to the state of its tables, also behind a filter and by

@@ -10,9 +10,9 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 const debeziumAvro = `{"type":"record","name":"Envelope","fields":[

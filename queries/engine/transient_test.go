@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // idTable is a table with the ids from 0 to 1499. That is more than a join has in one batch.

@@ -9,8 +9,8 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // fakeWriter is a query whose sink writes a topic.

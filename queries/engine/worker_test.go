@@ -14,8 +14,8 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 const foldSpec = `{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":2,"until":"end"},` +

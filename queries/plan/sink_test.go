@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 func TestSinkPlanText(t *testing.T) {

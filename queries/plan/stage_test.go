@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 // chainOf returns the members of a query with stages s0, s1 and so on. body is a stage that reads the previous one, %s.

@@ -10,8 +10,8 @@ import (
 	"leat/codecs"
 	"leat/codecs/avrocodec"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // Clock always returns the same time. Its timers fire immediately.

@@ -8,7 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestRead reads a log of three versions. The first has 3 rows, of which 2 are trimmed. The second has none, and its

@@ -11,7 +11,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

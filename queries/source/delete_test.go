@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 )
 

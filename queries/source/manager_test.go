@@ -15,7 +15,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

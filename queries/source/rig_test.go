@@ -15,7 +15,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/sourcetest"
 	"leat/queries/source/store"

@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 )
 

@@ -17,8 +17,8 @@ import (
 	"leat/operators/aggregates"
 	"leat/queries/engine"
 	"leat/queries/engine/keyedlog"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

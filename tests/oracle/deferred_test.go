@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // chooseDeferral lets most schedules commit results without the state, for a few epochs or for the whole backlog.

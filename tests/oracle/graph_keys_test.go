@@ -9,9 +9,9 @@ import (
 
 	"leat/log"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 const defaultGraphs = defaultCases * 3 / 4

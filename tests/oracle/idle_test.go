@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 // markKeeper collects the idle marks that a query commits, and checks them.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/log"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 // unequalSides is a join of so many rows with a thousandth of them.

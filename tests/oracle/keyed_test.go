@@ -12,7 +12,7 @@ import (
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/engine/keyedlog"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

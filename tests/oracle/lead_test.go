@@ -11,8 +11,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // paused is a bus that tells of the offset at which a job waits for a partition.

@@ -12,9 +12,9 @@ import (
 	"leat/examples/nexmark"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // nexmarkQueries are the specs of examples/nexmark as the oracle understands them. Q7 and q19 are written with groups

@@ -18,8 +18,8 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
 )
 

@@ -20,8 +20,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // weatherJoin is a join of flights and weather on their airport.

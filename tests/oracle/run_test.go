@@ -17,8 +17,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // observed is what a query has left behind.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestTables holds queries over tables against the same question asked of the tables as they stand, at each moment at

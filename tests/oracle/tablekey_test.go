@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestKeyOfEitherSide: a sink that knows the rows of a full join only by the key of either side has the join of the

@@ -7,8 +7,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // intruded is a bus on which another job takes a query over and finishes it as soon as

@@ -20,8 +20,8 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/feeds"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest/fakebus"
 )
 
 // TestOracleTogether runs random queries over one topic at the same time, so that they share decoded records. They begin,

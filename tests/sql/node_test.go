@@ -13,7 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 type clock struct{}

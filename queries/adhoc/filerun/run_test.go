@@ -15,9 +15,9 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // stillClock stands still.

@@ -11,8 +11,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqlstate"
 )
 

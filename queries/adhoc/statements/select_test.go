@@ -14,7 +14,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqlstate"
 )
 

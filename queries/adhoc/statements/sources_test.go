@@ -12,8 +12,8 @@ import (
 
 	"leat/log/bus"
 	"leat/queries"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

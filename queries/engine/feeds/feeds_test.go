@@ -6,8 +6,8 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // counted counts the reads of a log.

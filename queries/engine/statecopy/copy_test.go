@@ -11,7 +11,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 func TestACopyHasTheCommittedEntries(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // BenchmarkValuesOnDisk runs groups whose values take several times the memory of their query. Run it with

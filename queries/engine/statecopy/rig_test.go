@@ -20,7 +20,7 @@ import (
 	"leat/queries/engine/keyedlog"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"leat/log"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 )
 
 func TestLastRecordsAreSpread(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
-	"leat/queries/fakebus"
 	"leat/queries/plan/relation"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

@@ -17,7 +17,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
 

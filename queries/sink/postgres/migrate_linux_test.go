@@ -8,8 +8,8 @@ import (
 
 	"leat/codecs"
 	"leat/log"
-	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	. "leat/queries/sink"
 )

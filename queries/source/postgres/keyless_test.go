@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )
 

@@ -12,7 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )
 

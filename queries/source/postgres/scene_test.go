@@ -25,7 +25,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

@@ -14,7 +14,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source/postgres/pgcatalog"
 	"leat/queries/source/store"
 )

@@ -11,7 +11,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
-	"leat/queries/fakebus"
+	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )
 
