@@ -58,7 +58,7 @@ SMALL_MACHINE = $(filter 1 2,$(shell nproc 2>/dev/null))
 PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 
 # These packages take longest, so they start first.
-SLOW_PACKAGES = ./cluster ./cmd/leat ./tests/torture ./queries/source/postgres ./tests/...
+SLOW_PACKAGES = ./cluster ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
 
 # These tests of faults are long runs even with one round. make faults runs them in full, and make drills once.
 LONG_FAULT_NAMES = Test(BadMemory|Freezes|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)

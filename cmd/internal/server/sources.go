@@ -3,9 +3,9 @@ package server
 import (
 	"log/slog"
 
+	"leat/connectors/sources/postgres"
 	"leat/queries/engine/supervisor"
 	"leat/queries/source"
-	"leat/queries/source/postgres"
 )
 
 // wireSources creates the manager of the sources. The manager of the queries has to exist.

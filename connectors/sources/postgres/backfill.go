@@ -1,0 +1,187 @@
+package postgres
+
+import (
+	"slices"
+	"time"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/log"
+	"leat/queries/source/store"
+)
+
+// backfill writes the rows of a topic again that have other columns than the table has now. It reads the topic from its
+// beginning, in small steps between the changes, and skips the records that have been replaced. It is stored together
+// with its records, so it continues after a failure.
+type backfill struct {
+	PendingColumns []string   `json:"pending_columns"` // see bus.TopicCut
+	At             log.Offset `json:"at,omitempty"`    // the records before it are done
+	// Earlier has the columns of the records from At on. The records after the last range are up to date.
+	Earlier []recordRange `json:"earlier,omitempty"`
+	// Missing has the JSON of the value that an added column has in the older rows, by its number.
+	Missing map[int16]string `json:"missing"`
+}
+
+// recordRange is a range of records with the same columns. It begins where the one before it ends.
+type recordRange struct {
+	End     log.Offset `json:"end"`
+	Names   []string   `json:"names"`
+	Numbers []int16    `json:"numbers"`
+
+	// These are set by prepare.
+	current *layout  // of the table
+	own     *layout  // it can only split rows
+	from    []int    // for each column of current: its position in own, or -1
+	missing [][]byte // the same: its value if from is -1
+	values  [][]byte // scratch memory
+}
+
+// changedNames returns the names that stand for a column in one list, and for another column or none in the other.
+func changedNames(a, b []introspect.Column) (names []string) {
+	for _, pair := range [][2][]introspect.Column{{a, b}, {b, a}} {
+		for _, c := range pair[0] {
+			if i := indexOfNumber(pair[1], c.Number); i < 0 || pair[1][i].Name != c.Name {
+				names = append(names, c.Name)
+			}
+		}
+	}
+	return names
+}
+
+// markPending notes the names that change if the table gets other columns, and reports whether there are any. The
+// caller describes the table.
+func (t *table) markPending(columns []introspect.Column) bool {
+	names := changedNames(t.detail.Shape.Columns, columns)
+	if names == nil {
+		return false
+	}
+	if t.detail.Backfill == nil {
+		t.detail.Backfill = &backfill{Missing: map[int16]string{}}
+	}
+	f := t.detail.Backfill
+	f.PendingColumns = slices.Compact(slices.Sorted(slices.Values(append(names, f.PendingColumns...))))
+	return true
+}
+
+// endRange notes that the records which have been up to date so far have some columns, and end at an offset.
+func (f *backfill) endRange(columns []introspect.Column, end log.Offset) {
+	if n := len(f.Earlier); end == f.At || n > 0 && end == f.Earlier[n-1].End {
+		return
+	}
+	g := recordRange{End: end}
+	for _, c := range columns {
+		g.Names, g.Numbers = append(g.Names, c.Name), append(g.Numbers, c.Number)
+	}
+	f.Earlier = append(f.Earlier, g)
+}
+
+// splitRecord is layout.splitRow for the newest record of a key. The values are those of the table's present columns,
+// even if the record is older than they are.
+func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]byte, ok bool) {
+	f := t.detail.Backfill
+	if f == nil || len(f.Earlier) == 0 || offset >= f.Earlier[len(f.Earlier)-1].End {
+		return t.layout.splitRow(dst, row)
+	}
+	g := &f.Earlier[0]
+	for i := 1; offset >= g.End; i++ {
+		g = &f.Earlier[i]
+	}
+	if g.current != t.layout {
+		g.prepare(t)
+	}
+	if g.values, ok = g.own.splitRow(g.values[:0], row); !ok {
+		return dst, false
+	}
+	for i, from := range g.from {
+		if from >= 0 {
+			dst = append(dst, g.values[from])
+		} else {
+			dst = append(dst, g.missing[i])
+		}
+	}
+	return dst, true
+}
+
+func (g *recordRange) prepare(t *table) {
+	var own shape
+	for _, name := range g.Names {
+		own.Columns = append(own.Columns, introspect.Column{Column: store.Column{Name: name}})
+	}
+	g.current, g.own, g.from, g.missing = t.layout, newLayout(own), nil, nil
+	for _, c := range t.detail.Shape.Columns {
+		g.from = append(g.from, slices.Index(g.Numbers, c.Number))
+		g.missing = append(g.missing, []byte(t.detail.Backfill.Missing[c.Number]))
+	}
+}
+
+// backfills has the tables of a run that have a migration or a backfill.
+type backfills struct {
+	changing []*table // in the order of their turns; it may also have tables that are done
+	// backfillAfter is the time until which the stream has priority. So it gets at least half of the time.
+	backfillAfter time.Time
+}
+
+// backfillDue returns a channel that is ready if it is time for backfillNext, and otherwise nil.
+func (r *run) backfillDue() <-chan struct{} {
+	if len(r.changing) == 0 || !slices.ContainsFunc(r.changing, r.canBackfill) ||
+		len(r.stream.received) > 0 && time.Now().Before(r.backfillAfter) {
+		return nil
+	}
+	ready := make(chan struct{})
+	close(ready)
+	return ready
+}
+
+func (r *run) canBackfill(t *table) bool { return t.migration == nil || r.reached >= t.migration.until }
+
+// backfillNext takes one step for the table whose turn it is.
+func (r *run) backfillNext() error {
+	began, i := time.Now(), slices.IndexFunc(r.changing, r.canBackfill)
+	t := r.changing[i]
+	if r.changing = slices.Delete(r.changing, i, i+1); t.state != store.Following {
+		return nil
+	}
+	if r.endMigration(t); t.detail.Backfill != nil {
+		if err := r.backfillSome(t); err != nil {
+			return err
+		}
+	}
+	if t.detail.Backfill != nil {
+		r.changing = append(r.changing, t)
+	} else if t.hasQueuedCopy() {
+		r.epoch++ // it can begin now
+	}
+	r.backfillAfter = time.Now().Add(time.Since(began))
+	return r.save()
+}
+
+// backfillSome writes the next rows again, and ends the backfill after the last.
+func (r *run) backfillSome(t *table) (err error) {
+	f, s, headers := t.detail.Backfill, &r.scratch, copyHeaders()
+	if len(f.Earlier) > 0 {
+		if err := r.Writer.Mark(r.position); err != nil {
+			return err
+		}
+		nothing := make([][]byte, len(t.detail.Shape.Columns))
+		f.At, err = t.writer.LiveRecords(f.At, f.Earlier[len(f.Earlier)-1].End, func(record log.Record) {
+			var ok bool
+			if t.state != store.Following {
+				return
+			}
+			if s.members, ok = t.splitRecord(s.members[:0], record.Offset, record.Value); !ok {
+				r.copyAgain(t, columnsChanged)
+				return
+			}
+			s.row = t.layout.appendRow(s.row[:0], nothing, s.members)
+			if size := len(record.Key) + len(s.row); size > r.MaxRecordBytes {
+				r.stop(t, tooLarge(record.Key, size, r.MaxRecordBytes))
+				return
+			}
+			t.writer.Put(headers, record.Key, s.row)
+		})
+	}
+	if f.Earlier = slices.DeleteFunc(f.Earlier, func(g recordRange) bool { return g.End <= f.At }); len(f.Earlier) == 0 {
+		t.detail.Backfill = nil
+	}
+	t.describe(nil)
+	return err
+}

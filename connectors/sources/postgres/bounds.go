@@ -1,0 +1,207 @@
+package postgres
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/log"
+	"leat/queries/source/store"
+)
+
+// The bound of a partition is its constraint as SQL, such as ((day IS NOT NULL) AND (day = 2)). It has only columns of
+// the key, so it says which keys of the topic belong to the partition, also after that has been dropped.
+
+const (
+	// mostBounds limits the partitions of a region, because Postgres compares each key with each of them.
+	mostBounds = 256
+	// boundsPerQuery limits the locks that one statement takes.
+	boundsPerQuery = 100
+)
+
+// region is the part of a table that some partitions have, or have had.
+type region struct {
+	bounds []string
+	since  log.Offset // keys that the table does not have any more can only be in records from this offset on
+}
+
+func (g *region) add(bound string) {
+	if !slices.Contains(g.bounds, bound) && len(g.bounds) <= mostBounds {
+		g.bounds = append(g.bounds, bound)
+	}
+}
+
+func (g *region) isUsable() bool {
+	return len(g.bounds) <= mostBounds && !slices.Contains(g.bounds, "")
+}
+
+// anyOf returns the condition for the rows within one of some bounds, or "" if there are none.
+func anyOf(bounds []string) string {
+	if len(bounds) == 0 {
+		return ""
+	}
+	return "((" + strings.Join(bounds, ") OR (") + "))"
+}
+
+// checkNames drops the bounds if a column of the key has been renamed since they were read. It reports whether they
+// were still valid.
+func (p *partitions) checkNames(s shape) bool {
+	var names []string
+	for _, i := range s.Key {
+		names = append(names, s.Columns[i].Name)
+	}
+	if slices.Equal(p.Names, names) {
+		return true
+	}
+	if p.Bounds = nil; len(p.Queued)+len(p.Copying) == 0 {
+		p.Names = names
+	}
+	return false
+}
+
+// forgetBounds drops the bounds that are outdated in an observation.
+func (p *partitions) forgetBounds(was introspect.Versions, o observed) {
+	sameSet := maps.EqualFunc(was.Files, o.Versions.Files, isSame)
+	maps.DeleteFunc(p.Bounds, func(oid uint32, _ string) bool {
+		return !isSame(was.Files[oid], o.Versions.Files[oid]) || !sameSet && o.Storage[oid].Default
+	})
+}
+
+// loadBounds stores the bounds that a table lacks. The observation has the partitions of its shape.
+func (r *run) loadBounds(t *table, o observed) error {
+	d := &t.detail
+	if !d.Shape.Parted || len(d.Shape.Key) == 0 {
+		return nil
+	}
+	d.Parts.checkNames(d.Shape)
+	var missing []uint32
+	for oid, f := range o.Versions.Files {
+		if _, has := d.Parts.Bounds[oid]; !has && f.Node != 0 {
+			missing = append(missing, oid)
+		}
+	}
+	bounds, err := r.readBounds(o, missing)
+	if len(bounds) > 0 {
+		maps.Copy(bounds, d.Parts.Bounds)
+		d.Parts.Bounds = bounds
+		t.describe(nil)
+	}
+	return err
+}
+
+// boundsSQL returns the bounds of some partitions, and then their versions. The function locks the partition, so the
+// second statement shows whether it has been attached anew in the meantime. A constraint's text lacks the collation
+// of the partition key, so it is of no use if that is not the column's own.
+const boundsSQL = `
+SET LOCAL lock_timeout = '100ms';
+SELECT p.oid, CASE WHEN NOT EXISTS (
+	SELECT FROM pg_partition_ancestors(p.oid) above JOIN pg_partitioned_table ON partrelid = above.relid,
+		unnest(partattrs::int2[], partcollation::oid[]) k(number, rules), pg_attribute
+	WHERE attrelid = partrelid AND attnum = k.number AND attcollation <> k.rules
+) THEN pg_get_partition_constraintdef(p.oid) END, NULL FROM unnest('%[1]s'::oid[]) p(oid);
+SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('%[1]s')`
+
+// readBounds returns the bounds that some partitions had in an observation, with "" for a useless one. It leaves
+// out those that cannot be read at present.
+func (r *run) readBounds(o observed, oids []uint32) (map[uint32]string, error) {
+	bounds := map[uint32]string{}
+	for some := range slices.Chunk(oids, boundsPerQuery) {
+		read := map[uint32]string{}
+		ok, err := r.probe(fmt.Sprintf(boundsSQL, oidArray(some)), func(row [][]byte) {
+			if oid := uint32(number(string(row[0]))); row[2] == nil {
+				read[oid] = string(row[1])
+			} else if strings.HasSuffix(o.Versions.Files[oid].Attached, "/"+string(row[2])) {
+				bounds[oid] = read[oid]
+			}
+		})
+		if !ok {
+			return bounds, err
+		}
+	}
+	return bounds, nil
+}
+
+// keyTypesSQL returns the type and the collation of a column.
+const keyTypesSQL = `
+SELECT format_type(%[3]d, %[4]d), (SELECT ' COLLATE ' || attcollation::regcollation FROM pg_attribute
+	WHERE attrelid = %[1]d AND attnum = %[2]d AND attcollation <> 0);`
+
+// withinSQL returns the numbers of those keys in a JSON array for which a condition is not false, and its value.
+const withinSQL = `
+SELECT e.n, c.value FROM json_array_elements(%s) WITH ORDINALITY e(key, n),
+	LATERAL (SELECT %[3]s AS value FROM (SELECT %[2]s) k) c WHERE c.value IS NOT FALSE`
+
+// keysWithin calls visit for the keys of a table that are within some bounds, and whose newest record is in a range of
+// offsets, until it returns false. Postgres evaluates the bounds, without reading the table. ok is false if it cannot.
+func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, visit func(key []byte) bool) (
+	ok bool, err error,
+) {
+	if from >= before {
+		return true, nil
+	}
+	columns, ok, err := r.keyColumnsSQL(t.detail.Shape)
+	if !ok {
+		return false, err
+	}
+	if err := r.Writer.Mark(r.position); err != nil {
+		return false, err
+	}
+	more := true
+	err = t.writer.Keys(from, before, func(keys [][]byte) (bool, error) {
+		list := keysAsJSON(keys, len(t.detail.Shape.Key))
+		sure := !strings.ContainsRune(list, utf8.RuneError) // which stands for other bytes in SQL_ASCII
+		ok, err = r.probe(fmt.Sprintf(withinSQL, quoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
+			if sure = sure && row[1] != nil; sure && more {
+				more = visit(keys[number(string(row[0]))-1])
+			}
+		})
+		if ok = ok && sure; err == nil && r.Writer.Unmarked() >= markBytes {
+			err = r.Writer.Mark(r.position)
+		}
+		return ok && more, err
+	})
+	return ok, err
+}
+
+// keyColumnsSQL returns a list for SELECT that has the columns of the key, taken from the JSON array e.key.
+func (r *run) keyColumnsSQL(s shape) (list string, ok bool, err error) {
+	var (
+		sql     strings.Builder
+		columns []string
+	)
+	for _, i := range s.Key {
+		c := s.Columns[i]
+		if c.Text.Money { // a key in the topic may have other decimal places than Postgres reads
+			return "", false, nil
+		}
+		fmt.Fprintf(&sql, keyTypesSQL, s.OID, c.Number, c.TypeOID, c.Modifier)
+	}
+	ok, err = r.probe(sql.String(), func(row [][]byte) {
+		c, value := s.Columns[s.Key[len(columns)]], fmt.Sprintf("(e.key->>%d)", len(columns))
+		if c.Type == store.Bytes && !c.Array {
+			value = "decode(" + value + ", 'base64')"
+		}
+		columns = append(columns, fmt.Sprintf("%s::%s%s AS %s", value, row[0], row[1], quoteName(c.Name)))
+	})
+	return strings.Join(columns, ", "), ok, err
+}
+
+// keysAsJSON returns an array that has an array with the values of each key. See pgtext.AppendKey for their form.
+func keysAsJSON(keys [][]byte, columns int) string {
+	list := []byte{'['}
+	for _, key := range keys {
+		if columns == 1 {
+			if key[0] != '"' {
+				key, _ = json.Marshal(string(key)) // a string can always be marshalled
+			}
+			key = slices.Concat([]byte("["), key, []byte("]"))
+		}
+		list = append(append(list, key...), ',')
+	}
+	list[len(list)-1] = ']'
+	return string(list)
+}

@@ -1,0 +1,76 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/internal/fault"
+	"leat/queries/source"
+	"leat/queries/source/store"
+)
+
+// Browse implements source.Kind.
+func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, error) {
+	config, ok := k.config.Connect(connection)
+	if !ok {
+		return nil, fault.New(fault.Unprocessable, "invalid_source", "%s",
+			introspect.UnknownConnection(connection, k.config.Names))
+	}
+	return introspect.Browse(ctx, &config.Config)
+}
+
+// Check implements source.Kind.
+func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, error) {
+	r := k.request(s)
+	for i, t := range s.Tables {
+		// Removing a table and adding it again has to work even if its stored state cannot be read.
+		was, _ := storedShape(t.Detail)
+		r.Selections[i].Restriction = was.Restriction
+	}
+	return introspect.Check(ctx, r)
+}
+
+// Discover implements source.Kind.
+func (k *Kind) Discover(ctx context.Context, s source.Source, stored []store.Table) (source.Discovery, error) {
+	r := k.request(s)
+	for i, t := range stored {
+		if selection := &r.Selections[i]; !selection.IsAll() || r.Named {
+			was, err := storedShape(t.Detail)
+			if err != nil {
+				return source.Discovery{}, fmt.Errorf("read the stored state of %s: %w", t.Name, err)
+			}
+			selection.Table, selection.Omitted, selection.Restriction = was.OID, was.Omitted, was.Restriction
+		}
+	}
+	return introspect.Discover(ctx, r, s, stored)
+}
+
+// storedShape returns the shape in a store.Table.Detail, which may be nil.
+func storedShape(text json.RawMessage) (_ shape, err error) {
+	var d detail
+	if text != nil {
+		err = json.Unmarshal(text, &d)
+	}
+	return d.Shape, err
+}
+
+// Covers implements source.Kind.
+func (*Kind) Covers(s source.Source, table string) bool { return introspect.Covers(s, table) }
+
+func (k *Kind) request(s source.Source) introspect.Request {
+	r := introspect.Request{
+		Source: s.Name, Connection: s.Connection, Connections: k.config.Names,
+		Slot: slotName(s), Publication: publicationName(s), Named: s.Options[publicationOption] != "",
+	}
+	if config, ok := k.config.Connect(s.Connection); ok {
+		r.Config = &config.Config
+	}
+	for _, t := range s.Tables {
+		r.Tables = append(r.Tables, t.Name)
+		r.Selections = append(r.Selections,
+			introspect.Selection{Columns: t.Columns, Exclude: t.Exclude, InsertOnly: t.InsertOnly})
+	}
+	return r
+}

@@ -1,0 +1,183 @@
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/postgres/introspect"
+)
+
+// Postgres refuses to update or delete the rows of a table without a replica identity if a publication has these
+// operations for it. So a source puts such tables into a second publication, which has only inserts and truncations.
+//
+// Before version 18, a stream fails if it names a publication that is newer than a change which it decodes. If the slot
+// is older than the second publication, the first copy that needs it therefore waits for all open transactions before
+// it writes its message. When that has arrived, the run connects again and names both.
+
+// insertsPublication is the second publication. The zero value means that there is none.
+type insertsPublication struct {
+	name string
+	oid  uint32
+}
+
+// prepareInserts finds the second publication, or creates it if a table may need it. Its name is one of
+// ownPublicationsSQL, and has the OID of the first publication. So it is replaced together with that, and a name is
+// never used twice.
+func (r *run) prepareInserts() error {
+	c := r.catalog
+	if c.named {
+		return nil
+	}
+	prefix := successorPrefix(r.slot) + strconv.FormatUint(uint64(c.own), 36) + "_"
+	for name := prefix + strings.ToLower(rand.Text()[:4]); ; {
+		rows, err := r.control.query(r.ctx,
+			"SELECT pubname, oid FROM pg_publication WHERE starts_with(pubname, $1) ORDER BY oid", prefix)
+		if err != nil {
+			return fmt.Errorf("look for the publication of the insert-only tables: %w", err)
+		}
+		if len(rows) > 0 {
+			c.inserts = insertsPublication{rows[0][0], uint32(number(rows[0][1]))}
+			return nil
+		}
+		if !slices.ContainsFunc(r.tables, func(t *table) bool { return t.InsertOnly }) {
+			return nil
+		}
+		if err := r.control.exec(r.ctx, "CREATE PUBLICATION "+quoteName(name)+" WITH "+c.options(insertsOnly)); err != nil {
+			return fmt.Errorf("create the publication %s: %w", name, err)
+		}
+	}
+}
+
+// publicationOf returns the name of the publication that has to have a table.
+func (c *catalog) publicationOf(r introspect.Relation) string {
+	if r.InsertOnly && c.inserts.oid != 0 {
+		return c.inserts.name
+	}
+	return c.publication
+}
+
+// streamed returns the publications that the stream has to name at r.position.
+func (r *run) streamed() []string {
+	if r.position.Origin.Inserts == 0 {
+		return []string{r.catalog.publication}
+	}
+	return []string{r.catalog.publication, r.catalog.inserts.name}
+}
+
+// lacksInserts reports whether a table is in the second publication, and the stream does not name that.
+func (r *run) lacksInserts(t *table) bool {
+	return t.seen.InsertOnly && r.position.Origin.Inserts != r.catalog.inserts.oid
+}
+
+// addInserts ends the run at the message of a copy, so that the next one also reads the second publication.
+func (r *run) addInserts() error {
+	both := *r.position.Origin
+	both.Inserts = r.catalog.inserts.oid
+	r.position.Origin, r.position.Changes = &both, r.transaction.changes
+	return r.reconnect()
+}
+
+// awaitAll waits for all transactions on the server that have written something so far.
+func (c *chunkReader) awaitAll() error {
+	const older = `(SELECT coalesce(pid, 0) FROM pg_locks
+		WHERE locktype = 'transactionid' AND granted AND age(transactionid) > age(xid($1::xid8)))`
+	r := c.run
+	rows, err := r.control.query(r.ctx, "SELECT pg_current_xact_id()")
+	if err != nil {
+		return err
+	}
+	for attempt, now := 0, rows[0][0]; ; attempt++ {
+		ended, err := r.control.query(r.ctx, "SELECT WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8", now)
+		if err != nil || len(ended) > 0 {
+			return err
+		}
+		if attempt == patientAttempts {
+			defer r.Report("")
+		}
+		if attempt >= patientAttempts {
+			if err := r.reportBlockers("to copy "+c.name, older, now); err != nil {
+				return err
+			}
+		}
+		if err := pause(c.ctx, attempt); err != nil {
+			return err
+		}
+	}
+}
+
+// insertsState is the part of an observation for the second publication.
+type insertsState struct{ dropped, altered bool }
+
+// modificationsSQL returns Relation.Modifications for each table in $1, in the same order.
+const modificationsSQL = `
+SELECT (WITH RECURSIVE tree AS (SELECT t.oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
+	SELECT sum(pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid)) FROM tree)
+FROM unnest($1::oid[]) WITH ORDINALITY t(oid, n) ORDER BY t.n`
+
+// readInserts completes the relations of insert-only tables, in the transaction that has described them.
+func (c *catalog) readInserts(
+	ctx context.Context, conn *pgconn.PgConn, relations []introspect.Relation, selections []introspect.Selection,
+) (state insertsState, err error) {
+	if c.inserts.oid != 0 {
+		rows, err := query(ctx, conn, `SELECT pubinsert AND pubtruncate AND pubviaroot AND NOT pubupdate AND NOT pubdelete
+			FROM pg_publication WHERE oid = $1 AND pubname = $2`, fmt.Sprint(c.inserts.oid), c.inserts.name)
+		if err != nil {
+			return state, err
+		}
+		state = insertsState{dropped: len(rows) == 0, altered: len(rows) > 0 && rows[0][0] != "t"}
+	}
+	var (
+		places []int
+		names  []string
+		oids   []uint32
+		chosen []introspect.Selection
+	)
+	for i, r := range relations {
+		if r.InsertOnly {
+			places, chosen = append(places, i), append(chosen, selections[i])
+			names, oids = append(names, r.Name), append(oids, r.OID)
+		}
+	}
+	if places == nil {
+		return state, nil
+	}
+	if c.inserts.oid != 0 {
+		again, err := introspect.Describe(ctx, conn, names, c.inserts.name, chosen...)
+		if err != nil {
+			return state, err
+		}
+		for k, i := range places {
+			relations[i] = again[k]
+		}
+	}
+	rows, err := query(ctx, conn, modificationsSQL, oidArray(oids))
+	for k, row := range rows {
+		relations[places[k]].Modifications = number(row[0])
+	}
+	return state, err
+}
+
+// reviewModifications copies an insert-only table again if rows have been updated or deleted since its copy began.
+// It is not called during a copy, because frequent updates would keep that from ending.
+func (r *run) reviewModifications(t *table) {
+	switch was, now := &t.detail.Shape.Modifications, t.seen.Modifications; {
+	case now < *was: // the statistics have been reset, or a partition is gone
+		*was = now
+		t.describe(nil)
+	case now > *was:
+		r.copyAgain(t, t.modified())
+	}
+}
+
+// modified returns the reason for a copy of an insert-only table whose rows have changed.
+func (t *table) modified() string {
+	return `rows have been updated or deleted although the table is declared "insert_only". To follow such changes ` +
+		"without a copy, remove that declaration after its owner has set the replica identity FULL on it and on any " +
+		"partitions: ALTER TABLE " + t.seen.Name + " REPLICA IDENTITY FULL;"
+}

@@ -1,0 +1,324 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgtext"
+	"leat/queries/source/store"
+)
+
+// A table needs no copy if columns are added, dropped, renamed or widened without a rewrite, because its new rows
+// follow from the old ones:
+//
+//  1. An observation shows the other columns. The table gets a migration, and the cut calls them pending.
+//  2. The stream is behind the observation, so its changes may have the old columns, the new ones, or some in between.
+//     The table takes on the columns of each description in the stream, see align, and at last the observed ones.
+//  3. The rows of the topic that have earlier columns are written again, see backfill. Then no column is pending.
+
+// migration leads from the shape of a table to the columns that were observed last. It is not stored, because the
+// next run finds it again.
+type migration struct {
+	columns []introspect.Column
+	numbers int16 // see shape
+	// known has all descriptions of the columns that the table has had in an observation, the newest first.
+	known []introspect.Column
+	drops []drop // the oldest first, as far as the IDs of their transactions show
+	until lsn    // the changes after it have the observed columns
+}
+
+// drop is a column that has been dropped.
+type drop struct {
+	number int16
+	xid    uint32
+}
+
+// trackColumns begins or renews the migration of a table that has just been observed, if its columns have changed.
+func (r *run) trackColumns(t *table) error {
+	if t.state != store.Following || t.seen.problem != "" || t.detail.Shape.OID != t.seen.OID {
+		return nil
+	}
+	ok, err := r.canMigrate(t)
+	if t.detail.Unseen != 0 && t.seen.snapshot.sees(t.detail.Unseen) {
+		t.detail.Unseen = 0
+		t.describe(nil)
+	}
+	switch {
+	case err != nil:
+	case !ok:
+		r.copyAgain(t, columnsChanged)
+	case (t.migration != nil || t.detail.Backfill != nil) && !slices.Contains(r.changing, t):
+		r.changing = append(r.changing, t)
+	}
+	return err
+}
+
+// canMigrate reports whether a table has the observed columns, or can get them without a copy.
+func (r *run) canMigrate(t *table) (ok bool, err error) {
+	s, seen, m := &t.detail.Shape, &t.seen, t.migration
+	same := slices.EqualFunc(s.Columns, seen.Columns, sameColumn)
+	if same && s.Numbers == 0 { // release 0.4 has stored the shape
+		s.Numbers = s.Columns[len(s.Columns)-1].Number
+		t.describe(nil)
+	}
+	switch {
+	case m == nil && same && s.Numbers == seen.Numbers:
+		return true, nil
+	case s.Numbers == 0 || s.Versions == nil || !r.After04(r.ctx):
+		return same, nil
+	case !slices.Equal(s.keyIn(seen.Columns), seen.Key) || !s.keepsKeys(seen.Columns):
+		return false, nil
+	case len(t.addedColumns()) > 0 && !sameFiles(s.Versions.Files, seen.Versions.Files):
+		return false, nil // a rewrite may have given each row another value, and it clears the common one
+	case m != nil && m.numbers == seen.Numbers && slices.EqualFunc(m.columns, seen.Columns, sameColumn):
+		m.columns = seen.Columns
+		return true, nil
+	}
+	return r.planMigration(t)
+}
+
+// observedShape returns the shape that was observed last. During a migration it has the present columns instead.
+func (t *table) observedShape() shape {
+	s := shapeOf(t.seen)
+	if present := &t.detail.Shape; t.migration != nil {
+		s.Columns, s.Key, s.Numbers = present.Columns, present.Key, present.Numbers
+	}
+	return s
+}
+
+func sameColumn(a, b introspect.Column) bool {
+	return a.Name == b.Name && a.Number == b.Number && a.TypeOID == b.TypeOID && a.Modifier == b.Modifier
+}
+
+// sameTexts reports whether all values keep their texts when ALTER TYPE changes a type without a rewrite. A modifier,
+// such as the length of a varchar or the precision of a numeric, only limits the values.
+func sameTexts(a, b uint32) bool {
+	isText := func(oid uint32) bool { return oid == pgtype.TextOID || oid == pgtype.VarcharOID }
+	return a == b || isText(a) && isText(b)
+}
+
+// indexOfNumber returns the position of the first column with a number, or -1.
+func indexOfNumber(columns []introspect.Column, number int16) int {
+	return slices.IndexFunc(columns, func(c introspect.Column) bool { return c.Number == number })
+}
+
+// keyIn returns the positions that the columns of the key have among other columns, -1 for one that is missing.
+func (s *shape) keyIn(columns []introspect.Column) (key []int) {
+	for _, i := range s.Key {
+		key = append(key, indexOfNumber(columns, s.Columns[i].Number))
+	}
+	return key
+}
+
+// keepsKeys reports whether the records would have the same keys with other columns. In a table without a key, the
+// key of a row that is removed is found by the whole row.
+func (s *shape) keepsKeys(columns []introspect.Column) bool {
+	return !slices.Contains(s.keyIn(columns), -1) &&
+		(len(s.Key) > 0 || s.InsertOnly || changedNames(s.Columns, columns) == nil)
+}
+
+// addedColumns returns the observed columns that the stream has yet to reach.
+func (t *table) addedColumns() []introspect.Column {
+	return slices.DeleteFunc(slices.Clone(t.seen.Columns), func(c introspect.Column) bool {
+		return c.Number <= t.detail.Shape.Numbers
+	})
+}
+
+// sameFiles reports whether no table or partition has been rewritten.
+func sameFiles(was, now map[uint32]introspect.File) bool {
+	for oid, f := range was {
+		if other, exists := now[oid]; exists && other.Node != f.Node {
+			return false
+		}
+	}
+	return true
+}
+
+// planMigration sets t.migration, unless the table needs a copy.
+func (r *run) planMigration(t *table) (ok bool, err error) {
+	s := &t.detail.Shape
+	m := &migration{columns: t.seen.Columns, numbers: t.seen.Numbers, known: slices.Concat(t.seen.Columns, s.Columns)}
+	if t.migration != nil {
+		m.known = slices.Concat(m.columns, t.migration.known)
+	}
+	if !m.keepsValues(s) {
+		return false, nil
+	}
+	missing, ok, err := r.readMissing(t)
+	if !ok {
+		return false, err
+	}
+	if m.drops, err = r.readDrops(s.OID, m.numbers); err != nil {
+		return false, err
+	}
+	for _, c := range s.Columns {
+		// It may only have left the stream. Or stored changes may have had another column in its place.
+		if indexOfNumber(m.columns, c.Number) < 0 && (!m.isDropped(c.Number) || t.detail.Unseen != 0 && len(missing) > 0) {
+			return false, nil
+		}
+	}
+	if slices.ContainsFunc(m.columns, func(c introspect.Column) bool { return m.isDropped(c.Number) }) {
+		m.until = math.MaxUint64 // the observation is outdated, and the next one renews the migration
+	} else if m.until, err = r.emit(""); err != nil {
+		return false, err
+	}
+	if t.migration = m; t.markPending(m.columns) {
+		maps.Copy(t.detail.Backfill.Missing, missing)
+		t.describe(nil)
+	}
+	return true, nil
+}
+
+// keepsValues reports whether each column is new, or has the values that it had in a shape.
+func (m *migration) keepsValues(s *shape) bool {
+	return !slices.ContainsFunc(m.known, func(c introspect.Column) bool {
+		i := indexOfNumber(m.columns, c.Number)
+		return i >= 0 && (!sameTexts(c.TypeOID, m.columns[i].TypeOID) || c.Text != m.columns[i].Text ||
+			c.Number <= s.Numbers && indexOfNumber(s.Columns, c.Number) < 0) // it was there, but not in the stream
+	})
+}
+
+func (m *migration) isDropped(number int16) bool {
+	return slices.ContainsFunc(m.drops, func(d drop) bool { return d.number == number })
+}
+
+// missingSQL returns the values that the column $2 of the table $1 has in the rows from before it was added, in the
+// tables or partitions $3. Postgres keeps that value apart from the default, which may have changed since.
+const missingSQL = `
+SELECT DISTINCT CASE WHEN p.atthasmissing THEN array_to_string(p.attmissingval, '') END
+FROM pg_attribute a JOIN pg_attribute p ON p.attname = a.attname AND p.attrelid = ANY ($3::oid[])
+WHERE a.attrelid = $1 AND a.attnum = $2`
+
+// readMissing returns backfill.Missing for the added columns. ok is false if the old rows have no common value.
+func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err error) {
+	s, added := &t.detail.Shape, t.addedColumns()
+	if len(added) == 0 {
+		return nil, true, nil
+	}
+	var leaves []uint32 // those that are known to be older than the columns
+	for oid, f := range s.Versions.Files {
+		if now := t.seen.Versions.Files[oid]; now.Node != 0 && now.Attached == f.Attached {
+			leaves = append(leaves, oid)
+		}
+	}
+	missing = map[int16]string{}
+	for _, c := range added {
+		var result *pgconn.Result
+		args := [][]byte{fmt.Append(nil, s.OID), fmt.Append(nil, c.Number), []byte(oidArray(leaves))}
+		err := r.control.use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+			result = conn.ExecParams(ctx, missingSQL, args, nil, nil, nil).Read()
+			return result.Err
+		})
+		if err != nil && !isRefusal(err) {
+			return nil, false, fmt.Errorf("read the value of a new column of %s: %w", t.Name, err)
+		}
+		if err != nil || len(result.Rows) != 1 {
+			return nil, false, nil
+		}
+		text := result.Rows[0][0]
+		if missing[c.Number] = "null"; text == nil {
+			continue
+		}
+		if e := t.seen.Enums[c.Number]; e != nil && !e.All(text, s.watchLabel) {
+			return nil, false, nil
+		}
+		missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, text))
+	}
+	// The values are newer than the observation, so a rewrite may have cleared them in between.
+	again, err := r.catalog.observe(r.ctx, []*table{t})
+	if err != nil {
+		return nil, false, err
+	}
+	return missing, again.tables[0].OID == s.OID && sameFiles(s.Versions.Files, again.tables[0].Versions.Files), nil
+}
+
+// watchLabel makes a label of an enum part of the shape, so that review notices if it is renamed. It returns true.
+func (s *shape) watchLabel(l introspect.Label) bool {
+	v := *s.Versions
+	v.Types = map[uint32]uint32{l.OID: l.Version}
+	maps.Copy(v.Types, s.Versions.Types)
+	s.Versions = &v
+	return true
+}
+
+// readDrops returns the dropped columns of a table, up to a number.
+func (r *run) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
+	rows, err := r.control.query(r.ctx, `SELECT attnum, xmin FROM pg_attribute
+		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, cmin::text::bigint`,
+		fmt.Sprint(oid), fmt.Sprint(numbers))
+	if err != nil {
+		return nil, fmt.Errorf("read the dropped columns: %w", err)
+	}
+	for _, row := range rows {
+		drops = append(drops, drop{int16(number(row[0])), uint32(number(row[1]))})
+	}
+	return drops, nil
+}
+
+// awaitAlteration gives the current transaction a moment to become visible, if it may have altered the columns of a
+// table. Postgres streams a commit before that, and the table needs a copy if the catalogs do not explain its changes.
+func (r *run) awaitAlteration(t *table, rel *relation) error {
+	if t.state != store.Following || t.migration == nil && rel.fits(t.detail.Shape) {
+		return nil
+	}
+	for attempt := range patientAttempts {
+		if now, err := r.currentSnapshot(); err != nil || now.sees(r.transaction.xid) {
+			return err
+		}
+		if err := pause(r.ctx, attempt); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// migrateTo gives a table the columns of a new description in the stream, if it has a migration. It reports false if
+// they cannot be identified.
+func (r *run) migrateTo(t *table, rel *relation) bool {
+	xid := r.transaction.xid
+	seen := t.seen.snapshot.sees(xid)
+	if !seen {
+		t.detail.Unseen = xid
+		t.describe(nil)
+	}
+	if r.endMigration(t); t.migration == nil {
+		return true
+	}
+	columns, ok := t.migration.align(&t.detail.Shape, rel.Columns, xid)
+	if ok = ok && seen && t.detail.Shape.keepsKeys(columns); ok {
+		r.takeColumns(t, columns, 0)
+	}
+	return ok
+}
+
+// endMigration gives a table the observed columns, if the stream has passed the observation.
+func (r *run) endMigration(t *table) {
+	if m := t.migration; m != nil && r.reached >= m.until {
+		t.migration = nil
+		r.takeColumns(t, m.columns, m.numbers)
+	}
+}
+
+// takeColumns makes the further records of a table have other columns. numbers is shape.Numbers, or 0 if not known.
+func (r *run) takeColumns(t *table, columns []introspect.Column, numbers int16) {
+	s := t.detail.Shape
+	numbers = cmp.Or(numbers, max(s.Numbers, columns[len(columns)-1].Number))
+	if numbers == s.Numbers && slices.Equal(s.Columns, columns) {
+		return
+	}
+	if t.markPending(columns) {
+		t.detail.Backfill.endRange(s.Columns, t.writer.Next())
+	}
+	s.Key, s.Columns, s.Numbers = s.keyIn(columns), columns, numbers
+	t.detail.Shape, t.layout = s, newLayout(s)
+	r.epoch++
+	t.describe(nil)
+}

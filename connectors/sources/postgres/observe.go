@@ -1,0 +1,195 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/queries/source"
+)
+
+// catalog reads the definitions of the tables of a run, and keeps the source's own publication in step with them. It is
+// safe for concurrent use.
+type catalog struct {
+	control  *control
+	currency *currency
+	logger   *slog.Logger
+	tables   int    // of the source
+	named    bool   // the spec names the publication
+	isOwn    string // see ownPublicationsSQL
+	// publication is the name of the one that is read, and own is its OID unless it is named. Neither changes after
+	// preparePublication.
+	publication string
+	own         uint32
+	inserts     insertsPublication // it does not change after prepareInserts
+
+	mu      sync.Mutex // held during an observation
+	serial  uint64
+	locator locator
+	former  []member // as repairPublication has last read them
+}
+
+func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
+	named := s.Options[publicationOption]
+	return &catalog{
+		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slotName(s), named),
+		publication: publicationName(s),
+	}
+}
+
+func publicationName(s source.Source) string {
+	return cmp.Or(s.Options[publicationOption], slotName(s))
+}
+
+// observation is what the catalogs said about some tables at one moment.
+type observation struct {
+	tables      []observed
+	publication uint32 // its OID, 0 if it does not exist
+	altered     bool   // it does not have the options that a source gives its own
+	inserts     insertsState
+}
+
+// observed is the part of an observation for one table.
+type observed struct {
+	introspect.Relation
+	table    *table
+	trace    source.Trace // as of this observation
+	serial   uint64       // greater in a later observation
+	snapshot snapshot
+	horizon  uint64 // all transactions with a lower ID had ended
+	// labels has a word for each value of the enums in its columns, and for each composite type, sorted. Release 0.4
+	// compares them.
+	labels  []string
+	problem string // why it cannot be followed, and what helps; "" if it can
+}
+
+// observe describes tables, or all tables of the run if one of them has another name.
+// It first adds them to the source's own publication or removes them, if necessary.
+func (c *catalog) observe(ctx context.Context, tables []*table) (seen observation, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if seen, err = c.read(ctx, tables); err != nil {
+		return seen, err
+	}
+	if len(seen.tables) > len(tables) {
+		tables = c.locator.tables
+	}
+	refusals := map[uint32]error{}
+	changed, err := c.repairPublication(ctx, seen, refusals)
+	if err == nil && changed {
+		seen, err = c.read(ctx, tables)
+	}
+	if err != nil {
+		return seen, err
+	}
+	for i := range seen.tables {
+		if o := &seen.tables[i]; o.problem == "" && !o.Published {
+			o.problem = c.unpublished(o.Relation, refusals[o.OID])
+		}
+	}
+	return seen, nil
+}
+
+// typePartsSQL is an item for FROM that has the types of which the type y consists, as the column part.
+const typePartsSQL = `unnest(ARRAY[y.typbasetype, y.typelem]
+	|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.typtype IN ('r', 'm') AND y.oid IN (rngtypid, rngmultitypid))
+	|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part`
+
+// observationSQL returns a row for each table in $2, in the same order. The OIDs of users' types begin at 16384.
+const observationSQL = `
+SELECT pg_current_snapshot(), pg_snapshot_xmin(pg_current_snapshot()), p.oid,
+	NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND pubviaroot
+		AND coalesce(to_jsonb(p)->>'pubgencols', 's') = 's'),
+	(WITH RECURSIVE types AS (
+		SELECT atttypid AS oid FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0 AND atttypid >= 16384
+		UNION SELECT part FROM types JOIN pg_type y USING (oid), ` + typePartsSQL + `
+		WHERE part >= 16384)
+	SELECT string_agg(word, ' ') FROM (
+		SELECT e.oid || ':' || hashtext(enumlabel::text) FROM pg_enum e WHERE enumtypid = ANY (ARRAY(TABLE types))
+		UNION ALL SELECT y.oid || ':' || sum(attnum) || ':' || count(*)
+		FROM pg_type y JOIN pg_attribute ON attrelid = y.typrelid AND attnum > 0 AND NOT attisdropped
+		WHERE y.oid = ANY (ARRAY(TABLE types)) GROUP BY y.oid) w(word))
+FROM unnest($2::oid[]) WITH ORDINALITY t(oid, n) LEFT JOIN pg_publication p ON p.pubname = $1 ORDER BY t.n`
+
+func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, err error) {
+	var (
+		names      []string
+		oids       []uint32
+		selections []introspect.Selection
+		relations  []introspect.Relation
+		rows       [][]string
+	)
+	err = c.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ").Close(); err != nil {
+			return err
+		}
+		if tables, names, err = c.locator.locate(ctx, conn, tables); err != nil {
+			return err
+		}
+		for _, t := range tables {
+			selections = append(selections, t.omission.selection)
+		}
+		if relations, err = introspect.Describe(ctx, conn, names, c.publication, selections...); err != nil {
+			return err
+		}
+		if seen.inserts, err = c.readInserts(ctx, conn, relations, selections); err != nil {
+			return err
+		}
+		for _, r := range relations {
+			oids = append(oids, r.OID)
+		}
+		// The additional element gives a row to a source without tables.
+		rows, err = query(ctx, conn, observationSQL, c.publication, oidArray(append(oids, 0)))
+		if err != nil {
+			return err
+		}
+		return conn.Exec(ctx, "COMMIT").Close()
+	})
+	if err != nil {
+		return seen, fmt.Errorf("describe the tables: %w", err)
+	}
+	if err := c.currency.describe(ctx, relations); err != nil {
+		return seen, err
+	}
+	if err := c.readFilters(ctx, relations); err != nil {
+		return seen, err
+	}
+	c.serial++
+	visible, horizon := parseSnapshot(rows[0][0]), uint64(number(rows[0][1]))
+	seen.publication, seen.altered = uint32(number(rows[0][2])), rows[0][3] == "t"
+	for i, r := range relations {
+		if s := &tables[i].omission.selection; r.OID != 0 {
+			s.Table, s.Omitted, s.Restriction = r.OID, r.Omitted, r.Restriction
+		}
+		seen.tables = append(seen.tables, observed{
+			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, horizon: horizon,
+			labels: slices.Sorted(strings.FieldsSeq(rows[i][4])), problem: problemOf(r), trace: c.locator.traces[tables[i]],
+		})
+	}
+	return seen, nil
+}
+
+// problemOf returns the first problem of a table that is not a warning, or "".
+func problemOf(r introspect.Relation) string {
+	if r.OID == 0 {
+		return fmt.Sprintf("table %s has been dropped, or has taken the name of another table of the source: create it "+
+			"again, or remove it from the source with leat source edit --remove", r.Name)
+	}
+	for _, p := range r.Problems {
+		if p.Warning {
+			continue
+		}
+		if p.SQL == "" {
+			return p.Message
+		}
+		return p.Message + ": " + p.SQL
+	}
+	return ""
+}

@@ -1,0 +1,145 @@
+package postgres
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/queries/source/store"
+)
+
+// If the rows of some partitions are suspect, and there are few of them, they are first compared with the topic. That
+// finds them equal if a partition was empty when it was attached or removed, and the table never leaves the cut.
+//
+// Otherwise the table gets a partial copy. That copies the rows within the bounds of these partitions, and it ends
+// by deleting only keys within these bounds. Postgres skips the other partitions, unless they are partitioned by hash.
+
+// comparedRows is the greatest number of rows that are compared with the topic.
+const comparedRows = 10_000
+
+const partitionsCopied = "a partition has been attached, detached, dropped or truncated, so only its rows are copied"
+
+// partitions is the part of detail for a partitioned table.
+type partitions struct {
+	// Bounds has the bounds of the partitions in Shape.Versions, as far as they are known, by their OIDs. Names has the
+	// names of the key's columns in all bounds.
+	Bounds map[uint32]string `json:"bounds,omitempty"`
+	Names  []string          `json:"names,omitempty"`
+	// FirstChanges has the partitions whose files are newer than Shape.Versions and have had changes, by their OIDs.
+	FirstChanges map[uint32]firstChange `json:"first_changes,omitempty"`
+
+	// Copying has the bounds of the partial copy that is in progress, and Queued those of the next one.
+	Copying []string `json:"copying,omitempty"`
+	Queued  []string `json:"queued,omitempty"`
+	// Idle means that no copy of the table is in progress, although Queued has bounds. The run has such a table in the
+	// state Following, because it stores all changes. But its stored state is Copying, which keeps it out of the cut.
+	Idle bool `json:"idle,omitempty"`
+}
+
+// comparison has the rows that a region had in a snapshot.
+type comparison struct {
+	region
+	rows map[string][sha256.Size]byte // by their keys
+}
+
+// beginComparison returns nil if the region has too many rows, or cannot be read now.
+func (r *run) beginComparison(t *table, g region) (*comparison, error) {
+	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
+	var row []byte
+	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", t.detail.Shape.columnList(), t.seen.Name,
+		anyOf(g.bounds), comparedRows+1), func(texts [][]byte) {
+		keyTexts, _ := l.keyTexts(nil, texts)
+		if len(keyTexts) < len(l.key) {
+			c.rows[""] = [sha256.Size]byte{} // no record has this key
+			return
+		}
+		row = l.appendRow(row[:0], texts, nil)
+		c.rows[string(l.appendKey(nil, keyTexts))] = sha256.Sum256(row)
+	})
+	if !ok || len(c.rows) > comparedRows {
+		return nil, err
+	}
+	return c, nil
+}
+
+// finishComparison reports whether the topic has exactly the rows of a comparison, once the stream has passed its
+// snapshot. A row that has been changed after that snapshot counts as a difference.
+func (r *run) finishComparison(t *table, c *comparison) (equal bool, err error) {
+	if t.state != store.Following {
+		return false, nil
+	}
+	if err := r.Writer.Mark(r.position); err != nil {
+		return false, err
+	}
+	for key, sum := range c.rows {
+		if previous, err := t.writer.Previous([]byte(key)); err != nil || sha256.Sum256(previous.Row) != sum {
+			return false, err
+		}
+	}
+	equal = true
+	ok, err := r.keysWithin(t, c.bounds, c.since, t.writer.Next(), func(key []byte) bool {
+		_, equal = c.rows[string(key)]
+		return equal
+	})
+	return ok && equal, err
+}
+
+// queueCopy takes a table out of the cut until some bounds have been copied. The caller describes the table.
+func (r *run) queueCopy(t *table, bounds []string) {
+	if len(bounds) == 0 {
+		return
+	}
+	r.Logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
+	p := &t.detail.Parts
+	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
+	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
+	if r.epoch++; t.state == store.Following {
+		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })
+	}
+}
+
+func (t *table) hasQueuedCopy() bool { return len(t.detail.Parts.Queued) > 0 }
+
+// isChangingColumns reports whether a partial copy has to wait, because it would leave other rows with old columns.
+func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
+
+// isPartlyCopied reports whether the copy that is in progress has only some partitions.
+func (t *table) isPartlyCopied() bool { return len(t.detail.Parts.Copying) > 0 }
+
+// beginQueuedCopy begins r.copy for a table in the state Following. A whole copy includes the partitions in the queue.
+func (r *run) beginQueuedCopy() {
+	t := r.copy.table
+	if !t.isRequested() && t.isChangingColumns() { // the last observation has shown that
+		r.endCopy()
+		return
+	}
+	p := &t.detail.Parts
+	queued, usable := p.Queued, p.checkNames(t.detail.Shape) && len(p.Queued) <= mostBounds
+	switch p.Queued = nil; {
+	case t.isRequested():
+		r.beginCopy(requested)
+	case !usable:
+		r.beginCopy(partitionsChanged)
+	default:
+		p.Copying = queued
+		r.beginCopy(partitionsCopied)
+		t.describe(func(d *store.Table) { d.Estimated = 0 })
+	}
+}
+
+// deleteOldKeys ends a copy by deleting the keys that it has not stored. ok is false if the table needs another copy.
+func (r *run) deleteOldKeys(t *table) (ok bool, err error) {
+	headers := copyHeaders()
+	if !t.isPartlyCopied() {
+		return true, t.writer.DeleteBefore(t.detail.Start, headers, r.position)
+	}
+	ok, err = r.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
+		t.writer.Put(headers, key, nil)
+		return true
+	})
+	if !ok && err == nil {
+		r.copyAgain(t, partitionsChanged)
+	}
+	return ok, err
+}

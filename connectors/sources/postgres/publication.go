@@ -1,0 +1,191 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+
+	"leat/connectors/sources/postgres/introspect"
+)
+
+// publicationOption is the member of a spec that names an existing publication. The source never changes that one.
+const publicationOption = "publication"
+
+// The operations of the source's first and second publication.
+const (
+	allOperations = "insert, update, delete, truncate"
+	insertsOnly   = "insert, truncate"
+)
+
+func (c *catalog) options(operations string) string {
+	options := "publish = '" + operations + "', publish_via_partition_root = true"
+	if c.control.version >= generatedVersion {
+		options += ", publish_generated_columns = stored"
+	}
+	return "(" + options + ")"
+}
+
+// member is a table in one of the publications of ownPublicationsSQL.
+type member struct {
+	publication string
+	oid         uint32
+	name        string // quoted
+	schema      uint32 // its OID
+	allOwn      string // an array of the OIDs of all those publications, including the empty ones
+}
+
+func (c *catalog) members(ctx context.Context) (members []member, err error) {
+	rows, err := c.control.query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
+			ARRAY(SELECT oid FROM pg_publication WHERE `+c.isOwn+`)
+		FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
+		WHERE `+c.isOwn)
+	if err != nil {
+		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
+	}
+	for _, row := range rows {
+		members = append(members, member{row[0], uint32(number(row[1])), row[2], uint32(number(row[3])), row[4]})
+	}
+	return members, nil
+}
+
+// repairPublication makes the source's own publication have those of the observed tables that can be followed. The
+// others must not stay in it, because Postgres refuses to update a published table that has lost its key. If all tables
+// of the source were observed, any further ones are removed too. refusals gets the errors for tables, by their OIDs.
+//
+// The publication never has a column list, because Postgres refuses to drop a listed column or to change its type.
+func (c *catalog) repairPublication(
+	ctx context.Context, seen observation, refusals map[uint32]error,
+) (changed bool, err error) {
+	if c.named || seen.publication != c.own || seen.inserts.dropped { // otherwise a restore may be about to add the tables
+		return false, nil
+	}
+	members, err := c.members(ctx)
+	if err != nil {
+		return false, err
+	}
+	if dropped, err := c.yieldToRestore(ctx, members); dropped || err != nil {
+		return dropped, err
+	}
+	a := alterations{catalog: c, refusals: refusals}
+	if seen.altered {
+		a.alter(ctx, c.publication, 0, "SET "+c.options(allOperations))
+	}
+	if seen.inserts.altered {
+		a.alter(ctx, c.inserts.name, 0, "SET "+c.options(insertsOnly))
+	}
+	stays := map[uint32]string{} // the publication in which a table stays, or ""
+	for _, o := range seen.tables {
+		if stays[o.OID] = ""; o.problem == "" && o.Published && !o.Restricted {
+			stays[o.OID] = c.publicationOf(o.Relation)
+		}
+	}
+	for _, m := range members {
+		stay, known := stays[m.oid]
+		current := m.publication == c.publication || m.publication == c.inserts.name
+		if !current || stay != m.publication && (known || len(seen.tables) == c.tables) {
+			a.alter(ctx, m.publication, m.oid, "DROP TABLE ONLY "+m.name)
+		}
+	}
+	for _, o := range seen.tables {
+		if o.problem == "" && stays[o.OID] == "" {
+			a.alter(ctx, c.publicationOf(o.Relation), o.OID, "ADD TABLE ONLY "+o.Name)
+		}
+	}
+	return a.changed, a.err
+}
+
+// alterations are the statements of one repair. Each is a transaction of its own, so that the source never holds the
+// lock of one table while it waits for another.
+type alterations struct {
+	*catalog
+	refusals map[uint32]error // of the source's current publication, by the OIDs of the tables
+	changed  bool
+	waited   bool  // a lock was not granted; a migration may have locked all tables, so the others are only tried
+	err      error // the first one that is not a refusal
+}
+
+// vacuumedSQL reports whether autovacuum has locked the table $1. Its processes have no user.
+const vacuumedSQL = `
+SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_stat_activity a USING (pid)
+	WHERE l.relation = $1 AND l.database = a.datid AND a.datname = current_database() AND a.usesysid IS NULL
+	AND l.granted AND l.mode = 'ShareUpdateExclusiveLock')`
+
+// alter runs ALTER PUBLICATION. oid is the table that the action names, or 0.
+func (a *alterations) alter(ctx context.Context, publication string, oid uint32, action string) {
+	if a.err != nil {
+		return
+	}
+	try := func(timeout string) error {
+		_, err := a.control.script(ctx, fmt.Sprintf("SELECT set_config('lock_timeout', %s, true); ALTER PUBLICATION %s %s",
+			timeout, quoteName(publication), action))
+		return err
+	}
+	timeout := lockTimeoutSQL(briefLockWait)
+	if a.waited {
+		timeout = "'1ms'"
+	}
+	err := try(timeout)
+	if sqlState(err) == lockNotAvailable {
+		a.waited = true
+		// Autovacuum gives way only to a statement that has waited for deadlock_timeout.
+		if rows, failure := a.control.query(ctx, vacuumedSQL, fmt.Sprint(oid)); failure != nil {
+			err = failure
+		} else if rows[0][0] == "t" {
+			err = try("'2s'")
+		}
+	}
+	switch {
+	case err == nil:
+		a.changed = true
+	case isRefusal(err):
+		if publication == a.publication || publication == a.inserts.name {
+			a.refusals[oid] = err
+		}
+		a.logger.Debug("the publication cannot be altered", "action", action, "error", err)
+	default:
+		a.err = fmt.Errorf("alter the publication %s: %w", publication, err)
+	}
+}
+
+// unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
+func (c *catalog) unpublished(r introspect.Relation, refusal error) string {
+	publication, table := c.publicationOf(r), r.Name
+	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(publication), r.MemberSQL)
+	switch {
+	case sqlState(refusal) == lockNotAvailable:
+		return fmt.Sprintf("%s cannot be added to the publication while another transaction has locked it: let that "+
+			"transaction finish, and the source adds the table by itself", table)
+	case refusal != nil:
+		return fmt.Sprintf("%s cannot be added to the publication (%v): the source keeps trying, or a superuser can "+
+			"run: %s", table, refusal, add)
+	}
+	return fmt.Sprintf("publication %s does not have all changes of %s: validating the source shows what its owner has "+
+		"to do, which for a missing table is: %s", quoteName(publication), table, add)
+}
+
+// readFilters reads the conditions of the row filters that are not known yet. It does not wait for a table that a
+// migration has locked, but leaves them to a later observation.
+func (c *catalog) readFilters(ctx context.Context, relations []introspect.Relation) error {
+	for i := range relations {
+		r := &relations[i]
+		if r.Filter == 0 || r.Restriction.Filter != introspect.UnreadFilter {
+			continue
+		}
+		rows, err := c.control.script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
+			SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d`, r.Filter))
+		if err != nil && !isRefusal(err) {
+			return fmt.Errorf("read the row filter of %s: %w", r.Name, err)
+		}
+		if len(rows) > 0 && rows[0][0] != nil {
+			r.Restriction.Filter = string(rows[0][0])
+		}
+	}
+	return nil
+}
+
+// reviewRestriction stores the column list and the row filter that the publication has last had for a table.
+func (t *table) reviewRestriction() {
+	if s := &t.detail.Shape; t.seen.OID != 0 && !s.Restriction.Equal(t.seen.Restriction) {
+		s.Restriction = t.seen.Restriction
+		t.describe(nil)
+	}
+}

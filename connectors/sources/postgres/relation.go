@@ -1,0 +1,160 @@
+package postgres
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/jackc/pglogrepl"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/queries/source/store"
+)
+
+// relation is a table as the stream has described it for the changes that follow. Postgres describes a table before its
+// first change on a connection, and again after anything that may have altered it.
+type relation struct {
+	*pglogrepl.RelationMessage
+	// partition is the OID of the partition whose change has caused the description, 0 if there was none.
+	partition uint32
+	again     bool   // the stream has described the table before
+	epoch     uint64 // of the run in which table was determined; 0 before the first change
+	table     *table // that stores its changes; nil if they are ignored
+
+	sent []*pglogrepl.RelationMessageColumn // Columns with those that the table leaves out; nil before the first change
+}
+
+func (r *run) describeRelation(m *pglogrepl.RelationMessage) {
+	rel, described := &relation{RelationMessage: m, again: r.relations[m.RelationID] != nil}, &r.transaction.described
+	r.relations[m.RelationID], described[0], described[1] = rel, described[1], rel
+	if r.transaction.descriptions == nil {
+		r.transaction.descriptions = map[uint32]int{}
+	}
+	r.transaction.descriptions[m.RelationID]++
+}
+
+// tableFor returns the table that stores a change of a relation, or nil if the change is ignored.
+func (r *run) tableFor(oid uint32) (*table, error) {
+	rel := r.relations[oid]
+	if rel == nil {
+		return nil, errMalformed
+	}
+	if rel.epoch != r.epoch {
+		t, err := r.match(rel)
+		if err != nil {
+			return nil, err
+		}
+		rel.table, rel.epoch = t, r.epoch
+	}
+	return rel.table, nil
+}
+
+// match finds the table for a relation, and takes it out of the cut if the relation is not what it expects.
+func (r *run) match(rel *relation) (*table, error) {
+	if rel.epoch == 0 && rel.partition != 0 {
+		r.noteDiverted(rel)
+	}
+	t := r.findTable(rel)
+	if t == nil {
+		return nil, nil
+	}
+	if t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
+		r.reviewPartitionOf(t, rel)
+		return nil, nil
+	}
+	// The description does not show everything that can have happened, such as a rewrite with the same columns.
+	if rel.epoch == 0 && !t.seen.snapshot.sees(r.transaction.xid) {
+		if err := r.awaitAlteration(t, rel); err != nil {
+			return nil, err
+		}
+		if err := r.inspect(t); err != nil || t.state == store.Stopped {
+			return nil, err
+		}
+	}
+	if r.reviewPartitionOf(t, rel); !r.hideOmitted(rel, t) {
+		return nil, nil
+	}
+	if s := t.detail.Shape; t.state != store.Waiting {
+		switch {
+		case rel.RelationID != s.OID:
+			r.copyAgain(t, replaced)
+		case rel.epoch == 0 && !r.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
+			r.copyAgain(t, columnsChanged)
+		case rel.epoch == 0 && !r.hadKey(rel, t.detail.Shape):
+			r.copyAgain(t, keyReplaced)
+		case rel.epoch == 0 && s.Parted && rel.partition != 0:
+			r.noteFirstChange(t, rel.partition)
+		}
+	}
+	if rel.fits(t.detail.Shape) {
+		return t, nil
+	}
+	if now := shapeOf(t.seen); rel.fits(now) {
+		r.reshape(t, now)
+		t.describe(nil)
+		return t, nil
+	}
+	return nil, nil
+}
+
+// noteDiverted has a table copied whose change the stream has sent as one of another table. It has been a partition of
+// that table then, and may have been detached since.
+func (r *run) noteDiverted(root *relation) {
+	for _, t := range r.tables {
+		if t.detail.Shape.OID == root.partition && t.storesAll() {
+			r.copyAgain(t, membershipChanged)
+		}
+	}
+}
+
+// hadKey reports whether the key of a shape has identified the rows at the time of a description, as far as fits and
+// the version of the key do not show that.
+func (r *run) hadKey(rel *relation, s shape) bool {
+	part := r.relations[rel.partition]
+	if !s.Parted || part == nil { // with FULL, an index without a constraint may have been missing
+		return rel.ReplicaIdentity != 'f' || s.isKeyless() || s.Versions.Key != 0
+	}
+	inIdentity := func(c *pglogrepl.RelationMessageColumn) bool { return c.Flags&1 != 0 }
+	if !slices.ContainsFunc(part.Columns, inIdentity) { // Postgres has allowed only inserts
+		return true
+	}
+	return !slices.ContainsFunc(part.Columns, func(c *pglogrepl.RelationMessageColumn) bool {
+		return !inIdentity(c) && slices.ContainsFunc(s.Key, func(i int) bool { return s.Columns[i].Name == c.Name })
+	})
+}
+
+// findTable returns the table that has or had the OID of a relation, or else its name. It returns nil if there is none.
+func (r *run) findTable(rel *relation) *table {
+	unquoted := func(name string) string { return strings.ReplaceAll(name, `"`, "") }
+	name := unquoted(rel.Namespace + "." + rel.RelationName)
+	for _, is := range []func(*table) bool{
+		// After tables have swapped their names, one that waits for its copy has the former OID of another.
+		func(t *table) bool { return t.detail.Shape.OID == rel.RelationID && t.storesAll() },
+		func(t *table) bool { return t.detail.Shape.OID == rel.RelationID && t.state != store.Stopped },
+		func(t *table) bool { return t.seen.OID == rel.RelationID },
+		func(t *table) bool { return unquoted(t.seen.Name) == name },
+	} {
+		if i := slices.IndexFunc(r.tables, is); i >= 0 {
+			return r.tables[i]
+		}
+	}
+	return nil
+}
+
+// fits reports whether the changes of the relation have the columns and the key of a shape.
+func (rel *relation) fits(s shape) bool {
+	same := func(a *pglogrepl.RelationMessageColumn, b introspect.Column) bool {
+		return a.Name == b.Name && a.DataType == b.TypeOID && a.TypeModifier == b.Modifier
+	}
+	if rel.RelationID != s.OID || !slices.EqualFunc(rel.Columns, s.Columns, same) {
+		return false
+	}
+	if s.Parted || rel.ReplicaIdentity == 'f' { // partitions have their own identities, and FULL has any key
+		return true
+	}
+	for i, c := range rel.Columns {
+		if (c.Flags&1 != 0) != slices.Contains(s.Key, i) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,63 @@
+package postgres
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/connectors/sources/postgres/introspect"
+)
+
+// Release 0.4 compares shape.Identity and shape.Labels. It ignores shape.Versions, and does not store them again.
+
+// upgradeShape gives versions to a shape that release 0.4 has stored. They are the observed ones, except where that
+// release has stored something else. The result is the reason for a copy, or "".
+func (t *table) upgradeShape() string {
+	s, o := &t.detail.Shape, &t.seen
+	gone := func(label string) bool {
+		_, found := slices.BinarySearch(o.labels, label)
+		return !found
+	}
+	switch {
+	case slices.ContainsFunc(s.Labels, gone):
+		return typesChanged
+	case s.Identity.Table == o.Identity.Table || o.Identity.Extends(s.Identity):
+	case s.Parted && s.Identity.Root == o.Identity.Root:
+		return partitionsChanged
+	default:
+		return membershipChanged
+	}
+	v := o.Versions
+	v.Types, v.Files = map[uint32]uint32{}, maps.Clone(v.Files)
+	for _, word := range s.Labels {
+		oid, _, _ := strings.Cut(word, ":")
+		if version, exists := o.Versions.Types[uint32(number(oid))]; exists {
+			v.Types[uint32(number(oid))] = version
+		}
+	}
+	if s.Parted {
+		nodes := s.Identity.Nodes()
+		maps.DeleteFunc(v.Files, func(oid uint32, _ introspect.File) bool { _, had := nodes[oid]; return !had })
+		for oid, f := range v.Files {
+			f.Node = nodes[oid]
+			v.Files[oid] = f
+		}
+	} else if s.Identity.Files != o.Identity.Files { // the old file is not known, so only a TRUNCATE can explain it
+		v.Files[s.OID] = introspect.File{Toast: v.Files[s.OID].Toast}
+	}
+	s.Versions = &v
+	t.describe(nil)
+	return ""
+}
+
+// keepIdentity updates what release 0.4 compares, in case such a node takes over, and reports whether that has changed.
+// That release would take a partial copy for a whole one. So it gets no identity then, and begins another copy.
+func (t *table) keepIdentity(o observed) (changed bool) {
+	s, identity := &t.detail.Shape, o.Identity
+	if t.hasQueuedCopy() || t.isPartlyCopied() {
+		identity = introspect.Identity{}
+	}
+	changed = s.Identity != identity || !slices.Equal(s.Labels, o.labels)
+	s.Identity, s.Labels = identity, o.labels
+	return changed
+}

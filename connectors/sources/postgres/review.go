@@ -1,0 +1,134 @@
+package postgres
+
+import (
+	"slices"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/queries/source/store"
+)
+
+// inspect observes one table now, and acts on the result.
+func (r *run) inspect(t *table) error {
+	seen, err := r.catalog.observe(r.ctx, []*table{t})
+	if err != nil {
+		return err
+	}
+	return r.review(seen)
+}
+
+// review changes the states of tables according to an observation. An observation is ahead of the stream, so a table
+// leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
+func (r *run) review(seen observation) error {
+	if seen.publication != r.position.Origin.Publication || seen.inserts.dropped {
+		return r.startOver("the publication has been dropped")
+	}
+	for _, o := range seen.tables {
+		if t := o.table; o.serial > t.seen.serial {
+			t.seen = o
+			r.reviewAttachments(t)
+			r.reviewName(t)
+			r.reviewMoney(t)
+			r.reviewKeyless(t)
+			if err := r.trackColumns(t); err != nil {
+				return err
+			}
+			r.reviewTable(t)
+			r.reviewLabels(t)
+			t.reviewOmitted()
+			t.reviewRestriction()
+			if t.suspicion == nil && t.storesAll() {
+				if err := r.loadBounds(t, o); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (r *run) reviewTable(t *table) {
+	now := t.observedShape()
+	switch problem := t.seen.problem; {
+	case t.detail.NeedsRequest:
+	case problem != "":
+		if t.state != store.Stopped || t.writer.Table().Reason != problem {
+			r.Logger.Warn("a table has stopped", "table", t.Name, "reason", problem)
+			r.leave(t, store.Stopped, problem, false)
+		}
+	case t.state == store.Stopped:
+		r.copyAgain(t, "the table had stopped, and can be followed again")
+	case t.state == store.Waiting: // its copy will begin with the shape that was seen last
+		c := r.copy
+		if c != nil && c.table == t && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
+			r.endCopy()
+		}
+	default:
+		reason := t.detail.Shape.difference(now)
+		if reason == "" && t.detail.Shape.Versions == nil {
+			reason = t.upgradeShape()
+		}
+		if reason == "" {
+			reason = versionsDifference(*t.detail.Shape.Versions, t.seen.Versions)
+		}
+		if reason != "" {
+			r.copyAgain(t, reason)
+			break
+		}
+		// Changes such as NOT NULL leave the rows alone.
+		if s := &t.detail.Shape; !slices.Equal(s.Columns, now.Columns) {
+			s.Columns = now.Columns
+			t.describe(nil)
+		}
+		r.reviewVersions(t)
+	}
+	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.snapshot.sees(t.detail.Truncated) {
+		t.detail.Truncated = 0
+		t.describe(nil)
+	}
+}
+
+// versionsDifference returns the reason for a copy if the versions alone show that one is needed, and otherwise "".
+func versionsDifference(was, now introspect.Versions) string {
+	switch {
+	case was.Membership != now.Membership:
+		return membershipChanged
+	case was.Key != now.Key && (was.KeyNode == 0 || was.KeyNode != now.KeyNode):
+		return keyReplaced // rows may have had the same key in between
+	}
+	for oid, version := range was.Types {
+		if other, used := now.Types[oid]; used && other != version {
+			return typesChanged
+		}
+	}
+	return ""
+}
+
+// reviewVersions raises a suspicion if a table has changed in a way that may be harmless.
+func (r *run) reviewVersions(t *table) {
+	if t.suspicion != nil {
+		return
+	}
+	d := &t.detail
+	changed := !d.Shape.Versions.Equal(t.seen.Versions)
+	for _, m := range d.Parts.FirstChanges {
+		changed = changed || t.seen.snapshot.sees(m.Xid)
+	}
+	if changed {
+		r.suspect(t)
+		return
+	}
+	// An older horizon is valid too, so it is only stored whenever the topic has doubled.
+	if d.Horizon = t.seen.horizon; t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
+		t.horizonEnd = t.writer.Next()
+		t.describe(nil)
+	}
+}
+
+// noteTruncate remembers that the current transaction has given new files to a table.
+func (r *run) noteTruncate(t *table) {
+	t.detail.Truncated = r.transaction.xid
+	for oid := range t.seen.Versions.Files {
+		delete(r.transaction.descriptions, oid)
+	}
+	t.describe(nil)
+}

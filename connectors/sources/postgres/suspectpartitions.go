@@ -1,0 +1,247 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/log"
+	"leat/queries/source/store"
+)
+
+// A table or a partition gets a new file for one of these reasons:
+//
+//   - VACUUM FULL, CLUSTER, SET TABLESPACE and SET ACCESS METHOD keep the values.
+//   - ALTER COLUMN TYPE and SET EXPRESSION compute other values, and write the column's row in pg_attribute.
+//   - SET UNLOGGED keeps changes out of the WAL until SET LOGGED. No row of the catalogs shows it afterwards.
+//   - TRUNCATE is in the stream, unless it names only a partition.
+
+// witnessRows is the number of rows among which hasRow searches.
+const witnessRows = 10_000
+
+// firstChange is the first transaction in which the stream has had a change of a new or truncated partition.
+type firstChange struct {
+	Xid    uint32     `json:"xid"`
+	Offset log.Offset `json:"offset"` // of the topic, before that change
+	// Again means that the stream has described the partition twice in it, as it does after a TRUNCATE.
+	Again bool `json:"again,omitempty"`
+}
+
+// noteFirstChange notes that the stream has described a partition of a table for a change.
+func (r *run) noteFirstChange(t *table, oid uint32) {
+	x, parts := &r.transaction, &t.detail.Parts
+	m, changed := parts.FirstChanges[oid]
+	switch _, known := t.detail.Shape.Versions.Files[oid]; {
+	case changed && m.Xid == x.xid:
+	case t.detail.Truncated == x.xid || !changed && !known:
+		m = firstChange{Xid: x.xid, Offset: t.writer.Next()}
+	default:
+		return
+	}
+	m.Again = x.descriptions[oid] > 1
+	parts.note(oid, m)
+	t.describe(nil)
+	r.reviewVersions(t)
+}
+
+// noteCopiedPartitions notes the partitions whose rows a copy is about to store. One that has only just been attached
+// may be detached again before the next observation.
+func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
+	isNew := func(oid uint32) bool {
+		_, changed := t.detail.Parts.FirstChanges[oid]
+		return !changed && t.detail.Shape.Versions.Files[oid].Node == 0
+	}
+	if !slices.ContainsFunc(oids, isNew) {
+		return nil
+	}
+	if err := r.inspect(t); err != nil || t.state != store.Copying {
+		return err
+	}
+	for _, oid := range oids {
+		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
+			// The ID is that of a transaction that the observation has seen.
+			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.horizon - 1), Offset: t.writer.Next()})
+		}
+	}
+	t.describe(nil)
+	r.reviewVersions(t)
+	return nil
+}
+
+func (p *partitions) note(oid uint32, m firstChange) {
+	if p.FirstChanges == nil {
+		p.FirstChanges = map[uint32]firstChange{}
+	}
+	p.FirstChanges[oid] = m
+}
+
+// findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a whole
+// copy. The stream has passed the observation.
+func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reason string, err error) {
+	d := &t.detail
+	switch {
+	case d.Truncated != 0 && !o.snapshot.sees(d.Truncated): // all rows of that time have been deleted since
+		return suspect, "", nil
+	case !d.Shape.Parted:
+		if kept, err := r.keptRows(t, o, o.OID); !kept {
+			return suspect, "the table has been rewritten", err
+		}
+		return suspect, "", nil
+	}
+	was, now := d.Shape.Versions.Files, o.Versions.Files
+	for oid, m := range d.Parts.FirstChanges {
+		if o.snapshot.sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
+			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
+		}
+	}
+	if suspect, err = r.findRegion(t, o); !suspect.isUsable() || len(suspect.bounds) > 0 && d.Shape.isKeyless() {
+		reason = partitionsChanged
+	}
+	return suspect, reason, err
+}
+
+// findRegion returns the part of a partitioned table that is suspect. It has "" for a bound that is not known.
+func (r *run) findRegion(t *table, o observed) (suspect region, err error) {
+	parts, was, now := &t.detail.Parts, t.detail.Shape.Versions.Files, o.Versions.Files
+	parts.checkNames(t.detail.Shape)
+	suspect.since = t.writer.Next()
+	var unknown []uint32 // the suspect partitions whose present bounds have to be read
+	for oid, f := range was {
+		if f.Node == 0 {
+			continue
+		}
+		if isSame(f, now[oid]) {
+			if kept, err := r.keptRows(t, o, oid); err != nil {
+				return suspect, err
+			} else if kept {
+				continue
+			}
+			// A default partition may have had other bounds than it has now, so both count.
+			if unknown, suspect.since = append(unknown, oid), 0; !o.Storage[oid].Default {
+				continue
+			}
+		}
+		suspect.add(parts.Bounds[oid])
+		suspect.since = 0
+	}
+	for oid, f := range now {
+		if f.Node == 0 || isSame(was[oid], f) {
+			continue
+		}
+		if streamed, err := r.wasStreamed(t, o, oid); err != nil {
+			return suspect, err
+		} else if streamed {
+			continue
+		}
+		unknown = append(unknown, oid)
+		if m, changed := parts.FirstChanges[oid]; changed {
+			suspect.since = min(suspect.since, m.Offset)
+		} else if f.Node != oid { // release 0.4 may have stored changes of it
+			suspect.since = 0
+		}
+	}
+	bounds, err := r.readBounds(o, unknown)
+	for _, oid := range unknown {
+		if _, read := bounds[oid]; !read && isSame(was[oid], now[oid]) && !o.Storage[oid].Default {
+			bounds[oid] = parts.Bounds[oid]
+		}
+		suspect.add(bounds[oid])
+	}
+	return suspect, err
+}
+
+// isSame reports whether a partition has belonged to its table all the time between two observations.
+func isSame(was, now introspect.File) bool { return was.Attached != "" && was.Attached == now.Attached }
+
+// keptRows reports whether the stream has had all changes of a table or partition that was there in both observations.
+func (r *run) keptRows(t *table, o observed, oid uint32) (bool, error) {
+	d, storage := &t.detail, o.Storage[oid]
+	was, now := d.Shape.Versions.Files[oid], o.Versions.Files[oid]
+	if was.Node == now.Node {
+		return true, nil
+	}
+	sameColumns := d.Shape.Versions.Columns == o.Versions.Columns
+	// ALTER TABLE has not changed values, and SET UNLOGGED has not hidden changes.
+	unaltered := was.Toast != 0 && was.Toast == now.Toast || storage.Logged && sameColumns
+	if d.Truncated == storage.Writer && (unaltered || was.Toast == now.Toast && sameColumns && storage.Truncated) {
+		return r.wasLoadedOnce(t, oid, d.Truncated)
+	}
+	if unaltered && !d.Shape.Parted && was.Node != 0 {
+		return true, nil
+	}
+	// All other rewrites give their own ID to each row, and TRUNCATE leaves none. So one older row rules them out.
+	if d.Horizon == 0 {
+		return false, nil
+	}
+	return r.hasRow(t, oid, fmt.Sprintf("(xmin::text::bigint - %d) & 4294967295 >= "+
+		"(SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint - %[1]d)", d.Horizon))
+}
+
+// wasStreamed reports whether the stream has had all changes of a new partition since it was created.
+func (r *run) wasStreamed(t *table, o observed, oid uint32) (bool, error) {
+	was, now := t.detail.Shape.Versions.Files, o.Versions.Files
+	for p := oid; p != o.OID && !isSame(was[p], now[p]); p = o.Storage[p].Parent {
+		if _, known := was[p]; known || o.Storage[p].Creator == 0 {
+			return false, nil
+		}
+	}
+	if now[oid].Node != oid {
+		return false, nil
+	}
+	return r.wasLoadedOnce(t, oid, o.Storage[oid].Creator)
+}
+
+// wasLoadedOnce reports whether the transaction that has made the file of a partition has left its own rows in it. Such
+// a transaction can truncate the file in place, without a trace in the catalogs. xid may be that of a subtransaction.
+func (r *run) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
+	m, changed := t.detail.Parts.FirstChanges[oid]
+	switch {
+	case !changed || int32(xid-m.Xid) < 0:
+		return true, nil
+	case m.Again:
+		return false, nil
+	}
+	return r.hasRow(t, oid, fmt.Sprintf("xmin IN ('%d', '%d')", xid, m.Xid))
+}
+
+// hasRow reports whether one of the first rows of a table or partition meets a condition on xmin. A partition is read
+// through its table, because the user may have no right to it.
+func (r *run) hasRow(t *table, oid uint32, condition string) (found bool, err error) {
+	bound := t.detail.Parts.Bounds[oid]
+	if bound == "" && t.detail.Shape.Parted {
+		bounds, err := r.readBounds(t.seen, []uint32{oid})
+		if bound = bounds[oid]; err != nil {
+			return false, err
+		}
+	}
+	_, err = r.probe(fmt.Sprintf("SELECT FROM (SELECT xmin FROM %s WHERE tableoid = %d AND %s LIMIT %d) r WHERE %s LIMIT 1",
+		t.seen.Name, oid, cmp.Or(bound, "true"), witnessRows, condition), func([][]byte) { found = true })
+	return found, err
+}
+
+// probe passes the rows of a query to visit. The stream waits meanwhile, so the query has little time. ok is false if
+// that was not enough, or if Postgres has refused the query.
+func (r *run) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
+	const canceled = "57014"
+	err = r.control.use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		limit := max(1, r.control.timeout.Milliseconds()/10)
+		results := conn.Exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d; %s", limit, sql))
+		for results.NextResult() {
+			for rows := results.ResultReader(); rows.NextRow(); {
+				visit(rows.Values())
+			}
+		}
+		return results.Close()
+	})
+	if isRefusal(err) || sqlState(err) == canceled {
+		r.Logger.Info("a table cannot be examined", "error", err)
+		return false, nil
+	} else if err != nil {
+		return false, fmt.Errorf("examine a table that has been altered: %w", err)
+	}
+	return true, nil
+}
