@@ -117,7 +117,8 @@ func (a *partsAnswer) WriteTo(w io.Writer) (written int64, err error) {
 // Close releases the reserved budget and returns the object to its pool. fasthttp calls it once.
 func (a *partsAnswer) Close() error {
 	a.budget.Give(a.held)
-	if a.out = nil; cap(a.buffer) <= transport.PooledBytes {
+	a.out = nil
+	if cap(a.buffer) <= transport.PooledBytes {
 		a.handler.parts.Put(a)
 	}
 	return nil

@@ -175,12 +175,14 @@ func (r *consumption) form(req *transport.Request) (err error) {
 // begin determines the start offset and the committed offset of the group from the state of this node.
 func (h *consumeHandler) begin(r *consumption, p bus.Partition) error {
 	committed, ok, err := h.node.Committed(r.group)
-	if r.committed = committed; !ok {
+	r.committed = committed
+	if !ok {
 		r.committed = -1
 	}
 	if r.resumes {
 		r.skipped = 0
-		if r.from = p.First; ok {
+		r.from = p.First
+		if ok {
 			r.from = committed + 1
 		}
 	}
@@ -216,7 +218,8 @@ func (r *consumption) done() bool { return r.count >= r.limit || r.until > 0 && 
 
 // passGap moves past the offsets before next, which have no visible records, but not past the end offset.
 func (r *consumption) passGap(next log.Offset) {
-	if r.from = max(r.from, next); r.until > 0 {
+	r.from = max(r.from, next)
+	if r.until > 0 {
 		r.from = min(r.from, r.until)
 	}
 }
@@ -233,7 +236,8 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 			if err != nil {
 				return err
 			}
-			if r.skip(p); r.from > before {
+			r.skip(p)
+			if r.from > before {
 				continue
 			}
 		}
@@ -259,11 +263,13 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 				}
 				break
 			}
-			if r.passGap(record.Offset); r.done() {
+			r.passGap(record.Offset)
+			if r.done() {
 				break
 			}
 			r.from, r.after = record.Offset+1, record.Offset+1
-			if r.count++; !take(record) {
+			r.count++
+			if !take(record) {
 				return nil
 			}
 		}

@@ -35,7 +35,8 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 			continue
 		}
 		part := p.append(block)
-		if part.Partition, part.Key = int32(partition), nil; part.Partition == p.topic.Partitions {
+		part.Partition, part.Key = int32(partition), nil
+		if part.Partition == p.topic.Partitions {
 			part.Partition = bus.AnyPartition
 		}
 		parts, count = append(parts, part), count+block.Count
@@ -83,7 +84,8 @@ func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, er
 			blocks[partition] = h.block()
 		}
 		if first < 0 && partition < p.topic.Partitions {
-			if first = partition; blocks[p.topic.Partitions] != nil {
+			first = partition
+			if blocks[p.topic.Partitions] != nil {
 				blocks[first].Append(blocks[p.topic.Partitions])
 				blocks[p.topic.Partitions].Reset()
 			}

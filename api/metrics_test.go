@@ -74,7 +74,8 @@ func TestMetricsTable(t *testing.T) {
 			labels = append(labels, l.GetName())
 		}
 		want := slices.Sorted(slices.Values(m.labels))
-		if slices.Sort(labels); strings.ToLower(f.GetType().String()) != m.kind || !slices.Equal(labels, want) || f.GetHelp() != m.help {
+		slices.Sort(labels)
+		if strings.ToLower(f.GetType().String()) != m.kind || !slices.Equal(labels, want) || f.GetHelp() != m.help {
 			t.Errorf("%s: %v %q %q", m.name, f.GetType(), labels, f.GetHelp())
 		}
 	}

@@ -24,7 +24,8 @@ func TestOtherOrigins(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := serve(t, func(config *Config) {
-			if config.Origins = origins; c.tokens != "" {
+			config.Origins = origins
+			if c.tokens != "" {
 				config.Tokens = tokens(t, c.tokens)
 			}
 		})

@@ -192,7 +192,8 @@ func (h *shareHandler) readAssigned(
 		if out, err = h.fill(&p.consumption, out, buffer); err != nil {
 			return out, nil, err
 		}
-		if p.ends[p.partition] = p.from; p.count > before {
+		p.ends[p.partition] = p.from
+		if p.count > before {
 			given[p.partition] = p.after
 		}
 		skipped += p.skipped

@@ -100,7 +100,8 @@ func (l longResult) Execute(ctx context.Context, r statements.Request, to statem
 	if ctx.Err() != nil {
 		close(l.cancelled)
 	}
-	if to.Notice("at the end"); r.SQL != "succeed" {
+	to.Notice("at the end")
+	if r.SQL != "succeed" {
 		return sqlstate.Errorf(sqlstate.DivisionByZero, "division by zero")
 	}
 	return to.Complete("SELECT 1000")

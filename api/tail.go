@@ -59,7 +59,8 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	if f.next = log.Offset(offset); offset < 0 {
+	f.next = log.Offset(offset)
+	if offset < 0 {
 		f.next = p.Next
 	}
 	if p.Deleted(f.next) > 0 {

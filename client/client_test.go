@@ -449,7 +449,8 @@ func TestManyKeys(t *testing.T) {
 			}
 			next[string(r.Key)]++
 		}
-		if seen += len(page.Records); len(page.Records) == 0 {
+		seen += len(page.Records)
+		if len(page.Records) == 0 {
 			break
 		}
 		offset = page.Next

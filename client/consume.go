@@ -200,7 +200,8 @@ func (r *Consumer) read(ctx context.Context, partition int) {
 		if err == nil {
 			next.Offset = &page.Next
 			if len(page.Records) == 0 && page.Skipped == 0 {
-				if next.Wait = longPoll; !r.options.Holds || len(page.HeldBy) == 0 {
+				next.Wait = longPoll
+				if !r.options.Holds || len(page.HeldBy) == 0 {
 					continue
 				}
 			}

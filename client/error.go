@@ -91,7 +91,8 @@ func (e *Error) describeSourceProblems() string {
 	var b strings.Builder
 	problems := 0
 	for _, p := range e.SourceProblems {
-		if b.WriteString("\n  "); p.Warning {
+		b.WriteString("\n  ")
+		if p.Warning {
 			b.WriteString("warning: ")
 		} else {
 			problems++

@@ -124,7 +124,8 @@ func (q Queue) Retry(ctx context.Context) (records int, err error) {
 		if err != nil {
 			return records, err
 		}
-		if records += done.Retried; total < 0 {
+		records += done.Retried
+		if total < 0 {
 			total = records + done.Left
 		}
 		if done.Left == 0 || records >= total {

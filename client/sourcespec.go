@@ -39,7 +39,8 @@ func (t SourceTableSpec) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads a name or an object.
 func (t *SourceTableSpec) UnmarshalJSON(text []byte) error {
-	if *t = (SourceTableSpec{}); json.Unmarshal(text, &t.Table) == nil {
+	*t = SourceTableSpec{}
+	if json.Unmarshal(text, &t.Table) == nil {
 		return nil
 	}
 	return json.Unmarshal(text, (*sourceTableObject)(t))

@@ -146,7 +146,8 @@ func (q Queries) FollowView(ctx context.Context, name string, order ViewOrder, o
 
 func (f *ViewFollower) rest() url.Values {
 	query := f.order.values()
-	if query.Set("follow", "1"); f.offset != "" {
+	query.Set("follow", "1")
+	if f.offset != "" {
 		query.Set("offset", f.offset)
 	}
 	return query
@@ -189,7 +190,8 @@ func (f *ViewFollower) Next() (ViewChange, error) {
 // reach notes a step with an Offset. It reports whether the view has become stale or fresh, or has another reason.
 func (f *ViewFollower) reach(c ViewChange) (changed bool) {
 	before := f.stale
-	if f.offset, f.stale = c.Offset, ""; c.Stale != nil {
+	f.offset, f.stale = c.Offset, ""
+	if c.Stale != nil {
 		f.stale = c.Stale.Reason
 	}
 	return f.stale != before

@@ -166,7 +166,8 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			small := newSmallDisk(reserve + 4<<20)
 			small.noLinks = true
 			g := startGroup(t, 3, func(c *Config) {
-				if c.DataShards, c.RaftLogBytes = 1, raftLogBytes; c.NodeID == "c" {
+				c.DataShards, c.RaftLogBytes = 1, raftLogBytes
+				if c.NodeID == "c" {
 					c.FS = small
 				}
 			})

@@ -22,7 +22,8 @@ func TestClockOfOneNode(t *testing.T) {
 			var off atomic.Int64
 			i := 0
 			g := startGroup(t, 3, func(c *Config) {
-				if c.DataShards = 1; i == odd {
+				c.DataShards = 1
+				if i == odd {
 					c.Clock = func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
 				}
 				i++
@@ -53,7 +54,8 @@ func TestClockOfOneNode(t *testing.T) {
 					t.Errorf("%s: log time is %s ahead", when, ahead)
 				}
 				p, err := leader.Partition("orders", 0)
-				if must(t, err); p.First != 0 {
+				must(t, err)
+				if p.First != 0 {
 					t.Errorf("%s: records before %d are gone", when, p.First)
 				}
 				if _, ok := leader.doc(shard, "k"); !ok {

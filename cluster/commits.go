@@ -76,7 +76,8 @@ func (c *Consumers) Commits(
 		if err != nil {
 			return nil, nil, fmt.Errorf("read the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 		}
-		if pending[i] = a.Pending; a.Known {
+		pending[i] = a.Pending
+		if a.Known {
 			commits[i] = &bus.Commit{Offset: a.Offset, Metadata: a.Note.Metadata, Negative: a.Note.Negative}
 		}
 	}

@@ -60,7 +60,8 @@ func (r *running) read(t testing.TB) (values map[string]string, records, deletio
 		c := frames.Records(from)
 		for rec, ok := c.Next(); ok; rec, ok = c.Next() {
 			records++
-			if values[string(rec.Key)] = string(rec.Value); rec.Null() {
+			values[string(rec.Key)] = string(rec.Value)
+			if rec.Null() {
 				delete(values, string(rec.Key))
 				deletions++
 			}
@@ -176,7 +177,8 @@ func TestCompactionThreshold(t *testing.T) {
 			_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 			must(t, err)
 		}
-		if _, p, _, _ := shard.store.Compaction(id); step.seal { // as a full segment is
+		_, p, _, _ := shard.store.Compaction(id)
+		if step.seal { // as a full segment is
 			must(t, p.Seal())
 		}
 		must(t, shard.machine.Sync())

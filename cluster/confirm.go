@@ -111,7 +111,8 @@ func (s *shards) settle(ctx context.Context, id uint64) {
 			return in.confirmOnce(ctx)
 		})
 	}
-	if try(id); s.of(id).contents.HasFenced() {
+	try(id)
+	if s.of(id).contents.HasFenced() {
 		try(bus.MetaShard)
 		for _, target := range s.after(id) {
 			try(target.id)

@@ -50,7 +50,8 @@ func (v coordinatorView) Resolve(ctx context.Context, partitions []bus.TopicPart
 			settled = true
 			topic, _, err = v.shards.locate(p.Topic, p.Partition)
 		}
-		if errs[i] = err; err == nil {
+		errs[i] = err
+		if err == nil {
 			ids[i] = state.PartitionID{Topic: topic.ID, Partition: p.Partition}
 		}
 	}

@@ -42,7 +42,8 @@ func TestOpenTransactionAfterRestartAndRestore(t *testing.T) {
 	}
 
 	r = start(t, config)
-	if must(t, r.Transactions.EndTransaction(ctx, open, true)); !shows("done", "open") {
+	must(t, r.Transactions.EndTransaction(ctx, open, true))
+	if !shows("done", "open") {
 		t.Error("the records are not readable when the commit returns")
 	}
 

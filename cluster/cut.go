@@ -59,7 +59,8 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 		err := b.shards.confirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
 		if err == nil {
 			began := time.Now()
-			if cut, err = b.tryCut(ctx, shards, hold); time.Since(began) >= hold {
+			cut, err = b.tryCut(ctx, shards, hold)
+			if time.Since(began) >= hold {
 				hold, pause = min(hold+firstHold, longestHold), firstHold
 			}
 		}

@@ -157,7 +157,8 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	}
 	result := bus.TxnResult{Entry: r.Outcome.Index}
 	for i := range c.Appends {
-		if base := log.Offset(w.Uint()); i < len(t.Appends) { // see guardSource for the others
+		base := log.Offset(w.Uint())
+		if i < len(t.Appends) { // see guardSource for the others
 			result.Bases = append(result.Bases, base)
 		}
 	}

@@ -41,7 +41,8 @@ func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Conte
 			return err
 		}
 	}
-	if a.peers.refresh(); !a.peers.isFilling(to) {
+	a.peers.refresh()
+	if !a.peers.isFilling(to) {
 		return nil // the last leader has completed it
 	}
 	if err := f.cluster(shard).Fill(ctx, shard, len(a.shards.data()), &f.progress); err != nil {

@@ -120,10 +120,12 @@ func TestPinned(t *testing.T) {
 	s := &shard{self: 3}
 	s.leader.Store(&leadership{changed: make(chan struct{})})
 	s.pinned.Store(7)
-	if s.setLeader(1, 7); s.pinned.Load() == 0 {
+	s.setLeader(1, 7)
+	if s.pinned.Load() == 0 {
 		t.Error("the leader at the time of the choice ends it")
 	}
-	if s.setLeader(2, 8); s.pinned.Load() != 0 {
+	s.setLeader(2, 8)
+	if s.pinned.Load() != 0 {
 		t.Error("the choice outlasts the election of another node")
 	}
 }

@@ -140,7 +140,8 @@ func TestMaintenanceBeforeReady(t *testing.T) {
 	release, intercept := func() {}, g.configs[1].intercept
 	g.configs[1].intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
 		held := intercept(shard, m)
-		if b := held.(*brake); shard == firstDataShard {
+		b := held.(*brake)
+		if shard == firstDataShard {
 			b.mu.Lock()
 			release = sync.OnceFunc(b.mu.Unlock)
 			t.Cleanup(release)

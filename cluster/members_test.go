@@ -20,12 +20,14 @@ func TestReplayKeepsTheLeader(t *testing.T) {
 	p := &peers{config: &Config{Logger: slog.New(slog.DiscardHandler)}, identity: &membership.Identity{ReplicaID: 4}}
 	p.use(membership.List{Members: list.Members}, 0)
 	for i, old := range history {
-		if p.use(old, uint64(1+i)); p.members().Node("leader") == nil || len(p.members().others) != 3 {
+		p.use(old, uint64(1+i))
+		if p.members().Node("leader") == nil || len(p.members().others) != 3 {
 			t.Fatalf("after list %d, the members are %+v", 1+i, p.members().Members)
 		}
 	}
 	list.Members = list.Members[1:]
-	if p.use(list, 5); p.members().version != 5 || p.members().Node("a") != nil {
+	p.use(list, 5)
+	if p.members().version != 5 || p.members().Node("a") != nil {
 		t.Errorf("after a removal, the members are %+v", p.members().Members)
 	}
 }

@@ -26,7 +26,8 @@ type plug struct {
 func (p *plug) hold(c net.Conn) net.Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.open = append(p.open, c); p.pulled {
+	p.open = append(p.open, c)
+	if p.pulled {
 		_ = c.Close()
 	}
 	return c

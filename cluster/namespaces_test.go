@@ -39,7 +39,8 @@ func (n *tenant) write(r *running) {
 		n.t.Errorf("%q after version %d: %v, %v", put.Key, n.last, done.Versions, err)
 		return
 	}
-	if n.last = done.Versions[0]; put.TTLMs == 0 {
+	n.last = done.Versions[0]
+	if put.TTLMs == 0 {
 		n.keys[put.Key] = n.last
 	}
 	delete(n.keys, gone)
@@ -67,7 +68,8 @@ func (n *tenant) use(ctx context.Context, g *group) {
 	for ctx.Err() == nil && !n.t.Failed() {
 		n.write(g.nodes[n.writes%3])
 		got := n.read(g.nodes[n.writes%3])
-		if maps.DeleteFunc(got, func(key string, _ uint64) bool { return n.keys[key] == 0 }); !maps.Equal(got, n.keys) {
+		maps.DeleteFunc(got, func(key string, _ uint64) bool { return n.keys[key] == 0 })
+		if !maps.Equal(got, n.keys) {
 			n.t.Errorf("%q has %v, want %v", n.prefix, got, n.keys)
 		}
 		<-time.After(5 * time.Millisecond)
@@ -134,7 +136,8 @@ func TestMovedNamespaces(t *testing.T) {
 	restored := start(t, Config{Dir: t.TempDir(), Restore: during})
 	restored.awaitOnce(t)
 	for _, n := range tenants {
-		if n.write(restored); n.read(restored)[n.prefix+"first"] == 0 {
+		n.write(restored)
+		if n.read(restored)[n.prefix+"first"] == 0 {
 			t.Errorf("the backup lacks %q", n.prefix)
 		}
 	}

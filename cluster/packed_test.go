@@ -88,7 +88,8 @@ func TestPackedBatches(t *testing.T) {
 		r.wantPacked(t, "moving", p, deleted)
 	}
 	frames, err := r.Topics.readElsewhere("moving", 1, reads.Records{From: 3, MaxBytes: 1, Unpacked: true})
-	if c := frames.Records(3); err != nil || frames.Packed() {
+	c := frames.Records(3)
+	if err != nil || frames.Packed() {
 		t.Errorf("a read for another node: %v", err)
 	} else if record, _ := c.Next(); string(record.Value) != want[3-deleted] {
 		t.Errorf("a read for another node begins with %q", record.Value)

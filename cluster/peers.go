@@ -129,7 +129,8 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 		// Until this node has caught up with the metadata shard, the list there may be older than the saved one.
 		caughtUp := p.shards.meta().caughtUp.Load()
 		p.refresh()
-		if m := p.members(); caughtUp {
+		m := p.members()
+		if caughtUp {
 			if version = p.save(version); version >= m.version {
 				saved(m)
 			}
@@ -246,7 +247,8 @@ func (p *peers) hasCaughtUp(replica uint64, s *shard) bool {
 		return false
 	}
 	applied, keeps := status.Applied[s.id]
-	if wanted, _ := p.members().ReplicaIn(replica, s.id); status.Numbers != nil {
+	wanted, _ := p.members().ReplicaIn(replica, s.id)
+	if status.Numbers != nil {
 		keeps = keeps && status.Numbers[s.id] == wanted // it may still have a replica that was removed
 	}
 	return keeps && applied+maxLag >= status.own[s.id]

@@ -46,7 +46,8 @@ func (g *group) placed(shards int, members ...string) {
 func TestFiveReplicas(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 5, func(c *Config) {
-		if c.DataShards = 5; c.NodeID == "e" {
+		c.DataShards = 5
+		if c.NodeID == "e" {
 			c.Replicas = 5
 		}
 	})

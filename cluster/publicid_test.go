@@ -80,7 +80,8 @@ func TestPublicIDOfRelease04(t *testing.T) {
 		t.Errorf("a single node has the ID %q", id)
 	}
 	g := startGroup(t, 3, func(c *Config) {
-		if c.DataShards = 1; c.NodeID != "c" {
+		c.DataShards = 1
+		if c.NodeID != "c" {
 			asRelease04(t, *c)
 		}
 	})

@@ -236,7 +236,8 @@ type CutPiece struct {
 // ReadCut serves a snapshot to the backup of another node.
 func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
 	reply, err := s.backups.cuts.Serve(*r)
-	if p.Piece, p.SizeBytes = reply.Piece, reply.SizeBytes; err != nil {
+	p.Piece, p.SizeBytes = reply.Piece, reply.SizeBytes
+	if err != nil {
 		p.Refusal = refusalOf(err)
 	}
 	return nil

@@ -66,7 +66,8 @@ func (s *fakeSource) write(ctx context.Context, shard uint64, topics []string, b
 		}
 		topic, _ := s.node.Topic(name)
 		txn.Appends = append(txn.Appends, bus.Append{Topic: name, Block: b})
-		if cut.Topics[topic.ID] = (bus.TopicCut{End: cut.Topics[topic.ID].End}); whole {
+		cut.Topics[topic.ID] = bus.TopicCut{End: cut.Topics[topic.ID].End}
+		if whole {
 			cut.Topics[topic.ID] = bus.TopicCut{End: p.Next + log.Offset(b.Count), Whole: true}
 		}
 	}
@@ -334,7 +335,8 @@ func TestSourcesInAGrowingCluster(t *testing.T) {
 	for _, s := range sources {
 		for _, r := range append(g.nodes[:4:4], restored) {
 			position, shard := s.stored(t, r)
-			if shards = append(shards, shard); position != s.written {
+			shards = append(shards, shard)
+			if position != s.written {
 				t.Errorf("source %s is at %d, want %d", s.name, position, s.written)
 			}
 		}

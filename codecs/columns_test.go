@@ -121,7 +121,8 @@ func TestColumnsReshapeLeavesNothingBeyond(t *testing.T) {
 	var c Columns
 	for range 200 {
 		rows, cols := r.IntN(20), r.IntN(5)
-		if c.Reshape(rows, cols); c.Rows != rows || len(c.Cols) != cols {
+		c.Reshape(rows, cols)
+		if c.Rows != rows || len(c.Cols) != cols {
 			t.Fatalf("%d×%d, want %d×%d", c.Rows, len(c.Cols), rows, cols)
 		}
 		for k, col := range c.Cols[:cap(c.Cols)] {

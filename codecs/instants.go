@@ -235,7 +235,8 @@ func (r Instants) number(text string) (ms int64, err error) {
 		if text[0] != '-' {
 			return ms + part, nil
 		}
-		if ms -= part; rest {
+		ms -= part
+		if rest {
 			ms--
 		}
 		return ms, nil

@@ -52,7 +52,8 @@ func DecodeJoined(paths []Path, leads func(Path) bool, make func(paths []Path) D
 			all = append(all, other)
 		}
 	}
-	if d.Decoder = make(all); len(d.stands) == 0 {
+	d.Decoder = make(all)
+	if len(d.stands) == 0 {
 		return d.Decoder
 	}
 	return d

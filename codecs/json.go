@@ -132,7 +132,8 @@ func appendSpecialText(dst []byte, s string) []byte {
 		c := s[i]
 		if c >= utf8.RuneSelf {
 			if !checked {
-				if checked = true; utf8.ValidString(s[i:]) {
+				checked = true
+				if utf8.ValidString(s[i:]) {
 					skip = jsontext.SkipText
 					continue
 				}

@@ -133,7 +133,8 @@ func appendKeyText(dst []byte, tag byte, s string) []byte {
 	dst = append(dst, tag)
 	if len(s) <= shortKeyText {
 		for i := range len(s) {
-			if dst = append(dst, s[i]); s[i] == 0 {
+			dst = append(dst, s[i])
+			if s[i] == 0 {
 				dst = append(dst, 0xFF)
 			}
 		}

@@ -87,7 +87,8 @@ func decodeKeyMore(v Value, src, rest []byte) (Value, []byte, error) {
 	}
 	n := valueOf(v).Add(more).Trim()
 	rest = rest[end+1:]
-	if v = DecimalValue(n); n.IsWhole() && n.Big().IsUint64() {
+	v = DecimalValue(n)
+	if n.IsWhole() && n.Big().IsUint64() {
 		v = UintValue(n.Big().Uint64())
 	}
 	if !n.Fits() || string(AppendKey(nil, v)[1:]) != string(src[:len(src)-len(rest)]) {

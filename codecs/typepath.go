@@ -95,7 +95,8 @@ func (w *walk) noField(path Path) error {
 			names = append(names, f.Name)
 		}
 	}
-	if e.Nearest = NearestNames(w.step.Member, names); len(w.objects) > 0 {
+	e.Nearest = NearestNames(w.step.Member, names)
+	if len(w.objects) > 0 {
 		return e
 	}
 	what, lacks := "a record", "members"

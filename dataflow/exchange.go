@@ -80,7 +80,8 @@ func (x *LocalExchange) Deliver(p *Parcel, out Emitter) error {
 	err := x.workers.Each(len(x.receipts), len(p.Batch.Selected), func(owner int) (err error) {
 		defer keyed.Recover(&err)
 		r := &x.receipts[owner]
-		if *r = (receipt{rejects: r.rejects[:0]}); len(p.Owned(owner)) == 0 {
+		*r = receipt{rejects: r.rejects[:0]}
+		if len(p.Owned(owner)) == 0 {
 			return nil
 		}
 		r.batch = *p.Batch

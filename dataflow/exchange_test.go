@@ -146,7 +146,8 @@ func TestPartsOfTheState(t *testing.T) {
 	var next [parts]int
 	size := 0
 	for _, chunk := range w.Chunks {
-		if size += len(chunk.Bytes); len(chunk.Bytes) > chunkBytes+partChunkBytes+20 {
+		size += len(chunk.Bytes)
+		if len(chunk.Bytes) > chunkBytes+partChunkBytes+20 {
 			t.Errorf("a chunk has %d bytes", len(chunk.Bytes))
 		}
 		records := chunk.Records(0, 0)

@@ -32,7 +32,8 @@ func (p *port) branch(to edge, b *Batch, rows []int32) error {
 	if !errors.Is(err, ErrLargeBatch) && !errors.Is(err, ErrManyRows) {
 		return err
 	}
-	if undo(); len(rows) == 1 {
+	undo()
+	if len(rows) == 1 {
 		p.Dead(b, int(rows[0]), "the values that are computed for it take too much memory")
 		return nil
 	}

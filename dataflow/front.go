@@ -50,7 +50,8 @@ func (f *Front) Prepare(b *Batch, sink Sink) error {
 // Finish does the rest of Graph.Process for the prepared batch, under the same rules. sink has to be that of Prepare.
 func (f *Front) Finish(sink Sink) (err error) {
 	g, b := f.of, f.batch
-	if f.batch = nil; b == nil {
+	f.batch = nil
+	if b == nil {
 		return nil
 	}
 	defer keyed.Recover(&err)

@@ -67,7 +67,8 @@ type StateWriter struct {
 func (w *StateWriter) Snapshot(of Stateful) {
 	w.muted = w.Full
 	of.Snapshot(w)
-	if w.muted = false; w.Full {
+	w.muted = false
+	if w.Full {
 		w.limit = math.MaxInt64
 		of.BeginRewrite()
 		of.Rewrite(w)
@@ -112,7 +113,8 @@ func (g *Graph) Rewrite(w *StateWriter, bytes int64) (done bool, err error) {
 		if n.can.state == nil {
 			continue
 		}
-		if w.node = byte(n.number); !n.can.state.Rewrite(w) {
+		w.node = byte(n.number)
+		if !n.can.state.Rewrite(w) {
 			return false, w.err
 		}
 	}

@@ -25,7 +25,8 @@ func (w *StateWriter) Parts(workers Workers, parts, rows int, write func(part in
 	_ = workers.Each(parts, rows, func(part int) error { // errors are in w.err
 		own := StateWriter{Full: w.Full, Upgraded: w.Upgraded, ChunkBytes: min(w.ChunkBytes, partChunkBytes),
 			Ahead: take, Memory: w.parts[part], node: w.node}
-		if write(part, &own); len(own.Chunks) > 0 {
+		write(part, &own)
+		if len(own.Chunks) > 0 {
 			w.parts[part] = own.Chunks[0].Bytes
 			return take(own.Chunks[0])
 		}

@@ -79,7 +79,8 @@ func TestExpectedRows(t *testing.T) {
 		}
 		file := "testdata/" + spec.Name + ".ndjson"
 		got := compute[spec.Name]()
-		if testenv.Golden(t, file, string(got)); len(got) == 0 {
+		testenv.Golden(t, file, string(got))
+		if len(got) == 0 {
 			t.Errorf("%s has no rows", file)
 		}
 	}

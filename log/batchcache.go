@@ -88,7 +88,8 @@ func (c *batchCache) find(of *cachedBatches, from Offset, cuts int) *cachedBatch
 	if from == b.base || b.readers == 0 {
 		b.readers++
 	}
-	if b.users, b.touched = b.users+1, true; b.list != nil {
+	b.users, b.touched = b.users+1, true
+	if b.list != nil {
 		c.enlist(b)
 	}
 	return b
@@ -103,7 +104,8 @@ func (c *batchCache) pass(of *cachedBatches, end Offset) {
 	defer c.unlock()
 	for _, b := range of.all {
 		if b.end() == end && b.readers > 0 {
-			if b.readers--; b.list != nil {
+			b.readers--
+			if b.list != nil {
 				c.enlist(b)
 			}
 		}
@@ -223,7 +225,8 @@ func (c *batchCache) unlock() {
 	c.unused = nil
 	c.mu.Unlock()
 	for _, b := range unused {
-		if c.buffers.put(b.records); b.spilled.file != nil {
+		c.buffers.put(b.records)
+		if b.spilled.file != nil {
 			c.file.release(b.spilled)
 		}
 	}
@@ -236,7 +239,8 @@ func (c *batchCache) dropIdle() {
 	for _, l := range []*list.List{&c.memory.open, &c.memory.passed, &c.disk.open, &c.disk.passed} {
 		for e := l.Front(); e != nil; {
 			b := e.Value.(*cachedBatch)
-			if e = e.Next(); b.touched {
+			e = e.Next()
+			if b.touched {
 				b.touched = false
 			} else {
 				c.drop(b)
@@ -257,7 +261,8 @@ func (c *batchCache) dropAll(of *cachedBatches) {
 // read returns about maxBytes of the records of an acquired batch, beginning with the part that has the record from. It
 // waits until the batch is unpacked. It returns false if that has failed, or if the file is damaged.
 func (c *batchCache) read(b *cachedBatch, from Offset, maxBytes int, buf []byte) (Frames, bool) {
-	if <-b.ready; b.parts == nil {
+	<-b.ready
+	if b.parts == nil {
 		return Frames{}, false
 	}
 	first, end := b.choose(from, maxBytes)

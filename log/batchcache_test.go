@@ -69,7 +69,8 @@ func TestCacheUnderPressure(t *testing.T) {
 		for reader := range Offset(8) {
 			running.Go(func() {
 				for at := reader * 250; at < reader*250+2*smallCacheRecords && !t.Failed(); {
-					if at = c.check(t, at); reader == 0 {
+					at = c.check(t, at)
+					if reader == 0 {
 						c.close()
 					}
 				}

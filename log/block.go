@@ -148,7 +148,8 @@ func (b *Block) Check() error {
 			b.Packed = true
 		}
 		if c.headed == c.offset {
-			if b.Headers = true; !c.headers.valid() {
+			b.Headers = true
+			if !c.headers.valid() {
 				return corruptRecords("the headers of record %d are malformed", c.offset-1)
 			}
 		}

@@ -28,7 +28,8 @@ func readFiltered(t *testing.T, p *log.Partition, f log.Filter, from log.Offset,
 	t.Helper()
 	for buf := []byte(nil); from < f.End; {
 		frames, err := p.ReadFiltered(f, from, size, buf, unpack)
-		if buf = frames.Bytes(); err == nil {
+		buf = frames.Bytes()
+		if err == nil {
 			frames, err = log.DecodeFrames(frames.Encode(), from)
 		}
 		before, c := len(all), frames.Records(from)

@@ -438,7 +438,8 @@ func TestSyncOfKnownLinks(t *testing.T) {
 		synced := false
 		disk.Before(func(op crashfs.Op) { synced = synced || strings.HasSuffix(op.Name, ".links") })
 		mustSync(t, p)
-		if disk.Before(nil); synced != newFile {
+		disk.Before(nil)
+		if synced != newFile {
 			t.Errorf("after batch %d, the directory of links is synced: %t", index, synced)
 		}
 	}

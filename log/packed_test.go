@@ -222,7 +222,8 @@ func TestPackedDamage(t *testing.T) {
 		for at := 60; at < len(good); at += 97 {
 			for _, replica := range replicas {
 				files, o := copied(t, disk), k.options()
-				if o.Synced = point; replica != nil {
+				o.Synced = point
+				if replica != nil {
 					o.Repair = from(replica)
 				}
 				damaged := mustOpen(t, files, o)
@@ -236,7 +237,8 @@ func TestPackedDamage(t *testing.T) {
 					}
 					continue
 				}
-				if wantRecords(t, damaged, 0, 1000, 1000); packedCount(t, damaged, 0) != packed {
+				wantRecords(t, damaged, 0, 1000, 1000)
+				if packedCount(t, damaged, 0) != packed {
 					t.Fatalf("byte %d of %s: batches were unpacked", at, file)
 				}
 			}

@@ -319,7 +319,8 @@ func (r *replacement) commit(sources []segment, follows Offset) error {
 	}
 	for _, s := range sources[1:] {
 		err := removeSegment(p.options.FS, p.dir, s.base)
-		if p.handles.drop(s.base); err != nil {
+		p.handles.drop(s.base)
+		if err != nil {
 			return err
 		}
 	}

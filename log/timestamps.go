@@ -198,7 +198,8 @@ func (s *timestampSearch) within(i int, ms int64) (Timestamped, error) {
 		if err := records.Err(); err != nil {
 			return Timestamped{}, err
 		}
-		if from = frames.Next(); frames.Empty() {
+		from = frames.Next()
+		if frames.Empty() {
 			break
 		}
 	}

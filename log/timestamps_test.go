@@ -161,7 +161,8 @@ func TestSearchTimestampReadsLittle(t *testing.T) {
 			mustClose(t, p)
 			p = mustOpen(t, files, options)
 		}
-		if name := filepath.Join(dir, "timestamps"); c.damage {
+		name := filepath.Join(dir, "timestamps")
+		if c.damage {
 			b := content(t, files, name)
 			b[len(b)/2]++
 			overwrite(t, files, name, b)

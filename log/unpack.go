@@ -159,7 +159,8 @@ func (u *unpacking) readShared(r *run, from Offset, maxBytes, cuts int, buf []by
 			return frames, nil
 		}
 		frames, ok := u.cache.read(b, from, maxBytes, nil) // not into buf, because the run is needed if this fails
-		if u.cache.release(b); ok {
+		u.cache.release(b)
+		if ok {
 			return frames, nil
 		}
 	}

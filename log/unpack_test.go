@@ -96,7 +96,8 @@ func (r *position) step(maxBytes int) error {
 		}
 		r.next++
 	}
-	if r.buf = frames.Bytes(); c.Err() != nil || r.next == from {
+	r.buf = frames.Bytes()
+	if c.Err() != nil || r.next == from {
 		return fmt.Errorf("no records at %d: %w", from, c.Err())
 	}
 	return nil

@@ -46,7 +46,8 @@ func (c *Compute) add(b *dataflow.Batch) (dead []Rejected, err error) {
 			return nil, err
 		}
 		bytes, err := c.AddRow(b, int(row))
-		if size += bytes; err != nil {
+		size += bytes
+		if err != nil {
 			dead = append(dead, Rejected{Row: int(row), Reason: err.Error()})
 			continue
 		}

@@ -195,7 +195,8 @@ func (e *EventTime) readTimes(b *dataflow.Batch, out dataflow.Emitter) {
 				out.Dead(b, int(row), reason)
 				continue
 			}
-			switch moves = read; {
+			moves = read
+			switch {
 			case e.c.MaxAheadMs == 0:
 			case read <= t.Plus(e.c.MaxAheadMs):
 				e.ahead[b.Source] = dataflow.MinTime

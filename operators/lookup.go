@@ -115,7 +115,8 @@ func (l *Lookup) find(table LookupTable, recent *recentKeys, b *dataflow.Batch, 
 		return r.cells, nil
 	}
 	key, err := AppendLookupKey(l.keys[b.Source+1], v)
-	if l.keys[b.Source+1] = Reusable(key); err != nil {
+	l.keys[b.Source+1] = Reusable(key)
+	if err != nil {
 		return nil, err
 	}
 	cells, err := table.Find(key)

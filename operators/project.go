@@ -120,7 +120,8 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	if err != nil {
 		return err
 	}
-	if o.out.Source = b.Source; p.first {
+	o.out.Source = b.Source
+	if p.first {
 		o.withdrawFirst()
 	}
 	rows := o.out.Rows
@@ -160,7 +161,8 @@ func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote)
 			o.text = o.text[:from]
 			continue
 		}
-		if o.ends = append(o.ends, len(o.text)); len(o.text) > o.most {
+		o.ends = append(o.ends, len(o.text))
+		if len(o.text) > o.most {
 			return dataflow.ErrFull
 		}
 		if p.keyed != nil {

@@ -48,7 +48,8 @@ func (s latestShards) begin() {
 		}
 		rows, starts = rows+len(l.rows), starts+len(l.starts)
 	}
-	if s.settle(); rows > maxRunningRows && starts == 0 {
+	s.settle()
+	if rows > maxRunningRows && starts == 0 {
 		for i := range s {
 			clear(s[i].rows)
 		}

@@ -18,7 +18,8 @@ type part struct {
 
 // Divide implements dataflow.Divider.
 func (p *Project) Divide(w dataflow.Workers) (owners int) {
-	if p.workers = w; p.latest != nil {
+	p.workers = w
+	if p.latest != nil {
 		p.latest = make(latestShards, w.Len())
 	}
 	return 1
@@ -46,7 +47,8 @@ func (p *Project) encodeParts(parts []*part, b *dataflow.Batch, n int, encode fu
 		o.begin(maxProjected / len(parts))
 		o.in, o.notes = *b, o.notes[:0]
 		err := encode(o, i*n/len(parts), (i+1)*n/len(parts))
-		if o.in = (dataflow.Batch{}); err == nil {
+		o.in = dataflow.Batch{}
+		if err == nil {
 			o.slice()
 		}
 		return err
@@ -58,7 +60,8 @@ func (p *Project) encodeParts(parts []*part, b *dataflow.Batch, n int, encode fu
 func (p *Project) encodeDivided(o *projection, parts []*part, b *dataflow.Batch) bool {
 	p.ops = append(p.ops[:0], b.UpsertOps...)
 	if !p.encodeParts(parts, b, len(b.Selected), func(o *part, from, to int) error {
-		if o.in.Selected = b.Selected[from:to]; b.UpsertOps != nil {
+		o.in.Selected = b.Selected[from:to]
+		if b.UpsertOps != nil {
 			o.in.UpsertOps = p.ops
 		}
 		return o.encode(p, &o.in, func(n latestNote) bool {
@@ -68,7 +71,8 @@ func (p *Project) encodeDivided(o *projection, parts []*part, b *dataflow.Batch)
 	}) {
 		return false
 	}
-	if copy(b.UpsertOps, p.ops); p.latest != nil {
+	copy(b.UpsertOps, p.ops)
+	if p.latest != nil {
 		p.dropUnchanged(parts, len(b.Selected))
 	}
 	o.gather(parts)

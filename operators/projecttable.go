@@ -40,7 +40,8 @@ func (p *Project) encodeTable(o *projection, parts []*part, b *dataflow.Batch) e
 
 func (o *projection) encodeChanges(p *Project, b *dataflow.Batch, changes []tableChange) error {
 	for _, c := range changes {
-		if o.change(p, b, c); len(o.text) > o.most {
+		o.change(p, b, c)
+		if len(o.text) > o.most {
 			return dataflow.ErrFull
 		}
 	}
@@ -60,7 +61,8 @@ func (t *tableChanges) of(p *Project, b *dataflow.Batch, tasks int) []tableChang
 			t.index.Add(hash, at)
 			t.list = append(t.list, tableChange{-1, -1, key})
 		}
-		switch c := &t.list[at]; {
+		c := &t.list[at]
+		switch {
 		case !b.Retracted[row]:
 			c.after = int(row)
 		case !found:
@@ -111,7 +113,8 @@ func (o *projection) change(p *Project, b *dataflow.Batch, c tableChange) {
 		}
 		o.dead = append(o.dead, Rejected{Row: c.after, Reason: err.Error()})
 	}
-	if o.text = o.text[:from]; written && o.appendWithdrawn(p, b, c.before) == nil {
+	o.text = o.text[:from]
+	if written && o.appendWithdrawn(p, b, c.before) == nil {
 		o.end(c.key, true)
 	}
 }

@@ -32,7 +32,8 @@ func (o *projection) stamp(s *Stamping, b *dataflow.Batch, row int32) {
 		o.out.Times = append(o.out.Times, dataflow.Time(b.Columns.Cols[s.End].Value(int(row)).Int()).Minus(1))
 		return
 	}
-	if o.out.Times = append(o.out.Times, b.Times[row]); s.Partitioned {
+	o.out.Times = append(o.out.Times, b.Times[row])
+	if s.Partitioned {
 		o.out.Watermarks = append(o.out.Watermarks, b.Watermarks[row])
 	}
 }

@@ -123,7 +123,8 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if total > b.MaxRows || whole > most {
 		return dataflow.ErrManyRows
 	}
-	if s.fill(u, b, ends, total); u.Index != nil {
+	s.fill(u, b, ends, total)
+	if u.Index != nil {
 		s.number(u, b)
 	}
 	if err := out.Emit(&s.out); err != nil {
@@ -239,7 +240,8 @@ func (s *unnested) count(u *Unnest, b *dataflow.Batch, ends []int) (total, given
 				"%d rows with the whole record take more than %d bytes: select the fields that are needed", n, maxWholeBytes)})
 			n, bytes = 0, 0
 		}
-		if s.rows = append(s.rows, n); n > 0 {
+		s.rows = append(s.rows, n)
+		if n > 0 {
 			given++
 		}
 		total, whole = total+n, whole+bytes
@@ -258,7 +260,8 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	o.Values, o.Times = codecs.Resize(o.Values, total), codecs.Resize(o.Times, total)
 	o.Offsets, o.Order = codecs.Resize(o.Offsets, total), codecs.Resize(o.Order, total)
 	o.Selected, s.text = codecs.Resize(o.Selected, total), s.text[:0]
-	if o.Names, o.Retracted = b.Names, nil; b.Retracted != nil {
+	o.Names, o.Retracted = b.Names, nil
+	if b.Retracted != nil {
 		o.Retracted = make([]bool, total)
 	}
 	at, first := 0, 0
@@ -273,7 +276,8 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 				o.Columns.Cols[column].Set(at, s.cells.Cols[1+c].Value(first+i))
 			}
 			s.fillElement(u, at, s.cells.Cols[0].Value(first+i))
-			if o.Times[at] = b.Times[record]; b.Retracted != nil {
+			o.Times[at] = b.Times[record]
+			if b.Retracted != nil {
 				o.Retracted[at] = b.Retracted[record]
 			}
 			if u.Timed {

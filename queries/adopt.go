@@ -43,7 +43,8 @@ func (m *Manager) adoptTables(
 			return true, nil
 		}
 		e := now.Entry
-		if e.Resumes++; v.Role == catalogue.Building {
+		e.Resumes++
+		if v.Role == catalogue.Building {
 			e.Rebuild = &next
 		} else {
 			e.Version = next

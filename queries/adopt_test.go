@@ -451,7 +451,8 @@ func TestRenamedLabels(t *testing.T) {
 			stop()
 			results := len(s.rowsOf("q"))
 			s.migrate(relabel(c.undo...), `"paid"`, `"open"`)
-			if s.wantCurrent(way, before); len(s.rowsOf("q")) != results {
+			s.wantCurrent(way, before)
+			if len(s.rowsOf("q")) != results {
 				t.Errorf("while the change was undone, the results have become %s", s.rowsOf("q"))
 			}
 			stop()
@@ -471,7 +472,8 @@ func TestRenamedLabels(t *testing.T) {
 		s.createWay("SELECT id FROM shop.t | SELECT id, 'paid' AS word FROM w", "3")
 		s.sell(1, 2)
 		s.migrate(relabel("paid", "settled"), `"settled"`, `"open"`)
-		if s.wantCurrent(way, "settled"); s.status("q3").Stale != nil {
+		s.wantCurrent(way, "settled")
+		if s.status("q3").Stale != nil {
 			t.Errorf("a query without the column has the age %+v", s.status("q3").Stale)
 		}
 	}, others)
@@ -496,7 +498,8 @@ func TestLabelsOfOldRecords(t *testing.T) {
 		last := strings.TrimSpace(way[strings.LastIndex(way, "|")+1:])
 		both := specOfWay("q", strings.ReplaceAll(last, "'paid'", "'paid', 'settled'"))
 		_, warnings, _, err := s.Rebuild(t.Context(), []byte(both))
-		if s.check(err); strings.Contains(strings.Join(warnings, "\n"), "adapted") {
+		s.check(err)
+		if strings.Contains(strings.Join(warnings, "\n"), "adapted") {
 			t.Errorf("the rebuild has the warnings %q", warnings)
 		}
 		settle()
@@ -529,7 +532,8 @@ func TestEditAfterARenamedLabel(t *testing.T) {
 
 		s.wantTable("through", `{"id":1}`)
 		_, warnings, _, err := s.Rebuild(t.Context(), []byte(sqlSpec("through", "SELECT * FROM paid")))
-		if s.check(err); !strings.Contains(strings.Join(warnings, "\n"), "the spec has not been adapted") {
+		s.check(err)
+		if !strings.Contains(strings.Join(warnings, "\n"), "the spec has not been adapted") {
 			t.Errorf("the rebuild has the warnings %q", warnings)
 		}
 	})

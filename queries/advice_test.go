@@ -265,7 +265,8 @@ func TestAdviceForPlainRowsInAnEnvelope(t *testing.T) {
 					m.create(named(fmt.Sprint("q", i), members))
 				}
 			}
-			if querytest.Append(t, m.bus, 0, record); !plain {
+			querytest.Append(t, m.bus, 0, record)
+			if !plain {
 				querytest.Append(t, m.bus, 0, change)
 				m.wantQuiet(specs[0], `{"id":2}`)
 				m.wantQuiet(specs[1], `{"id":2}`)
@@ -274,7 +275,8 @@ func TestAdviceForPlainRowsInAnEnvelope(t *testing.T) {
 			for i, members := range specs {
 				warning := m.said(named("q", members))
 				remedyIn(t, warning, `leave "envelope" out`)
-				if settle(); !slices.Contains(m.status(fmt.Sprint("q", i)).Warnings, warning) {
+				settle()
+				if !slices.Contains(m.status(fmt.Sprint("q", i)).Warnings, warning) {
 					t.Errorf("%s, %s: the status has %q", record, members, m.status(fmt.Sprint("q", i)).Warnings)
 				}
 				m.wantQuiet(strings.Replace(members, envelope, "", 1), record)

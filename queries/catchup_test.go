@@ -24,7 +24,8 @@ type stallingBus struct {
 
 func (b *stallingBus) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if topic == "lines" && from >= b.from && maxBytes > 1 && maxBytes < 1000 { // the job, not the status
-		if <-b.resumed; b.fails {
+		<-b.resumed
+		if b.fails {
 			return log.Frames{}, fault.New(fault.Unavailable, "not_ready", "stalled")
 		}
 	}
@@ -140,7 +141,8 @@ func TestRebuildWaitsForRows(t *testing.T) {
 		if _, err := m.rebuild(strings.Replace(withoutLines, `"id":"left.id"`, `"order":"left.id"`, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if m.wantCatchingUp("q", 101); m.status("q").Rebuild == nil {
+		m.wantCatchingUp("q", 101)
+		if m.status("q").Rebuild == nil {
 			t.Error("the new spec has replaced the old one")
 		}
 		close(s.resumed)

@@ -207,7 +207,8 @@ func (g *crashGuard) admit(r *queryRun) bool {
 			return false
 		}
 		if q, err := g.catalogue.Find(r.query.Name); err == nil {
-			if c = q.Crashes; q.Paused {
+			c = q.Crashes
+			if q.Paused {
 				return false // reconcile stops the run
 			}
 		}

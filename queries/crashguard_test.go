@@ -89,7 +89,8 @@ func (c *crashingCluster) start(node int, leads bool) (*managed, *fakeCrashLog, 
 	values.crash = sync.OnceFunc(func() { close(values.crashed) })
 	c.logs[node] = nil
 	m := startManager(c.t, c.bus, fmt.Sprint("process", c.processes), func(config *ManagerConfig) {
-		if config.Crashes, config.Values = log, values; c.harmless {
+		config.Crashes, config.Values = log, values
+		if c.harmless {
 			config.Values = values.Values
 		}
 		if !leads {

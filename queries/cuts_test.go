@@ -86,7 +86,8 @@ func TestWaitForASourceIsReported(t *testing.T) {
 		} {
 			orders.write(step.state, step.why, step.clockMs, i)
 			for _, m := range nodes {
-				if m.wantWait(step.reason); step.reason != "" {
+				m.wantWait(step.reason)
+				if step.reason != "" {
 					m.wantWait(step.reason, step.text, `"leat source show shop"`)
 				}
 				for _, name := range []string{"reader", "last"} {

@@ -109,7 +109,8 @@ func TestDeferredStateFromOutside(t *testing.T) {
 			t.Errorf("after %d records, the query would read %v again", s.Rows.In, got)
 		}
 		began := time.Now()
-		if m.stop(); time.Since(began) > 0 {
+		m.stop()
+		if time.Since(began) > 0 {
 			t.Errorf("it takes %v to stop", time.Since(began))
 		}
 	})

@@ -133,7 +133,8 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
-	if e.Reads, e.Tables = next.Reads(), next.SourceTables(); e.StateNumbers == nil && e.StatefulNodes == nil {
+	e.Reads, e.Tables = next.Reads(), next.SourceTables()
+	if e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()
 	}
 	return err

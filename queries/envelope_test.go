@@ -75,7 +75,8 @@ func inBothFormats(t *testing.T, test func(t *testing.T, m *managed)) {
 		synctest.Test(t, func(t *testing.T) {
 			m, _ := startWithSchemas(t, func(put func(string) int) (records []string) {
 				for _, row := range orders {
-					if schema := avroEnvelope(orderColumns); format == "avro" {
+					schema := avroEnvelope(orderColumns)
+					if format == "avro" {
 						records = append(records, avroInsert(t, put(schema), schema, row))
 					} else {
 						records = append(records, jsonChange(orderColumns, "c", "null", row))

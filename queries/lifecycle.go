@@ -80,7 +80,8 @@ func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool)
 		}
 		e := q.Entry
 		t.Frees = paused // a query can be paused even if the disk is full
-		if e.Paused = paused; !paused {
+		e.Paused = paused
+		if !paused {
 			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.Resumed()
 		}
 		return false, catalogue.Put(t, e)

@@ -94,7 +94,8 @@ func startStations(t *testing.T, ids ...string) *stations {
 	}
 	opening.Wait()
 	for i, id := range ids {
-		if c.all[id] = opened[i]; opened[i] == nil {
+		c.all[id] = opened[i]
+		if opened[i] == nil {
 			t.FailNow()
 		}
 	}

@@ -62,7 +62,8 @@ func TestOverTables(t *testing.T) {
 	} {
 		overBids(t, c[0], func(m *managed) {
 			rows, _ := m.inOrder("", 100, nil)
-			if slices.Sort(rows); !slices.Equal(rows, rowsOfX(c[1])) {
+			slices.Sort(rows)
+			if !slices.Equal(rows, rowsOfX(c[1])) {
 				t.Errorf("%s: the view has %s, want %s", c[0], rows, c[1])
 			}
 		})

@@ -146,7 +146,8 @@ func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
 	}
 	if s.Writer == nil {
 		var held heldInput
-		if held.addTopic(m.config.Topics, s.Topic); held.Hold != nil {
+		held.addTopic(m.config.Topics, s.Topic)
+		if held.Hold != nil {
 			return monitor.TransactionWait(s.Topic, held.Hold).Message
 		}
 		return ""

@@ -144,7 +144,8 @@ func (r *progressReader) partitions(sources []plan.Source, saved *engine.Checkpo
 			s.guided = p.Guided
 			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0 && s.HeldBy == nil
 			watermark := p.Watermark(sources[i].WatermarkDelay())
-			if w := int64(watermark); watermark != dataflow.MinTime {
+			w := int64(watermark)
+			if watermark != dataflow.MinTime {
 				s.Watermark = &w
 			}
 			if p.Finished() {
@@ -174,7 +175,8 @@ func (r *progressReader) lag(topic string, p int32, s engine.PartitionProgress) 
 	if err != nil {
 		return 0, nil
 	}
-	if held = now.Hold(); s.Stop != nil && *s.Stop <= now.Next {
+	held = now.Hold()
+	if s.Stop != nil && *s.Stop <= now.Next {
 		now.Next, held = *s.Stop, nil
 	}
 	offsets := max(0, int64(now.Next-s.Offset))

@@ -59,7 +59,8 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
-	if u.addSweep(&config, r, v); to.Log == output.Results {
+	u.addSweep(&config, r, v)
+	if to.Log == output.Results {
 		config.Rounds, config.Tables = rounds{u.Docs, v}, tablesOf(v)
 		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v) &&
 			!u.beside04(r.Context())

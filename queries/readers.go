@@ -164,7 +164,8 @@ func (m *Manager) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue
 			entries = append(entries, q.Entry)
 			entries[len(entries)-1].Resumes++
 		}
-		if e := &entries[len(entries)-1]; v.Role == catalogue.Building {
+		e := &entries[len(entries)-1]
+		if v.Role == catalogue.Building {
 			e.Rebuild = &next.Version
 		} else {
 			e.Version = next.Version

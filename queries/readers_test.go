@@ -66,7 +66,8 @@ func TestQueriesThatCannotBeRead(t *testing.T) {
 				code = spec.CodeUnknownTopic
 			}
 			err := m.send(c.call, c.spec)
-			if wantFault(t, err, code, c.pointer, c.text); len(fault.As(err).Detail["problems"].([]spec.Problem)) != 1 {
+			wantFault(t, err, code, c.pointer, c.text)
+			if len(fault.As(err).Detail["problems"].([]spec.Problem)) != 1 {
 				t.Errorf("%s has the problems %v", c.spec, fault.As(err).Detail["problems"])
 			}
 		}
@@ -141,7 +142,8 @@ func TestReadersAreRebuilt(t *testing.T) {
 		_ = m.Pause(t.Context(), "middle")
 		querytest.Append(t, b, 0, `{"id":3,"k":"c","v":5}`)
 		_ = m.Restart(t.Context(), "w")
-		if settle(); !strings.Contains(fmt.Sprint(m.status("middle").Warnings), "has been rebuilt or restarted") ||
+		settle()
+		if !strings.Contains(fmt.Sprint(m.status("middle").Warnings), "has been rebuilt or restarted") ||
 			!strings.Contains(fmt.Sprint(m.status("q").Warnings), `"middle", which it reads, is paused`) {
 			t.Errorf("the warnings are %q and %q", m.status("middle").Warnings, m.status("q").Warnings)
 		}

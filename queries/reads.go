@@ -160,7 +160,8 @@ func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
 			return true, err
 		}
 		e := now.Entry
-		if e.Rebuild = &next; now.Rebuild != nil {
+		e.Rebuild = &next
+		if now.Rebuild != nil {
 			m.catalogue.PutCleanup(t, now.Rebuild)
 		}
 		return false, catalogue.Put(t, e)

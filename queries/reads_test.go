@@ -124,7 +124,8 @@ func compareWithStage(t *testing.T, writer, reader string, table bool) {
 	m.create(named("stage", `"with":{"w":{`+writer+`}},`+reader))
 	for i := 0; i < 120; i += 20 {
 		sendRandom(t, b, r, i, i+20)
-		if time.Sleep(time.Second); i == 60 {
+		time.Sleep(time.Second)
+		if i == 60 {
 			m.stop()
 			m = startManager(t, b, "two")
 		}
@@ -260,7 +261,8 @@ func TestReadingSurvives(t *testing.T) {
 				m.create(named("w", timedIn+`,"window":{"tumbling":10},`+sumBy))
 				reached = false
 				b.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
-					if reached = reached || call == n; call > n {
+					reached = reached || call == n
+					if call > n {
 						return fakebus.KillBefore
 					}
 					return map[bool]fakebus.Outcome{true: outcome}[call == n]
@@ -334,7 +336,8 @@ func TestReaderStopsATrim(t *testing.T) {
 			settle()
 			m.create(named("q", fromW))
 			close(slow.goOn)
-			if settle(); slow.fenced == 0 {
+			settle()
+			if slow.fenced == 0 {
 				t.Errorf("%s: no trim was stopped", writer)
 			}
 			querytest.WantRows(t, writer, m.rowsOf("q"), `{"id":1}`)
@@ -441,7 +444,8 @@ func TestResultsOfRelease03(t *testing.T) {
 		m.create(named("plain", fromW))
 		querytest.WantRows(t, "without windows", m.rowsOf("plain"), `{"t":1,"v":1}`)
 		_, warnings, _, err := m.Create(t.Context(), []byte(named("q", perRange)))
-		if settle(); err != nil || !strings.Contains(fmt.Sprint(warnings), "leat query restart w") || m.status("q").Rows.DeadLettered != 1 {
+		settle()
+		if err != nil || !strings.Contains(fmt.Sprint(warnings), "leat query restart w") || m.status("q").Rows.DeadLettered != 1 {
 			t.Errorf("with windows: %q, %+v, %v", warnings, m.status("q").Rows, err)
 		}
 		querytest.Append(t, b, 0, `{"t":1,"v":1}`, `{"t":40}`)

@@ -122,7 +122,8 @@ func (m *Manager) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entr
 			"a node of the cluster has not been reached since the start, or has a version that cannot edit queries")
 	}
 	e := q.Entry
-	if e.Rebuild = nil; q.Rebuild != nil {
+	e.Rebuild = nil
+	if q.Rebuild != nil {
 		m.catalogue.PutCleanup(t, q.Rebuild)
 	}
 	return e, nil

@@ -175,7 +175,8 @@ func TestRebuildSurvives(t *testing.T) {
 	for _, outcome := range []fakebus.Outcome{fakebus.KillBefore, fakebus.KillAfter, fakebus.Pass} {
 		for n, reached := 0, true; reached; n++ {
 			synctest.Test(t, func(t *testing.T) {
-				if reached = interruptRebuild(t, n, outcome); t.Failed() {
+				reached = interruptRebuild(t, n, outcome)
+				if t.Failed() {
 					t.Fatalf("interrupted at transaction %d, outcome %d", n, outcome)
 				}
 			})
@@ -194,7 +195,8 @@ func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached boo
 	one, two := on("one"), on("two")
 	one.create(withSink(liveSpec))
 	b.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
-		if reached = reached || call == n; call == n && outcome == fakebus.Pass {
+		reached = reached || call == n
+		if call == n && outcome == fakebus.Pass {
 			leaders.move("two")
 		}
 		if call > n && outcome != fakebus.Pass {

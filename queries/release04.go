@@ -76,7 +76,8 @@ func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (
 		if err != nil || seen[w.Name] {
 			continue
 		}
-		if seen[w.Name], pending = true, append(pending, v.Reads...); v.ExactKeys {
+		seen[w.Name], pending = true, append(pending, v.Reads...)
+		if v.ExactKeys {
 			continue
 		}
 		// A description with ExactKey corrects the mistake, or else the reader has it among its own key warnings.

@@ -52,7 +52,8 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 			}
 			return saved.CatchUp == nil && backlog.IsRead(saved), err
 		})
-		if r.monitor.AwaitsWriter(""); err != nil {
+		r.monitor.AwaitsWriter("")
+		if err != nil {
 			return err
 		}
 	}

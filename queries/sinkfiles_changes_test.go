@@ -47,11 +47,13 @@ func (l lake) wantPresent(t *testing.T, key []string, want ...string) (deletions
 		}
 		name := ""
 		for _, member := range key {
-			if name += row[member] + ","; row[member] == "" || row[member] == "null" {
+			name += row[member] + ","
+			if row[member] == "" || row[member] == "null" {
 				t.Errorf("%v has no %s", row, member)
 			}
 		}
-		if present[name] = row["v"]; row["_op"] == `"delete"` {
+		present[name] = row["v"]
+		if row["_op"] == `"delete"` {
 			delete(present, name)
 			deletions++
 		}

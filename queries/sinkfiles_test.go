@@ -300,7 +300,8 @@ func TestEditOfBatches(t *testing.T) {
 				if _, err := m.edit(toFiles(members, step.sink)); err != nil {
 					t.Fatal(err)
 				}
-				if putRows(t, b, i+1, 0); len(l.rows(t)) != step.rows {
+				putRows(t, b, i+1, 0)
+				if len(l.rows(t)) != step.rows {
 					t.Errorf("after %s the files have %s", step.sink, l.rows(t))
 				}
 			}
@@ -414,7 +415,8 @@ func TestFilesExactlyOnce(t *testing.T) {
 		var want, got []string
 		for n := range 300 {
 			querytest.Append(t, b, 0, fmt.Sprintf(`{"k":%d,"n":%d}`, n%70, n))
-			if want = append(want, fmt.Sprintf(`q/k=%d {"n":%d}`, n%70, n)); n > 280 {
+			want = append(want, fmt.Sprintf(`q/k=%d {"n":%d}`, n%70, n))
+			if n > 280 {
 				time.Sleep(400 * time.Millisecond)
 			}
 		}

@@ -324,7 +324,8 @@ func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
 func (m *Manager) addStale(s *Status, q *catalogue.Query) {
 	g := m.newAges()
 	a := g.of(q)
-	if s.Stale = a.stale(g.now); s.State != stateRunning {
+	s.Stale = a.stale(g.now)
+	if s.State != stateRunning {
 		return
 	}
 	if w, ok := a.source.AsSourceWait(); ok {

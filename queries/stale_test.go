@@ -65,7 +65,8 @@ func (s *staleScene) check(err error) {
 func (s *staleScene) sourceProgress(name string) (p source.Progress, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p = s.progress; s.gone {
+	p = s.progress
+	if s.gone {
 		return p, fault.New(fault.NotFound, "unknown_source", "there is no source")
 	}
 	p.Cut, err = store.LoadCut(s.bus, p.Shard, name)

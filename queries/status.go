@@ -193,13 +193,15 @@ func (m *Manager) List(ctx context.Context) []Status {
 		s, err := m.fullStatus(ctx, q)
 		switch {
 		case fault.KindOf(err) == fault.Unavailable:
-			if s.Error = err.Error(); s.State == stateRunning {
+			s.Error = err.Error()
+			if s.State == stateRunning {
 				s.Waiting = []monitor.Wait{monitor.ErrorWait(err)}
 			}
 		case err != nil:
 			s.State, s.Error = stateFailed, err.Error()
 		}
-		if s.Text = ""; s.Rebuild != nil {
+		s.Text = ""
+		if s.Rebuild != nil {
 			s.Rebuild.Text = ""
 		}
 		list = append(list, s)
@@ -222,7 +224,8 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	r := m.runner.runs.Find(q.ID)
 	if r != nil {
 		state, err := r.status()
-		if s.State = state; err != nil {
+		s.State = state
+		if err != nil {
 			s.Error = err.Error()
 		}
 	}
@@ -269,7 +272,8 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if text := m.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
-	if err = m.addReads(&s, q); ages && q.Role == catalogue.Current {
+	err = m.addReads(&s, q)
+	if ages && q.Role == catalogue.Current {
 		m.addStale(&s, q)
 		s.Warnings = append(slices.Clip(s.Warnings), m.tables.TextWarnings(q)...)
 	}

@@ -16,7 +16,8 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 	if config.Sink.Log != output.Results || !v.Sweeps() {
 		return
 	}
-	if config.Owner = v.KeyOwner(); v.Role == catalogue.Current {
+	config.Owner = v.KeyOwner()
+	if v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
 			Node: u.node(), Catalogue: u.catalogue, Topics: u.Topics, Docs: u.Docs, Query: r.query,
 			Values: valuesUntil(r.Context(), u.Values), Settled: r.monitor.Settled,

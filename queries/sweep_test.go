@@ -46,7 +46,8 @@ var topicTarget = keyedTarget{
 			last := map[string]string{}
 			for _, record := range querytest.Records(s.t, s.bus, "out", p) {
 				key, value, _ := strings.Cut(record, "=")
-				if last[key] = value; value == "" {
+				last[key] = value
+				if value == "" {
 					delete(last, key)
 				}
 			}
@@ -80,7 +81,8 @@ func inBubble(t *testing.T, to keyedTarget, test func(s *swept)) {
 		test(startSwept(t, to, func(what string, holds func() bool) {
 			t.Helper()
 			for tries := 0; ; tries++ {
-				if synctest.Wait(); holds() {
+				synctest.Wait()
+				if holds() {
 					return
 				}
 				if tries == 300 {
@@ -161,7 +163,8 @@ func (s *swept) wantView(rows int, others ...string) {
 	s.t.Helper()
 	s.quiet()
 	page, err := s.ViewInOrder(s.t.Context(), "q", view.Order{Limit: view.MaxRows})
-	if s.must(err); len(page.Rows) != rows {
+	s.must(err)
+	if len(page.Rows) != rows {
 		s.t.Fatalf("the view has %s, want %d rows", page.Rows, rows)
 	}
 	for _, row := range page.Rows {

@@ -65,7 +65,8 @@ func TestSweepWaitsForTheSink(t *testing.T) {
 		s.call(s.Restart)
 		time.Sleep(1050 * time.Millisecond) // between two questions of the sink
 		close(late.released)
-		if s.want(`{"id":2,"v":20}`); early.Load() {
+		s.want(`{"id":2,"v":20}`)
+		if early.Load() {
 			s.t.Error("the stale key was deleted before the new row was written")
 		}
 	})

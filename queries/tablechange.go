@@ -32,7 +32,8 @@ import (
 func (u *runner) reporter(r *queryRun) func(engine.Activity) {
 	change := ""
 	return func(a engine.Activity) {
-		if r.monitor.JobIs(a); a.Cut.Change == change {
+		r.monitor.JobIs(a)
+		if a.Cut.Change == change {
 			return
 		}
 		change = a.Cut.Change

@@ -115,7 +115,8 @@ func TestQueriesFollowOrHold(t *testing.T) {
 						s.create(named("w", followed))
 					}
 					s.create(named("q", members))
-					if s.wantTable("q", `{"s":10}`); way == "paused" {
+					s.wantTable("q", `{"s":10}`)
+					if way == "paused" {
 						s.must(s.Pause)
 					}
 					s.copyTable(ordersAtFirst, c.after)
@@ -314,7 +315,8 @@ func TestHistoriesOfKeys(t *testing.T) {
 			if key == "" {
 				key = fmt.Sprint(b)
 			}
-			if byKey[key] = row; state.key == "c" {
+			byKey[key] = row
+			if state.key == "c" {
 				byKey[key] = strings.Replace(row, `"b"`, `"c"`, 1)
 			}
 		}
@@ -341,7 +343,8 @@ func TestHistoriesOfKeys(t *testing.T) {
 				s.copyTable(before, now)
 			}
 			s.must(s.Resume)
-			if s.wantTable("q", rows...); t.Failed() {
+			s.wantTable("q", rows...)
+			if t.Failed() {
 				t.Fatalf("with %+v, and the status %+v", now, s.status("q"))
 			}
 		}
@@ -366,7 +369,8 @@ func TestColumnCalledWithdrawn(t *testing.T) {
 			s.wantWarnings("pairs") // the column is inside of "left" and "right"
 			s.wantWarnings("q", "also marks deleted rows")
 			warnings, err := s.Validate(t.Context(), []byte(named("new", members)))
-			if s.check(err); len(warnings) != 1 {
+			s.check(err)
+			if len(warnings) != 1 {
 				t.Fatalf("%s gets the warnings %q", members, warnings)
 			}
 			advice := regexp.MustCompile(`"select": (\{.*\})`).FindStringSubmatch(warnings[0])

@@ -110,7 +110,8 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 		return startManager(t, b, "one", func(c *ManagerConfig) { c.Formats = formats.New(registry) })
 	}
 	m := start()
-	if text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`; order == "stored by 0.3" {
+	text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`
+	if order == "stored by 0.3" {
 		m.storeSpec(catalogue.Release03, text)
 	} else {
 		m.create(text)
@@ -125,7 +126,8 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 				synctest.Wait()
 				m.stop()
 			}
-			if r.appendTo(t, b, int64(1000+i)); order != "at once" || i == len(c.records)-1 {
+			r.appendTo(t, b, int64(1000+i))
+			if order != "at once" || i == len(c.records)-1 {
 				m = start()
 			}
 		}

@@ -49,7 +49,8 @@ func (s *sourceTable) change(random *rand.Rand) {
 			return
 		}
 	}
-	if delete(s.rows, id); c.to > 0 {
+	delete(s.rows, id)
+	if c.to > 0 {
 		s.rows[c.to] = c.row
 	}
 	s.changes = append(s.changes, c)
@@ -61,7 +62,8 @@ func (s *sourceTable) appendRecords(all []keyed, from, to, partitions int, keyFo
 		c := s.changes[n]
 		position := fmt.Sprintf(`"ts_us":%d,"source":{"ts_ms":%d,"lsn":%[2]d}`, 1+len(all), 1+n)
 		add := func(r keyed, id int, header string, other int) {
-			if r.key, r.partition = fmt.Sprintf(keyFormat, id), int32(id%partitions); other > 0 && other != id {
+			r.key, r.partition = fmt.Sprintf(keyFormat, id), int32(id%partitions)
+			if other > 0 && other != id {
 				r = r.with(header, fmt.Sprintf(`{"id":"%d"}`, other))
 			}
 			r.delay = 5 * int64(r.partition)

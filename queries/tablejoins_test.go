@@ -86,7 +86,8 @@ func (c *versionsCase) run(t *testing.T, restarts bool) (prices, warnings string
 		`"right":{"topic":"in","table":{"ttl":"1h"}` + c.right + `}},"select":{"p":"right.p"}}`)
 	for i, r := range c.records {
 		r.appendTo(t, b, int64(1000+10*i))
-		if sell(int64(1005 + 10*i)); restarts {
+		sell(int64(1005 + 10*i))
+		if restarts {
 			synctest.Wait()
 			m.stop()
 			m = startManager(t, b, "one")

@@ -177,7 +177,8 @@ func TestStepsOverTimes(t *testing.T) {
 		}
 		for i, c := range cases {
 			name := fmt.Sprint("q", i)
-			if s.create(named(name, c[0])); strings.Join(s.tableOf(name), "") != c[1] {
+			s.create(named(name, c[0]))
+			if strings.Join(s.tableOf(name), "") != c[1] {
 				t.Errorf("%s\nhas %s, want %s", c[0], s.tableOf(name), c[1])
 			}
 		}

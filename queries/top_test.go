@@ -65,7 +65,8 @@ func TestTopThatChanges(t *testing.T) {
 			defer m.stop()
 			synctest.Wait()
 			rows, _ := m.inOrder("", 100, nil)
-			if slices.Sort(rows); strings.Join(rows, " ") != c.want {
+			slices.Sort(rows)
+			if strings.Join(rows, " ") != c.want {
 				t.Errorf("%s: the view has %s, want %s", c.name, rows, c.want)
 			}
 			if got := slices.Sorted(maps.Values(b.Namespace("first"))); c.key != "" && !slices.Equal(got, rows) {
@@ -87,7 +88,8 @@ func TestTopOfOpenWindows(t *testing.T) {
 		m.create(spec)
 		m.wantResults(`{"v":7}`, `{"v":6}`)
 		open, err := m.OpenWindows(t.Context(), "q", 10)
-		if querytest.WantRows(t, "open rows", open.Rows, `{"v":6}`, `{"v":2}`); err != nil {
+		querytest.WantRows(t, "open rows", open.Rows, `{"v":6}`, `{"v":2}`)
+		if err != nil {
 			t.Error(err)
 		}
 		for _, edit := range [][2]string{{`"-v"`, `"v"`}, {`"v":"v"`, `"v":"-v"`}} {

@@ -57,7 +57,8 @@ func (m *Manager) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInpu
 		}
 		seen[writer.Name], todo = true, append(todo, m.writersOf(writer)...)
 		theirs := m.config.heldInput(writer)
-		if in.add(theirs.topic, theirs.Hold); in.Hold == theirs.Hold {
+		in.add(theirs.topic, theirs.Hold)
+		if in.Hold == theirs.Hold {
 			in.query = writer.Name
 		}
 	}

@@ -209,7 +209,8 @@ func TestQuietPartition(t *testing.T) {
 				time.Sleep(61 * time.Second) // of the bubble
 				before := m.status("q")
 				if tt.says == "" {
-					if m.wantWait(""); before.Rows.In != rows+1 {
+					m.wantWait("")
+					if before.Rows.In != rows+1 {
 						t.Errorf("%d records were read", before.Rows.In)
 					}
 					return
@@ -248,7 +249,8 @@ func TestSkippedRowsAreAWarning(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // of the bubble
-		if m.wantWait(""); b.Namespace("ns")["2"] == "" {
+		m.wantWait("")
+		if b.Namespace("ns")["2"] == "" {
 			t.Errorf("keys: %v", b.Namespace("ns"))
 		}
 	})

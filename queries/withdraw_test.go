@@ -236,8 +236,10 @@ func TestClosedWindowsWithdrawNothing(t *testing.T) {
 		for _, a := range txn.Appends {
 			cursor := a.Block.Records(0, 0)
 			for r, ok := cursor.Next(); ok && a.Topic == output.Results.Topic("q1"); r, ok = cursor.Next() {
-				if start, _, _ := output.GroupOf(r.Key); output.IsWithdrawal(r.Key) {
-					if withdrawn++; start.Int() < closed {
+				start, _, _ := output.GroupOf(r.Key)
+				if output.IsWithdrawal(r.Key) {
+					withdrawn++
+					if start.Int() < closed {
 						late++
 					}
 				}

@@ -279,7 +279,8 @@ func TestGuidanceEnds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, nil)
 			m := startManager(t, b, "one", func(c *ManagerConfig) {
-				if c.Sinks = b.Sinks(); end == "state" {
+				c.Sinks = b.Sinks()
+				if end == "state" {
 					c.Options = engine.Options{LeadBytes: 1}
 				}
 			})

@@ -28,7 +28,8 @@ func TestAccount(t *testing.T) {
 	if !b.Take(mebibyte) || !(&Account{Budget: b}).Take(FreeBytes) {
 		t.Error("the rest of the budget or a small request was refused")
 	}
-	if a.Set(0); b.Used() != mebibyte {
+	a.Set(0)
+	if b.Used() != mebibyte {
 		t.Errorf("%d bytes are used", b.Used())
 	}
 	if err := a.Wait(t.Context(), 5*mebibyte); !errors.Is(err, ErrOverBudget) {

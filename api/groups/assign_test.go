@@ -47,7 +47,8 @@ func checkAssignment(t *testing.T, owners, next, members []string) {
 		if !slices.Contains(members, owner) {
 			t.Fatalf("partition %d belongs to %q, which is none of %v", p, owner, members)
 		}
-		if held[owner]++; p < len(owners) {
+		held[owner]++
+		if p < len(owners) {
 			had[owners[p]]++
 			if owners[p] == owner {
 				kept++

@@ -73,7 +73,8 @@ func (t Types) object(of reflect.Type) Schema {
 		if properties[name] != nil { // hidden by a member of an outer type
 			return
 		}
-		if properties[name] = kind; !optional {
+		properties[name] = kind
+		if !optional {
 			required = append(required, name)
 		}
 	})

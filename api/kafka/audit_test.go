@@ -76,7 +76,8 @@ func TestAuditLines(t *testing.T) {
 		},
 	} {
 		g.lines()
-		if client := g.dial(t, c.token); c.request != nil {
+		client := g.dial(t, c.token)
+		if c.request != nil {
 			_, _ = client.call(c.request)
 		}
 		lines := g.lines()

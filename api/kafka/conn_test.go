@@ -51,7 +51,8 @@ func TestBeforeLogin(t *testing.T) {
 	for name, request := range sent {
 		g.lines()
 		c := g.dial(t, "")
-		if _, _ = c.Write(request); !c.ended() {
+		_, _ = c.Write(request)
+		if !c.ended() {
 			t.Errorf("%s: the connection goes on", name)
 		}
 		if lines := g.lines(); len(lines) != 1 || lines[0]["error"] != "unauthorized" {

@@ -74,7 +74,8 @@ func (r *call) read(size int) error {
 		return fmt.Errorf("version %d is not supported", r.version)
 	}
 	r.request = r.served.key.Request()
-	if r.request.SetVersion(r.version); r.request.IsFlexible() {
+	r.request.SetVersion(r.version)
+	if r.request.IsFlexible() {
 		kmsg.SkipTags(&header)
 	}
 	if r.served.decode != nil {

@@ -59,7 +59,8 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		}
 		if r.responseMemory.Held() > gate.FreeBytes { // it does not wait for more while others need this memory
 			shortage := r.responseMemory.Budget.Shortage()
-			if groups.Receive(append(f.idle, waiting.Done(), shortage.Done())...); shortage.Err() != nil {
+			groups.Receive(append(f.idle, waiting.Done(), shortage.Done())...)
+			if shortage.Err() != nil {
 				return f.answer, nil
 			}
 		} else {

@@ -47,7 +47,8 @@ func appendFetchAnswer(out []byte, a *kmsg.FetchResponse) (parts net.Buffers) {
 			if a.Version >= fetchReplica {
 				out = kbin.AppendInt32(out, p.PreferredReadReplica)
 			}
-			if out = count(out, len(p.RecordBatches)); len(p.RecordBatches) < separateBytes {
+			out = count(out, len(p.RecordBatches))
+			if len(p.RecordBatches) < separateBytes {
 				out = append(out, p.RecordBatches...)
 			} else {
 				parts, out = append(parts, out, p.RecordBatches), out[len(out):]

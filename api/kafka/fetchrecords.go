@@ -31,7 +31,8 @@ func (f *fetching) encode(topic string, p *bus.Partition, from log.Offset, most 
 			return nil, 0, err
 		}
 		f.skipped += max(len(*f.buffer)-len(g.out), 0) // the log is read in whole frames
-		if f.inBuffer = g.inPlace; len(g.out) > 0 {
+		f.inBuffer = g.inPlace
+		if len(g.out) > 0 {
 			return g.out, g.next, nil
 		}
 		if !g.unfit {

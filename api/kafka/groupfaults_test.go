@@ -230,11 +230,13 @@ func TestOffsetsDuringAnUpgrade(t *testing.T) {
 	commit.Topics[0].Partitions[0].Metadata = new("text")
 	c.wants("with metadata", commit)
 	remove := example(kmsg.OffsetDelete, 0, "t", "g").(*kmsg.OffsetDeleteRequest)
-	if c.wants("one partition", remove, kerr.CoordinatorNotAvailable.Code); offset() != 1 {
+	c.wants("one partition", remove, kerr.CoordinatorNotAvailable.Code)
+	if offset() != 1 {
 		t.Errorf("the offset is %d, want 1", offset())
 	}
 	remove.Topics[0].Partitions = []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}, {Partition: 1}}
-	if c.wants("all partitions", remove); offset() != -1 {
+	c.wants("all partitions", remove)
+	if offset() != -1 {
 		t.Errorf("the offset is %d after its deletion", offset())
 	}
 }

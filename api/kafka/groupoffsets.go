@@ -206,7 +206,8 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	found, err := r.groupOffsets(ctx, asked, q.RequireStable)
-	if answer.ErrorCode = found.ErrorCode; found.ErrorCode != 0 && q.Version < groupErrorFrom {
+	answer.ErrorCode = found.ErrorCode
+	if found.ErrorCode != 0 && q.Version < groupErrorFrom {
 		found.Topics = offsetsAsked(asked.Topics, func(string) int16 { return found.ErrorCode })
 	}
 	for _, t := range found.Topics {
@@ -224,7 +225,8 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 func (r groupCall) groupOffsets(
 	ctx context.Context, asked kmsg.OffsetFetchRequestGroup, stable bool,
 ) (out kmsg.OffsetFetchResponseGroup, err error) {
-	if out.Group, out.ErrorCode = asked.Group, r.checkGroup(asked.Group); out.ErrorCode != 0 {
+	out.Group, out.ErrorCode = asked.Group, r.checkGroup(asked.Group)
+	if out.ErrorCode != 0 {
 		return out, nil
 	}
 	if asked.Topics == nil {
@@ -349,7 +351,8 @@ func (r groupCall) deleteOffsets(q *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDelet
 		}
 		for i, p := range asked.Partitions {
 			g, out := bus.GroupOffset{Group: q.Group, Topic: asked.Topic, Partition: p.Partition}, &topic.Partitions[i]
-			if out.Partition, out.ErrorCode = p.Partition, code; code == 0 {
+			out.Partition, out.ErrorCode = p.Partition, code
+			if code == 0 {
 				deletions.Go(func() { out.ErrorCode = groupCode(r.deleteOffset(ctx, g, asked.Partitions)) })
 			}
 		}

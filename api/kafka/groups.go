@@ -94,7 +94,8 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 		found := kmsg.NewFindCoordinatorResponseCoordinator()
 		found.Key, found.NodeID, found.Port = key, -1, -1
 		b, err := r.coordinatorOf(q.CoordinatorType, key)
-		if found.ErrorCode, found.ErrorMessage = codeOf(err), messageOf(err); err == nil {
+		found.ErrorCode, found.ErrorMessage = codeOf(err), messageOf(err)
+		if err == nil {
 			found.NodeID, found.Host, found.Port = b.id, b.host, b.port
 		}
 		answer.Coordinators = append(answer.Coordinators, found)

@@ -58,7 +58,8 @@ func TestStoredRecord(t *testing.T) {
 		}
 		n.write(t, txn)
 		got, err := g.groupStore.Load(t.Context(), group)
-		if got.Version = 0; err != nil || !reflect.DeepEqual(got, c.want) {
+		got.Version = 0
+		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v: %v", group, got, c.want, err)
 		}
 	}

@@ -29,7 +29,8 @@ func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespons
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			out.Partition, out.Offset, out.Timestamp = p.Partition, -1, -1
 			offset, ms, err := reader.findOffset(ctx, asked.Topic, p.Partition, p.Timestamp)
-			if out.ErrorCode = readCode(err); err == nil {
+			out.ErrorCode = readCode(err)
+			if err == nil {
 				out.Offset, out.Timestamp = int64(offset), ms
 			}
 			topic.Partitions = append(topic.Partitions, out)
@@ -73,7 +74,8 @@ func (r *call) offsetsForEpochs(q *kmsg.OffsetForLeaderEpochRequest) (*kmsg.Offs
 			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
 			have, err := reader.latest(ctx, asked.Topic, p.Partition)
-			if out.ErrorCode = readCode(err); err == nil {
+			out.ErrorCode = readCode(err)
+			if err == nil {
 				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, int64(have.End())
 			}
 			topic.Partitions = append(topic.Partitions, out)

@@ -62,7 +62,8 @@ func (b *pending) awaitEarlier() {
 
 // finish lets the next batch for the partition go on.
 func (b *pending) finish() {
-	if b.awaitEarlier(); b.progress != nil {
+	b.awaitEarlier()
+	if b.progress != nil {
 		b.progress.setDone()
 	}
 }

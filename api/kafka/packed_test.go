@@ -173,7 +173,8 @@ type heldNode struct {
 
 func (n *heldNode) Append(ctx context.Context, a bus.Append) (done bus.Appended, err error) {
 	held := false
-	if n.first.Do(func() { held = true }); !held {
+	n.first.Do(func() { held = true })
+	if !held {
 		done, err = n.Node.Append(ctx, a)
 		n.others <- err
 		return done, err

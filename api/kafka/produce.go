@@ -189,7 +189,8 @@ func (r *call) appendInOrder(ctx context.Context, b *pending, a bus.Append) (bus
 			return done, err
 		}
 	}
-	if b.awaitEarlier(); a.Producer != nil {
+	b.awaitEarlier()
+	if a.Producer != nil {
 		b.tenure = r.tenureOf(b.topic, b.partition)
 		a.Producer.Resumes = r.server.failed.isOldest(batchSender{b.topic, b.partition, a.Producer.ID}, a.Producer, b.tenure)
 	}

@@ -57,7 +57,8 @@ func newRigWithReplays(t testing.TB, prepare func(*Server), replays cluster.Repl
 		ended := make(chan error, 1)
 		go func() { ended <- stage(ctx) }()
 		t.Cleanup(func() {
-			if cancel(); <-ended != nil {
+			cancel()
+			if <-ended != nil {
 				t.Error("the node or the server has failed")
 			}
 		})
@@ -181,7 +182,8 @@ func (c wire) receive(q kmsg.Request) (kmsg.Response, error) {
 		return nil, err
 	}
 	a := q.ResponseKind()
-	if body = body[4:]; a.IsFlexible() && q.Key() != kmsg.ApiVersions.Int16() {
+	body = body[4:]
+	if a.IsFlexible() && q.Key() != kmsg.ApiVersions.Int16() {
 		body = body[1:]
 	}
 	return a, a.ReadFrom(body)
@@ -261,7 +263,8 @@ func multiply(q kmsg.Request, depth, times int) kmsg.Request {
 			if list.Kind() != reflect.Slice || list.Len() == 0 || list.Type().Elem().Kind() == reflect.Uint8 {
 				continue
 			}
-			if first := list.Index(0); depth == 0 {
+			first := list.Index(0)
+			if depth == 0 {
 				for range times {
 					list.Set(reflect.Append(list, first))
 				}

@@ -236,7 +236,8 @@ func (r *call) deleteRecords(q *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsR
 		for _, p := range asked.Partitions {
 			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1}
 			first, err := r.deleteBefore(ctx, asked.Topic, p.Partition, log.Offset(p.Offset))
-			if out.ErrorCode = codeOf(err); err == nil {
+			out.ErrorCode = codeOf(err)
+			if err == nil {
 				out.LowWatermark = int64(first)
 			}
 			topic.Partitions = append(topic.Partitions, out)

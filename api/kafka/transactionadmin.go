@@ -60,7 +60,8 @@ func (r *call) describeTransactions(q *kmsg.DescribeTransactionsRequest) (*kmsg.
 		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: r.checkID(reading, id)}
 		if out.ErrorCode == 0 {
 			t, err := r.server.config.Node.Transaction(ctx, id)
-			if out.ErrorCode = transactionCode(err, true); err == nil {
+			out.ErrorCode = transactionCode(err, true)
+			if err == nil {
 				fillTransaction(&out, &t)
 			}
 		}

@@ -32,7 +32,8 @@ func newTransactionFilter(q *kmsg.ListTransactionsRequest, nowMs int64) (f trans
 	f.states, f.openOnly = make(map[bus.TransactionState]bool), len(q.StateFilters) > 0
 	for _, name := range q.StateFilters {
 		state := bus.TransactionState(name)
-		switch f.states[state] = true; state {
+		f.states[state] = true
+		switch state {
 		case bus.TransactionEmpty, bus.TransactionCommitted, bus.TransactionAborted:
 			f.openOnly = false
 		case bus.TransactionOngoing, bus.TransactionCommitting, bus.TransactionAborting:

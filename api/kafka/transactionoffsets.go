@@ -37,7 +37,8 @@ func (r groupCall) commitInTransaction(q *kmsg.TxnOffsetCommitRequest) (*kmsg.Tx
 		for i, p := range asked.Partitions {
 			c, refusal := r.acceptCommit(asked.Topic, p.Offset, p.Metadata)
 			out := &topic.Partitions[i]
-			if out.Partition, out.ErrorCode = p.Partition, cmp.Or(code, refusal); out.ErrorCode == 0 {
+			out.Partition, out.ErrorCode = p.Partition, cmp.Or(code, refusal)
+			if out.ErrorCode == 0 {
 				place := bus.GroupOffset{Group: q.Group, Topic: asked.Topic, Partition: p.Partition}
 				offsets = append(offsets, pendingOffset{bus.PendingCommit{Place: place, Commit: c}, &out.ErrorCode})
 			}
@@ -67,7 +68,8 @@ func (r groupCall) storePending(
 	for _, o := range offsets {
 		var err error
 		o.Fence, err = r.fenceOf(ctx, o.Place, generation, again)
-		if *o.code = pendingCode(err); err == nil {
+		*o.code = pendingCode(err)
+		if err == nil {
 			sent, commits = append(sent, o), append(commits, o.PendingCommit)
 		}
 	}
@@ -75,7 +77,8 @@ func (r groupCall) storePending(
 		return nil
 	}
 	for i, err := range r.server.config.Node.CommitOffsets(ctx, t, commits) {
-		if *sent[i].code = pendingCode(err); bus.IsFenced(err) {
+		*sent[i].code = pendingCode(err)
+		if bus.IsFenced(err) {
 			fenced = append(fenced, sent[i])
 		}
 	}

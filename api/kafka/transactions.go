@@ -124,7 +124,8 @@ func (r *call) initTransactor(q *kmsg.InitProducerIDRequest) *kmsg.InitProducerI
 		return answer
 	}
 	next, err := r.server.config.Node.InitProducer(ctx, previous, int64(q.TransactionTimeoutMillis))
-	if answer.ErrorCode = r.producerCode(previous.ID, err, q.Version >= initFencedFrom); err == nil {
+	answer.ErrorCode = r.producerCode(previous.ID, err, q.Version >= initFencedFrom)
+	if err == nil {
 		answer.ProducerID, answer.ProducerEpoch = next.Producer, next.Epoch
 	}
 	return answer

@@ -148,7 +148,8 @@ func (c *conn) stamped() context.Context {
 
 // readUntil sets the deadline for reading, without undoing the one by which the end of life interrupts a read.
 func (c *conn) readUntil(deadline time.Time) {
-	if _ = c.socket.SetReadDeadline(deadline); c.life.Err() != nil {
+	_ = c.socket.SetReadDeadline(deadline)
+	if c.life.Err() != nil {
 		_ = c.socket.SetReadDeadline(time.Unix(1, 0))
 	}
 }
@@ -169,7 +170,8 @@ func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 	if size < 0 || size > limit {
 		return 0, nil, violation("invalid message length %d; the limit is %d bytes", size, limit)
 	}
-	if _, _ = c.in.Discard(headBytes); size <= c.in.Buffered() {
+	_, _ = c.in.Discard(headBytes)
+	if size <= c.in.Buffered() {
 		body, _ = c.in.Peek(size)
 		_, _ = c.in.Discard(size)
 		return kind, body, nil
@@ -235,7 +237,8 @@ func (c *conn) flushIfFull() error {
 // Flush writes the messages. An error ends the connection.
 func (c *conn) Flush() error {
 	out := c.out
-	if c.out = out[:0]; cap(out) > gate.FreeBytes {
+	c.out = out[:0]
+	if cap(out) > gate.FreeBytes {
 		c.out = nil
 		unread := gate.Account{Budget: c.config.Gate.Responses}
 		defer unread.Set(0)

@@ -48,7 +48,8 @@ func numbers[T int16 | uint32](text string) (list []T) {
 func encode(lines ...string) (data []byte) {
 	for _, line := range lines {
 		kind, rest, _ := strings.Cut(line, " ")
-		switch parts := strings.SplitN(rest, "|", 3); kind {
+		parts := strings.SplitN(rest, "|", 3)
+		switch kind {
 		case "P":
 			data = must((&pgproto3.Parse{Name: parts[0], ParameterOIDs: numbers[uint32](parts[1]), Query: parts[2]}).Encode(data))
 		case "B":

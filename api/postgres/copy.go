@@ -47,7 +47,8 @@ func (c *conn) beginCopyOut() {
 		out.fields = append(out.fields, copytext.Field{Text: column.Name})
 	}
 	code, codes := copyFormats(out.format, len(out.fields))
-	if c.send(&pgproto3.CopyOutResponse{OverallFormat: code, ColumnFormatCodes: codes}); out.format.Header {
+	c.send(&pgproto3.CopyOutResponse{OverallFormat: code, ColumnFormatCodes: codes})
+	if out.format.Header {
 		c.send(&pgproto3.CopyData{Data: out.writer.AppendRow(nil, out.fields)})
 	}
 }
@@ -59,7 +60,8 @@ func (c *conn) appendCopied(dst []byte, values []codecs.Value) []byte {
 		return c.appendFields(dst, values)
 	}
 	for i, v := range values {
-		if out.fields[i].Null = v.IsNull(); !v.IsNull() {
+		out.fields[i].Null = v.IsNull()
+		if !v.IsNull() {
 			out.fields[i].Text = c.result.columns[i].Type.FormatIn(v, c.session.Settings().Style())
 		}
 	}

@@ -62,7 +62,8 @@ func FuzzMessages(f *testing.F) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		out := exchange(ctx, slices.Concat(startup, must(bind.Encode(parse)), encode("E |0", "S"), messages))
-		if runtime.ReadMemStats(&after); after.Sys > before.Sys+limit {
+		runtime.ReadMemStats(&after)
+		if after.Sys > before.Sys+limit {
 			t.Errorf("the process has grown by %d MiB", (after.Sys-before.Sys)>>20)
 		}
 		n.checkReleased(t)

@@ -28,7 +28,8 @@ func (c *conn) answerMessages() error {
 			c.forgetInterrupt()
 			c.checkToken()
 		}
-		if c.synced = false; err != nil || kind == 'X' || c.life.Err() != nil {
+		c.synced = false
+		if err != nil || kind == 'X' || c.life.Err() != nil {
 			return cmp.Or(err, errGone)
 		}
 		if c.skipping && kind != 'S' {

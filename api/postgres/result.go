@@ -34,7 +34,8 @@ func (c *conn) Columns(columns []statements.Column) error {
 	if c.result.described && !slices.EqualFunc(c.result.columns, columns, same) {
 		return errOtherColumns
 	}
-	if c.result.columns = columns; c.result.copy != nil {
+	c.result.columns = columns
+	if c.result.copy != nil {
 		c.beginCopyOut()
 	} else if !c.result.described {
 		c.describeRows(columns, nil)

@@ -204,7 +204,8 @@ func TestIdleConnections(t *testing.T) {
 		must(io.CopyN(io.Discard, socket, 60_000))
 	}
 	used := usedMemory() - before
-	if t.Logf("1,000 idle connections use %d MiB", used>>20); 2*used > 100<<20 {
+	t.Logf("1,000 idle connections use %d MiB", used>>20)
+	if 2*used > 100<<20 {
 		t.Error("with their garbage, that may be more than 100 MiB")
 	}
 	extra := must(net.Dial("tcp", n.address))

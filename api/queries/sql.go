@@ -76,7 +76,8 @@ func (h *SQL) Execute(req *transport.Request) error {
 		_ = a.Close() // cannot fail
 		return sqlFault(err, r.SQL, a.completed)
 	}
-	if a.end(); a.reserved == 0 {
+	a.end()
+	if a.reserved == 0 {
 		return req.SendJSON(a.out)
 	}
 	a.Reader = bytes.NewReader(a.out)
@@ -102,7 +103,8 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 	}()
 	first, more := <-a.parts
 	if !more {
-		if first = a.answerPart; failure != nil {
+		first = a.answerPart
+		if failure != nil {
 			return failure
 		}
 	}
@@ -110,7 +112,8 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 	if csv {
 		contentType = typeCSV
 	}
-	if setWarnings(req, first.notices); a.header != nil {
+	setWarnings(req, first.notices)
+	if a.header != nil {
 		req.SetHeader(columnsHeader, string(a.header))
 	} else {
 		req.SetHeader(commandHeader, a.tag)
@@ -149,7 +152,8 @@ func sqlFault(err error, script string, completed int) error {
 	default:
 		f = fault.New(fault.Unprocessable, "statement_failed", "%s", state.Message)
 	}
-	if f = f.With("sqlstate", state.Code); state.Hint != "" {
+	f = f.With("sqlstate", state.Code)
+	if state.Hint != "" {
 		f = f.With("hint", state.Hint)
 	}
 	if state.Position > 0 {

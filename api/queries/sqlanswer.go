@@ -155,7 +155,8 @@ func (a *jsonAnswer) reserve() error {
 }
 
 func (a *jsonAnswer) Complete(tag string) error {
-	if a.completed++; a.writer != nil {
+	a.completed++
+	if a.writer != nil {
 		a.out = append(a.out, ']')
 	} else {
 		a.out = codecs.AppendJSONString(append(a.out, `"command":`...), tag)
@@ -215,7 +216,8 @@ func (a *streamedAnswer) Columns(columns []statements.Column) error {
 		return nil
 	}
 	a.writer = newRowWriter(columns)
-	if a.header = a.writer.appendColumns(nil); a.csv {
+	a.header = a.writer.appendColumns(nil)
+	if a.csv {
 		var format copytext.Format
 		format.Set("format", "csv")
 		for _, c := range columns {
@@ -233,7 +235,8 @@ func (a *streamedAnswer) Row(values []codecs.Value) (err error) {
 		return nil
 	case a.csv:
 		for i, v := range values {
-			if a.fields[i].Null = v.IsNull(); !v.IsNull() {
+			a.fields[i].Null = v.IsNull()
+			if !v.IsNull() {
 				a.fields[i].Text = a.writer.columns[i].Type.Format(v)
 			}
 		}

@@ -74,7 +74,8 @@ func (e *envelope) read(line []byte, visit func(string, codecs.Value) error) (ke
 	if !e.valued {
 		return nil, errors.New(`there is no "value"`)
 	}
-	if key = e.common.Key; e.keyed {
+	key = e.common.Key
+	if e.keyed {
 		key = e.key
 	}
 	switch {

@@ -108,7 +108,8 @@ func TestCompressedFilesTakeTurns(t *testing.T) {
 				results <- err
 			}()
 		}
-		if synctest.Wait(); len(results) != 1 || <-results != nil {
+		synctest.Wait()
+		if len(results) != 1 || <-results != nil {
 			t.Fatal("the plain file is not the only one that was read")
 		}
 		leave()

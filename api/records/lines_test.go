@@ -96,7 +96,8 @@ func jsonText(line string) string {
 		if low != (high == at[0]) || high >= 0 && high != at[0] {
 			return line
 		}
-		if high = -1; code >= 0xD800 && code <= 0xDBFF {
+		high = -1
+		if code >= 0xD800 && code <= 0xDBFF {
 			high = at[1]
 		}
 	}

@@ -118,7 +118,8 @@ func (f Form) Size(r log.Record, partition int32) int {
 	if !f.Base64 && !utf8.Valid(r.Key) {
 		n += len(`,"key_b64":""`) + base64.StdEncoding.EncodedLen(len(r.Key))
 	}
-	if r.Value = nil; r.Key != nil {
+	r.Value = nil
+	if r.Key != nil {
 		r.Key = []byte{}
 	}
 	var room [256]byte

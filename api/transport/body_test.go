@@ -78,7 +78,8 @@ func TestLargeCompressedBodies(t *testing.T) {
 	}
 	s, address := serveRoute(t, http.MethodPost, func(r *Request) error {
 		body, err := r.ReadBody(limit, "body_too_large")
-		if runtime.Gosched(); len(body) < 3<<20 || !bytes.HasPrefix(text, body) {
+		runtime.Gosched()
+		if len(body) < 3<<20 || !bytes.HasPrefix(text, body) {
 			t.Errorf("the body is another one, of %d bytes: %v", len(body), err)
 		}
 		if err != nil {

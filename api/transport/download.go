@@ -65,7 +65,8 @@ func (r *Request) DownloadAs(
 		}
 		_, err := out.Write(head)
 		body := httputil.NewChunkedWriter(&permitted{out, permit})
-		if writeErr := write(body); err == nil {
+		writeErr := write(body)
+		if err == nil {
 			err = writeErr
 		}
 		if err == nil {

@@ -207,7 +207,8 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	<-served
 	closed, stop := context.WithTimeout(context.Background(), s.limits.Drain)
 	defer stop()
-	if waitErr := l.Wait(closed); err == nil {
+	waitErr := l.Wait(closed)
+	if err == nil {
 		err = waitErr
 	}
 	if err != nil {

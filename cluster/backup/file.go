@@ -98,7 +98,8 @@ func (s *summed) Read(p []byte) (int, error) {
 func Write(to io.Writer, head Head, shards []Cut) error {
 	all := &summed{to: to}
 	w := bufio.NewWriterSize(all, writeSize)
-	if head.Format = fullFormat; head.Since != nil {
+	head.Format = fullFormat
+	if head.Since != nil {
 		head.Format = incrementalFormat
 	}
 	if head.Added > 0 {

@@ -55,7 +55,8 @@ func NewRemote(ctx context.Context, h Holder, lost func(error)) *Remote {
 	r.life, r.end = context.WithCancelCause(ctx)
 	if h.Renews {
 		r.renewing.Go(func() {
-			if err := r.renew(); r.life.Err() == nil {
+			err := r.renew()
+			if r.life.Err() == nil {
 				err = fmt.Errorf("keep the snapshot on node %q: %w", h.Node, err)
 				r.end(err)
 				lost(err)

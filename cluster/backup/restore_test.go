@@ -186,7 +186,8 @@ func TestRestoreBadFiles(t *testing.T) {
 		must(t, err)
 		must(t, os.WriteFile(files[c.file], c.change(good), 0o600))
 		wantCode(t, name, Restore(t.Context(), &d.Target, files[2]), c.code)
-		if err := Restore(t.Context(), &d.Target, ""); c.begins {
+		err = Restore(t.Context(), &d.Target, "")
+		if c.begins {
 			wantCode(t, name+", then a start without a backup", err, "restore_interrupted")
 		} else if err != nil {
 			t.Errorf("%s: the directory is no longer empty: %v", name, err)
@@ -220,7 +221,8 @@ func TestRestoreWhileStoreFails(t *testing.T) {
 			}[name]
 		}
 		err := Restore(t.Context(), &d.Target, "s3://lake/tuesday")
-		if store.Close(); err == nil || !strings.Contains(err.Error(), refused+": permission denied") {
+		store.Close()
+		if err == nil || !strings.Contains(err.Error(), refused+": permission denied") {
 			t.Errorf("the store refuses %s: %v", refused, err)
 		}
 	}

@@ -344,7 +344,8 @@ func (c *Coalescer) finish(b *batch) {
 	const spares = 8
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.inFlight--; c.ordering == b {
+	c.inFlight--
+	if c.ordering == b {
 		c.ordering = nil
 	}
 	c.noteIdle()

@@ -362,7 +362,8 @@ func TestBatchesAreProposedInOrder(t *testing.T) {
 			submit(t, c, string(make([]byte, maxBytes)))
 		}
 		for range 3 {
-			if synctest.Wait(); len(target.arrived) != 1 {
+			synctest.Wait()
+			if len(target.arrived) != 1 {
 				t.Fatalf("%d proposals are on their way to raft", len(target.arrived))
 			}
 			(<-target.arrived)()

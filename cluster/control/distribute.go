@@ -38,7 +38,8 @@ func (r *reconfigurer) distribute(ctx context.Context, m List) error {
 		return r.explainStandstill(shards, nodes, copies)
 	}
 	for _, c := range changes {
-		if at := int(c.Shard - membership.FirstDataShard); c.Add {
+		at := int(c.Shard - membership.FirstDataShard)
+		if c.Add {
 			next.Keep(next.Replica(c.Node), at)
 		} else {
 			next.GiveUp(c.Node, at)

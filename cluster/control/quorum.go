@@ -27,7 +27,8 @@ func (c *Controller) LacksMajority(m List, shard uint64) bool {
 		if member == m.CopyingTo(shard) { // it may not vote yet, and the shard then needs a majority of the others
 			continue
 		}
-		if voters++; c.reaches(member) && !m.isReplaced(member) { // its replacement answers under the same name
+		voters++
+		if c.reaches(member) && !m.isReplaced(member) { // its replacement answers under the same name
 			there++
 		}
 	}

@@ -106,7 +106,8 @@ func TestSpaceForImage(t *testing.T) {
 		free  int64
 		space bool
 	}{{100<<20 + leastReserve, false}, {101<<20 + leastReserve, true}} {
-		if d.Set(c.free, 1<<40); d.HasSpaceForImage(100<<20) != c.space {
+		d.Set(c.free, 1<<40)
+		if d.HasSpaceForImage(100<<20) != c.space {
 			t.Errorf("%d bytes free: %v", c.free, !c.space)
 		}
 	}

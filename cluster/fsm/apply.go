@@ -165,15 +165,18 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	code = proposal.Unreadable
 	switch kind {
 	case proposal.KindAppend, proposal.KindAppendHeaded:
-		if c := proposal.DecodeAppend(r); r.Err == nil {
+		c := proposal.DecodeAppend(r)
+		if r.Err == nil {
 			code, body = a.append(index, &c)
 		}
 	case proposal.KindProduce, proposal.KindResumable, proposal.KindTxnProduce:
-		if c := proposal.DecodeProduce(r, kind); r.Err == nil {
+		c := proposal.DecodeProduce(r, kind)
+		if r.Err == nil {
 			code, body = a.append(index, &c)
 		}
 	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch, proposal.KindFollowing:
-		if c := proposal.DecodeTxn(r, kind); r.Err == nil {
+		c := proposal.DecodeTxn(r, kind)
+		if r.Err == nil {
 			code, body, err = a.transact(index, &c)
 		}
 	case proposal.KindCommit, proposal.KindFencedCommit, proposal.KindResetGroup, proposal.KindFencedReset,
@@ -182,35 +185,43 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	case proposal.KindTxnStep:
 		code, body = a.txnStep(index, r)
 	case proposal.KindLease:
-		if c := proposal.DecodeLease(r); r.Err == nil {
+		c := proposal.DecodeLease(r)
+		if r.Err == nil {
 			code, body = a.lease(&c)
 		}
 	case proposal.KindSettle:
-		if c := proposal.DecodeSettle(r); r.Err == nil {
+		c := proposal.DecodeSettle(r)
+		if r.Err == nil {
 			code, body = a.settle(&c)
 		}
 	case proposal.KindCreateTopic:
-		if t := proposal.DecodeCreateTopic(r); r.Err == nil {
+		t := proposal.DecodeCreateTopic(r)
+		if r.Err == nil {
 			code, body = a.createTopic(t)
 		}
 	case proposal.KindGrowTopic:
-		if t := proposal.DecodeCreateTopic(r); r.Err == nil {
+		t := proposal.DecodeCreateTopic(r)
+		if r.Err == nil {
 			code, body = a.growTopic(t)
 		}
 	case proposal.KindDeleteTopic:
-		if name := r.String(); r.Err == nil {
+		name := r.String()
+		if r.Err == nil {
 			code, body = a.deleteTopic(a.store.state.Topic(name))
 		}
 	case proposal.KindDeleteTopicByID:
-		if id := r.Uint(); r.Err == nil {
+		id := r.Uint()
+		if r.Err == nil {
 			code, body = a.deleteTopic(a.store.state.TopicByID(id))
 		}
 	case proposal.KindOpen:
-		if ids := proposal.DecodeOpen(r); r.Err == nil {
+		ids := proposal.DecodeOpen(r)
+		if r.Err == nil {
 			code, err = proposal.OK, a.open(ids)
 		}
 	case proposal.KindDrop:
-		if topic := r.Uint(); r.Err == nil {
+		topic := r.Uint()
+		if r.Err == nil {
 			code = proposal.OK
 			a.drop(topic)
 		}

@@ -176,7 +176,8 @@ func (a *applier) trim(trim state.Trim) uint64 {
 	}
 	moved := uint64(trim.First - have.First)
 	p.Trim(trim.First) // first, because the state then forgets which of the records were aborted
-	if a.do(trim); have.OpenTxns() > 0 {
+	a.do(trim)
+	if have.OpenTxns() > 0 {
 		p.Wake() // the stable offset may have moved
 	}
 	return moved

@@ -17,19 +17,23 @@ func (a mover) command(index uint64, kind proposal.Kind, r *wire.Reader) (code p
 	code = proposal.Unreadable
 	switch kind {
 	case proposal.KindOpenImport:
-		if first := proposal.DecodeOpenImport(r); r.Err == nil {
+		first := proposal.DecodeOpenImport(r)
+		if r.Err == nil {
 			code, err = proposal.OK, a.openImport(first)
 		}
 	case proposal.KindImport:
-		if c := proposal.DecodeImport(r); r.Err == nil {
+		c := proposal.DecodeImport(r)
+		if r.Err == nil {
 			code, err = a.importRecords(index, &c)
 		}
 	case proposal.KindImportState:
-		if id := state.ReadPartitionID(r); r.Err == nil && state.CheckOps(r.Rest) == nil {
+		id := state.ReadPartitionID(r)
+		if r.Err == nil && state.CheckOps(r.Rest) == nil {
 			code = a.importState(id, r.Rest)
 		}
 	case proposal.KindSetSlots:
-		if c := state.ReadSetSlots(r); r.Err == nil {
+		c := state.ReadSetSlots(r)
+		if r.Err == nil {
 			code = a.setSlots(c)
 		}
 	case proposal.KindImportDocs:
@@ -38,19 +42,22 @@ func (a mover) command(index uint64, kind proposal.Kind, r *wire.Reader) (code p
 		}
 	case proposal.KindSetMoveState:
 		to := state.MoveState(r.Byte())
-		if ids := proposal.DecodePartitions(r); r.Err == nil {
+		ids := proposal.DecodePartitions(r)
+		if r.Err == nil {
 			code = proposal.OK
 			a.setMoveState(ids, to)
 		}
 	case proposal.KindRemovePartitions:
-		if ids := proposal.DecodePartitions(r); r.Err == nil {
+		ids := proposal.DecodePartitions(r)
+		if r.Err == nil {
 			code = proposal.OK
 			for _, id := range ids {
 				a.removePartition(id)
 			}
 		}
 	case proposal.KindReassign:
-		if c := proposal.DecodeReassign(r); r.Err == nil {
+		c := proposal.DecodeReassign(r)
+		if r.Err == nil {
 			code = proposal.OK
 			a.publish(func() { a.reassign(&c) })
 		}

@@ -95,7 +95,8 @@ func (a *applier) endTxn(index uint64, id state.PartitionID, txn state.TxnRef, c
 		marker.Add(nil, nil)
 		end.Marker = a.frame(index, id).add(marker)
 	}
-	if a.do(end); first >= 0 {
+	a.do(end)
+	if first >= 0 {
 		a.store.logs[id].Wake()
 	}
 }

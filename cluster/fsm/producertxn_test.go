@@ -83,7 +83,8 @@ func (p *participant) expect(want proposal.Code, commands ...[]byte) {
 	for i, command := range commands {
 		code, body, rest, err := proposal.ReadAnswer(answers)
 		must(p.t, err)
-		if answers = rest; code == proposal.OK && proposal.Kind(command[0]) == proposal.KindTxnStep {
+		answers = rest
+		if code == proposal.OK && proposal.Kind(command[0]) == proposal.KindTxnStep {
 			code = proposal.Code(body[0])
 		}
 		if code != want {
@@ -243,7 +244,8 @@ func TestLimitOfPendingOffsets(t *testing.T) {
 	p.do(store(0, state.MaxPendingCommits), store(0, 1))
 	p.expect(proposal.TxnLimit, store(-1, 0))
 	pending := p.store.GroupCount()
-	if p.do(txnStep(proposal.TxnCommit, txn)); pending != state.MaxPendingCommits || p.store.GroupCount() != pending {
+	p.do(txnStep(proposal.TxnCommit, txn))
+	if pending != state.MaxPendingCommits || p.store.GroupCount() != pending {
 		t.Errorf("the quota counts %d offsets before the commit, and %d after it", pending, p.store.GroupCount())
 	}
 }

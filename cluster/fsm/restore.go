@@ -120,7 +120,8 @@ func (r *Restoration) begin(from io.Reader, done <-chan struct{}) error {
 		return err
 	}
 	w := &wire.Reader{Rest: head}
-	if r.index = w.Uint(); w.Err != nil {
+	r.index = w.Uint()
+	if w.Err != nil {
 		return fault.New(fault.Corrupt, "corrupt", "the head of the snapshot does not decode")
 	}
 	r.progress.set(Unpacking{Index: r.index})

@@ -79,13 +79,15 @@ func TestSnapshotOutlivesItsReplica(t *testing.T) {
 				}
 			}}
 			must(t, cut.SaveRecords(records, nil))
-			if content.Write(records.Bytes()); !bytes.Equal(content.Bytes(), want) {
+			content.Write(records.Bytes())
+			if !bytes.Equal(content.Bytes(), want) {
 				t.Errorf("the snapshot has changed: %d bytes, want %d", content.Len(), len(want))
 			}
 			cut.Release()
 			left := m.dir.path
 			if !m.store.Closed() {
-				if left = m.dir.retired(); m.CheckpointDue() {
+				left = m.dir.retired()
+				if m.CheckpointDue() {
 					must(t, m.Sync())
 				}
 			}

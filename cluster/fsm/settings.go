@@ -12,15 +12,18 @@ import (
 func (a *applier) settingsCommand(kind proposal.Kind, r *wire.Reader) (proposal.Code, []byte) {
 	switch kind {
 	case proposal.KindCompact:
-		if c := proposal.DecodeCompact(r); r.Err == nil {
+		c := proposal.DecodeCompact(r)
+		if r.Err == nil {
 			return a.compact(c), nil
 		}
 	case proposal.KindEndCompaction:
-		if id := state.ReadPartitionID(r); r.Err == nil {
+		id := state.ReadPartitionID(r)
+		if r.Err == nil {
 			return a.endCompaction(id), nil
 		}
 	case proposal.KindCreateWithDocs:
-		if c := proposal.DecodeCreateWithDocs(r); r.Err == nil {
+		c := proposal.DecodeCreateWithDocs(r)
+		if r.Err == nil {
 			return a.createWithDocs(&c)
 		}
 	}

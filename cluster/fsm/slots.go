@@ -28,7 +28,8 @@ func (a mover) setSlots(c state.SetSlots) proposal.Code {
 			if next.MoveState == state.Fenced && c.To.MoveState != state.Removed {
 				continue
 			}
-			switch next.MoveState, next.Attempt = c.To.MoveState, 0; next.MoveState {
+			next.MoveState, next.Attempt = c.To.MoveState, 0
+			switch next.MoveState {
 			case state.Importing:
 				next.Attempt = c.To.Attempt
 			case state.Settled:

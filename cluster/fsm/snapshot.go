@@ -160,7 +160,8 @@ func (c *Snapshot) Release() {
 	s := c.store
 	var then func()
 	s.mu.Lock()
-	if delete(s.snapshots, c); len(s.snapshots) == 0 {
+	delete(s.snapshots, c)
+	if len(s.snapshots) == 0 {
 		then, s.afterSnapshots = s.afterSnapshots, nil
 	}
 	s.mu.Unlock()

@@ -33,7 +33,8 @@ func txnHistory(rng *rand.Rand, n int) (entries []sm.Entry, visible [][]string) 
 		cmd := append(header(int64(1000+i)), steps[rng.IntN(len(steps))]...) // repeated, however late
 		for range rng.IntN(4) {
 			id, value := rng.Int64N(3), fmt.Sprint(len(records))
-			switch txn := txnOf(id, 0, numbers[id]); rng.IntN(5) {
+			txn := txnOf(id, 0, numbers[id])
+			switch rng.IntN(5) {
 			case 0:
 				cmd, records = append(cmd, plainBatch(value)...), append(records, record{value: value})
 			case 1, 2:
@@ -91,7 +92,8 @@ func TestVisibilityDuringRecovery(t *testing.T) {
 					err = apply(rng, m, entries[index:index+1], index)
 				}
 			}
-			if disk.FailWrite(0); done {
+			disk.FailWrite(0)
+			if done {
 				if got := fromSnapshot(t, m).committed(t); !slices.Equal(got, visible[len(entries)]) {
 					t.Fatalf("after a snapshot, readers get %v, want %v", got, visible[len(entries)])
 				}
@@ -119,7 +121,8 @@ func (p *participant) wakes(at log.Offset, command []byte) {
 	}
 	waiting := wait()
 	early := isClosed(waiting)
-	if p.do(command); early || !isClosed(waiting) || !isClosed(wait()) {
+	p.do(command)
+	if early || !isClosed(waiting) || !isClosed(wait()) {
 		p.t.Fatalf("a reader at %d is woken before the command: %t; after it: %t", at, early, isClosed(waiting))
 	}
 }

@@ -151,7 +151,8 @@ func TestFlowWindow(t *testing.T) {
 		t.Error("the leader does not hear that there is room")
 	}
 	wantSent(t, &f, entries(4, 5, 1<<20), true, 4, 5)
-	if f.answered(accepts(5)); f.bytes != 0 {
+	f.answered(accepts(5))
+	if f.bytes != 0 {
 		t.Errorf("%d bytes are on their way after the last answer", f.bytes)
 	}
 }

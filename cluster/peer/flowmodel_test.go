@@ -42,7 +42,8 @@ func (m *replication) send() {
 	}
 	rest := m.leader[m.next:]
 	out := pb.Message{Term: modelTerm, LogIndex: m.next - 1, LogTerm: m.leader[m.next-1].Term}
-	if out.Entries = rest[:min(len(rest), 3)]; m.state == replicating {
+	out.Entries = rest[:min(len(rest), 3)]
+	if m.state == replicating {
 		m.next += uint64(len(out.Entries))
 	} else if len(rest) > 0 {
 		m.state = awaiting
@@ -108,7 +109,8 @@ func (m *replication) hear(in *pb.Message) {
 func step(queue *[]pb.Message, lost bool, to func(*pb.Message)) {
 	if len(*queue) > 0 {
 		oldest := (*queue)[0]
-		if *queue = (*queue)[1:]; !lost {
+		*queue = (*queue)[1:]
+		if !lost {
 			to(&oldest)
 		}
 	}

@@ -72,7 +72,8 @@ func Plan(shards []Shard, nodes []Node, copies int) (changes []Change) {
 		}
 		if len(s.Nodes) > copies && p.staying(s) >= copies {
 			// It counts before the copy is complete, so that no other replica is taken from the node instead.
-			if from := p.take(s); s.Settled {
+			from := p.take(s)
+			if s.Settled {
 				removals = append(removals, Change{Shard: s.ID, Node: from})
 			}
 		}
@@ -128,7 +129,8 @@ type plannedNode struct {
 func newPlan(shards []Shard, nodes []Node, copies int) *plan {
 	p := &plan{nodes: make(map[uint64]*plannedNode)}
 	for _, n := range nodes {
-		if p.nodes[n.ID] = (&plannedNode{Node: n}); n.Usable {
+		p.nodes[n.ID] = &plannedNode{Node: n}
+		if n.Usable {
 			p.targets = append(p.targets, p.nodes[n.ID])
 		}
 	}
@@ -139,7 +141,8 @@ func newPlan(shards []Shard, nodes []Node, copies int) *plan {
 			}
 			n := p.nodes[id]
 			n.bytes += s.Bytes
-			if n.load++; !s.Settled && !s.Down && i >= copies && i == len(s.Nodes)-1 {
+			n.load++
+			if !s.Settled && !s.Down && i >= copies && i == len(s.Nodes)-1 {
 				n.receives, n.RoomBytes = true, n.RoomBytes-s.Bytes
 			}
 		}

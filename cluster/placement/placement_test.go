@@ -77,7 +77,8 @@ func (c *cluster) rest() (changes int) {
 	c.t.Helper()
 	for quiet := 0; quiet < 10; {
 		planned := Plan(c.shards, c.nodes, 3)
-		if quiet++; len(planned) > 0 {
+		quiet++
+		if len(planned) > 0 {
 			quiet = 0
 		}
 		if changes += len(planned); changes > 100*len(c.shards) {
@@ -183,7 +184,8 @@ func TestPlanOfFullDisks(t *testing.T) {
 		c.settle()
 	}
 	c.nodes[0] = Node{ID: 1, Usable: true, RoomBytes: 100}
-	if c.rest(); kept(1) != 2 || kept(4) != 4 {
+	c.rest()
+	if kept(1) != 2 || kept(4) != 4 {
 		t.Fatalf("the shards are on %v", c.shards)
 	}
 	c.nodes[3].RoomBytes, c.nodes[5] = 150, Node{ID: 6, Leaving: true}

@@ -52,7 +52,8 @@ func (c *TxnStep) Encode(dst []byte) []byte {
 			dst = state.AppendPartitionID(dst, t.ID.PartitionID)
 			continue
 		}
-		if dst = wire.AppendBool(state.AppendCommit(dst, t.Commit), t.Fence != nil); t.Fence != nil {
+		dst = wire.AppendBool(state.AppendCommit(dst, t.Commit), t.Fence != nil)
+		if t.Fence != nil {
 			dst = wire.AppendUint(wire.AppendBytes(dst, t.Fence.Key), t.Fence.Version)
 		}
 	}
@@ -66,8 +67,11 @@ func DecodeTxnStep(r *wire.Reader) TxnStep {
 		var t TxnTarget
 		if c.Action != TxnOffsets {
 			t.ID.PartitionID = state.ReadPartitionID(r)
-		} else if t.Commit = state.ReadCommit(r); r.Bool() {
-			t.Fence = new(DecodeFence(r))
+		} else {
+			t.Commit = state.ReadCommit(r)
+			if r.Bool() {
+				t.Fence = new(DecodeFence(r))
+			}
 		}
 		c.Targets = append(c.Targets, t)
 	}

@@ -95,7 +95,8 @@ func (b *batch) addPlaced(shard, replica uint64, entries []pb.Entry, placed *pla
 	for i := 0; i < len(entries) && placed.layouts != nil; i++ {
 		if l := placed.layouts[&entries[i]]; l != nil {
 			err := cmp.Or(b.addEntries(shard, replica, entries[done:i], 0), b.addLinked(shard, replica, &entries[i], l))
-			if done = i + 1; err != nil {
+			done = i + 1
+			if err != nil {
 				return err
 			}
 		}

@@ -104,7 +104,8 @@ func powerCuts(t *testing.T, seed uint64, calls int, ignoreSyncs bool) (cuts int
 		if rng.IntN(15) == 0 {
 			killed := rng.IntN(2) == 0
 			unlocked(func() {
-				if db.journal.closing.Wait(); !killed {
+				db.journal.closing.Wait()
+				if !killed {
 					shut(t, db)
 				}
 				db = open(t, "/raft", options)

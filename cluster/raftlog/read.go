@@ -62,7 +62,8 @@ func (db *DB) readSpans(r *entryReader, spans []span) (err error) {
 		db.buffers.putRead(buf)
 	}
 	for i := range spans {
-		if cerr := spans[i].seg.release(); err == nil {
+		cerr := spans[i].seg.release()
+		if err == nil {
 			err = cerr
 		}
 	}

@@ -54,7 +54,8 @@ func TestRemovalDoesNotWaitForFiles(t *testing.T) {
 		}
 		save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, 11, 11, 10)))
 		close(files.let)
-		if shut(t, db); files.open.Load() != 0 {
+		shut(t, db)
+		if files.open.Load() != 0 {
 			t.Errorf("%d segments are still open", files.open.Load())
 		}
 	})

@@ -110,7 +110,8 @@ func (l *layout) lacksSector(k int, data []byte) bool {
 			continue
 		}
 		block := data[:c.end-c.start]
-		if data = data[len(block):]; trailingZeros(block) > c.zeros {
+		data = data[len(block):]
+		if trailingZeros(block) > c.zeros {
 			return true
 		}
 		for block = block[:len(block)-c.zeros]; len(block) > 0; {

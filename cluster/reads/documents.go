@@ -28,7 +28,8 @@ func served[A any](r *Replica, key string, read func() A) (a A, err error) {
 	if r.Added && !r.slotOf(key).Serves() { // slots only arrive in added shards
 		return a, raftfault.Moving()
 	}
-	if a = read(); !r.slotOf(key).Serves() {
+	a = read()
+	if !r.slotOf(key).Serves() {
 		return a, raftfault.Moving()
 	}
 	return a, nil

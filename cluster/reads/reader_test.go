@@ -190,7 +190,8 @@ func TestDocsChangedAtLeader(t *testing.T) {
 			if isClosed(changed) {
 				t.Fatal("the wait has ended without a change")
 			}
-			if leader.put("k", "v"); !isClosed(changed) {
+			leader.put("k", "v")
+			if !isClosed(changed) {
 				t.Fatal("the wait goes on after a change")
 			}
 		}
@@ -215,7 +216,8 @@ func TestWatches(t *testing.T) {
 			t.Errorf("%d calls for two different offsets", calls.Load())
 		}
 		began := time.Now()
-		if r.scope.Close(); calls.Load() != 0 || time.Since(began) != time.Millisecond || !isClosed(first) {
+		r.scope.Close()
+		if calls.Load() != 0 || time.Since(began) != time.Millisecond || !isClosed(first) {
 			t.Errorf("Close took %v and left %d calls", time.Since(began), calls.Load())
 		}
 		if !isClosed(r.Arrival(id, 7, ReadCommitted)) || calls.Load() != 0 {

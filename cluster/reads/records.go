@@ -139,7 +139,8 @@ func (s Silence) In(r *Replica) (a Silent, err error) {
 	// Read log time before the end of the partition, because later appends have a later time.
 	a.LogTimeMs, a.NowMs = r.Store.LogTimeMs(), r.Clock.NowMs()
 	next, last, any := p.Tail()
-	if a.End = next; any {
+	a.End = next
+	if any {
 		a.LastMs = last
 	}
 	if stable := r.Store.Visibility(s.ID, p).Stable; stable < a.End {

@@ -106,7 +106,8 @@ type peers struct {
 func (p *peers) Names() []string { return []string{"a", "b", "c"} }
 
 func (p *peers) Records(ctx context.Context, name string, r *Range, a *Run) error {
-	if p.calls++; p.hang {
+	p.calls++
+	if p.hang {
 		<-ctx.Done()
 	}
 	if p.nodes[name] == nil {

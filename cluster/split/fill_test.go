@@ -163,7 +163,8 @@ func (s *simulation) use() bool {
 	}
 	written := s.apply(shard, txn.Encode) == proposal.OK
 	if written {
-		if s.keys[key] = value; txn.Puts == nil {
+		s.keys[key] = value
+		if txn.Puts == nil {
 			delete(s.keys, key)
 		}
 	}
@@ -189,7 +190,8 @@ func (s *simulation) watch(prefix string) bool {
 		if c.Version <= w.version {
 			s.t.Fatalf("%q changes at %d after %d", c.Key, c.Version, w.version)
 		}
-		if w.version, w.keys[c.Key] = c.Version, string(c.Value); c.Gone {
+		w.version, w.keys[c.Key] = c.Version, string(c.Value)
+		if c.Gone {
 			delete(w.keys, c.Key)
 		}
 	}
@@ -209,7 +211,8 @@ func (s *simulation) check() {
 			}
 			records := frames.Records(next)
 			for r, ok := records.Next(); ok; r, ok = records.Next() {
-				if next++; string(r.Value) != fmt.Sprint(r.Offset) {
+				next++
+				if string(r.Value) != fmt.Sprint(r.Offset) {
 					s.t.Fatalf("partition %v has %q at %d", id, r.Value, r.Offset)
 				}
 			}

@@ -29,7 +29,8 @@ func (c *Cluster) RemoveMoved(ctx context.Context, shard uint64, known func() er
 			if at <= shard || in.Moves().State(id) != state.Fenced {
 				continue
 			}
-			if all = append(all, id); t.Internal {
+			all = append(all, id)
+			if t.Internal {
 				logs = append(logs, t.Name)
 			} else {
 				partitions = append(partitions, id)

@@ -47,7 +47,8 @@ func (r *docReplay) add(w docWrite) {
 	if r.pending = append(r.pending, w); len(r.pending) < docRunWrites {
 		return
 	}
-	if r.flush(); len(r.runs) == maxDocRuns {
+	r.flush()
+	if len(r.runs) == maxDocRuns {
 		r.settle()
 	}
 }

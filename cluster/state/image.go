@@ -159,7 +159,8 @@ func ReadImage(next func() ([]byte, error)) (*State, error) {
 		}
 		if first {
 			r := &wire.Reader{Rest: piece}
-			if lastTopic, docVersion = r.Uint(), r.Uint(); r.Err != nil {
+			lastTopic, docVersion = r.Uint(), r.Uint()
+			if r.Err != nil {
 				return nil, r.Err
 			}
 			piece = r.Rest

@@ -113,7 +113,8 @@ func CheckOps(ops []byte) error {
 	for len(ops) > 0 {
 		if ops[0] == tagPut {
 			r := wire.Reader{Rest: ops[1:]}
-			if skipPut(&r); r.Err != nil {
+			skipPut(&r)
+			if r.Err != nil {
 				return r.Err
 			}
 			ops = r.Rest

@@ -398,7 +398,8 @@ func decodeOp(src []byte) (Op, []byte, error) {
 		op = ReadSetSlots(r)
 	case tagImport:
 		ops := r.View()
-		if op = (Import{ops}); r.Err == nil {
+		op = Import{ops}
+		if r.Err == nil {
 			r.Err = CheckOps(ops)
 		}
 	case tagForgetProducer:

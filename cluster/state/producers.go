@@ -88,7 +88,8 @@ func (s ProducerSet) set(p Producer) {
 
 func (s ProducerSet) remove(partition PartitionID, id int64) {
 	if old, had := s.all.Delete(Producer{Partition: partition, ID: id}); had {
-		if s.byAge[partition].Delete(old.age()); s.byAge[partition].Len() == 0 {
+		s.byAge[partition].Delete(old.age())
+		if s.byAge[partition].Len() == 0 {
 			delete(s.byAge, partition)
 		}
 	}

@@ -48,7 +48,8 @@ func TestEvictionOrder(t *testing.T) {
 			op.Apply(s)
 		}
 	}
-	if (Drop{id.Topic}).Apply(s); len(s.Producers.byAge) > 0 {
+	(Drop{id.Topic}).Apply(s)
+	if len(s.Producers.byAge) > 0 {
 		t.Error("the index outlives its partition")
 	}
 }

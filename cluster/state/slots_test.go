@@ -19,7 +19,8 @@ func namespaceKey(namespace, key int) string {
 // use writes, deletes or lets expire a key, as clients do.
 func use(s *State, r *rand.Rand) {
 	key := namespaceKey(r.IntN(8), r.IntN(30))
-	switch version := s.DocVersion() + 1; {
+	version := s.DocVersion() + 1
+	switch {
 	case r.IntN(8) == 0:
 		Clock{TimeMs: s.LogTimeMs() + r.Int64N(5)}.Apply(s)
 	case s.Slots.Refuses(key):
@@ -128,13 +129,15 @@ func TestCopyForgetsThatAKeyHadExpired(t *testing.T) {
 	SetSlots{Count: 1, Numbers: scan.Numbers, To: Slot{MoveState: Copying}}.Apply(from)
 	began := from.DocVersion()
 	ops, _ := from.SlotDocs().Expired(&scan)
-	if (Import{ops}).Apply(to); !to.Expired(key) {
+	(Import{ops}).Apply(to)
+	if !to.Expired(key) {
 		t.Fatal("the expiry was not copied")
 	}
 	Put{Key: key, Doc: Doc{Version: began + 1}}.Apply(from)
 	Delete{Key: key, Version: began + 2}.Apply(from)
 	ops, _, _ = from.SlotDocs().Changed(&scan, began)
-	if (Import{ops}).Apply(to); to.Expired(key) || to.Doc(key).Version != 0 {
+	(Import{ops}).Apply(to)
+	if to.Expired(key) || to.Doc(key).Version != 0 {
 		t.Errorf("the copy has %+v, expired: %v", to.Doc(key), to.Expired(key))
 	}
 }

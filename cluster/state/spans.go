@@ -141,7 +141,8 @@ func (s spanSet) with(added []span) spanSet {
 	run = next.merge(append(run, s.tail...), added)
 	complete := (len(run) - 1) / chunkSpans * chunkSpans
 	next.appendChunks(run[:complete], next.total-countOffsets(run))
-	if next.tail = run[complete:]; cap(run) > 2*chunkSpans {
+	next.tail = run[complete:]
+	if cap(run) > 2*chunkSpans {
 		next.tail = slices.Clone(next.tail)
 	}
 	return next
@@ -219,7 +220,8 @@ func (s spanSet) image(w *imageWriter, op func([]span) Op) {
 		if some, left = append(some, next), left-1; len(some) < opSpans && left > 0 {
 			continue
 		}
-		if w.piece, some = op(some).Append(w.piece), some[:0]; !w.full() {
+		w.piece, some = op(some).Append(w.piece), some[:0]
+		if !w.full() {
 			return
 		}
 	}

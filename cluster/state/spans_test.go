@@ -25,7 +25,8 @@ func TestSpanSet(t *testing.T) {
 	for next := log.Offset(0); next < end; {
 		i, s := rng.IntN(len(open)), span{from: next, to: next + 1 + log.Offset(rng.IntN(3))}
 		s.marked, next = rng.IntN(3) == 0 && (i > 0 || rng.IntN(30) == 0), s.to
-		if open[i] = append(open[i], s); !s.marked {
+		open[i] = append(open[i], s)
+		if !s.marked {
 			continue
 		}
 		if rng.IntN(4) > 0 {
@@ -36,7 +37,8 @@ func TestSpanSet(t *testing.T) {
 				}
 			}
 		}
-		if open[i] = nil; rng.IntN(30) == 0 {
+		open[i] = nil
+		if rng.IntN(30) == 0 {
 			now.first += log.Offset(rng.Int64N(int64(next-now.first))) / 2
 			now.set = now.set.trimmed(now.first)
 		}
@@ -109,7 +111,8 @@ func TestManyAborts(t *testing.T) {
 		t.Errorf("the copy has %d ranges, or another image", other.TxnRanges())
 	}
 	Trim{id, 5000 * aborts}.Apply(s)
-	if (Drop{id.Topic}).Apply(other); s.TxnRanges() != 0 || other.TxnRanges() != 0 {
+	(Drop{id.Topic}).Apply(other)
+	if s.TxnRanges() != 0 || other.TxnRanges() != 0 {
 		t.Errorf("%d ranges are left after a trim, and %d after a drop", s.TxnRanges(), other.TxnRanges())
 	}
 }

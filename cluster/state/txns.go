@@ -146,7 +146,8 @@ func (s *State) dropPending(p *Partition, gone func(*PendingCommit) bool) {
 		}
 	}
 	clear(p.txns.pending[len(kept):])
-	if p.txns.pending = kept; len(kept) == 0 {
+	p.txns.pending = kept
+	if len(kept) == 0 {
 		p.txns.pending, p.txns.groups = nil, nil
 	}
 }

@@ -79,7 +79,8 @@ func TestTransactionTakesFourRoundTrips(t *testing.T) {
 	r.produce(p, 1, "b")
 	r.end(p, true, "")
 	r.shows("a b", 0)
-	if r.after(100); r.trips != 4 {
+	r.after(100)
+	if r.trips != 4 {
 		t.Errorf("%d round trips besides the append", r.trips)
 	}
 }

@@ -64,7 +64,8 @@ func (c *Coordinator) dueTimers(ctx context.Context) (due []timer, first error) 
 			continue
 		}
 		docs, err := c.shards.Docs(shard, timerPrefix)
-		if first = cmp.Or(first, err); len(docs) == 0 {
+		first = cmp.Or(first, err)
+		if len(docs) == 0 {
 			continue
 		}
 		restore, err := c.shards.DocContext(ctx, shard, bus.RestoredKey)

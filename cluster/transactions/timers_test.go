@@ -69,7 +69,8 @@ func TestIdleIDsCostNoWorkAndAreForgotten(t *testing.T) {
 	r.end(idle, true, "")
 	r.after(completionDelayMs)
 	r.docsRead, r.trips = 0, 0
-	if r.after(idleLife.Milliseconds() - 1); r.docsRead+r.trips+len(r.delivered) > 0 {
+	r.after(idleLife.Milliseconds() - 1)
+	if r.docsRead+r.trips+len(r.delivered) > 0 {
 		t.Errorf("%d documents read, %d round trips, %d IDs in memory", r.docsRead, r.trips, len(r.delivered))
 	}
 	r.end(idle, true, "")
@@ -102,7 +103,8 @@ func TestShardThatIsDownDelaysOnlyItsTransactions(t *testing.T) {
 		go r.other().Run(t.Context(), func(err error) { reports <- err })
 		<-reports
 		synctest.Wait()
-		if r.shows("a", 51); time.Since(began) > timersEvery {
+		r.shows("a", 51)
+		if time.Since(began) > timersEvery {
 			t.Errorf("the other transaction has waited for %v", time.Since(began))
 		}
 		r.pass(completionDelayMs)

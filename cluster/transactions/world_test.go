@@ -203,7 +203,8 @@ func (n *node) CountDocs(_ context.Context, shard uint64, prefix string) (int, e
 func (n *node) Transact(_ context.Context, t bus.Txn) (result bus.TxnResult, err error) {
 	err = n.do(func() error {
 		applied, err := n.apply(t)
-		if n.copy, n.trips = n.docs, n.trips+1; err == nil {
+		n.copy, n.trips = n.docs, n.trips+1
+		if err == nil {
 			result = applied
 		}
 		return err

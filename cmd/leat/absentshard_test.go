@@ -119,7 +119,8 @@ func masked(text []byte, volatile *regexp.Regexp) string {
 			}
 		case map[string]any:
 			for name, member := range value {
-				if mask(member); member != nil && volatile.MatchString(name) {
+				mask(member)
+				if member != nil && volatile.MatchString(name) {
 					value[name] = "*"
 				}
 			}

@@ -148,7 +148,8 @@ func (k *kafkaTrial) groups() {
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	}
 	joined := k.tryAny(join).(*kmsg.JoinGroupResponse)
-	if join.MemberID = joined.MemberID; joined.ErrorCode != 0 { // the first answer only has the ID
+	join.MemberID = joined.MemberID
+	if joined.ErrorCode != 0 { // the first answer only has the ID
 		joined = k.try(join).(*kmsg.JoinGroupResponse)
 	}
 	member, generation := joined.MemberID, joined.Generation

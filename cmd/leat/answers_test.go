@@ -193,7 +193,8 @@ func TestViewsExplainThemselves(t *testing.T) {
 			t.Fatal(err)
 		}
 		reset, err := changes.Next()
-		if changes.Close(); err != nil || (reset.Warnings == nil) != (f.warning == "") {
+		changes.Close()
+		if err != nil || (reset.Warnings == nil) != (f.warning == "") {
 			t.Errorf("%s, followed: %+v, %v", f.filter, reset, err)
 		}
 	}

@@ -278,7 +278,8 @@ func (l *benchLoad) consume(c *client.Client, partition client.Partition) exchan
 			return 0, 0, err
 		}
 		records, end := pageEnd(body)
-		if next = end; records == 0 || end >= partition.Next {
+		next = end
+		if records == 0 || end >= partition.Next {
 			next = partition.First
 		}
 		return records, int64(len(body)), nil

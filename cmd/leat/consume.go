@@ -219,7 +219,8 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 	for _, partition := range partitions {
 		next := client.Fetch{Topic: p.topic, Group: p.group, Partition: partition, Offset: p.start(), From: p.from}
 		for p.limit == 0 || left > 0 {
-			if next.Limit = consumePage; p.limit > 0 {
+			next.Limit = consumePage
+			if p.limit > 0 {
 				next.Limit = int(min(left, consumePage))
 			}
 			page, err := p.client.Fetch(ctx, next)
@@ -323,7 +324,8 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 			return err
 		}
 		joined = true
-		if p.noteNewHolds(batch.HeldBy); len(batch.Records) == 0 {
+		p.noteNewHolds(batch.HeldBy)
+		if len(batch.Records) == 0 {
 			wait = memberWait
 		}
 		if batch.PastEnd > 0 && !warned {

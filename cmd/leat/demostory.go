@@ -61,7 +61,8 @@ func (p *printer) printf(format string, args ...any) {
 }
 
 func (p *printer) table(g *output.Table) {
-	if g.Indent = "  "; p.err == nil {
+	g.Indent = "  "
+	if p.err == nil {
 		p.err = g.Write(p.w)
 	}
 }

@@ -115,7 +115,8 @@ func described(flags *pflag.FlagSet, brief bool) string {
 		default:
 			name += "=" + value
 		}
-		if variable := "LEAT_" + strings.ToUpper(configKey(f.Name)); brief {
+		variable := "LEAT_" + strings.ToUpper(configKey(f.Name))
+		if brief {
 			usage = strings.Replace(strings.TrimSuffix(usage, " ["+variable+"]"), "["+variable+", ", "[", 1)
 		}
 		fmt.Fprintf(table, "  %s\t%s\n", name, usage)

@@ -334,7 +334,8 @@ func resultRows(t *testing.T, c *caller, query string, atLeast int) []string {
 		if err != nil {
 			return err
 		}
-		if rows = rows[:0]; len(page.Rows) < atLeast {
+		rows = rows[:0]
+		if len(page.Rows) < atLeast {
 			return fmt.Errorf("%d of %d", len(page.Rows), atLeast)
 		}
 		for _, row := range page.Rows {

@@ -37,7 +37,8 @@ shows its members, its lag in records, and the number of partitions in which it 
 			for _, group := range groups {
 				committed, lag := 0, int64(0)
 				for _, p := range group.Partitions {
-					if lag += p.Lag; p.Committed != nil {
+					lag += p.Lag
+					if p.Committed != nil {
 						committed++
 					}
 				}

@@ -105,7 +105,8 @@ func (s *session) findFiles(name string) (files []recordfile.File, err error) {
 	var skipped, links []string
 	anyExtension := pattern && !strings.HasSuffix(address, "*") && !strings.HasSuffix(address, "/")
 	for _, e := range all {
-		switch file := store.Address(e.Name); {
+		file := store.Address(e.Name)
+		switch {
 		case recordfile.IsHidden(e.Name):
 		case e.Unfollowed:
 			links = append(links, file)

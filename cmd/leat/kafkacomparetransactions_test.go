@@ -170,7 +170,8 @@ func compareTransactionTimeout(c *conversation) {
 	// On a slow machine the transaction can time out before it has its record.
 	for p.timeout = time.Second; ; p.timeout *= 2 {
 		p = p.as(-1, -1).started()
-		if p.must(p.addPartitions(topic, 0)); p.appendBatch(topic, 0, batchOf("a")) == "NONE" {
+		p.must(p.addPartitions(topic, 0))
+		if p.appendBatch(topic, 0, batchOf("a")) == "NONE" {
 			break
 		}
 	}

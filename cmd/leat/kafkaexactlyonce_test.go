@@ -226,7 +226,8 @@ func (w *wordCount) reached(counts map[string]int, count int) bool {
 func (w *wordCount) await(what string, holds func() bool) {
 	w.t.Helper()
 	testenv.Succeeds(w.t, what, func() error {
-		if w.read(); holds() {
+		w.read()
+		if holds() {
 			return nil
 		}
 		return fmt.Errorf("of %d records of each word, %v are written and %v committed; the program prints\n%s",

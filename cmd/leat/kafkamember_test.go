@@ -178,7 +178,8 @@ func (m *wireMember) answer() string {
 		m.t.Fatal(err)
 	}
 	a := response.(*kmsg.JoinGroupResponse)
-	if m.joined = a; a.ErrorCode == 0 || a.ErrorCode == kerr.MemberIDRequired.Code {
+	m.joined = a
+	if a.ErrorCode == 0 || a.ErrorCode == kerr.MemberIDRequired.Code {
 		m.request.MemberID, m.generation = a.MemberID, a.Generation
 	}
 	if a.ErrorCode != 0 {
@@ -194,7 +195,8 @@ func (m *wireMember) join() string { return m.ask().answer() }
 func (m *wireMember) enter() *wireMember {
 	m.t.Helper()
 	if m.request.MemberID == "" && m.request.InstanceID == nil {
-		if got := m.join(); m.request.MemberID == "" {
+		got := m.join()
+		if m.request.MemberID == "" {
 			m.t.Fatalf("the member gets no ID: %s", got)
 		}
 	}

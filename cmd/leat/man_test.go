@@ -28,7 +28,8 @@ func TestManualPages(t *testing.T) {
 		page := plain.Replace(string(text))
 		wanted := []string{"\n" + name + " - " + c.Short + "\n", c.UseLine(), c.Long, strings.TrimRight(c.Example, "\n")}
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if _, usage := pflag.UnquoteUsage(f); !f.Hidden {
+			_, usage := pflag.UnquoteUsage(f)
+			if !f.Hidden {
 				wanted = append(wanted, "--"+f.Name, usage)
 			}
 		})

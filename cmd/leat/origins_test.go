@@ -51,23 +51,15 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 		if len(f.Annotations[envAnnotation]) == 0 || tested[f.Name] {
 			return
 		}
-		if tested[f.Name] = runs; !runs {
+		tested[f.Name] = runs
+		if !runs {
 			return
 		}
 		value := cmp.Or(wrong[f.Name], wrong[f.Value.Type()])
 		args = append(append(path, args...), needs[f.Name]...)
-		places := map[string]map[string]string{}
-		for _, variable := range f.Annotations[envAnnotation] {
-			if !strings.HasPrefix(variable, haPrefix) || f.Name == "nodes" {
-				places[variable] = map[string]string{variable: value}
-			}
-		}
-		if f.Name != configFlag {
-			file := write(t, "leat.yaml", fmt.Sprintf("%s: %q\n", configKey(f.Name), value))
-			places["leat.yaml:1"] = map[string]string{"LEAT_CONFIG": file}
-		}
-		for place, env := range places {
-			if env["HOME"] = t.TempDir(); strings.HasPrefix(place, haPrefix) {
+		for place, env := range placesOfSetting(t, f, value) {
+			env["HOME"] = t.TempDir()
+			if strings.HasPrefix(place, haPrefix) {
 				env[server.HAEnabled] = "1"
 			}
 			if f.Name != "port" {
@@ -86,6 +78,22 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 			t.Errorf("no command in this test has --%s", name)
 		}
 	}
+}
+
+// placesOfSetting returns an environment for each way to set a flag without the command line, by the name of that place.
+func placesOfSetting(t *testing.T, f *pflag.Flag, value string) map[string]map[string]string {
+	t.Helper()
+	places := map[string]map[string]string{}
+	for _, variable := range f.Annotations[envAnnotation] {
+		if !strings.HasPrefix(variable, haPrefix) || f.Name == "nodes" {
+			places[variable] = map[string]string{variable: value}
+		}
+	}
+	if f.Name != configFlag {
+		file := write(t, "leat.yaml", fmt.Sprintf("%s: %q\n", configKey(f.Name), value))
+		places["leat.yaml:1"] = map[string]string{"LEAT_CONFIG": file}
+	}
+	return places
 }
 
 func TestMessagesNameTheOriginOfTokens(t *testing.T) {

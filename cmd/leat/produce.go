@@ -312,7 +312,8 @@ func (u *upload) open(ctx context.Context, in input, hints recordfile.Hints) (*r
 	if u.envelope { // the lines are not rows
 		in.path = ""
 	}
-	if o.Path = in.path; in.several == nil {
+	o.Path = in.path
+	if in.several == nil {
 		return recordfile.Open(&countingReader{ctx: ctx, r: in.file, n: &u.read}, o)
 	}
 	files := slices.Clone(in.several)
@@ -367,7 +368,8 @@ func (u *upload) send(ctx context.Context, in input) error {
 		}
 		if err := u.sendBatch(sending, name, lines, binary); err != nil {
 			u.unanswered = true
-			if err = fmt.Errorf("lines from %d on: %w", lines.Line, adviseOnKeys(err)); lines.File != "" {
+			err = fmt.Errorf("lines from %d on: %w", lines.Line, adviseOnKeys(err))
+			if lines.File != "" {
 				err = fmt.Errorf("%s: %w", lines.File, err)
 			}
 			return err

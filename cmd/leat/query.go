@@ -133,7 +133,8 @@ func drawQueries(w, warnings io.Writer, list []client.Query) error {
 		if noted {
 			row = append(row, noteOf(q))
 		}
-		if g.Add(row...); noteOf(q) == "" {
+		g.Add(row...)
+		if noteOf(q) == "" {
 			continue
 		}
 		for v := q; v != nil; v = v.Rebuild {
@@ -278,7 +279,8 @@ func sourceNames(q *client.Query) []string {
 	_ = json.Unmarshal(q.JSON(), &status) // q has been decoded from it
 	names := make([]string, len(q.Partitions))
 	for i, p := range q.Partitions {
-		if names[i] = p.Topic; i < len(status.Partitions) && status.Partitions[i].Query != "" {
+		names[i] = p.Topic
+		if i < len(status.Partitions) && status.Partitions[i].Query != "" {
 			names[i] = "query " + status.Partitions[i].Query
 		} else if p.Source != "" {
 			names[i] += " (source " + p.Source + ")"

@@ -72,7 +72,8 @@ func (s *session) writeRows(ctx context.Context, name, query string, row *codecs
 	if err := file.end(ctx); err != nil {
 		return nil, err
 	}
-	if s.warn(file.warnings()...); ended != nil {
+	s.warn(file.warnings()...)
+	if ended != nil {
 		return nil, file.interrupted()
 	}
 	return file, nil
@@ -100,7 +101,8 @@ func (r *rowRange) each(s *session, read func(offset int64, limit int) (client.R
 				return err
 			}
 		}
-		if r.offset = page.Next; len(page.Rows) < most {
+		r.offset = page.Next
+		if len(page.Rows) < most {
 			break
 		}
 	}

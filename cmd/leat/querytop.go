@@ -104,7 +104,8 @@ func (t *top) live(ctx context.Context, every time.Duration) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if trouble = ""; err != nil {
+		trouble = ""
+		if err != nil {
 			trouble = fmt.Sprintf("%s: %v\n\n", time.Now().Format(time.TimeOnly), err)
 			continue
 		}

@@ -166,7 +166,8 @@ type lineSplitter struct {
 func (l *lineSplitter) Write(text []byte) (int, error) {
 	for part := range bytes.Lines(text) {
 		part, complete := bytes.CutSuffix(part, []byte{'\n'})
-		if l.line = append(l.line, part...); complete {
+		l.line = append(l.line, part...)
+		if complete {
 			if err := l.put(l.line); err != nil {
 				return 0, err
 			}
@@ -235,7 +236,8 @@ func (f *viewFlags) printChanges(ctx context.Context, s *session, queries client
 	printer := &rowPrinter{w: s.out}
 	for {
 		change, err := changes.Next()
-		if s.warn(change.Warnings...); change.Offset != "" {
+		s.warn(change.Warnings...)
+		if change.Offset != "" {
 			if stale != nil && change.Stale == nil {
 				fmt.Fprintln(s.err, "leat: the result is fresh again")
 			} else if stale == nil || stale.Reason != change.Stale.Reason {

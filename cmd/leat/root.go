@@ -156,7 +156,8 @@ func checkArguments(c *cobra.Command, args []string) error {
 	}
 	least, most := 0, 0
 	for _, name := range argumentsOf(c) {
-		if most++; !strings.HasPrefix(name, "[") {
+		most++
+		if !strings.HasPrefix(name, "[") {
 			least++
 		}
 		if strings.HasSuffix(strings.TrimSuffix(name, "]"), "...") {

@@ -83,7 +83,8 @@ func (f *rowFile) keepsPart(err error) bool {
 		if _, err := os.Lstat(f.name); err != nil {
 			return true
 		}
-		if f.name = stem + extension; n > 1 {
+		f.name = stem + extension
+		if n > 1 {
 			f.name = stem + strconv.Itoa(n) + extension
 		}
 	}

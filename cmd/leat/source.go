@@ -135,7 +135,8 @@ func drawSource(w io.Writer, source *client.Source) error {
 		if state == "copying" && t.Estimated > 0 {
 			state += fmt.Sprintf(" (%d%%)", min(99, 100*t.Copied/t.Estimated))
 		}
-		if g.Add(t.Name, t.Topic, state, t.Copied, t.Records); t.Reason != "" && t.State != "stopped" {
+		g.Add(t.Name, t.Topic, state, t.Copied, t.Records)
+		if t.Reason != "" && t.State != "stopped" {
 			reasons = append(reasons, t.Name+": "+t.Reason+"\n") // a stopped table has a warning
 		}
 	}

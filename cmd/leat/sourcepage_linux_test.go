@@ -31,7 +31,8 @@ func TestSourcePage(t *testing.T) {
 		t.Helper()
 		testenv.Succeeds(t, command, func() error {
 			got := w.sh(t, command)
-			if printed.WriteString(got); !regexp.MustCompile(pattern).MatchString(got) {
+			printed.WriteString(got)
+			if !regexp.MustCompile(pattern).MatchString(got) {
 				return fmt.Errorf("it prints\n%s\nwant %s", got, pattern)
 			}
 			return nil

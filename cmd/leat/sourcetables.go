@@ -89,7 +89,8 @@ func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable)
 		if i < 0 {
 			return nil, errNoTable(spec.Name, name)
 		}
-		if t := tables[i].status; len(spec.Schemas) > 0 { // otherwise its schema would bring it back
+		t := tables[i].status
+		if len(spec.Schemas) > 0 { // otherwise its schema would bring it back
 			spec.Except = appendNew(spec.Except, t.Name, t.RenamedTo)
 		}
 		tables = slices.Delete(tables, i, i+1)

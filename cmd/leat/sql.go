@@ -79,7 +79,8 @@ func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error 
 		return err
 	}
 	pieces := slices.Collect(sqltext.Split(script))
-	if r.client = c; len(pieces) == 0 {
+	r.client = c
+	if len(pieces) == 0 {
 		return usage("there is no statement to run")
 	}
 	for i, piece := range pieces {
@@ -138,7 +139,8 @@ func (r *sqlRun) statement(piece sqltext.Piece) (s client.Statement, err error) 
 	}
 	if piece.LacksData {
 		in := &io.LimitedReader{R: r.in, N: maxCopyBytes + 1}
-		if s.Data, err = r.readInput(in); in.N == 0 {
+		s.Data, err = r.readInput(in)
+		if in.N == 0 {
 			err = usage(`COPY takes up to %d MiB of rows; "leat produce TABLE -f FILE" sends a file of any size`, maxCopyBytes>>20)
 		}
 	}
@@ -148,7 +150,8 @@ func (r *sqlRun) statement(piece sqltext.Piece) (s client.Statement, err error) 
 func (r *sqlRun) print(ctx context.Context, s client.Statement) error {
 	result, err := r.client.Execute(ctx, s)
 	return r.answer(result.JSON(), err, func(w io.Writer) error {
-		if r.warn(result.Notices...); result.Command != "" {
+		r.warn(result.Notices...)
+		if result.Command != "" {
 			return line("%s", result.Command)(w)
 		}
 		table := output.RowTable(result.Rows)
@@ -172,7 +175,8 @@ func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
 		to = r.text()
 	}
 	_, err = result.WriteTo(&wholeLines{to: to})
-	if r.warn(result.Notices...); result.Command != "" {
+	r.warn(result.Notices...)
+	if result.Command != "" {
 		fmt.Fprintln(r.err, result.Command)
 	}
 	return err
@@ -217,7 +221,8 @@ func (r *sqlRun) writeFile(ctx context.Context, s client.Statement) error {
 		_, err := result.WriteTo(&lineSplitter{put: put})
 		return err
 	})
-	if r.warn(result.Notices...); err != nil {
+	r.warn(result.Notices...)
+	if err != nil {
 		return err
 	}
 	return r.show(map[string]any{"ok": true, "file": name, "rows": file.written},
@@ -232,7 +237,8 @@ func (r *sqlRun) marked(err error, script string, piece sqltext.Piece, several b
 	}
 	f := classify(err)
 	f.text = fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.SQLState)
-	if characters := []rune(piece.Text); e.Position > 0 || several {
+	characters := []rune(piece.Text)
+	if e.Position > 0 || several {
 		before := string(characters[:min(max(e.Position-1, 0), len(characters))])
 		f.text += "\n" + markPosition(script, piece.Offset+len(before))
 	}

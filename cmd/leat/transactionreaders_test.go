@@ -263,7 +263,8 @@ func (s *readScene) awaitStable() (end int64) {
 	testenv.Succeeds(s, "the transactions end", func() error {
 		topic, err := s.http.Topic(s.Context(), "t")
 		s.check(nil, err)
-		if end = topic.Partitions[0].Next; topic.Partitions[0].HeldBy != nil {
+		end = topic.Partitions[0].Next
+		if topic.Partitions[0].HeldBy != nil {
 			return fmt.Errorf("%v", topic.Partitions[0].HeldBy)
 		}
 		return nil

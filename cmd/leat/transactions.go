@@ -41,7 +41,8 @@ partitions.`,
 				g.Add(t.ID, t.State, age.Round(time.Second), timeout, t.Withheld,
 					cmp.Or(strings.Join(slices.Compact(topics), ", "), "-"))
 			}
-			if s.warn(list.Warnings...); list.Truncated {
+			s.warn(list.Warnings...)
+			if list.Truncated {
 				s.warn(fmt.Sprintf("only the %d oldest transactions are listed", len(list.Transactions)))
 			}
 			return s.answer(list.JSON(), err, g.Write)

@@ -98,7 +98,8 @@ func handWritten(b []byte, ts []int64, user []string, amount []float64, row int)
 	}
 	for {
 		count, next := varint(i)
-		if i = next; count == 0 {
+		i = next
+		if count == 0 {
 			return
 		}
 		if count < 0 { // the block says how long it is

@@ -64,8 +64,10 @@ func (c *comparison) readable(w, r *node) bool {
 	for _, inside := range pairs(w, r) {
 		one := inside.any // one readable pair is enough
 		for _, p := range inside.pairs {
-			if ok := c.readable(p.w, p.r); inside.any {
-				if one = ok; ok {
+			ok := c.readable(p.w, p.r)
+			if inside.any {
+				one = ok
+				if ok {
 					break
 				}
 			} else if !ok {

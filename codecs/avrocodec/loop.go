@@ -74,7 +74,8 @@ func (m *machine) loop(st *step, b []byte, i, depth int) int {
 		if count == 0 {
 			return m.closeBlock(from, end)
 		}
-		switch i = from; {
+		i = from
+		switch {
 		case x.isMap:
 			i = m.entries(x, b, i, depth, count)
 		case x.fixed >= 0 && len(x.elements) == 0:

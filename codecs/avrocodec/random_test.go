@@ -78,7 +78,8 @@ func (m *schemaMaker) any(depth int) string {
 	case 17:
 		return m.record(depth)
 	case 18:
-		if b := strconv.Quote(kindNames[1+m.r.IntN(7)]); m.r.IntN(2) == 0 {
+		b := strconv.Quote(kindNames[1+m.r.IntN(7)])
+		if m.r.IntN(2) == 0 {
 			return `["null",` + b + `]`
 		} else {
 			return `[` + b + `,"null"]`

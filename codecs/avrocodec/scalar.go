@@ -89,7 +89,8 @@ func (m *machine) bytes(p *plan, b []byte, i int, wanted bool) (v codecs.Value, 
 	case p.wire != wireString && p.as != toText:
 		return codecs.BytesValue(view(b[from:end])), end
 	case utf8text.Valid(b, from, end):
-		if v = codecs.StringValue(view(b[from:end])); p.as == toBytes {
+		v = codecs.StringValue(view(b[from:end]))
+		if p.as == toBytes {
 			v.Kind = codecs.Bytes
 		}
 		return v, end

@@ -53,7 +53,8 @@ func (m *machine) text(p *plan, b []byte, i, depth int) int {
 }
 
 func (m *machine) recordText(p *plan, b []byte, i, depth int) int {
-	if m.deepest = max(m.deepest, depth); depth+p.filled > maxDepth {
+	m.deepest = max(m.deepest, depth)
+	if depth+p.filled > maxDepth {
 		return m.tooDeep(i)
 	}
 	if p.recursive && !m.spend(i, p.idle) {
@@ -90,7 +91,8 @@ func (m *machine) recordText(p *plan, b []byte, i, depth int) int {
 }
 
 func (m *machine) loopText(p *plan, b []byte, i, depth int) int {
-	if m.deepest = max(m.deepest, depth); depth > maxDepth {
+	m.deepest = max(m.deepest, depth)
+	if depth > maxDepth {
 		return m.tooDeep(i)
 	}
 	isMap := p.wire == wireMap

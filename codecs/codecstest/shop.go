@@ -90,7 +90,8 @@ func ShopJob(records [][]byte, read func(*ShopEvent, []byte)) (answer ShopAnswer
 				}
 				delete(windows, begin)
 			}
-			if start, current = w, windows[w]; current == nil {
+			start, current = w, windows[w]
+			if current == nil {
 				current = map[string]*sum{}
 				windows[w] = current
 			}

@@ -21,7 +21,8 @@ func TestKeptResult(t *testing.T) {
 			t.Fatalf("%d bytes: the buffer was not returned", size)
 		}
 		second.Grow(make([]byte, most), most)
-		if second.Release(); !bytes.Equal(kept, want) {
+		second.Release()
+		if !bytes.Equal(kept, want) {
 			t.Errorf("%d bytes were overwritten", size)
 		}
 	}

@@ -62,7 +62,8 @@ func (c *converter) tableIn(text string) *table {
 	if text == c.text {
 		return c.last
 	}
-	if c.text, c.last = strings.Clone(text), c.byText[text]; c.last == nil {
+	c.text, c.last = strings.Clone(text), c.byText[text]
+	if c.last == nil {
 		if len(c.byText) == maxTables {
 			clear(c.byText)
 		}

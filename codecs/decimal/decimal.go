@@ -205,7 +205,8 @@ func (n Number) quo(m Number, most int) Number {
 	places := scale + moreDigits
 	for {
 		digits := new(big.Int).Mul(x, powerOfTen(places+1)) // one more, for rounding
-		if digits.Quo(digits, y); x.Sign() == 0 || places >= most || digits.CmpAbs(powerOfTen(moreDigits)) >= 0 {
+		digits.Quo(digits, y)
+		if x.Sign() == 0 || places >= most || digits.CmpAbs(powerOfTen(moreDigits)) >= 0 {
 			return Number{digits, places + 1}.Round(places).trim(scale)
 		}
 		has := 0

@@ -72,7 +72,8 @@ func (s Small) String() string {
 		text = append(text, '-')
 	}
 	whole := max(len(digits)-s.Scale, 0)
-	if text = append(text, digits[:whole]...); whole == 0 {
+	text = append(text, digits[:whole]...)
+	if whole == 0 {
 		text = append(text, '0')
 	}
 	if s.Scale > 0 {

@@ -15,7 +15,8 @@ func TestSmallAgreesWithNumber(t *testing.T) {
 			want := []Number{m.Add(n), m.Sub(n), m.Mul(n)}
 			for i, compute := range []func(Small) (Small, bool){x.Add, x.Sub, x.Mul} {
 				if z, ok := compute(y); ok && smallX && smallY {
-					if computed++; z.String() != want[i].String() {
+					computed++
+					if z.String() != want[i].String() {
 						t.Errorf("%s %c %s: got %s, want %s", a, "+-*"[i], b, z, want[i])
 					}
 				}

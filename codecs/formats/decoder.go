@@ -234,7 +234,8 @@ func (d *decoder) deal(values [][]byte) {
 		}
 		w, value := d.writerOf(v)
 		d.give(w, row, value)
-		if before = id; framed && d.byID[id] == w && w.foreign == nil {
+		before = id
+		if framed && d.byID[id] == w && w.foreign == nil {
 			last = w
 		} else {
 			last = nil

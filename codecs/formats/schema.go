@@ -72,7 +72,8 @@ func typeAt(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
 		return t, err
 	}
 	for _, other := range path.Joined(row.Leads) {
-		if more, _ := row.At(other); err != nil { // the row has each alternative
+		more, _ := row.At(other)
+		if err != nil { // the row has each alternative
 			t, err = more, nil
 		} else {
 			t = t.WithExtra(more.Cells())

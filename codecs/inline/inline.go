@@ -54,7 +54,8 @@ func (Formats) Inline(ctx context.Context, f codecs.InlineFormat, paths []codecs
 		if err != nil {
 			return nil, fault.New(fault.Invalid, codecs.CodeNoMessage, "%w", err)
 		}
-		if row = m.Type(); !f.JSON {
+		row = m.Type()
+		if !f.JSON {
 			return codecs.DecodeJoined(paths, row.Leads, func(all []codecs.Path) codecs.Decoder {
 				return protocodec.NewDecoder(m, all)
 			}), nil

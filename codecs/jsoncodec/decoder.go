@@ -191,7 +191,8 @@ func (d *Decoder) member(b []byte, i int, n *node, at int, from ending, depth in
 	} else if child, i, at = d.name(b, i, n, at); i < 0 {
 		return -1, 0
 	}
-	if i = jsontext.SkipSpace(b, i); child != nil { // there may be more white space than in the remembered text
+	i = jsontext.SkipSpace(b, i)
+	if child != nil { // there may be more white space than in the remembered text
 		return d.value(b, i, child, depth), at
 	}
 	return jsontext.Skip(b, i, depth, &d.fault), at

@@ -45,7 +45,8 @@ func (n *node) joins(name []byte, steps int, into []joint) []joint {
 func (n *node) share() {
 	for _, e := range n.members {
 		if n.joins([]byte(e.name), 1, nil) != nil {
-			if e.node.shared = true; e.node.below == nil {
+			e.node.shared = true
+			if e.node.below == nil {
 				e.node.below = []int{}
 			}
 		}
@@ -68,7 +69,8 @@ func (d *Decoder) again(b []byte, i int, n *node, depth int) {
 			ends = append(ends, joint{node: child, steps: 1})
 		}
 		for _, j := range ends {
-			if j.at = value; j.node.visit == visit { // an earlier member of the same name
+			j.at = value
+			if j.node.visit == visit { // an earlier member of the same name
 				found[j.node.place] = j
 				continue
 			}

@@ -82,7 +82,8 @@ func (d *Decoder) known(b []byte, i int, n *node, at int) (next, place int, end 
 func (d *Decoder) keep(b []byte, members []member) {
 	for k := range members {
 		m := &members[k]
-		switch column := &d.cols[m.column]; {
+		column := &d.cols[m.column]
+		switch {
 		case m.scale < 0:
 			column.Set(d.row, codecs.Value{Kind: codecs.String, Str: unsafe.String(&b[m.start], m.end-m.start)})
 		case m.isPlainInt() && !d.marked:

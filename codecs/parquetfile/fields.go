@@ -52,7 +52,8 @@ func (t *fieldTree) read(parent *field, depth int) (*field, error) {
 	f := &field{name: e.Name, opening: string(codecs.AppendJSONString(nil, e.Name)) + ":", from: t.leaves}
 	if parent != nil {
 		f.isOptional, f.isRepeated = e.RepetitionType.V == format.Optional, e.RepetitionType.V == format.Repeated
-		if f.defined, f.repeated = parent.defined, parent.repeated; f.isOptional || f.isRepeated {
+		f.defined, f.repeated = parent.defined, parent.repeated
+		if f.isOptional || f.isRepeated {
 			f.defined++
 		}
 		if f.isRepeated {
@@ -61,7 +62,8 @@ func (t *fieldTree) read(parent *field, depth int) (*field, error) {
 	}
 	if parent != nil && e.Type.Valid && e.NumChildren.V == 0 {
 		t.leaves++
-		if f.to, f.scalarType = t.leaves, scalarTypeOf(e); f.scale < 0 || f.scale > maxFileScale {
+		f.to, f.scalarType = t.leaves, scalarTypeOf(e)
+		if f.scale < 0 || f.scale > maxFileScale {
 			return nil, fmt.Errorf("column %q has the scale %d", f.name, f.scale)
 		}
 		return f, nil
@@ -75,7 +77,8 @@ func (t *fieldTree) read(parent *field, depth int) (*field, error) {
 			f.fields = append(f.fields, inside)
 		}
 	}
-	if f.to, f.shape = t.leaves, asStruct; parent != nil {
+	f.to, f.shape = t.leaves, asStruct
+	if parent != nil {
 		f.chooseShape(e)
 	}
 	return f, nil

@@ -93,7 +93,8 @@ func (c *Column) FromFolder(text string) (value []byte, of *codecs.Type) {
 		return codecs.AppendJSONString(nil, text), as.asType()
 	case Date, Timestamp, LocalTimestamp:
 		if t, ok := parseTimestamp(text); ok && c.Type != Date && t.Nanosecond()%1000 == 0 {
-			if text = t.UTC().Format("2006-01-02T15:04:05.000000"); c.Type == Timestamp {
+			text = t.UTC().Format("2006-01-02T15:04:05.000000")
+			if c.Type == Timestamp {
 				text += "Z"
 			}
 		}

@@ -55,7 +55,8 @@ func (l *layout) add(c *Column, path []string, defined, repeated int) (*node, pa
 		n.keys = map[string]struct{}{}
 	default:
 		l.addLeaf()
-		if described = describe(c); c.Type == JSON || c.Type == Bytes {
+		described = describe(c)
+		if c.Type == JSON || c.Type == Bytes {
 			l.unordered = append(l.unordered, append([]string(nil), path...))
 		}
 	}

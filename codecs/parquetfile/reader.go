@@ -166,7 +166,8 @@ func (r *Reader) peek(leaf int) (v parquet.Value, found bool) {
 			c.buffer = make([]parquet.Value, 256)
 		}
 		n, err := c.in.ReadValues(c.buffer)
-		if c.ahead = c.buffer[:n]; err != nil && !errors.Is(err, io.EOF) {
+		c.ahead = c.buffer[:n]
+		if err != nil && !errors.Is(err, io.EOF) {
 			r.fail(err)
 		}
 	}
@@ -253,7 +254,8 @@ func (r *Reader) content(f *field) {
 // entry appends an entry of a map. A key that is not text becomes its JSON text.
 func (r *Reader) entry(f *field) {
 	from := len(r.row)
-	if r.value(f.fields[0]); r.row[from] != '"' {
+	r.value(f.fields[0])
+	if r.row[from] != '"' {
 		r.row = codecs.AppendJSONString(r.row[:from], string(r.row[from:]))
 	}
 	r.row = append(r.row, ':')

@@ -167,7 +167,8 @@ func (g *rowGroup) object(n *node, b []byte, i, repeated int) (end int) {
 			}
 			f.seen, end = number, g.value(f, b, value, repeated)
 		}
-		if likely = field + 1; g.misfit && n == g.root {
+		likely = field + 1
+		if g.misfit && n == g.root {
 			name, _ := nameAt(b, i)
 			g.left, g.misfit = append(append(g.left, ','), b[i:end]...), false
 			g.misfits.Member = codecs.Excerpt(string(name))

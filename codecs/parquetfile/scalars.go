@@ -172,7 +172,8 @@ func (r *Reader) scalar(f *field, v parquet.Value) {
 		r.row = strconv.AppendUint(r.row, n, 10)
 	case Double:
 		value := codecs.FloatValue(floatOf(v))
-		if r.row = codecs.AppendJSON(r.row, value); !value.IsFinite() {
+		r.row = codecs.AppendJSON(r.row, value)
+		if !value.IsFinite() {
 			r.nonFinite = f.name
 		}
 	case Decimal:
@@ -230,7 +231,8 @@ func (r *Reader) decimal(v parquet.Value, scale int) {
 		r.row, digits = append(r.row, '-'), digits[1:]
 	}
 	whole := max(0, len(digits)-scale)
-	if r.row = append(r.row, digits[:whole]...); whole == 0 {
+	r.row = append(r.row, digits[:whole]...)
+	if whole == 0 {
 		r.row = append(r.row, '0')
 	}
 	if scale > 0 {

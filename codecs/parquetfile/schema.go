@@ -211,7 +211,8 @@ func (s *Schema) declare(c *Column, declared *codecs.Type, around []*codecs.Type
 			c.become(JSON, false)
 		}
 	}
-	switch around = append(around, declared); c.Type {
+	around = append(around, declared)
+	switch c.Type {
 	case Struct:
 		s.declareFields(c, t, around)
 	case List:
@@ -259,7 +260,8 @@ func (c *Column) choose(t *codecs.Type) {
 func (c *Column) chooseDecimal(t *codecs.Type) {
 	known := t.Precision > 0 && t.Precision <= maxPrecision && t.Scale >= 0 && t.Scale <= t.Precision
 	c.become(Decimal, !known)
-	switch c.Precision, c.Scale = maxPrecision, minScale; {
+	c.Precision, c.Scale = maxPrecision, minScale
+	switch {
 	case known:
 		c.Precision, c.Scale = t.Precision, t.Scale
 	case t.Precision > 0:

@@ -41,7 +41,8 @@ func appendTime(dst []byte, t *scalarType, v parquet.Value) []byte {
 		at = time.Unix(0, signed(v))
 	}
 	layout := "2006-01-02T15:04:05.000000000"[:len(time.DateTime)+len(".")+fractionDigits(t.unit)]
-	if dst = at.UTC().AppendFormat(dst, layout); t.of == Timestamp {
+	dst = at.UTC().AppendFormat(dst, layout)
+	if t.of == Timestamp {
 		dst = append(dst, 'Z')
 	}
 	return dst

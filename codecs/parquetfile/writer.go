@@ -104,7 +104,8 @@ func (w *Writer) Append(row []byte) error {
 func (w *Writer) finish(left int) (err error) {
 	for ; len(w.started) > left || err != nil && len(w.started) > 0; w.started = w.started[1:] {
 		g := w.started[0]
-		if g.running.Wait(); err == nil {
+		g.running.Wait()
+		if err == nil {
 			err, w.idle = w.commit(g), append(w.idle, g)
 		}
 	}

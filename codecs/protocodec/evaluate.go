@@ -256,7 +256,8 @@ func (m *machine) scalarMessage(t *message, pieces int32) codecs.Value {
 	v := codecs.Value{}
 	if t.special == wrapper {
 		f := &t.fields[0]
-		if v = f.absent; m.heads[base].first >= 0 {
+		v = f.absent
+		if m.heads[base].first >= 0 {
 			v = m.scalarCell(f, m.occurrences[m.heads[base].first])
 		}
 	} else {

@@ -58,7 +58,8 @@ func (m *machine) run(pr *program, b []byte, i int, group uint32, depth int) int
 				i = m.fault.short(b, i, size)
 			} else {
 				var v uint64
-				if v, i = number(a.wire, b, i); a.col >= 0 {
+				v, i = number(a.wire, b, i)
+				if a.col >= 0 {
 					m.set(a.col, a.field.cell(v))
 				}
 			}

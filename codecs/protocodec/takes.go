@@ -136,7 +136,8 @@ func (f *fit) message(to *message, t *codecs.Type) *codecs.MemberError {
 	case wrapper:
 		return f.one(&to.fields[0], t.Without(codecs.Kinds(codecs.Null, codecs.Missing)))
 	case timestamp, duration:
-		if held = codecs.AnyInt; !f.every {
+		held = codecs.AnyInt
+		if !f.every {
 			held |= codecs.Kinds(codecs.Float, codecs.Decimal, codecs.String)
 		}
 	case list:

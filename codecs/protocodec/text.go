@@ -98,7 +98,8 @@ func (m *machine) mapText(t *message, h head) {
 		mark := len(m.occurrences)
 		base := m.scan(t, m.piece(m.occurrences[o].from, m.occurrences[o].to))
 		m.appendKeyText(&t.fields[key], m.heads[base+key])
-		switch v := m.heads[base+value]; {
+		v := m.heads[base+value]
+		switch {
 		case f.msg != nil:
 			m.messageText(f.msg, v.first)
 		default:

@@ -43,7 +43,8 @@ func (c *containerRecords) next() ([]byte, error) {
 		return nil, err
 	}
 	// The encodings of the extremes of int and long have these bytes, and those of few other values do.
-	if c.number++; len(c.times) > 0 && bytes.Contains(record, []byte("\xff\xff\xff")) {
+	c.number++
+	if len(c.times) > 0 && bytes.Contains(record, []byte("\xff\xff\xff")) {
 		c.noteInfinite(record)
 	}
 	return record, nil

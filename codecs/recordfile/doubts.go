@@ -28,7 +28,8 @@ func (l *layout) doubtSeparator(sample []byte, line int, h *Hints) {
 			continue
 		}
 		f := fitOf(sampleRows(sample, line, other))
-		if f.width = chosen.width; f == chosen {
+		f.width = chosen.width
+		if f == chosen {
 			l.note("the rows are split at %q, and could as well be split at %q: say which with %s or %s",
 				string(l.separator), string(other), h.separatorOption(l.separator), h.separatorOption(other))
 			return
@@ -54,7 +55,8 @@ func (l *layout) doubtOneColumn(sample []byte, line int, h *Hints) {
 	last := wide == len(rows)-1 // as a header it would have no rows
 	mixed := 2*f.even < len(rows) && (last || slices.ContainsFunc(rows[wide:],
 		func(row sampleRow) bool { return len(row.cells) == 1 }))
-	switch split := l.separator; {
+	split := l.separator
+	switch {
 	case values && (loose || f.width == 2), f.numbers == 0 && (loose || mixed):
 		l.rows, l.separator = sampleRows(sample, line, NoSeparator), NoSeparator
 		l.note("line %d is read as the name of the only column, and %q as a part of its values; "+

@@ -151,14 +151,16 @@ func (s *fileSet) read() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.line = s.current.Line(); row == nil { // an empty record of Avro
+	s.line = s.current.Line()
+	if row == nil { // an empty record of Avro
 		return []byte{}, nil
 	}
 	if !s.file.ofSink() {
 		return row, nil
 	}
 	offset, isChange := offsetOfChange(row)
-	if s.changes = s.changes || isChange; !isChange || len(s.file.folders) == 0 {
+	s.changes = s.changes || isChange
+	if !isChange || len(s.file.folders) == 0 {
 		return row, nil
 	}
 	heap.Push(&s.held, change{offset: offset, row: bytes.Clone(row), file: s.file, line: s.line})

@@ -80,14 +80,16 @@ func numberForm(cell string) (f form) {
 		return 0
 	}
 	if len(mantissa) < len(cell) {
-		if f = hasMinus; cell[0] == '+' {
+		f = hasMinus
+		if cell[0] == '+' {
 			f = hasPlus
 		}
 	}
 	if at := strings.IndexAny(mantissa, "eE"); at >= 0 {
 		exponent := mantissa[at+1:]
 		power := strings.TrimLeft(exponent, "+-")
-		if mantissa = mantissa[:at]; !isDigits(power) || len(power) > 3 || len(exponent)-len(power) > 1 {
+		mantissa = mantissa[:at]
+		if !isDigits(power) || len(power) > 3 || len(exponent)-len(power) > 1 {
 			return 0
 		}
 		if len(power) == len(exponent) && !strings.ContainsAny(mantissa, ".,") {

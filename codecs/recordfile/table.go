@@ -97,7 +97,8 @@ func newTable(in *lookahead, sample []byte, l *layout, hints Hints) (*table, err
 	header := l.rows[l.header]
 	t := &table{in: newRows(in, l.separator), hints: hints, header: header.line, padded: isPadded(header.cells)}
 	t.doubts = l.notes
-	if t.signs.said = hints.Decimal; l.separator != ';' {
+	t.signs.said = hints.Decimal
+	if l.separator != ';' {
 		t.signs.usual = '.'
 	}
 	if err := t.name(header.cells); err != nil {

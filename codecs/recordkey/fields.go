@@ -34,7 +34,8 @@ func (k Key) AppendReadings(dst []codecs.Value, paths []codecs.Path) (readings [
 	if len(paths) > 1 {
 		return dst, fits
 	}
-	if dst = append(dst, k.value); k.form != plain { // the field may be a text that looks like JSON
+	dst = append(dst, k.value)
+	if k.form != plain { // the field may be a text that looks like JSON
 		dst = append(dst, codecs.StringValue(k.text))
 	}
 	return dst, fits

@@ -98,7 +98,8 @@ func (p policy[T]) effective(s *session, subject string) (T, error) {
 func (p policy[T]) reset(ctx context.Context, r *Registry, subject string) (was T, err error) {
 	err = r.change(ctx, func(s *session) error {
 		value, err := p.needed(s, subject)
-		if was = cmp.Or(value, p.otherwise); value != "" {
+		was = cmp.Or(value, p.otherwise)
+		if value != "" {
 			s.drop(p.prefix + subject)
 		}
 		return err

@@ -93,7 +93,8 @@ func (r *Registry) change(ctx context.Context, alter func(*session) error) error
 			return err
 		}
 		err = alter(s)
-		if current := s.current(); s.failed != nil {
+		current := s.current()
+		if s.failed != nil {
 			return s.failed
 		} else if !current {
 			continue

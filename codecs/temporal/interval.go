@@ -100,7 +100,8 @@ func (v Value) PlusUnits(number string, unit Value) (sum Value, ok bool) {
 	if err != nil || n > most || n < -most {
 		return v, false
 	}
-	if sum, ok = v.plus(Value{Months: n * unit.Months, Days: n * unit.Days, Micros: n * unit.Micros}); fraction == "" {
+	sum, ok = v.plus(Value{Months: n * unit.Months, Days: n * unit.Days, Micros: n * unit.Micros})
+	if fraction == "" {
 		return sum, ok
 	}
 	f, err := strconv.ParseFloat(number[len(whole):], 64)
@@ -124,12 +125,14 @@ func appendInterval(dst []byte, x Value) []byte {
 			dst = append(strconv.AppendInt(dst, n, 10), letter)
 		}
 	}
-	if dst = append(dst, 'P'); x == (Value{}) {
+	dst = append(dst, 'P')
+	if x == (Value{}) {
 		return append(dst, "T0S"...)
 	}
 	part(x.Months/12, 'Y')
 	part(x.Months%12, 'M')
-	if part(x.Days, 'D'); x.Micros == 0 {
+	part(x.Days, 'D')
+	if x.Micros == 0 {
 		return dst
 	}
 	dst = append(dst, 'T')

@@ -120,7 +120,8 @@ func (t Type) InFile(v codecs.Value, digits int) (text codecs.Value, ok bool) {
 		return v, false
 	}
 	all, end := strings.TrimSuffix(key, "Z")+"000", len(time.DateTime)+len(".")+digits
-	if text = codecs.StringValue(all[:end]); t.Logical == codecs.LogicalTimestamp {
+	text = codecs.StringValue(all[:end])
+	if t.Logical == codecs.LogicalTimestamp {
 		text = codecs.StringValue(all[:end] + "Z")
 	}
 	return text, strings.Trim(all[end:], "0") == ""
@@ -157,7 +158,8 @@ func (t Type) rank(v codecs.Value, withText bool) codecs.Value {
 	binary.BigEndian.PutUint64(number[:], uint64(days)^1<<63)
 	binary.BigEndian.PutUint64(number[8:], uint64(micros<<20+1<<19-x.Offset)) // of equal times, the eastern one is first
 	rank := [rankBytes]byte{highMark}
-	if hex.Encode(rank[1:], number[:]); HasDate(t.Logical) && days < 0 {
+	hex.Encode(rank[1:], number[:])
+	if HasDate(t.Logical) && days < 0 {
 		rank[0] = lowMark
 	}
 	if withText {

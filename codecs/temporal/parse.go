@@ -91,7 +91,8 @@ func (p *parser) fraction() {
 }
 
 func (p *parser) negate() {
-	if p.Seconds = -p.Seconds; p.Nanos > 0 {
+	p.Seconds = -p.Seconds
+	if p.Nanos > 0 {
 		p.Seconds, p.Nanos = p.Seconds-1, 1e9-p.Nanos
 	}
 }
@@ -101,7 +102,8 @@ func (p *parser) clock() bool {
 	p.Loose = p.Loose || strings.IndexByte(p.rest, ':') < len("09")
 	p.Seconds += p.number(1, 3, 999) * 3600
 	p.expect(":")
-	if p.Seconds += p.number(2, 2, 59) * 60; p.skip(":") {
+	p.Seconds += p.number(2, 2, 59) * 60
+	if p.skip(":") {
 		p.Seconds += p.number(2, 2, 59)
 		p.fraction()
 	}
@@ -117,13 +119,15 @@ func (p *parser) duration() {
 			continue
 		}
 		p.bad = p.skip("-") != negative || p.bad
-		if p.Seconds += p.number(1, 10, math.MaxInt64) * [...]int64{3600, 60, 1}[i]; unit == "S" {
+		p.Seconds += p.number(1, 10, math.MaxInt64) * [...]int64{3600, 60, 1}[i]
+		if unit == "S" {
 			p.fraction()
 		}
 		p.expect(unit)
 		parts++
 	}
-	if p.Loose = parts < 3; negative {
+	p.Loose = parts < 3
+	if negative {
 		p.negate()
 	}
 }
@@ -149,10 +153,12 @@ func (p *parser) dateTime() {
 	}
 	date := time.Date(int(year), time.Month(month), int(day), 0, 0, 0, 0, time.UTC)
 	p.Form, p.Seconds, p.Far = Date, date.Unix(), year < 1 || year > 9999
-	if p.bad = month == 0 || int64(date.Day()) != day; p.rest == "" {
+	p.bad = month == 0 || int64(date.Day()) != day
+	if p.rest == "" {
 		return
 	}
-	if p.Form = Local; !p.skip("T") {
+	p.Form = Local
+	if !p.skip("T") {
 		p.expect(" ")
 		p.Loose = true
 	}

@@ -37,7 +37,8 @@ func (v Value) Span() (days, micros int64) {
 }
 
 func floorDiv(n, by int64) (quotient, rest int64) {
-	if quotient, rest = n/by, n%by; rest < 0 {
+	quotient, rest = n/by, n%by
+	if rest < 0 {
 		return quotient - 1, rest + by
 	}
 	return quotient, rest
@@ -104,7 +105,8 @@ func (t Type) readText(text string) (x Value, ok bool) {
 	case codecs.LogicalZonedTime:
 		if at := strings.IndexAny(text, "+-Z"); at > 0 {
 			zone := parser{rest: text[at:]}
-			if zone.zone(); zone.bad || zone.rest != "" {
+			zone.zone()
+			if zone.bad || zone.rest != "" {
 				return x, false
 			}
 			text, x.Offset = text[:at], -zone.Seconds
@@ -246,7 +248,8 @@ func appendOffset(dst []byte, seconds int64) []byte {
 // Cast returns v in the notation of the type. Like Key and Rank, it returns v itself if that is not a value of the
 // type, such as null.
 func (t Type) Cast(v codecs.Value) codecs.Value {
-	if n := len(v.Str); v.Kind == codecs.String && HasDate(t.Logical) {
+	n := len(v.Str)
+	if v.Kind == codecs.String && HasDate(t.Logical) {
 		if t.Logical == codecs.LogicalDate && n == len(time.DateOnly) ||
 			n == len(timestampLayout) && v.Str[n-1] == 'Z' && v.Str[len(time.DateOnly)] == 'T' {
 			return v

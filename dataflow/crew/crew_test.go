@@ -84,7 +84,8 @@ func TestBackgroundDoesNotHoldUpTasks(t *testing.T) {
 	ran := 0
 	_ = c.Each(2, 0, func(int) error { ran++; return nil })
 	close(release)
-	if c.Wait(); ran != 2 || pieces.Load() < 5 {
+	c.Wait()
+	if ran != 2 || pieces.Load() < 5 {
 		t.Errorf("%d tasks and %d pieces of background work", ran, pieces.Load())
 	}
 }

@@ -103,7 +103,8 @@ func Reraise(err error) error {
 // as a seek.
 func (p *Part) takeCursor() Cursor {
 	c := p.cursor
-	if p.cursor = nil; c != nil {
+	p.cursor = nil
+	if c != nil {
 		return c
 	}
 	c, err := p.disk.NewCursor()

@@ -62,7 +62,8 @@ func (p *Part) evict(n int, bytes int64) (freed int64) {
 			p.hand = 0
 		}
 		row := p.hand
-		switch p.hand++; {
+		p.hand++
+		switch {
 		case !p.rows.Has(row) || p.marks[row]&changed != 0:
 		case p.marks[row]&used != 0:
 			p.marks[row] &^= used
@@ -77,7 +78,8 @@ func (p *Part) evict(n int, bytes int64) (freed int64) {
 			p.drop(row, true)
 		}
 	}
-	if freed = before - p.memory; p.filters.bytes() > p.memory {
+	freed = before - p.memory
+	if p.filters.bytes() > p.memory {
 		freed, p.filters = freed+p.filters.bytes(), filters{}
 	}
 	return freed
@@ -140,7 +142,8 @@ func (p *Part) fill(n int) {
 	for row := range p.marks {
 		p.marks[row] &^= incomplete
 	}
-	if p.setPartial(false); p.uncounted {
+	p.setPartial(false)
+	if p.uncounted {
 		p.count()
 	}
 	p.closeCursor()

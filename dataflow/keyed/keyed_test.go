@@ -123,7 +123,8 @@ func (r *rig) snapshot() {
 func (r *rig) restart(withDisk bool) {
 	r.snapshot()
 	sizes, from := r.store.Sizes(), 0
-	if r.newStore(); withDisk {
+	r.newStore()
+	if withDisk {
 		r.store.Attach(&r.disk, sizes)
 		from = r.copied
 	}
@@ -176,7 +177,8 @@ func (r *rig) operate() {
 		r.lists.Insert(k, m, v)
 		r.want[name] = value
 	case op == 2 && !inMap:
-		if found = !r.lists.Add(k, m, v); !exists {
+		found = !r.lists.Add(k, m, v)
+		if !exists {
 			r.want[name] = value
 		}
 	case op < 4 && inMap:
@@ -234,7 +236,8 @@ func TestAgreesWithMaps(t *testing.T) {
 			for range r.random.IntN(40) {
 				r.operate()
 			}
-			if r.maintain(); r.random.IntN(25) == 0 {
+			r.maintain()
+			if r.random.IntN(25) == 0 {
 				misses += r.store.Usage().Misses
 				r.restart(r.random.IntN(2) == 0)
 			}
@@ -245,7 +248,8 @@ func TestAgreesWithMaps(t *testing.T) {
 		}
 		r.snapshot()
 		r.copyLog(len(r.log))
-		if r.store.Evict(&r.disk, 0); r.store.Usage().Memory != 0 || r.disk.Len() != len(r.want) {
+		r.store.Evict(&r.disk, 0)
+		if r.store.Usage().Memory != 0 || r.disk.Len() != len(r.want) {
 			t.Fatalf("seed %d: %+v after all was evicted, and %d of %d entries on disk", seed, r.store.Usage(),
 				r.disk.Len(), len(r.want))
 		}
@@ -300,7 +304,8 @@ func TestFilledStoreDoesNotReadTheDisk(t *testing.T) {
 	for range 1000 {
 		r.operate()
 	}
-	if r.snapshot(); r.store.Usage().Memory != r.store.Usage().Bytes || r.store.Usage().Misses > 0 {
+	r.snapshot()
+	if r.store.Usage().Memory != r.store.Usage().Bytes || r.store.Usage().Misses > 0 {
 		t.Errorf("%+v", r.store.Usage())
 	}
 }
@@ -319,7 +324,8 @@ func TestEvictSparesSmallSpacesAndUsedEntries(t *testing.T) {
 		r.store.Evict(&r.disk, r.store.Usage().Bytes*(9-round)/10)
 	}
 	r.lists.Get([]byte("other"), nil)
-	if r.values.Get([]byte("500")); r.store.Usage().Misses > 0 || r.store.Usage().Memory > r.store.Usage().Bytes/5 {
+	r.values.Get([]byte("500"))
+	if r.store.Usage().Misses > 0 || r.store.Usage().Memory > r.store.Usage().Bytes/5 {
 		t.Errorf("%+v", r.store.Usage())
 	}
 }
@@ -332,7 +338,8 @@ func TestEntryOfOneEpochIsNotWritten(t *testing.T) {
 	if u := r.store.Usage(); u != (keyed.Usage{}) {
 		t.Errorf("%+v", u)
 	}
-	if r.snapshot(); len(r.log) > 0 {
+	r.snapshot()
+	if len(r.log) > 0 {
 		t.Errorf("the log has %v", r.log)
 	}
 }

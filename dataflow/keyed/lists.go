@@ -93,7 +93,8 @@ func (p *Part) link(row uint32, name []byte) {
 	first, found := p.findFirst(hash, prefix)
 	if !found {
 		l.links[row] = link{row, row}
-		if l.first.Add(hash, row); p.partial {
+		l.first.Add(hash, row)
+		if p.partial {
 			p.marks[row] |= incomplete
 		}
 		return
@@ -114,7 +115,8 @@ func (p *Part) unlink(row uint32, name []byte, evicted bool) {
 	flags, at := p.marks[first]&(incomplete|sorted), l.links[row]
 	p.marks[row] &^= incomplete | sorted
 	if at.next == row {
-		if l.first.Remove(hash, row); flags&sorted != 0 {
+		l.first.Remove(hash, row)
+		if flags&sorted != 0 {
 			delete(l.trees, string(prefix))
 		}
 		return
@@ -132,7 +134,8 @@ func (p *Part) unlink(row uint32, name []byte, evicted bool) {
 		first = at.next
 		l.first.Replace(hash, row, first)
 	}
-	if p.marks[first] |= flags; evicted {
+	p.marks[first] |= flags
+	if evicted {
 		p.marks[first] |= incomplete
 	}
 }

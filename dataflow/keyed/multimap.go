@@ -112,7 +112,8 @@ func (p *Part) ascend(first uint32, start []byte, yield func(name, value []byte)
 	p.members = p.members[:0]
 	if p.marks[first]&sorted == 0 {
 		for row := first; len(p.members) <= fewMembers; {
-			if p.members, row = append(p.members, row), p.lists.links[row].next; row == first {
+			p.members, row = append(p.members, row), p.lists.links[row].next
+			if row == first {
 				break
 			}
 		}
@@ -144,7 +145,8 @@ func (p *Part) loadMembers(prefix []byte) (whole bool) {
 			p.add(hashOf(name), name, c.Value(), 0)
 		}
 	}
-	if p.returnCursor(c); none {
+	p.returnCursor(c)
+	if none {
 		p.noteAbsent(&p.filters.keys)
 	}
 	if first, found := p.firstOf(prefix); found && !more {

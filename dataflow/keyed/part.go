@@ -150,7 +150,8 @@ func (p *Part) load(hash uint32, name []byte) (row uint32, found bool) {
 		row = p.add(hash, name, nil, deleted)
 	}
 	p.misses++
-	if p.returnCursor(c); !found {
+	p.returnCursor(c)
+	if !found {
 		p.noteAbsent(f)
 	}
 	return row, true
@@ -222,7 +223,8 @@ func (p *Part) replace(row uint32, name, value []byte) {
 	p.memory += int64(len(value) - len(old))
 	encode(p.rows.Remake(row, textBytes(name, value)), name, value)
 	if p.marks[row]&deleted != 0 {
-		if p.marks[row] &^= deleted; p.lists != nil {
+		p.marks[row] &^= deleted
+		if p.lists != nil {
 			p.link(row, name)
 		}
 	}
@@ -276,7 +278,8 @@ func (p *Part) put(name, value []byte, isNew bool) (row uint32) {
 	var hash uint32
 	row, found := p.last, !isNew && p.isLast(name)
 	if !found {
-		if hash = hashOf(name); isNew {
+		hash = hashOf(name)
+		if isNew {
 			row, found = p.find(hash, name)
 		} else {
 			row, found = p.load(hash, name)
@@ -342,12 +345,14 @@ func (p *Part) delete(name []byte) (found bool) {
 	if p.marks[row]&changed != 0 {
 		p.changed -= int64(len(value))
 	}
-	if p.markDeleted(row, name); p.marks[row]&unlogged == 0 {
+	p.markDeleted(row, name)
+	if p.marks[row]&unlogged == 0 {
 		p.touch(row, len(name))
 		return true
 	}
 	p.changed -= int64(len(name) + recordBytes)
-	if p.marks[row] &^= changed | unlogged; !p.partial {
+	p.marks[row] &^= changed | unlogged
+	if !p.partial {
 		p.drop(row, false)
 	}
 	return true

@@ -50,7 +50,8 @@ func (st *Store) Snapshot(w Writer, all bool) { st.SnapshotTo(Alone(w), all) }
 func (st *Store) SnapshotTo(ws Writers, all bool) {
 	rows := 0
 	for p := range st.eachPart {
-		if rows += len(p.dirty); all {
+		rows += len(p.dirty)
+		if all {
 			rows += p.index.Len()
 		}
 	}
@@ -62,7 +63,8 @@ func (st *Store) SnapshotTo(ws Writers, all bool) {
 
 func (p *Part) snapshot(w Writer, all bool) {
 	p.eachChange(all, func(name, value []byte, gone bool) bool {
-		if p.seek = p.appendKey(p.seek[:0], name); gone {
+		p.seek = p.appendKey(p.seek[:0], name)
+		if gone {
 			w.Delete(p.seek)
 		} else {
 			w.Put(p.seek, value)
@@ -105,7 +107,8 @@ func (st *Store) Rewrite(ws Writers, bytes int64) (done bool, err error) {
 func (st *Store) rewritingTasks(tasks int) (n int64) {
 	for task := range tasks {
 		done := true
-		if st.partsOf(task, tasks, func(p *Part) { done = done && p.rewritten }); !done {
+		st.partsOf(task, tasks, func(p *Part) { done = done && p.rewritten })
+		if !done {
 			n++
 		}
 	}

@@ -50,7 +50,8 @@ func (s *Space) Part(owner int) *Part {
 	}
 	if s.parts[owner] == nil {
 		p := &Part{space: s, from: firstGroup(owner, len(s.parts)), to: firstGroup(owner+1, len(s.parts))}
-		if s.parts[owner] = p; s.multi {
+		s.parts[owner] = p
+		if s.multi {
 			p.lists = &lists{}
 		}
 		if len(s.parts) == 1 {

@@ -13,7 +13,8 @@ type Store struct {
 // Add adds the spaces of an operator. Their order is part of the stored format.
 func (st *Store) Add(node byte, spaces ...*Space) {
 	for i, s := range spaces {
-		if s.id = (ID{node, byte(i)}); s.multi {
+		s.id = ID{node, byte(i)}
+		if s.multi {
 			s.id.Space |= multimapBit
 		}
 		st.spaces = append(st.spaces, s)
@@ -40,7 +41,8 @@ func (st *Store) Usage() (u Usage) {
 			size, partial = size.plus(p.size), partial || p.partial
 		}
 		u.Bytes, u.Encoded = u.Bytes+size.Encoded+size.Entries*s.overhead(), u.Encoded+size.Encoded
-		if u.Partial = u.Partial || partial; partial && !s.multi && size.Entries > 0 {
+		u.Partial = u.Partial || partial
+		if partial && !s.multi && size.Entries > 0 {
 			u.Widest = max(u.Widest, size.Encoded/size.Entries)
 		}
 	}
@@ -123,7 +125,8 @@ func (st *Store) Close() {
 func (st *Store) Clear() {
 	st.Close()
 	for p := range st.eachPart {
-		if p.space.unplaced = (Size{}); p.lists != nil {
+		p.space.unplaced = Size{}
+		if p.lists != nil {
 			*p.lists = lists{}
 		}
 		*p = Part{space: p.space, from: p.from, to: p.to, lists: p.lists, era: p.era + 1}

@@ -75,7 +75,8 @@ func (p *Part) walk(w *position, n *int, visit func(name, value []byte)) (done b
 		p.last, *n = w.row, *n-Weight(name, value)
 		visit(name, value)
 	}
-	if w.onDisk = true; p.partial && !p.walkDisk(w, n, visit) {
+	w.onDisk = true
+	if p.partial && !p.walkDisk(w, n, visit) {
 		return false
 	}
 	*w = position{era: p.era}
@@ -184,7 +185,8 @@ func (p *Part) forgetChanges() {
 	if len(gone) > 0 {
 		p.dropAll(gone)
 	}
-	if p.dirty, p.changed = p.dirty[:0], 0; cap(p.dirty) > maxSpareRows {
+	p.dirty, p.changed = p.dirty[:0], 0
+	if cap(p.dirty) > maxSpareRows {
 		p.dirty = nil
 	}
 	p.shrink()

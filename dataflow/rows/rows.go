@@ -182,7 +182,8 @@ func (r *Rows) sizeAt(at place) int {
 
 // release is called when a text is no longer in use.
 func (r *Rows) release(at place) {
-	if r.blocks[at.block].live -= r.sizeAt(at); at.block != r.last {
+	r.blocks[at.block].live -= r.sizeAt(at)
+	if at.block != r.last {
 		r.tidy(at.block)
 	}
 }

@@ -45,7 +45,8 @@ func TestRows(t *testing.T) {
 				rows.Replace(number, next)
 				index.Add(hashOf(next), number)
 			}
-			if size += len(next) - len(old); next != nil {
+			size += len(next) - len(old)
+			if next != nil {
 				kept[number] = string(next)
 				views[string(next)] = rows.Get(number)
 			}
@@ -90,7 +91,8 @@ func TestRemoveAll(t *testing.T) {
 	var rows Rows
 	var first, second []uint32
 	for number := range uint32(count) {
-		if rows.Add(text(number)); stays(number) {
+		rows.Add(text(number))
+		if stays(number) {
 			second = append(second, number)
 		} else {
 			first = append(first, number)
@@ -106,7 +108,8 @@ func TestRemoveAll(t *testing.T) {
 	for _, b := range rows.blocks {
 		memory += cap(b.data)
 	}
-	if rows.RemoveAll(second); memory > 3*maxBlockBytes || rows.Len() > 0 {
+	rows.RemoveAll(second)
+	if memory > 3*maxBlockBytes || rows.Len() > 0 {
 		t.Errorf("%d bytes for %d rows, and %d numbers are left at the end", memory, len(second), rows.Len())
 	}
 }

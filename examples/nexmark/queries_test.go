@@ -48,7 +48,8 @@ func newStream(t *testing.T) *stream {
 		text, kind := g.Append(nil, n)
 		p := n / 3 % streamPartitions
 		values[kind][p] = append(values[kind][p], text)
-		switch e := decode(t, text); kind {
+		e := decode(t, text)
+		switch kind {
 		case Person:
 			s.people = append(s.people, e)
 		case Auction:

@@ -150,7 +150,8 @@ func (n *node) view(name string) (rows []json.RawMessage) {
 	for order := (view.Order{Limit: view.MaxRows}); ; {
 		page, err := n.ViewInOrder(n.t.Context(), name, order)
 		n.check(err)
-		if rows, order.After = append(rows, page.Rows...), page.Next; page.Next == "" {
+		rows, order.After = append(rows, page.Rows...), page.Next
+		if page.Next == "" {
 			return rows
 		}
 	}

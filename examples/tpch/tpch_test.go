@@ -130,7 +130,8 @@ func follow(t *testing.T, history []round, question int, q Query) {
 			n.stop()
 			n.start()
 		}
-		switch n.append(r.appends); i {
+		n.append(r.appends)
+		switch i {
 		case 0:
 			n.create(q)
 		case 3:
@@ -184,7 +185,8 @@ func sortedRows(t *testing.T, texts []json.RawMessage) (rows []row) {
 			value := members[name]
 			if digits, is := value.(json.Number); is {
 				exact, _ := new(big.Rat).SetString(string(digits)) // it reads every number of JSON
-				if value = exact; isQuotient(name) {
+				value = exact
+				if isQuotient(name) {
 					value, r.quotients = "quotient", append(r.quotients, exact)
 				}
 			}

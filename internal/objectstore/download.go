@@ -42,7 +42,8 @@ func (d *download) Read(p []byte) (n int, err error) {
 		stalled := time.AfterFunc(patience, d.cancel)
 		n, err = d.body.Read(p)
 		stalled.Stop()
-		if d.at += int64(n); err != nil {
+		d.at += int64(n)
+		if err != nil {
 			_ = d.Close() // the next request continues at d.at
 		}
 		switch {

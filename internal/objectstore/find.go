@@ -22,7 +22,8 @@ func Find(ctx context.Context, address string, pattern bool, o Options) (*Store,
 	wildcard := strings.IndexAny(address, "*?[")
 	if pattern = pattern && wildcard >= 0; pattern {
 		at := strings.LastIndexByte(address[:wildcard], '/') + 1
-		if place, rest = address[:at], strings.TrimRight(address[at:], "/"); place == "" {
+		place, rest = address[:at], strings.TrimRight(address[at:], "/")
+		if place == "" {
 			place = "./"
 		}
 	}

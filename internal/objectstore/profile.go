@@ -117,7 +117,8 @@ func unindent(text []byte) (out []byte) {
 func settingsOf(s *ini.Section) section {
 	all := section{}
 	for _, key := range s.Keys() {
-		if all[key.Name()] = key.Value(); key.Name() != "credential_process" { // its quotes are part of the command
+		all[key.Name()] = key.Value()
+		if key.Name() != "credential_process" { // its quotes are part of the command
 			all[key.Name()] = unquote(key.Value())
 		}
 		for _, line := range key.NestedValues() {

@@ -31,7 +31,8 @@ func (s *lossyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call, status, body := s.carryOut(r, size)
 	w.Header().Set("ETag", fmt.Sprintf(`"v%d"`, s.version))
 	w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
-	if w.Header().Set("Content-Length", fmt.Sprint(len(body))); call == "stat" {
+	w.Header().Set("Content-Length", fmt.Sprint(len(body)))
+	if call == "stat" {
 		w.Header().Set("Content-Length", fmt.Sprint(s.size))
 	}
 	if call == s.lose {

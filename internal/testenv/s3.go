@@ -74,7 +74,8 @@ func (s *S3) Start(t testing.TB) {
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, s.process.Logs)
 		}
-		if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
+		_ = answer.Body.Close()
+		if answer.StatusCode != http.StatusOK {
 			return fmt.Errorf("%s\n%s", answer.Status, s.process.Logs)
 		}
 		return nil

@@ -40,7 +40,8 @@ func TestMissingToolFailsInCI(t *testing.T) {
 				defer close(ended)
 				need(s)
 			}()
-			if <-ended; s.skipped != wantSkip || !strings.Contains(s.logged, advice) {
+			<-ended
+			if s.skipped != wantSkip || !strings.Contains(s.logged, advice) {
 				t.Errorf("CI=%s: skipped %v with %q, want %v with %q", ci, s.skipped, s.logged, wantSkip, advice)
 			}
 		}

@@ -54,7 +54,8 @@ func (items) join(_ *accumulator, b, from *bag) {
 func (items) result(a *accumulator, parts []Partial) codecs.Value {
 	n := 0
 	for _, part := range parts {
-		if n += part.bag(a).items; part.bag(a).set != nil {
+		n += part.bag(a).items
+		if part.bag(a).set != nil {
 			n += int(part.bag(a).set.members)
 		}
 	}
@@ -210,7 +211,8 @@ func (l items) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, erro
 	var bytes uint64
 	for _, part := range parts {
 		b := part.bag(a)
-		if bytes += uint64(len(b.list)); b.set != nil {
+		bytes += uint64(len(b.list))
+		if b.set != nil {
 			bytes += b.set.bytes
 		}
 	}

@@ -34,7 +34,8 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 			a.pick(in.inputs[i].taken, rows)
 		}
 		r := run{Target: words, rows: rows, picked: l.all[a.sameFilter].picked}
-		if r.values, r.by = in.columns(a, b); a.bag != nil || a.common {
+		r.values, r.by = in.columns(a, b)
+		if a.bag != nil || a.common {
 			r.Target = bags
 		}
 		switch w := a.words.(type) {
@@ -89,7 +90,8 @@ func (a *accumulator) addEach(r *run, times []dataflow.Time) {
 	in := &a.operand
 	for _, k := range r.picked {
 		row := int(r.rows[k])
-		if in.v, in.t = r.values.Value(row), times[row]; r.by != nil {
+		in.v, in.t = r.values.Value(row), times[row]
+		if r.by != nil {
 			in.by = r.by.Value(row)
 		}
 		a.add(r.Groups, r.Slots[k], in)

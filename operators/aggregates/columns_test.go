@@ -49,7 +49,8 @@ func randomOperands(r *rand.Rand) *dataflow.Batch {
 		}
 		b.Columns.Cols[0].Set(row, v)
 		b.Columns.Cols[1].Set(row, codecs.IntValue(r.Int64N(50)-1))
-		if b.Times = append(b.Times, dataflow.Time(r.IntN(5))); r.IntN(4) > 0 {
+		b.Times = append(b.Times, dataflow.Time(r.IntN(5)))
+		if r.IntN(4) > 0 {
 			b.Selected = append(b.Selected, int32(row))
 		}
 	}
@@ -80,19 +81,24 @@ func TestAddRows(t *testing.T) {
 				got.Groups.AddSlot(0)
 				want.AddSlot(0)
 			}
-			if list.Prepare(&prepared, b); !prepared.evaluated {
+			list.Prepare(&prepared, b)
+			if !prepared.evaluated {
 				direct++
 			}
 			var rows []int32
 			for _, row := range b.Selected {
-				if reason := list.Evaluate(in, b, int(row)); reason != prepared.Reason(row) {
+				reason := list.Evaluate(in, b, int(row))
+				if reason != prepared.Reason(row) {
 					t.Fatalf("%s: the reason is %q, want %q", f.Name, prepared.Reason(row), reason)
-				} else if slot := r.Uint32N(groups); reason == "" {
+				}
+				slot := r.Uint32N(groups)
+				if reason == "" {
 					list.Add(want, slot, in)
 					rows, got.Slots = append(rows, row), append(got.Slots, slot)
 				}
 			}
-			if list.AddRows(&prepared, b, rows, got, got); got.Groups.Bytes() != want.Bytes() {
+			list.AddRows(&prepared, b, rows, got, got)
+			if got.Groups.Bytes() != want.Bytes() {
 				t.Fatalf("%s: %d bytes, want %d", f.Name, got.Groups.Bytes(), want.Bytes())
 			}
 			for slot := range uint32(groups) {
@@ -113,7 +119,8 @@ func TestEstimateOfFewRegisters(t *testing.T) {
 	for n := range fewRegisters + 1 {
 		for _, rank := range []int{1, maxRank - 1, maxRank} {
 			counts := rankCounts{0: registers - n}
-			if counts[rank] = n; counts.estimate() != int64(n) {
+			counts[rank] = n
+			if counts.estimate() != int64(n) {
 				t.Errorf("%d registers of rank %d give %d", n, rank, counts.estimate())
 			}
 		}

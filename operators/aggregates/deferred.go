@@ -73,7 +73,8 @@ func findFamilies(all []accumulator) {
 // addUniques is addToBag for the uniques of aggregate i.
 func (l *List) addUniques(i int, in *Prepared, r *run) {
 	a, p := &l.all[i], r.Groups
-	switch marks := in.hashesOf(a, i); {
+	marks := in.hashesOf(a, i)
+	switch {
 	case p.deferred == nil:
 		a.addMarks(r, marks)
 	case in.evaluated || !a.inFamily:
@@ -104,7 +105,8 @@ func (a *accumulator) addMarks(r *run, marks []uint64) {
 			p.scratch = codecs.AppendKey(p.scratch[:0], r.values.Value(int(row)))
 			x.key = p.scratch
 		}
-		if b.changes++; b.uniques == nil {
+		b.changes++
+		if b.uniques == nil {
 			p.bagBytes += b.uniquesOf().memory()
 		}
 		if size := int64(b.uniques.add(x)); size > 0 {

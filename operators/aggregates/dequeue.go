@@ -55,7 +55,8 @@ func (s *dequeuer) sort(q *valueQueue, bags int) {
 	total := int32(0)
 	s.used = s.used[:0]
 	for i, n := range ends {
-		if ends[i], total = total, total+n; n > 0 {
+		ends[i], total = total, total+n
+		if n > 0 {
 			s.used = append(s.used, int32(i))
 		}
 	}

@@ -81,7 +81,8 @@ func (k *uniquesBlock) write(bag int, u *uniques, all bool, put func(name, value
 	for u.saved < len(u.list) {
 		piece := u.piece(u.saved)
 		u.saved += len(piece)
-		if k.add(bag, piece); len(k.value) >= uniquesBlockBytes {
+		k.add(bag, piece)
+		if len(k.value) >= uniquesBlockBytes {
 			put(k.take())
 		}
 	}
@@ -91,7 +92,8 @@ func (k *uniquesBlock) write(bag int, u *uniques, all bool, put func(name, value
 func (k *uniquesBlock) rewrite(bag int, u *uniques, at *place, put func(name, value []byte) bool) (done bool) {
 	for at.bytes < len(u.list) {
 		piece := u.piece(at.bytes)
-		if k.add(bag, piece); !put(k.take()) {
+		k.add(bag, piece)
+		if !put(k.take()) {
 			return false
 		}
 		at.bytes += len(piece)
@@ -110,7 +112,8 @@ func (l *List) restoreBlock(value []byte, p *Groups, slot uint32) error {
 		b := p.bag(slot, a.bagAt)
 		memory := b.memory()
 		ok := a.restoreListed(piece, b)
-		if p.recount(b, memory); !ok {
+		p.recount(b, memory)
+		if !ok {
 			return entry.ErrDamaged
 		}
 	}

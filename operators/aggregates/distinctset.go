@@ -66,7 +66,8 @@ func (distincts) store(a *accumulator, s *set, b *bag) {
 	var stored headroom.Meter
 	add := func(member []byte) {
 		stored.Add(storedCopies * len(member))
-		if key := in.key(s, 0); fresh {
+		key := in.key(s, 0)
+		if fresh {
 			in.members.Insert(key, member, in.number(1))
 		} else if !in.members.Add(key, member, in.number(1)) {
 			return

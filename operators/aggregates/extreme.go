@@ -83,7 +83,8 @@ func (p *Groups) extremeValue(w []uint64) codecs.Value {
 }
 
 func (p *Groups) setExtreme(w []uint64, v codecs.Value) {
-	if w[0], w[1] = uint64(v.Kind), v.Num; v.Str != "" || w[2] != 0 {
+	w[0], w[1] = uint64(v.Kind), v.Num
+	if v.Str != "" || w[2] != 0 {
 		w[2] = p.store(w[2], v.Str)
 	}
 }

@@ -100,7 +100,8 @@ func (f *Frame) read(operands, sortKey []byte) Operands {
 	r := entry.Reader{Src: operands}
 	for i := range f.in {
 		in := &f.in[i]
-		if in.t, in.without = 0, r.Byte() == 0; !in.without {
+		in.t, in.without = 0, r.Byte() == 0
+		if !in.without {
 			in.v, in.by = r.Value(), r.Value()
 		}
 	}
@@ -155,7 +156,8 @@ func (f *Frame) Encode(dst []byte, slot uint32) []byte {
 
 // Decode replaces a slot by a result of Encode. An empty text stands for no rows.
 func (f *Frame) Decode(slot uint32, encoded []byte) (err error) {
-	switch f.Clear(slot); {
+	f.Clear(slot)
+	switch {
 	case len(encoded) == 0:
 	case f.Slides():
 		_, err = f.stored.Decode(encoded, f.slots.Partial(slot, 0), true)
@@ -172,7 +174,8 @@ const maxFrameListBytes = 8 << 20
 // Result returns the result over the rows in a slot. It is valid until the next call of a method.
 func (f *Frame) Result(slot uint32) (codecs.Value, error) {
 	f.parts[0] = f.slots.Partial(slot, 0)
-	if a := &f.list.all[0]; f.Slides() {
+	a := &f.list.all[0]
+	if f.Slides() {
 		a.settle(f.parts[0])
 		if s := f.parts[0].bag(a).set; s != nil && s.bytes > maxFrameListBytes {
 			return codecs.NullValue(), fmt.Errorf("%s: the values of the frame take more than 8 MiB", a.text)

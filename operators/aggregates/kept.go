@@ -121,10 +121,12 @@ func (k kept) result(a *accumulator, parts []Partial) (codecs.Value, error) {
 
 // Stored is the value; if there is one, the word time, and the second argument follow.
 func (k kept) append(dst []byte, p *Groups, w []uint64) []byte {
-	if dst = entry.AppendValue(dst, p.extremeValue(w[1:])); w[1] == uint64(codecs.Missing) {
+	dst = entry.AppendValue(dst, p.extremeValue(w[1:]))
+	if w[1] == uint64(codecs.Missing) {
 		return dst
 	}
-	if dst = appendUint64s(dst, w[:1]); k.by {
+	dst = appendUint64s(dst, w[:1])
+	if k.by {
 		dst = entry.AppendValue(dst, k.second(p, w))
 	}
 	return dst
@@ -135,7 +137,8 @@ func (k kept) restore(r *reader, p *Groups, w []uint64) {
 	if w[1] == uint64(codecs.Missing) {
 		return
 	}
-	if w[0] = r.Word(); k.by {
+	w[0] = r.Word()
+	if k.by {
 		p.setExtreme(w[keptWords:], r.value())
 		r.Bad = r.Bad || w[keptWords] == uint64(codecs.Missing)
 	}

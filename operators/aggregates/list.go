@@ -90,7 +90,8 @@ func compile(specs []Spec, table bool) (*List, error) {
 			a.size, a.places = a.words.layout()
 			size.words += a.size
 		}
-		if a.column = columns; a.by != nil {
+		a.column = columns
+		if a.by != nil {
 			columns += 2
 		} else if a.arg != nil {
 			columns++

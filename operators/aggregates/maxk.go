@@ -34,7 +34,8 @@ func (r ranked) insert(b *bag, key []byte, k int64) {
 		if r.order*bytes.Compare(key, other) <= 0 {
 			break
 		}
-		if at += size; second == 0 {
+		at += size
+		if second == 0 {
 			second = at
 		}
 	}

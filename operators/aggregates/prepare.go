@@ -72,7 +72,8 @@ func findShared(all []accumulator, specs []Spec) {
 				a.sameFilter = k
 			}
 			if c, ok := columnOf(other.arg); direct && ok && c == column {
-				if a.sameColumn = k; other.Function == a.Function {
+				a.sameColumn = k
+				if other.Function == a.Function {
 					a.sameHashes = k
 				}
 			}
@@ -90,7 +91,8 @@ func (a *accumulator) isSketch() bool {
 
 // Prepare is Evaluate for all selected rows. It does not change l, and may be called concurrently.
 func (l *List) Prepare(p *Prepared, b *dataflow.Batch) {
-	if p.Release(); len(p.inputs) != len(l.all) {
+	p.Release()
+	if len(p.inputs) != len(l.all) {
 		p.inputs = make([]input, len(l.all))
 	}
 	p.evaluated = !l.takeColumns(p, b)
@@ -100,7 +102,8 @@ func (l *List) Prepare(p *Prepared, b *dataflow.Batch) {
 	}
 	for i := range l.all {
 		if a := &l.all[i]; p.evaluated || a.sameHashes == i {
-			if values, _ := p.columns(a, b); a.isSketch() {
+			values, _ := p.columns(a, b)
+			if a.isSketch() {
 				p.hash(&p.inputs[i], values, b)
 			} else if a.isDistinct() {
 				p.mark(&p.inputs[i], values, b)
@@ -237,7 +240,8 @@ func (l *List) keep(p *Prepared, b *dataflow.Batch, row int) (bytes int) {
 	for i := range l.all {
 		a, in := &l.all[i], &p.operands[i]
 		if a.filter != nil && a.sameFilter == i {
-			if p.inputs[i].taken[row] = 1; in.without {
+			p.inputs[i].taken[row] = 1
+			if in.without {
 				p.inputs[i].taken[row] = 0
 			}
 		}
@@ -245,7 +249,8 @@ func (l *List) keep(p *Prepared, b *dataflow.Batch, row int) (bytes int) {
 			continue
 		}
 		p.own.Cols[a.column].Set(row, b.Detach(in.v))
-		if bytes += len(in.v.Str); a.by != nil {
+		bytes += len(in.v.Str)
+		if a.by != nil {
 			p.own.Cols[a.column+1].Set(row, b.Detach(in.by))
 			bytes += len(in.by.Str)
 		}

@@ -46,7 +46,8 @@ func (r *orderRange) slot(position int) uint32 {
 func (r *orderRange) locate(key []byte) {
 	o, n := r.order, r.to-r.from.values
 	i, found := sort.Find(n, func(i int) int { return bytes.Compare(key, r.tally.Key(r.slot(r.from.values+i))) })
-	if r.at = r.from; i > 0 {
+	r.at = r.from
+	if i > 0 {
 		position := r.from.values + i
 		b := o.blockOf(position - 1)
 		start := o.starts[b]
@@ -58,7 +59,8 @@ func (r *orderRange) locate(key []byte) {
 		}
 		r.at.values = position
 	}
-	if r.past = r.at; found {
+	r.past = r.at
+	if found {
 		r.past = orderMark{r.at.values + 1, r.at.count + o.counted[r.slot(r.at.values)]}
 	}
 }
@@ -83,7 +85,8 @@ func selectRank(ranges []orderRange, rank uint64) []byte {
 			return pivot
 		}
 		for i := range ranges {
-			if r := &ranges[i]; rank <= below {
+			r := &ranges[i]
+			if rank <= below {
 				r.to = r.at.values
 			} else {
 				r.from = r.past

@@ -165,7 +165,8 @@ func (s *sets) discard(b *bag) {
 // Reclaim deletes about n values of the owner's discarded sets, or fewer long ones, see keyed.Weight. values is the
 // result of Unreclaimed, and all says that all sets have been discarded.
 func (s *Stored) Reclaim(n int, values int64, all bool) {
-	switch in := s.sets; {
+	in := s.sets
+	switch {
 	case values == 0: // scans would pass over the deleted members on disk
 		in.unused.Part(in.owner).Walk(&in.inUnused, n, func(e keyed.Entry) { in.unused.Delete(e.Key) })
 		in.reclaiming, in.reclaimed = nil, nil
@@ -200,7 +201,8 @@ func (s *sets) reclaim(n int) {
 		}
 		var members [][2][]byte
 		for member, value := range s.members.Scan(s.reclaiming, s.reclaimed) {
-			if members, n = append(members, [2][]byte{member, value}), n-keyed.Weight(member, value); n <= 0 {
+			members, n = append(members, [2][]byte{member, value}), n-keyed.Weight(member, value)
+			if n <= 0 {
 				break
 			}
 		}

@@ -195,7 +195,8 @@ func estimateOfAll(all []*sketch, ranks *[registers]byte) int64 {
 			*rank = 0
 		}
 	}
-	if count[0] = registers - found; found <= fewRegisters {
+	count[0] = registers - found
+	if found <= fewRegisters {
 		return int64(found)
 	}
 	return (*rankCounts)(count[:]).estimate()

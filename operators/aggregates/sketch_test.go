@@ -118,7 +118,8 @@ func stored(t *testing.T, s *sketch) *sketch {
 	t.Helper()
 	r := readerOf(s.append(nil))
 	var again sketch
-	if r.sketch(&again); r.Bad || len(r.Src) > 0 {
+	r.sketch(&again)
+	if r.Bad || len(r.Src) > 0 {
 		t.Fatalf("what was written of %d registers is not read", len(s.sparse))
 	}
 	return &again
@@ -182,7 +183,8 @@ func TestDamagedSketch(t *testing.T) {
 		"array with rank 52up": tooHigh,
 	} {
 		r := readerOf(text)
-		if r.sketch(&sketch{}); !r.Bad {
+		r.sketch(&sketch{})
+		if !r.Bad {
 			t.Errorf("%s is read", name)
 		}
 	}

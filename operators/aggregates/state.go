@@ -48,7 +48,8 @@ func readerOf(src []byte) reader { return reader{entry.Reader{Src: src}} }
 // Restore sets the partial results of a slot from the result of Append.
 func (l *List) Restore(src []byte, p *Groups, slot uint32) error {
 	r := readerOf(src)
-	if l.restore(&r, p, slot); r.Bad || len(r.Src) > 0 {
+	l.restore(&r, p, slot)
+	if r.Bad || len(r.Src) > 0 {
 		return errors.New("damaged accumulators")
 	}
 	return nil

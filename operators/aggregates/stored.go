@@ -145,7 +145,8 @@ func (s *Stored) Decode(src []byte, p Partial, common bool) (rest []byte, err er
 			a.restoreBag(r, p.Groups, p.Slot)
 		}
 	}
-	if rest, r.Src = r.Src, nil; r.Bad {
+	rest, r.Src = r.Src, nil
+	if r.Bad {
 		return nil, errors.New("damaged accumulators")
 	}
 	return rest, nil

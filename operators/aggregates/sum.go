@@ -253,7 +253,8 @@ func (sums) append(dst []byte, p *Groups, w []uint64) []byte {
 		dst = append(dst, digits...)
 	}
 	if w[3] == noFloat {
-		if dst = append(dst, 0); w[0] > 0 {
+		dst = append(dst, 0)
+		if w[0] > 0 {
 			dst = appendUint64s(dst, w[1:3])
 		}
 		return dst
@@ -284,7 +285,8 @@ func (sums) restore(r *reader, p *Groups, w []uint64) {
 		w[1], w[2] = r.Word(), r.Word()
 	}
 	w[sumDigits], w[sumWide] = p.store(w[sumDigits], digits), p.store(w[sumWide], wide)
-	if w[0] = n - next; next > 0 && next <= n { // an infinite sum must stay out of range
+	w[0] = n - next
+	if next > 0 && next <= n { // an infinite sum must stay out of range
 		p.addFloat(w, r.Word())
 	}
 	w[0] = n

@@ -122,7 +122,8 @@ func (e exactTotals) result(a *accumulator, parts []Partial) (codecs.Value, erro
 		square.Quo(square, number.Mul(number, new(big.Rat).SetUint64(n-1)))
 	} else {
 		both := spread(sums[4], sums[0], sums[2])
-		if square.Mul(square, spread(sums[3], sums[2], sums[2])); square.Sign() == 0 {
+		square.Mul(square, spread(sums[3], sums[2], sums[2]))
+		if square.Sign() == 0 {
 			return codecs.NullValue(), nil
 		}
 		sign = both.Sign()

@@ -35,7 +35,8 @@ func (t tallies) keyOf(p *Groups, in *operand) []byte {
 	if t.coarse != nil {
 		v = codecs.FloatValue(t.coarse(v.AsFloat()))
 	}
-	if p.scratch = p.scratch[:0]; t.by {
+	p.scratch = p.scratch[:0]
+	if t.by {
 		p.scratch = codecs.AppendKey(p.scratch, in.by)
 	}
 	p.scratch = codecs.AppendKey(p.scratch, v)
@@ -256,7 +257,8 @@ func keptReading(tallies []*tally) (largest *reading) {
 
 // sum takes the changes of the present parts into the total. All values of a new part count as changed.
 func (r *reading) sum(parts []*tally) {
-	if r.parts = parts; len(parts) == 1 {
+	r.parts = parts
+	if len(parts) == 1 {
 		return
 	}
 	for _, part := range parts {

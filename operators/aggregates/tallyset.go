@@ -139,7 +139,8 @@ func (t *tally) allSlots(sorted bool) iter.Seq[uint32] {
 }
 
 func (s *sets) setCount(of *set, side uint64, member []byte, before, after uint64) {
-	switch key := s.key(of, side); {
+	key := s.key(of, side)
+	switch {
 	case before == 0:
 		s.members.Insert(key, member, s.number(after))
 		of.members++
@@ -158,7 +159,8 @@ func (s *sets) setFrequency(of *set, key []byte, before, after uint64) {
 		s.members.Remove(s.key(of, 1), s.member, nil)
 		of.below--
 	}
-	if binary.BigEndian.PutUint64(s.member, ^after); after > 0 && isKept() {
+	binary.BigEndian.PutUint64(s.member, ^after)
+	if after > 0 && isKept() {
 		s.members.Insert(s.key(of, 1), s.member, nil)
 		of.below++
 	}
@@ -243,7 +245,8 @@ func (t tallies) loadFirst(a *accumulator, s *set, side, n uint64, b *bag) {
 	}
 	for member, value := range a.sets.members.Scan(a.sets.key(s, side), from) {
 		key, count := t.keyOfMember(side, member), numberOf(value)
-		if b.count(codecs.KeyHash(key), key, count); count >= n {
+		b.count(codecs.KeyHash(key), key, count)
+		if count >= n {
 			return
 		}
 		n -= count
@@ -276,7 +279,8 @@ func (t tallies) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, er
 	case t.arranged == byFrequency:
 		for member := range a.sets.members.Scan(a.sets.key(s, 1), nil) {
 			key := member[8:]
-			if some.count(codecs.KeyHash(key), key, ^binary.BigEndian.Uint64(member)); int64(some.tally.Len()) == k {
+			some.count(codecs.KeyHash(key), key, ^binary.BigEndian.Uint64(member))
+			if int64(some.tally.Len()) == k {
 				break
 			}
 		}

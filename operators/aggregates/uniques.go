@@ -68,7 +68,8 @@ func uniqueOf(v codecs.Value, buffer *[]byte) unique {
 	if v.Kind == codecs.Int && isListedInt(v.Int()) {
 		return unique{mark: markOfInt(v.Int())}
 	}
-	if *buffer = codecs.AppendKey((*buffer)[:0], v); v.IsNumber() {
+	*buffer = codecs.AppendKey((*buffer)[:0], v)
+	if v.IsNumber() {
 		return uniqueOfKey(*buffer)
 	}
 	return unique{codecs.KeyHash(*buffer) | 1, *buffer}

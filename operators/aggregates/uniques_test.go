@@ -101,7 +101,8 @@ func TestUniquesAreRestored(t *testing.T) {
 					list.Add(p, 0, in)
 				}
 				list.WriteFor(round < upgrade)
-				if log.snapshot(p, false); r.IntN(3) == 0 {
+				log.snapshot(p, false)
+				if r.IntN(3) == 0 {
 					log.rewrite(p)
 				}
 				restored := log.restore(t)
@@ -145,7 +146,8 @@ func TestUniquesAreWrittenOnce(t *testing.T) {
 		for _, v := range numbers(10_000, 10_050+50*round) {
 			list.Add(p, 0, Operands{{v: v}, {v: v}, {v: v}})
 		}
-		if log.snapshot(p, false); len(log.names) != round+1 || log.written > 3*50*3+70 {
+		log.snapshot(p, false)
+		if len(log.names) != round+1 || log.written > 3*50*3+70 {
 			t.Fatalf("snapshot %d has %d bytes, and the log has %d blocks", round, log.written, len(log.names))
 		}
 	}

@@ -25,7 +25,8 @@ func (l *List) Values(p *Groups, slot uint32, full bool, put func(name, value []
 			continue
 		}
 		b := p.bag(slot, a.bagAt)
-		if all := full || !b.written; b.uniques != nil && l.forms.lists {
+		all := full || !b.written
+		if b.uniques != nil && l.forms.lists {
 			l.block.write(a.bagAt, b.uniques, all, put)
 		} else {
 			a.bag.(divisible).write(p, b, all, a.valueName(), put)

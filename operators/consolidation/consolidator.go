@@ -140,7 +140,8 @@ func (n *Consolidator) encodeKeys(b *dataflow.Batch) {
 			}
 			n.rows[i] = incoming{keys[from:], codecs.KeyHash(keys[from:])}
 		}
-		if n.keys[task] = keys; cap(keys) > maxBytes {
+		n.keys[task] = keys
+		if cap(keys) > maxBytes {
 			n.keys[task] = nil
 		}
 		return nil
@@ -184,7 +185,8 @@ func (n *Consolidator) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 	defer func() { clear(n.offered[:cap(n.offered)]); clear(n.cells[:cap(n.cells)]) }()
 	for n.offered = n.queue.first(n.offered[:0]); len(n.offered) > 0; n.offered = n.offered[:len(n.offered)/2] {
-		if n.fill(); n.out.Rows > 0 {
+		n.fill()
+		if n.out.Rows > 0 {
 			if err := out.Emit(&n.out); errors.Is(err, dataflow.ErrFull) {
 				continue
 			} else if err != nil {

@@ -49,7 +49,8 @@ func (r *rig) Emit(b *dataflow.Batch) error {
 		if old, there := r.output[id]; there != b.Retracted[row] || there && old != value {
 			r.t.Fatalf("row %d with value %d, retracted %t, does not fit %v", id, value, b.Retracted[row], r.output)
 		}
-		if r.output[id] = value; b.Retracted[row] {
+		r.output[id] = value
+		if b.Retracted[row] {
 			delete(r.output, id)
 		}
 		if i == 0 || r.emitted[len(r.emitted)-1] != id {
@@ -73,7 +74,8 @@ func (r *rig) feed(changes ...[2]int64) {
 		if old, there := r.input[c[0]]; there {
 			add(c[0], old, true)
 		}
-		if delete(r.input, c[0]); c[1] >= 0 {
+		delete(r.input, c[0])
+		if c[1] >= 0 {
 			r.input[c[0]] = c[1]
 			add(c[0], c[1], false)
 		}
@@ -114,7 +116,8 @@ func TestNet(t *testing.T) {
 					feed()
 				}
 				for !r.step(random.IntN(8)) {
-					if r.Disturb(random); interrupted && random.IntN(10) == 0 {
+					r.Disturb(random)
+					if interrupted && random.IntN(10) == 0 {
 						feed()
 					}
 				}
@@ -148,7 +151,8 @@ func TestOrder(t *testing.T) {
 	var want []int64
 	for id := int64(3 * maxChanges); id > 0; id-- {
 		want = append(want, id)
-		if r.feed([2]int64{id, 1}, [2]int64{3 * maxChanges, id}); id == maxChanges/2 {
+		r.feed([2]int64{id, 1}, [2]int64{3 * maxChanges, id})
+		if id == maxChanges/2 {
 			r.Commit(false)
 			r.Restart(true)
 		}
@@ -165,13 +169,16 @@ func TestFinalRowsDoNotWait(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.onlyAdds, r.room = true, 1
-	if r.feed([2]int64{1, 1}); len(r.output) != 1 || r.Op.Backlogged() {
+	r.feed([2]int64{1, 1})
+	if len(r.output) != 1 || r.Op.Backlogged() {
 		t.Fatalf("a final row waits")
 	}
-	if r.feed([2]int64{2, 1}, [2]int64{3, 1}); len(r.output) != 1 || !r.Op.Backlogged() {
+	r.feed([2]int64{2, 1}, [2]int64{3, 1})
+	if len(r.output) != 1 || !r.Op.Backlogged() {
 		t.Fatalf("final rows without room are not due")
 	}
-	if r.feed([2]int64{1, -1}); r.Op.Backlogged() {
+	r.feed([2]int64{1, -1})
+	if r.Op.Backlogged() {
 		t.Fatalf("a row that is retracted is due, although it may be added again")
 	}
 }

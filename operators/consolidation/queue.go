@@ -108,7 +108,8 @@ func (q *queue) eachRecent(yield func(change) bool) {
 	for _, owner := range q.order[q.head:] {
 		p := &q.parts[owner]
 		r := &p.recent[p.listed]
-		if p.listed++; !yield(change{p.at(r.key), p.at(r.before), p.at(r.after), int(owner)}) {
+		p.listed++
+		if !yield(change{p.at(r.key), p.at(r.before), p.at(r.after), int(owner)}) {
 			return
 		}
 	}
@@ -151,7 +152,8 @@ func (q *queue) clearRecent() {
 		p.recent, p.head, p.text = p.recent[:0], 0, p.text[:0]
 		spare += int64(cap(p.text)) + int64(cap(p.recent))*recentBytes
 	}
-	if q.order, q.head = q.order[:0], 0; spare > maxSpareBytes {
+	q.order, q.head = q.order[:0], 0
+	if spare > maxSpareBytes {
 		q.release()
 	}
 }

@@ -44,7 +44,8 @@ func (n *Consolidator) Release() {
 // Flush implements dataflow.Cacher.
 func (n *Consolidator) Flush() {
 	q := &n.queue
-	if q.flushRecent(); !q.hasStored() {
+	q.flushRecent()
+	if !q.hasStored() {
 		q.chunks.Delete(nil)
 		return
 	}
@@ -139,7 +140,8 @@ func (q *queue) oldestChunk() (keys int, r entry.Reader) {
 func (q *queue) firstStored(list []change) []change {
 	keys, r := q.oldestChunk()
 	for i := range keys {
-		if key := r.Sized(); i >= q.skipped {
+		key := r.Sized()
+		if i >= q.skipped {
 			list = append(list, change{key: key, owner: q.ownerOf(key)})
 		}
 	}

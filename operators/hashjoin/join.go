@@ -84,7 +84,8 @@ func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error 
 		if b.Retracted[row] {
 			return errRetraction
 		}
-		if j.setKey(side, b, int(row)); !j.needs(side) {
+		j.setKey(side, b, int(row))
+		if !j.needs(side) {
 			continue
 		}
 		j.cells = entry.AppendCells(j.cells[:0], &b.Columns, j.stored[side], int(row))
@@ -93,7 +94,10 @@ func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error 
 		}
 		if side == joins.Right {
 			j.rights.insert(j.key, j.cells)
-		} else if j.lefts.add(j.key, j.cells); j.ended[joins.Right] {
+			continue
+		}
+		j.lefts.add(j.key, j.cells)
+		if j.ended[joins.Right] {
 			j.fresh++
 		}
 	}

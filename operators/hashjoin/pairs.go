@@ -73,7 +73,8 @@ func (j *Join) joinLeft(out dataflow.Emitter) {
 		if !holds && (!failed || j.Existence == joins.Semi) { // a failure is never a reason to keep a row
 			continue
 		}
-		if p.matched, right.matched = true, true; j.Existence != joins.Pairs {
+		p.matched, right.matched = true, true
+		if j.Existence != joins.Pairs {
 			p.partner = none
 		} else if holds {
 			o.Rows, j.size = o.Rows+1, j.size+size

@@ -42,7 +42,8 @@ func (s *blocks) add(key, cells []byte) (block, offset int) {
 func (s *blocks) pop() (key, cells []byte) {
 	key, cells, rest := cutRow(s.list[0])
 	s.bytes -= int64(len(s.list[0]) - len(rest))
-	if s.list[0] = rest; len(rest) == 0 {
+	s.list[0] = rest
+	if len(rest) == 0 {
 		s.list[0], s.list = nil, s.list[1:]
 	}
 	return key, cells

@@ -162,8 +162,10 @@ func (h *Rows) gather() {
 func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bool, err error) {
 	h.gather()
 	for limit := maxRows; ; {
-		if h.judge(w, limit, by); len(h.passing) == 0 {
-			if h.settle(out); len(h.due) > 0 || h.isDue(w) {
+		h.judge(w, limit, by)
+		if len(h.passing) == 0 {
+			h.settle(out)
+			if len(h.due) > 0 || h.isDue(w) {
 				continue
 			}
 			return true, nil
@@ -175,7 +177,8 @@ func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bo
 			h.settle(out)
 			return false, nil
 		}
-		if by.Undo(); fewer == 0 {
+		by.Undo()
+		if fewer == 0 {
 			return false, err
 		}
 		limit = fewer
@@ -231,10 +234,12 @@ func (h *Rows) settle(out dataflow.Emitter) {
 // remove removes the first row that has been taken.
 func (h *Rows) remove(r *dueRow) {
 	size := int64(len(r.data) + rowOverhead)
-	if h.bytes -= size; !r.run.Saved() {
+	h.bytes -= size
+	if !r.run.Saved() {
 		h.changed -= size
 	}
-	if r.run.removeFirst(); len(r.run.rows) == 0 {
+	r.run.removeFirst()
+	if len(r.run.rows) == 0 {
 		h.listed.Remove(r.run)
 	}
 }

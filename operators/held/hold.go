@@ -33,7 +33,8 @@ func (h *Rows) hold(b *dataflow.Batch, out dataflow.Emitter) error {
 		return err
 	}
 	for task, r := range runs {
-		if operators.Report(dead[task], b, out); len(r.rows) > 0 {
+		operators.Report(dead[task], b, out)
+		if len(r.rows) > 0 {
 			h.fresh[b.Lane()] = append(h.fresh[b.Lane()], r)
 			out.Waiting(len(r.rows))
 		}

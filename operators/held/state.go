@@ -181,7 +181,8 @@ func (h *Rows) Restore(e dataflow.StateEntry) error {
 		h.last, h.restoring = readPlace(e.Value), nil
 		for len(h.waiting) > 0 && !h.last.before(h.waiting[0].next) {
 			r := h.waiting.take()
-			if h.remove(&r); len(r.run.rows) > 0 {
+			h.remove(&r)
+			if len(r.run.rows) > 0 {
 				r.run.shrink()
 			}
 			delete(h.restored, r.place)

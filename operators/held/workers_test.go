@@ -77,7 +77,8 @@ func TestLargeBatches(t *testing.T) {
 		var want []place
 		rows, rewriteFrom := 0, -1
 		for w := range dataflow.Time(24) {
-			if b, held := batchAt(r, w, rows); w < 15 {
+			b, held := batchAt(r, w, rows)
+			if w < 15 {
 				if err := h.Process(b, All{}, out); err != nil {
 					t.Fatal(err)
 				}
@@ -95,8 +96,10 @@ func TestLargeBatches(t *testing.T) {
 				if state, rewritten = operatortest.Rewrite(&h, state, 20_000); rewritten {
 					state, rewriteFrom = state[rewriteFrom:], -1
 				}
-				if before := h.StateBytes(); r.IntN(8) == 0 {
-					if restart(); h.StateBytes() != before {
+				before := h.StateBytes()
+				if r.IntN(8) == 0 {
+					restart()
+					if h.StateBytes() != before {
 						t.Fatalf("%d bytes are restored as %d", before, h.StateBytes())
 					}
 					rewriteFrom = -1

@@ -103,7 +103,8 @@ func (o *owner) addDeletions(s *share, source int) {
 			data = append(append(c.data, deletionMark), e.Name...)
 		}
 		s.add(c, e.Time, e.Offset<<o.edits.OrderBits, len(data), (&note{position: e.Position}).appendTo(data))
-		if times := o.edits.Times; !o.edits.Versions.HasEventTime {
+		times := o.edits.Times
+		if !o.edits.Versions.HasEventTime {
 			times.SetHighest(source, max(times.Highest(source), e.Appended))
 		}
 	}
@@ -129,7 +130,8 @@ func (o *owner) isDeleted(slot int64, t dataflow.Time) bool {
 	right := &o.sides[Right]
 	row := right.row(slot)
 	n := o.noteOf(row.chunk, row.i)
-	if o.key = append(append(o.key[:0], deletionMark), n.name...); len(n.name) == 0 {
+	o.key = append(append(o.key[:0], deletionMark), n.name...)
+	if len(n.name) == 0 {
 		o.key = tables.AppendRowName(o.key, row.chunk.keyOf(row.i))
 	}
 	for _, key := range [][]byte{o.key, {truncationMark}} {
@@ -154,7 +156,8 @@ func (o *owner) isDeleted(slot int64, t dataflow.Time) bool {
 func (o *owner) appendEdited(rows []waitingRow) {
 	for i := range rows {
 		w := &rows[i]
-		if o.deletes = o.deletes || isDeletion(w.chunk.keyOf(w.i)); w.chunk.share.unchanged {
+		o.deletes = o.deletes || isDeletion(w.chunk.keyOf(w.i))
+		if w.chunk.share.unchanged {
 			o.complete(w)
 		}
 		o.append(Right, w, indexHash(w.chunk.keyOf(w.i)))

@@ -33,7 +33,8 @@ func (o *owner) decide(left int64) {
 			}
 		}
 		holds, err := o.test(left, slot)
-		if found = holds && err == nil; err != nil && failed < 0 {
+		found = holds && err == nil
+		if err != nil && failed < 0 {
 			failed = slot
 		}
 	}

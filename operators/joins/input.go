@@ -128,7 +128,8 @@ func (j *Join) Process(input int, b *dataflow.Batch, out dataflow.Emitter) error
 			continue
 		}
 		keyEnd := len(data)
-		if data = in.appendCells(data, int(row)); edits != nil {
+		data = in.appendCells(data, int(row))
+		if edits != nil {
 			for edits[0].Offset < b.Offsets[row] {
 				edits = edits[1:]
 			}

@@ -213,7 +213,8 @@ func New(c Config) *Join {
 // Divide implements dataflow.Divider. A table with edits has one owner, because a deletion names its rows by the key of
 // their records, and a row may get values from one with another join key. Only its output is made by all workers.
 func (j *Join) Divide(w dataflow.Workers) (owners int) {
-	if j.workers = w; j.edits == nil {
+	j.workers = w
+	if j.edits == nil {
 		j.owners = make([]*owner, w.Len())
 		for i := range j.owners {
 			j.owners[i] = j.newOwner(w.Len())

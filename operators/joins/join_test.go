@@ -123,7 +123,8 @@ func TestSemantics03UnmatchedRowsLeaveOnce(t *testing.T) {
 		{dataflow.MaxTime, ""},
 	} {
 		r.rows = nil
-		if r.advance(step.w); strings.Join(r.rows, ", ") != step.rows {
+		r.advance(step.w)
+		if strings.Join(r.rows, ", ") != step.rows {
 			t.Errorf("at watermark %d: %q, want %q", step.w, r.rows, step.rows)
 		}
 	}
@@ -159,7 +160,8 @@ func TestSemantics04JoinsGiveMemoryBack(t *testing.T) {
 			if i%100 == 0 {
 				r.advance(at)
 				r.rows = nil
-				if most = max(most, r.j.StateBytes()); i == 10_000 {
+				most = max(most, r.j.StateBytes())
+				if i == 10_000 {
 					first = most
 				}
 				if i%1000 == 0 {
@@ -170,7 +172,8 @@ func TestSemantics04JoinsGiveMemoryBack(t *testing.T) {
 		if most > 2*first {
 			t.Errorf("%s: %d bytes of state, %d at first", name, most, first)
 		}
-		if r.advance(dataflow.MaxTime); r.j.StateBytes() != 0 || r.j.ChangedBytes() != 0 {
+		r.advance(dataflow.MaxTime)
+		if r.j.StateBytes() != 0 || r.j.ChangedBytes() != 0 {
 			t.Errorf("%s: %d bytes are left, %d to be written", name, r.j.StateBytes(), r.j.ChangedBytes())
 		}
 	}
@@ -191,7 +194,8 @@ func TestTableKeepsLatestRows(t *testing.T) {
 			continue
 		}
 		r.feed(0, dataflow.MinTime, givenRow{at, log.Offset(i), 3}, givenRow{at + 1, log.Offset(i + 1), 8})
-		if r.advance(at + 2); i == 0 {
+		r.advance(at + 2)
+		if i == 0 {
 			r.rows = nil
 			continue
 		}
@@ -207,7 +211,8 @@ func TestTableKeepsLatestRows(t *testing.T) {
 	if most > 1<<19 {
 		t.Errorf("%d to %d bytes of state for 7 rows", least, most)
 	}
-	if r.advance(dataflow.MaxTime); r.j.StateBytes() != 0 {
+	r.advance(dataflow.MaxTime)
+	if r.j.StateBytes() != 0 {
 		t.Errorf("%d bytes are left", r.j.StateBytes())
 	}
 }
@@ -302,7 +307,8 @@ func FuzzRestoreJoin(f *testing.F) {
 			return
 		}
 		_ = run.j.Restore(dataflow.StateEntry{Key: key, Value: value, Deleted: deleted})
-		if run.advance(dataflow.MaxTime); run.j.StateBytes() != 0 || len(run.rows) > 1 {
+		run.advance(dataflow.MaxTime)
+		if run.j.StateBytes() != 0 || len(run.rows) > 1 {
 			t.Errorf("%d rows, %d bytes are left", len(run.rows), run.j.StateBytes())
 		}
 	})

@@ -197,7 +197,8 @@ func (l *lists) link(side int, slot int64, r *listRow) {
 	} else {
 		k.first[side] = slot
 	}
-	if k.last[side] = slot; k.cursor[side] < 0 {
+	k.last[side] = slot
+	if k.cursor[side] < 0 {
 		k.cursor[side] = slot
 	}
 }

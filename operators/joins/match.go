@@ -186,7 +186,8 @@ func (o *owner) partners(c candidate) {
 		if o.condition != nil && !o.joins(left, slot) {
 			continue
 		}
-		if at.rights = append(at.rights, slot); o.once {
+		at.rights = append(at.rights, slot)
+		if o.once {
 			break
 		}
 	}

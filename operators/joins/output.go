@@ -51,7 +51,8 @@ func (q *queue) compact() {
 
 // release empties a queue whose rows have all been emitted. The memory of a huge one is not kept.
 func (q *queue) release() {
-	if q.compact(); cap(q.rows) > 8*batchRows {
+	q.compact()
+	if cap(q.rows) > 8*batchRows {
 		q.rows = nil
 	}
 }
@@ -69,8 +70,10 @@ func (j *Join) limits() (rows, bytes, low int) {
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	j.dropObsolete()
-	if j.refill(); !j.hasQueued() {
-		if j.start(w); !j.hasQueued() {
+	j.refill()
+	if !j.hasQueued() {
+		j.start(w)
+		if !j.hasQueued() {
 			j.forget()
 			return true, nil
 		}
@@ -175,7 +178,8 @@ func sink(heap []*queue, at int) {
 
 // deselectFailed moves the rows for which the condition fails from the output batch to dead.
 func (j *Join) deselectFailed() {
-	if j.dead = j.dead[:0]; !slices.ContainsFunc(j.owners, func(o *owner) bool { return o.failed }) {
+	j.dead = j.dead[:0]
+	if !slices.ContainsFunc(j.owners, func(o *owner) bool { return o.failed }) {
 		return
 	}
 	b := &j.out

@@ -46,7 +46,8 @@ func TestPairsByDefinition(t *testing.T) {
 			outer[Right], once, after = false, false, 0
 		}
 		r := newJoinRun(t, Interval(before, after, outer, once), outer, once)
-		if r.config.Table = table; random.IntN(4) > 0 {
+		r.config.Table = table
+		if random.IntN(4) > 0 {
 			r.config.Condition = someOf{}
 		}
 		r.j = New(r.config)

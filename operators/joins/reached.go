@@ -85,7 +85,8 @@ func (o *owner) reachedUntil(key uint32, slot int64, from, to dataflow.Time) *re
 
 // add adds a right row that is not earlier than the others.
 func (x *reached) add(c *Comparison, t dataflow.Time, rank []byte) {
-	if x.latest[rank[0]] = t; !IsAccepted(rank) {
+	x.latest[rank[0]] = t
+	if !IsAccepted(rank) {
 		return
 	}
 	rows := x.deciding[rank[0]]

@@ -28,7 +28,8 @@ func runComparing(
 		return numbers[side][offset]
 	}
 	r := comparingRun{newJoinRun(t, config.Reach, [2]bool{}, false)}
-	if r.config.Existence, r.config.Condition = config.Existence, c; ranked {
+	r.config.Existence, r.config.Condition = config.Existence, c
+	if ranked {
 		r.config.Comparison = &Comparison{Less: c.Less, Equal: c.Equal, Greater: c.Greater, Texts: true}
 		r.config.Comparison.Filters, r.config.Comparison.Operands = c.Parts()
 	}
@@ -67,7 +68,8 @@ func TestRanksChangeNoResult(t *testing.T) {
 			now += dataflow.Time(random.IntN(2) + random.IntN(100)/99*200)
 			rows = append(rows, givenRow{now, offset, int64(offset / 100)})
 			for side := range numbers {
-				if numbers[side] = append(numbers[side], usual); random.IntN(2+side*20) == 0 {
+				numbers[side] = append(numbers[side], usual)
+				if random.IntN(2+side*20) == 0 {
 					numbers[side][offset] = random.Int64N(operatortest.MixedNumbers)
 				}
 			}

@@ -180,7 +180,8 @@ func (o *owner) rewrite(w *dataflow.StateWriter, quota int64) (spent int64) {
 			if spent >= quota {
 				return spent
 			}
-			if spent += skipBytes; !c.rows[c.rewritten].gone {
+			spent += skipBytes
+			if !c.rows[c.rewritten].gone {
 				o.writeRow(w, c, uint32(c.rewritten))
 				spent += c.rows[c.rewritten].logged()
 			}

@@ -76,7 +76,8 @@ func TestSnapshotBehindFullChunk(t *testing.T) {
 	restored := newJoinRun(t, Windows(nil, 10_000), [2]bool{}, false)
 	restoreAll(t, restored.j, state.Chunks)
 	restored.feed(2, 0, givenRow{1, 0, 0}, givenRow{1, 1, chunkRows - 1})
-	if restored.advance(dataflow.MaxTime); len(restored.rows) != 2 {
+	restored.advance(dataflow.MaxTime)
+	if len(restored.rows) != 2 {
 		t.Errorf("%d joined rows, want 2", len(restored.rows))
 	}
 }

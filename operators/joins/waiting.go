@@ -63,7 +63,8 @@ func (q *rowQueue) sort() {
 		q.mixed = false
 	}
 	old := q.new - 1
-	if q.new = len(q.rows); len(added) == 0 || old < q.head || added[0].compare(&q.rows[old]) >= 0 {
+	q.new = len(q.rows)
+	if len(added) == 0 || old < q.head || added[0].compare(&q.rows[old]) >= 0 {
 		return
 	}
 	q.moved = append(q.moved[:0], added...)
@@ -173,14 +174,16 @@ func (o *owner) takeSide(side int, before dataflow.Time) {
 		return
 	}
 	runs := o.runs
-	if rows := o.mergeRuns(); side == Right && o.edits != nil {
+	rows := o.mergeRuns()
+	if side == Right && o.edits != nil {
 		o.appendEdited(rows)
 	} else {
 		o.appendAll(side, rows)
 	}
 	clear(runs)
 	for i := range o.merged {
-		if clear(o.merged[i]); cap(o.merged[i]) > 64<<10 {
+		clear(o.merged[i])
+		if cap(o.merged[i]) > 64<<10 {
 			o.merged[i] = nil // the memory of a huge list is not kept for the next one
 		}
 		o.merged[i] = o.merged[i][:0]

@@ -92,7 +92,8 @@ func (r *graphRun) commit(random *rand.Rand) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if r.log = append(r.log, w.Chunks...); done {
+	r.log = append(r.log, w.Chunks...)
+	if done {
 		r.log, r.rewrite = r.log[r.rewrite:], -1
 	} else if r.rewrite < 0 && random.IntN(3) == 0 {
 		r.rewrite = len(r.log)
@@ -196,7 +197,8 @@ func randomConfig(random *rand.Rand) Config {
 	if seldom() {
 		c.Existence, c.Outer, c.Once, alone = Semi+Existence(random.IntN(2)), [2]bool{}, false, [2]bool{true, false}
 	}
-	if c.Reach = Interval(before, after, alone, c.Once); !c.Table && coin() {
+	c.Reach = Interval(before, after, alone, c.Once)
+	if !c.Table && coin() {
 		c.Reach = Windows(nil, 1+before)
 	}
 	if coin() {

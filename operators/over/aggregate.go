@@ -49,7 +49,8 @@ func (a *aggregator) open(state []byte) {
 	for k := range a.runs {
 		a.runs[k] = run{mid: -1}
 	}
-	if a.known = false; a.Slides() {
+	a.known = false
+	if a.Slides() {
 		a.readHeld(state)
 	}
 }
@@ -82,7 +83,8 @@ func (a *aggregator) gather(frame pieces) (slot uint32) {
 			continue
 		}
 		r, first := &a.runs[k], uint32(1+k*runSlots)
-		if a.advance(r, first, piece); piece.lo < r.mid {
+		a.advance(r, first, piece)
+		if piece.lo < r.mid {
 			a.Join(totalSlot, first+uint32(r.mid-piece.lo))
 		} else if piece.size() == frame.size() {
 			return first

@@ -103,12 +103,14 @@ func (c *call) toward(distance int) int {
 func (c *call) appendOperands(dst []byte, b *dataflow.Batch, row int) ([]byte, error) {
 	w := c.w
 	for side, bound := range [...]dataflow.Expr{c.Frame.Start.Value, c.Frame.End.Value} {
-		if w.text = w.text[:0]; bound != nil {
+		w.text = w.text[:0]
+		if bound != nil {
 			v, err := bound.Eval(b, row)
 			if err != nil {
 				return dst, fmt.Errorf("the frame of %s: %w", c.Text, err)
 			}
-			if w.text = w.order[0].append(w.text, v); side == 1 {
+			w.text = w.order[0].append(w.text, v)
+			if side == 1 {
 				w.text = append(w.text, 0xFF) // what follows the rank in a key begins with a lower byte
 			}
 		}
@@ -193,7 +195,8 @@ func (c *call) setResult(v codecs.Value, err error) {
 		c.w.work += workOf(len(v.Str))
 		err = fmt.Errorf("the result of %s has more than %d bytes", c.Text, most)
 	}
-	switch r := &c.result; {
+	r := &c.result
+	switch {
 	case err != nil:
 		r.value = append(append(r.value[:0], failed), err.Error()...)
 	case v.IsNull():
@@ -205,7 +208,8 @@ func (c *call) setResult(v codecs.Value, err error) {
 
 // compute returns the result of a function that is no aggregate.
 func (c *call) compute(at int) (v codecs.Value, witness int) {
-	switch w := c.w; c.Function {
+	w := c.w
+	switch c.Function {
 	case RowNumber:
 		return codecs.IntValue(int64(at + 1)), 0
 	case Rank:
@@ -230,7 +234,8 @@ func (c *call) compute(at int) (v codecs.Value, witness int) {
 	case NthValue:
 		frame := c.pieces(at)
 		n, _, ok := c.numberAt(at)
-		if witness = min(n, frame.size()); ok && n <= frame.size() {
+		witness = min(n, frame.size())
+		if ok && n <= frame.size() {
 			v = c.valueAt(frame.position(n - 1))
 		}
 	case LastValue:
@@ -252,7 +257,8 @@ func bucketOf(at, rows, buckets int) int {
 
 // open begins the work on a partition. state is a result of appendState, or empty for a new partition.
 func (c *call) open(state []byte) {
-	if c.boundsAt, c.dropped = -1, state; c.aggregate != nil {
+	c.boundsAt, c.dropped = -1, state
+	if c.aggregate != nil {
 		c.aggregate.open(state)
 	}
 }

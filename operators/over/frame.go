@@ -55,7 +55,8 @@ func (c *call) bounds(at int) span {
 
 // edge returns the position of the start of a frame for side 0, and the one after its end for side 1.
 func (c *call) edge(at int, b *Bound, side int) int {
-	switch w := c.w; {
+	w := c.w
+	switch {
 	case b.Unbounded:
 		return side * w.end
 	case c.Frame.Unit == Rows:
@@ -85,7 +86,8 @@ type pieces [3]span
 
 func (c *call) pieces(at int) (p pieces) {
 	all := c.bounds(at)
-	if p[0] = all; c.Frame.Exclude != NoRows {
+	p[0] = all
+	if c.Frame.Exclude != NoRows {
 		own := c.own(at)
 		p[0].hi, p[2] = min(all.hi, own.lo), span{max(all.lo, own.hi), all.hi}
 	}

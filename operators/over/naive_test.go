@@ -213,11 +213,13 @@ func (p naivePartition) result(c Call, of int) (v codecs.Value) {
 		return len(p.frame(Frame{Unit: Groups, Start: Bound{Unbounded: true}, End: Bound{Offset: groups}}, of))
 	}
 	n, all, frame := int(c.Distance), len(p.rows), p.frame(c.Frame, of)
-	if given := p.rows[of][colN]; c.N != nil {
+	given := p.rows[of][colN]
+	if c.N != nil {
 		if c.Function == Ntile {
 			given = p.rows[0][colN]
 		}
-		if n = int(given.Int()); given.IsNull() {
+		n = int(given.Int())
+		if given.IsNull() {
 			return v
 		}
 	}
@@ -246,7 +248,8 @@ func (p naivePartition) result(c Call, of int) (v codecs.Value) {
 		if c.Function == Lag {
 			other.Offset = -other.Offset
 		}
-		if n, frame = 1, p.frame(Frame{Unit: Rows, Start: other, End: other}, of); c.Default != nil {
+		n, frame = 1, p.frame(Frame{Unit: Rows, Start: other, End: other}, of)
+		if c.Default != nil {
 			v = p.rows[of][colText]
 		}
 	case LastValue:

@@ -32,7 +32,8 @@ type outgoing struct {
 }
 
 func (o *outgoing) append(dst []byte) []byte {
-	if dst = append(dst, 0); o.retracted {
+	dst = append(dst, 0)
+	if o.retracted {
 		dst[len(dst)-1] = 1
 	}
 	return append(entry.AppendSized(entry.AppendTime(dst, o.time), o.cells), o.results...)
@@ -80,7 +81,8 @@ func (o *outbox) forget() {
 // emit emits one batch with the first rows, and returns their number.
 func (o *outbox) emit(out dataflow.Emitter) (sent int, err error) {
 	for n := len(o.rows); n > 0; n /= 2 {
-		if o.fill(o.rows[:n]); len(o.batch.Selected) == 0 {
+		o.fill(o.rows[:n])
+		if len(o.batch.Selected) == 0 {
 			dataflow.Worked(out)
 		} else if err := out.Emit(&o.batch); errors.Is(err, dataflow.ErrFull) {
 			continue
@@ -103,7 +105,8 @@ func (o *outbox) fill(rows []outgoing) {
 	}
 	for i := range rows {
 		r := &rows[i]
-		if b.Times, b.Watermarks = append(b.Times, r.time), append(b.Watermarks, dataflow.MinTime); r.retracted {
+		b.Times, b.Watermarks = append(b.Times, r.time), append(b.Watermarks, dataflow.MinTime)
+		if r.retracted {
 			b.Retracted[i] = true
 		}
 		if reason := o.setColumns(i, r); reason == nil {

@@ -120,7 +120,8 @@ func (t *Table) update() (changed bool) {
 		if differs {
 			t.retract(next)
 		}
-		if next.marks, next.results, next.witnesses = 0, both[:len(r.results)], both[len(r.results):]; !next.shown {
+		next.marks, next.results, next.witnesses = 0, both[:len(r.results)], both[len(r.results):]
+		if !next.shown {
 			next.shown = true
 			t.outbox.add(outgoing{cells: next.cells, results: next.results})
 		}
@@ -162,7 +163,8 @@ func (c *call) isRight(at int) bool {
 
 // sameForPeers reports whether peers always have the same result.
 func (c *call) sameForPeers() bool {
-	switch f := &c.Frame; c.Function {
+	f := &c.Frame
+	switch c.Function {
 	case Rank, DenseRank, PercentRank, CumeDist:
 		return true
 	default:
@@ -174,7 +176,8 @@ func (c *call) sameForPeers() bool {
 // witness of its neighbour. That is the previous row if the start of the frame is unbounded, and otherwise the next
 // one. So a running total that is right in one row stays right up to the next mark.
 func (c *call) carries() bool {
-	switch start, end := c.Frame.Start.Unbounded, c.Frame.End.Unbounded; {
+	start, end := c.Frame.Start.Unbounded, c.Frame.End.Unbounded
+	switch {
 	case c.N != nil || c.Frame.Exclude != NoRows:
 		return false
 	case c.slides():

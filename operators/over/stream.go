@@ -153,7 +153,8 @@ func (s *Stream) enqueue() {
 
 // appendRows adds an arrival and the later ones of its partition to the tree.
 func (s *Stream) appendRows(a *arrival) {
-	if s.open(a.per); s.expires && s.end == 0 {
+	s.open(a.per)
+	if s.expires && s.end == 0 {
 		s.setTimer(a.time)
 	}
 	for ; a != nil; a = s.following(a) {
@@ -235,7 +236,8 @@ func (s *Stream) compute(a *arrival) {
 	}
 	needed := last
 	for _, c := range s.calls {
-		if needed = min(needed, c.near(last).lo); c.Function == LastValue {
+		needed = min(needed, c.near(last).lo)
+		if c.Function == LastValue {
 			needed--
 		}
 	}
@@ -248,7 +250,8 @@ func (s *Stream) dropBefore(needed int) {
 	for ; before < needed && work < s.budget; before++ {
 		work += workOf(s.row(before).bytes())
 	}
-	if s.work += work; work == 0 {
+	s.work += work
+	if work == 0 {
 		return
 	}
 	for _, c := range s.calls {
@@ -272,11 +275,13 @@ func (s *Stream) expire(before dataflow.Time) bool {
 			for _, c := range s.calls {
 				c.discard()
 			}
-			if s.dropBefore(s.end); s.first == s.end {
+			s.dropBefore(s.end)
+			if s.first == s.end {
 				s.timers.remove(e)
 			}
 		}
-		if s.close(); s.spent() {
+		s.close()
+		if s.spent() {
 			break
 		}
 	}

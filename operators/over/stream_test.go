@@ -41,7 +41,8 @@ func TestStreamAgreesWithNaiveEvaluation(t *testing.T) {
 			advance(dataflow.Time(now))
 		}
 		advance(pick(random, dataflow.MaxTime, dataflow.Time(now+100)))
-		if out.expect(s, rows); !slices.IsSorted(out.added) || rig.Op.Expires() && rig.Bytes() > 0 {
+		out.expect(s, rows)
+		if !slices.IsSorted(out.added) || rig.Op.Expires() && rig.Bytes() > 0 {
 			t.Fatalf("%+v: %d bytes of state are left after the rows %v", s, rig.Bytes(), out.added)
 		}
 	})

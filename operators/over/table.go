@@ -68,7 +68,8 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 func (t *Table) enqueue(retracted bool) {
 	queued, found := t.changes.Get(nil, t.member)
 	replaces := found && queued[0] != 0 || !found && retracted
-	if t.text = append(t.text[:0], 0); replaces {
+	t.text = append(t.text[:0], 0)
+	if replaces {
 		t.text[0] = 1
 	}
 	if !retracted {
@@ -125,7 +126,8 @@ func (t *Table) applyChanges() {
 			t.dirty.put(per, nil)
 		}
 		t.apply(in.Src, e.value[1:])
-		if t.changes.remove(e); t.spent() {
+		t.changes.remove(e)
+		if t.spent() {
 			break
 		}
 	}
@@ -144,7 +146,8 @@ func (t *Table) apply(key, encoded []byte) {
 	case exists:
 		t.retract(t.row(at))
 		t.replaceHeld(at, t.row(at), nil)
-		if t.remove(at); t.end > 0 {
+		t.remove(at)
+		if t.end > 0 {
 			t.edit(min(at, t.end-1), rewritten).marks = allMarks
 		}
 	case len(encoded) > 0:
@@ -159,7 +162,8 @@ func (t *Table) replace(at int, next *row) {
 	}
 	r := t.edit(at, rewritten)
 	t.retract(r)
-	if r.cells, r.marks = next.cells, r.marks|visit; bytes.Equal(r.operands, next.operands) {
+	r.cells, r.marks = next.cells, r.marks|visit
+	if bytes.Equal(r.operands, next.operands) {
 		return
 	}
 	for k, c := range t.calls {
@@ -192,12 +196,14 @@ func (t *Table) reviewPartitions() {
 			t.open(e.member)
 			t.review.read(begun, len(t.calls))
 			done := t.reviewRows()
-			if t.close(); !done {
+			t.close()
+			if !done {
 				t.progress.Insert(nil, t.review.append(nil))
 				return
 			}
 			t.dirty.remove(e)
-			if t.work++; t.spent() || t.changes.Len() > 0 {
+			t.work++
+			if t.spent() || t.changes.Len() > 0 {
 				return
 			}
 		}

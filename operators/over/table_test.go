@@ -146,7 +146,8 @@ func TestTableAgreesWithNaiveEvaluation(t *testing.T) {
 				if onlyAdds && out.retract > retracted {
 					t.Fatal("a retraction follows OnlyAdds")
 				}
-				if rig.Disturb(random); interrupts > 0 && random.IntN(5) == 0 {
+				rig.Disturb(random)
+				if interrupts > 0 && random.IntN(5) == 0 {
 					change()
 					interrupts--
 				}
@@ -160,7 +161,8 @@ func TestTableAgreesWithNaiveEvaluation(t *testing.T) {
 		for !must(rig.Op.OnWatermark(dataflow.MaxTime, out)) {
 			rig.Disturb(random)
 		}
-		if out.expect(s, nil); rig.Bytes() != 0 {
+		out.expect(s, nil)
+		if rig.Bytes() != 0 {
 			t.Fatalf("%+v: %d bytes of state are left without rows", s, rig.Bytes())
 		}
 	})
@@ -246,12 +248,14 @@ func TestFailedResultIsDeadLetterUntilItChanges(t *testing.T) {
 	for id, r := range []testRow{numbered(0, 0, math.MinInt64), numbered(1, 1, -1), numbered(2, 2, 1), text} {
 		rows.set(op, out, id, r)
 	}
-	if drain(op, out); fmt.Sprint(out.added) != "[0 2]" || len(out.Reasons) != 2 ||
+	drain(op, out)
+	if fmt.Sprint(out.added) != "[0 2]" || len(out.Reasons) != 2 ||
 		!strings.Contains(out.Reasons[0], "not a number") || !strings.Contains(out.Reasons[1], "overflow") {
 		t.Fatalf("rows %v, dead letters %q", out.rows, out.Reasons)
 	}
 	rows.set(op, out, 0)
-	if drain(op, out); !strings.HasSuffix(out.rows[1], " -1 ") || len(out.rows) != 2 || len(out.Reasons) != 2 {
+	drain(op, out)
+	if !strings.HasSuffix(out.rows[1], " -1 ") || len(out.rows) != 2 || len(out.Reasons) != 2 {
 		t.Fatalf("rows %v, dead letters %q", out.rows, out.Reasons)
 	}
 }

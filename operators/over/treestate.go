@@ -59,7 +59,8 @@ func (t *tree) child(b *branch) *node {
 func (t *tree) decode(in *entry.Reader) *node {
 	t.work += workOf(len(in.Src) / 4)
 	n, head := &node{}, in.Uvarint()
-	if count := min(head/2, uint64(len(in.Src))); head%2 == 0 {
+	count := min(head/2, uint64(len(in.Src)))
+	if head%2 == 0 {
 		n.rows = make([]row, count, count+1)
 	} else {
 		n.branches = make([]branch, count)
@@ -118,7 +119,8 @@ func (t *tree) store(states []byte) {
 	for len(parts) > 1 {
 		parts = t.split(&node{branches: t.write(nil, branch{}, parts)})
 	}
-	if t.root, t.leaf = nil, nil; len(parts) == 0 {
+	t.root, t.leaf = nil, nil
+	if len(parts) == 0 {
 		t.nodes.Delete(t.keyOf(0))
 		return
 	}
@@ -177,11 +179,13 @@ func (t *tree) write(branches []branch, old branch, parts []*node) []branch {
 	}
 	for k, n := range parts {
 		b, isNew := n.describe(), k > 0 || old.id == 0
-		if b.id = old.id; isNew {
+		b.id = old.id
+		if isNew {
 			t.lastID++
 			b.id = t.lastID
 		}
-		if b.summaries = old.summaries; n != old.child || n.changed&regrouped != 0 {
+		b.summaries = old.summaries
+		if n != old.child || n.changed&regrouped != 0 {
 			b.summaries = t.summarize(nil, n)
 		}
 		t.value = n.append(t.value[:0])
@@ -195,7 +199,8 @@ func (t *tree) write(branches []branch, old branch, parts []*node) []branch {
 func (n *node) describe() branch {
 	b := branch{child: n, rows: len(n.rows)}
 	for i := range n.rows {
-		if b.marks |= n.rows[i].marks; n.rows[i].leads {
+		b.marks |= n.rows[i].marks
+		if n.rows[i].leads {
 			b.groups++
 		}
 	}

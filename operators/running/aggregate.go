@@ -111,7 +111,8 @@ func New(c Config) (*Aggregate, error) {
 		},
 	}
 	a.Changes, a.Bounds, a.ordered, a.hasBags = a.emitsChanges, 0, a.root.HasOrdered(), a.root.HasSets()
-	if a.starts.GroupByFirstByte(); c.Starts && c.TTLMs > 0 {
+	a.starts.GroupByFirstByte()
+	if c.Starts && c.TTLMs > 0 {
 		a.oldest = newOldestStarts()
 	}
 	return a, nil

@@ -69,7 +69,8 @@ func (o *owner) reserve(n int) {
 	if have := len(o.groups); have+n > cap(o.groups) && have >= n/2 && have < doubledGroups {
 		n = max(n, 2*have)
 		o.groups = slices.Grow(o.groups, n)
-		if o.heads.Reserve(n); o.ordered {
+		o.heads.Reserve(n)
+		if o.ordered {
 			o.cells.Reserve(n)
 		}
 	}
@@ -80,14 +81,16 @@ func (o *owner) admit(value []byte) {
 	n := len(o.groups)
 	o.groups = slices.Grow(o.groups, 1)[:n+1]
 	g := &o.groups[n]
-	if *g = (group{session: session{common: o.heads.Partial(uint32(n), 0), parts: g.parts[:0]}}); len(value) > 0 {
+	*g = group{session: session{common: o.heads.Partial(uint32(n), 0), parts: g.parts[:0]}}
+	if len(value) > 0 {
 		o.decodeGroup(g, value)
 	}
 }
 
 // noteUse is called for the first row of a group since it was loaded.
 func (o *owner) noteUse(g *group) {
-	if g.used = true; g.exists {
+	g.used = true
+	if g.exists {
 		o.reloaded++
 	}
 }
@@ -212,12 +215,14 @@ func (o *owner) flush() {
 			continue
 		}
 		o.stored.UseKeyGroup(o.heads.Hash(n))
-		if o.Value = o.appendGroup(o.Value[:0], g); g.size > 0 {
+		o.Value = o.appendGroup(o.Value[:0], g)
+		if g.size > 0 {
 			o.entries.Put(key, o.Value)
 		} else {
 			o.entries.Insert(key, o.Value)
 		}
-		if g.size = uint32(len(o.Value)); g.dirty && !g.queued {
+		g.size = uint32(len(o.Value))
+		if g.dirty && !g.queued {
 			o.pending.Put(key, nil)
 			g.queued = true
 		}

@@ -31,7 +31,8 @@ func (o *owner) markDirty(n uint32) {
 // dequeue records that a group has no changes to emit.
 func (o *owner) dequeue(n uint32) {
 	g := &o.groups[n]
-	if g.dirty, g.queued = false, false; o.pending.Part(o.number).Len() > 0 {
+	g.dirty, g.queued = false, false
+	if o.pending.Part(o.number).Len() > 0 {
 		o.pending.Delete(o.heads.Key(n))
 	}
 }

@@ -28,7 +28,8 @@ func (d *seekingDisk) NewCursor() (keyed.Cursor, error) {
 
 func (c seekingCursor) SeekPrefixGE(key []byte) bool {
 	d := c.disk
-	if d.seeks++; bytes.Compare(key, d.last) < 0 {
+	d.seeks++
+	if bytes.Compare(key, d.last) < 0 {
 		d.back++
 	}
 	d.last = append(d.last[:0], key...)
@@ -42,7 +43,8 @@ func TestEndOfManySetsOnDisk(t *testing.T) {
 	x := newRig(t, Config{Aggregates: calls("count_distinct")}, nil)
 	x.process(0, numbered(40*groups, func(i int64) row { return row{key: i % groups, x: codecs.IntValue(i)} }))
 	x.evict()
-	if x.finish(); x.store.Usage().Misses > 2*groups { // for each group its entry, and the counter of its key group
+	x.finish()
+	if x.store.Usage().Misses > 2*groups { // for each group its entry, and the counter of its key group
 		t.Errorf("%d reads for %d groups", x.store.Usage().Misses, groups)
 	}
 }
@@ -80,12 +82,14 @@ func TestLargeGroupOnDisk(t *testing.T) {
 			t.Errorf("%s, %+v: %d seeks for %d new values", tt.fn, tt.config, disk.seeks, epochs*rows)
 		}
 		disk.seeks, disk.back = 0, 0
-		if epoch(rows); disk.seeks < rows/4 || tt.sorted && disk.back > 10 {
+		epoch(rows)
+		if disk.seeks < rows/4 || tt.sorted && disk.back > 10 {
 			t.Errorf("%s, %+v: %d of %d seeks for repeated values go back", tt.fn, tt.config, disk.back, disk.seeks)
 		}
 		x.wantView(inMemory.out.view())
 		disk.seeks = 0
-		if x.finish(); disk.seeks > 20 {
+		x.finish()
+		if disk.seeks > 20 {
 			t.Errorf("%s, %+v: %d seeks at the end", tt.fn, tt.config, disk.seeks)
 		}
 	}

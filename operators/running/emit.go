@@ -84,7 +84,8 @@ func (c *chunk) rowsOf(o *owner, n int) func(yield func(int, *due) bool) {
 			if int(number) != o.number {
 				continue
 			}
-			if o.listed = o.listed[1:]; !yield(row, &c.list[row]) {
+			o.listed = o.listed[1:]
+			if !yield(row, &c.list[row]) {
 				return
 			}
 		}
@@ -95,12 +96,14 @@ func (c *chunk) rowsOf(o *owner, n int) func(yield func(int, *due) bool) {
 func (a *Aggregate) emit(final bool, out dataflow.Emitter) (n int, err error) {
 	for limit := len(a.chunk.list); a.failure() == nil; {
 		n = a.fill(limit)
-		if a.Out.Final = final; !final && !a.table { // a row that fails is reported when its session ends
+		a.Out.Final = final
+		if !final && !a.table { // a row that fails is reported when its session ends
 			a.Dead = a.Dead[:0]
 		}
 		if len(a.Out.Selected) > 0 || len(a.Dead) > 0 {
 			sent, fewer, err := dataflow.TryEmit(out, &a.Out)
-			if limit = fewer; fewer > 0 {
+			limit = fewer
+			if fewer > 0 {
 				continue
 			}
 			if !sent {

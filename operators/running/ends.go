@@ -118,7 +118,8 @@ func (a *Aggregate) hasUnflushed() bool {
 func (o *owner) end(d *due) {
 	g, key := &o.groups[d.group], o.heads.Key(d.group)
 	s := cmp.Or(d.earlier, &g.session)
-	if o.removeStart(s.start, key); d.earlier == nil {
+	o.removeStart(s.start, key)
+	if d.earlier == nil {
 		o.remove(d.group)
 		return
 	}
@@ -139,7 +140,8 @@ func (o *owner) timerOf(d *due) timer {
 
 // putBack sets the timer of a session that does not end in this call. earlier is that of due.
 func (o *owner) putBack(t dataflow.Time, key []byte, earlier *session) {
-	if o.fresh.add(t, key); earlier != nil {
+	o.fresh.add(t, key)
+	if earlier != nil {
 		o.free(earlier)
 	}
 }
@@ -269,8 +271,10 @@ func (o *owner) listSession(x *fired, isTaken func(*timer) bool) {
 	}
 	g := &o.groups[n]
 	var earlier *session
-	if at.t = g.end; g.exists && x.t <= g.start {
-		if earlier, at.t = o.findEarlier(x.key, x.t-1, x.t), dataflow.MinTime; earlier != nil {
+	at.t = g.end
+	if g.exists && x.t <= g.start {
+		earlier, at.t = o.findEarlier(x.key, x.t-1, x.t), dataflow.MinTime
+		if earlier != nil {
 			at.t = earlier.end
 		}
 	}
@@ -291,7 +295,8 @@ func (o *owner) listSession(x *fired, isTaken func(*timer) bool) {
 func (a *Aggregate) prepareLast() (more bool) {
 	e, rows := &a.ends, 0
 	for o := range a.used {
-		if rows += len(o.heads.Changed.List()); o.gotRows {
+		rows += len(o.heads.Changed.List())
+		if o.gotRows {
 			e.sorted, e.walk, e.walked, o.gotRows = nil, keyed.Walk{}, false, false
 		}
 	}

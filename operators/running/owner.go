@@ -118,7 +118,8 @@ func (a *Aggregate) Flush() {
 	}
 	a.each(rows, func(o *owner) {
 		o.flush()
-		if o.fresh.seal(); !o.hasChanges() {
+		o.fresh.seal()
+		if !o.hasChanges() {
 			o.fit()
 		}
 		o.compact()
@@ -126,7 +127,8 @@ func (a *Aggregate) Flush() {
 	a.collectTimers(&a.timers.queue)
 	a.timers.flush()
 	a.findOldestStart()
-	if a.flushOutput(); a.entries.Len() == 0 {
+	a.flushOutput()
+	if a.entries.Len() == 0 {
 		a.Release()
 	}
 }

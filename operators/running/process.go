@@ -51,7 +51,8 @@ func (a *Aggregate) addRows(
 	o *owner, b *dataflow.Batch, routes *dataflow.Routes, rows []int32, out dataflow.Emitter,
 ) (n int) {
 	o.trim()
-	if o.reserve(len(rows)); o.loading {
+	o.reserve(len(rows))
+	if o.loading {
 		o.entries.Part(o.number).Prefetch(func(yield func([]byte) bool) {
 			for i := 0; i < len(rows) && yield(routes.Key(rows[i])); i++ {
 			}
@@ -64,7 +65,8 @@ func (a *Aggregate) addRows(
 		r.key, reason = a.KeyOf(o.compute, &o.Input, b, routes, rows[n])
 		r.row, r.hash, r.t = rows[n], routes.Hashes[row], b.Times[row]
 		r.retracted = b.Retracted != nil && b.Retracted[row]
-		if keys += len(r.key); o.ttl > 0 {
+		keys += len(r.key)
+		if o.ttl > 0 {
 			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (o.strict || reason != "" || !o.isWithin(&r)) {
 				out.Late(b, row, r.t, r.t.Plus(int64(o.ttl)))
 				continue
@@ -87,7 +89,8 @@ func (a *Aggregate) addRows(
 	}
 	o.compact()
 	o.loading = 8*(len(o.groups)-cached) > n
-	if o.unflushed += max(0, o.variable()-before); b.Source >= 0 {
+	o.unflushed += max(0, o.variable()-before)
+	if b.Source >= 0 {
 		out.Used(used)
 	}
 	return n

@@ -104,7 +104,8 @@ func (n *newTimers) seal() {
 		r.rest, last = appendTimer(r.rest, x.t-last, n.keys[x.from:x.to]), x.t
 	}
 	r.next()
-	if n.runs, n.list, n.keys = append(n.runs, r), n.list[:0], n.keys[:0]; cap(n.keys) > maxQueuedBytes {
+	n.runs, n.list, n.keys = append(n.runs, r), n.list[:0], n.keys[:0]
+	if cap(n.keys) > maxQueuedBytes {
 		n.list, n.keys = nil, nil
 	}
 }
@@ -144,7 +145,8 @@ func (q *queue) pop() timer {
 }
 
 func (q *queue) advance() {
-	if q.bytes -= len(q.heap[0].key) + timerBytes; !q.heap[0].next() {
+	q.bytes -= len(q.heap[0].key) + timerBytes
+	if !q.heap[0].next() {
 		last := len(q.heap) - 1
 		q.heap[0], q.heap[last] = q.heap[last], run{}
 		q.heap = q.heap[:last]

@@ -48,7 +48,8 @@ func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 		}
 		a.restored = &restored{list: list, cells: list.NewGroups(), marks: map[string]bool{}, end: dataflow.MinTime}
 	}
-	switch r := a.restored; {
+	r := a.restored
+	switch {
 	case len(e.Key) == 1 && e.Key[0] == progressEntry && len(e.Value) >= 8:
 		r.end, r.endKey = entry.ReadTime(e.Value), bytes.Clone(e.Value[8:])
 	case len(e.Key) >= 9 && e.Key[0] == grouping.ShownEntry && e.Deleted:
@@ -95,13 +96,15 @@ func (a *Aggregate) restorePart(e dataflow.StateEntry) error {
 // that were not emitted, so all are emitted again.
 func (a *Aggregate) Open() error {
 	r := a.restored
-	if a.restored = nil; r == nil {
+	a.restored = nil
+	if r == nil {
 		a.openOutput()
 		return nil
 	}
 	parts := slices.DeleteFunc(r.parts, func(p restoredPart) bool { return !p.live })
 	for i := range parts {
-		if parts[i].key = r.cells.Key(parts[i].slot)[partHeadBytes-1:]; a.ttl == 0 {
+		parts[i].key = r.cells.Key(parts[i].slot)[partHeadBytes-1:]
+		if a.ttl == 0 {
 			parts[i].first, parts[i].last = 0, 0
 		}
 	}
@@ -133,7 +136,8 @@ func (o *owner) adopt(r *restored, parts []restoredPart, end dataflow.Time) {
 	key := parts[0].key
 	n := o.loadKey(key)
 	g := &o.groups[n]
-	if o.touch(n); g.exists {
+	o.touch(n)
+	if g.exists {
 		o.retire(g, key)
 	} else {
 		o.create(g)
@@ -141,7 +145,8 @@ func (o *owner) adopt(r *restored, parts []restoredPart, end dataflow.Time) {
 	if shown, known := r.marks[string(key)]; known {
 		g.shown = shown
 	}
-	if o.begin(&g.session, key, parts[0].first); o.ttl > 0 {
+	o.begin(&g.session, key, parts[0].first)
+	if o.ttl > 0 {
 		g.end = end
 	}
 	for i, old := range parts {

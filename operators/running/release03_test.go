@@ -24,7 +24,8 @@ func TestContinuesFromTheStateLog(t *testing.T) {
 	for seed := range testenv.Seeds(t, 2*len(aggregates.Functions)) {
 		t.Run(fmt.Sprint("stream ", seed), func(t *testing.T) {
 			s := newStreamRun(t, seed)
-			if s.release03 = true; s.config.TTLMs > 0 {
+			s.release03 = true
+			if s.config.TTLMs > 0 {
 				s.relay = func(log []dataflow.StateEntry) []dataflow.StateEntry { return throughSessions(t, s.config, log) }
 			}
 			s.run()
@@ -56,7 +57,8 @@ func TestStateLogGetsOnlyChangedValues(t *testing.T) {
 	x.commit()
 	before := len(x.log)
 	x.process(0, []row{{x: codecs.IntValue(-1)}})
-	if x.commit(); len(x.log)-before > 7 {
+	x.commit()
+	if len(x.log)-before > 7 {
 		t.Errorf("%d entries for one row", len(x.log)-before)
 	}
 }
@@ -76,7 +78,8 @@ func storedStep(c Config, step int64) (source int, rows []row, w dataflow.Time) 
 				t: dataflow.Time(20*step + i*i%31), watermark: dataflow.MinTime}
 		})
 	}
-	if rows = of(step); !c.Table {
+	rows = of(step)
+	if !c.Table {
 		return int(step % 2), rows, dataflow.Time(20*step + 18)
 	}
 	for _, r := range of(step - 1)[10 : 10+13*min(step, 1)] {
@@ -116,7 +119,8 @@ func TestReadsTheStateOfRelease03(t *testing.T) {
 		all.finish()
 		restored.finish()
 		changes := func(x result) bool { return !x.final }
-		if restored.wantView(all.out.view()); !slices.Equal(slices.DeleteFunc(restored.out.rows, changes),
+		restored.wantView(all.out.view())
+		if !slices.Equal(slices.DeleteFunc(restored.out.rows, changes),
 			slices.DeleteFunc(all.out.rows, changes)) {
 			t.Errorf("%s: the final rows differ", name)
 		}

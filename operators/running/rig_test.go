@@ -157,7 +157,8 @@ func newRig(t testing.TB, c Config, r *rand.Rand) *rig {
 }
 
 func (r *rig) must(err error) {
-	if r.Helper(); err != nil {
+	r.Helper()
+	if err != nil {
 		r.Fatal(err)
 	}
 }
@@ -209,7 +210,8 @@ func (s inStateLog) Rewrite(w *dataflow.StateWriter) bool {
 }
 
 func (r *rig) commit() {
-	if r.a.Flush(); !r.release03 {
+	r.a.Flush()
+	if !r.release03 {
 		r.store.Snapshot(&r.disk, false)
 		return
 	}
@@ -218,7 +220,8 @@ func (r *rig) commit() {
 }
 
 func (r *rig) evict() {
-	if r.commit(); !r.release03 {
+	r.commit()
+	if !r.release03 {
 		r.a.Release()
 		r.store.Evict(&r.disk, 0)
 	}
@@ -227,7 +230,8 @@ func (r *rig) evict() {
 func (r *rig) restart(attach bool) {
 	r.commit()
 	sizes := r.store.Sizes()
-	switch r.build(); {
+	r.build()
+	switch {
 	case r.release03:
 		if r.relay != nil {
 			r.log = r.relay(r.log)
@@ -248,7 +252,8 @@ func (r *rig) disturb() {
 	if r.rand == nil {
 		return
 	}
-	switch r.out.Room = r.rand.IntN(4); r.rand.IntN(24) {
+	r.out.Room = r.rand.IntN(4)
+	switch r.rand.IntN(24) {
 	case 0, 1, 2, 3:
 		r.commit()
 	case 4, 5:
@@ -293,10 +298,12 @@ func (r *rig) process(source int, rows []row) {
 func (r *rig) drain(call func() (bool, error)) {
 	for calls := 0; ; calls++ {
 		done, err := call()
-		if r.must(err); done {
+		r.must(err)
+		if done {
 			return
 		}
-		if r.disturb(); calls > 100_000 {
+		r.disturb()
+		if calls > 100_000 {
 			r.Fatal("the operator makes no progress")
 		}
 	}
@@ -311,7 +318,8 @@ func (r *rig) emitChanges() { r.drain(func() (bool, error) { return r.a.OnChange
 // finish passes the final watermark, and checks that no state is left.
 func (r *rig) finish() {
 	r.advance(dataflow.MaxTime)
-	if r.commit(); r.store.Usage().Bytes != 0 || !r.release03 && r.disk.Len() != 0 {
+	r.commit()
+	if r.store.Usage().Bytes != 0 || !r.release03 && r.disk.Len() != 0 {
 		r.Fatalf("state is left: %v", r.store.Sizes())
 	}
 }
@@ -336,7 +344,8 @@ func someFunctions(r *rand.Rand, seed uint64, table bool) (fns []string) {
 
 // someValue returns one of about n numbers, or null. The keys of some of them begin with those of others.
 func someValue(r *rand.Rand, n int) codecs.Value {
-	switch i := int64(r.IntN(n) - n/3); r.IntN(12) {
+	i := int64(r.IntN(n) - n/3)
+	switch r.IntN(12) {
 	case 0:
 		return codecs.NullValue()
 	case 1, 2:

@@ -80,12 +80,14 @@ func (s *streamRun) run() {
 		}
 		s.process(source, rows)
 		s.must(s.model.Process(0, batchOf(source, rows), &s.modelOut))
-		if w := slices.Min(highest[:]) - delay; r.IntN(2) == 0 {
+		w := slices.Min(highest[:]) - delay
+		if r.IntN(2) == 0 {
 			s.advance(w)
 			s.drainModel(func() (bool, error) { return s.model.OnWatermark(w, &s.modelOut) })
 		}
 		if r.IntN(3) == 0 {
-			if s.compareOpenGroups(); s.settled != nil {
+			s.compareOpenGroups()
+			if s.settled != nil {
 				s.settled()
 			}
 		}
@@ -102,7 +104,8 @@ func (s *streamRun) run() {
 
 // compareOpenGroups checks that the results have the newest session of each key.
 func (s *streamRun) compareOpenGroups() {
-	if s.commit(); s.config.TTLMs > 0 && s.a.OldestStart() != s.model.OldestStart() {
+	s.commit()
+	if s.config.TTLMs > 0 && s.a.OldestStart() != s.model.OldestStart() {
 		s.Fatalf("the oldest start is %d, want %d", s.a.OldestStart(), s.model.OldestStart())
 	}
 	if !s.config.Changes {
@@ -112,13 +115,15 @@ func (s *streamRun) compareOpenGroups() {
 	s.drainModel(func() (bool, error) { return s.model.OnChanges(&s.modelOut) })
 	open := map[[2]int64]result{}
 	for _, x := range s.modelOut.rows {
-		if open[[2]int64{x.key, x.start}] = x; x.op == dataflow.Withdraw {
+		open[[2]int64{x.key, x.start}] = x
+		if x.op == dataflow.Withdraw {
 			delete(open, [2]int64{x.key, x.start})
 		}
 	}
 	want := map[int64]string{}
 	for _, x := range slices.SortedFunc(maps.Values(open), func(x, y result) int { return cmp.Compare(x.start, y.start) }) {
-		if want[x.key] = x.text; s.config.Having != nil && x.count%2 == 0 {
+		want[x.key] = x.text
+		if s.config.Having != nil && x.count%2 == 0 {
 			delete(want, x.key)
 		}
 	}
@@ -168,7 +173,8 @@ func runTable(t testing.TB, seed uint64, prepare func(*rig)) {
 			table[i].retracted = true
 			rows, table = append(rows, table[i]), slices.Delete(table, i, i+1)
 		}
-		if x.process(-1, rows); r.IntN(3) > 0 {
+		x.process(-1, rows)
+		if r.IntN(3) > 0 {
 			x.emitChanges()
 			x.wantView(plainResults(t, c.Aggregates, table))
 		}
@@ -226,7 +232,8 @@ func TestCostOfAChange(t *testing.T) {
 	t.Parallel()
 	for _, f := range aggregates.Functions {
 		for _, c := range []Config{{}, {TTLMs: 1000}, {Table: true}} {
-			if c.Aggregates = calls(f.Name); c.Table && !f.FollowsTables() {
+			c.Aggregates = calls(f.Name)
+			if c.Table && !f.FollowsTables() {
 				continue
 			}
 			c.Changes = !strings.HasPrefix(f.Name, "collect") && f.Name != "string_agg" // their results have all values
@@ -266,14 +273,16 @@ func TestOnlyChangesAreEmittedAfterARestart(t *testing.T) {
 	x := newRig(t, Config{Aggregates: calls(), Changes: true}, nil)
 	emitted := func(what string, want int) {
 		x.out.rows = nil
-		if x.emitChanges(); len(x.out.view()) != want {
+		x.emitChanges()
+		if len(x.out.view()) != want {
 			t.Errorf("%s: rows of %d groups, want %d", what, len(x.out.view()), want)
 		}
 	}
 	x.process(0, numbered(groups, func(i int64) row { return row{key: i} }))
 	emitted("at first", groups)
 	x.restart(true)
-	if emitted("after a restart", 0); x.store.Usage().Misses > 1 {
+	emitted("after a restart", 0)
+	if x.store.Usage().Misses > 1 {
 		t.Errorf("%d reads after a restart", x.store.Usage().Misses)
 	}
 	x.process(0, []row{{key: 5}, {key: 7}})
@@ -305,7 +314,8 @@ func TestManyGroupsEndInOrder(t *testing.T) {
 			return x.a.OnWatermark(dataflow.MaxTime, &x.out)
 		})
 		byKey := func(x, y result) int { return cmp.Compare(x.key, y.key) }
-		if x.finish(); len(x.out.rows) != groups || !slices.IsSortedFunc(x.out.rows, byKey) {
+		x.finish()
+		if len(x.out.rows) != groups || !slices.IsSortedFunc(x.out.rows, byKey) {
 			t.Errorf("ttl %d: %d rows, sorted: %v", ttl, len(x.out.rows), slices.IsSortedFunc(x.out.rows, byKey))
 		}
 	}
@@ -320,11 +330,13 @@ func TestEntriesOfLongSessionsStaySmall(t *testing.T) {
 		written, at := x.disk.Written, 14*i
 		x.process(0, []row{{t: at, watermark: at}, {t: at + 7, watermark: at}})
 		x.process(1, []row{{t: at, watermark: at}, {key: 1, t: at, watermark: at}})
-		if x.evict(); x.disk.Written-written > 300 {
+		x.evict()
+		if x.disk.Written-written > 300 {
 			t.Fatalf("round %d has written %d bytes", i, x.disk.Written-written)
 		}
 	}
-	if x.finish(); len(x.out.rows) != 201 {
+	x.finish()
+	if len(x.out.rows) != 201 {
 		t.Errorf("%d rows", len(x.out.rows))
 	}
 }
@@ -364,7 +376,8 @@ func TestUnwrittenRowsAreNotWithdrawn(t *testing.T) {
 	x.process(-1, []row{{}})
 	x.drain(func() (bool, error) { return x.a.OnChanges(&failingSelect{}) })
 	x.process(-1, []row{{retracted: true}})
-	if x.emitChanges(); len(x.out.rows) > 0 {
+	x.emitChanges()
+	if len(x.out.rows) > 0 {
 		t.Errorf("emitted %v", x.out.rows)
 	}
 }

@@ -39,7 +39,8 @@ type rowOf struct {
 // add adds a row to its group, which has the number n.
 func (o *owner) add(n uint32, r *rowOf) {
 	g := &o.groups[n]
-	if o.touch(n); !g.used {
+	o.touch(n)
+	if !g.used {
 		o.noteUse(g)
 	}
 	switch {
@@ -74,7 +75,8 @@ func (o *owner) begin(s *session, key []byte, t dataflow.Time) {
 
 // extend makes a session cover the given times.
 func (o *owner) extend(s *session, key []byte, start, end dataflow.Time) {
-	if s.end = max(s.end, end); start < s.start {
+	s.end = max(s.end, end)
+	if start < s.start {
 		o.removeStart(s.start, key)
 		s.start = start
 		o.addStart(s.start, key)
@@ -102,7 +104,8 @@ func (o *owner) reachesNewest(g *group, r *rowOf) bool {
 			break
 		}
 		o.deleteEarlier(r.key, s)
-		if g.earlier--; into == nil {
+		g.earlier--
+		if into == nil {
 			into = s
 			continue
 		}
@@ -204,7 +207,8 @@ func (o *owner) partFor(s *session, r *rowOf) *part {
 // joinParts joins part i and the next one.
 func (o *owner) joinParts(s *session, i int) {
 	into, from := &s.parts[i], &s.parts[i+1]
-	if into.last = from.last; o.ordered {
+	into.last = from.last
+	if o.ordered {
 		o.addDeferred()
 		o.stored.Move(o.slotOf(into), o.slotOf(from), false)
 		o.freeSlot(from.slot)

@@ -47,7 +47,8 @@ func (a *Aggregate) findOldestStart() {
 	if a.oldest == nil {
 		return
 	}
-	if a.ends.start = dataflow.MaxTime; a.starts.Len() == 0 {
+	a.ends.start = dataflow.MaxTime
+	if a.starts.Len() == 0 {
 		return
 	}
 	for {

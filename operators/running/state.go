@@ -39,7 +39,8 @@ func (a *Aggregate) Spaces() []*keyed.Space {
 }
 
 func (o *owner) appendGroup(dst []byte, g *group) []byte {
-	if dst = append(dst, 0); g.shown {
+	dst = append(dst, 0)
+	if g.shown {
 		dst[len(dst)-1] = 1
 	}
 	if o.ttl > 0 {
@@ -68,7 +69,8 @@ func (o *owner) appendSession(dst []byte, s *session) []byte {
 	dst = o.stored.Encode(dst, s.common, true)
 	for i := range s.parts {
 		p := &s.parts[i]
-		if dst = binary.AppendUvarint(dst, uint64(p.source)); o.ttl > 0 {
+		dst = binary.AppendUvarint(dst, uint64(p.source))
+		if o.ttl > 0 {
 			dst = binary.AppendUvarint(appendTime(dst, p.first), uint64(p.last-p.first))
 		}
 		if o.ordered {
@@ -92,7 +94,8 @@ func (o *owner) decodeSession(s *session, r *entry.Reader) {
 			p.last = p.first + dataflow.Time(r.Uvarint())
 			s.start, s.end = min(s.start, p.first), max(s.end, p.last+o.ttl)
 		}
-		if s.parts = append(s.parts, p); o.ordered {
+		s.parts = append(s.parts, p)
+		if o.ordered {
 			r.Src, err = o.stored.Decode(r.Src, o.slotOf(&p), false)
 		}
 	}
@@ -103,7 +106,8 @@ func (o *owner) decodeSession(s *session, r *entry.Reader) {
 
 func (o *owner) newPart(source uint32, first, last dataflow.Time) part {
 	p := part{source: source, first: first, last: last}
-	if o.parts++; o.ordered {
+	o.parts++
+	if o.ordered {
 		p.slot = o.newSlot()
 	}
 	return p
@@ -136,7 +140,8 @@ func (o *owner) deleteEarlier(key []byte, s *session) { o.earlier.Delete(key, o.
 func (o *owner) findEarlier(key []byte, from, to dataflow.Time) *session {
 	for _, value := range o.earlier.Scan(key, o.timed(from+1, nil)) {
 		s := o.newSession()
-		if o.decodeSession(s, &entry.Reader{Src: value}); s.start < to {
+		o.decodeSession(s, &entry.Reader{Src: value})
+		if s.start < to {
 			return s
 		}
 		o.free(s)

@@ -109,7 +109,8 @@ func (q *timers) flush() {
 			next := q.pop()
 			q.value, last = appendTimer(q.value, next.t-last.t, next.key), next
 		}
-		if q.blocks.Insert(nil, q.member, q.value); bytes.Compare(q.member, q.from) < 0 {
+		q.blocks.Insert(nil, q.member, q.value)
+		if bytes.Compare(q.member, q.from) < 0 {
 			q.from, q.known = bytes.Clone(q.member), false
 		}
 	}

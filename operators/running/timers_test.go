@@ -82,7 +82,8 @@ func TestTimersAreASortedSet(t *testing.T) {
 				}
 			}
 		}
-		if q.commit(); q.disk.Len() > 0 {
+		q.commit()
+		if q.disk.Len() > 0 {
 			t.Fatalf("seed %d: %d blocks are left", seed, q.disk.Len())
 		}
 	}

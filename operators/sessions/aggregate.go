@@ -168,7 +168,8 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 	for {
 		if a.at == len(a.closing) {
 			a.tidy()
-			if a.collect(w); len(a.closing) == 0 {
+			a.collect(w)
+			if len(a.closing) == 0 {
 				return true, nil
 			}
 		}

@@ -53,7 +53,8 @@ func (s *store) buildIndex(newest uint32) {
 	var slots []uint32
 	for slot := s.slots[newest].newer; ; slot = s.slots[slot].newer {
 		s.slots[slot].indexed = true
-		if slots = append(slots, slot); slot == newest {
+		slots = append(slots, slot)
+		if slot == newest {
 			break
 		}
 	}

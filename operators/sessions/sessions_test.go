@@ -148,7 +148,8 @@ type sessionRun struct {
 
 func (s *sessionRun) start() {
 	s.a = s.make()
-	if s.in = s.a; s.workers != nil {
+	s.in = s.a
+	if s.workers != nil {
 		s.in, s.workers = operatortest.Divide(s.a, s.workers[0], testSources), append(s.workers[1:], s.workers[0])
 	}
 }

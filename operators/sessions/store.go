@@ -253,7 +253,8 @@ func (s *store) release(slot uint32) {
 	if x.indexed {
 		s.removeFromIndex(slot)
 	}
-	switch hash := place(s.cells.Hash(slot)); {
+	hash := place(s.cells.Hash(slot))
+	switch {
 	case x.older == slot:
 		s.newest.Remove(hash, slot)
 	case s.isNewest(x):

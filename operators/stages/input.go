@@ -41,7 +41,8 @@ func (in *Input) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	*o = *b
 	o.Columns, o.Selected, o.Windows = columns, append(selected[:0], b.Selected...), windows
 	o.Columns.Borrow(&b.Columns, in.Columns, 0, b.Rows)
-	if o.Names = in.Names; b.Source >= 0 {
+	o.Names = in.Names
+	if b.Source >= 0 {
 		o.Shift = in.Lanes[b.Lane()] - b.Source
 	} else {
 		exchanged(o)

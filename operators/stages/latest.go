@@ -61,7 +61,8 @@ func (l *Latest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	l.out.Names, l.out.Retracted, l.out.Indivisible = l.Names, l.out.Retracted[:0], len(b.Selected) == 1
 	before := l.rows.Bytes()
 	err := l.apply(b)
-	if l.out.Columns.Rows = l.out.Rows; err == nil && l.out.Rows > 0 {
+	l.out.Columns.Rows = l.out.Rows
+	if err == nil && l.out.Rows > 0 {
 		err = out.Emit(exchanged(&l.out))
 	}
 	if err != nil {

@@ -92,7 +92,8 @@ func (m *Merge) Process(input int, b *dataflow.Batch, out dataflow.Emitter) erro
 func (m *Merge) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	defer func() { clear(m.members) }()
 	for limit, sent := maxRows, false; !sent; {
-		if m.fill(w, limit); m.out.Rows == 0 {
+		m.fill(w, limit)
+		if m.out.Rows == 0 {
 			return true, nil
 		}
 		if sent, limit, err = dataflow.TryEmit(out, exchanged(&m.out)); !sent && limit == 0 {
@@ -102,7 +103,8 @@ func (m *Merge) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, e
 	for _, member := range m.members {
 		m.rows.Delete(nil, member)
 	}
-	if m.from = append(m.from[:0], m.members[len(m.members)-1]...); m.rows.Len() == 0 {
+	m.from = append(m.from[:0], m.members[len(m.members)-1]...)
+	if m.rows.Len() == 0 {
 		m.counter.Delete(nil)
 	}
 	return false, nil

@@ -24,7 +24,8 @@ func NewOrdered(end int) *Ordered { return &Ordered{end: end} }
 func (o *Ordered) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	o.times, o.watermarks = codecs.Resize(o.times, b.Rows), codecs.Resize(o.watermarks, b.Rows)
 	for _, row := range b.Selected {
-		if o.watermarks[row] = dataflow.MinTime; o.end == OwnTimes {
+		o.watermarks[row] = dataflow.MinTime
+		if o.end == OwnTimes {
 			o.times[row] = b.Times[row]
 		} else {
 			o.times[row] = dataflow.Time(b.Columns.Cols[o.end].Value(int(row)).Int()).Minus(1)

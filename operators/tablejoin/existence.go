@@ -126,7 +126,8 @@ func (j *joiner) countPartners(c *change) (done bool) {
 // changeRight applies the change of a right row.
 func (j *joiner) changeRight(c *change) (done bool) {
 	at, begins := &j.at, !j.at.begun
-	if j.begin(c); begins && j.Condition == nil {
+	j.begin(c)
+	if begins && j.Condition == nil {
 		if rows := j.rightRows(c.key); rows > 1 || rows == 1 && c.old.cells != nil {
 			return true // the key had a row before, and still has one
 		}
@@ -149,7 +150,8 @@ func (j *joiner) changeRight(c *change) (done bool) {
 func (j *joiner) revise(c *change, e *stored) (finished bool) {
 	lefts := &j.sides[joins.Left]
 	left, read := lefts.cellsOf(c.key, e, &j.arena)
-	if j.size += 1 + len(c.key) + read + c.size(); left == nil {
+	j.size += 1 + len(c.key) + read + c.size()
+	if left == nil {
 		return true
 	}
 	rank, _ := splitMember(e.member)
@@ -173,7 +175,8 @@ func (j *joiner) revise(c *change, e *stored) (finished bool) {
 		}
 	}
 	if j.Condition != nil && lost != gained {
-		if e.matches = 1 + others; gained {
+		e.matches = 1 + others
+		if gained {
 			e.matches++
 		}
 		lefts.put(c.key, e)

@@ -42,7 +42,8 @@ func TestPartnersThatChangeNoAnswer(t *testing.T) {
 		r.feed(1, given{id: 1, value: 5})
 		r.feed(1, given{id: 1, value: -1})
 		r.feed(1, given{id: 0, value: -1}, given{id: 2, key: 7}, given{id: 3})
-		if r.drain(); r.disk.moves > 10 || len(r.order) > 0 {
+		r.drain()
+		if r.disk.moves > 10 || len(r.order) > 0 {
 			t.Errorf("%d reads, %d new rows", r.disk.moves, len(r.order))
 		}
 		r.verify()

@@ -75,7 +75,8 @@ func (j *Join) encodeRows(side int, b *dataflow.Batch) error {
 		for i := from; i < to; i++ {
 			r := &j.inputs[i]
 			r.row = by.encode(side, &b.Columns, int(b.Selected[i]))
-			if r.keyBytes = len(by.key); tasks > 1 {
+			r.keyBytes = len(by.key)
+			if tasks > 1 {
 				r.group = byte(codecs.KeyHash(by.key))
 			}
 			if err := b.Charge(len(r.row)); err != nil {

@@ -43,7 +43,8 @@ func changeAtRandom(r *rig, random *rand.Rand, pause func()) {
 			feed()
 		}
 		for more := 3; !r.step(random.IntN(10)); {
-			if pause(); more > 0 && random.IntN(10) == 0 {
+			pause()
+			if more > 0 && random.IntN(10) == 0 {
 				feed()
 				more--
 			}
@@ -158,7 +159,8 @@ func TestNewRowsAreNotLookedUp(t *testing.T) {
 		r.evict()
 		r.disk.moves = 0
 		r.feed(0, given{id: id})
-		if r.drain(); r.disk.moves > 0 {
+		r.drain()
+		if r.disk.moves > 0 {
 			t.Fatalf("%d reads", r.disk.moves)
 		}
 	}

@@ -27,7 +27,8 @@ func (j *Join) makeRows(out dataflow.Emitter) error {
 		return j.fillRows(rows, out)
 	}
 	for j.spans = append(j.spans, span{owner: -1}); len(j.queue.changes) > 0 && j.hasRoom(); j.pop(1) {
-		if j.prefetch(); !j.join(&j.queue.changes[0]) {
+		j.prefetch()
+		if !j.join(&j.queue.changes[0]) {
 			break
 		}
 	}

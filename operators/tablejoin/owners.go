@@ -189,7 +189,8 @@ func (o *owner) joinChosen(room extent) {
 			})
 		}
 		for _, c := range some {
-			if o.next = c.next; !o.hasRoom() || !o.join(c.queued) {
+			o.next = c.next
+			if !o.hasRoom() || !o.join(c.queued) {
 				return
 			}
 			o.mark()

@@ -33,7 +33,8 @@ func (fussyKey) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 func observe(t *testing.T, seed uint64, workers ...int) []string {
 	random := rand.New(rand.NewPCG(seed, 4))
 	r := randomRig(t, random)
-	if r.limits.batch *= 1 + random.IntN(6); seed%3 == 0 {
+	r.limits.batch *= 1 + random.IntN(6)
+	if seed%3 == 0 {
 		r.config.Outer, r.config.Existence = [2]bool{}, []joins.Existence{joins.Semi, joins.Anti}[seed%2]
 	}
 	if seed%5 == 0 {
@@ -53,7 +54,8 @@ func observe(t *testing.T, seed uint64, workers ...int) []string {
 			r.note(len(r.log))
 			return
 		}
-		if r.pauseAtRandom(random); random.IntN(4) > 0 {
+		r.pauseAtRandom(random)
+		if random.IntN(4) > 0 {
 			return
 		}
 		r.commit()

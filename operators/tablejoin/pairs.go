@@ -115,7 +115,8 @@ func (j *joiner) apply(c *change) (done bool) {
 	if at.matches == 0 {
 		j.make(c.side, c.new.cells, nil, false)
 	}
-	if own := &j.sides[c.side]; len(at.from) > 0 || len(j.page.entries) > j.limits.few {
+	own := &j.sides[c.side]
+	if len(at.from) > 0 || len(j.page.entries) > j.limits.few {
 		if e := own.get(c.new.kind(), &c.new); e.copies > 0 {
 			e.matches = 1 + at.matches
 			own.put(c.key, &e)
@@ -126,7 +127,8 @@ func (j *joiner) apply(c *change) (done bool) {
 
 // replace replaces the rows of a change in its side.
 func (j *joiner) replace(c *change) {
-	if j.at.begun = true; len(c.key) == 0 {
+	j.at.begun = true
+	if len(c.key) == 0 {
 		return
 	}
 	if c.old.cells != nil {
@@ -160,7 +162,8 @@ func (j *joiner) partner(c *change) *stored {
 // here and in apply, because they may have the same identity.
 func (j *joiner) pair(c *change, e *stored) {
 	partner, read := j.sides[1-c.side].cellsOf(c.key, e, &j.arena)
-	if j.size += 1 + len(c.key) + read + c.size(); partner == nil {
+	j.size += 1 + len(c.key) + read + c.size()
+	if partner == nil {
 		return
 	}
 	before, after := j.holds(c.side, c.old.cells, partner), j.holds(c.side, c.new.cells, partner)

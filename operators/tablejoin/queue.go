@@ -58,7 +58,8 @@ func (q *queued) key() []byte {
 
 func (q *queued) change() change {
 	c := change{side: q.side, old: q.old.row(), new: q.new.row()}
-	if c.key = c.new.key; q.new == nil {
+	c.key = c.new.key
+	if q.new == nil {
 		c.key = c.old.key
 	}
 	return c
@@ -96,7 +97,8 @@ func (q *queue) push(c queued) {
 func (j *Join) restoreChange(c queued) {
 	key := c.key()
 	c.group, c.keyed = byte(codecs.KeyHash(key)), len(key) > 0
-	if j.queue.push(c); c.old != nil && (len(j.queue.changes) > 1 || !j.at.begun) {
+	j.queue.push(c)
+	if c.old != nil && (len(j.queue.changes) > 1 || !j.at.begun) {
 		j.sides[c.side].hold(c.old.row())
 	}
 }
@@ -125,7 +127,8 @@ func (j *Join) pop(n int) {
 	q := &j.queue
 	for i := range n {
 		c := &q.changes[i]
-		if q.bytes -= c.size(); q.first+uint64(i) >= q.saved {
+		q.bytes -= c.size()
+		if q.first+uint64(i) >= q.saved {
 			q.unsaved -= c.size()
 		}
 		q.olds -= min(1, len(c.old))

@@ -52,7 +52,8 @@ func (j *joiner) rankRows(c *change) {
 		j.tested.Columns.Reset(1, len(j.Columns))
 		j.fill(&j.tested, 0, bySide(c.side, r.cells, nil))
 		rank := j.Comparison.AppendRank(j.ranking.ranks[i][:0], c.side, &j.tested)
-		if j.ranking.ranks[i] = rank; rank[0] != joins.Unranked {
+		j.ranking.ranks[i] = rank
+		if rank[0] != joins.Unranked {
 			r.rank = rank
 		}
 	}
@@ -150,7 +151,8 @@ func (j *joiner) unmatched(of joins.Class, deciding [][]byte) memberRange {
 	if len(deciding) == 0 {
 		return all
 	}
-	switch equal := rangeOfRank(deciding[0]); {
+	equal := rangeOfRank(deciding[0])
+	switch {
 	case len(deciding) > 1:
 		return memberRange{all.from, all.from}
 	case j.Comparison.Deciding() > 1:
@@ -176,7 +178,8 @@ func (j *joiner) matchesByRank(c *change, rank []byte) (before, after bool) {
 func (s *side) summaryOf(key []byte) (x summary) {
 	member := append(s.member[:0], summaryMember)
 	value, found := s.rows.get(key, member)
-	if s.member = member; !found {
+	s.member = member
+	if !found {
 		return x
 	}
 	r := entry.Reader{Src: readStored(member, value).cells}
@@ -195,7 +198,8 @@ func (s *side) summaryOf(key []byte) (x summary) {
 
 // setSummary stores the summary of a join key, or deletes it if the key has no rows.
 func (s *side) setSummary(key []byte, x *summary) {
-	if s.member = append(s.member[:0], summaryMember); x.rows == (summary{}).rows {
+	s.member = append(s.member[:0], summaryMember)
+	if x.rows == (summary{}).rows {
 		s.delete(key, s.member)
 		return
 	}

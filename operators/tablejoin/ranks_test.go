@@ -18,7 +18,8 @@ import (
 func comparing(c *operatortest.Compared, existence joins.Existence, ranked bool) joins.Config {
 	c.Number = func(b *dataflow.Batch, row, side int) int64 { return b.Columns.Cols[2*side].Value(row).Int() }
 	config := configOf(false, false, c)
-	if config.Existence = existence; ranked {
+	config.Existence = existence
+	if ranked {
 		config.Comparison = &joins.Comparison{Less: c.Less, Equal: c.Equal, Greater: c.Greater, Texts: true}
 		config.Comparison.Filters, config.Comparison.Operands = c.Parts()
 	}
@@ -43,7 +44,8 @@ func TestRanksChangeNoResult(t *testing.T) {
 			for side := range 2 {
 				var rows []given
 				for _, id := range random.Perm(ids) {
-					if note := strings.Repeat("a", id%2*40); round == 30 {
+					note := strings.Repeat("a", id%2*40)
+					if round == 30 {
 						rows = append(rows, given{id: int64(id), value: -1})
 					} else if len(rows) < 3 {
 						rows = append(rows, given{int64(id), random.Int64N(8)/3 - 1, max(-1, random.Int64N(values+3)-3), note})
@@ -59,7 +61,8 @@ func TestRanksChangeNoResult(t *testing.T) {
 				t.Fatalf("seed %d, round %d: got\n%q\nwant\n%q", seed, round, got.changes(), want.changes())
 			}
 		}
-		if got.commit(); got.disk.Len() > 0 {
+		got.commit()
+		if got.disk.Len() > 0 {
 			t.Fatalf("seed %d: %d entries are left", seed, got.disk.Len())
 		}
 	}
@@ -78,13 +81,15 @@ func runHotKey(r *rig, rows int, value func(id int64) int64, onDisk bool) {
 			for side := range 2 {
 				batch := make([]given, 100)
 				for i := range batch {
-					if batch[i] = (given{id: int64(first + i), value: -1}); !deletes {
+					batch[i] = given{id: int64(first + i), value: -1}
+					if !deletes {
 						batch[i].value = value(batch[i].id)
 					}
 				}
 				r.feed(side, batch...)
 			}
-			if r.drain(); onDisk {
+			r.drain()
+			if onDisk {
 				r.evict()
 			}
 		}
@@ -102,7 +107,8 @@ func TestComparisonInAHotKey(t *testing.T) {
 	} {
 		for i, c := range operatortest.Comparisons() {
 			r := newRig(t, comparing(c, joins.Semi+joins.Existence(i%2), true), usualLimits(), [2]bool{})
-			if runHotKey(r, rows, value, true); c.Calls.Load() > 2*changes || r.disk.moves > 20*changes ||
+			runHotKey(r, rows, value, true)
+			if c.Calls.Load() > 2*changes || r.disk.moves > 20*changes ||
 				r.disk.Written > 100*changes {
 				t.Errorf("%s values, comparison %d: %d evaluations, %d reads and %d bytes for %d changes", name, i,
 					c.Calls.Load(), r.disk.moves, r.disk.Written, changes)

@@ -107,7 +107,8 @@ func (j *Join) restoreRows(names []string, joined uint64) {
 		delete(j.restored, name)
 		kind := r.kind()
 		if j.at.begun && side != c.side && kind != idMember && bytes.Equal(r.key, c.key) && number < joined {
-			if kind, j.at.from = passedMember, []byte{countedMember}; j.holds(c.side, c.new.cells, r.cells) {
+			kind, j.at.from = passedMember, []byte{countedMember}
+			if j.holds(c.side, c.new.cells, r.cells) {
 				j.at.matches++
 			}
 		}
@@ -261,7 +262,8 @@ func (j *Join) writeProgress(w *dataflow.StateWriter, c *change) {
 	if log.progress != nil {
 		w.Delete(0, log.progress)
 	}
-	if log.progress = progress; progress != nil {
+	log.progress = progress
+	if progress != nil {
 		w.Put(0, progress, nil)
 	}
 }

@@ -29,7 +29,8 @@ func TestRollingUpgrade(t *testing.T) {
 				switch pauses--; {
 				case pauses > 0 && random.IntN(2) == 0:
 					r.full = r.full || random.IntN(20) == 0
-					if r.commit03(); random.IntN(10) == 0 {
+					r.commit03()
+					if random.IntN(10) == 0 {
 						r.restore03()
 					}
 				case pauses == 0:

@@ -148,7 +148,8 @@ func (r *rig) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		at := func(c int) codecs.Value { return b.Columns.Cols[c].Value(int(row)) }
 		text := textOf(at(0), at(1), at(2), at(3))
-		if r.note(text, b.Retracted[row]); !b.Retracted[row] {
+		r.note(text, b.Retracted[row])
+		if !b.Retracted[row] {
 			r.rows[text]++
 			r.order = append(r.order, text)
 			continue
@@ -189,7 +190,8 @@ func (r *rig) feed(side int, rows ...given) {
 		if old, there := r.tables[side][id]; there {
 			add(old, true)
 		}
-		if delete(r.tables[side], id); row.value >= 0 {
+		delete(r.tables[side], id)
+		if row.value >= 0 {
 			r.tables[side][id] = row
 			add(row, false)
 		}
@@ -225,13 +227,15 @@ func (r *rig) evict() {
 func (r *rig) restart(onDisk bool) {
 	r.commit()
 	sizes := r.store.Sizes()
-	if r.start(); onDisk {
+	r.start()
+	if onDisk {
 		r.store.Attach(&r.disk, sizes)
 	} else {
 		r.check(r.disk.Restore(r.store))
 	}
 	r.check(r.j.Open())
-	if r.j.Flush(); !maps.Equal(r.store.Sizes(), sizes) {
+	r.j.Flush()
+	if !maps.Equal(r.store.Sizes(), sizes) {
 		r.t.Fatalf("the spaces have %v, and had %v before the restart", r.store.Sizes(), sizes)
 	}
 }
@@ -254,7 +258,8 @@ func (r *rig) commit03() {
 			if _, has := r.log[key]; seen[key] || !has && e.Value[0] == 0 {
 				r.t.Fatalf("%q is written twice, or deleted although it does not exist", key)
 			}
-			if seen[key], r.log[key] = true, e.Value[1:]; e.Value[0] == 0 {
+			seen[key], r.log[key] = true, e.Value[1:]
+			if e.Value[0] == 0 {
 				delete(r.log, key)
 			}
 		}

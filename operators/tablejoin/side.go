@@ -66,7 +66,8 @@ type stored struct {
 func readStored(member, value []byte) stored {
 	r := entry.Reader{Src: value}
 	e := stored{member: member, number: r.Uvarint(), copies: r.Uvarint(), matches: r.Uvarint()}
-	if e.cells = r.Src; e.isSpelled() {
+	e.cells = r.Src
+	if e.isSpelled() {
 		e.cells = e.name()[1:]
 	}
 	return e
@@ -109,10 +110,12 @@ func (s *side) valueOf(e *stored) []byte {
 
 // memberOf returns the member of a kind for a row. It is valid until the next call.
 func (s *side) memberOf(kind byte, r *row) []byte {
-	if s.member = s.member[:0]; len(r.rank) > 0 {
+	s.member = s.member[:0]
+	if len(r.rank) > 0 {
 		s.member = append(append(s.member, rankedMember), r.rank...)
 	}
-	switch s.member = append(s.member, kind); {
+	s.member = append(s.member, kind)
+	switch {
 	case kind == idMember:
 		s.member = append(s.member, r.id...)
 	case len(r.cells) <= maxSpelled:
@@ -221,7 +224,8 @@ func (s *side) release(r *row) {
 	}
 	held := *s.heldWith(r.key)
 	list := held[string(r.id)]
-	if s.noteHeld(held, r.id, list); len(list) > 1 {
+	s.noteHeld(held, r.id, list)
+	if len(list) > 1 {
 		held[string(r.id)] = list[1:]
 	} else {
 		delete(held, string(r.id))
@@ -273,7 +277,8 @@ func (s *side) read(p *page, key, from []byte, n int) {
 
 // readRanges is like read for the members in some ranges, which are in order. A range without to has no end.
 func (s *side) readRanges(p *page, key, from []byte, n int, ranges []memberRange) {
-	if *p = (page{entries: p.entries[:0], read: true}); len(key) == 0 || s.scope.Len() == 0 {
+	*p = page{entries: p.entries[:0], read: true}
+	if len(key) == 0 || s.scope.Len() == 0 {
 		return
 	}
 	size := 0

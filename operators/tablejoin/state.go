@@ -96,7 +96,8 @@ func (j *Join) Cached() (memory, unflushed int64) {
 // Release implements dataflow.Cacher. The entries in the pages keep memory of the spaces alive.
 func (j *Join) Release() {
 	j.page, j.peers, j.pairs, j.spans = page{}, page{}, nil, nil
-	if clear(j.owners); len(j.queue.changes) == 0 {
+	clear(j.owners)
+	if len(j.queue.changes) == 0 {
 		j.queue.changes, j.queue.memory = nil, nil
 	}
 }
@@ -112,7 +113,8 @@ func (j *Join) Flush() {
 	})
 	q.unsaved = 0
 	j.madeAt.save(&j.pending, joinedEntry, len(j.made), func(i int) []byte {
-		if value = append(value[:0], 0); j.out.Retracted[j.made[i]] {
+		value = append(value[:0], 0)
+		if j.out.Retracted[j.made[i]] {
 			value[0] = 1
 		}
 		for c := range j.Columns {

@@ -47,7 +47,8 @@ func (e *Expand) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 func (e *Expand) expand(r run, operand codecs.Value) error {
 	if e.decoder == nil {
 		count, err := operators.RowCount(operand)
-		if r.rows = uint64(count); count > 0 {
+		r.rows = uint64(count)
+		if count > 0 {
 			e.push(r)
 		}
 		return err
@@ -66,12 +67,14 @@ func (e *Expand) expand(r run, operand codecs.Value) error {
 			r.elements = entry.AppendValue(r.elements, e.decoded.Cols[c].Value(i))
 		}
 		// Each run repeats the cells, so its elements should take at least as much.
-		if r.rows++; i == ends[0]-1 || len(r.elements) >= max(maxBytes, len(r.cells)) {
+		r.rows++
+		if i == ends[0]-1 || len(r.elements) >= max(maxBytes, len(r.cells)) {
 			e.push(r)
 			r.first, r.rows, r.elements = r.first+r.rows, 0, r.elements[:0]
 		}
 	}
-	if e.elements = operators.Reusable(r.elements); ends[0] > operators.MaxElements {
+	e.elements = operators.Reusable(r.elements)
+	if ends[0] > operators.MaxElements {
 		e.decoded = codecs.Columns{}
 	}
 	return nil

@@ -75,7 +75,8 @@ func (q *queue) Spaces() []*keyed.Space { return []*keyed.Space{&q.chunks.Space,
 
 // Open implements dataflow.Opener.
 func (q *queue) Open() error {
-	if q.retracts = !q.Drained(); q.progress.Len() > 0 {
+	q.retracts = !q.Drained()
+	if q.progress.Len() > 0 {
 		stored, _ := q.progress.Get(nil)
 		in := entry.Reader{Src: stored}
 		for _, field := range q.fields() {
@@ -149,14 +150,17 @@ func (q *queue) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		if sent {
 			break
 		}
-		if q.fitting = max(1, fewer); fewer == 0 {
+		q.fitting = max(1, fewer)
+		if fewer == 0 {
 			return false, err
 		}
 	}
 	q.fitting = min(q.fitting+(q.fitting+3)/4, maxRows)
-	if q.cursor = next; q.run == uint64(len(chunk)) {
+	q.cursor = next
+	if q.run == uint64(len(chunk)) {
 		q.chunks.Delete(key)
-		if q.chunk, q.run = q.chunk+1, 0; q.Drained() {
+		q.chunk, q.run = q.chunk+1, 0
+		if q.Drained() {
 			q.chunk, q.retracts = 0, false
 		}
 	}
@@ -197,7 +201,8 @@ func (q *queue) fill(chunk []byte, limit int) cursor {
 			}
 			o.Selected[row], o.Retracted[row], at.emitted, size = int32(row), r.retracted, at.emitted+1, size+len(r.cells)
 		}
-		if at.element = uint64(len(r.elements) - len(elements.Src)); at.emitted == r.rows {
+		at.element = uint64(len(r.elements) - len(elements.Src))
+		if at.emitted == r.rows {
 			at.run, at.emitted, at.element = uint64(len(chunk)-len(in.Src)), 0, 0
 		}
 	}

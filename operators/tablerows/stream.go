@@ -28,7 +28,8 @@ func (s *Stream) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		s.push(run{rows: 1, first: s.numbered, cells: s.cells})
 	}
 	s.seal()
-	if s.saveCursor(); b.Source >= 0 {
+	s.saveCursor()
+	if b.Source >= 0 {
 		out.Used(len(b.Selected))
 	}
 	return nil

@@ -101,7 +101,8 @@ func (t *Table) upsert(r *record) (reason string) {
 	}
 	t.cells = t.appendCells(t.cells[:0], t.values)
 	v := version{place: r.place, position: r.position, cells: t.cells, pass: t.passOf(r.place.partition)}
-	if v.alias = t.aliasFor(r); t.KeyKinds != nil {
+	v.alias = t.aliasFor(r)
+	if t.KeyKinds != nil {
 		t.dropFormerRows(r, v.alias)
 	}
 	if t.Op >= 0 && !t.ByRecord && len(v.alias) > 0 {
@@ -177,11 +178,13 @@ func (t *Table) delete(r *record) (reason string) {
 		t.store(r, version{place: r.place, alias: t.aliasFor(r)})
 		return ""
 	}
-	if t.findDeletedKey(r); len(t.before) == 0 && !r.key.Exists() {
+	t.findDeletedKey(r)
+	if len(t.before) == 0 && !r.key.Exists() {
 		return noKey
 	}
 	old, known := t.deletedBy(r)
-	if t.depart(r, old); !known {
+	t.depart(r, old)
+	if !known {
 		t.deleteUnknown(r)
 		return ""
 	}

@@ -102,7 +102,8 @@ func (all *carryovers) set(name string, h *carryover) {
 		return
 	}
 	key := []byte(name)
-	if all.bytes += h.size(name) - old.size(name); h == nil {
+	all.bytes += h.size(name) - old.size(name)
+	if h == nil {
 		all.byName.Delete(key)
 	} else {
 		all.byName.Put(key, h.appendTo(nil))
@@ -161,7 +162,8 @@ func (t *Table) expireCarryovers() (done bool) {
 // number of rows. A column that only other rows lack is reported when their carryovers expire.
 func (t *Table) findUnknown() {
 	var columns []codecs.Path
-	if left := 256; t.carryovers.lacking.Len() > 0 {
+	left := 256
+	if t.carryovers.lacking.Len() > 0 {
 		for member := range t.carryovers.lacking.Scan(nil, nil) {
 			name := string(member)
 			if h := t.carryovers.get(name); len(without(h.wanted, columns)) > 0 {

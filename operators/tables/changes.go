@@ -132,7 +132,8 @@ func (q *changes) after(number uint64) iter.Seq2[uint64, change] {
 				if at <= number {
 					continue
 				}
-				if number = at; hasBefore {
+				number = at
+				if hasBefore {
 					c.before = q.before(at)
 				}
 				if !yield(at, c) {
@@ -180,12 +181,14 @@ func (q *changes) flush() {
 	first := number + 1
 	for _, c := range q.recent[number-q.base:] {
 		number++
-		if keys = append(entry.AppendSized(keys, c.key), flag(len(c.before) > 0)); len(c.before) > 0 {
+		keys = append(entry.AppendSized(keys, c.key), flag(len(c.before) > 0))
+		if len(c.before) > 0 {
 			q.befores.Insert(q.nameOf(number), c.before)
 		}
 		if n := number + 1 - first; n == chunkChanges || len(keys) >= chunkBytes || number == q.last() {
 			value = append(binary.AppendUvarint(value[:0], n), keys...)
-			if q.chunks.Insert(q.nameOf(first), value); q.first == 0 {
+			q.chunks.Insert(q.nameOf(first), value)
+			if q.first == 0 {
 				q.first = first
 			}
 			first, keys = number+1, keys[:0]

@@ -78,7 +78,8 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		return err // the rows are offered again
 	}
 	for key, f := range l.batch {
-		if l.key = append(l.key[:0], key...); f.rows == 0 {
+		l.key = append(l.key[:0], key...)
+		if f.rows == 0 {
 			l.found.Delete(l.key)
 			continue
 		}
@@ -104,7 +105,8 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	}
 	from := len(key) + 1
 	key, ok, err := l.AppendKey(append(key, 0), b, row)
-	if l.key = key; err != nil {
+	l.key = key
+	if err != nil {
 		return false, err
 	}
 	if ok {

@@ -39,7 +39,8 @@ func (t *Table) fill(limit int) error {
 	n, rows := 0, 0
 	for size := 0; n < len(o.offered) && size < enoughBytes; n++ {
 		before, r := len(o.offered[n].before), &o.results[n]
-		if r.row, size = int32(rows), size+before+len(r.cells); r.differs {
+		r.row, size = int32(rows), size+before+len(r.cells)
+		if r.differs {
 			rows += min(1, before) + min(1, len(r.cells))
 		}
 	}
@@ -110,7 +111,8 @@ func (t *Table) findResults(limit int) error {
 	if t.purges() { // that changes more than the rows
 		tasks = 1
 	}
-	if o.beginShares(tasks); flushed && tasks > 1 {
+	o.beginShares(tasks)
+	if flushed && tasks > 1 {
 		for i := range n {
 			o.giveToOwner(i)
 		}
@@ -193,7 +195,8 @@ func (t *Table) emitted() error {
 	t.changes.remove(o.offered)
 	clear(o.flushed)
 	clear(o.results)
-	if o.flushed = o.flushed[:0]; t.rows.Len() == 0 && t.changes.len() == 0 {
+	o.flushed = o.flushed[:0]
+	if t.rows.Len() == 0 && t.changes.len() == 0 {
 		t.startOver()
 	}
 	o.offered = nil

@@ -128,7 +128,8 @@ func (t *Table) foresee(o *owner, g *target, b *dataflow.Batch, row int32, e *ed
 		g.exists = !t.isTruncated(&version{place: at, position: e.position})
 	}
 	if g.first < 0 {
-		if g.first = row; g.change <= t.changes.emitted {
+		g.first = row
+		if g.change <= t.changes.emitted {
 			o.firsts[row/64] |= 1 << (row % 64)
 		}
 	}
@@ -197,7 +198,8 @@ func (t *Table) checkAbsent(number int, p *routed, r *dataflow.Routes) {
 	}
 	o := t.owners[number]
 	for _, s := range p.absent {
-		if key := p.texts[s.from:s.to]; dataflow.OwnerOf(s.hash, len(t.owners)) == number {
+		key := p.texts[s.from:s.to]
+		if dataflow.OwnerOf(s.hash, len(t.owners)) == number {
 			_, inBatch := o.find(r, s.hash, key)
 			_, known := t.rows.Get(key)
 			o.refused = o.refused || inBatch || known
@@ -245,7 +247,8 @@ func (t *Table) storeRows(o *owner, first uint64, p *routed, r *dataflow.Routes)
 			continue
 		}
 		key, v := r.Key(g.row), version{place: g.place, position: g.position, change: g.change}
-		if e := &p.edits[g.last]; g.exists {
+		e := &p.edits[g.last]
+		if g.exists {
 			v.cells = p.texts[e.from:e.to]
 		}
 		if !t.waits(&v) {

@@ -83,11 +83,13 @@ func (t *Table) findStale() (walked bool) {
 			return
 		}
 		var v version
-		if v.read(e.Key, e.Value); len(v.cells) == 0 || !t.isTruncated(&v) {
+		v.read(e.Key, e.Value)
+		if len(v.cells) == 0 || !t.isTruncated(&v) {
 			return
 		}
 		row := stale{v.change, string(e.Key)}
-		if s.found, s.bytes = append(s.found, row), s.bytes+row.bytes(); len(s.found) == 2*s.most {
+		s.found, s.bytes = append(s.found, row), s.bytes+row.bytes()
+		if len(s.found) == 2*s.most {
 			s.keepFirst()
 		}
 	})

@@ -79,7 +79,8 @@ func (f *follower) Emit(b *dataflow.Batch) error {
 		if had := f.rows[key]; b.Retracted[row] && had != text || !b.Retracted[row] && had != "" {
 			f.t.Fatalf("%q follows %q, retracted: %v", text, had, b.Retracted[row])
 		}
-		if f.rows[key] = text; b.Retracted[row] {
+		f.rows[key] = text
+		if b.Retracted[row] {
 			delete(f.rows, key)
 		}
 		f.order = append(f.order, text)
@@ -103,7 +104,8 @@ func (f *follower) disturb() {
 		return
 	}
 	before := f.Table
-	if f.rig.Disturb(f.random); f.Table != before {
+	f.rig.Disturb(f.random)
+	if f.Table != before {
 		f.advance(f.reached)
 	}
 }
@@ -172,8 +174,10 @@ func TestAgainstModel(t *testing.T) {
 			if random.IntN(3) == 0 {
 				e.value, text = envelope("d", keyOf(id), "null", step), ""
 			}
-			if f.apply(e); e.t > newest[id] {
-				if newest[id], rows[id] = e.t, text; !slices.Contains(changed, id) {
+			f.apply(e)
+			if e.t > newest[id] {
+				newest[id], rows[id] = e.t, text
+				if !slices.Contains(changed, id) {
 					changed = append(changed, id)
 				}
 			}
@@ -190,7 +194,8 @@ func TestAgainstModel(t *testing.T) {
 				}
 			}
 			want, emitted, changed = slices.DeleteFunc(want, func(s string) bool { return s == "" }), rows, nil
-			if f.emit(); seed%3 == 0 { // the state log does not have the exact order
+			f.emit()
+			if seed%3 == 0 { // the state log does not have the exact order
 				slices.Sort(f.order)
 				slices.Sort(want)
 			}
@@ -199,7 +204,8 @@ func TestAgainstModel(t *testing.T) {
 			}
 		}
 		f.advance(1 << 20)
-		if f.rig.Commit(false); f.rig.Usage().Bytes != f.Table.rows.Bytes()+f.summary.Bytes() ||
+		f.rig.Commit(false)
+		if f.rig.Usage().Bytes != f.Table.rows.Bytes()+f.summary.Bytes() ||
 			f.Table.rows.Len() != int64(len(f.rows)) {
 			t.Errorf("seed %d: %d rows in %+v", seed, len(f.rows), f.rig.Usage())
 		}
@@ -253,15 +259,18 @@ func TestDisturbed(t *testing.T) {
 				emits = emits || f.rig.Release03 && strings.Contains(e.value, `"op":"t"`)
 			}
 			calm.advance(dataflow.Time(step * 30_000))
-			if f.advance(calm.reached); !emits {
+			f.advance(calm.reached)
+			if !emits {
 				continue
 			}
 			calm.emit()
-			if f.emit(); !maps.Equal(f.rows, calm.rows) {
+			f.emit()
+			if !maps.Equal(f.rows, calm.rows) {
 				t.Fatalf("seed %d, step %d: rows %q, want %q", seed, step, f.rows, calm.rows)
 			}
 			calm.Flush()
-			if f.Flush(); !slices.Equal(f.unknown, calm.unknown) || f.existing != uint64(len(f.rows)) {
+			f.Flush()
+			if !slices.Equal(f.unknown, calm.unknown) || f.existing != uint64(len(f.rows)) {
 				t.Fatalf("seed %d, step %d: %d rows, warnings %q, want %q", seed, step, f.existing, f.unknown, calm.unknown)
 			}
 			if f.rig.Release03 {
@@ -281,7 +290,8 @@ func (f *follower) checkAsRelease03() {
 		if len(e.Key) < 2 || e.Key[0] != 'r' {
 			f.t.Fatalf("entry %q", e.Key)
 		}
-		if delete(rows, string(e.Key[1:])); e.Deleted {
+		delete(rows, string(e.Key[1:]))
+		if e.Deleted {
 			continue
 		}
 		readPlace(&r)

@@ -98,7 +98,8 @@ func (r *reader) begin(b *dataflow.Batch) error {
 
 // decode decodes a record to row 0 of the result, which is valid until the next call with the same decoder.
 func (r *reader) decode(d *sideDecoder, record []byte) *codecs.Columns {
-	if d.record[0] = record; d.framed != nil {
+	d.record[0] = record
+	if d.framed != nil {
 		r.err = cmp.Or(r.err, d.framed.Prepare(&r.stopped, d.record[:]))
 	}
 	d.decoder.Decode(d.record[:], &d.cells) // all cells of a record that cannot be decoded are Missing
@@ -226,7 +227,8 @@ func (r *reader) unchanged(record []byte, values []codecs.Value) (columns []code
 		if !debezium.Reads(r.Paths, column) {
 			continue
 		}
-		if changed = true; r.Op >= 0 && debezium.HasValue(cells[1], column) {
+		changed = true
+		if r.Op >= 0 && debezium.HasValue(cells[1], column) {
 			debezium.CopyColumn(r.Paths, values, cells[2:], column)
 			continue
 		}

@@ -62,7 +62,10 @@ func (t *Table) SnapshotRelease03(w *dataflow.StateWriter) {
 		var v version
 		if e.Deleted {
 			w.Delete(groupOf(e.Key), append([]byte{rowEntry}, e.Key...))
-		} else if v.read(e.Key, e.Value); v.change <= known {
+			continue
+		}
+		v.read(e.Key, e.Value)
+		if v.change <= known {
 			t.writeRow03(w, &v)
 		}
 	}
@@ -83,7 +86,8 @@ func (t *Table) snapshotChanges03(w *dataflow.StateWriter) (known uint64) {
 			t.writeRow03(w, &v)
 		}
 	}
-	if known = t.changes.emitted; len(waiting) > 0 {
+	known = t.changes.emitted
+	if len(waiting) > 0 {
 		known = waiting[len(waiting)-1].change
 	}
 	for number, c := range t.changes.after(known) {
@@ -97,10 +101,12 @@ func (t *Table) snapshotChanges03(w *dataflow.StateWriter) (known uint64) {
 }
 
 func (t *Table) snapshotTruncations03(w *dataflow.StateWriter) {
-	if t.written.truncations = true; t.purges() && !w.Full {
+	t.written.truncations = true
+	if t.purges() && !w.Full {
 		for e := range t.rows.Changes(true) {
 			var v version
-			if v.read(e.Key, e.Value); len(v.cells) > 0 && t.isTruncated(&v) {
+			v.read(e.Key, e.Value)
+			if len(v.cells) > 0 && t.isTruncated(&v) {
 				t.writeRow03(w, &v)
 			}
 		}
@@ -119,7 +125,8 @@ func (t *Table) writeRow03(w *dataflow.StateWriter, v *version) {
 	if len(v.cells) > 0 && t.isTruncated(v) {
 		v, waits = &version{key: v.key, place: v.place, alias: v.alias}, true
 	}
-	if t.row = entry.AppendSized(appendPlace(t.row[:0], v.place), v.cells); waits {
+	t.row = entry.AppendSized(appendPlace(t.row[:0], v.place), v.cells)
+	if waits {
 		t.row = entry.AppendSized(append(t.row, beforeSection), before)
 	}
 	t.key = append(append(t.key[:0], rowEntry), v.key...)
@@ -141,7 +148,8 @@ func writeNote(w *dataflow.StateWriter, kind byte, name, value []byte) {
 func (t *Table) Restore(e dataflow.StateEntry) error {
 	if note, is := bytes.CutPrefix(e.Key, []byte(notePrefix)); is && e.Deleted {
 		r := entry.Reader{Src: note}
-		if kind, name := r.Byte(), r.Sized(); !r.Bad {
+		kind, name := r.Byte(), r.Sized()
+		if !r.Bad {
 			return t.restoreNote(kind, name, r.Src)
 		}
 		return entry.ErrDamaged
@@ -197,12 +205,14 @@ func (t *Table) restoreNote(kind byte, name, value []byte) error {
 	case kind == sectionsNote:
 		old, known := t.lookup(name)
 		v := version{place: old.place, cells: old.cells, change: old.change}
-		if v.readSections(&r); known && !r.Bad && len(r.Src) == 0 {
+		v.readSections(&r)
+		if known && !r.Bad && len(r.Src) == 0 {
 			t.set(name, &old, &v)
 			return nil
 		}
 	case kind == truncationNote:
-		if c := readTruncation(&r); !r.Bad && len(r.Src) == 0 {
+		c := readTruncation(&r)
+		if !r.Bad && len(r.Src) == 0 {
 			c.unpurged = true // release 0.3 may have added older rows since
 			t.addTruncation(c)
 			return nil
@@ -243,7 +253,8 @@ func (t *Table) isRow(cells []byte) bool {
 // SnapshotRelease03 implements dataflow.Keyed.
 func (l *Lookup) SnapshotRelease03(w *dataflow.StateWriter) {
 	for e := range l.found.Changes(w.Full) {
-		if l.key = append(append(l.key[:0], lookupEntry), e.Key...); e.Deleted {
+		l.key = append(append(l.key[:0], lookupEntry), e.Key...)
+		if e.Deleted {
 			w.Delete(groupOf(e.Key), l.key)
 		} else {
 			w.Put(groupOf(e.Key), l.key, e.Value)

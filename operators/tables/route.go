@@ -108,7 +108,8 @@ func (p *routed) prepareDeletion(r *record, e *edit) (plain bool) {
 		return p.computeKey(r, false) == ""
 	}
 	*e = edit{effect: deletesKnown, tombstoneRecord: r.kind == tombstoneRecord, position: r.position}
-	if p.findDeletedKey(r); len(p.before) > 0 {
+	p.findDeletedKey(r)
+	if len(p.before) > 0 {
 		p.key = append(p.key[:0], p.before...)
 	} else if !p.spellKey(r, e) {
 		return false
@@ -123,7 +124,8 @@ func (p *routed) spellKey(r *record, e *edit) bool {
 	if len(keys) == 0 {
 		return false
 	}
-	if p.key = append(p.key[:0], keys[0]...); r.kind != tombstoneRecord || p.Op < 0 {
+	p.key = append(p.key[:0], keys[0]...)
+	if r.kind != tombstoneRecord || p.Op < 0 {
 		e.effect = deletesExisting
 		return true
 	}

@@ -95,7 +95,8 @@ func (v *version) read(key, value []byte) {
 	if len(r.Src) == 0 {
 		return
 	}
-	if v.readSections(&r); r.Byte() == passSection {
+	v.readSections(&r)
+	if r.Byte() == passSection {
 		v.pass = r.Uvarint()
 	}
 }

@@ -128,7 +128,8 @@ func (t *Table) summarize(key string, value []byte) {
 
 // Release implements dataflow.Cacher.
 func (t *Table) Release() {
-	if t.written = (written03{}); len(t.changes.recent) == 0 {
+	t.written = written03{}
+	if len(t.changes.recent) == 0 {
 		t.changes.recent, t.changes.keys = nil, nil
 	}
 	clear(t.owners)

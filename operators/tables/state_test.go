@@ -71,7 +71,8 @@ func TestEntriesForARow(t *testing.T) {
 	r := newKeyedRun(t)
 	r.insert("a", "b", "c")
 	r.want("a", "b", "c")
-	if r.rig.Commit(false); r.rig.Disk.Len() != 3+1 {
+	r.rig.Commit(false)
+	if r.rig.Disk.Len() != 3+1 {
 		t.Errorf("%d entries for 3 rows", r.rig.Disk.Len())
 	}
 	for _, id := range []string{"a", "b", "c"} {
@@ -79,7 +80,8 @@ func TestEntriesForARow(t *testing.T) {
 	}
 	r.OnWatermark(dataflow.Time(r.next)+1, r)
 	r.want()
-	if r.rig.Commit(false); r.rig.Disk.Len() != 0 {
+	r.rig.Commit(false)
+	if r.rig.Disk.Len() != 0 {
 		t.Errorf("%d entries without rows", r.rig.Disk.Len())
 	}
 }
@@ -93,7 +95,8 @@ func TestDeletedAgainAndAgain(t *testing.T) {
 		r.put(`"a"`, "")
 		r.want()
 	}
-	if r.rig.Commit(false); r.rig.Disk.Len() != 3 {
+	r.rig.Commit(false)
+	if r.rig.Disk.Len() != 3 {
 		t.Errorf("%d entries, want the tombstone, its index and the summary", r.rig.Disk.Len())
 	}
 }

@@ -107,7 +107,8 @@ func (t *Table) waits(v *version) bool { return v.change > t.changes.emitted }
 
 // put changes the row of a key. old is what lookup has returned for the key.
 func (t *Table) put(key []byte, old *version, v version) {
-	if v.change = old.change; !t.waits(old) {
+	v.change = old.change
+	if !t.waits(old) {
 		v.change = t.changes.add(key, old.cells)
 	}
 	t.set(key, old, &v)
@@ -116,7 +117,8 @@ func (t *Table) put(key []byte, old *version, v version) {
 // set is like put, but lists no change.
 func (t *Table) set(key []byte, old, v *version) {
 	t.row = v.appendTo(t.row[:0])
-	if stored := t.rows.Keep(key, t.row, old.key == nil); t.waits(v) {
+	stored := t.rows.Keep(key, t.row, old.key == nil)
+	if t.waits(v) {
 		t.changes.setRow(v.change, stored)
 	}
 	if old.key != nil && len(old.cells) == 0 && !t.waits(old) {
@@ -137,12 +139,14 @@ func (t *Table) remove(old *version) {
 // index updates the counts and the index of aliases for a row that has been replaced.
 func (t *Table) index(key []byte, old, v *version) {
 	if len(old.cells) > 0 {
-		if t.existing--; len(old.alias) > 0 {
+		t.existing--
+		if len(old.alias) > 0 {
 			t.aliased--
 		}
 	}
 	if len(v.cells) > 0 {
-		if t.existing++; len(v.alias) > 0 {
+		t.existing++
+		if len(v.alias) > 0 {
 			t.aliased++
 		}
 	}

@@ -48,7 +48,8 @@ func (r *run) Emit(b *dataflow.Batch) error {
 		if r.have[name] != b.Retracted[row] {
 			r.t.Errorf("%s comes or goes twice", name)
 		}
-		if r.have[name] = true; b.Retracted[row] {
+		r.have[name] = true
+		if b.Retracted[row] {
 			delete(r.have, name)
 		}
 	}
@@ -123,7 +124,8 @@ func TestStateOfRelease03(t *testing.T) {
 		r = newRun(t, Config{Records: Records{Op: -1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
 		r.restore03(row, text("__debezium_unavailable_value"))
 		r.put(`{"id":"1"}`, "")
-		if r.want(); !strings.Contains(fmt.Sprint(slices.Concat(r.Warnings())), "release 0.3 has stored") {
+		r.want()
+		if !strings.Contains(fmt.Sprint(slices.Concat(r.Warnings())), "release 0.3 has stored") {
 			t.Errorf("warnings %q", slices.Concat(r.Warnings()))
 		}
 	}
@@ -156,7 +158,8 @@ func TestManyDeletions(t *testing.T) {
 			limit := r.rig.Usage().Memory + 2*maxEntries*changeBytes
 			r.rig.Commit(false)
 			deleteAllBut7(r)
-			if r.room = 2; r.emit() > limit || len(r.have) < maxEntries {
+			r.room = 2
+			if r.emit() > limit || len(r.have) < maxEntries {
 				t.Errorf("%s: %d rows in %d bytes, want at most %d bytes", name, len(r.have), r.emit(), limit)
 			}
 			r.rig.Resume(how)

@@ -28,7 +28,8 @@ func (g *tombstones) memberOf(t dataflow.Time, key []byte) []byte {
 
 func (g *tombstones) add(t dataflow.Time, key []byte) {
 	member := g.memberOf(t, key)
-	if g.byTime.Insert(nil, member, nil); bytes.Compare(member, g.from) < 0 {
+	g.byTime.Insert(nil, member, nil)
+	if bytes.Compare(member, g.from) < 0 {
 		g.from = append(g.from[:0], member...)
 	}
 }
@@ -42,7 +43,8 @@ func (g *tombstones) take(before dataflow.Time) (keys [][]byte) {
 	}
 	var last []byte
 	for member := range g.byTime.Scan(nil, g.from) {
-		if last = member; len(keys) == maxEntries || entry.ReadTime(member) >= before {
+		last = member
+		if len(keys) == maxEntries || entry.ReadTime(member) >= before {
 			break
 		}
 		keys = append(keys, member)

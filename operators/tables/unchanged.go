@@ -67,7 +67,8 @@ func (t *Table) arrive(r *record, waiting *carryover) {
 	if move.cells == nil && t.Partitions == 1 {
 		name = "" // the deletion cannot follow
 	}
-	if move.arrived, move.heir = true, ""; waiting != nil {
+	move.arrived, move.heir = true, ""
+	if waiting != nil {
 		move.heir, waiting.donor = rowName(r.nameOf()), name
 		switch {
 		case move.cells != nil && move.lacks:
@@ -145,10 +146,12 @@ func (t *Table) settle(r *record, newest bool, unchanged []codecs.Path, waiting 
 		}
 		return
 	}
-	if h.wanted = within(h.wanted, unchanged); waiting != nil {
+	h.wanted = within(h.wanted, unchanged)
+	if waiting != nil {
 		h = *waiting
 	}
-	if h.key, h.cells = bytes.Clone(t.key), nil; r.displaced {
+	h.key, h.cells = bytes.Clone(t.key), nil
+	if r.displaced {
 		h.cells = bytes.Clone(t.cells)
 	}
 	t.setRow(name, h)

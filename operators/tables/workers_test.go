@@ -128,7 +128,8 @@ func (d *divided) feed(partition int, first log.Offset, events []event) {
 	}
 	d.table.key, d.table.before = nil, nil // only Table.Process uses these buffers
 	d.check(d.graph.Process(b, d))
-	if d.batches++; d.table.key == nil && d.table.before == nil {
+	d.batches++
+	if d.table.key == nil && d.table.before == nil {
 		d.plain++
 	}
 	memory, unflushed := d.graph.Cached()
@@ -167,7 +168,8 @@ func (d *divided) commit() {
 func (d *divided) restart(workers int, onDisk bool) {
 	d.commit()
 	sizes := d.graph.Store().Sizes()
-	if d.start(workers); onDisk {
+	d.start(workers)
+	if onDisk {
 		d.graph.Store().Attach(&d.disk, sizes)
 	} else {
 		d.check(d.disk.Restore(d.graph.Store()))
@@ -196,7 +198,8 @@ type writer struct {
 
 func (w *writer) record(id int, op, before, after string) event {
 	e := event{key: fmt.Sprintf(w.key, id), value: after}
-	if w.step++; w.enveloped {
+	w.step++
+	if w.enveloped {
 		e.value = envelope(op, before, after, w.step)
 	}
 	return e
@@ -276,7 +279,8 @@ func follow(t *testing.T, s shape, seed uint64, unusual int, workers ...int) *di
 	for round := 1; round <= 40; round++ {
 		var events []event
 		for range random.IntN(12) {
-			if id := random.IntN(keys); unusual > 0 && random.IntN(unusual) == 0 {
+			id := random.IntN(keys)
+			if unusual > 0 && random.IntN(unusual) == 0 {
 				events = append(events, w.unusual(id, random.IntN(keys), !evicts))
 			} else {
 				events = append(events, w.usual(id)...)
@@ -298,7 +302,8 @@ func follow(t *testing.T, s shape, seed uint64, unusual int, workers ...int) *di
 		case n == 0:
 			d.restart(workers[round%len(workers)], evicts && round%2 == 0)
 		case n <= 2:
-			if d.commit(); n == 1 && evicts {
+			d.commit()
+			if n == 1 && evicts {
 				d.graph.Release()
 				d.graph.Store().Evict(&d.disk, 0)
 			}
@@ -345,14 +350,16 @@ func TestWorkersAndLargeBatches(t *testing.T) {
 			for id := range rows {
 				events = append(events, w.record(id, "u", "null", fmt.Sprintf(`{"id":%d,"text":"%0*d"}`, id, round*2000, id)))
 			}
-			if d.feed(0, log.Offset(round*2500), events); round == 0 {
+			d.feed(0, log.Offset(round*2500), events)
+			if round == 0 {
 				d.commit()
 			}
 			d.emit(1 << 20)
 		}
 		from := len(d.seen)
 		d.feed(0, 5000, []event{w.record(0, "t", "null", "null")})
-		if d.emit(1 << 20); workers > 1 {
+		d.emit(1 << 20)
+		if workers > 1 {
 			d.compare(want, fmt.Sprint(workers, " workers"))
 			continue
 		}

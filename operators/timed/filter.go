@@ -278,7 +278,8 @@ func (f *Filter) release(q *queue, until dataflow.Time, out dataflow.Emitter) (d
 		}
 		f.load()
 		sent, fewer := true, 0
-		if f.fill(q, limit); f.out.Rows == 0 {
+		f.fill(q, limit)
+		if f.out.Rows == 0 {
 			dataflow.Worked(out)
 		} else if sent, fewer, err = dataflow.TryEmit(out, &f.out); err != nil {
 			return false, err
@@ -304,7 +305,8 @@ func (f *Filter) fill(q *queue, limit int) {
 	for i := range f.list {
 		e := &f.list[i]
 		count := min(e.count, limit)
-		if limit -= count; q == &f.waiting && f.ended(e) || f.loaded[i] == nil {
+		limit -= count
+		if q == &f.waiting && f.ended(e) || f.loaded[i] == nil {
 			continue
 		}
 		for range count {

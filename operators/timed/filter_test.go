@@ -58,7 +58,8 @@ func (r *result) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		in, _ := columns{}.Of(b, int(row))
 		if !b.Retracted[row] {
-			if r.rows[in]++; in.From > r.now || in.Until <= r.now {
+			r.rows[in]++
+			if in.From > r.now || in.Until <= r.now {
 				r.t.Fatalf("%v enters at %d", in, r.now)
 			}
 		} else if r.rows[in]--; r.rows[in] == 0 {
@@ -132,7 +133,8 @@ func TestFilter(t *testing.T) {
 // offer passes rows to a filter, in smaller batches if the output has no room for them.
 func offer(t *testing.T, f *Filter, rows []dataflow.Interval, retracted []bool, out *result) {
 	err := f.Process(0, batchOf(rows, retracted), out)
-	if half := len(rows) / 2; errors.Is(err, dataflow.ErrFull) {
+	half := len(rows) / 2
+	if errors.Is(err, dataflow.ErrFull) {
 		offer(t, f, rows[:half], retracted[:half], out)
 		offer(t, f, rows[half:], retracted[half:], out)
 	} else if err != nil {
@@ -149,7 +151,8 @@ func check(t *testing.T, f *Filter, input []dataflow.Interval, out *result) {
 		case in.From > out.now:
 			due, stored = min(due, in.From), stored+1
 		default:
-			if want[in]++; in.Until != dataflow.MaxTime {
+			want[in]++
+			if in.Until != dataflow.MaxTime {
 				due, stored = min(due, in.Until), stored+1
 			}
 		}
@@ -189,7 +192,8 @@ func (n *noted) Emit(b *dataflow.Batch) error {
 		if before, known := n.rows[key]; known != b.Retracted[row] || known && before != note {
 			n.t.Fatalf("row %d has had %.20q, and now has %.20q; retracted: %v", key, before, note, b.Retracted[row])
 		}
-		if n.rows[key], size = strings.Clone(note), size+len(note); b.Retracted[row] {
+		n.rows[key], size = strings.Clone(note), size+len(note)
+		if b.Retracted[row] {
 			delete(n.rows, key)
 		}
 	}

@@ -62,7 +62,8 @@ func (q *queue) add(e queued, more int) {
 		q.Put(nil, e.member, q.value)
 		return
 	}
-	if q.Insert(nil, e.member, q.value); bytes.Compare(e.member, q.head) < 0 {
+	q.Insert(nil, e.member, q.value)
+	if bytes.Compare(e.member, q.head) < 0 {
 		q.head = append(q.head[:0], e.member...)
 	}
 }

@@ -32,7 +32,8 @@ func (f *Filter) load() {
 		if len(cells) > 0 && cells[0] == referenceByte {
 			cells = f.Table.Emitted(cells[1:])
 		}
-		if f.loaded, size = append(f.loaded, cells), size+len(cells); size >= maxBytes {
+		f.loaded, size = append(f.loaded, cells), size+len(cells)
+		if size >= maxBytes {
 			clear(f.list[i+1:])
 			f.list = f.list[:i+1]
 			return

@@ -128,7 +128,8 @@ func (t *Table) before(per []byte, b bound, yield func(member, place []byte) boo
 	entry.Invert(from)
 	for reversed, place := range t.many.backward.Scan(per, from) {
 		member := bytes.Clone(reversed[:len(reversed)-1])
-		if entry.Invert(member); b.follows(member) && !yield(member, place) {
+		entry.Invert(member)
+		if b.follows(member) && !yield(member, place) {
 			return
 		}
 	}

@@ -21,7 +21,8 @@ func TestChangeAmongManyFirstRows(t *testing.T) {
 	rig.Resume(statetest.FromDisk)
 	groups[-1], out.count = 50, 0
 	change(t, rig.Op, out, -1, groups)
-	if drain(t, rig.Op, out); !maps.Equal(out.rows, firstOf(groups, config)) || out.count != 2 {
+	drain(t, rig.Op, out)
+	if !maps.Equal(out.rows, firstOf(groups, config)) || out.count != 2 {
 		t.Errorf("%d rows are kept after %d changes", len(out.rows), out.count)
 	}
 	if read := rig.Disk.Read.Load(); read > 200 {

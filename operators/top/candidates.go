@@ -158,7 +158,8 @@ func (o *owner) candidates(hash uint64, start, end dataflow.Time, per []byte) *c
 	c := &o.open[len(o.open)-1]
 	c.group[0], c.name = byte(hash), append(c.name[:0], o.name...)
 	value, found := o.heads.Get(c.group[:], c.name)
-	if c.isNew = !found; found {
+	c.isNew = !found
+	if found {
 		c.head = decodeHead(value)
 	} else {
 		o.due, o.grown = min(o.due, end), o.grown+len(c.name)
@@ -171,13 +172,15 @@ func (o *owner) store() {
 	for i := range o.open {
 		c := &o.open[i]
 		if c.changed {
-			if o.value, c.buffer = c.append(o.value[:0]), c.tail; c.isNew {
+			o.value, c.buffer = c.append(o.value[:0]), c.tail
+			if c.isNew {
 				o.heads.Insert(c.group[:], c.name, o.value)
 			} else {
 				o.heads.Put(c.group[:], c.name, o.value)
 			}
 		}
-		if c.head, c.changed = (head{}), false; cap(c.buffer)+cap(c.name) > 4*blockBytes {
+		c.head, c.changed = (head{}), false
+		if cap(c.buffer)+cap(c.name) > 4*blockBytes {
 			c.buffer, c.name = nil, nil
 		}
 	}
@@ -192,7 +195,8 @@ func (o *owner) measure() (size int) {
 	for i, all := 0, o.open[:cap(o.open)]; i < len(all); i++ { // closed rankings keep their buffers
 		c := &all[i]
 		bytes := len(c.last) + len(c.tail)
-		if size += bytes; c.changed {
+		size += bytes
+		if c.changed {
 			o.memory, o.unflushed = o.memory+cap(c.name)+len(c.last)+cap(c.tail), o.unflushed+len(c.name)+bytes
 		} else {
 			o.memory += cap(c.name) + cap(c.buffer)
@@ -218,11 +222,13 @@ func (o *owner) add(c *candidates, rank, cells []byte) {
 		c.tail, c.buffer, c.changed = append(c.buffer[:0], c.tail...), nil, true
 	}
 	row := candidate{rank, cells, len(cells)}
-	if o.grown += len(rank) + len(cells); row.size > longCells {
+	o.grown += len(rank) + len(cells)
+	if row.size > longCells {
 		o.blocks.Insert(o.cellsKey(c, &row), cells)
 		row.cells = nil
 	}
-	if c.tail, c.count = appendCandidate(c.tail, row), c.count+1; c.count == 2*uint64(o.N) {
+	c.tail, c.count = appendCandidate(c.tail, row), c.count+1
+	if c.count == 2*uint64(o.N) {
 		o.selectFirst(c)
 	} else {
 		o.seal(c)
@@ -272,7 +278,8 @@ func (o *owner) drop(c *candidates, list []candidate) {
 
 func (o *owner) dropCells(c *candidates, list []candidate) {
 	for i := range list {
-		if o.grown -= len(list[i].rank) + list[i].size; list[i].size > longCells {
+		o.grown -= len(list[i].rank) + list[i].size
+		if list[i].size > longCells {
 			o.blocks.Delete(o.cellsKey(c, &list[i]))
 		}
 	}

@@ -91,7 +91,8 @@ func (w *Windows) list(mark dataflow.Time) error {
 	if c.from == nil && mark < w.due {
 		return nil
 	}
-	if w.Flush(); c.from == nil {
+	w.Flush()
+	if c.from == nil {
 		if w.heads.Len() == 0 {
 			return nil
 		}
@@ -130,7 +131,8 @@ type listLimit struct {
 }
 
 func (l *listLimit) lower(other listLimit) {
-	if l.due = min(l.due, other.due); other.name != nil && (l.name == nil || bytes.Compare(other.name, l.name) < 0) {
+	l.due = min(l.due, other.due)
+	if other.name != nil && (l.name == nil || bytes.Compare(other.name, l.name) < 0) {
 		l.name = other.name
 	}
 }
@@ -234,7 +236,8 @@ func (o *owner) fillRows(r *closed) {
 // emitted records that the rows of a ranking in the batch have been emitted, and deletes it after the last one.
 func (o *owner) emitted(r *closed) {
 	rest := r.rows[r.emitted:]
-	if r.emitted += uint64(r.take); o.left(r) > 0 {
+	r.emitted += uint64(r.take)
+	if o.left(r) > 0 {
 		o.dropCells(&r.candidates, rest[:r.take])
 		o.value = r.append(o.value[:0])
 		o.heads.Put(r.group[:], r.name, o.value)

@@ -117,7 +117,8 @@ func (s *Stream) offer(b *dataflow.Batch, row int) {
 		s.sequence.Put(nil, s.value)
 	}
 	s.identify(b, row, lane, order)
-	if s.put(b, row); s.N > 1 {
+	s.put(b, row)
+	if s.N > 1 {
 		s.addFinal(s.key)
 	}
 }
@@ -160,7 +161,8 @@ func (s *Stream) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, 
 	if !s.expire(out) {
 		return false, nil
 	}
-	if done, err = s.Table.OnWatermark(w, out); s.groups.Len() == 0 && s.sequence.Len() > 0 {
+	done, err = s.Table.OnWatermark(w, out)
+	if s.groups.Len() == 0 && s.sequence.Len() > 0 {
 		s.sequence.Delete(nil)
 	}
 	return done, err

@@ -88,7 +88,8 @@ func (c *changelog) Emit(b *dataflow.Batch) error {
 		if _, known := c.ids[key]; known != (op != dataflow.Upsert) {
 			c.t.Fatalf("row %d: operation %d", cell(0).Int(), op)
 		}
-		if c.ids[key] = cell(0).Int(); op == dataflow.Withdraw || b.Final {
+		c.ids[key] = cell(0).Int()
+		if op == dataflow.Withdraw || b.Final {
 			delete(c.ids, key)
 		}
 		if b.Final && op != dataflow.Withdraw {
@@ -136,17 +137,20 @@ func TestStream(t *testing.T) {
 		now, last := dataflow.Time(0), map[int64]dataflow.Time{}
 		for id := range int64(150) {
 			r := randomSample(random, id)
-			if r.t, r.source = dataflow.Time(random.IntN(5)), random.IntN(3); ordered {
+			r.t, r.source = dataflow.Time(random.IntN(5)), random.IntN(3)
+			if ordered {
 				r.t, r.source = now+r.t, -1
 			}
 			now = r.t
 			rows = slices.DeleteFunc(rows, func(x sample) bool { return c.TTLMs > 0 && last[x.per].Plus(c.TTLMs) <= now })
 			rows, last[r.per] = append(rows, r), now
-			if feed(t, rig.Op, r.batch(), out); random.IntN(5) > 0 {
+			feed(t, rig.Op, r.batch(), out)
+			if random.IntN(5) > 0 {
 				continue
 			}
 			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
-			if out.want(seed, firstIDs(rows, c.Config)); rig.Op.groups.Len() != int64(len(out.ids)) {
+			out.want(seed, firstIDs(rows, c.Config))
+			if rig.Op.groups.Len() != int64(len(out.ids)) {
 				t.Fatalf("seed %d: %d rows are kept for %d results", seed, rig.Op.groups.Len(), len(out.ids))
 			}
 		}
@@ -165,15 +169,18 @@ func TestTableInWindows(t *testing.T) {
 			for range 40 {
 				end := min(6, closed+1+random.Int64N(2))
 				r := randomSample(random, 100*end+random.Int64N(12))
-				if r.source = -1; open[end] == nil {
+				r.source = -1
+				if open[end] == nil {
 					open[end] = map[int64]sample{}
 				}
 				b := r.batch(end-1, end)
-				if open[end][r.id] = r; random.IntN(4) == 0 {
+				open[end][r.id] = r
+				if random.IntN(4) == 0 {
 					b.UpsertOps = []dataflow.UpsertOp{dataflow.Withdraw}
 					delete(open[end], r.id)
 				}
-				if feed(t, rig.Op, b, out); random.IntN(15) > 0 {
+				feed(t, rig.Op, b, out)
+				if random.IntN(15) > 0 {
 					continue
 				}
 				out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
@@ -190,7 +197,8 @@ func TestTableInWindows(t *testing.T) {
 			}
 			delete(open, end)
 		}
-		if out.want(seed, nil); rig.Bytes() != 0 {
+		out.want(seed, nil)
+		if rig.Bytes() != 0 {
 			t.Fatalf("seed %d: %d bytes are left", seed, rig.Bytes())
 		}
 	}

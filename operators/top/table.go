@@ -96,7 +96,8 @@ func (t *Table) change(b *dataflow.Batch, row int) error {
 		t.remove(t.key)
 		return err
 	}
-	if t.put(b, row); final {
+	t.put(b, row)
+	if final {
 		t.addFinal(t.key)
 	}
 	return nil
@@ -104,7 +105,8 @@ func (t *Table) change(b *dataflow.Batch, row int) error {
 
 // evaluate sets t.standing for a row.
 func (t *Table) evaluate(b *dataflow.Batch, row int) error {
-	if t.reset(); t.rows.Windowed {
+	t.reset()
+	if t.rows.Windowed {
 		t.per = entry.AppendTime(t.per, dataflow.Time(b.Columns.Cols[len(b.Columns.Cols)-1].Value(row).Int()))
 	}
 	return t.Config.evaluate(&t.standing, b, row)
@@ -156,7 +158,8 @@ func (t *Table) move(key []byte, old group, found bool, next group) {
 		t.noteOpen(next.per)
 	}
 	next.spec = t.spec
-	if t.putGroup(key, next); t.many != nil {
+	t.putGroup(key, next)
+	if t.many != nil {
 		if found {
 			t.count(key, old, -1)
 		}

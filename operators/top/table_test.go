@@ -41,7 +41,8 @@ func (r *results) Emit(b *dataflow.Batch) error {
 		if value == unwritable {
 			b.UpsertOps[row] = map[bool]dataflow.UpsertOp{true: dataflow.Withdraw, false: dataflow.OnlyTry}[known]
 		}
-		if r.rows[key] = value; b.UpsertOps[row] == dataflow.Withdraw || b.UpsertOps[row] == dataflow.OnlyTry {
+		r.rows[key] = value
+		if b.UpsertOps[row] == dataflow.Withdraw || b.UpsertOps[row] == dataflow.OnlyTry {
 			delete(r.rows, key)
 		}
 		r.count++
@@ -81,7 +82,8 @@ func TestTable(t *testing.T) {
 		for round := range 31 {
 			for range random.IntN(20) {
 				key := random.Int64N(40)
-				if delete(groups, key); random.IntN(3) > 0 {
+				delete(groups, key)
+				if random.IntN(3) > 0 {
 					groups[key] = random.Int64N(map[bool]int64{false: 100, true: 12}[config.Ties])
 				}
 				change(t, rig.Op, out, key, groups)
@@ -193,13 +195,15 @@ func TestTableWithdrawsMany(t *testing.T) {
 		groups[key] = 100 + key
 		change(t, rig.Op, out, key, groups)
 	}
-	if drain(t, rig.Op, out); len(out.rows) != len(groups) {
+	drain(t, rig.Op, out)
+	if len(out.rows) != len(groups) {
 		t.Fatalf("%d of %d groups were emitted", len(out.rows), len(groups))
 	}
 	rig.Commit(false)
 	config.Per = nil
 	rig.Restart(false)
-	if drain(t, rig.Op, out); len(out.rows) != 1 || out.rows[0] != 100 {
+	drain(t, rig.Op, out)
+	if len(out.rows) != 1 || out.rows[0] != 100 {
 		t.Errorf("%d rows are left", len(out.rows))
 	}
 }
@@ -236,7 +240,8 @@ func TestTableOfRelease03(t *testing.T) {
 	)
 	rig.Migrate()
 	out := &results{t: t, rows: map[int64]int64{1: 10, 2: 20}}
-	if drain(t, rig.Op, out); !maps.Equal(out.rows, map[int64]int64{2: 20, 3: 30}) {
+	drain(t, rig.Op, out)
+	if !maps.Equal(out.rows, map[int64]int64{2: 20, 3: 30}) {
 		t.Errorf("the first groups are %v", out.rows)
 	}
 }

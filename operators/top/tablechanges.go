@@ -65,7 +65,8 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	case t.many != nil:
 		return t.changeMany(out)
 	case len(e.ops) == 0:
-		if t.decide(); len(e.ops) == 0 && len(e.rankings) == 0 {
+		t.decide()
+		if len(e.ops) == 0 && len(e.rankings) == 0 {
 			return true, nil
 		}
 	}
@@ -210,7 +211,8 @@ func (t *Table) fill(limit int) {
 func (t *Table) emitted(a groupOp, g group, became dataflow.UpsertOp) {
 	if isWritten := became == dataflow.Upsert || became == dataflow.Replace; isWritten != g.is(written) {
 		g.flags ^= written
-		if t.putGroup(a.key, g); isWritten {
+		t.putGroup(a.key, g)
+		if isWritten {
 			t.written.Insert(g.per, a.key, nil)
 		} else {
 			t.written.Delete(g.per, a.key)

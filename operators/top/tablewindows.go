@@ -34,7 +34,8 @@ func (t *Table) closeWindows(w dataflow.Time, out dataflow.Emitter) (done bool, 
 		dataflow.Worked(out)
 		return false, nil
 	case len(e.ops) == 0 && len(e.rankings) == 0:
-		if t.decideClosed(w); !e.final {
+		t.decideClosed(w)
+		if !e.final {
 			return true, nil
 		}
 	}
@@ -67,7 +68,8 @@ func (t *Table) decideClosed(w dataflow.Time) {
 		}
 		e.final, e.from = true, per
 		before, seen := len(rows), 0
-		if rows, seen = t.compareFirst(rows, per, value); !t.compareWritten(per) {
+		rows, seen = t.compareFirst(rows, per, value)
+		if !t.compareWritten(per) {
 			rows = rows[:before]
 			break
 		}
@@ -88,12 +90,14 @@ func (t *Table) emittedFinal(key []byte, g group) {
 		t.dirty.Delete(nil, g.per)
 	}
 	t.order.Delete(g.per, t.memberOf(key, g))
-	if t.groups.Delete(key); g.is(written) {
+	t.groups.Delete(key)
+	if g.is(written) {
 		t.written.Delete(g.per, key)
 	}
 	value, _ := t.open.Get(nil, g.per)
 	emitted, _ := binary.Uvarint(value)
-	if t.value = binary.AppendUvarint(t.value[:0], emitted+1); t.Ties {
+	t.value = binary.AppendUvarint(t.value[:0], emitted+1)
+	if t.Ties {
 		t.value = append(t.value, g.rank...)
 	}
 	t.open.Put(nil, g.per, t.value)
@@ -118,7 +122,8 @@ func (t *Table) purge(per []byte, most int) (work int) {
 		return work
 	}
 	work += 1 + t.removeFinals(per)
-	if t.open.Delete(nil, per); t.dirty.Len() > 0 {
+	t.open.Delete(nil, per)
+	if t.dirty.Len() > 0 {
 		t.dirty.Delete(nil, per)
 	}
 	return min(work, most-1)

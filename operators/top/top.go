@@ -122,7 +122,8 @@ func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
 	in.rows = slices.Insert(in.rows, at, r)
 	w.rows[r.key] = r
 	t.listed.Add(r, persisted)
-	if t.bytes += r.size(); !persisted {
+	t.bytes += r.size()
+	if !persisted {
 		t.changed += r.size()
 	}
 	return nil
@@ -205,7 +206,8 @@ func (t *Top) fill(list []*rankedRow, limit int) (rows int) {
 func (t *Top) forget(w *window, r *rankedRow) {
 	delete(w.rows, r.key)
 	t.listed.Remove(r)
-	if t.bytes -= r.size(); r.Saved() {
+	t.bytes -= r.size()
+	if r.Saved() {
 		t.gone = append(t.gone, r.stateKey(nil))
 	} else {
 		t.changed -= r.size()
@@ -311,7 +313,8 @@ func (t *Top) remove(key []byte) {
 	r.in.rows = slices.Delete(r.in.rows, at, at+1)
 	t.listed.Remove(r)
 	t.bytes -= r.size()
-	if delete(w.rows, r.key); len(w.rows) == 0 {
+	delete(w.rows, r.key)
+	if len(w.rows) == 0 {
 		t.windows = slices.Delete(t.windows, i, i+1)
 	}
 }

@@ -55,7 +55,8 @@ func TestTopOfRepeatedState(t *testing.T) {
 	state := stateOf(t, config)
 	again := restored(t, config, append(state, state...))
 	var w dataflow.StateWriter
-	if again.Snapshot(&w); w.Bytes() > 0 {
+	again.Snapshot(&w)
+	if w.Bytes() > 0 {
 		t.Errorf("%d bytes have changed", w.Bytes())
 	}
 	if got, want := rowsOf(t, again), []string{"1 7", "2 6"}; !slices.Equal(got, want) {
@@ -82,13 +83,16 @@ func TestTopAcrossRestores(t *testing.T) {
 				return
 			}
 			w := dataflow.StateWriter{ChunkBytes: 1 << 20, Full: rewriteFrom < 0 && random.IntN(4) == 0}
-			if w.Snapshot(op); w.Full {
+			w.Snapshot(op)
+			if w.Full {
 				state = nil
 			}
-			if w.Allow(200); rewriteFrom >= 0 && op.Rewrite(&w) {
+			w.Allow(200)
+			if rewriteFrom >= 0 && op.Rewrite(&w) {
 				state, rewriteFrom = state[rewriteFrom:], -1
 			}
-			if state = append(state, w.Chunks...); rewriteFrom < 0 && random.IntN(3) == 0 {
+			state = append(state, w.Chunks...)
+			if rewriteFrom < 0 && random.IntN(3) == 0 {
 				rewriteFrom = len(state)
 				op.BeginRewrite()
 			}
@@ -158,7 +162,8 @@ func stateOf(t *testing.T, c Config) []log.Block {
 		t.Errorf("%d of %d bytes have changed", changed, op.StateBytes())
 	}
 	w := dataflow.StateWriter{ChunkBytes: 1 << 20}
-	if op.Snapshot(&w); op.ChangedBytes() != 0 || op.StateBytes() == 0 {
+	op.Snapshot(&w)
+	if op.ChangedBytes() != 0 || op.StateBytes() == 0 {
 		t.Errorf("after a snapshot %d bytes have changed", op.ChangedBytes())
 	}
 	return w.Chunks

@@ -161,7 +161,8 @@ func (w *Windows) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ dataflow
 	if w.ReadsBounds {
 		c = &Config{Per: w.Fixed}
 	}
-	if s.cells, s.ends = s.cells[:0], s.ends[:0]; cap(s.cells) > 2*maxEncoded {
+	s.cells, s.ends = s.cells[:0], s.ends[:0]
+	if cap(s.cells) > 2*maxEncoded {
 		s.cells = nil
 	}
 	if 4*s.kept.Swap(0) > int64(len(s.spans)) && !w.ReadsBounds {
@@ -171,7 +172,8 @@ func (w *Windows) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ dataflow
 	for _, row := range b.Selected {
 		per, rank := len(s.per), len(s.rank)
 		err := c.evaluate(&s.standing, b, int(row))
-		if r.Hashes[row] = codecs.KeyHash(s.per[per:]); err != nil || len(s.per)-per+len(s.rank)-rank > maxRouted {
+		r.Hashes[row] = codecs.KeyHash(s.per[per:])
+		if err != nil || len(s.per)-per+len(s.rank)-rank > maxRouted {
 			s.per, s.rank = s.per[:per], s.rank[:rank]
 		}
 		s.spans[row] = rowSpan{uint32(per), uint32(len(s.per)), uint32(rank), uint32(len(s.rank))}
@@ -216,7 +218,8 @@ func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, o
 		}
 	}
 	routed.kept.Add(kept)
-	if o.endBatch(); b.Source >= 0 {
+	o.endBatch()
+	if b.Source >= 0 {
 		out.Used(used)
 		out.LateWindows(missed)
 	}

@@ -129,11 +129,13 @@ func runWindows(t *testing.T, seed uint64, workers ...int) (trace []string) {
 		rows := make([]sample, 1+random.IntN(20))
 		for i := range rows {
 			rows[i], id = randomSample(random, id), id+1
-			if rows[i].t, rows[i].source = mark+dataflow.Time(random.IntN(4)), source; seed%2 == 0 {
+			rows[i].t, rows[i].source = mark+dataflow.Time(random.IntN(4)), source
+			if seed%2 == 0 {
 				rows[i].source = -1
 			}
 		}
-		if feed(t, in, w.batch(rows), w); step == 29 {
+		feed(t, in, w.batch(rows), w)
+		if step == 29 {
 			mark = dataflow.MaxTime
 		}
 		if step%3 == 0 { // in between, rankings stay open
@@ -199,7 +201,8 @@ func TestWindowsKeepFewRows(t *testing.T) {
 		End: endColumn}
 	rig := statetest.New(t, func() *Windows { return NewWindows(w.config) })
 	for i := range int64(100) {
-		if feed(t, rig.Op, w.batch([]sample{{id: 4*i + 3, a: i}}), w); rig.Bytes() > 6*int64(len(textOf(3))+150) {
+		feed(t, rig.Op, w.batch([]sample{{id: 4*i + 3, a: i}}), w)
+		if rig.Bytes() > 6*int64(len(textOf(3))+150) {
 			t.Fatalf("%d bytes after %d rows", rig.Bytes(), i+1)
 		}
 	}

@@ -31,7 +31,8 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 	r := &a.round
 	if !r.begun {
-		if a.gather(); len(a.dirty) == 0 {
+		a.gather()
+		if len(a.dirty) == 0 {
 			return true, nil
 		}
 		a.beginChanges()
@@ -80,7 +81,8 @@ func (a *Aggregate) beginChanges() {
 	}
 	byFirst := func(x, y *segment) int { return cmp.Or(cmp.Compare(x.first, y.first), cmp.Compare(x.last, y.last)) }
 	slices.SortFunc(a.dirty, byFirst)
-	if r.dirty, r.entering = a.dirty, a.dirty; a.every == a.size {
+	r.dirty, r.entering = a.dirty, a.dirty
+	if a.every == a.size {
 		return
 	}
 	r.entering = nil

@@ -51,7 +51,8 @@ func (m distinctModel) check(j *job) {
 			fields = slices.Insert(fields, 1, any(new(int)))
 		}
 		_, err := fmt.Sscan(line, fields...)
-		if j.check(err); n != int64(len(m[[2]int64{start, key}])) {
+		j.check(err)
+		if n != int64(len(m[[2]int64{start, key}])) {
 			j.t.Fatalf("%+v: %s, want %d", j.config, line, len(m[[2]int64{start, key}]))
 		}
 		if final {
@@ -81,14 +82,16 @@ func TestDeferredValuesAreCounted(t *testing.T) {
 			case 10, 16:
 				j.commit(false)
 				before := j.graph.StateBytes()
-				if j.start(1 + int(now)/16); j.graph.StateBytes() != before && !c.Changes {
+				j.start(1 + int(now)/16)
+				if j.graph.StateBytes() != before && !c.Changes {
 					t.Errorf("%+v: %d bytes are restored as %d", c, before, j.graph.StateBytes())
 				}
 			}
 			model.check(j)
 		}
 		j.emit(func() (bool, bool, error) { return j.graph.Advance(dataflow.MaxTime, &j.sink) }, nil)
-		if model.check(j); len(model) > 0 || !deferred || j.graph.StateBytes() != 0 {
+		model.check(j)
+		if len(model) > 0 || !deferred || j.graph.StateBytes() != 0 {
 			t.Errorf("%+v: %d rows are missing, %d bytes are left, deferred is %v", c, len(model), j.graph.StateBytes(), deferred)
 		}
 	}

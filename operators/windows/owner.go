@@ -55,7 +55,8 @@ func (a *Aggregate) use(o *owner, at place) *part {
 	p := o.parts[at]
 	if p == nil {
 		p = a.spares.take(a.List)
-		if p.place, p.owner = at, o.number; a.commonBags && at.source > 0 {
+		p.place, p.owner = at, o.number
+		if a.commonBags && at.source > 0 {
 			p.OmitBags()
 		}
 		o.parts[at] = p
@@ -97,7 +98,8 @@ func (o *owner) mark(p *part, slot uint32, key []byte) {
 func (o *owner) settle(list *aggregates.List, p *part) {
 	list.Compact(p.Groups)
 	o.written += p.MarkGrown()
-	if o.recount(p); p.HasDeferred() && !p.deferring {
+	o.recount(p)
+	if p.HasDeferred() && !p.deferring {
 		p.deferring, o.deferring = true, append(o.deferring, p)
 	}
 }

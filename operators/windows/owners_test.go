@@ -77,14 +77,16 @@ func (j *job) start(workers int) {
 }
 
 func (j *job) check(err error) {
-	if j.t.Helper(); err != nil {
+	j.t.Helper()
+	if err != nil {
 		j.t.Fatal(err)
 	}
 }
 
 func (j *job) commit(full bool) {
 	w := dataflow.StateWriter{ChunkBytes: 1 << 10, Full: full, Upgraded: true}
-	if j.check(j.graph.Snapshot(&w)); full {
+	j.check(j.graph.Snapshot(&w))
+	if full {
 		j.state = nil
 	}
 	j.state = append(j.state, w.Chunks...)
@@ -94,7 +96,8 @@ func (j *job) commit(full bool) {
 func (j *job) emit(step func() (done, moved bool, err error), restart func()) {
 	for {
 		done, _, err := step()
-		if j.check(err); done {
+		j.check(err)
+		if done {
 			return
 		}
 		if restart != nil {
@@ -169,13 +172,15 @@ func run(t *testing.T, seed uint64, plain bool, workers ...int) []string {
 	r, disturb := rand.New(rand.NewPCG(seed, 2)), rand.New(rand.NewPCG(seed, 3))
 	j := &job{t: t, config: randomConfig(seed)}
 	start := func() {
-		if j.start(workers[0]); plain {
+		j.start(workers[0])
+		if plain {
 			j.op.levels = 0
 		}
 		workers = append(workers[1:], workers[0])
 	}
 	var restart func()
-	if start(); len(workers) > 1 {
+	start()
+	if len(workers) > 1 {
 		j.sink.Room = 3
 		restart = func() {
 			if !j.config.Changes && disturb.IntN(25) == 0 { // changes would be emitted again
@@ -192,7 +197,8 @@ func run(t *testing.T, seed uint64, plain bool, workers ...int) []string {
 		}
 		w += dataflow.Time(r.IntN(16))
 		j.emit(func() (bool, bool, error) { return j.graph.Advance(w, &j.sink) }, restart)
-		if j.sink.lines = append(j.sink.lines, fmt.Sprint(j.graph.StateBytes(), " bytes")); r.IntN(4) == 0 {
+		j.sink.lines = append(j.sink.lines, fmt.Sprint(j.graph.StateBytes(), " bytes"))
+		if r.IntN(4) == 0 {
 			j.commit(false)
 		}
 	}

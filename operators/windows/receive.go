@@ -131,7 +131,8 @@ func (in *receiving) turnTo(row int32) {
 	}
 	in.settle()
 	in.words = in.use(in.owner, place{of, in.source})
-	if in.bags = in.words; in.commonBags && in.source > 0 {
+	in.bags = in.words
+	if in.commonBags && in.source > 0 {
 		in.bags = in.use(in.owner, place{of, 0})
 	}
 }
@@ -172,10 +173,12 @@ func (in *receiving) flush() {
 
 // settle completes the work on the current parts.
 func (in *receiving) settle() {
-	if in.flush(); in.words == nil {
+	in.flush()
+	if in.words == nil {
 		return
 	}
-	if in.owner.settle(in.List, in.words); in.bags != in.words {
+	in.owner.settle(in.List, in.words)
+	if in.bags != in.words {
 		in.owner.settle(in.List, in.bags)
 	}
 }

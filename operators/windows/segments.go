@@ -49,7 +49,8 @@ func (a *Aggregate) gather() {
 			continue
 		}
 		for _, p := range o.touched {
-			if p.touched = false; p.segment == nil {
+			p.touched = false
+			if p.segment == nil {
 				a.adopt(p)
 			}
 			s := p.segment
@@ -90,7 +91,8 @@ func (a *Aggregate) countGroups(p *part, n int) {
 	if *total > 0 {
 		a.tableBytes -= aggregates.TableBytes(*total)
 	}
-	if *total, p.counted = *total+n-p.counted, n; *total > 0 {
+	*total, p.counted = *total+n-p.counted, n
+	if *total > 0 {
 		a.tableBytes += aggregates.TableBytes(*total)
 	}
 }

@@ -190,7 +190,8 @@ func (c *covering) join(all []*aggregates.Groups) *aggregates.Groups {
 		if !c.joinGroups(joined, from) {
 			return nil
 		}
-		if c.list.Compact(joined); c.only == nil && 2*joined.Bytes() > replaced {
+		c.list.Compact(joined)
+		if c.only == nil && 2*joined.Bytes() > replaced {
 			return nil
 		}
 	}
@@ -218,7 +219,8 @@ func (c *covering) joinGroups(to, from *aggregates.Groups) (exact bool) {
 			return false
 		}
 		into := to.Find(hash, key)
-		if c.list.Join(to, into, from.Partial(slot, 0)); c.only != nil && from.Dirty.Has(slot) {
+		c.list.Join(to, into, from.Partial(slot, 0))
+		if c.only != nil && from.Dirty.Has(slot) {
 			to.Dirty.Add(into)
 		}
 	}

@@ -140,7 +140,8 @@ func (c *Catalogue) Change(ctx context.Context, prepare func(*bus.Txn, *IDs) (do
 		if version == last {
 			futile++
 		}
-		if last = version; !conflict || futile == maxAttempts {
+		last = version
+		if !conflict || futile == maxAttempts {
 			return err
 		}
 	}

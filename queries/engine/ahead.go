@@ -159,7 +159,8 @@ func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
 	if best == nil {
 		return nil, nil
 	}
-	if best.reading = true; len(s.free) > 0 {
+	best.reading = true
+	if len(s.free) > 0 {
 		last := len(s.free) - 1
 		f, s.free = s.free[last], s.free[:last]
 	}
@@ -173,7 +174,8 @@ func (s *aheads) read(a *ahead, f *front) (filled *front) {
 	j, r := s.job, &a.reader
 	from := r.cursor
 	defer func() {
-		if fault.LogPanic(j.options.Logger, "reading ahead", recover()); filled == nil {
+		fault.LogPanic(j.options.Logger, "reading ahead", recover())
+		if filled == nil {
 			r.cursor = from
 		}
 	}()
@@ -191,7 +193,8 @@ func (s *aheads) read(a *ahead, f *front) (filled *front) {
 		from = log.Cursor{}
 		s.nextBuffer(a)
 		err := r.read(&f.recordBatch, j.topics, j.options.ReadBytes, rows, j.options.BatchBytes)
-		if a.current.buf = r.buf; err != nil || len(f.values) == 0 {
+		a.current.buf = r.buf
+		if err != nil || len(f.values) == 0 {
 			return nil
 		}
 	}
@@ -244,7 +247,8 @@ func (s *aheads) enqueue(a *ahead, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.changed.Broadcast()
-	if a.reading = false; f == nil {
+	a.reading = false
+	if f == nil {
 		a.ended = true
 		s.queued--
 		return

@@ -152,7 +152,8 @@ func TestFewJobsReadAhead(t *testing.T) {
 	var jobs []*Job
 	for i, want := range []bool{true, true, false} {
 		j, got := begins()
-		if jobs = append(jobs, j); got != want {
+		jobs = append(jobs, j)
+		if got != want {
 			t.Errorf("job %d of a node with two workers reads ahead: %v", i, got)
 		}
 	}

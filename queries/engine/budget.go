@@ -67,7 +67,8 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	lent, lend := b.lent-r.lent, int64(0)
 	switch {
 	case r.yields != nil && r.yields():
-		if lend = bytes; bytes > 0 && others+bytes > b.max {
+		lend = bytes
+		if bytes > 0 && others+bytes > b.max {
 			return others, false
 		}
 	case bytes > r.bytes && others-lent+bytes > b.max:

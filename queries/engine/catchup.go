@@ -140,7 +140,8 @@ func (c *catchUp) takeEnds() (gains bool, err error) {
 		if _, err := r.hasRows(c.topics); err != nil {
 			return false, err
 		}
-		if c.ends[i] = r.end; r.stop >= 0 {
+		c.ends[i] = r.end
+		if r.stop >= 0 {
 			c.ends[i] = min(r.end, r.stop)
 		}
 		c.backlog += max(0, int64(c.ends[i]-r.next))

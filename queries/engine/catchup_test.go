@@ -39,7 +39,8 @@ func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *CatchUp)
 	saved, s := startSources(t, b, p)
 	saved.CatchUp = earlier
 	c, err := beginCatchUp(p, b, saved, p.Sources[0].Cuts)
-	if c.catchUpEnv = (catchUpEnv{topics: b, readers: s.readers}); err == nil && p.Sources[0].Cuts {
+	c.catchUpEnv = catchUpEnv{topics: b, readers: s.readers}
+	if err == nil && p.Sources[0].Cuts {
 		err = c.follow(newCuts(b, b, s.readers, saved))
 	}
 	if err != nil {
@@ -98,10 +99,12 @@ func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
 	r.readTo(true, 8, 6) // the next pass would be as long
 
 	last := &Checkpoint{CatchUp: r.saved()}
-	if r.wantProgress(43, 0); r.endedAfter(last) {
+	r.wantProgress(43, 0)
+	if r.endedAfter(last) {
 		t.Error("it has caught up before it has emitted the changes")
 	}
-	if r.noteEmitted(); r.saved() != nil || !r.endedAfter(last) {
+	r.noteEmitted()
+	if r.saved() != nil || !r.endedAfter(last) {
 		t.Errorf("after the changes: %+v", r.saved())
 	}
 }
@@ -110,7 +113,8 @@ func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
 func TestCatchUpOutlastsARestart(t *testing.T) {
 	t.Parallel()
 	r := startPasses(t, querytest.Bus(t, nil), tableIn, &CatchUp{Records: 50})
-	if r.wantProgress(50, 0); !r.isConsistent() {
+	r.wantProgress(50, 0)
+	if !r.isConsistent() {
 		t.Error("it cannot emit the rest")
 	}
 }
@@ -136,7 +140,8 @@ func TestPassEndsAtTheCutOfItsBeginning(t *testing.T) {
 			b.commit()
 			begins(id == 0)
 		}
-		if r.readTo(false, 3, 2); !r.holdsBack(r.readers[0]) || r.holdsBack(r.readers[1]) {
+		r.readTo(false, 3, 2)
+		if !r.holdsBack(r.readers[0]) || r.holdsBack(r.readers[1]) {
 			b.t.Error("only the first reader is at the cut")
 		}
 		r.readTo(true, 3, 3)

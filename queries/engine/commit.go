@@ -54,7 +54,8 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err != nil {
 		return err
 	}
-	if next.Completed = completed; completed {
+	next.Completed = completed
+	if completed {
 		next.CatchUp = nil
 	}
 	j.rounds.commit(&next)
@@ -114,10 +115,11 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 		return next, err
 	}
 	next.Advanced = nil
-	if t := int64(j.advanced); j.advanced != dataflow.MinTime {
-		next.Advanced = &t
+	if j.advanced != dataflow.MinTime {
+		next.Advanced = new(int64(j.advanced))
 	}
-	if next.OldestSession = nil; j.sessions != nil {
+	next.OldestSession = nil
+	if j.sessions != nil {
 		if t := j.sessions.OldestStart(); t != dataflow.MaxTime {
 			next.OldestSession = new(int64(t))
 		}
@@ -147,10 +149,12 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 			}
 			list[p].noteEmitted(j.changes.held())
 			list[p].Offset, list[p].Idle, list[p].Guided = r.covered, r.marker, r.guided
-			if t := int64(r.highest); r.highest != dataflow.MinTime {
+			t := int64(r.highest)
+			if r.highest != dataflow.MinTime {
 				list[p].Highest = &t
 			}
-			if list[p].AheadSince = nil; r.aheadSince != dataflow.MinTime {
+			list[p].AheadSince = nil
+			if r.aheadSince != dataflow.MinTime {
 				list[p].AheadSince = new(int64(r.aheadSince))
 			}
 		}

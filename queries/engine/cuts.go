@@ -122,13 +122,15 @@ func (c *cuts) take(ends []log.Offset) error {
 		}
 		for _, m := range o.members {
 			at := o.cut.Topics[m.topicID]
-			if m.limit, m.gap = at.End, false; !at.Whole && o.version > 0 {
+			m.limit, m.gap = at.End, false
+			if !at.Whole && o.version > 0 {
 				m.limit = m.end // the partition had these records before the cut was loaded
 			}
 			if m.table.held {
 				m.limit = m.next
 			}
-			if ends[m.number] = m.limit; m.finished() {
+			ends[m.number] = m.limit
+			if m.finished() {
 				ends[m.number] = m.next
 			}
 		}

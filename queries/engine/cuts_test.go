@@ -69,7 +69,8 @@ func TestNothingIsEmittedDuringACopy(t *testing.T) {
 			t.Errorf("it does not read along: %+v", saved)
 		}
 		r.copied(1)
-		if q.want(sums(100, 100)); q.checkpoint().CatchUp != nil {
+		q.want(sums(100, 100))
+		if q.checkpoint().CatchUp != nil {
 			t.Error("it is still catching up")
 		}
 
@@ -96,7 +97,8 @@ func TestCompactionPassesTheCut(t *testing.T) {
 		for _, shared := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, " shared=", shared), func(t *testing.T) {
 				withBank(t, func(r *bankRig) {
-					if r.options.Workers = 1; shared {
+					r.options.Workers = 1
+					if shared {
 						r.feeds = feeds.New(1 << 20)
 					}
 					r.copied(3)
@@ -134,7 +136,8 @@ func TestBoundedRunEndsAtACut(t *testing.T) {
 		early := r.query("early", bounded)
 		r.put(r.a, 0, 7)
 		r.mark()
-		if early.want(); early.checkpoint().Completed {
+		early.want()
+		if early.checkpoint().Completed {
 			t.Error("it has not waited for the copy")
 		}
 		r.copied(1)
@@ -144,7 +147,8 @@ func TestBoundedRunEndsAtACut(t *testing.T) {
 		late := r.query("late", bounded)
 		half := r.query("half", strings.Replace(bankSums, `"table"`, `"until":"end","table"`, 1))
 		for _, q := range []*bankQuery{early, late} {
-			if q.want(sums(100, 100)); !q.checkpoint().Completed {
+			q.want(sums(100, 100))
+			if !q.checkpoint().Completed {
 				t.Errorf("%s has not completed", q.name)
 			}
 		}
@@ -261,7 +265,8 @@ func TestNowIsTheClockOfTheSource(t *testing.T) {
 		r.describe(tablestore.Following, r.a)
 		r.put(r.a, 2, 300)
 		r.commit()
-		if q.want(`{"id":1}`, `{"id":0} {"id":1}`); q.checkpoint().WholeMs != 200 {
+		q.want(`{"id":1}`, `{"id":0} {"id":1}`)
+		if q.checkpoint().WholeMs != 200 {
 			t.Errorf("readers are told the time %d", q.checkpoint().WholeMs)
 		}
 		r.clockMs = 400
@@ -282,13 +287,15 @@ func TestRoundTakesOneEpochAndWakesNoOtherQuery(t *testing.T) {
 		r.put(r.a, 0, 90)
 		r.put(r.b, 0, 110)
 		r.commit()
-		if q.want(sums(100, 100), sums(90, 110)); q.checkpoint().Epoch != before+1 {
+		q.want(sums(100, 100), sums(90, 110))
+		if q.checkpoint().Epoch != before+1 {
 			t.Errorf("the round has taken %d epochs", q.checkpoint().Epoch-before)
 		}
 		looks := r.looks.Load()
 		r.commit()
 		time.Sleep(time.Minute)
-		if synctest.Wait(); r.looks.Load() != looks {
+		synctest.Wait()
+		if r.looks.Load() != looks {
 			t.Error("an idle query was woken")
 		}
 	})
@@ -306,7 +313,8 @@ func TestSteadyLoad(t *testing.T) {
 			stored++
 			r.put(r.a, 0, 100-stored)
 			r.put(r.b, 0, 100+stored)
-			if r.commit(); stored == 1 {
+			r.commit()
+			if stored == 1 {
 				_ = r.Compact("bank.a") // a failure would show as an earlier first state
 			}
 			if stored < 40 {
@@ -408,7 +416,8 @@ func runTransfers(r *bankRig, random *rand.Rand) (partial int) {
 	})
 	for range 12 {
 		r.transact(random, pick(1, 3, 30))
-		switch table := r.w.Tables()[random.IntN(2)]; random.IntN(5) {
+		table := r.w.Tables()[random.IntN(2)]
+		switch random.IntN(5) {
 		case 0:
 			r.check(r.Compact(table.Table().Topic))
 		case 1: // queries that are behind read the table again
@@ -420,7 +429,8 @@ func runTransfers(r *bankRig, random *rand.Rand) (partial int) {
 	}
 	time.Sleep(time.Minute)
 	for i, q := range all {
-		if partial += q.partial; invariants[i].rows != "" {
+		partial += q.partial
+		if invariants[i].rows != "" {
 			q.want(invariants[i].rows)
 		}
 	}
@@ -480,7 +490,8 @@ func TestWhenCutsAreReached(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withBank(t, func(r *bankRig) {
 				r.clockMs = 77
-				if r.copied(2); c.source != nil {
+				r.copied(2)
+				if c.source != nil {
 					c.source(r)
 				}
 				p := startPasses(r.t, r.Bus, bankSums, nil)

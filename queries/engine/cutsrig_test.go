@@ -175,7 +175,8 @@ func (r *bankRig) noteCheckpoint(t bus.Txn) {
 		case *saved.Whole > q.results || len(q.wholes) > 0 && *saved.Whole < q.wholes[len(q.wholes)-1]:
 			r.t.Errorf("%s has Whole %d after %v, with %d results", q.name, *saved.Whole, q.wholes, q.results)
 		default:
-			if q.wholes = append(q.wholes, *saved.Whole); *saved.Whole < q.results {
+			q.wholes = append(q.wholes, *saved.Whole)
+			if *saved.Whole < q.results {
 				q.partial++
 			}
 		}
@@ -211,7 +212,8 @@ func (q *bankQuery) start() {
 		ID: q.name, Shard: fakebus.DataShard, Plan: q.plan, Topics: q.bankRig, Docs: q.Bus, Clock: bubbleClock{},
 		Options: q.options, Feeds: q.feeds, Report: func(a Activity) { q.activity.Store(&a) },
 	}
-	if local := (&fakebus.Copy{Bus: q.Bus, ID: q.name}); q.options.KeyedMemory > 0 {
+	local := &fakebus.Copy{Bus: q.Bus, ID: q.name}
+	if q.options.KeyedMemory > 0 {
 		c.HoldCopy = func() Copy { return local }
 	}
 	adapt := q.adapt
@@ -253,7 +255,8 @@ func (q *bankQuery) states() (all []string) {
 	q.mu.Unlock()
 	rows, from := map[string]string{}, log.Offset(0)
 	for _, whole := range wholes {
-		if state := q.apply(rows, from, whole); whole > 0 {
+		state := q.apply(rows, from, whole)
+		if whole > 0 {
 			all = append(all, strings.Join(state, " "))
 		}
 		from = whole
@@ -291,7 +294,8 @@ func (q *bankQuery) want(states ...string) {
 
 func (q *bankQuery) wantWait(want CutWait) {
 	q.bankRig.t.Helper()
-	if synctest.Wait(); q.activity.Load().Cut != want {
+	synctest.Wait()
+	if q.activity.Load().Cut != want {
 		q.bankRig.t.Errorf("%s waits for %+v, want %+v", q.name, q.activity.Load().Cut, want)
 	}
 }

@@ -205,7 +205,8 @@ func (d *deferral) outlast(ctx context.Context) (work context.Context, release f
 		abort(context.Cause(ctx))
 	})
 	return work, func() {
-		if abort(nil); !stop() {
+		abort(nil)
+		if !stop() {
 			<-done
 		}
 	}

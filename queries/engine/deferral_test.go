@@ -99,7 +99,8 @@ func TestKillsBetweenAnyTwoCommits(t *testing.T) {
 				o := deferring()
 				o.Workers, o.ReadSeed = []int{1, 2, 7}[at%3], uint64(at%2*at)
 				got, err := RunTrial(t.Context(), trialConfig(b, querytest.Plan(t, b, spec), o), func(err error) bool {
-					if killed = true; storedCheckpoint(t, b).Deferred != nil {
+					killed = true
+					if storedCheckpoint(t, b).Deferred != nil {
 						behind++
 					}
 					return errors.Is(err, fakebus.ErrKilled)
@@ -140,7 +141,8 @@ func TestWhatIsDeferred(t *testing.T) {
 	run := func(spec string, change func(*fakebus.Bus, *Config)) (longest, written int) {
 		b, series := randomBus(t), 0
 		watchCheckpoints(b, func(c Checkpoint, stateBytes int) {
-			if series++; c.Deferred == nil {
+			series++
+			if c.Deferred == nil {
 				series = 0
 			}
 			longest, written = max(longest, series), stateBytes

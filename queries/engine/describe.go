@@ -56,7 +56,8 @@ func columnType(c tablestore.Column) *codecs.Type {
 	case tablestore.JSON:
 		t.Kinds, t.Logical = codecs.AnyKind, codecs.LogicalJSON
 	}
-	if t.Kinds |= null; c.Array {
+	t.Kinds |= null
+	if c.Array {
 		return &codecs.Type{Kinds: codecs.Kinds(codecs.Array) | null, Items: t}
 	}
 	return t

@@ -33,7 +33,8 @@ func TestExpandFollowsChangesAcrossRestarts(t *testing.T) {
 			q := r.query("q", overSQL(statement))
 			q.wantPresent(most, eachNumber(`{"v":%d}`, most)...)
 			querytest.Append(t, r.Bus, 0, record(2))
-			if q.wantPresent(2*most-2, `{"v":0}`, `{"v":1}`); q.jobs < 3 {
+			q.wantPresent(2*most-2, `{"v":0}`, `{"v":1}`)
+			if q.jobs < 3 {
 				t.Errorf("only %d jobs have run", q.jobs)
 			}
 		})

@@ -159,7 +159,8 @@ func protoByHand(e *codecstest.ShopEvent, b []byte) {
 		case 2:
 			size, n := binary.Uvarint(b[i:])
 			i += n + int(size)
-			switch text := b[i-int(size) : i]; tag >> 3 {
+			text := b[i-int(size) : i]
+			switch tag >> 3 {
 			case 3:
 				e.User = viewOf(text)
 			case 8:

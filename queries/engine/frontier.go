@@ -72,7 +72,8 @@ func (c *Checkpoint) emittedPositions() [][]position {
 	for i, s := range c.Sources {
 		at[i] = make([]position, len(s.Partitions))
 		for number, p := range s.Partitions {
-			if at[i][number] = (position{next: p.Offset, finished: p.Finished()}); p.Emitted != nil {
+			at[i][number] = position{next: p.Offset, finished: p.Finished()}
+			if p.Emitted != nil {
 				at[i][number] = position{next: *p.Emitted}
 			}
 		}

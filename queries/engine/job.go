@@ -187,7 +187,8 @@ func (j *Job) Run(ctx context.Context) error {
 // runUntil is Run for a job that also ends with the error of stopped, once its state has been saved.
 func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	work := ctx
-	if j.deferral.stopped = stopped; j.isDeferrable() {
+	j.deferral.stopped = stopped
+	if j.isDeferrable() {
 		var release func()
 		work, release = j.deferral.outlast(ctx)
 		defer release()
@@ -361,7 +362,8 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.
 func (j *Job) process(ctx context.Context, sources []int) error {
-	if j.aheads.start(); len(j.aheads.active) > 0 {
+	j.aheads.start()
+	if len(j.aheads.active) > 0 {
 		sources = sources[:1]
 	}
 	if err := j.runWorkers(ctx, sources); err != nil {

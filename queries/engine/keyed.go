@@ -136,7 +136,8 @@ func (j *Job) rewriteKeyed(ctx context.Context, w keyed.Writers, changed, logByt
 	if err != nil || !done {
 		return false, err
 	}
-	if k.rewriting = false; u.Partial { // the copy must not need the records that are trimmed
+	k.rewriting = false
+	if u.Partial { // the copy must not need the records that are trimmed
 		if err := k.copy.Advance(ctx, j.store.keyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}

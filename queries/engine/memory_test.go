@@ -53,7 +53,8 @@ func wantLittleMemory(t *testing.T, most int64, cases []memoryCase) {
 			}
 			config := trialConfig(b, querytest.Plan(t, b, query), Options{})
 			values := &fakebus.Values{}
-			if config.Values = values; strings.Contains(query, withLookup) { // a large heap makes the peak less exact
+			config.Values = values
+			if strings.Contains(query, withLookup) { // a large heap makes the peak less exact
 				large := `"` + strings.Repeat("x", 900_000) + `"`
 				for i := range 300 {
 					values.Put("ns", fmt.Sprint("k", i), large)

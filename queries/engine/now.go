@@ -175,7 +175,8 @@ func (k *timeKeeper) limit() dataflow.Time {
 
 // await is called when there is nothing to read. It reports whether rows are due. Otherwise it sets the timer.
 func (k *timeKeeper) await(ctx context.Context) (isDue bool, err error) {
-	if k.wait = 0; k.env.sources == nil {
+	k.wait = 0
+	if k.env.sources == nil {
 		return false, nil
 	}
 	due, err := k.env.operators.Due()

@@ -154,7 +154,8 @@ func TestAlarms(t *testing.T) {
 			r.add("payments", 2)
 			commits, asked := r.commits.Load(), r.AskedQuiet()
 			r.at(114)
-			if r.want(); r.commits.Load() != commits || r.AskedQuiet() > asked+2 {
+			r.want()
+			if r.commits.Load() != commits || r.AskedQuiet() > asked+2 {
 				t.Errorf("%d commits and %d questions while idle", r.commits.Load()-commits, r.AskedQuiet()-asked)
 			}
 			r.down.Store(true)
@@ -195,13 +196,15 @@ func TestNoFalseAlarms(t *testing.T) {
 				for id := range 40 {
 					r.at(int64(100 + id*10))
 					r.add("orders", id)
-					if r.at(r.minute + 9); id != 7 {
+					r.at(r.minute + 9)
+					if id != 7 {
 						r.add("payments", id)
 					}
 				}
 				r.at(1000)
 				catchUp()
-				if r.want(`{"id":7}`); r.t.Failed() {
+				r.want(`{"id":7}`)
+				if r.t.Failed() {
 					r.t.Fatalf("spec %d, seed %d", i, seed)
 				}
 			})
@@ -354,7 +357,8 @@ func TestTimedRows(t *testing.T) {
 			r.start()
 			r.want(strings.Fields(c.first)...)
 			r.at(130)
-			if r.want(strings.Fields(c.later)...); r.t.Failed() {
+			r.want(strings.Fields(c.later)...)
+			if r.t.Failed() {
 				t.Errorf("for %s", c.members)
 			}
 		})
@@ -367,7 +371,8 @@ func TestOtherQueriesAskForNoTime(t *testing.T) {
 	withTimedRig(t, `"source":`+ordersTable+`},"filter":"t < duration('1d')"`, func(r *timedRig) {
 		r.start()
 		r.add("orders", 1)
-		if r.at(100); r.AskedQuiet() != 0 || r.checkpoint().Now != nil {
+		r.at(100)
+		if r.AskedQuiet() != 0 || r.checkpoint().Now != nil {
 			t.Errorf("%d questions, time %v", r.AskedQuiet(), r.checkpoint().Now)
 		}
 	})
@@ -420,13 +425,15 @@ func TestTimeFollowsTheSlowestSource(t *testing.T) {
 		follow(60, 30) // it does not wait for that source in every epoch
 		time.Sleep(timeAnswered)
 		follow(60, 50)
-		if k.settle(); job.now != (dataflow.Now{Time: 50, Settled: 50}) {
+		k.settle()
+		if job.now != (dataflow.Now{Time: 50, Settled: 50}) {
 			t.Errorf("now is %+v after the changes", job.now)
 		}
 		if p, err := k.progress(); err != nil || p.Time != 50 || p.Settled != 50 || p.Due == nil || *p.Due != 40 {
 			t.Errorf("progress %+v, error %v", p, err)
 		}
-		if other.err = fault.New(fault.Corrupt, "corrupt_record", "damaged"); k.follow(t.Context()) == nil {
+		other.err = fault.New(fault.Corrupt, "corrupt_record", "damaged")
+		if k.follow(t.Context()) == nil {
 			t.Error("a lasting error only holds the time back")
 		}
 	})

@@ -67,11 +67,13 @@ func TestOnceStoresNoPairs(t *testing.T) {
 	b, small := querytest.Bus(t, eachNumber(`{"v":%d}`, 300)), Options{StateLimit: 300 << 10}
 	const pairs = `"join":[{` + onAnything + `,"left":ROWS,"right":ROWS},{"as":"third","on":[["left.v","v"]],"right":ROWS}]`
 	rows, err := runOnce(t.Context(), b, planOnce(t, b, pairs+`,"aggregate":{"n":"count()","m":"max(left.v * 300 + right.v)"}`), small)
-	if querytest.WantRows(t, "the count", rows, `{"n":90000,"m":89999}`); err != nil {
+	querytest.WantRows(t, "the count", rows, `{"n":90000,"m":89999}`)
+	if err != nil {
 		t.Error(err)
 	}
 	rows, err = runOnce(t.Context(), b, planOnce(t, b, pairs+`,"select":{"a":"left.v","b":"right.v"}`), small)
-	if slices.Sort(rows); err != nil || len(rows) != 90000 || len(slices.Compact(rows)) != 90000 {
+	slices.Sort(rows)
+	if err != nil || len(rows) != 90000 || len(slices.Compact(rows)) != 90000 {
 		t.Errorf("%d pairs in several epochs: %v", len(rows), err)
 	}
 	_, err = runOnce(t.Context(), b, planOnce(t, b, crossJoin+`,"group_by":["left.v","right.v","third.v"]`), small)
@@ -139,7 +141,8 @@ func refuseOnceAfter(t *testing.T, refused map[string]bool, members string, oper
 		if err != nil || lost != nil {
 			t.Fatal(err, lost)
 		}
-		if refused[after] = f.refusals > 0; after == "" {
+		refused[after] = f.refusals > 0
+		if after == "" {
 			want = stringsOf(written.Results)
 		}
 		querytest.WantRows(t, "with refusals after "+after, written.Results, want...)

@@ -128,7 +128,8 @@ func (s *store) writeAfter(ctx context.Context, p, before *pendingCommit) error 
 			return before.err
 		}
 	}
-	if <-before.done; before.err != nil {
+	<-before.done
+	if before.err != nil {
 		return before.err
 	}
 	return s.write(ctx, p, before.version, overlaps)

@@ -137,7 +137,8 @@ func (r *partitionReader) read(b *recordBatch, topics Topics, readBytes, rows, b
 		return fmt.Errorf("read %s from offset %d: %w", r, r.next, err)
 	}
 	r.buf = frames.Bytes()
-	if r.cursor = frames.Records(r.next); frames.Empty() {
+	r.cursor = frames.Records(r.next)
+	if frames.Empty() {
 		r.skipTo(min(frames.Next(), r.bound()))
 	}
 	return r.fill(b, rows, bytes)
@@ -156,7 +157,8 @@ func (r *partitionReader) fill(b *recordBatch, rows, bytes int) error {
 			break
 		}
 		if offset >= bound {
-			if r.cursor = (log.Cursor{}); len(b.values) == 0 {
+			r.cursor = log.Cursor{}
+			if len(b.values) == 0 {
 				r.skipTo(bound)
 			}
 			break

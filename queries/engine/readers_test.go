@@ -13,7 +13,8 @@ func TestFirstReaderIsNoticedOnce(t *testing.T) {
 	if r.notice() || r.useCheckpoints() {
 		t.Error("there is no reader yet")
 	}
-	if close(first); !r.notice() || r.notice() || !r.useCheckpoints() {
+	close(first)
+	if !r.notice() || r.notice() || !r.useCheckpoints() {
 		t.Errorf("after the first reader: %+v", r)
 	}
 }

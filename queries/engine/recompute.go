@@ -198,7 +198,8 @@ func (j *Job) takeOutput(o *outputBuffer) {
 	r.checksum, r.dropped = addValues(r.checksum, o.results, drop), r.dropped+int64(drop)
 	rest, _ := o.results.After(drop) // the block was encoded just now
 	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
-	if j.epoch.take(o); !r.reading && r.missing() <= 0 {
+	j.epoch.take(o)
+	if !r.reading && r.missing() <= 0 {
 		j.endRecomputation()
 	}
 }

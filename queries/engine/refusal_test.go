@@ -148,7 +148,8 @@ func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	f.mu.Lock()
 	refuses := len(b.Selected) > 0 && !f.refusing[b.Source]
 	refuses = refuses && (!f.forked || len(b.Selected) > 1 && !b.Indivisible)
-	if f.refusing[b.Source] = refuses; refuses {
+	f.refusing[b.Source] = refuses
+	if refuses {
 		f.refusals++
 	}
 	f.mu.Unlock()

@@ -230,16 +230,19 @@ func (j *Job) build(ctx context.Context) error {
 	j.sources = newSources(j.plan, built.Times, saved)
 	for source, t := range built.Tables {
 		r := j.sources.readers[source]
-		if j.sources.tables = append(j.sources.tables, t); t == nil {
+		j.sources.tables = append(j.sources.tables, t)
+		if t == nil {
 			continue
 		}
 		r.deletions = j.deletions[source]
-		if t.Resume(source, int64(r.next)); r.again > 0 {
+		t.Resume(source, int64(r.next))
+		if r.again > 0 {
 			t.ReadAgain(source)
 		}
 	}
 	j.sources.join(j.feeds, j.topics, saved, &j.options)
-	if j.parallel = min(j.options.Workers, len(j.sources.readers)); j.graph.Shares() {
+	j.parallel = min(j.options.Workers, len(j.sources.readers))
+	if j.graph.Shares() {
 		j.parallel = 1
 	}
 	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.sources.readers}

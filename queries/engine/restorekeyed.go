@@ -58,7 +58,8 @@ func (j *Job) restoreKeyed(ctx context.Context) error {
 	if copied > 0 {
 		k.store.Attach(k.copy, last.Sizes)
 	}
-	if err = errNoRoom; k.copy == nil || copied > 0 || saved.Bytes <= k.allowance {
+	err = errNoRoom
+	if k.copy == nil || copied > 0 || saved.Bytes <= k.allowance {
 		_, err = reader.Replay(ctx, from, last.Next, 0, j.restoreEntry())
 	}
 	if !errors.Is(err, errNoRoom) {
@@ -82,7 +83,8 @@ func (j *Job) restoreEntry() func(key, value []byte, deleted bool) error {
 		}
 		if unchecked += len(key) + len(value); unchecked >= checkBytes && k.copy != nil {
 			held := k.store.Usage().Memory
-			if unchecked = 0; held > min(k.allowance, k.ceiling.adjust(held)) {
+			unchecked = 0
+			if held > min(k.allowance, k.ceiling.adjust(held)) {
 				return errNoRoom
 			}
 		}

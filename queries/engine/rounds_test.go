@@ -43,7 +43,8 @@ func TestWhenResultsAreWhole(t *testing.T) {
 			t.Errorf("%s: a commit is due: %v", name, got)
 		}
 		next := Checkpoint{Completed: c.completed}
-		if r.commit(&next); *next.Whole != c.whole || next.WholeMs != 100 || next.WholeTables != "old" {
+		r.commit(&next)
+		if *next.Whole != c.whole || next.WholeMs != 100 || next.WholeTables != "old" {
 			t.Errorf("%s: Whole is %d at %d with the tables %q, want %d", name, *next.Whole, next.WholeMs, next.WholeTables, c.whole)
 		}
 	}
@@ -57,7 +58,8 @@ func TestRoundOfSeveralEpochs(t *testing.T) {
 		t.Helper()
 		last = &Checkpoint{}
 		r.commit(last)
-		if job.results = 0; *last.Whole != whole || last.WholeMs != ms || last.WholeTables != tables || r.endedAfter(last) {
+		job.results = 0
+		if *last.Whole != whole || last.WholeMs != ms || last.WholeTables != tables || r.endedAfter(last) {
 			t.Errorf("Whole is %d at %d with the tables %q, want %d, %d, %q", *last.Whole, last.WholeMs, last.WholeTables, whole, ms, tables)
 		}
 	}
@@ -68,7 +70,8 @@ func TestRoundOfSeveralEpochs(t *testing.T) {
 	commit(17, 200, "new")
 
 	job.held, job.clock = false, 0 // the round ends without further rows, and the clock is unknown
-	if r.end(); !r.endedAfter(last) {
+	r.end()
+	if !r.endedAfter(last) {
 		t.Error("no commit is due")
 	}
 	commit(21, 200, "new")
@@ -79,7 +82,8 @@ func TestRoundWithoutRowsHasTheTables(t *testing.T) {
 	t.Parallel()
 	r, last := (&roundsJob{}).continued()
 	r.commit(last)
-	if r.end(); !r.endedAfter(last) {
+	r.end()
+	if !r.endedAfter(last) {
 		t.Error("no commit is due")
 	}
 }

@@ -139,7 +139,8 @@ func TestRowsOfSemiJoins(t *testing.T) {
 			`"right":{"query":"s"},"filter":"id <= right.most"},"select":{"id":"id"}`, `{"id":5}`},
 	} {
 		got := stringsOf(runTrial(t, ordersAndPayments(t), semiSources.Replace(`{"name":"q",`+c[0]+`}`), Options{}).Results)
-		if slices.Sort(got); strings.Join(got, " ") != c[1] {
+		slices.Sort(got)
+		if strings.Join(got, " ") != c[1] {
 			t.Errorf("%s\ngives %s\nwant  %s", c[0], got, c[1])
 		}
 	}

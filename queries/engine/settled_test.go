@@ -7,15 +7,18 @@ func TestSettledEpochs(t *testing.T) {
 	var s settledEpochs
 	s.update(3, false)
 	s.expect(5)
-	if s.update(4, false); s.last != nil {
+	s.update(4, false)
+	if s.last != nil {
 		t.Fatalf("epoch %d is settled before epoch 5 is durable", *s.last)
 	}
 	s.update(5, false)
 	reported := s.last
-	if s.update(6, false); s.last == nil || *s.last != 5 {
+	s.update(6, false)
+	if s.last == nil || *s.last != 5 {
 		t.Fatalf("settled: %v, want epoch 5", s.last)
 	}
-	if s.update(7, true); *s.last != 7 || *reported != 5 {
+	s.update(7, true)
+	if *s.last != 7 || *reported != 5 {
 		t.Errorf("epoch %d is settled at rest, and the earlier report has %d", *s.last, *reported)
 	}
 }

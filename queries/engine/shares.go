@@ -78,7 +78,8 @@ func (r *reservation) pressed() <-chan struct{} {
 // release returns all memory of the job to the budget.
 func (r *reservation) release() {
 	r.resize(0)
-	if b := r.budget; r.claim != nil {
+	b := r.budget
+	if r.claim != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.wanted -= r.claim.wanted

@@ -44,10 +44,12 @@ func TestRestingJobIsAskedForItsMemory(t *testing.T) {
 		b := NewBudget(300 * mib)
 		resting, other := reservation{budget: b}, reservation{budget: b}
 		resting.share(150*mib, 150*mib)
-		if grow(&other); len(resting.pressed()) == 0 || resting.share(150*mib, 150*mib) != 100*mib {
+		grow(&other)
+		if len(resting.pressed()) == 0 || resting.share(150*mib, 150*mib) != 100*mib {
 			t.Errorf("%s of another job has grown, and the resting one may keep its memory", name)
 		}
-		if other.release(); resting.share(150*mib, 100*mib) != 200*mib {
+		other.release()
+		if resting.share(150*mib, 100*mib) != 200*mib {
 			t.Errorf("the job with %s has ended, and its memory is not free", name)
 		}
 	}

@@ -34,7 +34,8 @@ func newSources(p *plan.Plan, times []*operators.EventTime, saved *Checkpoint) *
 
 func (s *sources) add(r *partitionReader, at PartitionProgress) {
 	r.next, r.covered, r.highest, r.stop, r.marker = at.Offset, at.Offset, dataflow.MinTime, -1, at.Idle
-	if r.limit = -1; at.Again != nil {
+	r.limit = -1
+	if at.Again != nil {
 		r.again = *at.Again
 	}
 	if at.Stop != nil {
@@ -53,7 +54,8 @@ func (s *sources) setTimes(source int, at *PartitionProgress) {
 		r.highest = dataflow.Time(*at.Highest)
 		s.times[source].SetHighest(source, r.highest)
 	}
-	if r.aheadSince = dataflow.MinTime; at.AheadSince != nil {
+	r.aheadSince = dataflow.MinTime
+	if at.AheadSince != nil {
 		r.aheadSince = dataflow.Time(*at.AheadSince)
 		s.times[source].SetAheadSince(source, r.aheadSince)
 	}

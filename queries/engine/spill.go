@@ -69,7 +69,8 @@ func (j *Job) fitState(ctx context.Context) error {
 		return nil
 	}
 	k := &j.keyed
-	if k.cramped = true; j.changedKeyedBytes() > 0 || !k.logged || j.isDeferring() {
+	k.cramped = true
+	if j.changedKeyedBytes() > 0 || !k.logged || j.isDeferring() {
 		if err := j.saveState(ctx); err != nil {
 			return err
 		}

@@ -128,7 +128,8 @@ func rewriteQuota(o *Options, changed int64) int64 {
 // j.stateLog.rewrite.from, as it can after a full snapshot.
 func (j *Job) rewriteState(w *dataflow.StateWriter, live int64) (done bool, err error) {
 	s, r := &j.stateLog, &j.stateLog.rewrite
-	switch changed := w.Bytes(); {
+	changed := w.Bytes()
+	switch {
 	case w.Full:
 		done, *r = true, stateRewrite{rewritten: w.Bytes()}
 	case s.rewriting:

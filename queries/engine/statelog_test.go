@@ -169,7 +169,8 @@ func TestKillsDuringRewrites(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if compareTrials(t, got, want); w.rewrites < 3 || got.Runs < 3 {
+			compareTrials(t, got, want)
+			if w.rewrites < 3 || got.Runs < 3 {
 				t.Errorf("%d rewrites and %d jobs: the case shows nothing", w.rewrites, got.Runs)
 			}
 		})

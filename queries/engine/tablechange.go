@@ -30,7 +30,8 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 	o.unsure = false
 	for i := range o.members {
 		m := &o.members[i]
-		if m.table.held = false; m.finished() {
+		m.table.held = false
+		if m.finished() {
 			continue
 		}
 		if err := c.describe(o, m); err != nil {

@@ -57,7 +57,8 @@ func TestJoinsOfTablesOnDisk(t *testing.T) {
 	latest := map[string]string{} // by group
 	for _, row := range stringsOf(got.Results) {
 		group, _, _ := strings.Cut(row, `,"n":`)
-		if latest[group] = row; strings.Contains(row, "withdrawn") {
+		latest[group] = row
+		if strings.Contains(row, "withdrawn") {
 			delete(latest, group)
 		}
 	}

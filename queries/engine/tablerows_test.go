@@ -111,7 +111,8 @@ func TestTooManyRowsOfNestedArraysAreADeadLetter(t *testing.T) {
 	b := querytest.Bus(t, []string{`{"a":[` + strings.Repeat("1,", 100) + `1]}`, `{"a":[2]}`})
 	got := runTrial(t, b, `{"name":"q","with":{"s":{"source":{"topic":"in","until":"end"},"unnest":{"path":"a","as":"x"}}},`+
 		`"source":{"query":"s"},"unnest":{"path":"a","as":"y","index":"i"},"select":{"y":"y","i":"i"}}`, Options{})
-	if querytest.WantRows(t, "rows", got.Results, `{"y":2,"i":0}`); len(got.DeadLetters) != 1 {
+	querytest.WantRows(t, "rows", got.Results, `{"y":2,"i":0}`)
+	if len(got.DeadLetters) != 1 {
 		t.Errorf("%d dead letters, want 1", len(got.DeadLetters))
 	}
 }
@@ -137,7 +138,8 @@ func TestNumberedRowsComeExactlyOnce(t *testing.T) {
 			querytest.Append(t, r.Bus, 1, rows[2000:]...)
 			r.killOften()
 			q := r.query("q", members)
-			if q.wantPresent(len(rows), rows...); q.jobs < 3 {
+			q.wantPresent(len(rows), rows...)
+			if q.jobs < 3 {
 				t.Errorf("only %d jobs have run", q.jobs)
 			}
 		})

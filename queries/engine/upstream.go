@@ -119,7 +119,8 @@ func (j *Job) newUpstream() upstream {
 	from := 0
 	for i, s := range j.store.saved.Sources {
 		l := link{source: i, from: from, to: from + len(s.Partitions)}
-		if from = l.to; j.followsWriter(i) {
+		from = l.to
+		if j.followsWriter(i) {
 			u.links = append(u.links, l)
 		} else {
 			u.release(&l)

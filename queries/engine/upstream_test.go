@@ -129,7 +129,8 @@ func TestGuidanceEnds(t *testing.T) {
 			r.want(IdleMarker{})
 			before := r.u.highestWatermark()
 			change(r)
-			if r.want(IdleMarker{}); before != dataflow.MinTime || r.u.highestWatermark() != 1000 || r.sparse.guided {
+			r.want(IdleMarker{})
+			if before != dataflow.MinTime || r.u.highestWatermark() != 1000 || r.sparse.guided {
 				r.t.Errorf("%s: the watermark has moved from %d to %d", name, before, r.u.highestWatermark())
 			}
 		})

@@ -224,10 +224,12 @@ func (w *worker) usableFront(r *partitionReader) *front {
 	}
 	step := w.output.Enter(0) // the fronts count their own time
 	f := r.head()
-	if w.output.Enter(step); f == nil || f.taken > 0 {
+	w.output.Enter(step)
+	if f == nil || f.taken > 0 {
 		return nil
 	}
-	if r.noteMisfits(f.misfits); r.feed != nil {
+	r.noteMisfits(f.misfits)
+	if r.feed != nil {
 		r.feed.SetPosition(r.next)
 	}
 	times := w.job.sources.times[w.source]
@@ -250,7 +252,8 @@ func (w *worker) finishFront(ctx context.Context, r *partitionReader, f *front) 
 	}
 	step := w.output.Enter(0)
 	err := w.operate(&f.output, func() error { return f.graph.Finish(&f.output) })
-	switch w.output.Enter(step); {
+	w.output.Enter(step)
+	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.Is(err, dataflow.ErrFull):

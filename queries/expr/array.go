@@ -91,7 +91,8 @@ func (s *elementScope) Type(path codecs.Path) Type {
 	if steps[0] == accumulatedStep {
 		return t
 	}
-	if t.Zone = s.zone; s.array.mayHaveTimes() {
+	t.Zone = s.zone
+	if s.array.mayHaveTimes() {
 		if s.items == nil {
 			s.items = cmp.Or(s.array.declaredType().Items, codecs.UnknownType())
 		}

@@ -133,7 +133,8 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	if MetaKinds(path) != 0 {
 		t.Changes = nil
 	}
-	if e.changes = t.Changes; op == opField {
+	e.changes = t.Changes
+	if op == opField {
 		e.declare(s, t)
 	}
 	if steps := path.Steps(); len(steps) > 0 && steps[0] == elementStep {

@@ -133,7 +133,8 @@ func largeLiterals(text string) (string, map[int]codecs.Value) {
 	const most = len("9223372036854775807")
 	digits, long := 0, false
 	for i := range len(text) {
-		if digits++; text[i]-'0' > 9 {
+		digits++
+		if text[i]-'0' > 9 {
 			digits = 0
 		}
 		long = long || digits >= most

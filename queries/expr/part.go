@@ -37,7 +37,8 @@ func partOfField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e = e.Part(below); op == opHas {
+	e = e.Part(below)
+	if op == opHas {
 		e.op, e.kinds = opHasPart, KindBool
 	}
 	e.path = path

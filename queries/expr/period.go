@@ -82,7 +82,8 @@ func compileBound(e *Expr, negated bool) periodFunc {
 			if err != nil {
 				return dataflow.Interval{}, err
 			}
-			if null = null || v.IsNull(); v.IsNull() {
+			null = null || v.IsNull()
+			if v.IsNull() {
 				continue
 			}
 			ms, err := milliseconds(b, v, e.bound.read[i])

@@ -43,7 +43,8 @@ func (a *Aggregate) Spec() aggregates.Spec {
 	case a.takesIntervals():
 		arg, s.Result = arg.converted(temporal.Length, KindInt), temporal.OfLength
 	case fn.Sorts && x.ofTable() && x.logical != codecs.LogicalTime:
-		if arg = arg.converted(x.time().Sortable, KindText); fn.Groups && x.isInterval() {
+		arg = arg.converted(x.time().Sortable, KindText)
+		if fn.Groups && x.isInterval() {
 			arg, s.Notations = x.Rank(), arg.Value()
 		}
 		s.Result = func(v codecs.Value) (codecs.Value, error) { return temporal.Restore(v), nil }

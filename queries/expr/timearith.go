@@ -125,7 +125,8 @@ func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 	var apply applyFunc
 	switch {
 	case a.logical == codecs.LogicalDate && isClock(b) && e.op == opAdd:
-		if t.Logical = codecs.LogicalLocalTimestamp; b.logical == codecs.LogicalZonedTime {
+		t.Logical = codecs.LogicalLocalTimestamp
+		if b.logical == codecs.LogicalZonedTime {
 			t.Logical = codecs.LogicalTimestamp
 		}
 		apply = combining(a.time(), b.time(), t, temporal.At)
@@ -136,7 +137,8 @@ func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 	case a.hasDate() && b.hasDate() && a.text && b.text && e.op == opSub:
 		return e.bindDifference(a, b)
 	case b.isInterval() && a.logical != codecs.NoLogical, b.logical == codecs.LogicalTime && a.hasDate():
-		if t.Logical = a.logical; a.logical == codecs.LogicalDate {
+		t.Logical = a.logical
+		if a.logical == codecs.LogicalDate {
 			t.Logical = codecs.LogicalLocalTimestamp
 		}
 		apply = shifting(t, e.op)

@@ -35,7 +35,8 @@ type operand struct {
 // asOperand describes e.
 func (e *Expr) asOperand() operand {
 	x := operand{Expr: e, text: e.kinds&KindText != 0, number: e.kinds&KindNumber != 0}
-	if e.visit(func(part *Expr) { x.table = cmp.Or(x.table, part.zone) }); !e.mayHaveTimes() {
+	e.visit(func(part *Expr) { x.table = cmp.Or(x.table, part.zone) })
+	if !e.mayHaveTimes() {
 		return x
 	}
 	if t := e.declaredType(); temporal.Is(t.Logical) {
@@ -372,7 +373,8 @@ func JoinKeys(sides [2]*Expr) (keys [2]*Expr, areTimes bool) {
 	}
 	for i, x := range operands {
 		isKey := x.logical == t.Logical && !x.number && !x.isInterval() && (x.ofTable() || t.Logical == codecs.LogicalDate)
-		if keys[i] = x.Expr; !isKey {
+		keys[i] = x.Expr
+		if !isKey {
 			keys[i] = x.converted(t.Key, KindText).typed(t)
 		}
 	}

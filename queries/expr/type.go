@@ -158,7 +158,8 @@ func (e *Expr) knownType(fields fieldTypes, args []inferred, body inferred, kind
 	}
 	operands := make([]functions.Operand, len(args))
 	for i, a := range args {
-		if operands[i].Type = a.of; e.args[i].op == opLiteral {
+		operands[i].Type = a.of
+		if e.args[i].op == opLiteral {
 			operands[i].Literal = e.args[i].value
 		}
 	}

@@ -57,7 +57,8 @@ func (t Typed) As(e *Expr) *Expr {
 
 // describe gives e the type, as if it were that of a column of a source's table.
 func (t Typed) describe(e *Expr) *Expr {
-	if e.kinds = KindsOf(t.Type.Kinds); temporal.Is(t.Type.Logical) {
+	e.kinds = KindsOf(t.Type.Kinds)
+	if temporal.Is(t.Type.Logical) {
 		e.typed(temporal.Type{Logical: t.Type.Logical})
 	}
 	e.sql, e.of, e.declared, e.zone = &t, t.Type, true, time.UTC

@@ -131,7 +131,8 @@ func TestExprVM(t *testing.T) {
 		if countsBytes(text, r) {
 			continue
 		}
-		if compared++; !sameAsVM(v, want) {
+		compared++
+		if !sameAsVM(v, want) {
 			t.Fatalf("%s = %s, expr-lang says %v, row %v", text, literalText(v), want, r)
 		}
 	}

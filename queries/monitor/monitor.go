@@ -217,7 +217,8 @@ func (m *Monitor) Report() (r Report) {
 	case hold.Topic != "" && (held >= holdReportedAfter || hold.Stops && held >= stopReportedAfter):
 		r.Waits = []Wait{holdWait(m.query, hold)}
 	}
-	if cut := m.activity.Cut; len(r.Waits) > 0 && r.Waits[0].Reason == waitSource {
+	cut := m.activity.Cut
+	if len(r.Waits) > 0 && r.Waits[0].Reason == waitSource {
 		r.Held = cut.PendingColumns != "" || cut.State == "" // the state of the table does not explain the wait
 	}
 	if text, ok := lullWarning(m.query, m.activity.Lull, now, now.Sub(m.lullSince)); ok && !m.ended && r.Waits == nil {

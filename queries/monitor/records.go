@@ -73,7 +73,8 @@ func (m *Monitor) CheckRecords(ctx context.Context) {
 				w.rounded = append(w.rounded, text)
 			}
 		}
-		if warnings := w.names.NoticeChanges(ctx, w.plan); ctx.Err() == nil {
+		warnings := w.names.NoticeChanges(ctx, w.plan)
+		if ctx.Err() == nil {
 			w.end, w.records = end, append(warnings, values...)
 		}
 	}

@@ -44,7 +44,8 @@ func (s *source) usedLater() func() []int {
 
 func (t *asTable) build(b *building) error {
 	b.add("table", "each row", tablerows.NewStream(t.source.shape(b, t.serial, t.kept())))
-	if b.Endless = append(b.Endless, b.last); b.plan.once || !b.plan.joinsRowsOf(b.stage.rows) {
+	b.Endless = append(b.Endless, b.last)
+	if b.plan.once || !b.plan.joinsRowsOf(b.stage.rows) {
 		b.Eager = append(b.Eager, b.last)
 	}
 	return nil
@@ -61,7 +62,8 @@ func (p *Plan) joinsRowsOf(root *relation.Node) bool {
 		if s.rows != root && !slices.ContainsFunc(s.sources, reads) {
 			continue
 		}
-		if passes[s] = s.groups == nil && s.ranked == nil; s.join != nil {
+		passes[s] = s.groups == nil && s.ranked == nil
+		if s.join != nil {
 			return true
 		}
 	}

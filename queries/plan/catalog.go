@@ -49,7 +49,8 @@ func (c *catalog) Describe(stage *spec.Query, source int, fields *expr.Fields) a
 	if from.SQLName != "" {
 		s.sqlTable = c.parsed.Statement.Tables.Named(from.SQLName)
 	}
-	switch s.index = index; {
+	s.index = index
+	switch {
 	case s.sqlTable != nil && s.sqlTable.IsServed():
 	case from.Writer != nil:
 		c.readQuery(s)
@@ -85,7 +86,8 @@ func (c *catalog) findTopic(s *topicSource) {
 		c.Add(s.spec.At.Member("topic"), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", s.Topic, hint)
 		return
 	}
-	if s.topic = topic; s.Start.Kind != spec.StartOffset {
+	s.topic = topic
+	if s.Start.Kind != spec.StartOffset {
 		return
 	}
 	for _, m := range s.spec.At.Member("start").Member("offset").Children {

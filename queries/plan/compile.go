@@ -93,7 +93,8 @@ func (p *Plan) describe(b *sinkBinder) {
 	q := b.spec
 	p.query, p.zones, p.sinkRows = q, b.zones, b.sinkRows
 	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
-	if p.Notices = slices.Clone(q.Warnings); q.Statement != nil {
+	p.Notices = slices.Clone(q.Warnings)
+	if q.Statement != nil {
 		p.Row = rowTypeOf(q)
 	}
 	tree := q.Tree()

@@ -39,7 +39,8 @@ func (p *Plan) followCuts() (warnings spec.Warnings) {
 			way = fmt.Sprintf("through query %q", s.Writer.Name)
 		}
 		for _, name := range s.followed() {
-			if s.Cuts = true; ways[name] == nil {
+			s.Cuts = true
+			if ways[name] == nil {
 				p.follows = append(p.follows, name)
 			}
 			if !slices.Contains(ways[name], way) {

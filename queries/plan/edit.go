@@ -33,7 +33,8 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 				}
 				keeps := member == "sql" && next.continuesStatement(old) ||
 					keepsState(member, before, after, after.Final && next.hasSchema())
-				if changed = append(changed, pointer); !keeps {
+				changed = append(changed, pointer)
+				if !keeps {
 					pointers = append(pointers, pointer)
 				}
 			}

@@ -50,7 +50,8 @@ func (c *catalog) envelope(s *topicSource, last bool) {
 		fields.Row = cmp.Or(s.sampled().RowType(c.ctx, c.reader()), fields.Row)
 	}
 	c.hasRowTypes = c.hasRowTypes || last && fields.Row != nil
-	if s.FormatID += " " + s.Options.String(); s.spec.EventTime != nil {
+	s.FormatID += " " + s.Options.String()
+	if s.spec.EventTime != nil {
 		s.Instants = eventTimes(s.Instants)
 	}
 }

@@ -38,7 +38,8 @@ func (c *catalog) format(s *topicSource) {
 		c.noFormat(s.spec, err)
 		return
 	}
-	if s.Format, s.FormatID = f, formatID(f, q); !s.Debezium { // otherwise the schema is that of the envelope
+	s.Format, s.FormatID = f, formatID(f, q)
+	if !s.Debezium { // otherwise the schema is that of the envelope
 		s.fields.Format = f
 	}
 }
@@ -62,7 +63,8 @@ func (c *catalog) keyFormat(s *topicSource) {
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {
-		if id = []string{f.String(), f.Pin()}; f.Pin() == "" {
+		id = []string{f.String(), f.Pin()}
+		if f.Pin() == "" {
 			id = append(id, q.Name, q.Schema)
 		}
 	}
@@ -93,7 +95,8 @@ func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDe
 	if !s.convertsColumns() {
 		return d, framed
 	}
-	if d = s.sqlTable.Converting(d, paths, s.columnZone); framed == nil {
+	d = s.sqlTable.Converting(d, paths, s.columnZone)
+	if framed == nil {
 		return d, nil
 	}
 	return d, convertedDecoder{framed, d}

@@ -65,7 +65,8 @@ func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
 	for _, c := range n.Columns[:len(g.names)] {
 		s.columns.define(c, c.Name)
 	}
-	if s.Window, s.groups, s.steps = op.Window, g, append(s.steps, g); n.Windowed {
+	s.Window, s.groups, s.steps = op.Window, g, append(s.steps, g)
+	if n.Windowed {
 		s.windowEnd = s.columns.of(op.End.ID)
 	}
 }
@@ -124,7 +125,8 @@ func (g *groupedRows) build(b *building) error {
 	if g.having != nil {
 		text += ", having " + g.having.String()
 	}
-	if b.add("aggregate", text, op); b.gathersEarly() {
+	b.add("aggregate", text, op)
+	if b.gathersEarly() {
 		b.Gathers = b.last
 	}
 	if g.Window.Endless() {
@@ -317,7 +319,8 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 	case w.SessionMs > 0:
 		kind, detail["gap_ms"] = "session", w.SessionMs
 	case w.Calendar != nil:
-		if calendarDetail(w.Calendar, detail); every != size {
+		calendarDetail(w.Calendar, detail)
+		if every != size {
 			kind = "hopping"
 		}
 	case every != size:

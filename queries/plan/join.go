@@ -63,7 +63,8 @@ func (s *stage) beginJoins(joins, sources []*relation.Node) {
 	s.columns.other = func(id relation.ColumnID) int {
 		side, within := relation.SourceOf(sources, id)
 		c := joinColumn{path: codecs.MemberPath("left").Concat(within), side: side}
-		if c.column = s.sources[side].columns.of(id); side > 0 {
+		c.column = s.sources[side].columns.of(id)
+		if side > 0 {
 			j := joins[side-1]
 			c.path, c.hidden = codecs.MemberPath(rightName(j)).Concat(within), j.Op.(relation.Join).Type.Filters()
 		}
@@ -187,7 +188,8 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	if j.filter != nil {
 		filter := b.layout.expr(j.filter)
 		// Release 0.4 may run a plan without ExactKeys, and would misread the rows of tables that have ranks.
-		if c.Condition = filter.Filter(); j.Type.Filters() && (b.plan.ExactKeys || !p.rows.OverTables()) {
+		c.Condition = filter.Filter()
+		if j.Type.Filters() && (b.plan.ExactKeys || !p.rows.OverTables()) {
 			c.Comparison = comparisonOf(filter, c.Columns)
 		}
 	}
@@ -196,7 +198,8 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		if i == 0 || side == joins.Right {
 			rows, list = p.sources[i+side].layout, p.sources[i+side].computedKeys()
 		}
-		if c.Keys[side] = rows.all(j.keys[side]); len(list) > 0 {
+		c.Keys[side] = rows.all(j.keys[side])
+		if len(list) > 0 {
 			c.Computed[side] = operators.NewCompute(rows.computed(list))
 		}
 	}
@@ -204,7 +207,8 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		return hashjoin.New(c)
 	} else if p.rows.OverTables() {
 		var tables [2]tablejoin.Table
-		if tables[joins.Right] = b.tableOf(i + 1); i == 0 {
+		tables[joins.Right] = b.tableOf(i + 1)
+		if i == 0 {
 			tables[joins.Left] = b.tableOf(0)
 		}
 		return tablejoin.New(c, tables)

@@ -66,7 +66,8 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 			from.eventTime, _ = from.columns.operand(t, &from.computed)
 		}
 	}
-	if s.columns = s.sources[0].columns; joins != nil {
+	s.columns = s.sources[0].columns
+	if joins != nil {
 		s.beginJoins(joins, sources)
 	}
 }

@@ -30,7 +30,8 @@ func (g *groupedRows) buildNotations(b *building) {
 		Compared: temporal.Type{Logical: codecs.LogicalInterval}.Key, Follows: b.stage.rows.OverTables(),
 	}
 	for i, k := range g.keys {
-		if c.Keys = append(c.Keys, i); k.written != nil {
+		c.Keys = append(c.Keys, i)
+		if k.written != nil {
 			c.Varying = append(c.Varying, i)
 		}
 	}
@@ -40,7 +41,8 @@ func (g *groupedRows) buildNotations(b *building) {
 	if !g.Window.Running {
 		c.Keys = append(c.Keys, len(g.keys)+len(g.aggregates)) // the start of the window
 	}
-	if b.add("aggregate", "the notations of intervals", stages.NewNotations(c)); g.Window.Endless() {
+	b.add("aggregate", "the notations of intervals", stages.NewNotations(c))
+	if g.Window.Endless() {
 		b.Endless = append(b.Endless, b.last)
 	}
 }

@@ -63,7 +63,8 @@ func (s *stage) layOutOver(op relation.Over, n *relation.Node) {
 			if b.Value.Tree == nil || !c.HasFrame() || !o.input.IsTable() {
 				continue
 			}
-			if call.bounds[side] = s.columns.expr(b.Value).Rank(); b.Irregular {
+			call.bounds[side] = s.columns.expr(b.Value).Rank()
+			if b.Irregular {
 				call.bounds[side] = regular.furthest(call.bounds[side], s.columns)
 			}
 		}
@@ -94,7 +95,8 @@ func (o *overRows) furthest(bound *expr.Expr, in *columns) *expr.Expr {
 }
 
 func (s *stage) addOver(o *overRows) {
-	if o.id, s.overs, s.steps = "over", append(s.overs, o), append(s.steps, o); len(s.overs) > 1 {
+	o.id, s.overs, s.steps = "over", append(s.overs, o), append(s.steps, o)
+	if len(s.overs) > 1 {
 		o.id = fmt.Sprint("over_", len(s.overs))
 	}
 }
@@ -131,7 +133,8 @@ func (o *overRows) build(b *building) error {
 		if err != nil {
 			return err
 		}
-		if b.add("over", o.title(), op); !op.Expires() {
+		b.add("over", o.title(), op)
+		if !op.Expires() {
 			b.Endless = append(b.Endless, b.last)
 		}
 		return nil
@@ -161,7 +164,8 @@ func (c *overCall) operator(l layout) over.Call {
 		Unit: over.Unit(c.Frame.Unit), Exclude: over.Exclusion(c.Frame.Exclude),
 		Start: l.bound(c.Frame.Start, c.bounds[0]), End: l.bound(c.Frame.End, c.bounds[1]),
 	}}
-	switch a := c.Aggregate; {
+	a := c.Aggregate
+	switch {
 	case call.Function == over.Aggregate:
 		a.Arg, a.By, a.Filter = l.expr(a.Arg), l.expr(a.By), l.expr(a.Filter)
 		call.Aggregate = a.Spec()
@@ -169,7 +173,8 @@ func (c *overCall) operator(l layout) over.Call {
 		call.N = l.value(c.args[0])
 	case len(c.args) > 0:
 		n, constant := c.Distance()
-		if call.Value, call.Distance = l.value(c.args[0]), n; !constant || n < 1 && call.Function == over.NthValue {
+		call.Value, call.Distance = l.value(c.args[0]), n
+		if !constant || n < 1 && call.Function == over.NthValue {
 			call.N = l.value(c.args[1])
 		}
 		if len(c.args) > 2 {
@@ -203,7 +208,8 @@ func exprTexts(list []*expr.Expr) string {
 func (o *overRows) title() string {
 	var order []string
 	for i, k := range o.order {
-		if order = append(order, k.rank.String()); k.Descending {
+		order = append(order, k.rank.String())
+		if k.Descending {
 			order[i] += " descending"
 		}
 		if k.NullsFirst {
@@ -249,7 +255,8 @@ func (c *overCall) frameText() string {
 func (o *overRows) members() (lines []string) {
 	for i := range o.calls {
 		c := &o.calls[i]
-		if lines = append(lines, memberText(c.Name)+" = "+c.callText()); c.HasFrame() {
+		lines = append(lines, memberText(c.Name)+" = "+c.callText())
+		if c.HasFrame() {
 			lines[i] += " " + c.frameText()
 		}
 	}

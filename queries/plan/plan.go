@@ -103,7 +103,8 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 		}
 		for i, from := range s.sources {
 			s.Sources[i].sinkDigits = sinkDigits
-			if s.Sources[i].Apart = waits && !from.awaited; from.from != nil {
+			s.Sources[i].Apart = waits && !from.awaited
+			if from.from != nil {
 				from.index, p.Sources = len(p.Sources), append(p.Sources, s.Sources[i])
 			}
 		}

@@ -23,7 +23,8 @@ import (
 func (c *catalog) readQuery(s *topicSource) {
 	w := s.Writer
 	s.Format = rowformat.Results(c.ctx, w, c.PresentRows, c.PresentTypes)
-	if s.fields.Format = s.Format; w.Evolves {
+	s.fields.Format = s.Format
+	if w.Evolves {
 		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
 	}
 }

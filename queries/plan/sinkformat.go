@@ -97,7 +97,8 @@ func (b *sinkBinder) rowTypeWithoutEnvelopes() *codecs.Type {
 		return nil
 	}
 	again := &catalog{Names: b.Names, Reporter: b.parsed.Reporter(), ctx: b.ctx, parsed: b.parsed, withoutRowTypes: true}
-	if q := again.withTypes(); again.Found() == 0 {
+	q := again.withTypes()
+	if again.Found() == 0 {
 		return q.Rows.RowType()
 	}
 	return nil

@@ -24,7 +24,8 @@ func (b *sinkBinder) uniqueKey() {
 		return
 	}
 	to, identity := &b.sinks[i], b.spec.Identity()
-	if first := &to.Keys[0]; b.spec.Rows.Numbered() && b.spec.SQL == nil {
+	first := &to.Keys[0]
+	if b.spec.Rows.Numbered() && b.spec.SQL == nil {
 		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
 			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, first.Text)
 		return
@@ -33,7 +34,7 @@ func (b *sinkBinder) uniqueKey() {
 	for _, key := range to.Keys {
 		keys = append(keys, b.elementsOf(key)...)
 	}
-	needed, first := b.neededParts(), &to.Keys[0]
+	needed := b.neededParts()
 	for _, part := range needed {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.names(key, part) }):

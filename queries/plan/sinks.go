@@ -40,7 +40,8 @@ func sinksOf(q *Query, d Dialect, keys KeyRule, r *spec.Reader) (sinks []sink.Si
 		taken[to.Topic] = true
 		s := sink.Sink{Log: of, Target: to, Members: q.Rows.Members}
 		s.Follow = to.Topic != "" && (of != output.Results || followsPartitions(q))
-		if rows := q.Rows; of == output.Results {
+		rows := q.Rows
+		if of == output.Results {
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
 			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
 		}
@@ -89,7 +90,8 @@ func bindKey(q *Query, d Dialect, keys KeyRule, s *sink.Sink, r *spec.Reader) {
 		var err error
 		switch {
 		case s.Columns && s.Members == nil:
-			if e, err = expr.Field(row, key.Path); key.Expr != "" || !isMember(key.Path) {
+			e, err = expr.Field(row, key.Path)
+			if key.Expr != "" || !isMember(key.Path) {
 				err = fmt.Errorf(`the key of a table consists of members of the row, and %q is none: give it a name in `+
 					`"select"`, key.Text)
 			}

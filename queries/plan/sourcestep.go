@@ -165,7 +165,8 @@ func (p *stage) sourceID(source int) string {
 }
 
 func (s *source) build(b *building) (err error) {
-	switch b.layout = s.layout; {
+	b.layout = s.layout
+	switch {
 	case s.from != nil:
 		err = s.buildTopic(b)
 	case s.values != nil:

@@ -60,7 +60,8 @@ type columnFormat struct {
 
 // TypeAt implements codecs.Format.
 func (f columnFormat) TypeAt(path codecs.Path) (t *codecs.Type, err error) {
-	if t = codecs.UnknownType(); f.Format != nil {
+	t = codecs.UnknownType()
+	if f.Format != nil {
 		t, err = f.Format.TypeAt(path)
 	}
 	if c := f.table.ColumnAt(path); c != nil && err == nil {

@@ -64,7 +64,8 @@ func (n Names) StageTable(
 		return nil, err
 	}
 	d := sqltable.OfResults(sqltable.Stage, new(p.AsWriter()))
-	if d.Name = r.Name; d.NeedsSample() {
+	d.Name = r.Name
+	if d.NeedsSample() {
 		rows, err := sample(p)
 		if err != nil {
 			return nil, err

@@ -71,7 +71,8 @@ func (s *stage) nodesOf(of step) []planNode {
 		for k, input := range n.Inputs {
 			n.Inputs[k] = s.id(input)
 		}
-		if n.ID = s.id(n.ID); !s.Final {
+		n.ID = s.id(n.ID)
+		if !s.Final {
 			n.Stage = s.Name
 		}
 		if n.stages != nil {

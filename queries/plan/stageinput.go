@@ -105,7 +105,8 @@ func (s *source) buildInput(b *building) {
 		}
 		inputs = append(inputs, b.Graph.Add("source", "stage "+s.entries[k].Name, stages.NewInput(c), e.node))
 	}
-	switch b.last = inputs[0]; {
+	b.last = inputs[0]
+	switch {
 	case s.read.Merges():
 		b.last = b.Graph.Add("union", "in the order of event times", stages.NewMerge(names), inputs...)
 	case len(inputs) > 1:

@@ -47,7 +47,8 @@ func (s *stage) statefulNode(of step) StatefulNode {
 	case *stageOutput:
 		n.ID, n.Columns = s.id(stepRows), of.storedNames()
 	case *rankedRows:
-		if n.Columns = s.ungroupedColumns(); s.rows.Grouped {
+		n.Columns = s.ungroupedColumns()
+		if s.rows.Grouped {
 			n.Columns = s.groupedNames()
 		} else if s.rows.RanksStream() {
 			n.Columns = s.stored() // see stageOutput.storedNames and computesAlike for the others

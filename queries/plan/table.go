@@ -69,7 +69,8 @@ func (t *table) build(b *building) error {
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {
-		if c.Withdrawable = false; !from.byPrimaryKey { // a key may look like that of its record by chance
+		c.Withdrawable = false
+		if !from.byPrimaryKey { // a key may look like that of its record by chance
 			c.KeyPaths = nil
 		}
 		for _, path := range c.KeyPaths {

@@ -63,7 +63,8 @@ func (s *stage) rankedWindow() *relation.Window {
 func (r *rankedRows) title() string {
 	var by, per []string
 	for i, f := range r.By {
-		if by = append(by, memberText(f.Name)); f.Descending {
+		by = append(by, memberText(f.Name))
+		if f.Descending {
 			by[i] = "-" + by[i]
 		}
 		if f.NullsFirst {
@@ -125,14 +126,16 @@ func (r *rankedRows) build(b *building) error {
 		rows := top.Rows{Sessions: r.Window != nil && r.Window.SessionMs > 0, Windowed: r.Window.Fixed()}
 		// To drop the later rows, it stores the first ones twice.
 		rows.Unchanging = b.emitsKeysOnce() && !rows.Windowed && r.N <= maxPruned && r.Offset <= maxPruned
-		if rows.Identity, rows.OnlyFinal = b.layout.all(r.key), !r.rows.IsTable(); !r.rows.Grouped {
+		rows.Identity, rows.OnlyFinal = b.layout.all(r.key), !r.rows.IsTable()
+		if !r.rows.Grouped {
 			rows.Names = r.ungroupedColumns()
 		}
 		op, endless = top.NewTable(c, rows, r.title()+": "+b.stage.selectText()), !rows.Windowed
 	default:
 		op, endless = top.New(c), false
 	}
-	if b.add("top", r.title(), op); endless {
+	b.add("top", r.title(), op)
+	if endless {
 		b.Endless = append(b.Endless, b.last)
 	}
 	return nil

@@ -23,7 +23,8 @@ type unnest struct {
 func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
 	u, row := &unnest{Unnest: op, source: s, record: -1, whole: -1, index: -1}, codecs.Path{}
 	u.array, _ = s.columns.expr(op.Array).IsField()
-	if u.kept = s.usedLater(); op.Index != nil {
+	u.kept = s.usedLater()
+	if op.Index != nil {
 		u.index = s.columns.define(*op.Index, "index")
 	}
 	s.columns.decode(op.As, "unnest", &u.memberFields)
@@ -38,7 +39,8 @@ func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
 func (u *unnest) build(b *building) error {
 	c := u.source.unnestConfig(b, &u.memberFields)
 	c.Array, c.Record, c.Whole = b.layout.at(u.array), b.layout.at(u.record), b.layout.at(u.whole)
-	if c.As, c.KeepEmpty = u.As.Name, u.KeepEmpty; u.Index != nil { // older queries have stored rows with the array
+	c.As, c.KeepEmpty = u.As.Name, u.KeepEmpty
+	if u.Index != nil { // older queries have stored rows with the array
 		c.Index, c.DropsArray = &operators.UnnestIndex{Column: b.layout.at(u.index)}, !slices.Contains(u.kept(), u.array)
 	}
 	b.add("unnest", u.title(), operators.NewUnnest(c))

@@ -18,7 +18,8 @@ type constants struct {
 // readValues prepares a source whose rows are constants.
 func (s *source) readValues(op relation.Values) {
 	v := &constants{Values: op, serial: -1}
-	if s.values = v; len(s.read.Key) > 0 {
+	s.values = v
+	if len(s.read.Key) > 0 {
 		v.serial = s.columns.define(s.read.Key[0], relation.Serial)
 	}
 	s.columns.other = func(id relation.ColumnID) int {

@@ -67,7 +67,8 @@ func (s *source) buildVersions(b *building, first int) {
 	early := append(slices.Clone(keys), from.EventTime)
 	for _, computed := range s.computed {
 		reads := s.layout.all(computed.expr.Columns())
-		if early = append(early, reads...); computed.column == s.eventTime {
+		early = append(early, reads...)
+		if computed.column == s.eventTime {
 			c.OfAppendTime = from.areAppendTimes(reads)
 		}
 	}

@@ -84,7 +84,8 @@ func timeMember(rows *relation.Node) (member, unit string) {
 	name := ""
 	if scan, n := relation.Find[relation.Scan](read); n != nil {
 		from := scan.From.(*Source)
-		if _, isField := source.EventTime.Expr.Column(); from.Writer != nil {
+		_, isField := source.EventTime.Expr.Column()
+		if from.Writer != nil {
 			name, unit = cmp.Or(from.Writer.EventTime, from.Writer.CountedTime), from.Writer.TimeUnits[from.Writer.CountedTime]
 		} else if isField && cmp.Or(from.Instants.Zone, time.UTC) == time.UTC {
 			name, unit = onlyMember(source.EventTime.Expr.Tree.Field()), from.Instants.Unit.Name()

@@ -62,7 +62,8 @@ func SinkProgress(
 			case !found:
 				continue
 			}
-			if p.Done += part.Base; p.LastSkip != nil {
+			p.Done += part.Base
+			if p.LastSkip != nil {
 				p.LastSkip.Offset += part.Base
 			}
 			return p, true, nil

@@ -60,7 +60,8 @@ func (p *Pump) copyRounds(ctx context.Context, w RoundWriter) error {
 		if err != nil {
 			return err
 		}
-		if p.config.Healthy(); p.config.ends() {
+		p.config.Healthy()
+		if p.config.ends() {
 			return nil
 		}
 		if err := p.waitForRound(ctx, changed); err != nil {

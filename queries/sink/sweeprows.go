@@ -129,7 +129,8 @@ func (s *Sweep) lastRows(
 			case !wanted(l, r):
 				delete(last, h)
 			default:
-				if last[h] = l.number(at); len(last) > s.most {
+				last[h] = l.number(at)
+				if len(last) > s.most {
 					high = low + (high-low)/2
 					maps.DeleteFunc(last, func(h uint64, _ int64) bool { return h > high })
 				}

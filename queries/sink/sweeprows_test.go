@@ -64,7 +64,8 @@ func TestStaleKeys(t *testing.T) {
 			}
 			return nil
 		})
-		if slices.Sort(got); err != nil || !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
 			t.Errorf("with %d keys in a pass: %d stale keys, want %d: %v", s.most, len(got), len(want), err)
 		}
 	}

@@ -91,7 +91,8 @@ func (m *Manager) put(ctx context.Context, s Spec, before, after func(old, next 
 	var c *checked
 	var previous *entry
 	e, err := m.catalogue.change(ctx, s.Name, func(old *entry) (_ *entry, err error) {
-		if previous = old; old.live() && before != nil {
+		previous = old
+		if old.live() && before != nil {
 			if err := before(old, nil); err != nil {
 				return nil, err
 			}
@@ -200,7 +201,8 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 			Pointer: "/" + option, Message: fmt.Sprintf("%q changes, so all tables are copied again", option), Warning: true,
 		})
 	}
-	if m.checkTopics(c, old); old != nil && old.Spec.Schemas != nil {
+	m.checkTopics(c, old)
+	if old != nil && old.Spec.Schemas != nil {
 		m.keepDiscovered(c, old)
 	}
 	if discovers {
@@ -236,7 +238,8 @@ func (m *Manager) nextEntry(s Spec, old *entry) (*entry, error) {
 		if at < 0 {
 			continue
 		}
-		if tables[i] = old.Tables[at]; !t.sameRows(old.Spec.Tables[at]) {
+		tables[i] = old.Tables[at]
+		if !t.sameRows(old.Spec.Tables[at]) {
 			next.Requests++
 			tables[i].Request = next.Requests
 		}
@@ -256,7 +259,8 @@ func (m *Manager) ask(ctx context.Context, c *checked, indexes []int, old *entry
 	if err != nil {
 		return err
 	}
-	if asked.Tables = nil; old == nil {
+	asked.Tables = nil
+	if old == nil {
 		asked.Token = ""
 	}
 	stored, err := m.storedTables(c.next.Tables)
@@ -269,7 +273,8 @@ func (m *Manager) ask(ctx context.Context, c *checked, indexes []int, old *entry
 		name := c.currentName(t)
 		table := s.Tables[i].table(cmp.Or(name, s.Tables[i].Table))
 		table.Detail = stored[i].Detail
-		if asked.Tables = append(asked.Tables, table); name != t.Name {
+		asked.Tables = append(asked.Tables, table)
+		if name != t.Name {
 			renames = append(renames,
 				Problem{Table: t.Name, Pointer: tablePointer(i), Message: c.next.renamedWarning(i, name), Warning: true})
 		}

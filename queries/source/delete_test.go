@@ -29,7 +29,8 @@ func TestDelete(t *testing.T) {
 		}
 		_, err := n.Delete(r.Context(), "shop", source.DeleteOptions{})
 		r.refused(err, "unknown_source", "shop")
-		if pass(2 * time.Minute); len(r.bus.Stored(bus.MetaShard, "")) > 0 {
+		pass(2 * time.Minute)
+		if len(r.bus.Stored(bus.MetaShard, "")) > 0 {
 			r.Errorf("the documents %v are left", r.bus.Stored(bus.MetaShard, ""))
 		}
 	})
@@ -42,7 +43,8 @@ func TestDeletionIsCompletedAfterACrashAtAnyStep(t *testing.T) {
 			n.follow(`"orders","customers"`)
 			killed := r.killAt(step)
 			d, _ := n.Delete(r.Context(), "shop", source.DeleteOptions{})
-			if n.stop(); !killed() || d.Deleted {
+			n.stop()
+			if !killed() || d.Deleted {
 				return
 			}
 			n = r.start()
@@ -76,7 +78,8 @@ func TestDeletionWaitsForTheDatabase(t *testing.T) {
 				}
 			}
 			r.kind.Intercept(nil)
-			if pass(2 * time.Minute); !giveUp {
+			pass(2 * time.Minute)
+			if !giveUp {
 				r.isEmpty()
 			} else if len(r.kind.Slots()) != 1 {
 				r.Error("the slot has not been kept")
@@ -108,7 +111,8 @@ func TestLateRunLeavesNoSlot(t *testing.T) {
 				pass(time.Hour) // longer than the other nodes remember the source
 			}
 			close(held)
-			if pass(0); len(r.kind.Slots()) != 1 {
+			pass(0)
+			if len(r.kind.Slots()) != 1 {
 				r.Error("the run has not created its slot")
 			}
 			if crashes {
@@ -146,7 +150,8 @@ func TestOutdatedNodeDoesNotRunADeletedSourceOnTheTopicsOfANewOne(t *testing.T) 
 		n.follow(`"orders"`)
 		runs := r.fail(nil, "Run")
 		r.start(leads(fakebus.DataShard), func(c *source.Config) { c.Docs = deaf{r.bus, entries} })
-		if pass(30 * time.Second); runs.Load() != 0 || len(r.kind.Slots()) != 1 {
+		pass(30 * time.Second)
+		if runs.Load() != 0 || len(r.kind.Slots()) != 1 {
 			r.Errorf("%d runs have begun, and the slots are %v", runs.Load(), r.kind.Slots())
 		}
 	})

@@ -72,11 +72,13 @@ func (m *Manager) status(e *entry) Status {
 	s.State = Following
 	for i, t := range e.Tables {
 		table := m.tableStatus(docs, t, unreadable == nil)
-		if table.Discovered = e.discovered(i); table.Renamed != "" && table.State != store.Stopped {
+		table.Discovered = e.discovered(i)
+		if table.Renamed != "" && table.State != store.Stopped {
 			s.warn("%s", e.renamedWarning(i, table.Renamed))
 		}
 		discovery.describeGone(&table)
-		switch s.Tables = append(s.Tables, table); table.State {
+		s.Tables = append(s.Tables, table)
+		switch table.State {
 		case store.Stopped:
 			s.warn("table %s has stopped: %s", table.Name, table.Reason)
 		case store.Waiting, store.Copying:
@@ -149,7 +151,8 @@ func (m *Manager) tableStatus(docs sortedDocs, t tableEntry, readable bool) Tabl
 	}
 	s.Key, s.Columns = append(s.Key, stored.Key...), append(s.Columns, stored.Columns...)
 	s.Renamed = TraceOf(t.Name, stored).Renamed
-	if s.Estimated = stored.Estimated; stored.Request < t.Request {
+	s.Estimated = stored.Estimated
+	if stored.Request < t.Request {
 		s.Reason = "a copy was requested"
 		return s
 	}

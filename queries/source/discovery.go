@@ -83,7 +83,8 @@ func (s *discoverer) run(ctx context.Context) {
 		if err != nil && !failing && ctx.Err() == nil {
 			s.node.Logger.Warn("sources: the search for new tables has failed", "source", s.name, "err", err)
 		}
-		if failing = err != nil; soon {
+		failing = err != nil
+		if soon {
 			s.node.Sleep(ctx, min(settleTime, s.config.MeasureEvery))
 		} else {
 			s.node.Sleep(ctx, s.config.MeasureEvery)
@@ -106,7 +107,8 @@ func (s *discoverer) round(ctx context.Context) (soon bool, err error) {
 	}
 	asking, stop := context.WithTimeout(ctx, stepTime)
 	found, err := s.askDatabase(asking, known, len(e.Tables))
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		now := last
 		now.Error = oneLine(err)
 		_ = s.publish(ctx, e, last, now) // the next round tries again
@@ -145,7 +147,8 @@ func (s *discoverer) remaining(
 	var tables []tableEntry
 	ids, clock := map[string]string{}, s.node.Clock.Now()
 	for i, t := range e.Tables {
-		if ids[t.Topic] = places[i].ID; !e.discovered(i) || places[i].Name != "" && !places[i].Partition {
+		ids[t.Topic] = places[i].ID
+		if !e.discovered(i) || places[i].Name != "" && !places[i].Partition {
 			tables = append(tables, t)
 			continue
 		}
@@ -188,7 +191,8 @@ func (s *discoverer) addNew(next, old *entry, found Discovery, now *discoveryRep
 		admitted = nil
 	}
 	for _, p := range problems {
-		if warnings = append(warnings, strings.TrimSuffix(p.Message+": "+p.SQL, ": ")); !p.Warning {
+		warnings = append(warnings, strings.TrimSuffix(p.Message+": "+p.SQL, ": "))
+		if !p.Warning {
 			admitted = nil
 		}
 	}
@@ -199,7 +203,8 @@ func (s *discoverer) addNew(next, old *entry, found Discovery, now *discoveryRep
 	}
 	added, waiting := descriptions{}, map[string]bool{}
 	for _, f := range admitted {
-		if waiting[f.Name] = true; s.waiting[f.Name] && len(added) < maxAdded {
+		waiting[f.Name] = true
+		if s.waiting[f.Name] && len(added) < maxAdded {
 			t := next.newTable(TableSpec{}, f, old)
 			t.FoundMs = s.node.Clock.Now().UnixMilli()
 			next.Tables, added[t.Topic] = append(next.Tables, t), f.Table

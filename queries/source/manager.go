@@ -137,7 +137,8 @@ func (m *Manager) listTasks() (tasks []supervisor.Task[bool], err error) {
 			if len(e.Tables) == 0 {
 				run = func(ctx context.Context) { m.runWithoutTables(ctx, e) }
 			}
-			if add(e.Spec.Name, shard, e.revision, run); e.Spec.Schemas != nil && !e.Paused {
+			add(e.Spec.Name, shard, e.revision, run)
+			if e.Spec.Schemas != nil && !e.Paused {
 				add(discoveryPrefix+e.Token, shard, 0, (&discoverer{Manager: m, name: e.Spec.Name, token: e.Token}).run)
 			}
 			continue

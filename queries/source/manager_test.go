@@ -27,7 +27,8 @@ func TestCreate(t *testing.T) {
 		const tables = `"orders","sales.orders","order lines",{"table":"customers","as":"people"}`
 		n := r.start(leads())
 		a, err := n.Validate(r.Context(), n.spec(tables))
-		if r.must(err); len(a.Warnings) != 1 || len(a.Notes) != 1 {
+		r.must(err)
+		if len(a.Warnings) != 1 || len(a.Notes) != 1 {
 			r.Errorf("the answer is %+v", a)
 		}
 		r.isEmpty()
@@ -113,7 +114,8 @@ func TestCreationIsCompletedAfterACrashAtAnyStep(t *testing.T) {
 			r.bus = fakebus.New()
 			n, killed := r.start(leads()), r.killAt(step)
 			_, _ = n.Create(r.Context(), n.spec(`"orders","customers"`))
-			if n.stop(); !killed() {
+			n.stop()
+			if !killed() {
 				return
 			}
 			n = r.start()
@@ -229,7 +231,8 @@ func TestRemediesOfARefusedPutCoverAllTables(t *testing.T) {
 			return nil
 		})
 		_, err := n.Put(r.Context(), n.spec(`"orders","keyless"`), false)
-		if r.refused(err, "invalid_source", "no key"); checked.Load() != 2 {
+		r.refused(err, "invalid_source", "no key")
+		if checked.Load() != 2 {
 			r.Errorf("the problems are those of %d tables", checked.Load())
 		}
 	})

@@ -42,7 +42,8 @@ func (m *Manager) Progress(name string) (p Progress, err error) {
 	if err != nil {
 		return p, err
 	}
-	if m.addReport(&s, e, r); e.Paused {
+	m.addReport(&s, e, r)
+	if e.Paused {
 		s.State = Paused
 	}
 	p = Progress{State: s.State, Error: s.Error, Waiting: s.Waiting, Shard: s.Shard}

@@ -33,7 +33,8 @@ func TestEditGivesATopicToTheNewNameOfItsTable(t *testing.T) {
 				}
 				n.follows(c.after)
 				after := n.becomes(source.Following, time.Minute)
-				if r.wantOneCopy(after); warns(after, "is gone") {
+				r.wantOneCopy(after)
+				if warns(after, "is gone") {
 					r.Fatal(after.Warnings)
 				}
 				for _, table := range before.Tables {
@@ -53,12 +54,14 @@ func TestRenamedTableHasAWarningWithTheEdit(t *testing.T) {
 		n.follow(spec)
 		r.kind.Rename("orders", "sold")
 		accepted, err := n.Validate(r.Context(), n.spec(spec))
-		if r.must(err); !strings.Contains(fmt.Sprint(accepted.Warnings), edit) {
+		r.must(err)
+		if !strings.Contains(fmt.Sprint(accepted.Warnings), edit) {
 			r.Fatal(accepted.Warnings)
 		}
 		r.wantWarning(n.follows(`"tables":[`+spec+`,"customers"]`), edit)
 		s := n.follows(`"tables":[` + edit + `,"customers"]`)
-		if r.wantOneCopy(s); warns(s, "renamed") || s.Tables[0].Name != "public.sold" {
+		r.wantOneCopy(s)
+		if warns(s, "renamed") || s.Tables[0].Name != "public.sold" {
 			r.Fatalf("%+v", s)
 		}
 	})

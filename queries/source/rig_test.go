@@ -110,7 +110,8 @@ func (n *node) becomes(state source.State, after time.Duration) source.Status {
 	n.r.Helper()
 	pass(after)
 	s, err := n.Get("shop")
-	if n.r.must(err); s.State != state {
+	n.r.must(err)
+	if s.State != state {
 		n.r.Fatalf("the source is not %s: %+v", state, s)
 	}
 	return s
@@ -122,7 +123,8 @@ func pass(d time.Duration) {
 }
 
 func (r *rig) must(err error) {
-	if r.Helper(); err != nil {
+	r.Helper()
+	if err != nil {
 		r.Fatal(err)
 	}
 }

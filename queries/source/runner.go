@@ -113,7 +113,8 @@ func (r *runner) run(ctx context.Context) {
 			passing := bus.IsMoving(err) || bus.IsFenced(err) || fault.KindOf(err) == fault.NotLeader
 			show := !passing || backoff == supervisor.MaxBackoff
 			r.update(func(now *report) {
-				if now.Reading, now.Waiting, r.since = false, "", (time.Time{}); show {
+				now.Reading, now.Waiting, r.since = false, "", (time.Time{})
+				if show {
 					now.Error = oneLine(err)
 				}
 			})
@@ -199,8 +200,10 @@ func (r *runner) setWaiting(waiting string) {
 	if r.report.Reading == reading && r.report.Waiting == waiting {
 		return
 	}
-	if r.report.Reading, r.report.Waiting = reading, waiting; reading {
-		if r.report.Error = ""; r.since.IsZero() {
+	r.report.Reading, r.report.Waiting = reading, waiting
+	if reading {
+		r.report.Error = ""
+		if r.since.IsZero() {
 			r.since = r.node.Clock.Now()
 		}
 		signal(r.reached)
@@ -225,7 +228,8 @@ func (r *runner) publish(ctx context.Context) {
 			Shard: r.shard, Puts: []bus.Doc{{Key: reportKey(r.entry.Spec.Name), Value: bus.EncodeDoc(now)}},
 			Frees: true, // it replaces the last one, and has to be able to say that the disk is full
 		})
-		if cancel(); err != nil && r.node.Sleep(ctx, 5*supervisor.FirstBackoff) {
+		cancel()
+		if err != nil && r.node.Sleep(ctx, 5*supervisor.FirstBackoff) {
 			signal(r.changed)
 		}
 	}

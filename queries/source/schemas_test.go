@@ -35,13 +35,15 @@ func (n *node) follows(members string) source.Status {
 }
 
 func (r *rig) wantWarning(s source.Status, part string) {
-	if r.Helper(); !warns(s, part) {
+	r.Helper()
+	if !warns(s, part) {
 		r.Fatalf("no warning has %q: %q", part, s.Warnings)
 	}
 }
 
 func (r *rig) wantOneCopy(s source.Status) {
-	if r.Helper(); slices.ContainsFunc(records(s), func(n int64) bool { return n != 1 }) {
+	r.Helper()
+	if slices.ContainsFunc(records(s), func(n int64) bool { return n != 1 }) {
 		r.Fatalf("the tables have been copied %v times", records(s))
 	}
 }
@@ -118,7 +120,8 @@ func TestOptionsOfATableReachTheKindAndCauseACopy(t *testing.T) {
 		n, got := r.start(), make(chan string, 16)
 		n.follow(`"orders","customers"`)
 		r.kind.Intercept(func(_ context.Context, method string, s source.Source) error {
-			if t := s.Tables[0]; method == "Check" || method == "Run" {
+			t := s.Tables[0]
+			if method == "Check" || method == "Run" {
 				got <- fmt.Sprint(method, t.Exclude, t.InsertOnly)
 			}
 			return nil
@@ -168,16 +171,19 @@ func TestSourceWithoutTablesHasNoSlot(t *testing.T) {
 		n.becomes(source.Retrying, discoveryTime)
 		r.fail(nil)
 		r.kind.Rename("", "sales.new")
-		if n.becomes(source.Following, discoveryTime); len(r.kind.Slots()) != 1 {
+		n.becomes(source.Following, discoveryTime)
+		if len(r.kind.Slots()) != 1 {
 			r.Fatal("the source has no slot")
 		}
 		r.kind.Rename("sales.new", "")
-		if n.becomes(source.Following, 3*discoveryTime); len(r.kind.Slots()) != 0 {
+		n.becomes(source.Following, 3*discoveryTime)
+		if len(r.kind.Slots()) != 0 {
 			r.Fatal("the slot is left")
 		}
 		_, err := n.Delete(r.Context(), "shop", source.DeleteOptions{})
 		r.must(err)
-		if r.isEmpty(); len(r.bus.Stored(bus.MetaShard, "source-discovery/")) > 0 {
+		r.isEmpty()
+		if len(r.bus.Stored(bus.MetaShard, "source-discovery/")) > 0 {
 			r.Fatal("the report of discovery is left")
 		}
 	})
@@ -208,7 +214,8 @@ func TestTablesBeyondALimitDoNotStopTheOthers(t *testing.T) {
 		s, err := n.Parse([]byte(`{"postgres":"shop","schemas":["public"]}`), "shop")
 		r.must(err)
 		accepted, err := n.Validate(r.Context(), s)
-		if r.must(err); len(accepted.Topics) != source.MaxTables ||
+		r.must(err)
+		if len(accepted.Topics) != source.MaxTables ||
 			!strings.Contains(fmt.Sprint(accepted.Warnings), "table public.t497 and 2 more are not followed") {
 			r.Fatalf("%d topics, %v", len(accepted.Topics), accepted.Warnings)
 		}

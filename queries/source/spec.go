@@ -83,7 +83,8 @@ func (s *Spec) written() json.RawMessage {
 	}
 	tables := make([]any, len(s.Tables))
 	for i, t := range s.Tables {
-		if tables[i] = t; t.same(TableSpec{Table: t.Table}) {
+		tables[i] = t
+		if t.same(TableSpec{Table: t.Table}) {
 			tables[i] = t.Table
 		}
 	}
@@ -160,7 +161,10 @@ func (p *specParser) object(text []byte, pointer, what string) (members []member
 		_ = in.Decode(&m.value)
 		if seen[m.name] {
 			p.problem(pointerTo(pointer, m.name), "member %q is given twice", fault.Clip(m.name, 80))
-		} else if seen[m.name] = true; string(m.value) != "null" {
+			continue
+		}
+		seen[m.name] = true
+		if string(m.value) != "null" {
 			members = append(members, m)
 		}
 	}
@@ -199,12 +203,14 @@ func (p *specParser) parse(members []member, kinds []Kind) {
 		if p.spec.Kind != "" {
 			continue
 		}
-		if options = append(options, kind.Options()...); has(kind.Name()) {
+		options = append(options, kind.Options()...)
+		if has(kind.Name()) {
 			p.spec.Kind, options = kind.Name(), kind.Options()
 		}
 	}
 	for _, m := range members {
-		switch pointer := pointerTo("", m.name); {
+		pointer := pointerTo("", m.name)
+		switch {
 		case m.name == "name":
 			p.name(p.text(m, pointer))
 		case m.name == "tables":
@@ -212,7 +218,8 @@ func (p *specParser) parse(members []member, kinds []Kind) {
 		case m.name == "schemas":
 			p.spec.Schemas = p.names(m, pointer, 1, maxSchemas)
 		case m.name == "except":
-			if p.spec.Except = p.names(m, pointer, 0, maxExcept); !has("schemas") {
+			p.spec.Except = p.names(m, pointer, 0, maxExcept)
+			if !has("schemas") {
 				p.problem(pointer, `"except" leaves out tables of "schemas", which the spec does not have`)
 			}
 		case m.name == p.spec.Kind && m.name != "":
@@ -306,7 +313,8 @@ func (p *specParser) table(element json.RawMessage, pointer string) (t TableSpec
 	}
 	members, _ := p.object(element, pointer, "a table")
 	for _, m := range members {
-		switch at := pointerTo(pointer, m.name); m.name {
+		at := pointerTo(pointer, m.name)
+		switch m.name {
 		case "table":
 			t.Table = p.text(m, at)
 		case "as":

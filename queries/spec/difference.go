@@ -41,7 +41,8 @@ var batchMembers = []string{"every", "max_bytes"}
 func changedMembers(left, right *Node, anyPace bool) (names []string) {
 	for _, m := range left.Children {
 		d := differences{anyPace: anyPace && slices.Contains([]string{"source", "join", "tables", "sink"}, m.Name)}
-		if d.compare(m, right.Member(m.Name)); d.pointers != nil {
+		d.compare(m, right.Member(m.Name))
+		if d.pointers != nil {
 			names = append(names, m.Name)
 		}
 	}

@@ -159,12 +159,14 @@ func (r *treeReader) next() (token json.Token, start int) {
 // value reads the next value into n, which has its name if it is a member.
 func (r *treeReader) value(n *Node) {
 	var token json.Token
-	if token, n.start = r.next(); n.Parent == nil || n.Parent.Kind == codecs.Array {
+	token, n.start = r.next()
+	if n.Parent == nil || n.Parent.Kind == codecs.Array {
 		n.nameStart = n.start
 	}
 	switch t := token.(type) {
 	case json.Delim:
-		if n.Kind = codecs.Array; t == '{' {
+		n.Kind = codecs.Array
+		if t == '{' {
 			n.Kind = codecs.Object
 		}
 		r.children(n)

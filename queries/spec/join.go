@@ -115,7 +115,8 @@ func (p *parser) nextJoin(n *Node) *Join {
 	} else if text, ok := p.Text(m); ok {
 		taken := slices.DeleteFunc(p.spec.VisibleSides(), func(name string) bool { return name == "" })
 		taken = append(taken, relation.WindowStart, relation.WindowEnd)
-		if j.As = text; text == "" || slices.Contains(taken, text) {
+		j.As = text
+		if text == "" || slices.Contains(taken, text) {
 			p.Invalid(m, `"as" has to be a new name, not %q: the joined row has %s`, text, strings.Join(taken, ", "))
 		}
 	}

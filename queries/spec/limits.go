@@ -9,7 +9,8 @@ import (
 func (p *parser) limits(root *Node) {
 	memory, disk := root.Member("max_state_bytes"), root.Member("max_disk_bytes")
 	p.spec.MaxStateBytes, p.spec.MaxDiskBytes = p.limit(memory), p.limit(disk)
-	if p.at.limit = memory; memory == nil {
+	p.at.limit = memory
+	if memory == nil {
 		p.at.limit = disk
 	}
 }

@@ -38,10 +38,12 @@ func (p *parser) reference(n *Node, s *Source) {
 	if name, ok := p.Text(n.Member("query")); ok {
 		from = p.stage(n.Member("query"), name)
 	}
-	if s.unknown = from == nil || from.readsUnknown(); from == nil {
+	s.unknown = from == nil || from.readsUnknown()
+	if from == nil {
 		return
 	}
-	if s.From = []*Query{from}; from.Changes {
+	s.From = []*Query{from}
+	if from.Changes {
 		s.Table = &Table{At: n}
 	}
 }
@@ -103,7 +105,8 @@ func (p *parser) union(n *Node) (s Source) {
 	if len(entries) == 0 {
 		return s
 	}
-	if s.From = entries; s.paths() > maxPaths {
+	s.From = entries
+	if s.paths() > maxPaths {
 		p.Invalid(n, "through this union and earlier ones a record comes more than %d times: list each stage once", maxPaths)
 		s.From = entries[:1]
 	}

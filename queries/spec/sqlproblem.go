@@ -48,7 +48,8 @@ func (r *Reporter) AddSQL(n *Node, err error) {
 		detail.Line, detail.Column = statement.position(e.Position - 1)
 	}
 	message := strings.TrimSuffix(fmt.Sprintf("%s (SQLSTATE %s). %s", e.Message, e.Code, e.Hint), ". ")
-	if r.at(n, offset, kind, code, message); r.found <= maxProblems {
+	r.at(n, offset, kind, code, message)
+	if r.found <= maxProblems {
 		r.problems[len(r.problems)-1].SQL = detail
 	}
 }
@@ -60,7 +61,8 @@ func (d *document) offsetIn(n *Node, index int) int {
 		written, decoded := 1, 1
 		if d.text[at] == '\\' && d.text[at+1] == 'u' {
 			code, _ := strconv.ParseUint(string(d.text[at+2:at+6]), 16, 16) // the document is valid
-			if written, decoded = 6, utf8.RuneLen(rune(code)); utf16.IsSurrogate(rune(code)) {
+			written, decoded = 6, utf8.RuneLen(rune(code))
+			if utf16.IsSurrogate(rune(code)) {
 				decoded = utf8.UTFMax / 2
 			}
 		} else if d.text[at] == '\\' {

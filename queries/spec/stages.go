@@ -86,7 +86,8 @@ func (g *graph) readWith(n *Node) {
 	default:
 		g.with = n
 		for _, m := range n.given() {
-			if g.names[m.Name] = true; !validName(m.Name, 128, "") {
+			g.names[m.Name] = true
+			if !validName(m.Name, 128, "") {
 				g.AddName(m, fault.Invalid, CodeInvalid, "a stage's name is 1 to 128 of the characters A-Z a-z 0-9 . _ - and "+
 					"starts with a letter or digit")
 			}

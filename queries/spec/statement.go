@@ -76,7 +76,8 @@ func (p *parser) parseStatement(n *Node) {
 	q.AllowedLateness = p.duration(root.Member("allowed_lateness"))
 
 	before, s := p.found, &Statement{Reader: p.Reader, parser: p}
-	if s.SQL = strings.Join(p.TextList(n), "\n"); p.found == before {
+	s.SQL = strings.Join(p.TextList(n), "\n")
+	if p.found == before {
 		p.env.SQL(s)
 	}
 	if p.found > before { // it may read any stage, so the problems and the topics of all of them count
@@ -152,7 +153,8 @@ func (s *Statement) StageSpec(name string) []byte {
 func (r *Reading) Source() []byte {
 	members := map[string]any{}
 	for name, value := range r.Options {
-		if members[name] = value; name == "schema" && value[0] != '"' {
+		members[name] = value
+		if name == "schema" && value[0] != '"' {
 			members[name] = string(value) // see SchemaOf, which would look for the object in the text of the query
 		}
 	}
@@ -188,7 +190,8 @@ func (s *Statement) Read(r Reading) {
 		s.Invalid(q.SQL, "the options of table %q are too long", r.SQLName)
 		return
 	}
-	if n.Name = "source"; r.Given == "" {
+	n.Name = "source"
+	if r.Given == "" {
 		n.standFor(q.SQL)
 	} else {
 		n.standFor(q.At.Member("tables").Member(r.Given))
@@ -208,7 +211,8 @@ func (s *Statement) Read(r Reading) {
 		}
 	} else {
 		source = p.source(n)
-		if p.tableOf(&source, n.Member("table")); source.From == nil && source.Table != nil {
+		p.tableOf(&source, n.Member("table"))
+		if source.From == nil && source.Table != nil {
 			p.checkTable(&source)
 		}
 	}

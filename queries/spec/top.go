@@ -51,7 +51,8 @@ func (p *parser) top(n *Node) {
 		return
 	}
 	s, t := p.spec, &Top{At: n}
-	if s.Top = t; !p.at.grouped() {
+	s.Top = t
+	if !p.at.grouped() {
 		t.Window, s.Window = s.Window, nil
 		t.TTLMs = p.at.ttlMs
 	}
@@ -64,12 +65,14 @@ func (p *parser) top(n *Node) {
 		return
 	}
 	p.topBy(by)
-	if t.N = int(count.Value.Int()); count.Kind != codecs.Int || count.Value.Int() < 1 || count.Value.Int() > maxTop {
+	t.N = int(count.Value.Int())
+	if count.Kind != codecs.Int || count.Value.Int() < 1 || count.Value.Int() > maxTop {
 		p.Invalid(count, `"n" is an integer from 1 to %d`, maxTop)
 	}
 	p.topPer(n.Member("per"))
 	offset, ties := n.Member("offset"), n.Member("ties")
-	if t.Ties = p.Flag(ties); offset != nil {
+	t.Ties = p.Flag(ties)
+	if offset != nil {
 		if t.Offset = int(offset.Value.Int()); offset.Kind != codecs.Int || t.Offset < 0 {
 			p.Invalid(offset, `"offset" is the number of rows to skip, from 0`)
 		}
@@ -83,7 +86,8 @@ func (p *parser) top(n *Node) {
 func (p *parser) topBy(n *Node) {
 	list := []*Node{n}
 	if n.Kind == codecs.Array {
-		if list, p.root.Needs04 = n.Children, true; len(list) == 0 || len(list) > MaxGroupBy {
+		list, p.root.Needs04 = n.Children, true
+		if len(list) == 0 || len(list) > MaxGroupBy {
 			p.Invalid(n, `"by" is a member of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
 			return
 		}

@@ -27,7 +27,8 @@ const constantBytesPerWork = 32
 // expr binds an expression.
 func (l *level) expr(n *ast.Node) *scalar.Expr {
 	e := l.Session.Mark(l.anyExpr(n))
-	if l.Spend(1 + len(e.Value.Str)/constantBytesPerWork); e.Size() > maxExprSize {
+	l.Spend(1 + len(e.Value.Str)/constantBytesPerWork)
+	if e.Size() > maxExprSize {
 		placeOf(n).refuse(logical.TooComplex("the expression has more than %d parts", maxExprSize))
 	}
 	return e
@@ -117,7 +118,8 @@ func (l *level) list(nodes []*ast.Node) (list []*scalar.Expr) {
 }
 
 func literal(c *ast.A_Const) *scalar.Expr {
-	switch at := place(c.Location); {
+	at := place(c.Location)
+	switch {
 	case c.GetIval() != nil:
 		return scalar.Constant(codecs.IntValue(int64(c.GetIval().Ival)), sqltype.Of(sqltype.Int4))
 	case c.GetFval() != nil:

@@ -220,7 +220,8 @@ func (b *binder) view(t *Table, at place) *named {
 	if cause := sqlstate.As(err); cause != nil {
 		err = sqlstate.Errorf(cause.Code, "in view %q, %s", t.Name, cause.Message).WithHint("%s", cause.Hint)
 	}
-	if at.refuse(err); b.nowAt != nowAt {
+	at.refuse(err)
+	if b.nowAt != nowAt {
 		b.nowAt = int(at)
 	}
 	b.viewDepth--

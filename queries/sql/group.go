@@ -190,7 +190,8 @@ func (l *level) groupingBits(f *ast.GroupingFunc) *scalar.Expr {
 		for number, set := range g.sets {
 			var bits int64
 			for _, a := range args {
-				if bits <<= 1; !slices.ContainsFunc(set, func(i int) bool { return g.keys[i].Expr.Equal(a) }) {
+				bits <<= 1
+				if !slices.ContainsFunc(set, func(i int) bool { return g.keys[i].Expr.Equal(a) }) {
 					bits++
 				}
 			}
@@ -244,7 +245,8 @@ func (g *groupBy) element(n *ast.Node) (sets [][]int) {
 		sets = [][]int{nil}
 	}
 	for _, part := range set.Content {
-		switch own := g.element(part); set.Kind {
+		own := g.element(part)
+		switch set.Kind {
 		case ast.GroupingSetKind_GROUPING_SET_ROLLUP:
 			sets = append(sets, combine(sets[len(sets)-1:], own, n)...)
 		case ast.GroupingSetKind_GROUPING_SET_CUBE:

@@ -77,7 +77,8 @@ func merge(t relation.JoinType, using []string, sides [2][]field, at place) (fie
 		}
 		on = append(on, at.call("=", valuesOf(pair)...))
 		merged, values := pair[0], valuesOf(pair)
-		switch at.unify("JOIN/USING", values); {
+		at.unify("JOIN/USING", values)
+		switch {
 		case t == relation.Full:
 			merged.value = at.call("coalesce", values...)
 		case t == relation.Right, t == relation.Inner && values[0] != pair[0].value && values[1] == pair[1].value:

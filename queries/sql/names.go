@@ -137,7 +137,8 @@ func (l *level) column(ref *ast.ColumnRef) field {
 			at.refuse(sqlstate.Errorf(sqlstate.AmbiguousColumn, "column reference %q is ambiguous", name).
 				WithHint("Write it with the name of its table, or give the columns different names with AS."))
 		}
-		if known, owner = append(known, fields...), owner.outer; owner == nil || len(path) > 1 {
+		known, owner = append(known, fields...), owner.outer
+		if owner == nil || len(path) > 1 {
 			break
 		}
 		fields = owner.names.fields
@@ -154,7 +155,8 @@ func (l *level) column(ref *ast.ColumnRef) field {
 // read notes that an expression names a field of this level.
 func (l *level) read(f field, at place) field {
 	l.reads++
-	if f.at = at; l.clause.aggregates {
+	f.at = at
+	if l.clause.aggregates {
 		l.grouping.named = append(l.grouping.named, f)
 	}
 	return f

@@ -80,7 +80,8 @@ func (b *binder) compareRows(op string, left, right []*scalar.Expr, at place) *s
 	if len(left) == 1 {
 		return first(op)
 	}
-	switch rest := b.compareRows(op, left[1:], right[1:], at); op {
+	rest := b.compareRows(op, left[1:], right[1:], at)
+	switch op {
 	case "=", notDistinct:
 		return scalar.And(first(op), rest)
 	case "<>":

@@ -247,7 +247,8 @@ func (q *Query) Simple() *Simple {
 		s.Filter, n = scalar.And(filter.Conditions...), n.Inputs[0]
 	}
 	scan, is := n.Op.(logical.Scan)
-	if s.Table = scan.Table; !is && !n.IsUnit() || n.IsProbed() {
+	s.Table = scan.Table
+	if !is && !n.IsUnit() || n.IsProbed() {
 		return nil
 	}
 	for i, c := range scan.Columns {

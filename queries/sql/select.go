@@ -91,14 +91,16 @@ func (l *level) simple(s *ast.SelectStmt) (r result) {
 	}
 	distinct := s.DistinctClause != nil && !setsLast
 	// The rows of a function keep their order, unless that would change which rows count as equal.
-	if order := l.expandSets(); !distinct && s.LimitOption != ast.LimitOption_LIMIT_OPTION_WITH_TIES &&
+	order := l.expandSets()
+	if !distinct && s.LimitOption != ast.LimitOption_LIMIT_OPTION_WITH_TIES &&
 		(r.order != nil || s.FromClause == nil) {
 		r.order = append(r.order, order...)
 	}
 	for i := range on {
 		on[i] = l.resolveOutput(on[i])
 	}
-	switch r = l.resolved(r); {
+	r = l.resolved(r)
+	switch {
 	case distinct && on != nil:
 		r.rows = l.New(logical.TopN{Sorting: logical.Sorting{Partition: on, Order: r.order}, Limit: 1}, r.rows)
 	case distinct:
@@ -266,7 +268,8 @@ func (l *level) count(n *ast.Node, what, code string) (rows int64, given bool) {
 	}
 	at := placeOf(n)
 	v, err := at.check(scalar.Assign(l.constant(n, what), sqltype.Of(sqltype.Int8))).Eval()
-	if at.refuse(err); v.Int() < 0 {
+	at.refuse(err)
+	if v.Int() < 0 {
 		at.fail(code, "%s must not be negative", what)
 	}
 	return v.Int(), !v.IsNull()

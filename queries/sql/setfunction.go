@@ -75,7 +75,8 @@ func (l *level) zip(calls []setCall) (fields []field, ordinal *scalar.Expr) {
 			c.value = l.resolve(c.value)
 		}
 		r := l.projected(l.rowsOf(c))
-		if fields = append(fields, r.fields...); rows == nil {
+		fields = append(fields, r.fields...)
+		if rows == nil {
 			rows, ordinal = r.rows, r.order[0].Expr
 		} else {
 			rows = l.Join(relation.Full, rows, r.rows, c.at.call("=", ordinal, r.order[0].Expr))

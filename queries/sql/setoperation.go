@@ -115,7 +115,8 @@ func (l *level) values(s *ast.SelectStmt) result {
 	if constants.Rows != nil {
 		parts = append(parts, result{rows: l.New(constants), fields: r.fields})
 	}
-	if r = parts[0]; len(parts) > 1 {
+	r = parts[0]
+	if len(parts) > 1 {
 		r = l.unionAll(parts...)
 	}
 	last := len(columns) - 1

@@ -154,7 +154,8 @@ func (r *reader) addConstraint(c *CreateTable, n *ast.Constraint, columns []stri
 			r.fail(at, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "multiple primary keys for table %q are not allowed",
 				c.Table).WithHint("For a key of several columns, write PRIMARY KEY (a, b) after the columns."))
 		}
-		if c.Key = columns; n.Deferrable || n.WithoutOverlaps || len(columns) == 0 {
+		c.Key = columns
+		if n.Deferrable || n.WithoutOverlaps || len(columns) == 0 {
 			r.refuse(at, "this form of PRIMARY KEY", "Write only PRIMARY KEY with the columns.")
 		}
 	case ast.ConstrType_CONSTR_UNIQUE:
@@ -203,7 +204,8 @@ func (r *reader) view(name *ast.RangeVar, columns []*ast.Node, query *ast.Node) 
 		}
 		last = [3]sqltext.Token{last[1], last[2], t}
 	}
-	if v.Text = r.Text[v.TextAt:]; last[1].Is("with") && last[2].Is("data") {
+	v.Text = r.Text[v.TextAt:]
+	if last[1].Is("with") && last[2].Is("data") {
 		v.Text = r.Text[v.TextAt:last[0].End()]
 	}
 	return v

@@ -34,7 +34,8 @@ func (l *level) conditions(n *ast.Node) (c conditions) {
 		return conditions{steps: []func(){step}}
 	}
 	e := l.condition(n, l.clause.name)
-	if c.plain = []*scalar.Expr{e}; !l.isDeferred(e) {
+	c.plain = []*scalar.Expr{e}
+	if !l.isDeferred(e) {
 		return c
 	}
 	whole := c
@@ -112,7 +113,8 @@ func (l *level) subquery(link *ast.SubLink) *scalar.Expr {
 	if link.SubLinkType == ast.SubLinkType_EXISTS_SUBLINK || link.Testexpr != nil {
 		test := l.search(link, &r)
 		found := l.later("subquery", test.Type, func() (value *scalar.Expr) {
-			if subquery, test := l.correlated(r), l.resolve(test); link.Testexpr == nil {
+			subquery, test := l.correlated(r), l.resolve(test)
+			if link.Testexpr == nil {
 				l.rows, value = l.Exists(l.rows, subquery)
 			} else {
 				l.rows, value = l.Any(l.rows, subquery, test)
@@ -127,7 +129,8 @@ func (l *level) subquery(link *ast.SubLink) *scalar.Expr {
 	if len(r.fields) != 1 {
 		at.fail(sqlstate.SyntaxError, "subquery must return only one column")
 	}
-	if f := &r.fields[0]; link.SubLinkType == ast.SubLinkType_ARRAY_SUBLINK {
+	f := &r.fields[0]
+	if link.SubLinkType == ast.SubLinkType_ARRAY_SUBLINK {
 		all, err := scalar.CallAggregate(scalar.AggregateCall{
 			Name: "array_agg", Args: []*scalar.Expr{typed(f.value)}, Order: r.order,
 		})

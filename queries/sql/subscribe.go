@@ -61,7 +61,8 @@ func (l *level) subscribe(f *ast.FuncCall) from {
 			Column{Name: name, Type: sqltype.Of(sqltype.Text), Path: codecs.MemberPath(name)})
 	}
 	for _, c := range scan.Table.Columns {
-		if c.NotNull = false; c.Name == ChangeColumn || c.Name == KeyColumn || c.Name == OffsetColumn {
+		c.NotNull = false
+		if c.Name == ChangeColumn || c.Name == KeyColumn || c.Name == OffsetColumn {
 			at.fail(sqlstate.DuplicateColumn, "the view has a column %q, which subscribe() adds itself", c.Name)
 		}
 		changes.Columns = append(changes.Columns, c)

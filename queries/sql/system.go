@@ -11,7 +11,8 @@ import (
 // systemTable returns the table of pg_catalog or information_schema with a name, or nil.
 func (b *binder) systemTable(v *ast.RangeVar) *Table {
 	t, err := b.System.Table(v.Schemaname, v.Relname)
-	if place(v.Location).refuse(err); t != nil {
+	place(v.Location).refuse(err)
+	if t != nil {
 		b.systemTables++
 	}
 	return t

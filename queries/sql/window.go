@@ -206,7 +206,8 @@ func (l *level) frame(def *ast.WindowDef, order []scalar.SortKey) (c logical.Ove
 	if options&frameRows != 0 {
 		f.Unit = relation.FrameRows
 	} else if options&frameGroups != 0 {
-		if f.Unit = relation.FrameGroups; order == nil {
+		f.Unit = relation.FrameGroups
+		if order == nil {
 			place(def.Location).fail(sqlstate.WindowingError, "GROUPS mode requires an ORDER BY clause")
 		}
 	}
@@ -220,7 +221,8 @@ func (l *level) frame(def *ast.WindowDef, order []scalar.SortKey) (c logical.Ove
 	}
 	for i, bound := range []*relation.FrameBound{&f.Start, &f.End} {
 		offset, given := [...]*ast.Node{def.StartOffset, def.EndOffset}[i], true
-		if bound.Kind = boundKind(options >> i); offset != nil && f.Unit == relation.FrameRange {
+		bound.Kind = boundKind(options >> i)
+		if offset != nil && f.Unit == relation.FrameRange {
 			c.Range[i], given = l.rangeBound(bound, offset, order)
 		} else if offset != nil {
 			bound.Offset, given = l.count(offset, "the offset of a frame", sqlstate.InvalidPrecedingOrFollowingSize)
@@ -285,7 +287,8 @@ func (l *level) rangeBound(bound *relation.FrameBound, n *ast.Node, order []scal
 		bound.Offset, bound.Irregular = -1, length == sqltype.Interval && wide != sqltype.Interval
 	}
 	key = at.check(scalar.Cast(key, sqltype.Of(wide)))
-	if order[0].Expr = key; length == sqltype.Int8 && (wide == sqltype.Int8 || !exact) {
+	order[0].Expr = key
+	if length == sqltype.Int8 && (wide == sqltype.Int8 || !exact) {
 		key = at.check(scalar.Cast(key, sqltype.Of(sqltype.Numeric))) // numbers of all kinds are compared by value
 	}
 	if (bound.Kind == relation.Preceding) != order[0].Descending {

@@ -111,7 +111,8 @@ func (d *debezium) set(action string) error {
 	if err != nil {
 		return err
 	}
-	if _ = answer.Body.Close(); answer.StatusCode >= http.StatusMultipleChoices {
+	_ = answer.Body.Close()
+	if answer.StatusCode >= http.StatusMultipleChoices {
 		return fmt.Errorf("%s the connector: %s", action, answer.Status)
 	}
 	return d.awaitSlot(action != "stop")

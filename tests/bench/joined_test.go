@@ -25,7 +25,8 @@ func TestPairs(t *testing.T) {
 	t.Parallel()
 	text := newEvents().append(nil, 25_000)
 	p := newPairs()
-	if p.lines(text, text); p.rows != 25_000 {
+	p.lines(text, text)
+	if p.rows != 25_000 {
 		t.Errorf("%d rows of 25000", p.rows)
 	}
 	const last = `{"id":"evt-00024999","user":"u`
@@ -34,7 +35,8 @@ func TestPairs(t *testing.T) {
 	}
 	_, later := cutLine(text)
 	p = newPairs()
-	if p.lines(text, later); p.rows != 24_999 {
+	p.lines(text, later)
+	if p.rows != 24_999 {
 		t.Errorf("%d rows of 24999", p.rows)
 	}
 }

@@ -59,7 +59,8 @@ func (c *clusterBench) moves() error {
 		if err = c.measureMoves(t, all); err != nil {
 			err = fmt.Errorf("%w: %s", err, t.lastWords())
 		}
-		if t.kill(); err != nil {
+		t.kill()
+		if err != nil {
 			return err
 		}
 	}
@@ -130,7 +131,8 @@ func (t *trio) write(ctx context.Context, rate float64, do func() error) (out ou
 	var writing sync.WaitGroup
 	for i := range all {
 		c, err := client.New(client.Options{Servers: []string{t.nodes[i%movesNodes].address}})
-		if errs[i] = err; err != nil {
+		errs[i] = err
+		if err != nil {
 			continue
 		}
 		writing.Go(func() {

@@ -132,7 +132,8 @@ func (n *nexmarkBench) besideFlink(specs []nexmark.Spec, side string) error {
 		}
 	}
 	all := row{what: "Nexmark beside Flink, all cores", against: summary(results)}
-	if n.report.add(all); n.report.collects(all) {
+	n.report.add(all)
+	if n.report.collects(all) {
 		n.report.chart = chart(results)
 	}
 	return nil
@@ -276,7 +277,8 @@ func (n *nexmarkBench) runFlink(spec nexmark.Spec, events *nexmarkEvents, each f
 func summary(results []nexmarkResult) string {
 	sum, lowest := 0.0, results[0]
 	for _, r := range results {
-		if sum += math.Log(r.ratio()); r.ratio() < lowest.ratio() {
+		sum += math.Log(r.ratio())
+		if r.ratio() < lowest.ratio() {
 			lowest = r
 		}
 	}

@@ -72,7 +72,8 @@ func TestChart(t *testing.T) {
 	var svg struct {
 		Texts []string `xml:"text"`
 	}
-	if err := xml.Unmarshal(chart(results), &svg); !strings.Contains(strings.Join(svg.Texts, "|"),
+	err := xml.Unmarshal(chart(results), &svg)
+	if !strings.Contains(strings.Join(svg.Texts, "|"),
 		"q0|8.0|8.00 M|1.00 M|q9|0.5|1.00 k|2.00 k") {
 		t.Errorf("%q, %v", svg.Texts, err)
 	}

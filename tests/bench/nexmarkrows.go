@@ -90,7 +90,8 @@ func parseRows[Text ~[]byte](texts []Text) ([]members, error) {
 func lastVersions(rows []members, key string) []members {
 	last := map[any]members{}
 	for _, row := range rows {
-		if last[row[key]] = row; row["withdrawn"] == true {
+		last[row[key]] = row
+		if row["withdrawn"] == true {
 			delete(last, row[key])
 		}
 	}

@@ -236,7 +236,8 @@ func (s *server) writtenBytes() (int64, error) { return s.figure("io", "write_by
 // figure returns a number from a file of the process in /proc.
 func (s *server) figure(file, name string) (n int64, err error) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/" + file)
-	if _, rest, _ := strings.Cut(string(text), "\n"+name+":"); err == nil {
+	_, rest, _ := strings.Cut(string(text), "\n"+name+":")
+	if err == nil {
 		_, err = fmt.Sscan(rest, &n)
 	}
 	if err != nil {

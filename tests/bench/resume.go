@@ -79,7 +79,8 @@ func (e *engineBench) startWithState() error {
 			if err = n.start(ampleMemory); err == nil {
 				err = n.changeOne()
 			}
-			if out.perSecond = 1 / time.Since(began).Seconds(); err != nil {
+			out.perSecond = 1 / time.Since(began).Seconds()
+			if err != nil {
 				return out, err
 			}
 			return out, n.changeChunk()
@@ -133,7 +134,8 @@ func (c *clusterBench) failovers(t *trio, size int64) (series, error) {
 		_ = t.nodes[0].cmd.Process.Kill() // the kernel takes longer to end a large process, which counts
 		err = s.changeOne()
 		out.perSecond = 1 / time.Since(began).Seconds()
-		if t.nodes[0].kill(); err == nil {
+		t.nodes[0].kill()
+		if err == nil {
 			err = t.startNode(c.ctx, 0)
 		}
 		if err != nil {

@@ -64,7 +64,8 @@ func (l *ledger) setOrder(i int, next order) {
 		l.orders = append(l.orders, order{})
 	}
 	count := func(o order, sign int64) {
-		if c, s := &l.customers[o.customer], (sales{1, int64(o.quantity), int64(o.price)}); o.quantity > 0 {
+		c, s := &l.customers[o.customer], (sales{1, int64(o.quantity), int64(o.price)})
+		if o.quantity > 0 {
 			c.sales.add(s, sign)
 			l.totals[c.city].add(s, sign)
 		}

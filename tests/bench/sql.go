@@ -62,7 +62,8 @@ func (e *engineBench) compareSQL(suite string, pairs []sqlPair) error {
 func sqlSummary(speeds []sqlSpeed) string {
 	inTime, inCycles, lowest := 1.0, 1.0, speeds[0]
 	for _, s := range speeds {
-		if inTime, inCycles = inTime*s.inTime, inCycles*s.inCycles; s.inTime < lowest.inTime {
+		inTime, inCycles = inTime*s.inTime, inCycles*s.inCycles
+		if s.inTime < lowest.inTime {
 			lowest = s
 		}
 	}

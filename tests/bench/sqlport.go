@@ -78,7 +78,8 @@ func (s *sqlPortBench) pgbench(name, address string) contestant {
 			fmt.Sprintf("--time=%.0f", max(1, s.run.Seconds())), address)
 		cmd.Stdin = strings.NewReader("\\set key random(0, 999)\nselect orders, total from totals where customer = :key\n")
 		text, err := cmd.CombinedOutput()
-		if _, rate, _ := strings.Cut(string(text), "tps = "); err == nil {
+		_, rate, _ := strings.Cut(string(text), "tps = ")
+		if err == nil {
 			_, err = fmt.Sscan(rate, &out.perSecond)
 		}
 		if err != nil {
@@ -101,7 +102,8 @@ func (s *sqlPortBench) freshTotal() error {
 			for began := time.Now(); err == nil && time.Since(began) < s.run; time.Sleep(5 * time.Millisecond) {
 				s.last, cents = s.last+1, cents+100
 				_, err = s.db.Exec(s.ctx, "insert into orders values ($1, 7, 'open', 1, now())", s.last)
-				if committed := time.Now(); err == nil {
+				committed := time.Now()
+				if err == nil {
 					err = read()
 					out.latency = append(out.latency, time.Since(committed))
 				}

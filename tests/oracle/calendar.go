@@ -57,7 +57,8 @@ func (q *Query) clock(t int64) int64 {
 		}
 		least = min(least, shown(high))
 	}
-	if least -= c.Offset; c.Weeks {
+	least -= c.Offset
+	if c.Weeks {
 		least -= 4 * day // weeks begin on Monday; 5 January 1970 was the first one
 	}
 	if !c.Months {
@@ -162,7 +163,8 @@ func (g *generator) moveJoin(c *Case) {
 	q.EventTime = moved(q.EventTime)
 	q.OutOfOrder, q.Lateness = q.OutOfOrder*times, q.Lateness*times
 	for j := q.Join; j != nil; j = j.Next {
-		if j.OutOfOrder *= times; j.EventTime != nil {
+		j.OutOfOrder *= times
+		if j.EventTime != nil {
 			j.EventTime = moved(j.EventTime)
 		}
 	}

@@ -230,7 +230,8 @@ func roundTo(v value, digits int64) (value, error) {
 // if there are no steps.
 func element(steps ...any) *Expr {
 	e := field(append([]any{"#"}, steps...)...)
-	if e.Text = "#"; len(steps) > 0 {
+	e.Text = "#"
+	if len(steps) > 0 {
 		e.Text = "." + field(steps...).Text
 	}
 	return e

@@ -213,7 +213,8 @@ func arithmetic(op string, a, b value) (value, error) {
 	case a.whole() && b.whole():
 		return integers(op, a.exact().Num(), b.exact().Num())
 	}
-	switch x, y := a.float(), b.float(); op {
+	x, y := a.float(), b.float()
+	switch op {
 	case "+":
 		return finite(x + y)
 	case "-":

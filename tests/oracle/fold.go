@@ -210,7 +210,8 @@ func (p part) moments() [3]float64 {
 	}
 	m := joinMoments(list)
 	for _, c := range p.cells {
-		if x := c.v.float(); !c.v.whole() {
+		x := c.v.float()
+		if !c.v.whole() {
 			m[0]++
 			d := x - m[1]
 			m[1] += d / m[0]
@@ -364,7 +365,8 @@ var ofTables = map[string]func(all []cell) value{
 	"corr": func(all []cell) value {
 		both := spread(all, cell.first, cell.second)
 		square := spread(all, cell.first, cell.first)
-		if square.Mul(square, spread(all, cell.second, cell.second)); square.Sign() == 0 {
+		square.Mul(square, spread(all, cell.second, cell.second))
+		if square.Sign() == 0 {
 			return value{kind: null}
 		}
 		return root(square.Quo(new(big.Rat).Mul(both, both), square), both.Sign())

@@ -165,7 +165,8 @@ func (g *generator) query() *Query {
 			q.EventTime = field("e", "t")
 		}
 	}
-	if q.Times = g.times; !g.appendTime && g.chance(0.2) {
+	q.Times = g.times
+	if !g.appendTime && g.chance(0.2) {
 		q.Ahead = 1 + g.Int64N(pick(g, 1, g.step, 20*g.step, 1000*g.step))
 	}
 	if g.chance(0.6) {
@@ -195,25 +196,7 @@ func (g *generator) query() *Query {
 		q.Filter, q.FilterList = nil, false
 	}
 	if g.window > 0 {
-		g.grouping(q)
-		if q.Running = g.chance(0.25) && !g.crowd; q.Running && g.chance(0.4) {
-			if q.Window = endless; q.Join == nil {
-				q.Lateness = 0
-			}
-		}
-		if q.Running && g.chance(0.3) {
-			q.GroupBy = nil
-		}
-		g.leaf = groupedLeaves(q)
-		if q.Session = q.Running || g.chance(0.3); !q.Session && g.chance(0.5) && !g.crowd {
-			q.Every = max(1, pick(g, g.window/2, g.window/3, g.window/6, 1+g.window*2/3, g.window-1, g.window))
-		}
-		switch g.IntN(6) {
-		case 0:
-			q.Having = g.condition(1 + g.IntN(2))
-		case 1:
-			q.Having, q.HavingList = g.listCondition(1+g.IntN(2)), true
-		}
+		g.aggregation(q)
 	}
 	if g.window == 0 && g.chance(0.2) { // many text functions in one query
 		for i := range 5 {
@@ -226,6 +209,30 @@ func (g *generator) query() *Query {
 		}
 	}
 	return q
+}
+
+// aggregation gives a query its groups, its kind of window and its condition on the groups.
+func (g *generator) aggregation(q *Query) {
+	g.grouping(q)
+	if q.Running = g.chance(0.25) && !g.crowd; q.Running && g.chance(0.4) {
+		q.Window = endless
+		if q.Join == nil {
+			q.Lateness = 0
+		}
+	}
+	if q.Running && g.chance(0.3) {
+		q.GroupBy = nil
+	}
+	g.leaf = groupedLeaves(q)
+	if q.Session = q.Running || g.chance(0.3); !q.Session && g.chance(0.5) && !g.crowd {
+		q.Every = max(1, pick(g, g.window/2, g.window/3, g.window/6, 1+g.window*2/3, g.window-1, g.window))
+	}
+	switch g.IntN(6) {
+	case 0:
+		q.Having = g.condition(1 + g.IntN(2))
+	case 1:
+		q.Having, q.HavingList = g.listCondition(1+g.IntN(2)), true
+	}
 }
 
 func (g *generator) grouping(q *Query) {
@@ -270,7 +277,8 @@ func (g *generator) grouping(q *Query) {
 		}
 		switch a.Fn {
 		case "min_by", "max_by":
-			if a.By = g.leafFor(a.Fn); !q.AggregateList || g.chance(0.5) {
+			a.By = g.leafFor(a.Fn)
+			if !q.AggregateList || g.chance(0.5) {
 				a.By = g.anything(g.IntN(2))
 			}
 		case "percentile", "approx_percentile", "top_k":
@@ -374,7 +382,8 @@ func (g *generator) joinThird(c *Case) {
 		number := pick(g, field("a"), field("b")).of(pick(g, "left", "right"))
 		next.Filter = op(pick(g, "<", ">=", "!="), number, field("a").of("third"))
 	}
-	if q.Join.Next = next; q.Select != nil {
+	q.Join.Next = next
+	if q.Select != nil {
 		q.Select = append(q.Select, Member{thirdTopic, field("k").of("third")})
 	}
 	for range 1 + g.IntN(2) {

@@ -215,7 +215,8 @@ func (g *generator) text(depth int) *Expr {
 // partOfText returns a random text function applied to a text.
 func (g *generator) partOfText(depth int) *Expr {
 	small := func() *Expr { return lit(ofInt(g.Int64N(9) - 3)) }
-	switch s := g.text(depth); g.IntN(7) {
+	s := g.text(depth)
+	switch g.IntN(7) {
 	case 6:
 		return op(pick(g, "min", "max"), s, g.text(depth))
 	case 0, 1:

@@ -110,7 +110,8 @@ func (s *Stage) onlyFilters() bool {
 func (s *Stage) grouped() bool { return len(s.GroupBy)+len(s.Aggregates) > 0 }
 
 func (s *Stage) shape() shape {
-	switch of := s.inputShape(); {
+	of := s.inputShape()
+	switch {
 	case s.overTable(), s.Changes, s.Window == endless, s.ranksAllRows():
 		return changing
 	case s.Window > 0, s.waits():
@@ -162,7 +163,8 @@ func (s *Stage) members() (names []string) {
 func (s *Stage) joinedMembers() []string {
 	names, tumbling := []string{"left"}, false
 	for i, j := 0, s.Join; j != nil; i, j = i+1, j.Next {
-		if tumbling = tumbling || j.Window > 0 && (!j.filters() || s.onlyFilters()); !j.filters() {
+		tumbling = tumbling || j.Window > 0 && (!j.filters() || s.onlyFilters())
+		if !j.filters() {
 			names = append(names, []string{"right", thirdTopic}[i])
 		}
 	}

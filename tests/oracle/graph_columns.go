@@ -34,7 +34,8 @@ func (g *graphGenerator) graphRecord(table bool, appendMs int64, deletes float64
 	r := Record{AppendMs: appendMs}
 	id := fmt.Sprint("r", g.IntN(2*g.keys))
 	if table {
-		if r.Key = []byte(id); g.chance(deletes) {
+		r.Key = []byte(id)
+		if g.chance(deletes) {
 			return r
 		}
 	}
@@ -213,7 +214,8 @@ func (g *graphGenerator) groups(s *Stage, columns []column, keys int) []column {
 		if slices.Contains(used, c.Expr) {
 			continue
 		}
-		switch used = append(used, c.Expr); {
+		used = append(used, c.Expr)
+		switch {
 		case g.chance(0.15) && !row.has("g"):
 			s.GroupBy = append(s.GroupBy, named(row.add(smallClass, false), g.small(columns)))
 		case g.chance(0.4) || row.has(c.Text) || isWindowColumn(c):

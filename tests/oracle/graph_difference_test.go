@@ -98,7 +98,8 @@ func sameGraphDead(g *Graph, want *GraphOutcome, got *observed) error {
 			return fmt.Errorf("the dead letter %s has no stage of the query: %v", text, err)
 		}
 		l := Letter{stages[parsed.Stage], parsed.Operator, parsed.place()}
-		if failing[l.Stage] = true; isRepeatable(l) {
+		failing[l.Stage] = true
+		if isRepeatable(l) {
 			dead = append(dead, l.Operator+" "+l.Place)
 			found[l]++
 		}

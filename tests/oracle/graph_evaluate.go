@@ -244,7 +244,8 @@ func (e *graphEvaluation) input(s *Stage, in *Input) flow {
 	f := e.stages[in.Stage]
 	if in.Stage == nil {
 		f = e.topics[e.reading(in)]
-		if f.watermark = e.lowest; !in.Table {
+		f.watermark = e.lowest
+		if !in.Table {
 			return f
 		}
 	}

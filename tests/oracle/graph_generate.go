@@ -45,7 +45,8 @@ func GenerateGraph(seed uint64) *Graph {
 		if !g.goal.isPossible(graph) {
 			continue
 		}
-		if g.fill(graph); g.goal.isReached(graph) {
+		g.fill(graph)
+		if g.goal.isReached(graph) {
 			return graph
 		}
 	}

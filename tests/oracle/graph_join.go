@@ -41,7 +41,8 @@ func (at steps) join(j *Join, left, right flow) flow {
 	} else {
 		rows = j.pairs(sides)
 	}
-	if at.e.out.Largest = max(at.e.out.Largest, len(rows)); len(rows) > maxStageRows {
+	at.e.out.Largest = max(at.e.out.Largest, len(rows))
+	if len(rows) > maxStageRows {
 		return joined // the generator makes the logs shorter
 	}
 	for _, row := range rows {

@@ -75,7 +75,8 @@ func tryValue[T any](s *graphShrinker, part *T, simpler T) bool {
 		return false
 	}
 	before := *part
-	if *part = simpler; s.fails() {
+	*part = simpler
+	if s.fails() {
 		s.progress = true
 		return true
 	}

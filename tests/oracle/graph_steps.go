@@ -32,7 +32,8 @@ func (e *graphEvaluation) stage(s *Stage) flow {
 	if s.Lag != nil {
 		f.rows = at.lag(f)
 	}
-	if f.rows = at.filter(f.rows, s.Filter); s.Filter.usesNow() {
+	f.rows = at.filter(f.rows, s.Filter)
+	if s.Filter.usesNow() {
 		f, at.ofTable = f.timeless(), true
 	}
 	if s.Distinct != nil {
@@ -125,7 +126,8 @@ func (at steps) lookUp(all []flowRow) (rows []flowRow) {
 	values := &evaluation{q: &at.s.Query, c: &Case{Held: graphValues}}
 	for _, r := range all {
 		record, keep, err := values.lookedUp(r.record)
-		if r.record = record; err != nil {
+		r.record = record
+		if err != nil {
 			at.dead(r, "lookup")
 		} else if keep {
 			rows = append(rows, r)

@@ -140,7 +140,8 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 		if err = graphDifference(g, want, got); err == nil && e.startsComplete() && readsOnlyTables(e.plan) {
 			err = areNetChanges(got.keys[written:], n == 0)
 		}
-		if written = len(got.keys); err != nil {
+		written = len(got.keys)
+		if err != nil {
 			return fmt.Errorf("after round %d: %w", n, err)
 		}
 		if err := areUniqueKeys(g, want); err != nil {

@@ -23,7 +23,8 @@ func (r *Ranking) first(all []flowRow) (rows []flowRow) {
 		for i := 0; c == 0 && i < len(r.By); i++ {
 			name, falling := strings.CutPrefix(r.By[i], "-")
 			x, y := a.record.named(name), b.record.named(name)
-			if c = compare(x, y); falling || x.none() || y.none() { // rows without a value come last
+			c = compare(x, y)
+			if falling || x.none() || y.none() { // rows without a value come last
 				c = -c
 			}
 		}

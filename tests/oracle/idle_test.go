@@ -77,7 +77,8 @@ func (k *markKeeper) commit(checkpoint []byte) {
 			k.marks = append(k.marks, Mark{Partition: p, Offset: s.Idle.Offset, Watermark: s.Idle.Watermark})
 		}
 		if w, moved := k.e.watermark(p, s.Highest, s.Offset, k.of(p)); !marked[p] && (!some || !moved || w < lowest) {
-			if lowest, some = w, true; !moved {
+			lowest, some = w, true
+			if !moved {
 				lowest = -1 << 63
 			}
 		}

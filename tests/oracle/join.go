@@ -131,7 +131,8 @@ func (j *Join) record(row joinedRow) value {
 		in = &container{names: []string{"left", "right", "third"}, list: []value{{kind: null}, {kind: null}, third}}
 		if before.kind == object {
 			copy(in.list, before.in.list[:2])
-			if names := before.in.names[2:]; j.Window == 0 {
+			names := before.in.names[2:]
+			if j.Window == 0 {
 				in.names, in.list = append(in.names, names...), append(in.list, before.in.list[2:]...)
 			}
 		}

@@ -79,7 +79,8 @@ func (m *mixer) record(r Record, shapes, cut float64) Record {
 	}
 	id := m.id(Schema{Language: "AVRO", Text: text})
 	r.Stored = append(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), m.b...)
-	if r.Value = []byte(v.plain()); m.chance(cut) && len(m.b) > 0 {
+	r.Value = []byte(v.plain())
+	if m.chance(cut) && len(m.b) > 0 {
 		r.Value, r.Stored = nil, r.Stored[:len(r.Stored)-1]
 	}
 	return r
@@ -115,8 +116,10 @@ func (v value) plain() string {
 	case v.kind == integer:
 		return ofInt(v.i).json()
 	case v.kind == float:
-		if v.s = ""; v.blurred() {
-			if v.f += 0.5; v.blurred() {
+		v.s = ""
+		if v.blurred() {
+			v.f += 0.5
+			if v.blurred() {
 				return "null"
 			}
 		}

@@ -209,7 +209,8 @@ func deal(t *testing.T, lines [][]byte, n int, put func(p int32, b log.Block) er
 	for p := range n {
 		var b log.Block
 		for i := p; i < len(lines); i += n {
-			if b.Add(nil, lines[i]); b.Count == size || i+n >= len(lines) {
+			b.Add(nil, lines[i])
+			if b.Count == size || i+n >= len(lines) {
 				if err := put(int32(p), b); err != nil {
 					t.Fatal(err)
 				}

@@ -534,7 +534,8 @@ func (e *evaluation) close(end int64) {
 		leave := func() { e.put(g, grouped, row, operator) }
 		if operator == "" && e.q.Top != nil {
 			place, ok := e.q.rank(grouped)
-			if place.put = leave; ok {
+			place.put = leave
+			if ok {
 				first = append(first, place)
 				continue
 			}

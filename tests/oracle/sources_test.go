@@ -143,7 +143,8 @@ func (e *caseRun) writeSource(ctx context.Context, g *Graph) (cuts []int64, err 
 	}
 	defer w.Close()
 	flush := func(failed error) {
-		if err = errors.Join(err, failed, w.Flush()); e.s.IntN(2) == 0 {
+		err = errors.Join(err, failed, w.Flush())
+		if e.s.IntN(2) == 0 {
 			time.Sleep(time.Duration(e.s.IntN(2000)) * time.Millisecond) // the query comes to rest first
 		}
 	}
@@ -157,7 +158,8 @@ func (e *caseRun) writeSource(ctx context.Context, g *Graph) (cuts []int64, err 
 			copied = e.s.IntN(len(g.Logs))
 		}
 		for i, table := range w.Tables() {
-			if table.Describe(store.Table{State: store.Following}); i == copied {
+			table.Describe(store.Table{State: store.Following})
+			if i == copied {
 				table.Describe(store.Table{State: store.Copying})
 			}
 		}
@@ -166,13 +168,15 @@ func (e *caseRun) writeSource(ctx context.Context, g *Graph) (cuts []int64, err 
 				if i == copied { // the copy has the row later
 					break
 				}
-				if w.Tables()[i].Put(nil, r.Key, r.Value); e.s.IntN(3) == 0 {
+				w.Tables()[i].Put(nil, r.Key, r.Value)
+				if e.s.IntN(3) == 0 {
 					flush(w.Mark(nil))
 				}
 				next[i]++
 			}
 		}
-		if flush(w.Commit(nil, now)); copied < 0 || !e.readsTopic(g.Topics[copied]) {
+		flush(w.Commit(nil, now))
+		if copied < 0 || !e.readsTopic(g.Topics[copied]) {
 			cuts = append(cuts, now)
 		}
 	}

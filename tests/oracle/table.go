@@ -70,7 +70,8 @@ func GenerateTable(seed uint64) *TableCase {
 	if g.chance(0.5) {
 		partitions += 1 + g.IntN(3)
 		q.Join = g.tableJoin("other", "left")
-		if g.leaf = joinedLeaves(q.Join); g.chance(0.25) {
+		g.leaf = joinedLeaves(q.Join)
+		if g.chance(0.25) {
 			q.Join.Next, c.Third = g.tableJoin(thirdTopic, pick(g, "left", "right")), 1
 			partitions++
 		}
@@ -139,7 +140,8 @@ func (g *generator) vary(c *TableCase) {
 				case !c.Debezium && len(change.Value) == 0 && g.chance(0.3):
 					change.Sent = []byte(pick(g, "null", `{"schema":null,"payload":null}`))
 				case p == 0 && c.Left == 1 && text.Match(old) && bytes.Count(old, []byte(`"k"`)) == 1 && g.chance(0.3):
-					if change.Value = old; change.Was != "" {
+					change.Value = old
+					if change.Was != "" {
 						change.Was = string(change.Key)
 					}
 					change.Sent = text.ReplaceAll(old, []byte(`$1"__debezium_unavailable_value"`))
@@ -354,7 +356,8 @@ func (c *TableCase) evaluate(rounds int) *Outcome {
 			_, topic, _ := now.place(p)
 			for _, change := range changes {
 				next := row{change, p, offsets[p], topic}
-				if offsets[p]++; change.Truncates {
+				offsets[p]++
+				if change.Truncates {
 					truncations = append(truncations, next)
 					continue
 				}

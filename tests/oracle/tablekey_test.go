@@ -120,7 +120,8 @@ func rowsByID(e *caseRun) (map[string][3]int, error) {
 		if err := json.Unmarshal([]byte(text), &row); err != nil {
 			return nil, err
 		}
-		if rows[row.ID] = row.X; isWithdrawal(results.keys[i]) {
+		rows[row.ID] = row.X
+		if isWithdrawal(results.keys[i]) {
 			delete(rows, row.ID)
 		}
 	}

@@ -34,7 +34,8 @@ func TestOracleTogether(t *testing.T) {
 	var compared atomic.Uint64
 	eachCase(t, defaultCases/20, func(seed uint64) error {
 		n, err := runTogether(t.Context(), seed)
-		if compared.Add(n); err != nil {
+		compared.Add(n)
+		if err != nil {
 			return fmt.Errorf("seed %d: %w\nrerun with: LEAT_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracleTogether$' "+
 				"-count=100 -failfast ./tests/oracle", seed, err, seed)
 		}
@@ -176,7 +177,8 @@ func (s *sharedTopic) newQuery(of *generator, number int) *sharing {
 	g.join = g.chance(0.15)
 	q := g.query()
 	c := &Case{Seed: seed, Query: q, Logs: s.c.Logs, Schemas: s.c.Schemas}
-	if q.Topic, q.UntilEnd = sharedName, g.chance(0.6); q.Join != nil {
+	q.Topic, q.UntilEnd = sharedName, g.chance(0.6)
+	if q.Join != nil {
 		c.Left, q.Join.Topic = len(c.Logs), sharedName
 	}
 	if q.Lookups != nil {
@@ -291,7 +293,8 @@ func (q *sharing) run() {
 func runRecovered(ctx context.Context, c engine.Config) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			if err = fakebus.ErrKilled; p != unreadable {
+			err = fakebus.ErrKilled
+			if p != unreadable {
 				err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 			}
 		}
@@ -335,7 +338,8 @@ func (q *sharing) Partition(topic string, p int32) (bus.Partition, error) {
 			return bus.Partition{}, err
 		}
 		q.mu.Lock()
-		if q.ends, q.calls = 0, q.calls-1; q.calls == 0 {
+		q.ends, q.calls = 0, q.calls-1
+		if q.calls == 0 {
 			q.stop()
 		}
 		q.mu.Unlock()

@@ -180,7 +180,8 @@ func (w *writing) symbol(s *slot, x value) (text, schema string) {
 		sym = "zz_"
 	}
 	w.long(1)
-	if text = sym; !slices.Contains(s.syms, quote(sym)) {
+	text = sym
+	if !slices.Contains(s.syms, quote(sym)) {
 		w.wrote["symbol"]++
 		text = "other_"
 	}

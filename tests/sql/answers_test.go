@@ -145,7 +145,8 @@ var particulars = regexp.MustCompile(`"[^"]*"|\([^()]+\)`)
 func (t *tally) add(v verdict, statement string) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	if t.counts[v.outcome]++; v.outcome == refused {
+	t.counts[v.outcome]++
+	if v.outcome == refused {
 		if t.refusals == nil {
 			t.refusals = map[string][]string{}
 		}

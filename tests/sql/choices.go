@@ -113,7 +113,8 @@ func reduce(s statement, fails func(statement) bool) statement {
 				if len(other.text) >= len(s.text) || tried[other.text] {
 					continue
 				}
-				if tried[other.text] = true; fails(other) {
+				tried[other.text] = true
+				if fails(other) {
 					s, i = other, i-1
 					break
 				}

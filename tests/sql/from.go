@@ -26,7 +26,8 @@ func (g *generator) table(t table) relation {
 	alias := g.alias()
 	r := relation{text: t.name + " AS " + alias}
 	for i, c := range t.columns {
-		if r.columns = append(r.columns, column{alias + "." + c.name, c.kind}); i < t.key || t.key == 0 {
+		r.columns = append(r.columns, column{alias + "." + c.name, c.kind})
+		if i < t.key || t.key == 0 {
 			r.identity = append(r.identity, alias+"."+c.name)
 		}
 	}
@@ -153,7 +154,8 @@ func (g *generator) join(left relation, outer []column) relation {
 	if strings.Contains(operator, "CROSS") {
 		return both
 	}
-	if both.text += " ON " + on; g.chance(30) {
+	both.text += " ON " + on
+	if g.chance(30) {
 		both.text += " AND " + g.condition(scope{columns: both.columns, outer: outer, plain: !g.chance(30)}, 1)
 	}
 	return both
@@ -172,7 +174,8 @@ func (g *generator) from(outer []column) (string, scope) {
 		r.where = append(r.where, g.link(r.columns, right.columns))
 		r = combine(r, ", ", right)
 	}
-	if r.outer = outer; g.chance(80) && len(outer) > 0 {
+	r.outer = outer
+	if g.chance(80) && len(outer) > 0 {
 		r.where = append(r.where, g.link(r.columns, outer))
 	}
 	for range pick(g.chooser, []int{0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2}) {

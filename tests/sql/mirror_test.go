@@ -52,7 +52,8 @@ func (m *mirror) refresh() {
 	}
 	for i, r := range slices.Backward(m.relations) {
 		if !slices.Contains(m.catalogue, r.definition) {
-			if m.relations = slices.Delete(m.relations, i, i+1); r.err == nil {
+			m.relations = slices.Delete(m.relations, i, i+1)
+			if r.err == nil {
 				m.leat.must(r.drop)
 			}
 		}
@@ -89,7 +90,8 @@ func (m *mirror) provide(statement string) (err error) {
 			m.declare(d)
 		}
 		r := m.relations[i]
-		if err = cmp.Or(err, r.err); r.err == nil && r.query == "" {
+		err = cmp.Or(err, r.err)
+		if r.err == nil && r.query == "" {
 			if err := m.copyRows(r); err != nil {
 				return fmt.Errorf("%w: %w", errRows, err)
 			}
@@ -125,7 +127,8 @@ func (m *mirror) create(d definition, create, drop string) *mirrored {
 func (m *mirror) copyRows(r *mirrored) error {
 	table, key, keyInPostgres, columns := r.name, r.key, r.key, "*"
 	if key == "" {
-		if key, keyInPostgres = "row_place", "tableoid::text || ctid::text"; !m.appends {
+		key, keyInPostgres = "row_place", "tableoid::text || ctid::text"
+		if !m.appends {
 			table, columns = table+"_rows", "*, "+keyInPostgres
 		}
 	}
@@ -133,7 +136,8 @@ func (m *mirror) copyRows(r *mirrored) error {
 	rows, width := map[string]string{}, strings.Count(key, ",")+1
 	for _, row := range m.pg.must(fmt.Sprintf(`SELECT %s, %s FROM "%s"`, keyInPostgres, columns, r.name)).rows {
 		k, values := literals(row[:width]), literals(row[width:])
-		if rows[k] = values; r.rows[k] != values {
+		rows[k] = values
+		if r.rows[k] != values {
 			written = append(written, values)
 		}
 	}
@@ -157,7 +161,8 @@ func (m *mirror) copyRows(r *mirrored) error {
 func literals(row []string) string {
 	list := make([]string, len(row))
 	for i, value := range row {
-		if list[i] = "NULL"; value != null {
+		list[i] = "NULL"
+		if value != null {
 			list[i] = "'" + strings.ReplaceAll(value, "'", "''") + "'"
 		}
 	}
@@ -180,7 +185,8 @@ func (m *mirror) dependsOnStorage(query string, want answer, ordered bool) bool 
 			}
 		}
 		other, err := m.pg.run(script + query)
-		if m.pg.must(rollback); err == nil && difference(other, want, ordered) != "" {
+		m.pg.must(rollback)
+		if err == nil && difference(other, want, ordered) != "" {
 			return true
 		}
 	}

@@ -87,7 +87,8 @@ func (n *node) run(script string) (a answer, err error) {
 	for _, values := range result.Rows {
 		row := make([]string, len(values))
 		for i, v := range values {
-			if row[i] = null; !v.IsNull() {
+			row[i] = null
+			if !v.IsNull() {
 				row[i] = result.Columns[i].Type.Format(v)
 			}
 		}

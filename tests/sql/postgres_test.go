@@ -43,16 +43,19 @@ func (r *reference) run(script string) (a answer, err error) {
 		for result.NextRow() {
 			row := make([]string, len(types))
 			for i, value := range result.Values() {
-				if row[i] = string(value); value == nil {
+				row[i] = string(value)
+				if value == nil {
 					row[i] = null
 				}
 			}
 			a.rows = append(a.rows, row)
 		}
 	}
-	if err := results.Close(); r.conn.IsClosed() {
+	err = results.Close()
+	if r.conn.IsClosed() {
 		r.t.Fatalf("Postgres: %.2000s: %v", script, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return answer{}, err
 	}
 	for _, oid := range types {

@@ -37,7 +37,8 @@ func (r *reference) load(h history) {
 	for i, round := range h.rounds {
 		script = append(script, "SET search_path = "+r.schema(i))
 		for _, t := range tables {
-			if script = append(script, t.delete("true")); i > 0 {
+			script = append(script, t.delete("true"))
+			if i > 0 {
 				script = append(script, fmt.Sprintf("INSERT INTO %s TABLE %s.%[1]s", t.name, r.schema(i-1)))
 			}
 		}
@@ -70,7 +71,8 @@ func (r *reference) try(s statement) (trial, error) {
 		if err != nil {
 			return tr, err
 		}
-		if tr.answers = append(tr.answers, a); len(a.rows) > maxRows {
+		tr.answers = append(tr.answers, a)
+		if len(a.rows) > maxRows {
 			return tr, fmt.Errorf("more than %d rows", maxRows)
 		}
 	}
@@ -186,7 +188,8 @@ func (c *campaign) runBatch(pg *reference, seed uint64) (failures []string) {
 		}
 	}
 	for i, v := range play(pg.t, h, trials...) {
-		if c.add(v, trials[i].text); v.outcome == wrong && c.isNew(v) && c.reduced.Add(1) <= maxReduced {
+		c.add(v, trials[i].text)
+		if v.outcome == wrong && c.isNew(v) && c.reduced.Add(1) <= maxReduced {
 			failures = append(failures, fmt.Sprintf(
 				"%s\nrun its batch with: LEAT_SEED=%d LEAT_SQL_STATEMENTS=%d go test ./tests/sql -run TestRandomStatements",
 				explain(pg, h, trials[i].statement, v), seed, batchSize))

@@ -45,7 +45,8 @@ func readLogicTest(t *testing.T, path string) (entries []entry) {
 			for i < len(lines) && strings.TrimSpace(lines[i]) != "" {
 				i++
 			}
-			if script, _, _ := strings.Cut(strings.Join(lines[first:i], "\n"), "\n----"); words[1] != "error" {
+			script, _, _ := strings.Cut(strings.Join(lines[first:i], "\n"), "\n----")
+			if words[1] != "error" {
 				entries = append(entries, split(script, path, first+1)...)
 			}
 		}

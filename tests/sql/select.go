@@ -71,7 +71,8 @@ func (g *generator) selection(r request) statement {
 	defer g.enter("select")()
 	clauses, rows := g.from(r.outer)
 	form, having, windows, distinct := g.below(100), g.chance(25), g.chance(22), g.below(100)
-	switch all := rows; {
+	all := rows
+	switch {
 	case form >= 92 || r.oneRow && form >= 35:
 		rows, windows, r.oneRow = scope{outer: r.outer, grouped: &all}, false, false
 	case form >= 68:
@@ -82,7 +83,8 @@ func (g *generator) selection(r request) statement {
 	}
 	window := ""
 	if windows {
-		if window = g.totalWindow(rows); g.chance(25) {
+		window = g.totalWindow(rows)
+		if g.chance(25) {
 			clauses, window = clauses+" WINDOW w AS ("+window+")", "w"
 		}
 	}

@@ -189,7 +189,8 @@ func (s *suite) report(percent int) {
 	byPlace := func(a, b entry) int { return strings.Compare(a.place, b.place) }
 	for _, e := range slices.SortedFunc(maps.Keys(s.verdicts), byPlace) {
 		v, place := s.verdicts[e], strings.TrimPrefix(e.place, s.folder+"/")
-		if all.add(v, place+" "+e.text); v.outcome == wrong {
+		all.add(v, place+" "+e.text)
+		if v.outcome == wrong {
 			s.t.Errorf("%s\n%.1500s\ngives %s", place, e.text, v.reason)
 		} else if v.outcome == undefined {
 			s.t.Logf("%s has no defined answer", place)

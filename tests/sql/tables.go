@@ -79,7 +79,8 @@ var tables = []table{
 func (t table) create() string {
 	var parts, key []string
 	for i, c := range t.columns {
-		if parts = append(parts, c.name+" "+c.declaration); i < t.key {
+		parts = append(parts, c.name+" "+c.declaration)
+		if i < t.key {
 			key = append(key, c.name)
 		}
 	}
@@ -117,7 +118,8 @@ func (t table) insert(c *chooser) change {
 		key = "true"
 	}
 	for i, column := range t.columns {
-		if values = append(values, t.value(c, i)); i < t.key {
+		values = append(values, t.value(c, i))
+		if i < t.key {
 			key += " AND " + column.name + " = " + values[i]
 		}
 	}
@@ -180,7 +182,8 @@ func newHistory(c *chooser) history {
 	if c.chance(40) {
 		h.initial, h.rounds[0].changes = nil, h.initial
 	}
-	if t := pick(c, tables[:3]); c.chance(35) {
+	t := pick(c, tables[:3])
+	if c.chance(35) {
 		emptied := &h.rounds[c.below(rounds)]
 		emptied.changes = append(emptied.changes, change{table: t.name, text: t.delete("true")})
 	}
@@ -234,7 +237,8 @@ func (h history) script(query string) string {
 	add(h.initial)
 	lines = append(lines, "CREATE MATERIALIZED VIEW v AS "+query+";")
 	for i, r := range h.rounds {
-		if add(r.changes); len(r.changes) > 0 || r.restart != noRestart {
+		add(r.changes)
+		if len(r.changes) > 0 || r.restart != noRestart {
 			how := [...]string{shutdown: ", after a restart", crash: ", after a crash"}[r.restart]
 			lines = append(lines, fmt.Sprintf("SELECT * FROM v; -- round %d%s", i+1, how))
 		}

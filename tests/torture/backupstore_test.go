@@ -77,7 +77,8 @@ func awaitRotation(t *testing.T, store *objectstore.Store) {
 		files, err := store.List(t.Context(), "")
 		others := 0
 		for _, f := range files {
-			if seen[f.Name] = true; !strings.HasSuffix(f.Name, "Z.backup") {
+			seen[f.Name] = true
+			if !strings.HasSuffix(f.Name, "Z.backup") {
 				others++
 			}
 		}

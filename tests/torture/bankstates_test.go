@@ -260,7 +260,8 @@ func compareTopic(t *testing.T, c *client, s *session, source, table, key string
 	got, next := map[string]string{}, int64(0)
 	changesOf(t, c, source+"."+table, 0, func(m change) {
 		removed, next = removed+m.Offset-next, m.Offset+1
-		if got[m.Key] = m.Value; m.Value == "" {
+		got[m.Key] = m.Value
+		if m.Value == "" {
 			delete(got, m.Key)
 		}
 	})

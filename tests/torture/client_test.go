@@ -329,10 +329,15 @@ func (c *client) touch(ctx context.Context, r *touched) error {
 	a := c.call(ctx, method, "/kv/torture"+r.key[len(r.key)-1:]+"/"+r.key, query, body)
 	if r.kind == get && a.status == http.StatusNotFound {
 		r.outcome = refused
-	} else if o, err := a.result(); err != nil {
-		return err
-	} else if r.outcome = o; o == unknown || o == full {
-		return nil
+	} else {
+		o, err := a.result()
+		if err != nil {
+			return err
+		}
+		r.outcome = o
+		if o == unknown || o == full {
+			return nil
+		}
 	}
 	var got struct {
 		Cas     int64  `json:"cas"`

@@ -73,7 +73,8 @@ func (a *asked) check(t *testing.T, fault string, rounds int) {
 		var want []string
 		testenv.Succeeds(t, name+" without interruption", func() error {
 			rows, complete, err := rowsOf(t, a.c, name+"_again", end)
-			if want = rows; err == nil && !complete {
+			want = rows
+			if err == nil && !complete {
 				err = fmt.Errorf("not complete: %s", a.c.call(t.Context(), http.MethodGet, "/queries/"+name+"_again", nil, "").body)
 			}
 			return err
@@ -173,7 +174,8 @@ func rowsOf(t *testing.T, c *client, name string, end int64) (rows []string, com
 				rows = append(rows, string(row))
 			}
 		}
-		if offset = body.Next; len(body.Rows) == 0 {
+		offset = body.Next
+		if len(body.Rows) == 0 {
 			slices.Sort(rows)
 			return rows, body.Complete, nil
 		}

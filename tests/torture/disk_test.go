@@ -224,7 +224,8 @@ func TestDiskFilledByRecords(t *testing.T) {
 	o := trimmed{call: w.watch.now(), before: w.bulk.next}
 	var err error
 	o.deleted, o.outcome, err = c.deleteBefore(t.Context(), w.bulk.place, o.before)
-	if o.ret = w.watch.now(); err != nil || o.outcome != done {
+	o.ret = w.watch.now()
+	if err != nil || o.outcome != done {
 		t.Fatalf("on a full disk nothing can be deleted: %v, the log:\n%s", err, n.Logs)
 	}
 	w.bulk.trimmed(o)

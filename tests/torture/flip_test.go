@@ -72,7 +72,8 @@ func TestFlippedBytes(t *testing.T) {
 func kindOf(file string) string {
 	parts := strings.Split(file, "/")
 	for i, part := range parts {
-		if ext := filepath.Ext(part); strings.ContainsAny(part, "0123456789") {
+		ext := filepath.Ext(part)
+		if strings.ContainsAny(part, "0123456789") {
 			parts[i] = "*" + ext
 		}
 	}

@@ -239,7 +239,8 @@ func (f *freezer) failingOver(
 					for end := time.Now().Add(testenv.Patience); time.Now().Before(end); node++ {
 						ctx, cancel := context.WithTimeout(t.Context(), givesUpAfter)
 						errs[i] = attempt(ctx, t, node%len(f.nodes), order, state)
-						if cancel(); errs[i] == nil {
+						cancel()
+						if errs[i] == nil {
 							return
 						}
 					}

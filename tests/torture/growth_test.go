@@ -109,7 +109,8 @@ func (f *fleet) shared(t *testing.T) {
 		}
 		total, leaders := int64(0), make(map[string]bool)
 		for _, s := range shards[1:] {
-			if total, leaders[s.Leader] = total+s.Bytes, true; len(s.Replicas) != 3 || s.Arriving != nil || s.Bytes == 0 {
+			total, leaders[s.Leader] = total+s.Bytes, true
+			if len(s.Replicas) != 3 || s.Arriving != nil || s.Bytes == 0 {
 				return fmt.Errorf("a shard is %+v", s)
 			}
 		}
@@ -119,7 +120,8 @@ func (f *fleet) shared(t *testing.T) {
 		shares = nil
 		for i := range f.nodes {
 			share := float64(f.recordBytes(i)) / float64(total) * float64(len(f.nodes)) / 3
-			if shares = append(shares, fmt.Sprintf("%.2f", share)); share < 0.8 || share > 1.2 {
+			shares = append(shares, fmt.Sprintf("%.2f", share))
+			if share < 0.8 || share > 1.2 {
 				return fmt.Errorf("node %d has %.2f of 3/%d", i, share, len(f.nodes))
 			}
 		}

@@ -310,7 +310,8 @@ func (w *world) finish(ctx context.Context, c *client, o *touched) bool {
 		o.outcome = unknown
 		w.fail(err)
 	}
-	if o.ret = w.watch.now(); o.outcome == unknown {
+	o.ret = w.watch.now()
+	if o.outcome == unknown {
 		o.ret = math.MaxInt64
 	}
 	w.registers.touched(o)

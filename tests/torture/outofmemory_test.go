@@ -133,13 +133,15 @@ func outgrow(t *testing.T, everything bool, within []string, args ...string) {
 		c.must(t, http.MethodPost, "/broker/topics", nil, `{"name":"`+topic+`","partitions":1}`)
 		var records strings.Builder
 		for id := range hungryRecords {
-			if fmt.Fprintf(&records, `{"id":%d,"s":"0"%*s}`+"\n", id, padding, ""); id%500 == 499 {
+			fmt.Fprintf(&records, `{"id":%d,"s":"0"%*s}`+"\n", id, padding, "")
+			if id%500 == 499 {
 				c.must(t, http.MethodPost, "/broker/topics/"+topic+"/produce-ndjson", nil, records.String())
 				records.Reset()
 			}
 		}
 	}
-	if fill("in", 0); everything {
+	fill("in", 0)
+	if everything {
 		fill("padded", 6000) // nothing moves to disk within a batch, so the state of one batch has to fit
 	}
 	for _, q := range hungryQueries() {

@@ -287,7 +287,8 @@ func (p *partition) ends() []porcupine.Operation {
 		o := endOf{kind: grows, at: p.records[a.ids[0]].at, count: int64(len(a.ids))}
 		switch {
 		case a.outcome == done && a.stored.duplicate:
-			if o.kind = repeat; !first[a.key] {
+			o.kind = repeat
+			if !first[a.key] {
 				o.kind = tries // the node itself repeated the call, so the first copy has no other answer
 			}
 			add(a.call, a.ret, o)

@@ -137,7 +137,8 @@ func TestWorkQueue(t *testing.T) {
 		working.Wait()
 		c := f.dial(t)
 		testenv.Succeeds(t, "all records are acknowledged", func() error {
-			if j.take(t.Context(), c, r); j.problem != nil {
+			j.take(t.Context(), c, r)
+			if j.problem != nil {
 				return nil
 			}
 			return f.noLag(c, j.topic)

@@ -136,7 +136,8 @@ func (q *shopQuery) judge(what string, array []byte) (current bool, err error) {
 	if q.shown == nil {
 		q.shown = map[string]int{}
 	}
-	if q.shown[what] = from + i; i > 0 {
+	q.shown[what] = from + i
+	if i > 0 {
 		q.seen++
 	}
 	return state == q.states[len(q.states)-1], nil

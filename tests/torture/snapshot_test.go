@@ -134,7 +134,8 @@ func (w *world) trimBulk(t *testing.T, f *fleet) {
 		}
 		return nil
 	})
-	if o.ret = w.watch.now(); w.bulk.next == 0 { // asked again after no answer it counts less
+	o.ret = w.watch.now()
+	if w.bulk.next == 0 { // asked again after no answer it counts less
 		w.bulk.trimmed(o)
 	}
 	f.level(t, "bulk")

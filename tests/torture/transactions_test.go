@@ -300,7 +300,8 @@ func (b *books) checkViews(f *fleet, node string, postings []posting) error {
 	for query, sign := range map[string]int{"sum_debits": -1, "sum_credits": 1} {
 		want, got := make(map[int]sum), make(map[int]sum)
 		for _, p := range postings {
-			if i := int(p.Teller); p.Amount*sign > 0 {
+			i := int(p.Teller)
+			if p.Amount*sign > 0 {
 				want[i] = sum{i, want[i].N + 1, want[i].Total + p.Amount}
 			}
 		}

@@ -180,7 +180,8 @@ func (g *group) saved(version uint64, code Code, saves []func(Code)) Code {
 		g.unload()
 		return code
 	}
-	if g.unsaved = code != OK; code == OK {
+	g.unsaved = code != OK
+	if code == OK {
 		g.version, g.savedAt = version, time.Now()
 	}
 	for _, then := range saves {

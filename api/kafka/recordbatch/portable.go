@@ -86,7 +86,8 @@ func isPortableZstandard(src []byte) bool {
 		if header>>1&3 == repeatedOne { // the block has one byte, which is repeated that often
 			length = 1
 		}
-		if at += blockHeader + length; header&lastBlock != 0 {
+		at += blockHeader + length
+		if header&lastBlock != 0 {
 			return at == end
 		}
 	}

@@ -132,7 +132,8 @@ func (d *decoder) plainRecord() (r fields, ok bool) {
 func shortVarint(b []byte, at int) (n, end int) {
 	for shift := 0; at < len(b) && shift < 28; shift += 7 {
 		next := int(b[at])
-		if n, at = n|next&0x7F<<shift, at+1; next < 0x80 {
+		n, at = n|next&0x7F<<shift, at+1
+		if next < 0x80 {
 			return n>>1 ^ -(n & 1), at
 		}
 	}

@@ -91,7 +91,8 @@ func (u *unpacker) grow(full []byte) ([]byte, error) {
 // wait waits for what grow has lacked, and returns the buffer with which to begin again. It waits for memory without a
 // buffer of the workspace, because those that have the memory may be waiting for that buffer.
 func (u *unpacker) wait(ctx context.Context) ([]byte, error) {
-	if u.release(); !u.queued {
+	u.release()
+	if !u.queued {
 		if err := u.limits.Memory.Wait(ctx, int64(u.wanted)); err != nil {
 			return nil, err
 		}

@@ -28,7 +28,8 @@ func CopyAsText(data []byte, types []sqltype.Type, write func(line []byte) error
 		}
 		for i, t := range types {
 			v := r.field(t)
-			if row[i].Null = v.IsNull(); r.err != nil {
+			row[i].Null = v.IsNull()
+			if r.err != nil {
 				return r.err
 			} else if !row[i].Null {
 				row[i].Text = t.Format(v)

@@ -53,7 +53,8 @@ func (r *reader) require(ok bool) {
 }
 
 func (r *reader) bytes(n int) (data []byte) {
-	if r.require(n >= 0 && n <= len(r.rest)); r.err == nil {
+	r.require(n >= 0 && n <= len(r.rest))
+	if r.err == nil {
 		data, r.rest = r.rest[:n], r.rest[n:]
 	}
 	return data
@@ -130,7 +131,8 @@ func (r *reader) time(base sqltype.Base) (x temporal.Value, _ error) {
 	case base == sqltype.Interval:
 		return sqltime.Interval(temporal.Value{Micros: n, Days: r.int(4), Months: r.int(4)})
 	case base == sqltype.Time, base == sqltype.TimeTZ:
-		if x.Micros = n; base == sqltype.TimeTZ {
+		x.Micros = n
+		if base == sqltype.TimeTZ {
 			x.Offset = -r.int(4)
 		}
 		if n < 0 || n > sqltime.Day || max(x.Offset, -x.Offset) >= 16*3600 {
@@ -154,7 +156,8 @@ func (r *reader) numeric() string {
 			return word
 		}
 	}
-	if r.require(sign&^numericMinus == 0 && places >= 0); r.err != nil {
+	r.require(sign&^numericMinus == 0 && places >= 0)
+	if r.err != nil {
 		return ""
 	}
 	if 4*weight > decimal.MaxWhole || places > decimal.MaxDigits { // before the zeros are written
@@ -168,7 +171,8 @@ func (r *reader) numeric() string {
 			digit = int(digits[2*i])<<8 | int(digits[2*i+1])
 		}
 		r.require(digit < 10_000)
-		if text = fmt.Appendf(text, "%04d", digit); power == 0 {
+		text = fmt.Appendf(text, "%04d", digit)
+		if power == 0 {
 			text = append(text, '.')
 		}
 	}
@@ -188,7 +192,8 @@ func (r *reader) array(t sqltype.Type) codecs.Value {
 	for ; dimensions > 0 && r.err == nil; dimensions-- {
 		length, first := r.int(4), r.int(4)
 		a.Lengths, count = append(a.Lengths, int(length)), count*length
-		if r.require(length >= 0 && count <= int64(len(r.rest)/4)); r.err == nil && first != firstIndex(t) && count > 0 {
+		r.require(length >= 0 && count <= int64(len(r.rest)/4))
+		if r.err == nil && first != firstIndex(t) && count > 0 {
 			r.err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "arrays with bounds are not supported")
 		}
 	}

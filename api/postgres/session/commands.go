@@ -101,7 +101,8 @@ func (s *Session) discard() error {
 func (s *Session) set(c *sql.Set) error {
 	if c.Settings == nil {
 		readOnly := s.block.open && s.Settings().ReadOnly()
-		if s.state.lasting, s.state.current = s.config.Settings, s.config.Settings; !readOnly {
+		s.state.lasting, s.state.current = s.config.Settings, s.config.Settings
+		if !readOnly {
 			return nil
 		}
 		return s.change(sql.Setting{Name: "transaction_read_only", Value: "on"})

@@ -202,7 +202,8 @@ func (c *parsedCache) add(statement *Statement, p *statements.Prepared) {
 }
 
 func (c *parsedCache) remove(statement *Statement) {
-	if size := parsedBytes(statement.Text); c.all[statement] != nil {
+	size := parsedBytes(statement.Text)
+	if c.all[statement] != nil {
 		delete(c.all, statement)
 		c.memory.Give(size)
 		c.bytes -= size

@@ -48,7 +48,8 @@ func (s *Session) Sync() byte {
 // Fail has to be called for every error that the client gets. It reports whether the client may now believe that writes
 // have been undone.
 func (s *Session) Fail() (stored bool) {
-	if s.block.failed = s.block.open; !s.block.open {
+	s.block.failed = s.block.open
+	if !s.block.open {
 		stored = s.rollBack(s.block.began) != nil
 		s.end()
 	}
@@ -93,7 +94,8 @@ func (s *Session) finish(t *sql.Transaction) (tag string, err error) {
 	if tag = t.Tag; tag == "ROLLBACK" || s.block.failed {
 		tag, err = "ROLLBACK", s.rollBack(s.block.began)
 	}
-	if s.end(); t.Chain && err == nil {
+	s.end()
+	if t.Chain && err == nil {
 		s.block.open, err = true, s.change(sql.Setting{Name: mode, Value: readOnly})
 	}
 	return tag, err

@@ -260,7 +260,8 @@ func majorities(seen api.ClusterState) (all []majority) {
 			if !known || r.NonVoting || n.State == "joining" || n.State == "leaving" && len(s.Replicas) == len(nodes) {
 				continue
 			}
-			if m.voters++; n.Reachable && len(n.Diverged) == 0 {
+			m.voters++
+			if n.Reachable && len(n.Diverged) == 0 {
 				m.there++
 			}
 		}
@@ -312,7 +313,8 @@ func checkShards(seen api.ClusterState) (found []Finding) {
 			if r.Lag == nil {
 				continue
 			}
-			if most = max(most, *r.Lag); *r.Lag > farBehind {
+			most = max(most, *r.Lag)
+			if *r.Lag > farBehind {
 				found = append(found, Finding{fmt.Sprintf("shard %d", s.Shard), statusWarn,
 					fmt.Sprintf("node %s is %s entries behind", r.ID, usertext.Thousands(*r.Lag)),
 					"it catches up by itself; where the number does not fall, look at its disk, its network and its log"})

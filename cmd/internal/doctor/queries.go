@@ -63,7 +63,8 @@ func describeState(all []client.Query) []Finding {
 		q := &all[i]
 		memory, disk = memory+q.StateMemoryBytes, disk+q.StateDiskBytes
 		if q.StateSpilled && q.State == "running" {
-			if spilled++; most == nil || q.StateMisses > most.StateMisses {
+			spilled++
+			if most == nil || q.StateMisses > most.StateMisses {
 				most = q
 			}
 		}

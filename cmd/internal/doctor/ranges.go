@@ -16,7 +16,8 @@ func checkTransactionRanges(shards []api.ShardState) (found []Finding) {
 	for _, s := range shards {
 		total, largest, ranges := 0, "", s.TransactionRanges
 		for _, topic := range slices.Sorted(maps.Keys(ranges)) {
-			if total += ranges[topic]; ranges[topic] > ranges[largest] {
+			total += ranges[topic]
+			if ranges[topic] > ranges[largest] {
 				largest = topic
 			}
 		}

@@ -33,7 +33,8 @@ func (d *Doctor) checkResults(ctx context.Context) []Finding {
 			continue
 		}
 		bytes := q.Results + q.Late + q.Dead
-		if all += bytes; bytes > most {
+		all += bytes
+		if bytes > most {
 			most, largest = bytes, q.Name
 		}
 	}

@@ -85,7 +85,8 @@ func (f *FramedReader) owns(id uint32) bool {
 		if err != nil {
 			break
 		}
-		if f.own[uint32(s.ID)] = true; f.own[id] {
+		f.own[uint32(s.ID)] = true
+		if f.own[id] {
 			break
 		}
 	}

@@ -58,7 +58,8 @@ func (p *prompt) put(record []byte, err error) (more bool) {
 		number := p.number
 		time.AfterFunc(p.longest, func() { p.expire(number) })
 	}
-	if p.err = err; p.full || err != nil {
+	p.err = err
+	if p.full || err != nil {
 		p.changed.Broadcast()
 	}
 	return err == nil && !p.stopped

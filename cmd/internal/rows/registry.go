@@ -22,7 +22,8 @@ func references(ctx context.Context, c client.Schemas, s *client.Schema,
 		if known[r.Name] {
 			continue
 		}
-		if known[r.Name] = true; len(known) > maxSchemas {
+		known[r.Name] = true
+		if len(known) > maxSchemas {
 			return nil, fmt.Errorf("the schema refers to more than %d others", maxSchemas)
 		}
 		// A referenced schema may have been deleted; records still have its id.

@@ -24,7 +24,8 @@ type Backups struct {
 
 // checkBackups checks the settings for restoring a backup and for making them.
 func (c *Settings) checkBackups(getenv func(string) string) (err error) {
-	if c.getenv = getenv; c.Restore != "" && c.Join != "" {
+	c.getenv = getenv
+	if c.Restore != "" && c.Join != "" {
 		return wrongSetting("--restore makes a new cluster and --join enters another; give one of them")
 	}
 	b := &c.Backups

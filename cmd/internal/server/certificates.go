@@ -52,7 +52,8 @@ func (c *certificates) load(now time.Time) (warnings []string, err error) {
 // expiring returns a warning if the certificate has expired or expires soon.
 func (c *certificates) expiring(now time.Time) []string {
 	ends := c.leaf().NotAfter
-	switch day := ends.UTC().Format(time.RFC3339); {
+	day := ends.UTC().Format(time.RFC3339)
+	switch {
 	case ends.Before(now):
 		return []string{fmt.Sprintf("%s was valid until %s: clients refuse it; put a new one and its key in place, they are read without a restart", c.cert, day)}
 	case ends.Sub(now) < ExpiresSoon:

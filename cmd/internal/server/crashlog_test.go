@@ -55,7 +55,8 @@ func TestCrashLog(t *testing.T) {
 			set("proc/self/status", "RssAnon:\t %d kB\n", used)
 			l.checkMemory(1000 << 10)
 		}
-		if write(crashOutputFile, c.output); c.list != "" {
+		write(crashOutputFile, c.output)
+		if c.list != "" {
 			write(catchingUpFile, c.list)
 		}
 		set("proc/vmstat", "oom_kill %d\n", 2+c.kills)

@@ -143,7 +143,8 @@ func (r *Reader) long() (int64, error) {
 		case err != nil:
 			return 0, err
 		}
-		if raw[n] = c; c < 0x80 {
+		raw[n] = c
+		if c < 0x80 {
 			v, next := varint.Read(raw[:n+1], 0)
 			if next < 0 {
 				break

@@ -22,7 +22,8 @@ func compact(dst, src []byte, marked bool) []byte {
 		case ' ', '\n', '\r', '\t':
 			dst = append(dst, src[from:i]...)
 			i = SkipSpace(src, i)
-			if from = i; marked && IsMarked(src, i) {
+			from = i
+			if marked && IsMarked(src, i) {
 				from--
 			}
 		default:

@@ -40,7 +40,8 @@ func checkNumber(t *testing.T, text string) {
 	case strings.Trim(text, "-0123456789") == "" && len(text) <= mostDigits:
 		want, wantBits = Whole, 0
 	case shortest(t, f) == text:
-		if want = Float; form == FloatText {
+		want = Float
+		if form == FloatText {
 			want = FloatText // more digits than are surely the shortest
 		}
 	}

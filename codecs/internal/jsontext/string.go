@@ -127,7 +127,8 @@ func String(b []byte, i int, f *Fault) (text []byte, end int) {
 	if end < 0 {
 		return nil, -1
 	}
-	if text = b[i+1 : end-1]; escaped {
+	text = b[i+1 : end-1]
+	if escaped {
 		text = AppendUnescaped(nil, text)
 	}
 	return text, end

@@ -27,7 +27,8 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 	var typed, named []alignment
 	for _, a := range m.alignments(from, len(described), xid) {
 		if types, names := m.compare(a, described); types {
-			if typed = append(typed, a); names || a.certain {
+			typed = append(typed, a)
+			if names || a.certain {
 				named = append(named, a)
 			}
 		}
@@ -73,7 +74,8 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 		if done > 0 {
 			last := drops[done-1]
 			numbers = slices.DeleteFunc(slices.Clone(numbers), func(number int16) bool { return number == last.number })
-			if timely = timely && int32(xid-last.xid) > 0; last.number <= from.Numbers {
+			timely = timely && int32(xid-last.xid) > 0
+			if last.number <= from.Numbers {
 				old--
 			}
 		}

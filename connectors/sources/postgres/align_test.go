@@ -58,7 +58,8 @@ func TestColumnsAreNeverMistakenForOthers(t *testing.T) {
 				described = append(described, &pglogrepl.RelationMessageColumn{Name: c.Name, DataType: c.TypeOID})
 			}
 			got, ok := h.align(&from, described, xid)
-			if total++; ok {
+			total++
+			if ok {
 				identified++
 			}
 			if ok && !slices.Equal(got, want) {

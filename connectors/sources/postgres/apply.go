@@ -80,7 +80,8 @@ func (r *run) apply(message []byte) error {
 		r.transaction, r.scratch.operation = transaction{commit: c, open: true, xid: uint32(d.integer(4))}, ""
 	case pglogrepl.MessageTypeCommit:
 		d.bytes(1 + 8) // flags, and what the beginning has said
-		if end := lsn(d.integer(8)); !d.failed {
+		end := lsn(d.integer(8))
+		if !d.failed {
 			return r.commit(end)
 		}
 	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete,
@@ -149,7 +150,8 @@ func (r *run) change(message []byte) (err error) {
 	} else {
 		err = r.changeRow(kind, message[1:])
 	}
-	if r.position.Changes = x.changes; err != nil || r.Writer.Unmarked() < markBytes {
+	r.position.Changes = x.changes
+	if err != nil || r.Writer.Unmarked() < markBytes {
 		return err
 	}
 	return r.Writer.Mark(r.position)
@@ -160,7 +162,8 @@ func (r *run) firstChange() error {
 	x, p := &r.transaction, &r.position
 	switch {
 	case r.expectsLast && x.commit == p.Last:
-		if r.expectsLast, x.stored = false, math.MaxUint64; p.Partial {
+		r.expectsLast, x.stored = false, math.MaxUint64
+		if p.Partial {
 			x.stored = p.Changes
 		}
 	case r.expectsLast || x.LSN < p.LSN:
@@ -219,7 +222,8 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 	if t == nil {
 		return err
 	}
-	if d.rows(&s.before, &s.after); t.omission.hidden != nil {
+	d.rows(&s.before, &s.after)
+	if t.omission.hidden != nil {
 		s.before.hide(t.omission.hidden)
 		s.after.hide(t.omission.hidden)
 	}

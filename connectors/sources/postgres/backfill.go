@@ -137,10 +137,12 @@ func (r *run) canBackfill(t *table) bool { return t.migration == nil || r.reache
 func (r *run) backfillNext() error {
 	began, i := time.Now(), slices.IndexFunc(r.changing, r.canBackfill)
 	t := r.changing[i]
-	if r.changing = slices.Delete(r.changing, i, i+1); t.state != store.Following {
+	r.changing = slices.Delete(r.changing, i, i+1)
+	if t.state != store.Following {
 		return nil
 	}
-	if r.endMigration(t); t.detail.Backfill != nil {
+	r.endMigration(t)
+	if t.detail.Backfill != nil {
 		if err := r.backfillSome(t); err != nil {
 			return err
 		}

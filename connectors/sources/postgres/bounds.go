@@ -57,7 +57,8 @@ func (p *partitions) checkNames(s shape) bool {
 	if slices.Equal(p.Names, names) {
 		return true
 	}
-	if p.Bounds = nil; len(p.Queued)+len(p.Copying) == 0 {
+	p.Bounds = nil
+	if len(p.Queued)+len(p.Copying) == 0 {
 		p.Names = names
 	}
 	return false
@@ -112,7 +113,8 @@ func (r *run) readBounds(o observed, oids []uint32) (map[uint32]string, error) {
 	for some := range slices.Chunk(oids, boundsPerQuery) {
 		read := map[uint32]string{}
 		ok, err := r.probe(fmt.Sprintf(boundsSQL, oidArray(some)), func(row [][]byte) {
-			if oid := uint32(number(string(row[0]))); row[2] == nil {
+			oid := uint32(number(string(row[0])))
+			if row[2] == nil {
 				read[oid] = string(row[1])
 			} else if strings.HasSuffix(o.Versions.Files[oid].Attached, "/"+string(row[2])) {
 				bounds[oid] = read[oid]
@@ -159,7 +161,8 @@ func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, vis
 				more = visit(keys[number(string(row[0]))-1])
 			}
 		})
-		if ok = ok && sure; err == nil && r.Writer.Unmarked() >= markBytes {
+		ok = ok && sure
+		if err == nil && r.Writer.Unmarked() >= markBytes {
 			err = r.Writer.Mark(r.position)
 		}
 		return ok && more, err

@@ -45,7 +45,8 @@ func testConnectionLimit(t *testing.T, server *testenv.Postgres) {
 			return s.sql("SELECT count(*) FROM pg_stat_activity WHERE usename = '"+s.schema+"'") == "0"
 		})
 		s.sql(fmt.Sprintf("ALTER ROLE %s CONNECTION LIMIT %d", s.schema, needed+c.spare))
-		if s.follow(); c.use != nil {
+		s.follow()
+		if c.use != nil {
 			c.use()
 		}
 		s.sql("UPDATE orders SET total = total + 1")

@@ -122,7 +122,8 @@ func (r *run) newCopy(t *table) error {
 	if c.order, err = loadKeyOrder(r.ctx, r.control, c.shape); err != nil {
 		return err
 	}
-	if r.copy = c; t.state == store.Following { // the stream has all of its changes already
+	r.copy = c
+	if t.state == store.Following { // the stream has all of its changes already
 		r.beginQueuedCopy()
 	}
 	if r.copy != nil {
@@ -177,7 +178,8 @@ func (r *run) noteChange(key []byte) {
 		return
 	}
 	known := len(c.changed)
-	if c.changed[string(key)] = xid; len(c.changed) > known {
+	c.changed[string(key)] = xid
+	if len(c.changed) > known {
 		c.changedBytes += len(key) + trackedOverhead
 	}
 	if c.changedBytes > trackedBytes {
@@ -251,7 +253,8 @@ func (r *run) storePiece(p *piece) error {
 	}
 	t.detail.After, t.detail.Read = p.after, p.last
 	t.describe(func(d *store.Table) { d.Copied += int64(len(p.ends)) })
-	if p.release(); t.detail.Read {
+	p.release()
+	if t.detail.Read {
 		r.dropChunk()
 		c.allAhead, c.needed = c.emitted+1, c.emitted+1
 	}
@@ -303,7 +306,8 @@ func (r *run) messageArrived() error {
 	d := t.detail
 	t.state = store.Following
 	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Parts: d.Parts, Enums: d.Enums}
-	if t.detail.Parts.Copying = nil; t.suspicion == nil {
+	t.detail.Parts.Copying = nil
+	if t.suspicion == nil {
 		t.keepIdentity(t.seen)
 	}
 	t.describe(nil)

@@ -68,7 +68,8 @@ func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 	s.sql("DROP PUBLICATION " + s.insertsName() + "; INSERT INTO history VALUES (7)")
 	s.failure()
 	s.follow().stop()
-	if s.check(New(s.config).Drop(t.Context(), s.source)); s.ownPublications() != "0" {
+	s.check(New(s.config).Drop(t.Context(), s.source))
+	if s.ownPublications() != "0" {
 		t.Fatalf("%s publications are left", s.ownPublications())
 	}
 }
@@ -81,7 +82,8 @@ func (s *scene) insertsName() string {
 // creation. Before version 18, a stream that named that publication would fail at them.
 func testInsertOnlyAdded(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, historyTable+orders, "orders").follow()
-	if s.stop(); s.ownPublications() != "1" {
+	s.stop()
+	if s.ownPublications() != "1" {
 		t.Fatalf("there are %s publications", s.ownPublications())
 	}
 	writer := s.session()

@@ -73,7 +73,8 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 		r.miss(t, oldRowIncomplete)
 		return nil
 	}
-	if s.row = s.row[:0]; adds {
+	s.row = s.row[:0]
+	if adds {
 		s.row = t.layout.appendRow(s.row, s.after.texts, nil)
 	}
 	if removes {
@@ -176,7 +177,8 @@ func (r *run) storeKeyless(p *piece) error {
 	}
 	t.detail.Read = p.last
 	t.describe(func(d *store.Table) { d.Copied += int64(len(p.ends)) })
-	if p.release(); t.detail.Read {
+	p.release()
+	if t.detail.Read {
 		r.dropChunk()
 	}
 	return r.save()

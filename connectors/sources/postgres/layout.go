@@ -43,7 +43,8 @@ func (l *layout) keyTexts(dst, texts [][]byte) (_ [][]byte, ok bool) {
 // appendRow appends the JSON of a row. Where texts has nil, the value is that in converted, or null if that is nil.
 func (l *layout) appendRow(dst []byte, texts, converted [][]byte) []byte {
 	for i, text := range texts {
-		switch dst = append(dst, l.members[i]...); {
+		dst = append(dst, l.members[i]...)
+		switch {
 		case text != nil:
 			dst = pgtext.AppendValue(dst, l.types[i], text)
 		case converted != nil && converted[i] != nil:

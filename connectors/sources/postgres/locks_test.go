@@ -21,7 +21,8 @@ func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
 	s.awaitTrue("the copy is stuck", func() bool { return s.sql(stuck) == "1" })
 	s.sql(fmt.Sprintf("SET LOCAL lock_timeout = %d; LOCK big", testenv.Patience.Milliseconds()))
 	release()
-	if s.awaitState("big", store.Following, ""); s.table("big").Copied != 80 {
+	s.awaitState("big", store.Following, "")
+	if s.table("big").Copied != 80 {
 		t.Fatalf("the copy has %d rows", s.table("big").Copied)
 	}
 }

@@ -44,7 +44,8 @@ func (k *Kind) Measure(ctx context.Context, s source.Source, stored json.RawMess
 		}
 		switch {
 		case name == slotName(s):
-			if h.Slot, h.RetainedBytes = name, retained; left != "" {
+			h.Slot, h.RetainedBytes = name, retained
+			if left != "" {
 				h.LeftBytes = new(max(0, number(left)))
 			}
 			if warning := k.slotWarning(h, active, status, invalid); warning != "" {

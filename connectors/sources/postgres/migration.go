@@ -88,7 +88,8 @@ func (r *run) canMigrate(t *table) (ok bool, err error) {
 // observedShape returns the shape that was observed last. During a migration it has the present columns instead.
 func (t *table) observedShape() shape {
 	s := shapeOf(t.seen)
-	if present := &t.detail.Shape; t.migration != nil {
+	present := &t.detail.Shape
+	if t.migration != nil {
 		s.Columns, s.Key, s.Numbers = present.Columns, present.Key, present.Numbers
 	}
 	return s
@@ -170,7 +171,8 @@ func (r *run) planMigration(t *table) (ok bool, err error) {
 	} else if m.until, err = r.emit(""); err != nil {
 		return false, err
 	}
-	if t.migration = m; t.markPending(m.columns) {
+	t.migration = m
+	if t.markPending(m.columns) {
 		maps.Copy(t.detail.Backfill.Missing, missing)
 		t.describe(nil)
 	}
@@ -224,7 +226,8 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 			return nil, false, nil
 		}
 		text := result.Rows[0][0]
-		if missing[c.Number] = "null"; text == nil {
+		missing[c.Number] = "null"
+		if text == nil {
 			continue
 		}
 		if e := t.seen.Enums[c.Number]; e != nil && !e.All(text, s.watchLabel) {
@@ -289,7 +292,8 @@ func (r *run) migrateTo(t *table, rel *relation) bool {
 		t.detail.Unseen = xid
 		t.describe(nil)
 	}
-	if r.endMigration(t); t.migration == nil {
+	r.endMigration(t)
+	if t.migration == nil {
 		return true
 	}
 	columns, ok := t.migration.align(&t.detail.Shape, rel.Columns, xid)

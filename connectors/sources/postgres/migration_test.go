@@ -104,7 +104,8 @@ func testFollowedMigrations(t *testing.T, server *testenv.Postgres) {
 	s := newMigrationScene(t, server, c).follow()
 	cuts := s.watchCuts()
 	states := s.migrate(c, s.awaitEqual)
-	if s.stop(); s.checkStates(c.name, *cuts, states) {
+	s.stop()
+	if s.checkStates(c.name, *cuts, states) {
 		t.Errorf("the table has been copied again: %s", s.table(c.name).Reason)
 	}
 }
@@ -137,7 +138,8 @@ func (s *scene) checkStates(name string, cuts []bus.Cut, states [][]string) (lef
 	records, checked := s.records(name), map[string]bool{}
 	for _, cut := range cuts {
 		c := cut.Topics[topic.ID]
-		if left = left || !c.Whole; !c.Whole || checked[fmt.Sprint(c)] {
+		left = left || !c.Whole
+		if !c.Whole || checked[fmt.Sprint(c)] {
 			continue
 		}
 		checked[fmt.Sprint(c)] = true

@@ -165,7 +165,8 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 	visible, horizon := parseSnapshot(rows[0][0]), uint64(number(rows[0][1]))
 	seen.publication, seen.altered = uint32(number(rows[0][2])), rows[0][3] == "t"
 	for i, r := range relations {
-		if s := &tables[i].omission.selection; r.OID != 0 {
+		s := &tables[i].omission.selection
+		if r.OID != 0 {
 			s.Table, s.Omitted, s.Restriction = r.OID, r.Omitted, r.Restriction
 		}
 		seen.tables = append(seen.tables, observed{

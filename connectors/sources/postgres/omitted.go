@@ -80,7 +80,8 @@ func (r *run) hideOmitted(rel *relation, t *table) bool {
 	if rel.sent == nil {
 		rel.sent = rel.Columns
 	}
-	if rel.Columns, t.omission.hidden = rel.sent, nil; !t.selectsColumns() {
+	rel.Columns, t.omission.hidden = rel.sent, nil
+	if !t.selectsColumns() {
 		return true
 	}
 	order, spec := t.omission.orderOf(rel.sent), introspect.Selection{Columns: t.Columns, Exclude: t.Exclude}
@@ -127,7 +128,8 @@ func (t *tuple) hide(hidden []bool) {
 	texts, unchanged, rest := t.texts[:0], t.unchanged[:0], t.unchanged
 	for i, text := range t.texts {
 		if len(rest) > 0 && rest[0] == i {
-			if rest = rest[1:]; !hidden[i] {
+			rest = rest[1:]
+			if !hidden[i] {
 				unchanged = append(unchanged, len(texts))
 			}
 		}

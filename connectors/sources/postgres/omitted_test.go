@@ -58,7 +58,8 @@ func testOmittedColumns(t *testing.T, server *testenv.Postgres) {
 		if step.paused {
 			s.stop()
 		}
-		if s.sql("SELECT;" + step.sql); step.paused {
+		s.sql("SELECT;" + step.sql)
+		if step.paused {
 			s.start()
 		}
 		isCopied := func() bool {
@@ -68,7 +69,8 @@ func testOmittedColumns(t *testing.T, server *testenv.Postgres) {
 			s.awaitTrue("the table is copied", isCopied)
 		}
 		s.awaitRows("users", "SELECT id, bio, n FROM users")
-		if s.wantNoSecret(0); isCopied() != step.copied {
+		s.wantNoSecret(0)
+		if isCopied() != step.copied {
 			t.Fatalf("the table has been copied again: %s", s.table("users").Reason)
 		}
 	}
@@ -114,7 +116,8 @@ func testChangedSelection(t *testing.T, server *testenv.Postgres) {
 
 	s.source.Tables[0].Columns = []string{"id", "boi"}
 	found, err := New(s.config).Check(t.Context(), s.source)
-	if s.check(err); !strings.Contains(fmt.Sprint(found.Problems), `no column "boi"`) {
+	s.check(err)
+	if !strings.Contains(fmt.Sprint(found.Problems), `no column "boi"`) {
 		t.Fatalf("the problems are %+v", found.Problems)
 	}
 }
@@ -164,7 +167,8 @@ func (s *scene) followRemedies() {
 	want := published()
 	s.sql(swap)
 	reason := s.awaitState("users", store.Stopped, "ADD TABLE")
-	if s.sql(reason[strings.Index(reason, "ALTER PUBLICATION"):]); published() != want {
+	s.sql(reason[strings.Index(reason, "ALTER PUBLICATION"):])
+	if published() != want {
 		s.Fatalf("%s\npublishes %s", reason, published())
 	}
 	s.awaitState("users", store.Following, "")
@@ -175,7 +179,8 @@ func (s *scene) followRemedies() {
 	for _, sql := range []string{swap, "DROP PUBLICATION " + s.schema} {
 		s.sql("CREATE TABLE IF NOT EXISTS backup (LIKE users INCLUDING ALL);" + sql)
 		discovered, err := New(s.config).Discover(s.Context(), asked, []store.Table{s.table("users")})
-		if s.check(err); !strings.Contains(fmt.Sprint(discovered.Problems), "backup looks like a copy") {
+		s.check(err)
+		if !strings.Contains(fmt.Sprint(discovered.Problems), "backup looks like a copy") {
 			s.Fatalf("the problems are %+v", discovered.Problems)
 		}
 		found, err := New(s.config).Check(s.Context(), asked)

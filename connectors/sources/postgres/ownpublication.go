@@ -117,7 +117,8 @@ func (c *control) dropPublications(ctx context.Context, condition string) error 
 // again. members are the tables that the publications have now.
 func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
 	former := c.former
-	if c.former = members; len(members) > 0 || len(former) == 0 {
+	c.former = members
+	if len(members) > 0 || len(former) == 0 {
 		return false, nil
 	}
 	schemas := make([]uint32, len(former))

@@ -65,7 +65,8 @@ func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 	for range 2 {
 		s.sql("DELETE FROM orders")
 		for _, statement := range s.statementsOf(programs, dump) {
-			if s.sql(statement); strings.Contains(statement, "PUBLICATION") && !strings.Contains(statement, "OWNER") {
+			s.sql(statement)
+			if strings.Contains(statement, "PUBLICATION") && !strings.Contains(statement, "OWNER") {
 				s.restart()
 			}
 		}
@@ -90,7 +91,8 @@ func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 	s.sql("BEGIN;" + strings.SplitN(New(s.config).DropSQL(s.source), ";", 2)[1])
 	bySQL := s.publications()
 	s.sql("ROLLBACK")
-	if s.check(New(s.config).Drop(t.Context(), s.source)); bySQL != "0|0" || s.publications() != "0|0" {
+	s.check(New(s.config).Drop(t.Context(), s.source))
+	if bySQL != "0|0" || s.publications() != "0|0" {
 		t.Fatalf("publications and their tables: %s after the SQL, and %s after Drop", bySQL, s.publications())
 	}
 }

@@ -94,7 +94,8 @@ func (r *run) queueCopy(t *table, bounds []string) {
 	p := &t.detail.Parts
 	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
 	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
-	if r.epoch++; t.state == store.Following {
+	r.epoch++
+	if t.state == store.Following {
 		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })
 	}
 }
@@ -116,7 +117,8 @@ func (r *run) beginQueuedCopy() {
 	}
 	p := &t.detail.Parts
 	queued, usable := p.Queued, p.checkNames(t.detail.Shape) && len(p.Queued) <= mostBounds
-	switch p.Queued = nil; {
+	p.Queued = nil
+	switch {
 	case t.isRequested():
 		r.beginCopy(requested)
 	case !usable:

@@ -87,7 +87,8 @@ type snapshot struct {
 // parseSnapshot reads the result of pg_current_snapshot, such as 10:20:10,14.
 func parseSnapshot(text string) (s snapshot) {
 	for i, field := range strings.FieldsFunc(text, func(r rune) bool { return r == ':' || r == ',' }) {
-		switch xid, _ := strconv.ParseUint(field, 10, 64); {
+		xid, _ := strconv.ParseUint(field, 10, 64)
+		switch {
 		case i == 1:
 			s.valid, s.end = true, uint32(xid)
 		case i > 1:

@@ -74,7 +74,8 @@ func (c *catalog) repairPublication(
 	}
 	stays := map[uint32]string{} // the publication in which a table stays, or ""
 	for _, o := range seen.tables {
-		if stays[o.OID] = ""; o.problem == "" && o.Published && !o.Restricted {
+		stays[o.OID] = ""
+		if o.problem == "" && o.Published && !o.Restricted {
 			stays[o.OID] = c.publicationOf(o.Relation)
 		}
 	}

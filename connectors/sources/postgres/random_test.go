@@ -109,7 +109,8 @@ func (s *scene) checkCuts(cuts []bus.Cut, states []string) {
 			continue
 		}
 		applyRecords(rows, notes[applied:n.End])
-		if applied, checked[step] = n.End, true; fmt.Sprintf("%x", md5.Sum([]byte(sortedRows(rows)))) != states[step] {
+		applied, checked[step] = n.End, true
+		if fmt.Sprintf("%x", md5.Sum([]byte(sortedRows(rows)))) != states[step] {
 			s.Fatalf("the cut at offset %d is not the state after transaction %d", n.End, step)
 		}
 	}

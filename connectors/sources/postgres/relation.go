@@ -70,10 +70,12 @@ func (r *run) match(rel *relation) (*table, error) {
 			return nil, err
 		}
 	}
-	if r.reviewPartitionOf(t, rel); !r.hideOmitted(rel, t) {
+	r.reviewPartitionOf(t, rel)
+	if !r.hideOmitted(rel, t) {
 		return nil, nil
 	}
-	if s := t.detail.Shape; t.state != store.Waiting {
+	s := t.detail.Shape
+	if t.state != store.Waiting {
 		switch {
 		case rel.RelationID != s.OID:
 			r.copyAgain(t, replaced)

@@ -43,7 +43,8 @@ func testRenamedTable(t *testing.T, server *testenv.Postgres) {
 			s.stop()
 		}
 		s.sql(strings.ReplaceAll(step.sql, "@", s.schema) + "; UPDATE " + name + " SET total = total + 1 WHERE id = 1")
-		if want += ", update 1"; i == 2 {
+		want += ", update 1"
+		if i == 2 {
 			s.start()
 		}
 		s.awaitRows("orders", "TABLE "+name)
@@ -54,7 +55,8 @@ func testRenamedTable(t *testing.T, server *testenv.Postgres) {
 	s.catchUp()
 	s.sql("CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (7)")
 	s.awaitEqual()
-	if s.wantReason("orders", "replaced"); s.table("orders").Renamed != "" {
+	s.wantReason("orders", "replaced")
+	if s.table("orders").Renamed != "" {
 		t.Fatalf("%+v", s.table("orders"))
 	}
 }
@@ -202,7 +204,8 @@ func testWithheld(t *testing.T, server *testenv.Postgres) {
 		{edit: func() { s.source.Except = []string{"aud*", "sales_archive", "b"} }, want: "[_keys_new k] [p1]"},
 		{edit: func() { s.source.Except = []string{"aud*", "sales_archive"}; s.add("p1") }, want: "[_keys_new k] [b]"},
 	} {
-		if s.sql("SELECT;" + step.sql); step.edit != nil {
+		s.sql("SELECT;" + step.sql)
+		if step.edit != nil {
 			step.edit()
 		}
 		found, err := New(s.config).Discover(t.Context(), s.source, make([]store.Table, len(s.source.Tables)))

@@ -52,7 +52,8 @@ func TestConfirmationsGoOnWhileBusyAndSilenceIsNoticed(t *testing.T) {
 			if err := backend.Flush(); err != nil {
 				t.Fatal(err)
 			}
-			if synctest.Wait(); updates.Load() != uint64(i+1) || confirmed.Load() != 0 {
+			synctest.Wait()
+			if updates.Load() != uint64(i+1) || confirmed.Load() != 0 {
 				t.Fatalf("%d replies to %d requests, with the position %d", updates.Load(), i+1, confirmed.Load())
 			}
 		}

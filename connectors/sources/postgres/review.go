@@ -118,7 +118,8 @@ func (r *run) reviewVersions(t *table) {
 		return
 	}
 	// An older horizon is valid too, so it is only stored whenever the topic has doubled.
-	if d.Horizon = t.seen.horizon; t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
+	d.Horizon = t.seen.horizon
+	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
 		t.horizonEnd = t.writer.Next()
 		t.describe(nil)
 	}

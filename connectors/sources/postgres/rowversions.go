@@ -201,7 +201,8 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 func (w *rowWatch) statement(arrays []string) string {
 	var locked, unlocked []string
 	for i, set := range rowSets(w.control.version) {
-		switch sql := fmt.Sprintf(set.sql, quoteText(arrays[set.argument])); {
+		sql := fmt.Sprintf(set.sql, quoteText(arrays[set.argument]))
+		switch {
 		case arrays[set.argument] == "{}" && i > 0: // a union needs a member, and the publication's array always has one
 		case set.locked:
 			locked = append(locked, sql)

@@ -217,7 +217,8 @@ func (r *run) follow() (err error) {
 		var overdue <-chan time.Time
 		received := r.stream.received
 		if c := r.copy; c != nil {
-			if pieces = c.pieces; c.urgent {
+			pieces = c.pieces
+			if c.urgent {
 				received, overdue = nil, time.After(time.Until(c.lastPiece.Add(urgentWait)))
 			}
 		}
@@ -253,7 +254,8 @@ func (r *run) follow() (err error) {
 
 // reach notes that the stream has had all transactions before a position.
 func (r *run) reach(at lsn) error {
-	if r.reached = max(r.reached, at); !r.resuming {
+	r.reached = max(r.reached, at)
+	if !r.resuming {
 		return nil
 	}
 	if r.expectsLast && r.reached > r.position.Last.LSN {

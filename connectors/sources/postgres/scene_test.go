@@ -280,7 +280,8 @@ func (s *scene) wantOperations(name, want string) {
 
 func applyRecords(rows map[string]string, records []record) map[string]string {
 	for _, r := range records {
-		if rows[r.key] = r.row; r.row == "" {
+		rows[r.key] = r.row
+		if r.row == "" {
 			delete(rows, r.key)
 		}
 	}

@@ -59,7 +59,8 @@ func (s *scene) take(table string, steps []step) {
 			s.awaitTrue("the table is copied again", func() bool { return copies() > before })
 			s.wantReason(table, step.reason)
 		}
-		if s.awaitEqual(); step.reason == "" && copies() != before {
+		s.awaitEqual()
+		if step.reason == "" && copies() != before {
 			s.Fatalf("the table has been copied again: %s", s.table(table).Reason)
 		}
 	}

@@ -268,7 +268,8 @@ func testOtherHistories(t *testing.T, another *testenv.Postgres) {
 	before := len(s.records("orders"))
 	s.promote(func(string) {}) // one that has everything
 	s.sql("INSERT INTO orders VALUES (6, 60)")
-	if s.follow(); len(s.records("orders")) != before+1 {
+	s.follow()
+	if len(s.records("orders")) != before+1 {
 		t.Fatalf("the table has been copied again: %s", s.table("orders").Reason)
 	}
 
@@ -293,14 +294,16 @@ func (s *scene) loseSlot() {
 		s.Fatalf("the warnings are %q", warnings)
 	}
 	s.config.MuchWALBytes = 1
-	if s.wantWarning("resume the source"); s.measure().LeftBytes == nil {
+	s.wantWarning("resume the source")
+	if s.measure().LeftBytes == nil {
 		s.Fatal("the room that is left is unknown")
 	}
 	s.config.MuchWALBytes = 0
 	for len(s.measure().Warnings) == reminders {
 		s.sql("UPDATE orders SET total = total + 1; SELECT pg_switch_wal()")
 	}
-	if s.wantWarning("soon give it up"); s.measure().LagBytes < 16<<20 {
+	s.wantWarning("soon give it up")
+	if s.measure().LagBytes < 16<<20 {
 		s.Fatalf("the health is %+v", s.measure())
 	}
 	s.sql("UPDATE orders SET total = total + 1; SELECT pg_switch_wal()")

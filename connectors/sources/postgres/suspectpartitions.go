@@ -121,7 +121,8 @@ func (r *run) findRegion(t *table, o observed) (suspect region, err error) {
 				continue
 			}
 			// A default partition may have had other bounds than it has now, so both count.
-			if unknown, suspect.since = append(unknown, oid), 0; !o.Storage[oid].Default {
+			unknown, suspect.since = append(unknown, oid), 0
+			if !o.Storage[oid].Default {
 				continue
 			}
 		}
@@ -214,7 +215,8 @@ func (r *run) hasRow(t *table, oid uint32, condition string) (found bool, err er
 	bound := t.detail.Parts.Bounds[oid]
 	if bound == "" && t.detail.Shape.Parted {
 		bounds, err := r.readBounds(t.seen, []uint32{oid})
-		if bound = bounds[oid]; err != nil {
+		bound = bounds[oid]
+		if err != nil {
 			return false, err
 		}
 	}

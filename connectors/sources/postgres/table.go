@@ -145,7 +145,8 @@ func (t *table) describe(change func(*store.Table)) {
 	d := t.writer.Table()
 	d.NewNames = newNames(d, t.detail.Shape)
 	t.detail.Parts.Idle = t.state == store.Following && t.hasQueuedCopy()
-	if d.Name, d.State, d.Detail = t.Name, t.state, bus.EncodeDoc(t.detail); t.detail.Parts.Idle {
+	d.Name, d.State, d.Detail = t.Name, t.state, bus.EncodeDoc(t.detail)
+	if t.detail.Parts.Idle {
 		d.State = store.Copying
 	}
 	if s := t.detail.Shape; s.OID != 0 {
@@ -157,7 +158,8 @@ func (t *table) describe(change func(*store.Table)) {
 			d.Key = append(d.Key, s.Columns[i].Name)
 		}
 	}
-	if d.PendingColumns = nil; t.detail.Backfill != nil {
+	d.PendingColumns = nil
+	if t.detail.Backfill != nil {
 		d.PendingColumns = t.detail.Backfill.PendingColumns
 	}
 	if change != nil {

@@ -73,7 +73,8 @@ type checkResult struct {
 func (r *run) observeAll() (seen observation, state rowState, err error) {
 	oids := make([]uint32, len(r.tables))
 	for i, t := range r.tables {
-		if oids[i] = t.seen.OID; t.seen.serial == 0 {
+		oids[i] = t.seen.OID
+		if t.seen.serial == 0 {
 			oids[i] = t.detail.Shape.OID
 		}
 	}
@@ -167,7 +168,8 @@ func (r *run) noteSample(s sample) error {
 // The tables are not observed while there is a suspicion, because each further change would prolong it.
 func (r *run) offerCut() error {
 	v := &r.verifier
-	if r.noteCut(); !v.outdated || len(r.suspects) > 0 {
+	r.noteCut()
+	if !v.outdated || len(r.suspects) > 0 {
 		return nil
 	}
 	seen, state, err := r.observeAll()
@@ -225,7 +227,8 @@ func (r *run) scheduleCheck() <-chan time.Time {
 	}
 	// A proposal stays until it is verified. Under a constant load, the newest transactions are never visible yet.
 	if len(v.awaited) == 0 {
-		if v.awaited, v.since = r.position.Unverified, time.Now(); v.noted {
+		v.awaited, v.since = r.position.Unverified, time.Now()
+		if v.noted {
 			r.proposeCut()
 		}
 	}
@@ -263,7 +266,8 @@ func (r *run) finishCheck(result checkResult) error {
 			r.reportInvisible(v.awaited[0])
 		}
 	}
-	if v.next = time.Now().Add(rest); !due {
+	v.next = time.Now().Add(rest)
+	if !due {
 		return nil
 	}
 	return r.save()

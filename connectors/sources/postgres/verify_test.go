@@ -274,7 +274,8 @@ func testOpenMigrations(t *testing.T, server *testenv.Postgres) {
 	} {
 		s.in(migrator, "BEGIN; "+c.sql)
 		s.sql(fmt.Sprintf("INSERT INTO steps VALUES (%d)", i))
-		if s.awaitRows("steps", "TABLE steps"); s.cutOf("items").Whole != c.whole {
+		s.awaitRows("steps", "TABLE steps")
+		if s.cutOf("items").Whole != c.whole {
 			t.Errorf("during %s, the cut is %v", c.sql, s.cut())
 		}
 		s.in(migrator, "ROLLBACK")

@@ -216,7 +216,8 @@ func (s *scene) alter(cases []alteration, paused func()) {
 		s.awaitState(name, store.Following, "")
 		before[name] = len(s.records(name))
 	})
-	if s.stop(); paused != nil {
+	s.stop()
+	if paused != nil {
 		paused()
 	}
 	each(func(_ string, c alteration, named func(string) string) {
@@ -280,7 +281,8 @@ func testPartialCopy(t *testing.T, server *testenv.Postgres) {
 			break
 		}
 		var d detail
-		if s.check(json.Unmarshal(s.table("notes").Detail, &d)); d.Shape.Identity != (introspect.Identity{}) {
+		s.check(json.Unmarshal(s.table("notes").Detail, &d))
+		if d.Shape.Identity != (introspect.Identity{}) {
 			t.Fatal("release 0.4 would continue the partial copy as a whole one")
 		}
 		s.sql("UPDATE low SET n = n + 1 WHERE id = 1")

@@ -77,7 +77,8 @@ func (c *cursor) Next() bool { return c.moved(c.at.Next()) }
 
 func (c *cursor) moved(ok bool) bool {
 	clear(c.key)
-	if clear(c.value); !ok {
+	clear(c.value)
+	if !ok {
 		return false
 	}
 	if c.read != nil {

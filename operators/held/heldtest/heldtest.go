@@ -102,14 +102,16 @@ func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator
 		offsets[p]++
 		rows = append(rows, r)
 		Give(t, rig.Op, out, r)
-		if rig.Disturb(random); random.IntN(4) == 0 {
+		rig.Disturb(random)
+		if random.IntN(4) == 0 {
 			w += dataflow.Time(random.IntN(10))
 			advance(w)
 		}
 	}
 	rig.Release03 = false
 	advance(w + 20 + MaxWithinMs)
-	if rig.Commit(false); out.waiting != 0 || rig.Bytes() != 0 || rig.Disk.Len() != 0 {
+	rig.Commit(false)
+	if out.waiting != 0 || rig.Bytes() != 0 || rig.Disk.Len() != 0 {
 		t.Fatalf("%d rows wait, %d bytes are left, and %d entries on disk", out.waiting, rig.Bytes(), rig.Disk.Len())
 	}
 	slices.SortFunc(rows, func(a, b Row) int {

@@ -125,7 +125,8 @@ func TestChangesOfLargeGroups(t *testing.T) {
 				all = append(all, in)
 				g.add(in)
 			}
-			if log = operatortest.Snapshot(t, g.op, log, false); round%13 == 12 {
+			log = operatortest.Snapshot(t, g.op, log, false)
+			if round%13 == 12 {
 				size := g.op.StateBytes()
 				g.op = newLargeGroup(t, hopping, true, "collect").op
 				for _, e := range log {
@@ -137,7 +138,8 @@ func TestChangesOfLargeGroups(t *testing.T) {
 			}
 			g.emitChanges()
 			w += dataflow.Time(r.IntN(span / 20))
-			if g.advance(w); round%4 != 1 {
+			g.advance(w)
+			if round%4 != 1 {
 				continue
 			}
 			want := newLargeGroup(t, hopping, false, "collect")
@@ -213,7 +215,8 @@ func TestChangeDoesNotReadTheGroup(t *testing.T) {
 			runtime.ReadMemStats(&after)
 			allocated = append(allocated, after.TotalAlloc-before.TotalAlloc)
 		}
-		if slices.Sort(allocated); allocated[4] > 100_000 {
+		slices.Sort(allocated)
+		if allocated[4] > 100_000 {
 			t.Errorf("%s: the changes allocate %v bytes", c.name, allocated)
 		}
 	}

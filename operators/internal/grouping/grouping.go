@@ -156,7 +156,8 @@ func (g *Grouper) BeginChunk(limit int) {
 	g.Out.Source, g.Out.Final, g.Dead, g.dropped = -1, false, g.Dead[:0], 0
 	g.Out.Columns.Reset(limit, g.Width())
 	g.Out.Selected = g.Out.Selected[:0]
-	if g.rows = g.rows[:0]; g.Changes {
+	g.rows = g.rows[:0]
+	if g.Changes {
 		g.Out.UpsertOps = codecs.Resize(g.Out.UpsertOps, limit)
 		clear(g.Out.UpsertOps)
 	}
@@ -223,7 +224,8 @@ func (g *Grouper) fillGroup(
 	if g.having != nil && keep {
 		to.BeginRow()
 		v, err := g.having.Eval(to, row)
-		if keep = err == nil && v.Kind == codecs.Bool && v.Num != 0; err != nil {
+		keep = err == nil && v.Kind == codecs.Bool && v.Num != 0
+		if err != nil {
 			reason = "having: " + err.Error()
 		}
 	}

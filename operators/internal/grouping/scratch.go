@@ -53,7 +53,8 @@ func (s *Scratch) FillRow(key []byte, parts []aggregates.Partial, start, end dat
 func (s *Scratch) FillGroup(key []byte, parts []aggregates.Partial, op dataflow.UpsertOp) {
 	v := s.of.fillGroup(s.List, &s.out, s.at, key, parts, op)
 	v.size += len(key)
-	if s.size += v.size; s.direct {
+	s.size += v.size
+	if s.direct {
 		s.of.record(s.at, &v)
 	} else {
 		s.verdicts = append(s.verdicts, v)
@@ -90,7 +91,8 @@ func (g *Grouper) FillChunk(limit int, owners []uint8, fill func(s *Scratch, row
 	default:
 		rows = g.fillOwned(owners[:limit], fill)
 	}
-	if g.fitting = 0; rows < limit {
+	g.fitting = 0
+	if rows < limit {
 		g.fitting = 2 * rows
 	}
 	g.EndChunk(rows)
@@ -170,7 +172,8 @@ func (g *Grouper) fillOwned(owners []uint8, fill func(s *Scratch, row int)) (row
 // fill a chunk, so it has that row.
 func (g *Grouper) takeRow(row int, from *Scratch) (size int) {
 	v := &from.verdicts[from.next]
-	if g.record(row, v); len(from.rows) > 0 {
+	g.record(row, v)
+	if len(from.rows) > 0 {
 		g.rows = append(g.rows, from.rows[from.next])
 	}
 	from.next++

@@ -36,7 +36,8 @@ func (l *List[T, P]) Add(item *T, saved bool) {
 	} else {
 		P(l.last).link().next = item
 	}
-	if l.last = item; !saved && l.unsaved == nil {
+	l.last = item
+	if !saved && l.unsaved == nil {
 		l.unsaved = item
 	}
 }
@@ -72,7 +73,8 @@ func (l *List[T, P]) Save() iter.Seq[*T] {
 		for l.unsaved != nil {
 			item := l.unsaved
 			at := P(item).link()
-			if l.unsaved, at.saved = at.next, true; !yield(item) {
+			l.unsaved, at.saved = at.next, true
+			if !yield(item) {
 				return
 			}
 		}

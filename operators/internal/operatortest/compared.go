@@ -78,7 +78,8 @@ func (c *Compared) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 		x, errLeft := c.operand(left)
 		y, errRight := c.operand(right)
 		alike := x.Kind == y.Kind && x.Kind != codecs.Bool || x.IsNumber() && y.IsNumber()
-		switch order := codecs.Compare(y, x); {
+		order := codecs.Compare(y, x)
+		switch {
 		case errLeft != nil || errRight != nil:
 			return codecs.Value{}, errors.Join(errLeft, errRight)
 		case x.IsNull() || y.IsNull():

@@ -55,7 +55,8 @@ func (q *queue) add(key []byte, t dataflow.Time) {
 	}
 	from := len(q.text)
 	q.text = append(q.text, key...)
-	if q.added = append(q.added, addedKey{t, int32(from), int32(len(q.text))}); len(q.text) >= stepBytes {
+	q.added = append(q.added, addedKey{t, int32(from), int32(len(q.text))})
+	if len(q.text) >= stepBytes {
 		q.flush()
 	}
 }

@@ -62,7 +62,8 @@ func (k *Keys) Get(key []byte, t dataflow.Time) (values []byte, found bool) {
 	} else {
 		value, f.stored = k.last.Get(key)
 	}
-	if k.found = f; !f.staged && !f.stored || k.expired(entry.ReadTime(value), t) {
+	k.found = f
+	if !f.staged && !f.stored || k.expired(entry.ReadTime(value), t) {
 		return nil, false
 	}
 	return value[timeBytes:], true
@@ -102,7 +103,8 @@ func (k *Keys) Undo() {
 	const keptBytes = 1 << 20
 	clear(k.staged)
 	k.index.Clear()
-	if k.staged, k.text = k.staged[:0], k.text[:0]; cap(k.text) > keptBytes {
+	k.staged, k.text = k.staged[:0], k.text[:0]
+	if cap(k.text) > keptBytes {
 		k.text = nil
 	}
 }

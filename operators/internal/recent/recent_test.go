@@ -53,7 +53,8 @@ func TestExpiryInSteps(t *testing.T) {
 			t.Fatalf("one call has read %d entries", read)
 		}
 	}
-	if store.Snapshot(disk, false); disk.Len() > 0 || store.Usage().Bytes > 0 {
+	store.Snapshot(disk, false)
+	if disk.Len() > 0 || store.Usage().Bytes > 0 {
 		t.Errorf("%d entries are left", disk.Len())
 	}
 }

@@ -140,10 +140,12 @@ func (r *Rig[O]) Disturb(random *rand.Rand) {
 	}
 	r.Release03 = r.Release03 && random.IntN(20) > 0
 	r.Commit(random.IntN(5) == 0)
-	switch before := r.Bytes(); {
+	before := r.Bytes()
+	switch {
 	case random.IntN(3) == 0:
 		// Open may delete entries after an edit.
-		if r.Restart(random.IntN(2) == 0); r.migrated && r.Usage().Changed == 0 && r.Bytes() != before {
+		r.Restart(random.IntN(2) == 0)
+		if r.migrated && r.Usage().Changed == 0 && r.Bytes() != before {
 			r.t.Fatalf("%d bytes of state are restored as %d", before, r.Bytes())
 		}
 	case r.migrated && random.IntN(2) == 0:

@@ -185,7 +185,8 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	if s.whole, _, err = fields.Field(codecs.Path{}); err != nil {
 		return nil, fault.New(fault.Invalid, "invalid_parameter", "Parameter \"filter\": %v", err).With("parameter", "filter")
 	}
-	if s.meta = fields.Meta; filter != nil {
+	s.meta = fields.Meta
+	if filter != nil {
 		s.filter = filter.WithColumns(fields.Place).Filter()
 	}
 	if fields.Format != nil {

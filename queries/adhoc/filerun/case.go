@@ -150,7 +150,8 @@ func (c *Case) run(
 	}
 	tables := &inputTables{ctx: ctx, config: &Config{Spec: spec, Hints: c.Hints, Clock: clock}, find: c.inputFor}
 	q, err := tables.parse()
-	if tables.close(); err != nil {
+	tables.close()
+	if err != nil {
 		return engine.RowCounts{}, err
 	}
 	inputs, namespaces, err := c.inputs(unique(topicsOf(q)), unique(q.Namespaces))

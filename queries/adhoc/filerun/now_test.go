@@ -47,7 +47,8 @@ func TestNowKeepsNoRows(t *testing.T) {
 	var input, want, got strings.Builder
 	for i := range 20_000 {
 		line := fmt.Sprintf(`{"t":%d}`+"\n", i*7919%1000)
-		if input.WriteString(line); i*7919%1000 < 900 {
+		input.WriteString(line)
+		if i*7919%1000 < 900 {
 			want.WriteString(line)
 		}
 	}

@@ -68,7 +68,8 @@ func TestOneShotDecode(t *testing.T) {
 	if fmt.Sprint(got.Aliases) != "map[i:[j k]]" {
 		t.Errorf("aliases %v", got.Aliases)
 	}
-	if got.Aliases = nil; fmt.Sprint(got) != fmt.Sprint(want) {
+	got.Aliases = nil
+	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("asked for %+v, want %+v", got, want)
 	}
 	j, problems := ParseJoin(t.Context(), []byte(`{"left":{"topic":"turned","partition":0,"decode":{"type":"proto","encoding":"json","schema_text":"x"}},

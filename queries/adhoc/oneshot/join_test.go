@@ -122,8 +122,10 @@ func (c *joinCase) rows(records []testRecord, side int) (rows []naiveRow) {
 	for _, record := range records {
 		m := naive(record.value)
 		row := naiveRow{time: record.timeMs, i: m["i"]}
-		if t, ok := m["t"].(float64); c.eventTime[side] {
-			if row.time = int64(t); !ok {
+		t, ok := m["t"].(float64)
+		if c.eventTime[side] {
+			row.time = int64(t)
+			if !ok {
 				continue
 			}
 		}
@@ -198,7 +200,8 @@ func (c *joinCase) nestedLoops(records [2][]testRecord) (text string, outer [2]i
 		if used[n] {
 			continue
 		}
-		if outer[1]++; c.kind == "right" || c.kind == "full" {
+		outer[1]++
+		if c.kind == "right" || c.kind == "full" {
 			text += row(nil, &right[n])
 		}
 	}

@@ -136,7 +136,8 @@ func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, erro
 		if err == nil {
 			at, err = w.awaitTransactions(ctx, topic.Name, p)
 		}
-		if ends[p] = at.Next; err == nil && topic.Owned {
+		ends[p] = at.Next
+		if err == nil && topic.Owned {
 			var cut bus.Cut
 			cut, err = w.cutOf(at.Shard, topic.Source())
 			ends[p] = cut.Topics[topic.ID].End

@@ -160,7 +160,8 @@ func (x *index) advance(from engine.SourceTopics, topic string, p int32, end log
 			x.places = nil
 			return nil
 		}
-		if x.places[hash] = now; now.deleted && !known {
+		x.places[hash] = now
+		if now.deleted && !known {
 			delete(x.places, hash)
 		}
 	}

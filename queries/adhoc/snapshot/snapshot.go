@@ -112,7 +112,8 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	}
 	defer topics.close()
 	options := c.Options
-	if options.FixedEpochs, options.StateLimit = true, run.MemoryBytes; !run.Alone {
+	options.FixedEpochs, options.StateLimit = true, run.MemoryBytes
+	if !run.Alone {
 		options.Workers = 1
 	}
 	last, err := engine.RunScratch(ctx, engine.Config{

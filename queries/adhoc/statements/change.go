@@ -72,7 +72,8 @@ func (w *writer) assign(ctx context.Context, list []sql.AssignedColumn) (a assig
 	}
 	a.defaults = make(sql.Defaults, len(a.columns))
 	for i, column := range a.columns {
-		if a.types = append(a.types, w.types[column]); !a.row[column].IsNull() {
+		a.types = append(a.types, w.types[column])
+		if !a.row[column].IsNull() {
 			a.defaults[i] = new(w.types[column].Format(a.row[column]))
 		}
 	}
@@ -145,7 +146,8 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 		if err == nil && given[string(key)] {
 			err = sqlstate.Errorf(sqlstate.UniqueViolation, "UPDATE gives the key %s to several rows", key)
 		}
-		if given[string(key)] = true; err == nil && !bytes.Equal(key, old) {
+		given[string(key)] = true
+		if err == nil && !bytes.Equal(key, old) {
 			err = w.add(w.deletions, old, nil)
 		}
 		return err

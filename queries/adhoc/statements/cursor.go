@@ -50,7 +50,8 @@ func (x *Executor) Open(ctx context.Context, r Request, p *Prepared) *Cursor {
 		defer close(c.parts)
 		to := &handover{ctx: ctx, parts: c.parts}
 		c.err = x.doStatement(ctx, r, &p.Statement, to, func(ctx context.Context, e *execution) error {
-			if to.execution = e; !c.endless {
+			to.execution = e
+			if !c.endless {
 				to.timeout = time.AfterFunc(e.Timeout, func() { cancel(context.DeadlineExceeded) })
 				defer to.timeout.Stop()
 			}
@@ -149,7 +150,8 @@ func (h *handover) Flush() error {
 
 func (h *handover) send() error {
 	e, full := h.execution, h.part
-	if h.part = (part{columns: full.columns}); h.timeout != nil {
+	h.part = part{columns: full.columns}
+	if h.timeout != nil {
 		h.timeout.Stop()
 		defer h.timeout.Reset(e.Timeout)
 	}

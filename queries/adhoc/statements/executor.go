@@ -114,7 +114,8 @@ func (x *Executor) do(
 	ctx context.Context, r Request, to Receiver, step func(context.Context, *execution) error,
 ) (err error) {
 	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), cmp.Or[Guard](r.Guard, unguarded{})
-	if ctx = limited(ctx, r.Guard); !r.endless {
+	ctx = limited(ctx, r.Guard)
+	if !r.endless {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
 		defer cancel()
@@ -124,7 +125,8 @@ func (x *Executor) do(
 		if p := recover(); fault.LogPanic(x.config.Logger, "a statement", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
-		if e.leave(); err != nil {
+		e.leave()
+		if err != nil {
 			err = e.explain(ctx, e.hideForeign(err))
 			e.logCatalogFailure(err)
 		}

@@ -100,7 +100,8 @@ func (n *node) outcome(ctx context.Context, r Request) (text string, _ error) {
 	for _, row := range last.Rows {
 		cells := make([]string, len(row))
 		for i, v := range row {
-			if cells[i] = "NULL"; !v.IsNull() {
+			cells[i] = "NULL"
+			if !v.IsNull() {
 				cells[i] = last.Columns[i].Type.Format(v)
 			}
 		}

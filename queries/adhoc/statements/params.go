@@ -42,7 +42,8 @@ func paramOf(value json.RawMessage) (*scalar.Expr, error) {
 		_ = json.Unmarshal(value, &elements) // it is valid
 		texts, escaper := make([]string, len(elements)), strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 		for i, element := range elements {
-			if texts[i] = "NULL"; element[0] != 'n' {
+			texts[i] = "NULL"
+			if element[0] != 'n' {
 				texts[i] = `"` + escaper.Replace(literalOf(element)) + `"`
 			}
 		}

@@ -88,7 +88,8 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	notices := snapshot.Notices(slices.Clone(q.Warnings))
 	tables := make([]snapshot.Table, len(q.Uses))
 	for i, use := range q.Uses {
-		if tables[i].Definition = q.catalog.Definition(use.Table); tables[i].Kind == sqltable.Namespace {
+		tables[i].Definition = q.catalog.Definition(use.Table)
+		if tables[i].Kind == sqltable.Namespace {
 			err = cmp.Or(err, e.Guard.Check(ReadKeys, tables[i].Name))
 		}
 		if !slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true}) { // that needs the old rows too
@@ -198,7 +199,8 @@ func newProjection(ctx context.Context, s *sql.Simple) *projection {
 	p.batch.StopAt(ctx.Done())
 	var read []scalar.ColumnID
 	number := func(id scalar.ColumnID) int {
-		if c := s.Table.Columns[id]; !slices.Contains(read, id) {
+		c := s.Table.Columns[id]
+		if !slices.Contains(read, id) {
 			if len(c.Path.Steps()) == 0 {
 				c.Path = codecs.MemberPath(c.Name)
 			}

@@ -131,7 +131,8 @@ func TestCompactionDuringASelectLosesNoRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	replace := sync.OnceFunc(func() {
-		if n.want(`INSERT INTO t VALUES (1)`, "INSERT 0 1"); n.bus.Compact("t") != nil {
+		n.want(`INSERT INTO t VALUES (1)`, "INSERT 0 1")
+		if n.bus.Compact("t") != nil {
 			t.Error("the topic has not been compacted")
 		}
 	})

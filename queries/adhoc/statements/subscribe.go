@@ -115,7 +115,8 @@ func (s *subscriber) round(ctx context.Context, changes *view.Subscription, to S
 
 // change passes on a change. A deletion has the values of those columns that are parts of the key.
 func (s *subscriber) change(c view.Change) error {
-	if s.pending = true; c.Row != nil {
+	s.pending = true
+	if c.Row != nil {
 		return s.add("upsert", sql.KeyColumn, string(c.Key), bytes.TrimSpace(c.Row[1:len(c.Row)-1]))
 	}
 	var values []json.RawMessage
@@ -133,7 +134,8 @@ func (s *subscriber) change(c view.Change) error {
 // add passes on a row with a text in one of the columns of subscribe(), and with some members of the view.
 func (s *subscriber) add(change, column, text string, members []byte) error {
 	s.text = append(s.text[:0], `{"`+sql.ChangeColumn+`":"`+change+`","`+column+`":`...)
-	if s.text = codecs.AppendJSONString(s.text, text); len(members) > 0 {
+	s.text = codecs.AppendJSONString(s.text, text)
+	if len(members) > 0 {
 		s.text = append(append(s.text, ','), members...)
 	}
 	s.text = append(s.text, '}')

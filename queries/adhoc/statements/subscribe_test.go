@@ -69,7 +69,8 @@ func TestHeartbeatsWhileOtherQueriesChange(t *testing.T) {
 			n.want(fmt.Sprintf("CREATE MATERIALIZED VIEW other%d AS TABLE t; TABLE v", i), "SELECT 0")
 		}
 		cancel()
-		if err := <-ended; offsets.Load() != 2 {
+		err = <-ended
+		if offsets.Load() != 2 {
 			t.Errorf("got %d offsets and then %v, want the first one and a heartbeat", offsets.Load(), err)
 		}
 	})

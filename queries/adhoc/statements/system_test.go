@@ -78,7 +78,8 @@ func TestFailuresAboutTheCatalogAreLogged(t *testing.T) {
 		{`SELECT pg_nothing()`, "42883 at pg_nothing()"}, {`SELECT amname::regclass FROM pg_am`, "42P01…"},
 		{`WITH RECURSIVE r AS (SELECT oid FROM pg_am UNION ALL TABLE r) TABLE r`, "0A000…"},
 	} {
-		if n.want(`SELECT 'private';`+c[0], c[1]); !strings.Contains(logs.String(), c[0]) {
+		n.want(`SELECT 'private';`+c[0], c[1])
+		if !strings.Contains(logs.String(), c[0]) {
 			t.Errorf("%s is not logged", c[0])
 		}
 	}

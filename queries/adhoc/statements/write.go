@@ -148,7 +148,8 @@ func (w *writer) flush(ctx context.Context) error {
 		for _, block := range w.records[partition] {
 			ctx, cancel := context.WithTimeout(ctx, appendTime)
 			done, err := w.config.Log.Append(ctx, bus.Append{Topic: w.topic.Name, Partition: partition, Block: block})
-			if cancel(); err != nil && written > 0 {
+			cancel()
+			if err != nil && written > 0 {
 				return fault.New(fault.Timeout, codeUnknownOutcome, "the statement has failed after it had written %d records: %v",
 					written, err).With("written", written)
 			} else if err != nil {

@@ -85,7 +85,8 @@ func (r *Reader) Replay(ctx context.Context, from, to log.Offset, maxBytes int64
 	var spans []span // of the epochs; those that follow each other directly share one
 	var size int64
 	err = r.records(ctx, from, to, func(record *log.Record) (more bool, err error) {
-		if size += int64(len(record.Key) + len(record.Value)); string(record.Key) != endKey {
+		size += int64(len(record.Key) + len(record.Value))
+		if string(record.Key) != endKey {
 			return true, nil
 		}
 		if last, err = decodeEnd(record); err != nil {

@@ -97,7 +97,8 @@ func (s *Store) Load(ctx context.Context, position []byte, fill func(*Loader)) e
 	l := Loader{batch: Batch{store: s}}
 	// Without the key of the position, the tables of these batches do not overlap.
 	l.apply = func() error { return l.batch.apply(ctx, s.Position()) }
-	if fill(&l); l.err != nil {
+	fill(&l)
+	if l.err != nil {
 		return l.err
 	}
 	if err := l.batch.commit(ctx, position); err != nil {

@@ -63,11 +63,13 @@ func (w *wideStore) check() (size int64) {
 	c, err := w.NewCursor(nil, nil)
 	must(w.t, err)
 	for ok := c.First(); ok; ok = c.Next() {
-		if size += wideBytes; !bytes.Equal(c.Value(), bytes.Repeat([]byte{w.values[string(c.Key())]}, wideBytes)) {
+		size += wideBytes
+		if !bytes.Equal(c.Value(), bytes.Repeat([]byte{w.values[string(c.Key())]}, wideBytes)) {
 			w.t.Fatalf("the key %x has another value", c.Key())
 		}
 	}
-	if must(w.t, c.Close()); size != int64(len(w.values)*wideBytes) {
+	must(w.t, c.Close())
+	if size != int64(len(w.values)*wideBytes) {
 		w.t.Fatalf("the store has %d of %d entries", size/wideBytes, len(w.values))
 	}
 	return size
@@ -128,7 +130,8 @@ func TestAnUnreadableBlobOnlyCostsTheStore(t *testing.T) {
 			}))
 			w := newWideStore(t, Config{Dir: "d", files: files, OpenFiles: 1000})
 			for number := range byte(100) {
-				if synctest.Wait(); w.tryLoad(number, wideKeys/5) != nil {
+				synctest.Wait()
+				if w.tryLoad(number, wideKeys/5) != nil {
 					break
 				}
 			}
@@ -156,7 +159,8 @@ func TestErrorsOfWritingABlob(t *testing.T) {
 			if !fault.Retryable(err) || (fault.KindOf(err) == fault.DiskFull) != full || (s.Err() == nil) != full {
 				t.Fatalf("after %v a write returns %v, and the store has the error %v", cause, err, s.Err())
 			}
-			if healed.Store(true); full {
+			healed.Store(true)
+			if full {
 				for s.Flush(t.Context()) != nil && s.Err() == nil { // it may still report the last attempt
 				}
 				expect(t, s, "1: a=1 b=1"+padding)
@@ -184,7 +188,8 @@ func TestAnInterruptedLoadKeepsThePosition(t *testing.T) {
 		}{{50, 40, "old"}, {entries, entries, "new"}} {
 			err := s.Load(t.Context(), []byte("new"), func(l *Loader) {
 				for k := range entries {
-					if synctest.Wait(); k == c.fullAt {
+					synctest.Wait()
+					if k == c.fullAt {
 						full.Store(true)
 					}
 					l.Put(binary.BigEndian.AppendUint32(nil, uint32(k)), make([]byte, valueBytes))
@@ -196,7 +201,8 @@ func TestAnInterruptedLoadKeepsThePosition(t *testing.T) {
 			s.Close()
 			s = open(t, f, Options{Format: "test", FewBatches: true})
 			text, err := contents(s)
-			if must(t, err); len(text)/valueBytes != c.stored || string(s.Position()) != c.position {
+			must(t, err)
+			if len(text)/valueBytes != c.stored || string(s.Position()) != c.position {
 				t.Fatalf("%d entries are stored at %q, want %+v", len(text)/valueBytes, s.Position(), c)
 			}
 		}

@@ -34,7 +34,8 @@ type indexEstimate struct {
 // add counts an entry. If the index has become too large, it raises blockBytes and returns errSmallBlocks.
 func (e *indexEstimate) add(key, value []byte) error {
 	size := len(key) + len(value)
-	if e.table += size; len(key)*keysPerBlock <= e.blockBytes || e.blockBytes == maxBlockBytes {
+	e.table += size
+	if len(key)*keysPerBlock <= e.blockBytes || e.blockBytes == maxBlockBytes {
 		return nil
 	}
 	shared := 0

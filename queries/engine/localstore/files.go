@@ -138,7 +138,8 @@ func (f *blobFile) Write(p []byte) (int, error) {
 	// If the store has ended, the file stays incomplete. Pebble can no longer add it to the manifest.
 	for rest := p; len(rest) > 0 && s.Err() == nil; {
 		n, err := f.File.Write(rest)
-		if rest = rest[n:]; err != nil {
+		rest = rest[n:]
+		if err != nil {
 			s.backgroundError(f.files.writeFailed(err))
 		}
 	}

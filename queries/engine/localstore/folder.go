@@ -71,7 +71,8 @@ type Folder struct {
 // NewFolder returns a folder. It does not touch the disk.
 func NewFolder(config Config) *Folder {
 	if config.files == nil {
-		if config.files = vfs.Default; config.Dir == "" {
+		config.files = vfs.Default
+		if config.Dir == "" {
 			config.files, config.Dir = vfs.NewMem(), "stores"
 		}
 	}

@@ -32,7 +32,8 @@ func (s *sample) add(key, value []byte) {
 		*s = append(*s, stretch{})
 	}
 	last, size := &(*s)[len(*s)-1], int64(len(key)+len(value))
-	if last.changes, last.bytes = last.changes+1, last.bytes+size; size > minBlockBytes {
+	last.changes, last.bytes = last.changes+1, last.bytes+size
+	if size > minBlockBytes {
 		last.largeBytes += size
 	}
 	// In a reservoir of one, change n is still chosen after m changes with the probability n/m.
@@ -63,7 +64,8 @@ func (s sample) measure(db *pebble.DB) (changes, replacedBytes int64, err error)
 			replacedBytes += int64(size)
 			continue
 		}
-		if changes += some.changes; some.bytes > some.changes*minBlockBytes {
+		changes += some.changes
+		if some.bytes > some.changes*minBlockBytes {
 			replacedBytes += some.bytes // assume the worst, because a lookup among large entries is slow
 			continue
 		}

@@ -139,7 +139,8 @@ func (c *scheduler) review(db *pebble.DB) {
 		return
 	}
 	c.movesValues.Store(b.garbage > b.blobs/2)
-	if c.compacting.Store(true); !db.Schedule(c) {
+	c.compacting.Store(true)
+	if !db.Schedule(c) {
 		c.compacting.Store(false)
 	}
 }
@@ -152,7 +153,8 @@ func (c *scheduler) measure(db *pebble.DB) backlog {
 		obsolete: c.inTables.obsolete.Load() + int64(m.Table.Garbage.RangeDeletionsBytesEstimate),
 	}
 	for level := range m.Levels {
-		if b.all += m.Levels[level].TablesSize; b.firstLevel == 0 {
+		b.all += m.Levels[level].TablesSize
+		if b.firstLevel == 0 {
 			b.firstLevel = b.all - b.bytes
 		}
 	}

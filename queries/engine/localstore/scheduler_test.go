@@ -39,7 +39,8 @@ func (l load) run(t *testing.T) (overlap int32, written float64) {
 				put([]byte("hot"), make([]byte, l.hotBytes))
 			}
 		}
-		if b := s.NewBatch(); l.batches {
+		b := s.NewBatch()
+		if l.batches {
 			fill(b.Put)
 			must(t, b.Commit(t.Context(), []byte("p")))
 			must(t, s.Flush(t.Context()))

@@ -126,7 +126,8 @@ func (s *Store) check(err error) error {
 func (s *Store) survive(err *error) {
 	if p := recover(); p != nil {
 		fault.LogPanic(s.folder.config.Logger, "the local store "+s.name, p)
-		if s.Fail(fmt.Errorf("panic: %v", p)); err != nil {
+		s.Fail(fmt.Errorf("panic: %v", p))
+		if err != nil {
 			*err = s.Err()
 		}
 	}
@@ -182,7 +183,8 @@ func (s *Store) Close() {
 	if again {
 		return
 	}
-	if s.drop(); idle {
+	s.drop()
+	if idle {
 		select {
 		case <-s.released:
 		case <-time.After(closeTimeout):

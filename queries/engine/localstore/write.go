@@ -88,7 +88,8 @@ func (s *Store) write(ctx context.Context, position []byte, apply func() error) 
 
 // backgroundError is called when background work has failed. If the disk is full, Pebble tries again.
 func (s *Store) backgroundError(err error) {
-	if err = s.check(err); s.Err() != nil {
+	err = s.check(err)
+	if s.Err() != nil {
 		s.pause() // only now, because Pebble may hold a lock that readers need
 	}
 	s.refused.Store(&err)

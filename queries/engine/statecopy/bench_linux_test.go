@@ -38,7 +38,8 @@ func BenchmarkCopy(b *testing.B) {
 		for n := range uint64(entries) {
 			key, value = keyOf(key, n), binary.BigEndian.AppendUint64(value[:0], n*7919%400000)
 			value = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(value, n%7), n*31%8900)
-			if r.add(key, value, false); r.bytes() >= 16<<20 || n == entries-1 {
+			r.add(key, value, false)
+			if r.bytes() >= 16<<20 || n == entries-1 {
 				must(b, r.write(b.Context(), store, position{}))
 				r.reset()
 			}

@@ -118,7 +118,8 @@ func (c *stateCopy) reopen(ctx context.Context) error {
 		c.measure(p)
 		return nil
 	}
-	if store.Close(); err != nil {
+	store.Close()
+	if err != nil {
 		return err
 	}
 	return c.discard(errors.New("it is incomplete, or the log does not have its last epoch"))
@@ -201,7 +202,8 @@ func (c *stateCopy) step(ctx context.Context, p bus.Partition, to log.Offset) (a
 			}
 			r.reset()
 		}
-		if r.add(key, value, gone); r.bytes() < cs.runBytes {
+		r.add(key, value, gone)
+		if r.bytes() < cs.runBytes {
 			return nil
 		}
 		defer r.reset()

@@ -73,7 +73,8 @@ func TestACopyIsCheckedAgainstTheLog(t *testing.T) {
 			end := r.commit(one)
 			must(t, r.copies.Hold(id).Advance(t.Context(), end))
 			r.restart()
-			if c.change(r); !c.kept {
+			c.change(r)
+			if !c.kept {
 				end = 0
 			}
 			r.opensAt(end)

@@ -161,7 +161,8 @@ func (k *keeper) follow(ctx context.Context, id string, shard uint64) {
 	k.mu.Lock()
 	c := k.copyOf(id)
 	k.mu.Unlock()
-	if c.shard.Store(shard); k.followers[id] == nil {
+	c.shard.Store(shard)
+	if k.followers[id] == nil {
 		k.followers[id] = supervisor.NewGroup(ctx)
 		k.followers[id].Go((&follower{stateCopy: c}).run)
 	}

@@ -46,13 +46,15 @@ func TestWhichCopiesANodeKeeps(t *testing.T) {
 		for _, exists := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				r, want := large(t), c.made
-				if r.run(); exists {
+				r.run()
+				if exists {
 					r.pass(2 * reviewEvery)
 					want = c.stays
 				}
 				c.change(r)
 				r.save()
-				if r.pass(2 * reviewEvery); r.hasCopy() != want {
+				r.pass(2 * reviewEvery)
+				if r.hasCopy() != want {
 					t.Errorf("%s: there was a copy: %v; there is one: %v", name, exists, r.hasCopy())
 				}
 			})
@@ -102,7 +104,8 @@ func TestAFollowerWritesWhenThatIsWorthIt(t *testing.T) {
 		r.saved.Keyed.LogBytes = 1000
 		r.commit(map[string]string{key(3): "b"})
 		r.pass(maxDelay / 2)
-		if r.opensAt(end); r.copies.Figures(id).Lag != 2 {
+		r.opensAt(end)
+		if r.copies.Figures(id).Lag != 2 {
 			t.Errorf("the figures are %+v, want a lag of 2", r.copies.Figures(id))
 		}
 		r.pass(maxDelay)

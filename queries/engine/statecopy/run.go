@@ -127,7 +127,8 @@ func (r *run) write(ctx context.Context, store *localstore.Store, at position) e
 // reset removes the changes. It keeps their memory, except that of a group that had far more than its share.
 func (r *run) reset() {
 	for i, group := range &r.groups {
-		if r.groups[i] = group[:0]; len(group) > 64+r.changes/64 {
+		r.groups[i] = group[:0]
+		if len(group) > 64+r.changes/64 {
 			r.groups[i] = nil
 		}
 	}

@@ -12,7 +12,8 @@ func TestARunGrowsWithinTheMemory(t *testing.T) {
 		if !r.reserve(len(key), limit) {
 			t.Fatalf("no room after %d bytes", r.bytes())
 		}
-		if r.add(key, nil, false); cap(r.text) != before {
+		r.add(key, nil, false)
+		if cap(r.text) != before {
 			allocated += cap(r.text)
 		}
 	}

@@ -105,7 +105,8 @@ func TestApply(t *testing.T) {
 			{tasks{w.task("b", 3, 0)}, "end b, stopped b", 0},
 		} {
 			s.Apply(t.Context(), step.tasks)
-			if w.want(t, step.want); s.Len() != step.runs {
+			w.want(t, step.want)
+			if s.Len() != step.runs {
 				t.Errorf("after %q there are %d runs", step.want, s.Len())
 			}
 		}
@@ -170,7 +171,8 @@ func TestRun(t *testing.T) {
 		w.want(t, "start a")
 		stop()
 		running.Wait()
-		if w.want(t, "end a, stopped a"); !strings.Contains(w.log.String(), `msg="no catalogue" err=damaged`) {
+		w.want(t, "end a, stopped a")
+		if !strings.Contains(w.log.String(), `msg="no catalogue" err=damaged`) {
 			t.Errorf("the log is %q", w.log.String())
 		}
 	})

@@ -94,7 +94,8 @@ var errTooMany = fmt.Errorf("an array of more than %d bytes", MaxText)
 type arrayWriter struct{ text []byte }
 
 func (w *arrayWriter) add(v codecs.Value) error {
-	if w.append(v); len(w.text) > MaxText {
+	w.append(v)
+	if len(w.text) > MaxText {
 		return errTooMany
 	}
 	return nil

@@ -172,7 +172,8 @@ func initcap(separates func(rune) bool) One {
 		inside := false
 		return strings.Map(func(r rune) rune {
 			before := inside
-			if inside = !separates(r); before {
+			inside = !separates(r)
+			if before {
 				return unicode.ToLower(r)
 			}
 			return unicode.ToUpper(r)

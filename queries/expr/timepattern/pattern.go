@@ -112,7 +112,8 @@ func (c *compiler) quoted() (string, error) {
 			i++
 		default:
 			text := strings.ReplaceAll(c.rest[1:i], "''", "'")
-			if c.rest = c.rest[i+1:]; text == "" {
+			c.rest = c.rest[i+1:]
+			if text == "" {
 				return "'", nil
 			}
 			return text, nil
@@ -125,7 +126,8 @@ func (c *compiler) quoted() (string, error) {
 func (c *compiler) letters() (item, error) {
 	pad := 0
 	if c.rest[0] == 'p' {
-		if pad = c.run(); c.rest == "" || !isLetter(c.rest[0]) {
+		pad = c.run()
+		if c.rest == "" || !isLetter(c.rest[0]) {
 			return item{}, errors.New("p in a time format pads the letters after it, as in ppH; a plain letter is written 'p'")
 		}
 	}

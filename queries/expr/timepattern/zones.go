@@ -97,7 +97,8 @@ func (s offsetStyle) read(text string) (seconds int64, rest string, ok bool) {
 
 func (it *item) appendZone(dst []byte, t time.Time) []byte {
 	id := t.Location().String()
-	if _, seconds := t.Zone(); id[0] == '+' || id[0] == '-' {
+	_, seconds := t.Zone()
+	if id[0] == '+' || id[0] == '-' {
 		return fullOffset.append(dst, seconds)
 	}
 	if it.letter == 'V' {

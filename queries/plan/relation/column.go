@@ -64,7 +64,8 @@ func (c *Column) IsField() bool { return len(c.Path.Steps()) > 0 && expr.MetaKin
 
 // In returns the column of a row that has become the member of another row.
 func (c Column) In(member string) Column {
-	if c.Member = member; c.Name == "" || len(c.Path.Steps()) > 0 { // a computed key has no path
+	c.Member = member
+	if c.Name == "" || len(c.Path.Steps()) > 0 { // a computed key has no path
 		c.Path = codecs.MemberPath(member).Concat(c.Path)
 	}
 	c.Name = member + "." + c.Name

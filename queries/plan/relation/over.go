@@ -132,7 +132,8 @@ func (o Over) derive(inputs []*Node) Properties {
 		columns = append(columns, c.with(c.valuesOver(in)))
 	}
 	p := in.adding(columns...)
-	if p.Order = p.Order.released(); in.IsTable() {
+	p.Order = p.Order.released()
+	if in.IsTable() {
 		p.Changes, p.Consolidated = Retract, false
 	}
 	return p

@@ -17,7 +17,8 @@ type Project struct {
 func (pr Project) derive(inputs []*Node) Properties {
 	in := inputs[0]
 	p := in.Properties
-	if p.Key, p.EitherKey = nil, false; pr.Outputs != nil {
+	p.Key, p.EitherKey = nil, false
+	if pr.Outputs != nil {
 		p.Columns, p.grouped = nil, nil
 	}
 	for _, o := range pr.Outputs {

@@ -77,13 +77,15 @@ func (p *Properties) Type(path codecs.Path) expr.Type {
 func (p *Properties) field(path codecs.Path) (t expr.Type, err error) {
 	i, below := p.find(path)
 	if i < 0 {
-		if t = p.other; p.grouped != nil { // it may be the side of a join that a key comes from
+		t = p.other
+		if p.grouped != nil { // it may be the side of a join that a key comes from
 			t.Zone = p.grouped.Type(path).Zone
 		}
 		return t, errNoFields
 	}
 	c := &p.Columns[i]
-	if t, err = c.values.At(below); c.nullable {
+	t, err = c.values.At(below)
+	if c.nullable {
 		t = t.OrNull()
 	}
 	if c.whole && len(below.Steps()) == 0 && len(path.Steps()) > 0 { // a join converts the whole row of a side

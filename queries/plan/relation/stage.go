@@ -49,7 +49,8 @@ func (p *Properties) hidden(path codecs.Path) int {
 // member is like Field for the readers of a Stage. They can also name its hidden columns and its whole rows.
 func (n *Node) member(path codecs.Path) (t expr.Type, err error) {
 	stage, steps := n.Op.(Stage), path.Steps()
-	switch t = n.other; {
+	t = n.other
+	switch {
 	case n.hidden(path) >= 0 || path.Equal(codecs.MemberPath(Present)):
 		return t, nil
 	case len(steps) == 0:

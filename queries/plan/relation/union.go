@@ -43,7 +43,8 @@ func (u Union) derive(inputs []*Node) (p Properties) {
 		return p
 	}
 	// A reader gets an upsert as a retraction and an insertion.
-	if p.Order = Unordered; !single || first.Changes != AppendOnly {
+	p.Order = Unordered
+	if !single || first.Changes != AppendOnly {
 		p.Changes = Retract
 	}
 	p.NullableKey, p.Consolidated = single && first.NullableKey, single && first.Consolidated

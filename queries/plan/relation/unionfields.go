@@ -130,7 +130,8 @@ func (v *unionValues) field(path codecs.Path) (f unionField) {
 		own[k], f.found = t, append(f.found, err == nil)
 		f.Of, f.Kinds, f.Changes = cmp.Or(f.Of, t.Of).Merged(t.Of), f.Kinds|t.Kinds, cmp.Or(f.Changes, t.Changes)
 	}
-	if f.Zone = commonZone(own); slices.Contains(f.found, true) {
+	f.Zone = commonZone(own)
+	if slices.Contains(f.found, true) {
 		f.err = nil
 	} else {
 		f.Kinds = expr.KindAny
@@ -171,7 +172,8 @@ func (f *unionField) castTimes(own []expr.Type) {
 		if t.Of.Kinds.Values() == 0 {
 			continue
 		}
-		if common = temporal.Common(common, t.Of.Logical); first {
+		common = temporal.Common(common, t.Of.Logical)
+		if first {
 			common, first = t.Of.Logical, false
 		}
 	}

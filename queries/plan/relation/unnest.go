@@ -35,7 +35,8 @@ func (u Unnest) derive(inputs []*Node) Properties {
 	if u.Index != nil {
 		p = p.indexed(*u.Index, u.KeepEmpty)
 	}
-	if p.OneRow = false; u.Plain {
+	p.OneRow = false
+	if u.Plain {
 		p.Columns, p.other.Changes = slices.Clone(p.Columns), nil
 		for i, c := range p.Columns {
 			p.Columns[i].values = plainValues{c.values}
@@ -55,7 +56,8 @@ type elementValues struct {
 func (v elementValues) At(below codecs.Path) (expr.Type, error) {
 	known, err := v.rows.Field(v.first.Concat(below))
 	t := v.rows.other
-	if t.Of = known.Of; !v.checked {
+	t.Of = known.Of
+	if !v.checked {
 		err = nil
 	}
 	return t.OrNull(), err

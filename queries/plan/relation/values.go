@@ -71,7 +71,8 @@ func (p *Properties) indexed(index Column, nullable bool) Properties {
 	index = index.with(p.computed(codecs.ScalarType(codecs.Kinds(codecs.Int)), expr.KindInt, codecs.Path{}))
 	index.nullable = nullable
 	more := p.adding(index)
-	if more.OneRow = false; p.IsTable() {
+	more.OneRow = false
+	if p.IsTable() {
 		more.Key, more.NullableKey, more.EitherKey = append(slices.Clip(p.Key), index), p.NullableKey && nullable, false
 		more.Consolidated = p.Consolidated && p.Changes == AppendOnly // the versions of a row are no longer adjacent
 	}

@@ -48,7 +48,8 @@ func (s *Source) noticeNames(sample sampler) (warnings spec.Warnings) {
 				warnings = append(warnings, text)
 			}
 		case d.Constant:
-			if text := d.Text; !there && columns != nil {
+			text := d.Text
+			if !there && columns != nil {
 				warnings = append(warnings, fmt.Sprintf("%s is the name of a field, and the records of topic %q that "+
 					"were looked at have none; text is written '%s'", text, topic, text))
 			}

@@ -30,7 +30,8 @@ type changes struct {
 func (s *Source) newestChanges(ctx context.Context, r Reader, paths []codecs.Path) (found changes) {
 	for records := log.Offset(4); r.Records != nil && records <= 1024 && len(found.rows) == 0; records *= 16 {
 		values, all := r.newestValues(s.Topic, records)
-		if found = s.decodeChanges(ctx, paths, values); all {
+		found = s.decodeChanges(ctx, paths, values)
+		if all {
 			break
 		}
 	}

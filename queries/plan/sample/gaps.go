@@ -51,7 +51,8 @@ func (t *SideTimes) Add(s *TimedSource, records []log.Record, times []dataflow.T
 		if t.source == nil {
 			t.source, t.oldest, t.newest = s, at, at
 		}
-		if t.newest = max(t.newest, at); at < t.oldest {
+		t.newest = max(t.newest, at)
+		if at < t.oldest {
 			t.source, t.oldest = s, at
 		}
 	}

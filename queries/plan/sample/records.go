@@ -74,7 +74,8 @@ func (n Reader) LastRecords(name string, records int64) (map[int32]log.Offset, e
 		if err != nil {
 			return nil, fmt.Errorf("read %s/%d: %w", name, p.Partition, err)
 		}
-		if start[p.Partition] = from; take == held(p) { // only hidden records are before it
+		start[p.Partition] = from
+		if take == held(p) { // only hidden records are before it
 			start[p.Partition] = p.First
 		}
 	}
@@ -108,7 +109,8 @@ func (n Reader) newestValues(name string, each log.Offset) (values [][]byte, all
 		all = all && from == part.First
 		for before := log.Offset(-1); before < from && from < part.Next && size < mostBytes; {
 			frames, err := n.Records.Read(name, p, from, maxBytes, nil)
-			if before = from; err != nil {
+			before = from
+			if err != nil {
 				break
 			}
 			cursor := frames.Records(from)

@@ -89,7 +89,8 @@ func noticeComparisons(list []Comparison, seen func(Field) expr.Kinds) (warnings
 				c.Kinds[side] = ComparableKinds(seen(*f))
 			}
 		}
-		if settled = settled && c.Kinds[0]&c.Kinds[1] != 0; !NeverEqual(c.Kinds) {
+		settled = settled && c.Kinds[0]&c.Kinds[1] != 0
+		if !NeverEqual(c.Kinds) {
 			continue
 		}
 		if text := c.Warning(c.Kinds); text != "" {

@@ -32,7 +32,8 @@ func (b *Bus) Begin(id, topic string, p int32, values ...[]byte) (end func(commi
 	return func(commit bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if own.open = nil; !commit {
+		own.open = nil
+		if !commit {
 			own.aborted = append(own.aborted, bus.OffsetRange{From: first, To: first + log.Offset(own.records)})
 		}
 		b.transactions[part] = own

@@ -22,7 +22,8 @@ func StartOfLast(topics Reader, topic string, p bus.Partition, end log.Offset, n
 			for f := range frames.All() {
 				found += max(0, int64(min(end, f.Base+log.Offset(f.Block.Count))-max(at, f.Base)))
 			}
-			if at, buf = frames.Next(), frames.Bytes(); frames.Empty() {
+			at, buf = frames.Next(), frames.Bytes()
+			if frames.Empty() {
 				break
 			}
 		}

@@ -32,7 +32,8 @@ func AppendStamp(dst []byte, b *dataflow.Batch, row int, first bool) []byte {
 	if len(b.Watermarks) == 0 {
 		return dst
 	}
-	if dst = binary.AppendVarint(dst, int64(b.Times[row]-b.Watermarks[row])); first {
+	dst = binary.AppendVarint(dst, int64(b.Times[row]-b.Watermarks[row]))
+	if first {
 		dst = binary.BigEndian.AppendUint64(dst, 1<<63) // MinTime until SetWatermark is called
 	}
 	return dst
@@ -40,7 +41,8 @@ func AppendStamp(dst []byte, b *dataflow.Batch, row int, first bool) []byte {
 
 // AppendStampRoute appends the beginning of a key that has a stamp. partition is as for AppendRoute.
 func AppendStampRoute(dst []byte, partition int) []byte {
-	if dst = AppendRoute(dst, partition); partition < 0 {
+	dst = AppendRoute(dst, partition)
+	if partition < 0 {
 		return append(dst, stampMark)
 	}
 	return dst

@@ -59,7 +59,8 @@ func (t *Trimmer) unread(q *catalogue.Query) (from log.Offset, err error) {
 
 // nextOf returns the offset from which a version will read a log with one partition; MaxInt64 if it will not.
 func (t *Trimmer) nextOf(v *catalogue.Query, topic string) (next log.Offset, err error) {
-	if next = math.MaxInt64; v.Parsed == nil {
+	next = math.MaxInt64
+	if v.Parsed == nil {
 		return next, nil
 	}
 	for i, source := range v.Parsed.Topics() {

@@ -145,7 +145,8 @@ type copyWriter struct {
 func (w *copyWriter) addAll(ctx context.Context, records iter.Seq[record]) error {
 	var block log.Block
 	for r := range records {
-		if block.Add(r.key, r.row); len(block.Bytes) >= copyBlockBytes {
+		block.Add(r.key, r.row)
+		if len(block.Bytes) >= copyBlockBytes {
 			if err := w.add(ctx, block); err != nil {
 				return err
 			}

@@ -148,7 +148,8 @@ func TestSeriesKeepTheirNames(t *testing.T) {
 			text, err := r.export(t.Context(), "prometheus", Order{})
 			r.check(err)
 			got := regexp.MustCompile(`(?m)^leat_view_.* 10\d$`).FindAllString(text, -1)
-			if slices.Sort(got); first == nil {
+			slices.Sort(got)
+			if first == nil {
 				first = got
 			}
 			if len(got) != strings.Count(c.row, ":10") || !slices.Equal(got, first) {

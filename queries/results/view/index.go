@@ -60,7 +60,8 @@ func (t *table) buildIndex(ctx context.Context, by ordering, now time.Time, runB
 				break
 			}
 			value := bytes.Clone(c.Value())
-			if rows, size = append(rows, decodeRecord(value)), size+len(value)+rowOverhead; len(rows) == decodedRows {
+			rows, size = append(rows, decodeRecord(value)), size+len(value)+rowOverhead
+			if len(rows) == decodedRows {
 				e.run, rows = t.index(e.run, *ix, rows), rows[:0]
 			}
 		}

@@ -61,7 +61,8 @@ func TestIndexIsWrittenInFewRuns(t *testing.T) {
 	counted := &countingStore{store: r.diskTable().store}
 	r.diskTable().store, r.batchBytes, r.runBytes = counted, 10_000, 500_000
 	page, err := r.ViewInOrder(t.Context(), "q", Order{By: "-k", Limit: 1})
-	if r.check(err); !strings.HasPrefix(string(page.Rows[0]), `{"k":4999,`) || counted.runs != 3 || counted.batched > 4 {
+	r.check(err)
+	if !strings.HasPrefix(string(page.Rows[0]), `{"k":4999,`) || counted.runs != 3 || counted.batched > 4 {
 		t.Errorf("%d runs and %d entries in batches give %s", counted.runs, counted.batched, page.Rows)
 	}
 }

@@ -96,7 +96,8 @@ func (l *logs) load() (err error) {
 	if _, ok := l.topics.Topic(l.topic()); !ok {
 		return fault.New(fault.NotFound, spec.CodeUnknownTopic, "the result log does not exist")
 	}
-	if l.closed = math.MinInt64; fallsBack(q) {
+	l.closed = math.MinInt64
+	if fallsBack(q) {
 		saved, _, err := engine.LoadCheckpoint(l.docs, q.Shard, q.ID)
 		if err != nil {
 			return err

@@ -178,7 +178,8 @@ func (r *rig) want(by string, window *int64) (list []int) {
 		if at < r.dropped || found[row.group] || seen[place] || window != nil && row.start != *window {
 			continue
 		}
-		if seen[place] = true; !row.withdrawn {
+		seen[place] = true
+		if !row.withdrawn {
 			list, found[row.group] = append(list, at), true
 		}
 	}
@@ -213,7 +214,8 @@ func (r *rig) wantPages(by string, window *int64) {
 	for order := (Order{By: by, Limit: 1 + r.random.IntN(40), WindowStart: window}); ; {
 		page, err := r.ViewInOrder(r.Context(), "q", order)
 		r.check(err)
-		if got, order.After = append(got, page.Rows...), page.Next; page.Next == "" {
+		got, order.After = append(got, page.Rows...), page.Next
+		if page.Next == "" {
 			break
 		}
 	}
@@ -261,7 +263,8 @@ func TestViewsMatchTheModel(t *testing.T) {
 					r.endRound()
 				}
 				for range 70 {
-					if r.write(1+r.random.IntN(150), groups); r.whole != nil && r.random.IntN(3) == 0 {
+					r.write(1+r.random.IntN(150), groups)
+					if r.whole != nil && r.random.IntN(3) == 0 {
 						r.endRound()
 					}
 					r.disturb()

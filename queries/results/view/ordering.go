@@ -84,7 +84,8 @@ func splitOrder(text string, members []string) (names []string) {
 // nil, may have any.
 func parseSortKey(text string, members []string, row *codecs.Type) (key sortKey, known bool) {
 	text, key.Descending = strings.CutPrefix(text, "-")
-	if key.Path = []string{text}; !slices.Contains(members, text) {
+	key.Path = []string{text}
+	if !slices.Contains(members, text) {
 		key.Path = strings.Split(text, ".")
 	}
 	key.Numeric, key.Time = isNumeric(row, key.Path), timeType(row, key.Path)

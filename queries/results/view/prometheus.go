@@ -47,7 +47,8 @@ func (rows *Rows) AppendPrometheus(ctx context.Context, dst []byte) ([]byte, err
 	s := newScrape(rows.query.Parsed, rows.query.Name)
 	s.types = rows.row
 	for r := range rows.selected(ctx) {
-		if s.addRow(&r); s.series > maxSeries || s.bytes > maxScrapeBytes {
+		s.addRow(&r)
+		if s.series > maxSeries || s.bytes > maxScrapeBytes {
 			return dst, errTooLarge("the view of query %q has more than %d series or %d MiB: narrow it with filter, or with "+
 				"order and limit", rows.query.Name, maxSeries, maxScrapeBytes>>20)
 		}
@@ -216,7 +217,8 @@ func (s *scrape) gauge(path []string) *gauge {
 	s.buf = pathKey(s.buf[:0], path)
 	g := s.byPath[string(s.buf)]
 	if g == nil {
-		if g = (&gauge{name: rowGauge, path: slices.Clone(path)}); path != nil {
+		g = &gauge{name: rowGauge, path: slices.Clone(path)}
+		if path != nil {
 			g.name = validName(strings.Join(path, "_"))
 		}
 		s.byPath[string(s.buf)], s.gauges = g, append(s.gauges, g)
@@ -241,7 +243,8 @@ func (s *scrape) addRow(r *record) {
 	}
 	s.rows = append(s.rows, scrapedRow{string(labels), string(r.group)})
 	before := s.series
-	if s.addMembers(nil, asObject(output.Readable(r.row))); s.series == before {
+	s.addMembers(nil, asObject(output.Readable(r.row)))
+	if s.series == before {
 		s.addSample(s.gauge(nil), 1)
 	}
 }

@@ -268,7 +268,8 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 		Offset: h.Next, table: t, index: *ix, from: want.from, filter: want.filter, keepsWindows: l.keepsWindows(),
 		copy: l.copy,
 	}
-	if rows.closed = l.closed; h.Next < l.results.Next {
+	rows.closed = l.closed
+	if h.Next < l.results.Next {
 		rows.closed = math.MinInt64
 	}
 	c, err := t.store.cursor(t.bounds())

@@ -73,7 +73,8 @@ func (s *Scan) Read(number log.Offset, into *log.Block) (first log.Offset, err e
 	part := s.parts[sort.Search(len(s.parts), func(i int) bool { return s.parts[i].end > number })]
 	s.rows.from = part.key
 	for r := range s.rows.records() {
-		if into.Add(nil, r.row); into.Count == int(part.end-part.first) {
+		into.Add(nil, r.row)
+		if into.Count == int(part.end-part.first) {
 			break
 		}
 	}

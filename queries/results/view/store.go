@@ -144,7 +144,8 @@ func (s *memoryStore) write(_ context.Context, changes []change) error {
 		}
 	}
 	for _, c := range changes {
-		switch e := (entry{c.key, c.value}); {
+		e := entry{c.key, c.value}
+		switch {
 		case c.value != nil:
 			remove(s.tree.Set(e))
 			s.bytes.Add(e.size())

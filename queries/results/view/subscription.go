@@ -58,7 +58,8 @@ func (m mark) String() string { return fmt.Sprintf("%s-%d-%d", m.id, m.offset, m
 func parseMark(text string) (m mark, err error) {
 	var id uint64
 	_, err = fmt.Sscanf(text, "%d-%d-%d", &id, &m.offset, &m.ms)
-	if m.id = strconv.FormatUint(id, 10); err != nil || m.offset < 0 || m.String() != text {
+	m.id = strconv.FormatUint(id, 10)
+	if err != nil || m.offset < 0 || m.String() != text {
 		return m, invalid("offset", `offset comes from a stream or download of the view, and is like "7-120-1767225600000"`)
 	}
 	return m, nil
@@ -199,11 +200,13 @@ func (s *Subscription) Next(ctx context.Context, take func(Change) error) error 
 
 // deliver passes rows to take, finds out which keys are shown, and closes the rows.
 func (s *Subscription) deliver(ctx context.Context, rows *Rows, take func(Change) error) (err error) {
-	if s.unknown = false; s.filter != nil {
+	s.unknown = false
+	if s.filter != nil {
 		s.shown = map[uint64]struct{}{}
 	}
 	for r := range rows.selected(ctx) {
-		if s.show(r.group); take == nil && s.shown == nil {
+		s.show(r.group)
+		if take == nil && s.shown == nil {
 			break
 		}
 		if take != nil {
@@ -250,7 +253,8 @@ func (s *Subscription) readChanges(
 		}
 		row := r.row
 		if r.withdraws() {
-			if row = nil; after != nil && after.keepsWindows {
+			row = nil
+			if after != nil && after.keepsWindows {
 				latest, _ := after.latest(r.group)
 				row = latest.row
 			}
@@ -276,7 +280,8 @@ func (s *Subscription) show(group []byte) {
 	if s.shown == nil {
 		return
 	}
-	if s.shown[maphash.Bytes(s.seed, group)] = struct{}{}; len(s.shown) > maxShown {
+	s.shown[maphash.Bytes(s.seed, group)] = struct{}{}
+	if len(s.shown) > maxShown {
 		s.shown = nil
 	}
 }

@@ -38,15 +38,20 @@ func (f *reader) open(offset string) {
 	if IsGone(err) {
 		f.subscription, err = f.FollowView(f.Context(), "q", f.order, "")
 	}
-	if f.check(err); !f.subscription.Resumed() {
+	f.check(err)
+	if !f.subscription.Resumed() {
 		f.rows = map[string]string{}
 	}
 }
 
 func (f *reader) take(c Change) error {
-	if _, had := f.rows[string(c.Key)]; c.Row != nil {
+	_, had := f.rows[string(c.Key)]
+	if c.Row != nil {
 		f.rows[string(c.Key)] = string(c.Row)
-	} else if delete(f.rows, string(c.Key)); !had {
+		return nil
+	}
+	delete(f.rows, string(c.Key))
+	if !had {
 		f.needless++
 	}
 	return nil
@@ -90,10 +95,12 @@ func TestSubscriptionsMatchTheModel(t *testing.T) {
 			}
 			readers := []*reader{r.follow(Order{}), r.follow(Order{Filter: "v > 5", By: "-v"})}
 			for range 60 {
-				if r.write(1+r.random.IntN(40), 20); r.whole != nil && r.random.IntN(2) == 0 {
+				r.write(1+r.random.IntN(40), 20)
+				if r.whole != nil && r.random.IntN(2) == 0 {
 					r.endRound()
 				}
-				if p := r.extent("results"); r.random.IntN(8) == 0 {
+				p := r.extent("results")
+				if r.random.IntN(8) == 0 {
 					r.check(r.trim(p.First + log.Offset(r.random.IntN(int(p.Next-p.First)+1))))
 				}
 				for _, f := range readers {
@@ -132,7 +139,8 @@ func TestSubscriptionLeavesOutOtherRows(t *testing.T) {
 		}
 		r.write(100, 20)
 		window.catchUp()
-		if filtered.catchUp(); i != 5 && filtered.needless > 0 { // a resumed subscription first has to find out what is shown
+		filtered.catchUp()
+		if i != 5 && filtered.needless > 0 { // a resumed subscription first has to find out what is shown
 			t.Fatalf("%d needless withdrawals in epoch %d", filtered.needless, i)
 		}
 		filtered.needless = 0
@@ -221,7 +229,8 @@ func TestFilteredPagesInSeveralOrders(t *testing.T) {
 			for order := (Order{By: "-v, -k", Filter: "k % 3 != 0", Limit: 1 + r.random.IntN(9)}); ; {
 				page, err := r.ViewInOrder(t.Context(), "q", order)
 				r.check(err)
-				if got, order.After = append(got, page.Rows...), page.Next; page.Next == "" {
+				got, order.After = append(got, page.Rows...), page.Next
+				if page.Next == "" {
 					break
 				}
 			}
@@ -252,7 +261,8 @@ func TestPageEndsAtTheDeadline(t *testing.T) {
 		rows, err := r.OpenView(t.Context(), "q", order)
 		r.check(err)
 		page := rows.page(ended, 10)
-		if r.check(rows.Close()); len(page.Rows) > 0 || page.Next == "" {
+		r.check(rows.Close())
+		if len(page.Rows) > 0 || page.Next == "" {
 			break
 		}
 		order.After = page.Next

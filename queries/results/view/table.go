@@ -128,7 +128,8 @@ func (t *table) update(ctx context.Context, prepare func(*edit) error) (err erro
 	if err == nil {
 		err = t.store.write(ctx, e.changes)
 	}
-	if t.refused = err != nil; err == nil {
+	t.refused = err != nil
+	if err == nil {
 		t.header = e.header
 	}
 	return err
@@ -155,7 +156,8 @@ func (t *table) advance(ctx context.Context, l *logs, v *Views) error {
 				}
 			})
 		}
-		if e.Next = horizon; len(pending) > 0 {
+		e.Next = horizon
+		if len(pending) > 0 {
 			e.Next = pending[0]
 		}
 		t.dropIndexes(e, func(ix index) bool { return v.config.Clock.Now().Sub(ix.used) > unusedFor })
@@ -165,7 +167,8 @@ func (t *table) advance(ctx context.Context, l *logs, v *Views) error {
 	if err != nil {
 		return err
 	}
-	if t.pending, t.horizon = pending, horizon; len(pending) == 0 {
+	t.pending, t.horizon = pending, horizon
+	if len(pending) == 0 {
 		t.pending = nil // frees the memory
 	}
 	if l.keepsWindows() && t.header.Next == t.header.Target && t.header.Next >= l.results.Next {
@@ -188,7 +191,8 @@ func (t *table) plan(
 	var identity []byte
 	horizon, err = l.scan(ctx, e.Next, min(e.Target, e.Next+maxPlanRows), func(r record) bool {
 		zones.add(r.at, r.start)
-		if identity = append(identity[:0], r.group...); byWindow {
+		identity = append(identity[:0], r.group...)
+		if byWindow {
 			identity = binary.BigEndian.AppendUint64(identity, uint64(r.start))
 		}
 		a, b := maphash.Bytes(seeds[0], identity), maphash.Bytes(seeds[1], identity)
@@ -221,7 +225,8 @@ func (t *table) apply(e *edit, batch []record, keepsWindows bool) {
 			now = record{}
 		}
 		batch = batch[n:]
-		if e.put(t.latestKey(group), now.encoded); len(e.Indexes) == 0 {
+		e.put(t.latestKey(group), now.encoded)
+		if len(e.Indexes) == 0 {
 			continue
 		}
 		if old, found := t.latest(e.before, group); found {

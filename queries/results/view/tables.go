@@ -70,7 +70,8 @@ func (s *tables) openDisk() error {
 	if s.disk != nil && s.disk.Err() == nil {
 		return nil
 	}
-	if s.closeDisk(); s.closed {
+	s.closeDisk()
+	if s.closed {
 		return fault.New(fault.Unavailable, "not_ready", "the node is shutting down")
 	}
 	opened, err := s.folder.Open(storeName, localstore.Options{Format: storeFormat})
@@ -110,14 +111,16 @@ func (s *tables) closeDisk() {
 
 // drop deletes a table. The caller holds its lock.
 func (s *tables) drop(ctx context.Context, t *table) error {
-	if from, to := t.bounds(); t.name.Disk && !t.dropped {
+	from, to := t.bounds()
+	if t.name.Disk && !t.dropped {
 		if err := t.store.write(ctx, []change{{key: from, end: to}}); err != nil {
 			return err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.dropped = true; s.all[t.name] == t {
+	t.dropped = true
+	if s.all[t.name] == t {
 		delete(s.all, t.name)
 	}
 	return nil
@@ -149,7 +152,8 @@ func (s *tables) fit(grown *table) error {
 	defer s.mu.Unlock()
 	total := grown.store.(*memoryStore).bytes.Load()
 	if total > s.memory {
-		if delete(s.all, grown.name); len(grown.header.Indexes) > 1 {
+		delete(s.all, grown.name)
+		if len(grown.header.Indexes) > 1 {
 			return nil // it may fit with only the index that is wanted now
 		}
 		return fault.New(fault.Unavailable, codeBehind, "%w; free disk space", errNoRoom)

@@ -56,7 +56,8 @@ func TestWarmViewReadsNoResults(t *testing.T) {
 	r.write(500, 50)
 	r.largeBytes = 1 << 20
 	r.check(r.warm(t.Context()))
-	if r.wantPages("v", nil); r.folder.Has(storeName) {
+	r.wantPages("v", nil)
+	if r.folder.Has(storeName) {
 		t.Error("a small view has a store")
 	}
 	r.largeBytes = 1
@@ -103,7 +104,8 @@ func TestRowsAreOfOneEpoch(t *testing.T) {
 				r.check(r.trim(log.Offset(len(r.log))))
 			}
 		}
-		if r.wantRows("open rows", got, want); rows.Offset != 500 {
+		r.wantRows("open rows", got, want)
+		if rows.Offset != 500 {
 			t.Errorf("offset %d, want 500", rows.Offset)
 		}
 		if disk {
@@ -145,7 +147,8 @@ func TestConcurrentReaders(t *testing.T) {
 			})
 		}
 		for i := range 30 {
-			if r.write(100, 30); i%3 == 0 {
+			r.write(100, 30)
+			if i%3 == 0 {
 				r.check(r.trim(log.Offset(len(r.log) - 50)))
 			}
 			runtime.Gosched()
@@ -185,7 +188,8 @@ func TestViewWithoutRoom(t *testing.T) {
 	r.full.Store(true)
 	_, err := r.View(t.Context(), "q", []string{"1"}, nil)
 	wantBehind(t, err)
-	if r.check(r.trim(1500)); r.extent(output.Results).First != 1000 {
+	r.check(r.trim(1500))
+	if r.extent(output.Results).First != 1000 {
 		t.Errorf("the results begin at %d, want 1000", r.extent(output.Results).First)
 	}
 	r.full.Store(false)
@@ -216,7 +220,8 @@ func TestTablesAreBounded(t *testing.T) {
 	}
 	r.now = r.now.Add(2 * unusedFor)
 	r.write(1, groups)
-	if r.check(r.warm(t.Context())); r.entries(headerSpace) != 1 || r.entries(firstIndexSpace) > 0 {
+	r.check(r.warm(t.Context()))
+	if r.entries(headerSpace) != 1 || r.entries(firstIndexSpace) > 0 {
 		t.Error("unused tables or indexes are kept")
 	}
 	if !r.Forget(t.Context(), "1") || r.entries(latestSpace) > 0 {

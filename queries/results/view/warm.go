@@ -51,7 +51,8 @@ func (v *Views) warm(ctx context.Context) error {
 	var failed []error
 	current := map[string]bool{}
 	for _, q := range jobs {
-		if current[q.ID] = true; q.Parsed.Rows.HasView() && v.config.Folder != nil && v.hasReplica(q) {
+		current[q.ID] = true
+		if q.Parsed.Rows.HasView() && v.config.Folder != nil && v.hasReplica(q) {
 			failed = append(failed, v.warmOne(ctx, q, jobs))
 		}
 	}

@@ -133,7 +133,8 @@ func (w *zoneWriter) add(at log.Offset, start int64) {
 	if number := int64(at) >> zoneBits; number != w.number {
 		w.flush()
 		w.zone = zone{number, start, start, w.reach}
-		if t := w.table; number%256 == 0 && w.trimmed > 0 {
+		t := w.table
+		if number%256 == 0 && w.trimmed > 0 {
 			w.edit.changes = append(w.edit.changes, change{key: t.prefix(zoneSpace), end: t.zoneKey(w.trimmed)})
 		}
 	}
@@ -163,7 +164,8 @@ func (l *logs) nextZone(from, to log.Offset) (begin, end log.Offset) {
 		from = l.copy.Results
 	}
 	for z, ok := zoneAt(c, c.SeekGE(t.zoneKey(int64(from)>>zoneBits))); ok; z, ok = zoneAt(c, c.Next()) {
-		if first := log.Offset(z.number << zoneBits); z.low <= window && window <= z.high {
+		first := log.Offset(z.number << zoneBits)
+		if z.low <= window && window <= z.high {
 			return min(max(from, first), to), min(first+1<<zoneBits, to)
 		}
 	}
@@ -175,7 +177,8 @@ func (l *logs) find(ctx context.Context, groups [][]byte) ([]byte, error) {
 	rows := make([][]byte, len(groups))
 	end, err := l.scan(ctx, l.copy.first(), l.results.Next, func(r record) bool {
 		if i := slices.IndexFunc(groups, func(group []byte) bool { return bytes.Equal(group, r.group) }); i >= 0 {
-			if rows[i] = bytes.Clone(r.row); r.withdraws() {
+			rows[i] = bytes.Clone(r.row)
+			if r.withdraws() {
 				rows[i] = nil
 			}
 		}

@@ -153,7 +153,8 @@ func (t *resultTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	}
 	sealed := l.sealed.Load()
 	at, err := t.Topics.Partition(topic, p)
-	if at.Sealed = sealed; at.First <= l.copy.Results {
+	at.Sealed = sealed
+	if at.First <= l.copy.Results {
 		at.First = l.copy.Results - (l.copy.End - l.copy.From)
 	}
 	return at, err

@@ -171,7 +171,8 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 	if len(s.names) == 0 && !s.changes {
 		return nil, result
 	}
-	if s.row, s.folder = append(s.row[:0], '{'), s.folder[:0]; s.changes {
+	s.row, s.folder = append(s.row[:0], '{'), s.folder[:0]
+	if s.changes {
 		operation := `"upsert"`
 		if withdrawn {
 			operation = `"delete"`
@@ -189,7 +190,8 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 		at := slices.Index(s.names, name)
 		switch {
 		case at >= 0:
-			if s.values[at] = value; s.strips {
+			s.values[at] = value
+			if s.strips {
 				return
 			}
 		case withdrawn && name == operators.WithdrawnMember, s.only != nil && !slices.Contains(s.only, name):

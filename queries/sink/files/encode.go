@@ -34,7 +34,8 @@ func (t *writer) newEncoder() fileEncoder {
 	return func(file *fileRows) (func(io.Writer) error, error) {
 		var content bytes.Buffer
 		w.Reset(&content)
-		if w.Misfits = t.saved.Misfits; file.without != "" {
+		w.Misfits = t.saved.Misfits
+		if file.without != "" {
 			w.SetWithout(file.without)
 		}
 		for _, row := range file.rows {

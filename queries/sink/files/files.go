@@ -92,7 +92,8 @@ func readFiles(r *spec.Reader, n *spec.Node) sink.Target {
 	t.NeedsAfter04 = n.Member("columns") != nil || n.Member("compression") != nil
 	t.Settings = map[string]any{"format": d.format, "every_ms": d.every.Milliseconds(), "max_bytes": d.maxBytes}
 	t.Manner = " in " + d.format
-	if d.readCompression(r, n.Member("compression")); d.compression != "" {
+	d.readCompression(r, n.Member("compression"))
+	if d.compression != "" {
 		t.Settings["compression"] = d.compression
 		t.Manner += " (compression " + d.compression + ")"
 	}

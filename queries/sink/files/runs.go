@@ -61,7 +61,8 @@ func (t *writer) checkRun(ctx context.Context, look bool) (err error) {
 	}
 	if !look && before.Others.Count > 0 {
 		file, err := t.store.Open(ctx, before.Others.Example)
-		if look = errors.Is(err, fs.ErrNotExist); err == nil {
+		look = errors.Is(err, fs.ErrNotExist)
+		if err == nil {
 			_ = file.Close()
 		}
 	}
@@ -113,7 +114,8 @@ func (t *writer) findOthers(ctx context.Context) (others otherFiles, above log.O
 			others.Example, others.Own, least = file.Name, own, offset
 		}
 	}
-	if t.saved.Continued = continued; continued == nil {
+	t.saved.Continued = continued
+	if continued == nil {
 		t.saved.Inherited = nil
 	}
 	return others, above, nil

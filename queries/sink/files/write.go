@@ -96,7 +96,8 @@ func (t *writer) loadProgress() error {
 	if err != nil {
 		return err
 	}
-	if t.version = doc.Version; doc.Version == 0 {
+	t.version = doc.Version
+	if doc.Version == 0 {
 		t.saved.Base, err = t.Base()
 		return err
 	}

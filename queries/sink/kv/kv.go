@@ -52,7 +52,8 @@ func readNamespace(r *spec.Reader, n *spec.Node) sink.Target {
 		t.Settings, t.Manner = map[string]any{"ttl_ms": d.ttlMs}, ", for "+spec.FormatDuration(d.ttlMs)
 	}
 	t.Keys = sink.ReadKeys(r, n, spec.MaxGroupBy)
-	if sink.ReadFormat(r, n, &t); t.Format.Name != "" {
+	sink.ReadFormat(r, n, &t)
+	if t.Format.Name != "" {
 		r.Invalid(n.Member("format"), `a namespace has JSON: "format" goes with "topic"`)
 	}
 	t.Options = d

@@ -186,7 +186,8 @@ func (s *tableShape) arbitrates(columns []string) bool {
 	found := false
 	for i := range s.Indexes {
 		if x := &s.Indexes[i]; x.isOn(columns) {
-			if found = true; x.Deferrable {
+			found = true
+			if x.Deferrable {
 				return false
 			}
 		}

@@ -42,7 +42,8 @@ func (b *tableBatch) resolve(ctx context.Context, rows []*tableRow, more bool) e
 	}
 	var withdrawals, wanted []*tableRow
 	for _, row := range lastOfEachKey(rows) {
-		if row.outdated = false; row.withdrawn {
+		row.outdated = false
+		if row.withdrawn {
 			withdrawals = append(withdrawals, row)
 		} else {
 			wanted = append(wanted, row)

@@ -194,7 +194,8 @@ func (t *transaction) attempt(ctx context.Context, statements []statement, resul
 	batch.Queue("savepoint attempt")
 	last := batch.Queue("set constraints all deferred")
 	for _, s := range statements {
-		if last = batch.Queue(s.sql); s.argument != "" {
+		last = batch.Queue(s.sql)
+		if s.argument != "" {
 			last.Arguments = []any{s.argument}
 		}
 	}

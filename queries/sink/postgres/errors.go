@@ -70,7 +70,8 @@ func (l *tableLayout) refusalOf(err error) (reason string, _ error) {
 		return "", err
 	}
 	e := pgError(err)
-	if reason = e.Message; e.Detail != "" {
+	reason = e.Message
+	if e.Detail != "" {
 		reason += ": " + e.Detail
 	}
 	if e.Code != notNullViolation {

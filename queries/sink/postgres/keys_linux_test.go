@@ -124,7 +124,8 @@ var conflictScripts = []script{
 		sql(seats), write(`{"id":1,"v":1}`, `{"id":2,"v":2}`),
 		func(t *testing.T, r *rig) {
 			r.add(t, []string{`{"id":1,"v":2}`, `{"id":2,"v":1}`, `{"id":3,"v":1}`, `{"id":4,"v":4}`})
-			if r.catchUp(t); fault.KindOf(r.err) != fault.Unprocessable || !strings.Contains(r.err.Error(), "row 4 ") {
+			r.catchUp(t)
+			if fault.KindOf(r.err) != fault.Unprocessable || !strings.Contains(r.err.Error(), "row 4 ") {
 				t.Errorf("the pump ended with %v", r.err)
 			}
 		},
@@ -142,7 +143,8 @@ func testRandomSwaps(t *testing.T, s *schema) {
 		a, b := random.Perm(n+1), random.Perm(n+1)
 		rows, want := make([]string, n), []string{}
 		for id := range rows {
-			if rows[id] = fmt.Sprintf(`-{"id":%d}`, id); random.IntN(5) > 0 {
+			rows[id] = fmt.Sprintf(`-{"id":%d}`, id)
+			if random.IntN(5) > 0 {
 				rows[id] = fmt.Sprintf(`{"id":%d,"a":%d,"b":"seat %d"}`, id, a[id], b[id])
 				want = append(want, fmt.Sprintf("%d|%d|seat %d", id, a[id], b[id]))
 			}

@@ -142,7 +142,8 @@ func (l *tableLayout) bind(shape *tableShape) {
 	named, noted, taken := map[string]*tableColumn{}, map[string]*tableColumn{}, map[string]bool{}
 	for i := range shape.Columns {
 		c := &shape.Columns[i]
-		if named[c.Name] = c; c.note != nil {
+		named[c.Name] = c
+		if c.note != nil {
 			noted[c.note.Member] = c
 		}
 	}

@@ -78,7 +78,8 @@ func (t *tableWriter) inheritTypes() (remote.Progress, error) {
 		if old.Saved.Tables == "" {
 			continue
 		}
-		if next.Types, next.Tables = old.Saved.Types, old.Saved.Tables; t.Sink.Members == nil {
+		next.Types, next.Tables = old.Saved.Types, old.Saved.Tables
+		if t.Sink.Members == nil {
 			next.Members = old.Saved.Members
 		}
 		break
@@ -171,7 +172,8 @@ func (l *tableLayout) replaceKey(types map[string]string) (change tableChange) {
 			change.further = append(change.further, l.note(m, types[m.name]))
 		}
 	}
-	if key := " (" + quotedList(l.keyColumns()) + ")"; old.Primary {
+	key := " (" + quotedList(l.keyColumns()) + ")"
+	if old.Primary {
 		change.statement += ", add primary key" + key
 	} else {
 		change.statement += ", add unique" + key

@@ -64,14 +64,16 @@ func (r *rebuilds) rebuild(key string, types map[string]*codecs.Type, rows ...st
 func (r *rebuilds) pump(superseded bool) error {
 	c, v := r.config(), r.current[0]
 	c.ID, c.Rounds, c.Query, c.Owner, c.Tables, c.End = v.ID, r, r, "q", v.ID, *v.Whole
-	if c.Superseded = superseded; !superseded {
+	c.Superseded = superseded
+	if !superseded {
 		c.Sweeper = r
 	}
 	return New(c).Run(r.t.Context())
 }
 
 func (r *rebuilds) must(err error) {
-	if r.t.Helper(); err != nil {
+	r.t.Helper()
+	if err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -88,7 +90,8 @@ func (r *rebuilds) want(query, rows string) {
 // obey runs the statement that an error asks for, and lets the sink go on.
 func (r *rebuilds) obey(err error) {
 	r.t.Helper()
-	if r.err = err; err == nil {
+	r.err = err
+	if err == nil {
 		r.t.Fatal("the sink has not stopped")
 	}
 	obey(r.t, r.rig)
@@ -131,7 +134,8 @@ func testChangedTypes(t *testing.T, s *schema) {
 	} {
 		r.must(write(`"id"`, c.from))
 		s.Query(t, "comment on table out is null") // it is the user's now
-		if err := write(`"id"`, c.to); c.stays {
+		err := write(`"id"`, c.to)
+		if c.stays {
 			r.must(err)
 			c.to.column = c.from.column
 		} else {

@@ -122,7 +122,8 @@ func (t *tableWriter) note(ctx context.Context, tx *transaction, exist map[strin
 	var keys, hashes, gone []string
 	for key, exists := range exist {
 		sum := sha256.Sum256([]byte(t.owner() + key))
-		if hash := hex.EncodeToString(sum[:16]); exists {
+		hash := hex.EncodeToString(sum[:16])
+		if exists {
 			keys, hashes = append(keys, key), append(hashes, hash)
 		} else {
 			gone = append(gone, hash)

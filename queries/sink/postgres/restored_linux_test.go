@@ -45,7 +45,8 @@ func testRestore(t *testing.T, s *schema, variant string) {
 	r := newRoundRig(t, s, keyed("id", "v"))
 	c := r.config()
 	c.Sweeper, c.Owner = trimmedSweep{&oneSweep{roundRig: r, done: make(chan int64, 8)}, 4}, "q"
-	if c.Clock = fasterClock(100); variant == "no rounds" {
+	c.Clock = fasterClock(100)
+	if variant == "no rounds" {
 		c.Rounds = nil
 	}
 	r.run(c)

@@ -177,7 +177,8 @@ func (r *tableRound) endSweep(ctx context.Context, tx *transaction) error {
 func (r *tableRound) layOut(ctx context.Context, tx *transaction, b *tableBatch) (err error) {
 	t := r.table
 	b.tableLayout = t.layOut(b.rows)
-	if b.bind(t.shape); !b.needsChange(b.rows) {
+	b.bind(t.shape)
+	if !b.needsChange(b.rows) {
 		return t.convert(ctx, b.tableLayout, b.rows)
 	}
 	if t.rowType, err = t.RowType(ctx); err != nil {
@@ -225,7 +226,8 @@ func (r *tableRound) writeBatch(ctx context.Context, tx *transaction, b *tableBa
 	if err := t.noteWritten(ctx, b); err != nil {
 		return err
 	}
-	if r.limit = min(t.limit, r.limit+r.limit/8+1); b.end < read {
+	r.limit = min(t.limit, r.limit+r.limit/8+1)
+	if b.end < read {
 		r.limit = min(r.limit, 2*int(b.end-r.at))
 	}
 	r.reports.add(b, refused)

@@ -60,7 +60,8 @@ var roundScripts = []script{
 		inRounds, sql("create table out (id bigint primary key, v bigint check (v < 4500))"),
 		func(t *testing.T, r *rig) {
 			r.add(t, plainRows(5000))
-			if r.catchUp(t); fault.KindOf(r.err) != fault.Unprocessable || !strings.Contains(r.err.Error(), "row 4500 ") {
+			r.catchUp(t)
+			if fault.KindOf(r.err) != fault.Unprocessable || !strings.Contains(r.err.Error(), "row 4500 ") {
 				t.Fatal(r.err)
 			}
 		}, has(""),

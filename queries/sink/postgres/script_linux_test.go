@@ -184,7 +184,8 @@ func (r *rig) addTo(t *testing.T, id string, rows []string) {
 func (r *rig) catchUp(t *testing.T) {
 	t.Helper()
 	results, _ := r.bus.Partition(output.Results.Topic("q1"), 0)
-	if r.err = nil; r.writer == nil {
+	r.err = nil
+	if r.writer == nil {
 		r.writer = Config{
 			ID: "q1", Name: "q", Shard: fakebus.DataShard, Sources: []string{"in"}, Sink: r.plan.Sinks[0], Logs: r.bus,
 			Docs: r.bus, Driver: r.connections, StopOnError: r.plan.StopOnError,
@@ -207,7 +208,8 @@ func (r *rig) catchUp(t *testing.T) {
 func write(rows ...string) step {
 	return func(t *testing.T, r *rig) {
 		r.add(t, rows)
-		if r.catchUp(t); r.err != nil {
+		r.catchUp(t)
+		if r.err != nil {
 			t.Fatalf("write %.200q: %v", rows, r.err)
 		}
 	}
@@ -217,7 +219,8 @@ func write(rows ...string) step {
 func waits(reason string, rows ...string) step {
 	return func(t *testing.T, r *rig) {
 		r.add(t, rows)
-		if r.catchUp(t); !fault.Retryable(r.err) || !strings.Contains(r.err.Error(), reason) {
+		r.catchUp(t)
+		if !fault.Retryable(r.err) || !strings.Contains(r.err.Error(), reason) {
 			t.Fatalf("write %q: %v, want to wait for %q", rows, r.err, reason)
 		}
 	}
@@ -269,7 +272,8 @@ func skips(reasons ...string) step {
 	return func(t *testing.T, r *rig) {
 		all := querytest.Records(t, r.bus, output.Dead.Topic("q1"), 0)
 		letters := all[r.letters:]
-		if r.letters = len(all); !slices.EqualFunc(letters, reasons, strings.Contains) {
+		r.letters = len(all)
+		if !slices.EqualFunc(letters, reasons, strings.Contains) {
 			t.Fatalf("the dead letters are %.1000q, want %q", letters, reasons)
 		}
 		if p, _, err := LoadProgress(r.bus, nil, fakebus.DataShard, "q1", r.plan.Sinks[0]); p.Skipped != int64(len(all)) {

@@ -20,7 +20,8 @@ func parameter(rows []*tableRow) string {
 		if i > 0 {
 			text = append(text, ',')
 		}
-		if text = strconv.AppendInt(append(text, `{"n":`...), int64(i), 10); row.withdrawn {
+		text = strconv.AppendInt(append(text, `{"n":`...), int64(i), 10)
+		if row.withdrawn {
 			text = append(text, `,"gone":true`...)
 		}
 		text = append(append(text, row.text...), '}')
@@ -76,7 +77,8 @@ func (l *tableLayout) sameKey(rows []*tableRow) string {
 				nulls++
 			}
 		}
-		switch parts[i] = column + " = r." + m.field; nulls {
+		parts[i] = column + " = r." + m.field
+		switch nulls {
 		case 0:
 		case len(rows):
 			parts[i] = column + " is null"

@@ -23,7 +23,8 @@ func (b *tableBatch) swap(ctx context.Context, rows []*tableRow, conflicts []con
 	conflicts = slices.DeleteFunc(slices.Clone(conflicts), outside)
 	var indexes []*uniqueIndex
 	for _, c := range conflicts {
-		if inTheWay[c.with] = true; !slices.Contains(indexes, c.index) {
+		inTheWay[c.with] = true
+		if !slices.Contains(indexes, c.index) {
 			indexes = append(indexes, c.index)
 		}
 	}
@@ -136,7 +137,8 @@ func (l *tableLayout) temporaryValues(index *uniqueIndex) (assignments []string)
 			continue
 		}
 		var values []string
-		switch greatest := "(select max(" + name + ") from " + l.table + ")"; {
+		greatest := "(select max(" + name + ") from " + l.table + ")"
+		switch {
 		case c.Array:
 		case c.Category == "N":
 			values = []string{greatest + " + 1 + r.n", "-1 - r.n"}

@@ -196,7 +196,8 @@ func (s *tableSweep) layOut(ctx context.Context, of *sink.Sink, rows []*tableRow
 	w := *s.table
 	w.Sink = *of
 	l := w.layOut(rows)
-	if l.bind(s.shape); slices.ContainsFunc(l.keys, func(m *rowMember) bool { return m.column == nil }) {
+	l.bind(s.shape)
+	if slices.ContainsFunc(l.keys, func(m *rowMember) bool { return m.column == nil }) {
 		return nil, nil
 	}
 	if err := s.table.findNullDocuments(ctx, l); err != nil {

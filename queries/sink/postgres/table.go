@@ -303,7 +303,8 @@ func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]
 	types, declared := map[*rowMember]string{}, map[*rowMember]string{}
 	for _, m := range l.members {
 		declared[m] = declaredType(t.rowType, m.name)
-		if types[m] = declared[m]; m.column != nil && m.column.chosen() && !m.column.note.Empty {
+		types[m] = declared[m]
+		if m.column != nil && m.column.chosen() && !m.column.note.Empty {
 			types[m] = m.column.Type
 		}
 	}
@@ -340,7 +341,8 @@ func (l *tableLayout) creation(types map[*rowMember]string, rows []*tableRow) ta
 			further = append(further, l.note(m, types[m]))
 		}
 	}
-	if key := quotedList(l.keyColumns()); l.hasNullKey(rows) {
+	key := quotedList(l.keyColumns())
+	if l.hasNullKey(rows) {
 		parts, further = append(parts, "unique ("+key+")"), append(further, "alter table "+l.table+" replica identity full")
 	} else if key != "" {
 		parts = append(parts, "primary key ("+key+")")

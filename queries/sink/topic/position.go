@@ -144,7 +144,8 @@ func (t *writer) advance(ctx context.Context, p *position, next log.Offset, rows
 func (t *writer) appends() map[*position][]bus.Append {
 	rows := map[*position][]bus.Append{}
 	for i, block := range t.blocks {
-		if p := t.done[i]; block.Count > 0 {
+		p := t.done[i]
+		if block.Count > 0 {
 			rows[p] = append(rows[p], bus.Append{Topic: t.saved.Topic, Partition: int32(i), Block: block})
 		}
 	}

@@ -59,7 +59,8 @@ func (k *Kind) place(t source.Trace) (p source.Place) {
 func (k *Kind) noteName(name string, w *store.TableWriter) {
 	t := w.Table()
 	p := k.place(source.TraceOf(name, t))
-	if t.Name, t.ID, t.Renamed = name, p.ID, p.Name; p.Name == name {
+	t.Name, t.ID, t.Renamed = name, p.ID, p.Name
+	if p.Name == name {
 		t.Renamed = ""
 	}
 	w.Describe(t)

@@ -29,7 +29,8 @@ const keptBytes = 64 << 10
 func (b *batch) take(t *TableWriter) {
 	b.blocks[t.number].Append(&t.unmarked)
 	b.bytes += len(t.unmarked.Bytes)
-	if t.unmarked.Reset(); cap(t.unmarked.Bytes) > 2*batchBytes {
+	t.unmarked.Reset()
+	if cap(t.unmarked.Bytes) > 2*batchBytes {
 		t.unmarked = log.Block{}
 	}
 	if t.described {

@@ -117,7 +117,8 @@ func (t *TableWriter) DeleteBefore(before log.Offset, headers log.Headers, posit
 		if log.Offset(binary.BigEndian.Uint64(keys.Value())) >= before {
 			continue
 		}
-		if t.Put(headers, keys.Key()[len(from):], nil); t.w.unmarked < batchBytes/4 {
+		t.Put(headers, keys.Key()[len(from):], nil)
+		if t.w.unmarked < batchBytes/4 {
 			continue
 		}
 		if err := t.w.Mark(position); err != nil {
@@ -183,7 +184,8 @@ func (t *TableWriter) readFrames(from log.Offset, maxBytes int) (log.Frames, err
 	if err != nil {
 		return frames, fmt.Errorf("read %s from offset %d: %w", topic, from, err)
 	}
-	if x.buf = frames.Bytes(); frames.Next() <= from {
+	x.buf = frames.Bytes()
+	if frames.Next() <= from {
 		return frames, fault.New(fault.Unavailable, "not_ready", "this node lacks the records of %s from offset %d on",
 			topic, from)
 	}

@@ -72,7 +72,8 @@ func (m *multiset) update(t *TableWriter, d Digest, rows equalRows) {
 func (t *TableWriter) Add(headers log.Headers, row []byte) {
 	d, at, m := DigestOf(row), t.next, t.currentMultiset()
 	var room [MaxGeneratedKey]byte
-	if t.Put(headers, d.appendKey(room[:0], at), row); m != nil {
+	t.Put(headers, d.appendKey(room[:0], at), row)
+	if m != nil {
 		rows := m.rows[d]
 		rows.added = append(rows.added, at)
 		m.update(t, d, rows)

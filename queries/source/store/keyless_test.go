@@ -34,7 +34,8 @@ func TestAddAndRemoveAgreeWithCounts(t *testing.T) {
 			b.Add(nil, []byte(row))
 		case n < 985:
 			found, err := a.Remove(nil, store.DigestOf([]byte(row)), step)
-			if s.check(err); found != (want[row] > 0) {
+			s.check(err)
+			if found != (want[row] > 0) {
 				t.Fatalf("step %d: found is %v for %d rows", step, found, want[row])
 			}
 			if want[row]--; want[row] <= 0 {

@@ -74,7 +74,8 @@ func (s scene) rows(topic string) map[string]string {
 		s.check(err)
 		records := frames.Records(from)
 		for r, ok := records.Next(); ok; r, ok = records.Next() {
-			if rows[string(r.Key)] = string(r.Value); len(r.Value) == 0 {
+			rows[string(r.Key)] = string(r.Value)
+			if len(r.Value) == 0 {
 				delete(rows, string(r.Key))
 			}
 		}

@@ -143,7 +143,8 @@ func (b *binder) noteEqualities(rows *relation.Node, e *expr.Expr) {
 				continue
 			}
 			if f, ok := b.inRecord(rows, side.Field()); ok && !expr.IsMeta(f.Path) {
-				if hasField = true; !b.stage.Inputs[f.Source].enveloped { // the same holds for converted times
+				hasField = true
+				if !b.stage.Inputs[f.Source].enveloped { // the same holds for converted times
 					c.Fields[i] = &f
 				}
 			}

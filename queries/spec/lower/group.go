@@ -33,7 +33,8 @@ var groupKind = kind{lower: func(b *binder, _ any) {
 	if q.Window == nil {
 		return
 	}
-	if b.apply(op); q.Having != nil {
+	b.apply(op)
+	if q.Having != nil {
 		b.apply(relation.Filter{Condition: b.condition(b.rows, q.Having, "having")})
 	}
 }}
@@ -106,7 +107,8 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 func (b *binder) arguments(a *spec.Aggregate, s expr.Scope) (bound expr.Aggregate, ok bool) {
 	if a.Fn == "" {
 		bound, err := expr.ParseAggregate(a.Expr, s)
-		if b.noteAmbiguities(b.rows, expr.Ambiguities(a.Expr, bound.Arg)); err != nil {
+		b.noteAmbiguities(b.rows, expr.Ambiguities(a.Expr, bound.Arg))
+		if err != nil {
 			b.Invalid(a.At, "%v", err)
 			return expr.Aggregate{Fn: bound.Fn}, false
 		}

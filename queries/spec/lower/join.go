@@ -44,7 +44,8 @@ func (b *binder) joins() {
 			b.apply(relation.Labels{Add: []relation.Column{b.rows.Unavailable(j.As, hiddenSide(j.As))}})
 		}
 	}
-	if b.rows = withBounds(b.rows); q.TumblingJoin() { // whole rows have them too
+	b.rows = withBounds(b.rows)
+	if q.TumblingJoin() { // whole rows have them too
 		b.apply(relation.Labels{Add: b.rows.JoinBounds(bounds)})
 	}
 }
@@ -85,7 +86,8 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 		var values [2]relation.Output
 		for side, rows := range sides {
 			values[side] = b.field(rows, &pair[side])
-			if values[side].ID, _ = values[side].Expr.Column(); b.Settings.As04() {
+			values[side].ID, _ = values[side].Expr.Column()
+			if b.Settings.As04() {
 				values[side].ID = operand04(rows, pair[side])
 			}
 		}

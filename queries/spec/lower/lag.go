@@ -52,7 +52,8 @@ func readLag(r *spec.Reader, q *spec.Query, n *spec.Node) *lagMember {
 		return nil
 	}
 	l, values := &lagMember{}, n.Member("values")
-	if l.by, l.withinMs = r.ByWithin(n); n.Member("by") == nil || n.Member("within") == nil || values == nil {
+	l.by, l.withinMs = r.ByWithin(n)
+	if n.Member("by") == nil || n.Member("within") == nil || values == nil {
 		r.Invalid(n, `%s: "by" are the fields that identify what a row is about, "values" what each row gets from the one `+
 			`before, and "within" how much older that may be`, form)
 		return l

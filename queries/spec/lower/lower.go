@@ -61,7 +61,8 @@ type Options struct {
 // nil only if the text is SQL or not a JSON object.
 func Parse(text []byte, env spec.Environment, bind Binder, as04 bool) (*Query, spec.Problems) {
 	o := Options{Settings: expr.Settings{Arithmetic04: as04}}
-	if env.Steps, env.Rows = readHere(), newLowering(o, nil); env.Others != nil && !as04 {
+	env.Steps, env.Rows = readHere(), newLowering(o, nil)
+	if env.Others != nil && !as04 {
 		env.Others = exactWriters{env.Others}
 	}
 	l := newLowering(o, nil)

@@ -69,7 +69,8 @@ func (b *binder) over(o *spec.Over) {
 	if !b.stage.Flawed && b.Found() == 0 {
 		b.checkOver(o, op)
 	}
-	if b.apply(op); o.Filter != nil {
+	b.apply(op)
+	if o.Filter != nil {
 		b.apply(relation.Filter{Condition: b.condition(b.rows, o.Filter, "a filter")})
 	}
 }
@@ -153,7 +154,8 @@ func (b *binder) checkOver(o *spec.Over, op relation.Over) {
 	}
 	expires := o.Frame.Unit == relation.FrameRange && o.Frame.Start.Kind != relation.UnboundedPreceding
 	for i, c := range op.Calls {
-		if expires = expires && c.HasFrame(); !c.FitsStream() {
+		expires = expires && c.HasFrame()
+		if !c.FitsStream() {
 			b.Invalid(o.Values[i].At, `%s may depend on any later row of a stream: look ahead only by a "range" like `+
 				`[0, "1h"], or %s`, o.Values[i].Expr, asTable)
 		}

@@ -28,7 +28,8 @@ type Input struct {
 // source lowers a source of the stage, and makes its rows the current ones.
 func (b *binder) source(i int) {
 	s, in := &b.stage.Sources[i], &Input{}
-	if b.stage.Inputs = append(b.stage.Inputs, in); s.From != nil {
+	b.stage.Inputs = append(b.stage.Inputs, in)
+	if s.From != nil {
 		b.rows = b.readStages(s, in)
 	} else if s.Values != nil {
 		b.rows = b.values(s.Values)
@@ -53,7 +54,8 @@ func (b *binder) source(i int) {
 			b.Invalid(f.At, "an event time is a number of milliseconds or an RFC 3339 text, and %q is %s", f.Text, e.Kinds())
 		}
 	}
-	if b.apply(op); s.Shared != "" {
+	b.apply(op)
+	if s.Shared != "" {
 		in.fields = nil
 	}
 	in.rows = b.rows
@@ -73,7 +75,8 @@ func (b *binder) readStages(s *spec.Source, in *Input) *relation.Node {
 	}
 	rows := relation.New(relation.Union{}, entries...)
 	b.noteUnitedTimes(rows)
-	if in.record = rows.Resolve(codecs.Path{}); s.InsertOnly {
+	in.record = rows.Resolve(codecs.Path{})
+	if s.InsertOnly {
 		in.unnested = 0
 		return relation.New(relation.AsTable{}, rows)
 	} else if !s.Newest {

@@ -82,14 +82,16 @@ func (bound *Statement) addSources(s *spec.Statement) {
 // statement makes the stages of the query's statement, whose sources have been lowered. It reports whether it could.
 func (b *binder) statement() bool {
 	q, bound := b.stage, b.bound
-	if q.Statement = bound; q.Flawed {
+	q.Statement = bound
+	if q.Flawed {
 		return false
 	}
 	stages, read, err := bound.Stages(sql.StageOptions{
 		Name: q.Name, EveryMs: q.ChangesEveryMs, Early: q.Changes, LatenessMs: q.AllowedLateness,
 		Source: func(u sql.Use) *relation.Node { return q.Inputs[slices.Index(bound.sources, u)].rows },
 	})
-	if q.unplanned = err; err != nil {
+	q.unplanned = err
+	if err != nil {
 		b.AddSQL(q.SQL, err)
 		return false
 	}

@@ -101,7 +101,8 @@ func (r *Reader) Next() (field Field, last bool, err error) {
 	if !f.csv && data[:at] == `\.` && f.delimiter != '.' {
 		return field, true, sqlstate.Errorf(sqlstate.BadCopyFileFormat, `the end mark \. is not alone on the last line`)
 	}
-	if field = (Field{data[:at], data[:at] == *f.null}); len(r.text) != at {
+	field = Field{data[:at], data[:at] == *f.null}
+	if len(r.text) != at {
 		field.Text = string(r.text)
 	}
 	if r.rest = data[at:]; r.rest != "" && r.rest[0] == f.delimiter {

@@ -177,12 +177,14 @@ func Parse(text string) (v codecs.Value, err error) {
 			codecs.Excerpt(text))
 	}
 	walk(&t, func(t *codecs.Tree) {
-		switch normalize(t); {
+		normalize(t)
+		switch {
 		case strings.Contains(t.Name, "\x00") || strings.Contains(t.Str, "\x00"):
 			err = sqlstate.Errorf(sqlstate.UntranslatableCharacter, `jsonb cannot contain \u0000`)
 		case t.IsNumber() && t.Str != "":
 			n, ok := t.Digits()
-			if t.Value = codecs.DecimalValue(n); !ok {
+			t.Value = codecs.DecimalValue(n)
+			if !ok {
 				err = errBeyondRecord
 			}
 		}
@@ -223,7 +225,8 @@ func appendPretty(dst []byte, t *codecs.Tree, newline string, most int) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst = append(dst, inner...); t.Kind == codecs.Object {
+		dst = append(dst, inner...)
+		if t.Kind == codecs.Object {
 			dst = append(codecs.AppendJSONString(dst, t.Parts[i].Name), ": "...)
 		}
 		dst = appendPretty(dst, &t.Parts[i], inner, most)

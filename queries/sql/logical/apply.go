@@ -148,7 +148,8 @@ func (p *Planner) liftOverGroups(op Op, in *Node, conditions []*scalar.Expr) (*N
 			return nil, nil
 		}
 		key := p.Output(e.Sides[1])
-		if keys = append(keys, key); groups {
+		keys = append(keys, key)
+		if groups {
 			e.Sides[1] = key.Column
 			conditions[i] = e.condition()
 		}

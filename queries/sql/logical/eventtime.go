@@ -203,7 +203,8 @@ func (t *timer) windowsOf(op Aggregate, in *Node) (*relation.Window, *Node, mark
 		w := n.Op.(Windows)
 		bounds, rest := Reads(w.Start, w.End), op
 		_, rest.Keys = divide(op.Keys, func(k Output) bool { return bounds.Contains(columnOf(k.Expr)) })
-		if size, every := lengthsOf(&w.Window); len(rest.Keys) < len(op.Keys) && !reads(rest).Meets(bounds) {
+		size, every := lengthsOf(&w.Window)
+		if len(rest.Keys) < len(op.Keys) && !reads(rest).Meets(bounds) {
 			start, end := mark{size, every, false, w.Unit}, mark{size, every, true, w.Unit}
 			return &w.Window, n.Inputs[0], marks{w.Start.Column: start, w.End.Column: end}
 		}
@@ -242,7 +243,8 @@ func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
 		} else if k.sizeMs != size {
 			value = call("-", value, length(value, k.unit, k.sizeMs-size))
 		}
-		if outputs = append(outputs, Output{key.Column, value}); !t.Early && k.everyMs > 0 && k.sizeMs%k.everyMs == 0 {
+		outputs = append(outputs, Output{key.Column, value})
+		if !t.Early && k.everyMs > 0 && k.sizeMs%k.everyMs == 0 {
 			out[key.Column.Column] = k
 		}
 	}

@@ -78,7 +78,8 @@ func (g *joinGraph) filterInputs() (after []*scalar.Expr) {
 		after, g.conditions = divide(g.conditions, UsesNow)
 	}
 	for i, in := range g.inputs {
-		if g.spendOnConditions(); in.IsProbed() {
+		g.spendOnConditions()
+		if in.IsProbed() {
 			continue
 		}
 		var own []*scalar.Expr

@@ -211,7 +211,8 @@ func upperBound(c *scalar.Expr) (column scalar.ColumnID, most int64, complete bo
 	if !ok || high.Op != scalar.OpConstant || !high.Type.IsInteger() {
 		return 0, 0, false
 	}
-	if most = high.Value.Int(); strict {
+	most = high.Value.Int()
+	if strict {
 		most--
 	}
 	return columnOf(low), most, true

@@ -46,14 +46,16 @@ func (o *optimizer) sizeOf(n *Node) (s size) {
 		}
 	case Join:
 		left, right := inputs[0], inputs[1]
-		if s.rows, s.unfiltered = left.rows, left.unfiltered; op.Type == relation.Inner {
+		s.rows, s.unfiltered = left.rows, left.unfiltered
+		if op.Type == relation.Inner {
 			s.unfiltered = max(left.unfiltered, right.unfiltered)
 			s.rows = left.rows * right.rows / min(left.unfiltered, right.unfiltered)
 		} else if op.Type == relation.Semi {
 			s.rows = left.rows * right.rows / right.unfiltered
 		}
 	}
-	if s.unfiltered = max(1, s.rows, s.unfiltered); s.rows < 1 || n.uniqueBy(nil) {
+	s.unfiltered = max(1, s.rows, s.unfiltered)
+	if s.rows < 1 || n.uniqueBy(nil) {
 		s.rows = 1
 	}
 	o.sizes[n] = s

@@ -25,7 +25,8 @@ func (t *timer) join(op Join, left, right *Node) (_ *Node, out marks) {
 	case right.IsProbed():
 		out = l
 	case t.Continuous && len(l) > 0 && len(r) > 0:
-		if out = joinInWindows(&op, l, r, right.Has); op.Reach == nil {
+		out = joinInWindows(&op, l, r, right.Has)
+		if op.Reach == nil {
 			out = joinInInterval(&op, l, r)
 		}
 		if op.Reach == nil {
@@ -55,7 +56,8 @@ func joinInWindows(op *Join, l, r marks, right Set) (out marks) {
 	if ms == 0 {
 		return nil
 	}
-	if op.Reach = (&relation.Reach{TumblingMs: ms}); op.Type != relation.Full {
+	op.Reach = &relation.Reach{TumblingMs: ms}
+	if op.Type != relation.Full {
 		out = l.ofWindows(ms)
 	}
 	if op.Type == relation.Inner {
@@ -81,7 +83,8 @@ func joinInInterval(op *Join, l, r marks) marks {
 		low, lowShift := shifted(low)
 		high, highShift := shifted(high)
 		unit := unitOf(low)
-		switch distance := ceilMilliseconds(max(0, highShift-lowShift), unit); {
+		distance := ceilMilliseconds(max(0, highShift-lowShift), unit)
+		switch {
 		case unit != unitOf(high):
 			return false
 		case l.isTime(low) && r.isTime(high):
@@ -97,7 +100,8 @@ func joinInInterval(op *Join, l, r marks) marks {
 	if max(reach.BeforeMs, reach.AfterMs) == math.MaxInt64 {
 		return nil
 	}
-	switch op.Reach, op.Conditions = &reach, rest; {
+	op.Reach, op.Conditions = &reach, rest
+	switch {
 	case op.Type.Filters(), reach.AfterMs == 0 && op.Type != relation.Full:
 		return l
 	case reach.BeforeMs == 0 && op.Type == relation.Inner:

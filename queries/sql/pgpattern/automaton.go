@@ -49,7 +49,8 @@ func (a *automaton) build(n *node) *fragment {
 		n = &whole
 	}
 	f := &fragment{node: n, entry: len(a.states), exit: len(a.states) + 1}
-	switch a.states = append(a.states, [2][]edge{}, [2][]edge{}); {
+	a.states = append(a.states, [2][]edge{}, [2][]edge{})
+	switch {
 	case n.op == character:
 		if a.classes[n.re2] == nil {
 			a.classes[n.re2] = newCharacters(n.re2)
@@ -129,7 +130,8 @@ func (r *run) enter(state, began int) {
 		return
 	}
 	r.seen[state] = r.round
-	if r.visits++; state == r.goal {
+	r.visits++
+	if state == r.goal {
 		r.began = began
 		return
 	}

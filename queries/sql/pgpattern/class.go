@@ -41,7 +41,8 @@ func (p *parser) class() string {
 	case p.take("."):
 		return `[\s\S]`
 	case p.take("[^"):
-		if content = "^" + p.members(); p.withinLine {
+		content = "^" + p.members()
+		if p.withinLine {
 			content += `\n`
 		}
 	case p.take("["):
@@ -68,9 +69,11 @@ func (p *parser) members() string {
 		if text == classEscapes['S'] {
 			p.ranged += mostRanged
 		}
-		if content.WriteString(text); atRange() && p.take("-") {
+		content.WriteString(text)
+		if atRange() && p.take("-") {
 			text, to := p.member()
-			if content.WriteString("-" + text); from < 0 || to < from || atRange() {
+			content.WriteString("-" + text)
+			if from < 0 || to < from || atRange() {
 				p.fail("invalid character range")
 			}
 			p.ranged += min(int(to-from), mostRanged)

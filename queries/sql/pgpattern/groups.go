@@ -38,7 +38,8 @@ func (r *run) divideSequence(f *fragment, begin, end int, m Match) {
 			n, prefers = 1, rest[0].prefers
 		}
 		middle := end
-		if exit := rest[n-1].exit; n < len(rest) {
+		exit := rest[n-1].exit
+		if n < len(rest) {
 			middle = r.share(rest[0].entry, exit, prefers, begin, r.continuations(f, exit, begin, end))
 		}
 		r.divide(rest[0], begin, middle, m)
@@ -89,7 +90,8 @@ func (r *run) share(entry, exit int, prefers preference, begin int, possible []b
 	r.begin(forward, entry, exit, begin)
 	for more := true; more; more = r.advance(end) && len(r.past) > 0 {
 		if r.reached(exit) && possible[r.at-begin] {
-			if best = r.at; prefers == shortest {
+			best = r.at
+			if prefers == shortest {
 				break
 			}
 		}

@@ -84,7 +84,8 @@ func WithBackslash(pattern, escape string) (string, error) {
 		if begins || !escaped && r == '\\' {
 			out.WriteByte('\\')
 		}
-		if escaped = begins; !begins {
+		escaped = begins
+		if !begins {
 			out.WriteRune(r)
 		}
 	}

@@ -253,7 +253,8 @@ func (p *parser) quantified(atom *node) *node {
 	if p.take("?") && n.prefers != 0 {
 		n.prefers = shortest
 	}
-	if n.re2 = "(?:" + atom.re2 + ")" + symbol; n.most == 0 {
+	n.re2 = "(?:" + atom.re2 + ")" + symbol
+	if n.most == 0 {
 		return &node{re2: n.re2}
 	}
 	return combined(n)
@@ -263,7 +264,8 @@ func (p *parser) quantified(atom *node) *node {
 func (p *parser) bound(n *node) string {
 	found := bound.FindStringSubmatch(p.rest)
 	if found != nil && p.take(found[0]) {
-		if n.least, _ = strconv.Atoi(found[1]); found[2] == "" {
+		n.least, _ = strconv.Atoi(found[1])
+		if found[2] == "" {
 			n.most, n.prefers = n.least, 0
 		} else if found[3] != "" {
 			n.most, _ = strconv.Atoi(found[3])

@@ -157,7 +157,8 @@ func (re *Regexp) search(r *run, from int) (begin, end int) {
 		return r.search(re.root, from)
 	}
 	skipped, _, found := strings.Cut(r.text[from:], re.literal)
-	if r.err = r.batch.Spend(visitWork + len(skipped)); !found {
+	r.err = r.batch.Spend(visitWork + len(skipped))
+	if !found {
 		return -1, -1
 	}
 	return from + len(skipped), from + len(skipped) + len(re.literal)
@@ -183,13 +184,15 @@ func (re *Regexp) Each(b *dataflow.Batch, text string, from int, groups bool, vi
 		for i := range m {
 			m[i] = Span{-1, -1}
 		}
-		if m[0], r.visits = (Span{begin, end}), r.visits+len(m); groups {
+		m[0], r.visits = (Span{begin, end}), r.visits+len(m)
+		if groups {
 			r.divide(re.root, begin, end, m)
 		}
 		if r.err != nil || !visit(m) {
 			break
 		}
-		if from = end; begin == end {
+		from = end
+		if begin == end {
 			_, size := utf8.DecodeRuneInString(text[end:])
 			from += max(size, 1)
 		}

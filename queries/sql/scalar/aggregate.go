@@ -161,7 +161,8 @@ type aggregation struct {
 
 // part returns the result of a part over the rows that pass the filter.
 func (g *aggregation) part(p Part) *Expr {
-	if p.Filter = g.Filter; p.Empty.IsNull() {
+	p.Filter = g.Filter
+	if p.Empty.IsNull() {
 		p.Empty = codecs.NullValue()
 	}
 	i := slices.IndexFunc(g.parts, p.Equal)

@@ -164,7 +164,8 @@ func aggregatedRows(t *testing.T, r *rand.Rand, n int, withRare bool) (*dataflow
 			if err != nil {
 				t.Fatal(err)
 			}
-			if text = "'" + text + "'"; i > 0 && r.IntN(7) == 0 {
+			text = "'" + text + "'"
+			if i > 0 && r.IntN(7) == 0 {
 				v, text = codecs.NullValue(), "null"
 			}
 			b.Columns.Cols[i].Set(row, v)

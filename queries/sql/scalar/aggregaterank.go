@@ -22,7 +22,8 @@ func needsTuple(t sqltype.Type) bool {
 // given keys.
 func (g *aggregation) oneOf(p Part, inTuple bool, keys ...SortKey) *Expr {
 	t := p.Arg.Type
-	if p.Type = t; !inTuple {
+	p.Type = t
+	if !inTuple {
 		return FromKey(g.part(p))
 	}
 	p.Arg, p.Type = tupleOf(keys, false, p.Arg), sqltype.Of(sqltype.Bytea)
@@ -69,7 +70,8 @@ const maxFractions = 128
 // fractions returns the value of an argument with one fraction or an array of them. It has no elements after an error.
 func (g *aggregation) fractions(e *Expr) (a sqltype.Array) {
 	var err error
-	if a.Elements = []codecs.Value{e.Value}; e.Type.Array {
+	a.Elements = []codecs.Value{e.Value}
+	if e.Type.Array {
 		a = e.Type.Unpack(e.Value)
 	}
 	for _, v := range a.Elements {
@@ -84,7 +86,8 @@ func (g *aggregation) fractions(e *Expr) (a sqltype.Array) {
 	case len(a.Elements) > maxFractions:
 		err = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "%s takes at most %d fractions", g.Name, maxFractions)
 	}
-	if g.err = cmp.Or(g.err, err); err != nil {
+	g.err = cmp.Or(g.err, err)
+	if err != nil {
 		return sqltype.Array{}
 	}
 	return a
@@ -124,7 +127,8 @@ func (g *aggregation) percentile(x *Expr, fraction codecs.Value) *Expr {
 	if g.Name == "percentile_disc" {
 		return g.oneOf(p, needsTuple(x.Type), SortKey{Expr: x})
 	}
-	if p.Fn, p.Type = "around_fraction", sqltype.Of(sqltype.Bytea); x.Type.Is(sqltype.Interval) {
+	p.Fn, p.Type = "around_fraction", sqltype.Of(sqltype.Bytea)
+	if x.Type.Is(sqltype.Interval) {
 		p.Arg = tupleOf(ascendingKeys(x), false, x)
 	}
 	around, t := g.part(p), x.Type.Plain()

@@ -93,7 +93,8 @@ func (k SortKey) append(dst []byte, rank codecs.Value) []byte {
 func carriesNum(k codecs.Kind) bool { return codecs.Bool <= k && k <= codecs.Float || k == codecs.Uint }
 
 func appendCarried(dst []byte, v codecs.Value) []byte {
-	if dst = append(dst, byte(max(v.Kind, codecs.Null))); carriesNum(v.Kind) {
+	dst = append(dst, byte(max(v.Kind, codecs.Null)))
+	if carriesNum(v.Kind) {
 		dst = codecs.AppendKey(dst, codecs.IntValue(v.Int()))
 	}
 	return codecs.AppendKey(dst, codecs.BytesValue(v.Str))
@@ -111,7 +112,8 @@ func readTuple(v codecs.Value) (t tuple) {
 	t.order = cutKey(&rest).Str
 	for i := 0; i < len(t.values) && len(rest) > 0; i++ {
 		v := &t.values[i]
-		if v.Kind, rest = codecs.Kind(rest[0]), rest[1:]; carriesNum(v.Kind) {
+		v.Kind, rest = codecs.Kind(rest[0]), rest[1:]
+		if carriesNum(v.Kind) {
 			v.Num = cutKey(&rest).Num
 		}
 		v.Str = cutKey(&rest).Str

@@ -315,7 +315,8 @@ func arrayFill(c arrayCall) (v codecs.Value, err error) {
 	count := min(len(c.Elements), 1)
 	for _, length := range c.Elements {
 		n := int(sqltype.Integer(length))
-		if a.Lengths, count = append(a.Lengths, n), count*n; n < 0 || count > maxBytes {
+		a.Lengths, count = append(a.Lengths, n), count*n
+		if n < 0 || count > maxBytes {
 			return v, errTooLong
 		}
 	}

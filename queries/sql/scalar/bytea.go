@@ -53,20 +53,25 @@ func unknownEncoding(name string) error {
 func encodeBytea(v, format codecs.Value) (codecs.Value, error) {
 	const bytesPerLine = 57
 	var text []byte
-	switch data := []byte(v.Str); strings.ToLower(format.Str) {
+	data := []byte(v.Str)
+	switch strings.ToLower(format.Str) {
 	case "hex":
 		text = hex.AppendEncode(text, data)
 	case "base64":
 		for line := range slices.Chunk(data, bytesPerLine) {
-			if text = base64.StdEncoding.AppendEncode(text, line); len(line) == bytesPerLine {
+			text = base64.StdEncoding.AppendEncode(text, line)
+			if len(line) == bytesPerLine {
 				text = append(text, '\n')
 			}
 		}
 	case "escape":
 		for _, c := range data {
-			if c == 0 || c >= utf8.RuneSelf {
+			switch {
+			case c == 0 || c >= utf8.RuneSelf:
 				text = fmt.Appendf(text, `\%03o`, c)
-			} else if text = append(text, c); c == '\\' {
+			case c == '\\':
+				text = append(text, c, c)
+			default:
 				text = append(text, c)
 			}
 		}

@@ -39,7 +39,8 @@ func computeFloat(op byte, x, y float64, single bool) (codecs.Value, error) {
 	case '*':
 		z = x * y
 	default:
-		if z = x / y; y == 0 && !math.IsNaN(x) {
+		z = x / y
+		if y == 0 && !math.IsNaN(x) {
 			return codecs.Value{}, errDivisionByZero
 		}
 	}

@@ -95,7 +95,8 @@ func formatTemplate(call *Expr) (evaluator, error) {
 		f := formatter{types: types, args: args}
 		for template := args[0].Str; out.Len() <= maxBytes; {
 			plain, rest, found := strings.Cut(template, "%")
-			if out.WriteString(plain); !found {
+			out.WriteString(plain)
+			if !found {
 				return codecs.StringValue(out.String()), nil
 			}
 			text, size, err := f.field(b, rest)
@@ -114,7 +115,8 @@ func formatTemplate(call *Expr) (evaluator, error) {
 
 // argument returns the text of the argument at a position, or of the next one if position is empty.
 func (f *formatter) argument(position string) (text string, null bool, err error) {
-	if f.last++; position != "" {
+	f.last++
+	if position != "" {
 		f.last, _ = strconv.Atoi(position)
 	}
 	switch {

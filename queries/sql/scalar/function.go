@@ -186,7 +186,8 @@ func (f *function) ofTwo(args []*expr.Expr, eval binary) expr.Func {
 			return v, err
 		}
 		w, err := y(b, row)
-		if b.Release(len(v.Str)); err != nil || strict && (v.IsNull() || w.IsNull()) {
+		b.Release(len(v.Str))
+		if err != nil || strict && (v.IsNull() || w.IsNull()) {
 			return codecs.NullValue(), err
 		}
 		if err = b.Spend(callWork + work*(len(v.Str)+len(w.Str))); err == nil {

@@ -178,7 +178,8 @@ func jsonbBuilder(build func([]codecs.Value) (codecs.Value, error)) prepare {
 		converters := make([]unary, len(call.Args))
 		for i, a := range call.Args {
 			isName := call.Name == "jsonb_build_object" && i%2 == 0
-			if converters[i] = toJSONB(a.Type); isName && a.Type.Is(sqltype.JSONB) {
+			converters[i] = toJSONB(a.Type)
+			if isName && a.Type.Is(sqltype.JSONB) {
 				return nil, errObjectKey.WithHint("Get a text with ->>.")
 			} else if isName && a.Type.IsFloat() {
 				converters[i] = infallible(func(v codecs.Value) codecs.Value { return codecs.StringValue(a.Type.Format(v)) })

@@ -48,7 +48,8 @@ func TestExpressionsAgainstPostgres(t *testing.T) {
 					}
 				}
 			}
-			if t.Logf("%d expressions, %d refused", len(p.list), refused); refused > len(p.list)/50 {
+			t.Logf("%d expressions, %d refused", len(p.list), refused)
+			if refused > len(p.list)/50 {
 				t.Error("too many are refused")
 			}
 		})
@@ -104,7 +105,8 @@ func (p probe) answer(t *testing.T, columns int) (_ string, err error) {
 		if args[i], err = s.constant(); err != nil {
 			return "", err
 		}
-		if v := args[i].Value; i < columns && args[i].Op == OpConstant && !args[i].Type.Is(sqltype.Unknown) {
+		v := args[i].Value
+		if i < columns && args[i].Op == OpConstant && !args[i].Type.Is(sqltype.Unknown) {
 			if key, _, _ := codecs.DecodeKey(codecs.AppendKey(nil, v)); v.IsNumber() && columns == 1 &&
 				args[i].Type.Format(key) == args[i].Type.Format(v) && !args[i].Type.Sized {
 				v = key // of another Kind, as after a GROUP BY

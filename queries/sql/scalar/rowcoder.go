@@ -28,7 +28,8 @@ func newRowCoder(types []sqltype.Type, of func(sqltype.Type) unary) *RowCoder {
 // Convert returns the converted row, which is valid until the next call.
 func (c *RowCoder) Convert(row []codecs.Value) (_ []codecs.Value, err error) {
 	for i := 0; i < len(c.row) && err == nil; i++ {
-		if c.row[i] = row[i]; row[i].IsNull() {
+		c.row[i] = row[i]
+		if row[i].IsNull() {
 			c.row[i] = codecs.NullValue()
 		} else if c.convert[i] != nil {
 			c.row[i], err = c.convert[i](row[i])

@@ -146,7 +146,8 @@ func measure(call *Expr) (evaluator, error) {
 func capitalize(text string) string {
 	next := unicode.UpperCase
 	return strings.Map(func(r rune) rune {
-		if r, next = unicode.To(next, r), unicode.UpperCase; unicode.IsLetter(r) || unicode.IsDigit(r) {
+		r, next = unicode.To(next, r), unicode.UpperCase
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
 			next = unicode.LowerCase
 		}
 		return r
@@ -157,7 +158,8 @@ var errNegativeLength = sqlstate.Errorf(sqlstate.SubstringError, "negative subst
 
 func substring(v, from, count codecs.Value) (codecs.Value, error) {
 	skipped := intOr(from, 1) - 1
-	if _, v = cutAt(v, skipped); count.IsNull() {
+	_, v = cutAt(v, skipped)
+	if count.IsNull() {
 		return v, nil
 	}
 	n := intOr(count, 0)
@@ -301,7 +303,8 @@ func splitPart(v, separator, position codecs.Value) (codecs.Value, error) {
 		n += strings.Count(v.Str, separator.Str) + 2
 	}
 	for rest := v.Str; n > 0 && rest != ""; n-- {
-		if v.Str, rest, _ = strings.Cut(rest, separator.Str); n == 1 {
+		v.Str, rest, _ = strings.Cut(rest, separator.Str)
+		if n == 1 {
 			return v, nil
 		}
 	}

@@ -76,7 +76,8 @@ func solveForNow(e *Expr) (limit *Expr, enters bool) {
 		name, side, y = mirrors[name], y, side
 	}
 	var start temporal.Value
-	if enters = name[0] == '>'; name == ">" || name == "<=" {
+	enters = name[0] == '>'
+	if name == ">" || name == "<=" {
 		start.Micros = 1
 	}
 	steps, operands := []inverse{along}, []*Expr{y}

@@ -128,7 +128,8 @@ func (p *probes) document(depth int) string {
 	}
 	parts := make([]string, p.IntN(4))
 	for i := range parts {
-		if parts[i] = p.document(depth - 1); kind > 1 {
+		parts[i] = p.document(depth - 1)
+		if kind > 1 {
 			parts[i] = p.oneOf(`"a";"b";"aa";"0"`) + ": " + parts[i]
 		}
 	}
@@ -215,7 +216,8 @@ func setText(set *Set, row *dataflow.Batch) (codecs.Value, error) {
 			if v, err = eval(column); err != nil {
 				return v, err
 			}
-			if text += column.Type.String(); !v.IsNull() {
+			text += column.Type.String()
+			if !v.IsNull() {
 				text += column.Type.Format(v)
 			}
 		}

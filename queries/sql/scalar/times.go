@@ -118,7 +118,8 @@ func timeSum(call *Expr) (evaluator, error) {
 		if swapped {
 			x, by = by, x
 		}
-		if by.Micros -= by.Offset * sqltime.Second; minus {
+		by.Micros -= by.Offset * sqltime.Second
+		if minus {
 			by = by.Negated()
 		}
 		if l == codecs.LogicalDate && x.Infinite == 0 {
@@ -312,7 +313,8 @@ func makeTimestamp(f []codecs.Value) (temporal.Value, error) {
 			zone, err = sqltime.Zone(name)
 		}
 	}
-	if x.Days = date.Days; err != nil {
+	x.Days = date.Days
+	if err != nil {
 		return x, err
 	}
 	return sqltime.Instant(x, zone)

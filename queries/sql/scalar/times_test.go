@@ -24,7 +24,8 @@ func postfix(t testing.TB, words string, c *Expr) *Expr {
 	for word := range strings.FieldsSeq(words) {
 		var e *Expr
 		var err error
-		switch n := len(stack); {
+		n := len(stack)
+		switch {
 		case word == "c":
 			e = c
 		case word == "now":

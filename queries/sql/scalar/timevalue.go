@@ -47,7 +47,8 @@ func timeWriter(t sqltype.Type) func(temporal.Value, error) (codecs.Value, error
 // timeCast returns the cast between two different types of times.
 func timeCast(from, to sqltype.Type) (c cast, ok bool) {
 	change := func(x temporal.Value) (temporal.Value, error) { return temporal.Value{Micros: x.Micros}, nil }
-	if c.safe = from.Base != sqltype.Date; from.Base > to.Base {
+	c.safe = from.Base != sqltype.Date
+	if from.Base > to.Base {
 		c.context = assignment
 	}
 	switch {

@@ -65,7 +65,8 @@ func (s *Session) castInZone(e *Expr, to sqltype.Type) (*Expr, error) {
 		return e, nil
 	}
 	var convert unary
-	switch s.usedZone = true; {
+	s.usedZone = true
+	switch {
 	case to.IsText():
 		to, convert = sqltype.Of(sqltype.Text), func(v codecs.Value) (codecs.Value, error) {
 			return codecs.StringValue(from.FormatIn(v, s.Style)), nil
@@ -87,7 +88,8 @@ func (s *Session) callInZone(call *Expr) error {
 	if !s.HasZone() || !dependsOnZone(call) {
 		return nil
 	}
-	switch s.usedZone = true; call.Name {
+	s.usedZone = true
+	switch call.Name {
 	case "+", "-":
 		call.fn = &function{eval: s.sum(call)}
 	case "date_trunc":

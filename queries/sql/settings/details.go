@@ -30,7 +30,8 @@ func (v *Values) Details() []Detail {
 		if row.Fixed {
 			row.Category = "Preset Options"
 		}
-		if _, atLogin := v.initial[strings.ToLower(d.name)]; row.Value != row.Initial {
+		_, atLogin := v.initial[strings.ToLower(d.name)]
+		if row.Value != row.Initial {
 			row.Source = "session"
 		} else if atLogin {
 			row.Source = "client"

@@ -143,7 +143,8 @@ func (v *Values) With(name, value string) (*Values, error) {
 	next.changed = map[string]string{}
 	maps.Copy(next.changed, v.orDefaults().changed)
 	// The texts may be parts of a long statement.
-	if next.changed[strings.Clone(strings.ToLower(name))] = strings.Clone(value); len(next.changed) > maxChanged {
+	next.changed[strings.Clone(strings.ToLower(name))] = strings.Clone(value)
+	if len(next.changed) > maxChanged {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a session can change at most %d settings", maxChanged)
 	}
 	return &next, nil

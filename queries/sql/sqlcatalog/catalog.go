@@ -149,7 +149,8 @@ func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 		if t.Internal || c.config.Allow(ctx, t.Name) != nil {
 			continue
 		}
-		if kinds[t.Name] = sqltable.Topic; t.Owned {
+		kinds[t.Name] = sqltable.Topic
+		if t.Owned {
 			kinds[t.Name] = sqltable.Source
 		}
 	}

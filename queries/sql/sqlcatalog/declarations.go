@@ -192,7 +192,8 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 		settings.Retention.Cleanup = bus.CleanupCompact
 	}
 	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, settings)
-	if d.MadeTopic = t.ID; fault.KindOf(err) == fault.Conflict { // somebody else has just created it
+	d.MadeTopic = t.ID
+	if fault.KindOf(err) == fault.Conflict { // somebody else has just created it
 		d.MadeTopic, err = 0, nil
 	}
 	return d, err

@@ -26,14 +26,16 @@ func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Defini
 	}
 	d := sqltable.OfResults(sqltable.Query, w)
 	d.Origins = (&lineage{Catalog: l.Catalog}).ofQuery(q)
-	if d.Rows = int64(results.Next); d.NeedsSample() {
+	d.Rows = int64(results.Next)
+	if d.NeedsSample() {
 		rows := append(l.newest(output.View.Topic(w.ID)), l.newest(w.Topic())...)
 		if len(rows) == 0 { // it may be new, or wait for its first window
 			rows, _ = l.config.Preview(l.ctx, q.Spec) // without rows, the columns are jsonb
 		}
 		d.Infer(rows)
 	}
-	if now.table = d; r.Reader == "" {
+	now.table = d
+	if r.Reader == "" {
 		l.recent.add(q.Name, now)
 	}
 	return d, nil

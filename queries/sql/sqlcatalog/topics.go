@@ -62,7 +62,8 @@ func (l *lookup) declared(d *sqltable.Definition) (*sqltable.Definition, error) 
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "the topic %q of table %q has been deleted", d.Topic, d.Name).
 			WithHint("Create the topic again, or DROP TABLE.")
 	}
-	if d.Rows = l.rows(t); d.Writable() == nil {
+	d.Rows = l.rows(t)
+	if d.Writable() == nil {
 		d.MatchMembers(l.first(t))
 	}
 	return d, nil

@@ -113,7 +113,8 @@ func (c *Catalog) HoldsIn(newer *Catalog) bool {
 		}
 		if found != e.found {
 			now := *found
-			if now.Rows = e.found.Rows; !reflect.DeepEqual(&now, e.found) {
+			now.Rows = e.found.Rows
+			if !reflect.DeepEqual(&now, e.found) {
 				return false
 			}
 			e.found = found // a resolver often returns the same pointer again

@@ -40,7 +40,8 @@ func decoded(d *Definition, values string) string {
 		got[row] = string(codecs.AppendJSON(nil, cells.Cols[0].Value(row)))
 	}
 	for _, e := range bad {
-		if got[e.Row] = "undecoded"; sqlstate.FromReason(e.Reason) != nil {
+		got[e.Row] = "undecoded"
+		if sqlstate.FromReason(e.Reason) != nil {
 			got[e.Row] = sqlstate.FromReason(e.Reason).Code
 		}
 	}

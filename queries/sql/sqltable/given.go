@@ -112,7 +112,8 @@ func (d *Definition) With(given *Definition) (*Definition, error) {
 	maps.Copy(both.Options, given.Options)
 	if given.Columns != nil {
 		both.Columns, both.Sampled = slices.Clone(given.Columns), false
-		if both.matchColumns(d); !isTopic {
+		both.matchColumns(d)
+		if !isTopic {
 			both.dropUnknownKey()
 		}
 	}

@@ -133,7 +133,8 @@ func (p *Pins) Extended(present Resolver) Resolver {
 
 // again returns the request for the same table, even if its name has another meaning by now.
 func (d *Definition) again(r Request) Request {
-	if r.Name, r.Kind = d.Name, d.Kind; d.Kind == Source {
+	r.Name, r.Kind = d.Name, d.Kind
+	if d.Kind == Source {
 		r.Kind = Topic
 	}
 	return r
@@ -151,7 +152,8 @@ func (d *Definition) addColumns(other *Definition) {
 // withInferredOf returns d with what an earlier definition has, wherever d depends on a sample.
 func (d *Definition) withInferredOf(earlier *Definition) *Definition {
 	both := d.clone()
-	if both.Rows = earlier.Rows; d.Sampled {
+	both.Rows = earlier.Rows
+	if d.Sampled {
 		both.Columns = slices.Clone(earlier.Columns)
 	}
 	for i, c := range both.Columns {

@@ -105,7 +105,8 @@ func Round(l codecs.Logical, x Value, digits int) (Value, error) {
 	case temporal.HasDate(l) && x.Days < day2000:
 		half--
 	}
-	if x.Micros = (x.Micros + half) / unit * unit; temporal.HasDate(l) {
+	x.Micros = (x.Micros + half) / unit * unit
+	if temporal.HasDate(l) {
 		return Timestamp(x.Days, x.Micros)
 	}
 	return x, nil

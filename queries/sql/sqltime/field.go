@@ -270,7 +270,8 @@ func (f Field) TruncateIn(x Value, zone *time.Location) (Value, error) {
 }
 
 func (f Field) truncateInterval(x Value) Value {
-	switch unit := units[f]; {
+	unit := units[f]
+	switch {
 	case f < day:
 		x.Micros -= x.Micros % unit.Micros
 	case f < month:

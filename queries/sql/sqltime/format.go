@@ -83,7 +83,8 @@ func formatInterval(x Value) string {
 	var parts []string
 	plus := ""
 	signOf := func(n int64) (sign string) {
-		if sign, plus = plus, ""; n < 0 {
+		sign, plus = plus, ""
+		if n < 0 {
 			sign, plus = "-", "+"
 		}
 		return sign

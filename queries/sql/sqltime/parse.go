@@ -116,7 +116,8 @@ func (r *reader) numeric() {
 		r.setClock(n + r.take(digits+":."))
 	case r.hasDate() || !temporal.HasDate(r.logical) && !beginsDate:
 		r.require(r.hasDate() == temporal.HasDate(r.logical))
-		if r.require(len(n) == len("hhmm") || len(n) == len("hhmmss")); r.err == nil {
+		r.require(len(n) == len("hhmm") || len(n) == len("hhmmss"))
+		if r.err == nil {
 			r.setClock(n[:2] + ":" + n[2:4] + ":0" + n[4:] + r.take(digits+"."))
 		}
 	case len(n) >= len("yymmdd") && len(r.date) == 0 && !r.julian && !startsWith(r.rest, "-/."):
@@ -169,7 +170,8 @@ func (r *reader) word() {
 // days returns the date. The year is the first number if that has three digits or more, and otherwise the last one.
 func (r *reader) days() (days int64, ok bool) {
 	written, others := r.date[0], r.date[1:]
-	if last := len(r.date) - 1; len(written) <= 2 {
+	last := len(r.date) - 1
+	if len(written) <= 2 {
 		written, others = r.date[last], r.date[:last]
 	}
 	year, _ := number(written)
@@ -201,7 +203,8 @@ func (r *reader) value() (x Value, err error) {
 		r.clock.hour = r.clock.hour%12 + 12
 	}
 	micros, ok := r.clock.length()
-	if x.Micros = micros; ok && r.hasDate() {
+	x.Micros = micros
+	if ok && r.hasDate() {
 		x.Days, ok = r.days()
 	} else if ok && r.month == 0 && len(r.date) > 0 && len(r.date[0]) <= 2 {
 		month, _ := number(r.date[0])

@@ -63,7 +63,8 @@ func (t Type) Cells(v codecs.Value) (a Array, regular bool) {
 		if length == 0 {
 			return Array{}, true
 		}
-		if a.Lengths = append(a.Lengths, length); t.Base == JSONB || !slices.ContainsFunc(a.Elements, isArray) {
+		a.Lengths = append(a.Lengths, length)
+		if t.Base == JSONB || !slices.ContainsFunc(a.Elements, isArray) {
 			return a, true
 		}
 	}

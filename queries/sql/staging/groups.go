@@ -44,7 +44,8 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	for _, k := range written {
 		r.values[k.Column.Column] = r.values.In(k.Expr)
 	}
-	if r = r.then(a, grouped); count != nil { // the operator has a group without keys even for an empty table
+	r = r.then(a, grouped)
+	if count != nil { // the operator has a group without keys even for an empty table
 		hasRows := logical.Must(scalar.Call(">", r.values.In(count), scalar.Int(0)))
 		return r.then(relation.Filter{Condition: s.compile(hasRows)}, complete)
 	}

@@ -100,7 +100,8 @@ func (s *stager) joinKeys(e logical.Equality, values logical.Substitution) (pair
 	for i, side := range e.Sides {
 		value := values.In(side)
 		pair[i] = s.output("(key)", scalar.Key(value))
-		if pair[i].ID, _ = pair[i].Expr.Column(); e.Nulls {
+		pair[i].ID, _ = pair[i].Expr.Column()
+		if e.Nulls {
 			pair[i].Expr = s.compile(scalar.NullKey(value))
 		}
 	}

@@ -76,7 +76,8 @@ func (s *stager) results(r rows) *relation.Node {
 		m.add(c.Name, scalar.Encode(r.values[c.Column]))
 	}
 	if r.ranking != nil {
-		if rank(r.ranking, m); len(m.columns) > len(r.of.Has) { // the results must not have further members
+		rank(r.ranking, m)
+		if len(m.columns) > len(r.of.Has) { // the results must not have further members
 			return s.results(s.cut(r))
 		}
 	}

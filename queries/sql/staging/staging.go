@@ -148,7 +148,8 @@ func (s *stager) rowsOf(n *logical.Node) (r rows) {
 	case logical.Expand:
 		r = s.expand(op, s.input(n))
 	}
-	if r.of = n; len(r.node.Key) > maxKeyColumns {
+	r.of = n
+	if len(r.node.Key) > maxKeyColumns {
 		logical.Refuse(logical.TooComplex("it takes more than %d columns to tell the rows apart", maxKeyColumns))
 	}
 	return r
@@ -200,7 +201,8 @@ func (s *stager) numbering(e *relation.Expr) func(scalar.ColumnID) int {
 
 // compile compiles an expression over cells, which may be nil.
 func (s *stager) compile(e *scalar.Expr) (compiled relation.Expr) {
-	if s.check(e); e != nil {
+	s.check(e)
+	if e != nil {
 		compiled.Tree = scalar.Compile(e, s.numbering(&compiled))
 	}
 	return compiled
@@ -212,7 +214,8 @@ func (s *stager) check(list ...*scalar.Expr) {
 		if e == nil {
 			continue
 		}
-		if s.Spend(e.Size()); logical.UsesNow(e) {
+		s.Spend(e.Size())
+		if logical.UsesNow(e) {
 			logical.Refuse(sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
 				"a continuous query can use the present time only to filter rows").
 				WithHint("Write WHERE at > now() - INTERVAL '1 hour', or use now() in the SELECT that reads the view."), s.NowAt))

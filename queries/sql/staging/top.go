@@ -34,7 +34,8 @@ func (s *stager) top(op logical.TopN, n *logical.Node, r rows) rows {
 	for i, k := range op.Order {
 		op.Order[i].Expr = scalar.Rank(k.Expr)
 	}
-	if r.of, r.ranking, r.phase = n, &op, complete; op.WindowMs == 0 {
+	r.of, r.ranking, r.phase = n, &op, complete
+	if op.WindowMs == 0 {
 		return s.cut(r)
 	}
 	return r

@@ -42,10 +42,12 @@ func CompileNumber(template string) (*Number, error) {
 				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "a template cannot have %q after %q", it.text, other)
 			}
 		}
-		if t.has[it.key] = true; !startsWith(it.key, "90.") {
+		t.has[it.key] = true
+		if !startsWith(it.key, "90.") {
 			continue
 		}
-		switch t.places += it.key; {
+		t.places += it.key
+		switch {
 		case it.key == ".":
 		case t.has["."]:
 			t.scale++
@@ -270,14 +272,16 @@ func (r *numberReader) skipOther(n int) {
 }
 
 func (r *numberReader) place() {
-	if r.rest = strings.TrimPrefix(r.rest, " "); r.number == "" {
+	r.rest = strings.TrimPrefix(r.rest, " ")
+	if r.number == "" {
 		r.readSign(either(r.has["PR"], "+-<", "+-"))
 	}
 	_, fraction, hasPoint := strings.Cut(r.number, ".")
 	switch {
 	case startsWith(r.rest, digits) && (!hasPoint || len(fraction) < r.scale),
 		startsWith(r.rest, ".") && r.has["."] && !hasPoint:
-		if r.number, r.rest = r.number+r.rest[:1], r.rest[1:]; r.has["S"] {
+		r.number, r.rest = r.number+r.rest[:1], r.rest[1:]
+		if r.has["S"] {
 			r.readSign("+-")
 		}
 	case (r.has["MI"] || r.has["PL"] || r.has["SG"]) && r.readSign("+-"):

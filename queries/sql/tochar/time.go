@@ -138,12 +138,14 @@ func (m *moment) text(it *item) (text string, ok bool) {
 		return "", false
 	}
 	if list := words[it.key]; list != nil {
-		if text = cased(list[n-1], it.text); !it.fill {
+		text = cased(list[n-1], it.text)
+		if !it.fill {
 			text += padding(" ", text, it.width())
 		}
 		return text, true
 	}
-	switch text = strconv.FormatInt(n, 10); {
+	text = strconv.FormatInt(n, 10)
+	switch {
 	case it.key == "Y,YYY":
 		text = fmt.Sprintf("%d,%03d", n/1000, n%1000)
 	case it.key == "SSSS", it.fill && !it.isFraction():
@@ -171,7 +173,8 @@ func lastDigits(year int64, key string) int64 {
 }
 
 func (m *moment) number(it *item) (n int64, ok bool) {
-	switch hour := m.micros / sqltime.Hour; it.key {
+	hour := m.micros / sqltime.Hour
+	switch it.key {
 	case "HH24":
 		n = hour
 	case "HH":
@@ -210,7 +213,8 @@ func (m *moment) number(it *item) (n int64, ok bool) {
 
 func (m *moment) ofCalendar(key string) int64 {
 	isoYear, week := m.date.ISOWeek()
-	switch weekday := int64(m.date.Weekday()); key {
+	weekday := int64(m.date.Weekday())
+	switch key {
 	case "MONTH", "MON", "RM":
 		return m.month
 	case "DAY", "DY", "D":

@@ -65,7 +65,8 @@ func (t *Time) Parse(l codecs.Logical, text string) (x temporal.Value, err error
 	r := timeReader{text: text, rest: text, precision: 6}
 	for i := 0; i < len(t.items) && r.rest != ""; i++ {
 		it := &t.items[i]
-		if r.exact = r.exact || it.key == "FX"; it.key != "" || i == 0 {
+		r.exact = r.exact || it.key == "FX"
+		if it.key != "" || i == 0 {
 			r.skipSpaces()
 		}
 		if it.key == "" {
@@ -153,7 +154,8 @@ func (r *timeReader) word(it *item) (n int64, err error) {
 			n, longest = int64(i+1), len(word)
 		}
 	}
-	if r.rest = r.rest[longest:]; n == 0 {
+	r.rest = r.rest[longest:]
+	if n == 0 {
 		return 0, badFormat("invalid value %s for %q", codecs.Excerpt(r.rest), it.text)
 	}
 	return n, nil
@@ -177,7 +179,8 @@ func (r *timeReader) number(it *item, fixed bool) (n int64, err error) {
 	case err != nil || fixed && length < it.width():
 		return 0, badFormat("invalid value %s for %q", codecs.Excerpt(r.rest), it.text)
 	case it.isFraction():
-		if n *= int64(math.Pow10(6 - min(length, 6))); hasPrefixFold(it.text, "FF") {
+		n *= int64(math.Pow10(6 - min(length, 6)))
+		if hasPrefixFold(it.text, "FF") {
 			r.precision = it.width()
 		} else if length > it.width() {
 			n *= int64(math.Pow10(min(length, 6) - it.width()))
@@ -231,7 +234,8 @@ func (r *timeReader) year() int64 {
 	if r.values[era] == 2 {
 		y, c = -y, -c
 	}
-	switch within := (r.values[year]+99)%100 + 1; {
+	within := (r.values[year]+99)%100 + 1
+	switch {
 	case c == 0 || y != 0 && !r.shortYear:
 	case c < 0:
 		y = (c+1)*100 - within

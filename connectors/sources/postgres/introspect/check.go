@@ -173,7 +173,8 @@ func connect(ctx context.Context, config *pgconn.Config, parameters map[string]s
 		return nil
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
-	if config.ValidateConnect = nil; errors.Is(err, errStandby) {
+	config.ValidateConnect = nil
+	if errors.Is(err, errStandby) {
 		conn, err = pgconn.ConnectConfig(ctx, config)
 	}
 	return conn, ConnectError(err)

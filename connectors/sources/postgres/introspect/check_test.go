@@ -161,7 +161,8 @@ func testAdvice(t *testing.T, shared *database) {
 			if h.insertOnly {
 				r.Selections = []Selection{{InsertOnly: true}}
 			}
-			if d.solve(d.expect(r, h.want...)); h.want != nil {
+			d.solve(d.expect(r, h.want...))
+			if h.want != nil {
 				if left := d.expect(r, h.left...); refuses(left) {
 					d.solve(left)
 				}

@@ -46,7 +46,8 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 	}
 	r.Versions, r.Storage = s.versions(c)
 	r.Enums = map[int16]*Enums{}
-	if r.Omitted, r.Restricted = c.omitted, c.isRestricted(); c.filter() != nil {
+	r.Omitted, r.Restricted = c.omitted, c.isRestricted()
+	if c.filter() != nil {
 		r.Filter = c.filter().OID
 	}
 	r.InsertOnly, r.Restriction, r.MemberSQL = c.isInsertOnly(), s.restriction(c), c.memberSQL()

@@ -25,7 +25,8 @@ func (s *snapshot) originals(
 ) (all []original) {
 	present := s.Wanted[first:]
 	for _, i := range partial {
-		if all = append(all, storedOriginal(stored[i], selections[i])); places[i].Name == "" {
+		all = append(all, storedOriginal(stored[i], selections[i]))
+		if places[i].Name == "" {
 			continue
 		}
 		if c := s.classes[present[0].OID]; c != nil {
@@ -87,7 +88,8 @@ func (c *class) copiedSecret(o original) string {
 			a = c.column(omitted.As)
 		}
 		if a.Name != "" {
-			if shared++; !a.unlisted {
+			shared++
+			if !a.unlisted {
 				secret = a.Quoted
 			}
 		}

@@ -41,7 +41,8 @@ func (s *snapshot) membership(c *class) (m membership) {
 		default:
 			continue
 		}
-		if m.as = c; p.ViaRoot {
+		m.as = c
+		if p.ViaRoot {
 			m.as = above
 		}
 	}

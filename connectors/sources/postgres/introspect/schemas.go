@@ -149,7 +149,8 @@ func examine(
 		if selection.IsAll() && selection.Restriction.Unlisted == nil {
 			continue
 		}
-		if partial = append(partial, i); found.Places[i].Name != "" {
+		partial = append(partial, i)
+		if found.Places[i].Name != "" {
 			all = append(all, found.Places[i].Name)
 		}
 	}

@@ -172,7 +172,8 @@ func load(ctx context.Context, conn *pgconn.PgConn, names []string, publication 
 	for _, c := range s.Classes {
 		for _, oid := range c.Parents {
 			if parent := s.classes[oid]; parent != nil {
-				if parent.children = append(parent.children, c); c.IsPartition {
+				parent.children = append(parent.children, c)
+				if c.IsPartition {
 					c.parent = parent
 				}
 			}

@@ -81,7 +81,8 @@ func (s *snapshot) versions(c *class) (Versions, map[uint32]Storage) {
 		Files: map[uint32]File{},
 	}
 	if key := c.key(); key != nil {
-		if v.Key, v.KeyNode = key.Constraint, key.Node; v.Key == 0 && c.Kind == partitioned {
+		v.Key, v.KeyNode = key.Constraint, key.Node
+		if v.Key == 0 && c.Kind == partitioned {
 			v.Key = key.OID
 		}
 	}

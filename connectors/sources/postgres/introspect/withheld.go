@@ -48,7 +48,8 @@ func newWithholding(s source.Source, tables []schemaTable, followed map[string]b
 		}
 		w.earlier[e.ID] = e
 		if _, taken := w.earlier[e.Name]; !exists[e.ID] && !taken && e.Name != e.Except {
-			if w.earlier[e.Name] = e; w.ids[e.Name] == "" && len(w.absent) < maxAbsent {
+			w.earlier[e.Name] = e
+			if w.ids[e.Name] == "" && len(w.absent) < maxAbsent {
 				w.absent = append(w.absent, e)
 			}
 		}
