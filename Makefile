@@ -101,11 +101,12 @@ console: ## build the web console from its sources, with npm
 	cd console && npx openapi-typescript openapi.json -o src/api/schema.d.ts && rm openapi.json && npm run build
 
 .PHONY: check
-check: ## format, modules, vet, static analysis, a build for arm64, and the console's types and lint (needs Node.js, or skips them with the reason)
+check: ## format, modules, vet, static analysis, the rules in tests/arch, a build for arm64, and the console's types and lint (needs Node.js, or skips them with the reason)
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
 	$(GO) tool $(TOOLS) staticcheck ./...
+	$(GO) test -vet=off ./tests/arch
 	GOOS=linux GOARCH=arm64 $(GO) build ./...
 	console/check
 
