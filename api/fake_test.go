@@ -20,7 +20,7 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/browse"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/results"
 	"leat/queries/results/view"
@@ -430,7 +430,7 @@ func (f *fakeQueries) Preview(ctx context.Context, body []byte, records, limit i
 		return queries.Preview{}, err
 	}
 	row := json.RawMessage(`{"flight":"UA1545","dep_delay":42}`)
-	counts := engine.RowCounts{In: 2, Used: 1, Filtered: 1, Out: 1}
+	counts := checkpoint.RowCounts{In: 2, Used: 1, Filtered: 1, Out: 1}
 	return queries.Preview{Rows: []json.RawMessage{row}, Counts: counts, Truncated: records*limit == 1}, nil
 }
 
@@ -461,7 +461,7 @@ func (f *fakeQueries) get(name string) (*fakeQuery, error) {
 func (f *fakeQueries) status(name string, q *fakeQuery) queries.Status {
 	out := queries.Status{
 		Name: name, State: "running", Touched: q.touched, CreatedMs: fakeNowMs, Spec: q.spec,
-		Rows:       engine.RowCounts{In: 2, Used: 1, Filtered: 1, Out: 1},
+		Rows:       checkpoint.RowCounts{In: 2, Used: 1, Filtered: 1, Out: 1},
 		Partitions: []queries.PartitionStatus{{Topic: q.source(), Offset: 2}},
 		Checkpoint: queries.CheckpointStatus{Epoch: 1, Generation: 1},
 	}

@@ -11,7 +11,7 @@ import (
 	"leat/api/sources"
 	"leat/api/transport"
 	running "leat/queries"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/source"
 )
 
@@ -60,7 +60,7 @@ func components() jsonschema.Types {
 		reflect.TypeFor[queries.PlanNode]():        "PlanNode",
 		reflect.TypeFor[queries.Source]():          "Source",
 		reflect.TypeFor[queries.Condition]():       "Condition",
-		reflect.TypeFor[engine.RowCounts]():        "RowCounts",
+		reflect.TypeFor[checkpoint.RowCounts]():    "RowCounts",
 		reflect.TypeFor[running.Status]():          "QueryStatus",
 		reflect.TypeFor[running.PartitionStatus](): "QueryProgress",
 		reflect.TypeFor[sources.Spec]():            "SourceSpec",

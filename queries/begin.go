@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/spec"
 )
 
@@ -38,7 +38,7 @@ func beginsAtEnd(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest 
 func (m *Manager) begins(ctx context.Context, v *catalogue.Query) bool {
 	for {
 		changed := m.config.Docs.DocsChanged(v.Shard)
-		if _, version, _ := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID); version != 0 {
+		if _, version, _ := checkpoint.Load(m.config.Docs, v.Shard, v.ID); version != 0 {
 			return true
 		}
 		select {

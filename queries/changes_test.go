@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -41,7 +41,7 @@ func TestChanges(t *testing.T) {
 		m.wantResults(want...)
 		querytest.Append(t, b, 0, `{"t":4,"k":"a"}`)
 		m.wantResults(want...)
-		if s := m.status("q"); s.Rows != (engine.RowCounts{In: 5, Used: 4, Late: 1, Out: int64(len(want))}) {
+		if s := m.status("q"); s.Rows != (checkpoint.RowCounts{In: 5, Used: 4, Late: 1, Out: int64(len(want))}) {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		m.stop()

@@ -14,11 +14,12 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/spec"
 )
 
-// During a backlog, the checkpoint of a query may be a few seconds ahead of its saved state, see engine.DeferredState.
+// During a backlog, a checkpoint may be a few seconds ahead of its saved state, see checkpoint.DeferredState.
 // A job saves the state when it is stopped. If it crashes or fails instead, another job has to compute the state again.
 // That job needs the records since the last save, and the spec with which they were processed. It runs as soon as the
 // query has failed or is paused. Until it has succeeded, Replayed keeps these records from being deleted.
@@ -91,7 +92,7 @@ func (u *runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 	if err := u.Topics.Barrier(ctx, q.Shard); err != nil {
 		return err
 	}
-	saved, _, err := engine.LoadCheckpoint(u.Docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(u.Docs, q.Shard, q.ID)
 	// The query may be paused because it crashes the node, so an interrupted save is not begun again.
 	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
 		attempt == 1 && strings.HasSuffix(saved.Owner, saveOwner) {
@@ -132,7 +133,7 @@ func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPa
 	_ = m.config.Topics.Barrier(ctx, bus.MetaShard) // if it fails, an older checkpoint is better than none
 	ranges := map[bus.TopicPartition][]bus.OffsetRange{}
 	for _, v := range readers {
-		saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
+		saved, _, err := checkpoint.Load(m.config.Docs, v.Shard, v.ID)
 		if err != nil {
 			m.addPossibleReplays(ctx, ranges, v)
 			continue
@@ -151,7 +152,7 @@ func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPa
 // replaysOf returns the records that a version needs to compute its deferred state. A partition occurs once for each
 // source that reads it.
 func (m *Manager) replaysOf(
-	v *catalogue.Query, saved *engine.Checkpoint,
+	v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
 	return func(yield func(bus.TopicPartition, bus.OffsetRange) bool) {
 		if saved.Completed || saved.Deferred == nil {
@@ -188,7 +189,7 @@ func (m *Manager) addPossibleReplays(
 
 // isCommitting reports whether a job of a version has recently written this checkpoint, and is still running as far as
 // this node knows.
-func (m *Manager) isCommitting(v *catalogue.Query, saved *engine.Checkpoint) bool {
+func (m *Manager) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)
 	failure, err := m.config.failureOf(v, saved.Generation)
 	return err == nil && failure.Error == "" && !v.Paused && at.After(m.progress.began) &&
@@ -196,7 +197,7 @@ func (m *Manager) isCommitting(v *catalogue.Query, saved *engine.Checkpoint) boo
 }
 
 // replayWarning returns the warning for a failed or paused version whose state has not been saved; "" if it has been.
-func (m *Manager) replayWarning(v *catalogue.Query, saved *engine.Checkpoint) string {
+func (m *Manager) replayWarning(v *catalogue.Query, saved *checkpoint.Checkpoint) string {
 	var topics []string
 	for at := range m.replaysOf(v, saved) {
 		topics = append(topics, at.Topic)

@@ -15,6 +15,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -34,8 +35,8 @@ func crashedInBacklog(t *testing.T) (m *managed, restart func() *managed) {
 	}
 	crashed := false
 	b.Watch(func(t bus.Txn) {
-		if len(t.Puts) == 1 && strings.HasPrefix(t.Puts[0].Key, engine.CheckpointKey("")) {
-			c, _ := bus.DecodeDoc[engine.Checkpoint](t.Puts[0])
+		if len(t.Puts) == 1 && strings.HasPrefix(t.Puts[0].Key, checkpoint.Key("")) {
+			c, _ := bus.DecodeDoc[checkpoint.Checkpoint](t.Puts[0])
 			crashed = c.Rows.In == 35
 		}
 	})

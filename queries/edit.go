@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
@@ -95,7 +95,7 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 // edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets, as
 // far as the state depends on them.
 func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
-	saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -109,7 +109,7 @@ func TestEditDistinct(t *testing.T) {
 		const spec = `{"name":"q","source":{"topic":"in","event_time":"t"},"distinct":{"by":["k"],"within":10},"select":{"k":"k","v":"v"}}`
 		m.create(spec)
 		m.wantResults(`{"k":"a","v":1}`)
-		if s := m.status("q"); s.Rows != (engine.RowCounts{In: 3, Used: 3, Out: 1, Waiting: 2}) {
+		if s := m.status("q"); s.Rows != (checkpoint.RowCounts{In: 3, Used: 3, Out: 1, Waiting: 2}) {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		for _, other := range []string{`"w"`, `"append_time"`, `"header(\"a\")"`} {
@@ -123,7 +123,7 @@ func TestEditDistinct(t *testing.T) {
 		}
 		querytest.Append(t, b, 0, `{"t":11,"k":"a","v":4}`, `{"t":20,"k":"c","v":5}`)
 		m.wantResults(`{"k":"a","v":1}`, `{"k":"b","v":6}`, `{"k":"a","v":8}`)
-		if s := m.status("q"); s.Rows != (engine.RowCounts{In: 5, Used: 4, Filtered: 1, Out: 3, Waiting: 1}) {
+		if s := m.status("q"); s.Rows != (checkpoint.RowCounts{In: 5, Used: 4, Filtered: 1, Out: 3, Waiting: 1}) {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		m.stop()
@@ -152,7 +152,7 @@ func TestEditLag(t *testing.T) {
 		if _, err := m.edit(strings.Replace(spec, `"within":10`, `"within":20`, 1)); err == nil || !strings.Contains(err.Error(), "/lag") {
 			t.Errorf("another span: %v", err)
 		}
-		if s := m.status("q"); s.Rows != (engine.RowCounts{In: 6, Used: 3, Filtered: 3, Out: 2, Waiting: 1}) {
+		if s := m.status("q"); s.Rows != (checkpoint.RowCounts{In: 6, Used: 3, Filtered: 3, Out: 2, Waiting: 1}) {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		m.stop()

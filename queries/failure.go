@@ -7,7 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 )
@@ -53,7 +53,7 @@ func (u *runner) recordFailure(r *queryRun, err error) {
 // the one that it found. own is false if another node has claimed a later one.
 func (u *runner) generation(r *queryRun) (generation uint64, own bool) {
 	found := r.found.Load()
-	saved, version, err := engine.LoadCheckpoint(u.Docs, r.query.Shard, r.query.ID)
+	saved, version, err := checkpoint.Load(u.Docs, r.query.Shard, r.query.ID)
 	if err != nil || version == 0 {
 		return found, true
 	}
@@ -89,7 +89,7 @@ func (m *Manager) lacksRecords(v *catalogue.Query) bool {
 		_, err := r.status()
 		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.query.Resumes == v.Resumes
 	}
-	saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
+	saved, _, err := checkpoint.Load(m.config.Docs, v.Shard, v.ID)
 	if err != nil {
 		return false
 	}

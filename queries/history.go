@@ -18,7 +18,7 @@ const (
 	maxSamples  = int(time.Hour / sampleEvery)
 )
 
-// Sample has the counters of a query at one time. They are those of engine.RowCounts.
+// Sample has the counters of a query at one time. They are those of checkpoint.RowCounts.
 type Sample struct {
 	TimeMs       int64 `json:"time_ms"`
 	In           int64 `json:"in"`

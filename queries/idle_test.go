@@ -12,6 +12,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
@@ -92,7 +93,7 @@ func TestSemantics01IdlePartition(t *testing.T) {
 		querytest.WantRows(t, "late", late.Rows,
 			`{"topic":"in","partition":1,"offset":0,"event_time":19,"watermark":25,"window_start":10,"window_end":20,"value_b64":"eyJ0IjoxOSwiayI6ImEifQ=="}`,
 			`{"topic":"in","partition":1,"offset":2,"event_time":18,"watermark":25,"window_start":10,"window_end":20,"value_b64":"eyJ0IjoxOCwiayI6ImEifQ=="}`)
-		if s := m.status("q"); s.Rows != (engine.RowCounts{In: 8, Used: 6, Late: 2, Out: 2}) {
+		if s := m.status("q"); s.Rows != (checkpoint.RowCounts{In: 8, Used: 6, Late: 2, Out: 2}) {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		m.stop()
@@ -120,7 +121,7 @@ func TestIdleAdvance(t *testing.T) {
 		pass(b, 300_000)
 		pass(b, 30_000)
 		m.wantResults(`{"k":"a","last":1000}`, `{"k":"b","last":61000}`, `{"k":"c","last":301000}`)
-		if s := m.status("q"); s.Rows != (engine.RowCounts{In: 4, Used: 3, Late: 1, Out: 3}) {
+		if s := m.status("q"); s.Rows != (checkpoint.RowCounts{In: 4, Used: 3, Late: 1, Out: 3}) {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		asked := b.AskedQuiet()
@@ -224,7 +225,7 @@ func TestSemantics01ReaderLagIsNotIdle(t *testing.T) {
 		pass(b, 3_600_000)
 		m.wantResults(want...)
 		docs := b.Stored(fakebus.DataShard, "checkpoint/")
-		saved, err := bus.DecodeDoc[engine.Checkpoint](docs[0])
+		saved, err := bus.DecodeDoc[checkpoint.Checkpoint](docs[0])
 		if err != nil || saved.Sources[0].Partitions[0].Idle != nil || saved.Sources[0].Partitions[1].Idle == nil {
 			t.Errorf("marks %+v and %+v, %v", saved.Sources[0].Partitions[0].Idle, saved.Sources[0].Partitions[1].Idle, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -64,7 +65,7 @@ func (q *interruptible) text(r *rand.Rand) string {
 
 // run returns the results, and the counters of the rows. If interrupted, the query is edited, paused and moved to other
 // nodes between the steps, and transactions fail.
-func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, interrupted bool) (rows []string, counts engine.RowCounts) {
+func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, interrupted bool) (rows []string, counts checkpoint.RowCounts) {
 	b := querytest.Bus(t, nil, nil)
 	start := func() *managed {
 		return startManager(t, b, fmt.Sprint(r.Uint64()), func(c *ManagerConfig) {
@@ -142,7 +143,7 @@ func TestSemantics13Interruptions(t *testing.T) {
 		last := []string{`{"t":5000,"k":"z","v":1,"l":[{"x":1}]}`, `{"t":9000,"k":"z","v":1,"l":[{"x":1}]}`}
 		steps = append(steps, [2][]string{last, last})
 		var rows [2][]string
-		var counts [2]engine.RowCounts
+		var counts [2]checkpoint.RowCounts
 		for i := range rows {
 			synctest.Test(t, func(t *testing.T) { rows[i], counts[i] = q.run(t, r, steps, i == 1) })
 		}

@@ -12,7 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -201,8 +201,8 @@ func claimElsewhere(t *testing.T, b *fakebus.Bus, m *managed, owner string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, _ := b.Doc(e.Shard, engine.CheckpointKey(e.ID))
-	saved, err := bus.DecodeDoc[engine.Checkpoint](doc)
+	doc, _ := b.Doc(e.Shard, checkpoint.Key(e.ID))
+	saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
@@ -131,7 +131,7 @@ func TestListWithDamage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		damaged := bus.Doc{Key: engine.CheckpointKey(q.ID), Value: []byte("{")}
+		damaged := bus.Doc{Key: checkpoint.Key(q.ID), Value: []byte("{")}
 		if _, err := b.Transact(t.Context(), bus.Txn{Shard: q.Shard, Puts: []bus.Doc{damaged}}); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +169,7 @@ func TestManagerCreateAndDelete(t *testing.T) {
 		}
 		m.create(liveSpec)
 		m.wantResults(firstRow)
-		if doc, _ := b.Doc(fakebus.DataShard, engine.CheckpointKey("2")); doc.Version == 0 {
+		if doc, _ := b.Doc(fakebus.DataShard, checkpoint.Key("2")); doc.Version == 0 {
 			t.Error("the id was used again")
 		}
 		m.stop()

@@ -19,6 +19,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results"
 	"leat/queries/results/output"
 )
@@ -231,11 +232,11 @@ func (c *stations) entry(s *station, name string) (e *catalogue.Query) {
 
 // owner is who runs a query, as its checkpoint has it on a node.
 func (c *stations) owner(s *station, e *catalogue.Query) string {
-	doc, _ := s.own.Documents.Doc(e.Shard, engine.CheckpointKey(e.ID))
+	doc, _ := s.own.Documents.Doc(e.Shard, checkpoint.Key(e.ID))
 	if doc.Version == 0 {
 		return ""
 	}
-	saved, err := bus.DecodeDoc[engine.Checkpoint](doc)
+	saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
@@ -62,7 +62,7 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 
 // documentsOf returns the keys of the documents in the shard of a version.
 func documentsOf(id string) []string {
-	return append(sink.Keys(id), engine.CheckpointKey(id), failureKey(id), monitor.ReportKey(id), view.CopyKey(id))
+	return append(sink.Keys(id), checkpoint.Key(id), failureKey(id), monitor.ReportKey(id), view.CopyKey(id))
 }
 
 // Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue

@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
 	"leat/queries/results/output"
@@ -45,7 +46,7 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 		return OpenRows{}, err
 	}
 	for {
-		at, version, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+		at, version, err := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
 		if err != nil || version == 0 || at.Completed {
 			return OpenRows{Watermark: at.Advanced}, err
 		}
@@ -59,7 +60,7 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 			return OpenRows{Rows: rows.rows, Truncated: rows.full, Watermark: at.Advanced}, nil
 		}
 		// The state log may have been trimmed since then, because there is a new snapshot of the state.
-		newer, _, moved := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+		newer, _, moved := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
 		if ctx.Err() != nil || moved != nil || !newer.TrimmedSince(&at) {
 			return OpenRows{}, fmt.Errorf("open windows of query %q: %w", name, err)
 		}
@@ -82,7 +83,7 @@ var errEnoughRows = errors.New("enough rows")
 
 // closeAll continues from a checkpoint as if all sources ended there, and returns the rows.
 func (m *Manager) closeAll(
-	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *engine.Checkpoint, limit int,
+	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *checkpoint.Checkpoint, limit int,
 ) (rows *previewRows, err error) {
 	ended := *at
 	ended.Sources = slices.Clone(at.Sources)
@@ -95,7 +96,7 @@ func (m *Manager) closeAll(
 	}
 	rows = &previewRows{limit: limit}
 	copied := &stateCopy{Topics: m.config.Topics, results: output.Results.Topic(q.ID), rows: rows,
-		doc: bus.Doc{Key: engine.CheckpointKey(q.ID), Value: bus.EncodeDoc(ended), Version: 1}}
+		doc: bus.Doc{Key: checkpoint.Key(q.ID), Value: bus.EncodeDoc(ended), Version: 1}}
 	defer m.config.node().Recover(fmt.Sprintf("query %q", q.Name), &err)
 	options := m.config.Options
 	options.FixedEpochs = true

@@ -11,6 +11,7 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
@@ -31,7 +32,7 @@ const (
 type Preview struct {
 	// Rows are the first rows of the results; Counts.Out counts all of them.
 	Rows   []json.RawMessage
-	Counts engine.RowCounts
+	Counts checkpoint.RowCounts
 	// Late and DeadLetters are the first of these rows, at most maxPreviewFailures each.
 	Late, DeadLetters []json.RawMessage
 	// Truncated is true if the time was up before all records had been read. Rows of windows that

@@ -16,6 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -134,7 +135,7 @@ func TestPreviewLarge(t *testing.T) {
 }
 
 func deleteCheckpoint(b *fakebus.Bus, id string) error {
-	_, err := b.Transact(context.Background(), bus.Txn{Shard: fakebus.DataShard, Deletes: []string{engine.CheckpointKey(id)}})
+	_, err := b.Transact(context.Background(), bus.Txn{Shard: fakebus.DataShard, Deletes: []string{checkpoint.Key(id)}})
 	return err
 }
 

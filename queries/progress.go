@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
@@ -25,7 +26,7 @@ type progressReader struct {
 }
 
 // addCheckpoint adds the information from the checkpoint.
-func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *engine.Checkpoint, ages bool) {
+func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *checkpoint.Checkpoint, ages bool) {
 	if saved.Completed && s.State != stateFailed {
 		s.State = stateCompleted
 	}
@@ -59,7 +60,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 }
 
 // stateSize returns the figures about the state that a checkpoint has.
-func stateSize(saved *engine.Checkpoint, running bool) StateSize {
+func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 	s := StateSize{StateBytes: saved.StateBytes, StateMemoryBytes: saved.StateBytes}
 	if k := saved.Keyed; k != nil {
 		s.StateMemoryBytes = max(0, saved.StateBytes-k.Bytes) + k.MemoryBytes
@@ -76,7 +77,7 @@ func stateSize(saved *engine.Checkpoint, running bool) StateSize {
 // isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
 // while it has committed nothing for a long time. It needs no report from the node that should run the query. The time
 // before this node started does not count, because the whole cluster may have been down.
-func (r *progressReader) isStalled(s *Status, saved *engine.Checkpoint) bool {
+func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
 	since := max(saved.MeasuredMs, s.CreatedMs, r.began.UnixMilli())
 	return r.clock.Now().UnixMilli()-since > limit && (saved.Generation == 0 ||
@@ -125,7 +126,7 @@ func (r *progressReader) ahead(partitions []PartitionStatus) (warnings spec.Warn
 
 // partitions returns the status of all source partitions. A partition holds back the watermark if
 // its own is the lowest of those that are not idle, or of all if all are idle.
-func (r *progressReader) partitions(sources []plan.Source, saved *engine.Checkpoint, ages bool) []PartitionStatus {
+func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, ages bool) []PartitionStatus {
 	list := []PartitionStatus{}
 	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
 	lowest, active := dataflow.MaxTime, dataflow.MaxTime
@@ -170,7 +171,7 @@ func (r *progressReader) partitions(sources []plan.Source, saved *engine.Checkpo
 
 // lag returns how many records are left to read; 0 if that is unknown. It counts those that have been deleted, but not
 // aborted ones. held is the transaction that withholds further records, or nil.
-func (r *progressReader) lag(topic string, p int32, s engine.PartitionProgress) (records int64, held *bus.Hold) {
+func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgress) (records int64, held *bus.Hold) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {
 		return 0, nil

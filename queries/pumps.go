@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 	"leat/queries/sink"
@@ -106,7 +106,7 @@ type rounds struct {
 }
 
 func (r rounds) Whole() (*log.Offset, error) {
-	return engine.LoadWhole(r.docs, r.version.Shard, r.version.ID)
+	return checkpoint.LoadWhole(r.docs, r.version.Shard, r.version.ID)
 }
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
@@ -119,7 +119,7 @@ func (u *runner) endOf(r *queryRun, s catalogue.Sink) (end log.Offset, ok bool) 
 	}
 	for {
 		changed := u.Docs.DocsChanged(s.Version.Shard)
-		saved, _, err := engine.LoadCheckpoint(u.Docs, s.Version.Shard, s.Version.ID)
+		saved, _, err := checkpoint.Load(u.Docs, s.Version.Shard, s.Version.ID)
 		if err != nil {
 			u.Logger.Debug("queries: the checkpoint of a replaced version could not be read", "query", r.query.Name, "err", err)
 		} else if saved.Ends != nil {

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 )
 
@@ -37,7 +37,7 @@ func TestRecordsWithoutEffectAreSeldomCommitted(t *testing.T) {
 					t.Helper()
 					synctest.Wait()
 					q, _ := m.catalogue.Find("q")
-					c, _, err := engine.LoadCheckpoint(b, q.Shard, q.ID)
+					c, _, err := checkpoint.Load(b, q.Shard, q.ID)
 					if err != nil || c.Rows.In != sent || c.Epoch > epochs {
 						t.Fatalf("%s, epoch %d has %d of %d records: %v", when, c.Epoch, c.Rows.In, sent, err)
 					}

@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results"
 	"leat/queries/results/output"
 	"leat/queries/sink"
@@ -166,7 +167,7 @@ func (m *Manager) advanceRebuild(ctx context.Context, q *catalogue.Query) (done 
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
 	for i, v := range q.Earlier {
-		saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
+		saved, _, err := checkpoint.Load(m.config.Docs, v.Shard, v.ID)
 		if err == nil && saved.Ends == nil {
 			err = m.retire(ctx, v, q.Earlier[:i+1])
 		}

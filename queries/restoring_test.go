@@ -11,7 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -38,7 +38,7 @@ func (b *slowStateBus) Read(topic string, p int32, from log.Offset, maxBytes int
 
 func (b *slowStateBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	for _, doc := range t.Puts {
-		if strings.HasPrefix(doc.Key, engine.CheckpointKey("")) {
+		if strings.HasPrefix(doc.Key, checkpoint.Key("")) {
 			b.updatedMs.Store(time.Now().UnixMilli())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
@@ -150,7 +151,7 @@ func (u *runner) overtaken(err error) bool {
 }
 
 func (u *runner) runJob(r *queryRun, attempt int) error {
-	saved, _, err := engine.LoadCheckpoint(u.Docs, r.query.Shard, r.query.ID)
+	saved, _, err := checkpoint.Load(u.Docs, r.query.Shard, r.query.ID)
 	if err != nil || saved.Completed {
 		return err // the run had already ended before this process started; its source topic may have been deleted
 	}

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
@@ -18,7 +19,7 @@ import (
 // awaitWriters returns when some queries have started, so that their logs exist.
 func (u *runner) awaitWriters(ctx context.Context, reads spec.Pinned) error {
 	for i := range reads {
-		started := func(*catalogue.Query, *engine.Checkpoint) (bool, error) { return true, nil }
+		started := func(*catalogue.Query, *checkpoint.Checkpoint) (bool, error) { return true, nil }
 		if err := u.awaitWriter(ctx, &reads[i], started); err != nil {
 			return err
 		}
@@ -37,7 +38,7 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 		done[w.ID] = true
 		var backlog writers.Backlog
 		r.monitor.AwaitsWriter(w.Name)
-		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *engine.Checkpoint) (ready bool, err error) {
+		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
 				return false, nil // it has adopted other columns, which its results do not have yet
 			}
@@ -62,7 +63,7 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 
 // awaitWriter waits until a query has a checkpoint that is ready.
 func (u *runner) awaitWriter(
-	ctx context.Context, w *spec.Writer, ready func(*catalogue.Query, *engine.Checkpoint) (bool, error),
+	ctx context.Context, w *spec.Writer, ready func(*catalogue.Query, *checkpoint.Checkpoint) (bool, error),
 ) error {
 	for {
 		changed := u.catalogue.Changed()
@@ -74,7 +75,7 @@ func (u *runner) awaitWriter(
 			return errOutdated(w.Name)
 		}
 		written := u.Docs.DocsChanged(q.Shard)
-		saved, version, err := engine.LoadCheckpoint(u.Docs, q.Shard, q.ID)
+		saved, version, err := checkpoint.Load(u.Docs, q.Shard, q.ID)
 		if err != nil {
 			return err
 		}
@@ -132,7 +133,7 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 		}
 	}
 	if q.Reads != nil && q.Parsed.Rows.OverTables() && s.Checkpoint.Generation == 0 && s.State == stateRunning {
-		s.CatchingUp = &engine.CatchUp{} // see openSources
+		s.CatchingUp = &checkpoint.CatchUp{} // see openSources
 	}
 	for i := range q.Reads {
 		w, err := m.catalogue.Find(q.Reads[i].Name)
@@ -167,7 +168,7 @@ func (m *Manager) addSourceWait(s *Status, writer *catalogue.Query) {
 	seen := map[string]bool{writer.Name: true}
 	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
 		q := pending[0]
-		saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+		saved, _, err := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
 		if err != nil || saved.Whole == nil || q.Paused { // without rounds, no source comes before it
 			continue
 		}
@@ -194,7 +195,7 @@ func (c *ManagerConfig) whyFailed(q *catalogue.Query) string {
 	if q == nil {
 		return ""
 	}
-	saved, _, err := engine.LoadCheckpoint(c.Docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(c.Docs, q.Shard, q.ID)
 	if err != nil {
 		return ""
 	}

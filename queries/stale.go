@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/source"
@@ -100,7 +101,7 @@ func (g *ages) of(q *catalogue.Query) *age {
 	if !held.isOld(g.now) && !g.config.mayFollowSource(q) {
 		return a
 	}
-	saved, version, err := engine.LoadCheckpoint(g.config.Docs, q.Shard, q.ID)
+	saved, version, err := checkpoint.Load(g.config.Docs, q.Shard, q.ID)
 	if err != nil || version == 0 || saved.Completed { // after an error, the view and the status fail too
 		return a
 	}
@@ -132,7 +133,7 @@ func (g *ages) of(q *catalogue.Query) *age {
 
 // ownCause says why a query does not apply the changes of its inputs, or returns the zero Wait. behind is the age of
 // the first change that it has not applied.
-func (g *ages) ownCause(q *catalogue.Query, saved *engine.Checkpoint, behind time.Duration) monitor.Wait {
+func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
@@ -156,8 +157,8 @@ func (g *ages) ownCause(q *catalogue.Query, saved *engine.Checkpoint, behind tim
 type input struct {
 	*plan.Source
 	query *catalogue.Query
-	saved *engine.Checkpoint
-	read  *engine.SourceProgress
+	saved *checkpoint.Checkpoint
+	read  *checkpoint.SourceProgress
 }
 
 // followsCuts reports whether the query applies the input only up to its cuts.
@@ -298,7 +299,8 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 	a.addCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
 	a.addCause(theirs.source, cmp.Or(theirs.query, writer.Name))
 	if in.followsCuts() {
-		if whole, err := engine.LoadWhole(g.config.Docs, writer.Shard, writer.ID); whole == nil || in.applied() >= *whole {
+		whole, err := checkpoint.LoadWhole(g.config.Docs, writer.Shard, writer.ID)
+		if whole == nil || in.applied() >= *whole {
 			return 0, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/plan/relation"
 	"leat/queries/results"
@@ -25,18 +26,18 @@ import (
 
 // Status is the state of a query at its last epoch.
 type Status struct {
-	Name       string            `json:"name"`
-	State      string            `json:"state"` // running, paused, completed, failed
-	Rows       engine.RowCounts  `json:"rows"`
-	Partitions []PartitionStatus `json:"partitions"`
+	Name       string               `json:"name"`
+	State      string               `json:"state"` // running, paused, completed, failed
+	Rows       checkpoint.RowCounts `json:"rows"`
+	Partitions []PartitionStatus    `json:"partitions"`
 	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
 	// that follow from it.
-	CatchingUp *engine.CatchUp `json:"catching_up,omitempty"`
-	Restoring  bool            `json:"restoring,omitempty"` // the query is reading its state, as after the start of a node
-	Sinks      []SinkStatus    `json:"sinks,omitempty"`
-	Busy       float64         `json:"busy"`              // fraction of the time in which the steps are working
-	Readers    []string        `json:"readers,omitempty"` // the queries that read its results
-	Now        *NowStatus      `json:"now,omitempty"`     // absent if the query does not use now()
+	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
+	Restoring  bool                `json:"restoring,omitempty"` // it is reading its state, as after the start of a node
+	Sinks      []SinkStatus        `json:"sinks,omitempty"`
+	Busy       float64             `json:"busy"`              // fraction of the time in which the steps are working
+	Readers    []string            `json:"readers,omitempty"` // the queries that read its results
+	Now        *NowStatus          `json:"now,omitempty"`     // absent if the query does not use now()
 	StateSize
 	StateCopy CopyStatus `json:"state_copy,omitzero"`
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
@@ -112,7 +113,7 @@ type PartitionStatus struct {
 	// HeldBy is the open transaction that withholds further records. Lag does not count these.
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
 
-	guided bool // see engine.PartitionProgress
+	guided bool // see checkpoint.PartitionProgress
 }
 
 // CheckpointStatus describes the last committed epoch: its number; the generation of the job, which grows with every
@@ -280,9 +281,9 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	return s, err
 }
 
-// latestCheckpoint is like engine.LoadCheckpoint, but includes the progress that a job on this node has not committed.
-func (m *Manager) latestCheckpoint(q *catalogue.Query) (c engine.Checkpoint, version uint64, err error) {
-	c, version, err = engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+// latestCheckpoint is like checkpoint.Load, but includes the progress that a job on this node has not committed.
+func (m *Manager) latestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
+	c, version, err = checkpoint.Load(m.config.Docs, q.Shard, q.ID)
 	if r := m.runner.runs.Find(q.ID); r != nil && err == nil {
 		c = r.monitor.Latest(c)
 	}
@@ -290,7 +291,7 @@ func (m *Manager) latestCheckpoint(q *catalogue.Query) (c engine.Checkpoint, ver
 }
 
 // addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.
-func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *engine.Checkpoint) (err error) {
+func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *checkpoint.Checkpoint) (err error) {
 	var now monitor.Report
 	switch {
 	case q.Paused || s.State == stateFailed:
@@ -335,7 +336,7 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 // isJustClaimed reports whether a job has recently written the checkpoint of a query, as it does before it restores the
 // state. Its report may not have been published yet.
 func (m *Manager) isJustClaimed(q *catalogue.Query) bool {
-	doc, err := m.config.Docs.Doc(q.Shard, engine.CheckpointKey(q.ID))
+	doc, err := m.config.Docs.Doc(q.Shard, checkpoint.Key(q.ID))
 	return err == nil && m.config.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/view"
 )
 
@@ -65,7 +65,7 @@ func (m *Manager) versionsWithData() (all []catalogue.Cleanup, err error) {
 		if !m.config.node().Leads(shard) {
 			continue
 		}
-		for _, prefix := range []string{bus.ProgressPrefix, engine.CheckpointKey(""), failureKey(""), view.CopyKey("")} {
+		for _, prefix := range []string{bus.ProgressPrefix, checkpoint.Key(""), failureKey(""), view.CopyKey("")} {
 			docs, err := m.config.Docs.Docs(shard, prefix)
 			if err != nil {
 				return nil, err

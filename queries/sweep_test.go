@@ -14,7 +14,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
@@ -469,7 +469,7 @@ type slowDocs struct {
 }
 
 func (d slowDocs) Doc(shard uint64, key string) (bus.Doc, error) {
-	if key == engine.CheckpointKey("1") && d.down.Load() {
+	if key == checkpoint.Key("1") && d.down.Load() {
 		return bus.Doc{}, fault.New(fault.Unavailable, "no_quorum", "no quorum")
 	}
 	return d.Bus.Doc(shard, key)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -13,7 +14,7 @@ import (
 // trial is what a bounded query has written, and its counts.
 type trial struct {
 	querytest.Written
-	Rows engine.RowCounts
+	Rows checkpoint.RowCounts
 }
 
 func runTrial(t testing.TB, b *fakebus.Bus, spec string, o engine.Options) trial {
@@ -38,7 +39,7 @@ func runPlan(t testing.TB, b *fakebus.Bus, plan *plan.Plan, o engine.Options) tr
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved, _, err := engine.LoadCheckpoint(b, c.Shard, c.ID)
+	saved, _, err := checkpoint.Load(b, c.Shard, c.ID)
 	if err != nil {
 		t.Fatal(err)
 	}

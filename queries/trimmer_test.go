@@ -10,7 +10,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -216,9 +216,9 @@ func TestUnfinishedRoundIsNotTrimmed(t *testing.T) {
 			synctest.Wait()
 			b.SetTime(1e6)
 			for _, whole := range []log.Offset{4, 10} {
-				saved, _, _ := engine.LoadCheckpoint(b, fakebus.DataShard, "1")
+				saved, _, _ := checkpoint.Load(b, fakebus.DataShard, "1")
 				saved.Whole = &whole
-				doc := bus.Doc{Key: engine.CheckpointKey("1"), Value: bus.EncodeDoc(saved)}
+				doc := bus.Doc{Key: checkpoint.Key("1"), Value: bus.EncodeDoc(saved)}
 				if _, err := b.Transact(t.Context(), bus.Txn{Shard: fakebus.DataShard, Puts: []bus.Doc{doc}}); err != nil {
 					t.Fatal(err)
 				}

@@ -9,6 +9,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -249,7 +250,7 @@ func TestClosedWindowsWithdrawNothing(t *testing.T) {
 			epochs++
 		}
 		for _, doc := range txn.Puts {
-			if saved, err := bus.DecodeDoc[engine.Checkpoint](doc); err == nil && doc.Key == engine.CheckpointKey("q1") {
+			if saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err == nil && doc.Key == checkpoint.Key("q1") {
 				closed = saved.ClosedBefore(10)
 			}
 		}

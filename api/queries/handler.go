@@ -15,7 +15,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/spec"
 )
 
@@ -170,12 +170,12 @@ const (
 
 // Previewed has what a query makes of a sample.
 type Previewed struct {
-	OK          transport.OK      `json:"ok"`
-	Rows        []json.RawMessage `json:"rows"`
-	Counts      engine.RowCounts  `json:"counts"`
-	Late        []json.RawMessage `json:"late"`
-	DeadLetters []json.RawMessage `json:"dead_letters"`
-	Truncated   bool              `json:"truncated"` // time was up
+	OK          transport.OK         `json:"ok"`
+	Rows        []json.RawMessage    `json:"rows"`
+	Counts      checkpoint.RowCounts `json:"counts"`
+	Late        []json.RawMessage    `json:"late"`
+	DeadLetters []json.RawMessage    `json:"dead_letters"`
+	Truncated   bool                 `json:"truncated"` // time was up
 	// Partial says that Rows are not all rows that the query would have now. Warnings has the reasons, followed by
 	// what seems to be a mistake in the spec.
 	Partial  bool     `json:"partial,omitempty"`

@@ -24,6 +24,7 @@ import (
 	"leat/internal/usertext"
 	"leat/queries/adhoc/filerun"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/spec"
 )
 
@@ -159,7 +160,7 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 
 // execute runs the query. An interrupt stops a run over files at once. The records of a pipe cannot be read again, so
 // the query goes on until it has processed those that have arrived.
-func (r fileRun) execute(ctx context.Context, s *session, config filerun.Config) (engine.RowCounts, error) {
+func (r fileRun) execute(ctx context.Context, s *session, config filerun.Config) (checkpoint.RowCounts, error) {
 	if !slices.ContainsFunc(config.Inputs, func(in filerun.Input) bool { return s.isStream(in.Name) }) {
 		return filerun.Run(ctx, config)
 	}
@@ -174,7 +175,7 @@ func (r fileRun) execute(ctx context.Context, s *session, config filerun.Config)
 
 // unusable returns an error if a run has read no records, or has no results because all records, or rows of groups or
 // joins, became dead letters.
-func unusable(counts engine.RowCounts, dead []json.RawMessage) error {
+func unusable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
 	switch {
 	case counts.In == 0:
 		return &failure{exit: exitFailure, code: "no_records", text: "the input has no records"}
@@ -415,12 +416,12 @@ func (f *droppedFile) close() error {
 }
 
 // sumUp prints the summary after the rows: counters, warnings, and the first late rows and dead letters.
-func (o *runOutput) sumUp(s *session, counts engine.RowCounts, took time.Duration) error {
+func (o *runOutput) sumUp(s *session, counts checkpoint.RowCounts, took time.Duration) error {
 	if s.format != output.FormatTable {
 		body, err := json.Marshal(struct {
-			Rows      engine.RowCounts `json:"rows"`
-			ElapsedMs int64            `json:"elapsed_ms"`
-			Warnings  spec.Warnings    `json:"warnings,omitempty"`
+			Rows      checkpoint.RowCounts `json:"rows"`
+			ElapsedMs int64                `json:"elapsed_ms"`
+			Warnings  spec.Warnings        `json:"warnings,omitempty"`
 		}{counts, took.Milliseconds(), o.warnings})
 		if err != nil {
 			return fmt.Errorf("encode the counts: %w", err)

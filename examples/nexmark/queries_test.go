@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -114,7 +115,7 @@ func (s *stream) run(t testing.TB, id string, body []byte) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved, _, err := engine.LoadCheckpoint(s, fakebus.DataShard, id)
+	saved, _, err := checkpoint.Load(s, fakebus.DataShard, id)
 	if err != nil {
 		t.Fatal(err)
 	}

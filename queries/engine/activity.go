@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
 )
 
 // Phase is what a job is doing.
@@ -30,7 +31,7 @@ type Activity struct {
 	Settled *uint64
 	// Unsaved is the checkpoint after records that had no effect and have not been committed yet; nil if there are none.
 	// It has the Epoch of the stored checkpoint that it continues, and must not be changed.
-	Unsaved *Checkpoint
+	Unsaved *checkpoint.Checkpoint
 }
 
 // Lull describes a job that has read all records of all partitions, while rows wait for a watermark that only another

@@ -6,6 +6,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -21,7 +22,7 @@ type table interface {
 
 // readAgain makes the next job read partitions again from which deletions may be missing, and those that the last job
 // was reading again when it ended. It returns Partition.Deletions of all source partitions.
-func (c *Checkpoint) readAgain(of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
+func readAgain(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -30,7 +31,7 @@ func TestWarnsBeforeStateIsFull(t *testing.T) {
 		var last spec.Warnings
 		b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
 			for _, put := range txn.Puts {
-				var saved Checkpoint
+				var saved checkpoint.Checkpoint
 				if json.Unmarshal(put.Value, &saved) != nil {
 					continue
 				}

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -19,9 +20,9 @@ import (
 // neither the order of the operators nor the size of batches affects the logs.
 type outputBuffer struct {
 	results, late, dead log.Block
-	rows                RowCounts // of the operations that have ended
-	before              int       // bytes in the epoch that takes the buffer
-	full                int       // bytes at which the epoch should be committed
+	rows                checkpoint.RowCounts // of the operations that have ended
+	before              int                  // bytes in the epoch that takes the buffer
+	full                int                  // bytes at which the epoch should be committed
 	encoder             rejectEncoder
 	routed              map[output.Log]bool // logs whose records have a route in their key
 	origins             []plan.Origin       // by step
@@ -34,7 +35,7 @@ type outputBuffer struct {
 
 	// Of the current operation.
 	records     int
-	pending     RowCounts
+	pending     checkpoint.RowCounts
 	passed      []passedRows // by step
 	rejects     []rejectedRow
 	encoded     []byte // the records of rejects
@@ -93,7 +94,7 @@ func (o *outputBuffer) bytes() int {
 }
 
 func (o *outputBuffer) begin(rows int) {
-	o.records, o.pending = rows, RowCounts{In: int64(rows)}
+	o.records, o.pending = rows, checkpoint.RowCounts{In: int64(rows)}
 	clear(o.passed)
 	clear(o.rejects)
 	o.rejects, o.encoded, o.rejectBytes = o.rejects[:0], operators.Reusable(o.encoded), 0
@@ -121,7 +122,7 @@ func (o *outputBuffer) end() {
 	if o.branches {
 		o.countRecordsOnce()
 	}
-	o.rows.add(o.pending)
+	o.rows.Add(o.pending)
 	for i, p := range o.passed {
 		o.steps.passed[i].In += p.In
 		o.steps.passed[i].Out += p.Out
@@ -183,7 +184,7 @@ func (o *outputBuffer) reset() {
 	for _, b := range []*log.Block{&o.results, &o.late, &o.dead} {
 		b.Reset()
 	}
-	o.rows = RowCounts{}
+	o.rows = checkpoint.RowCounts{}
 	o.begin(0)
 }
 
@@ -192,7 +193,7 @@ func (o *outputBuffer) takeOver(from *outputBuffer) {
 	o.results, from.results = from.results, o.results
 	o.late, from.late = from.late, o.late
 	o.dead, from.dead = from.dead, o.dead
-	o.rows.add(from.rows)
+	o.rows.Add(from.rows)
 	o.steps.take(&from.steps, 1)
 }
 

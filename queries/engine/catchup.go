@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -27,14 +28,6 @@ import (
 //  3. Records - Left never decreases while the job catches up, also across restarts.
 //  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not only read.
 
-// CatchUp says how far a query over tables is with the records that it reads before it writes anything.
-type CatchUp struct {
-	// Records is the size of the backlog, by offsets. It grows if new records arrive.
-	Records int64 `json:"records"`
-	// Left is the part of Records that has not been read. It is 0 while the first rows are being written.
-	Left int64 `json:"left"`
-}
-
 // catchUpEnv is what a catchUp needs from its job. It is set once the readers have been made.
 type catchUpEnv struct {
 	topics  Topics
@@ -45,7 +38,7 @@ type catchUpEnv struct {
 // catchUp is what a job knows about the passes in which it reads.
 type catchUp struct {
 	catchUpEnv
-	CatchUp
+	checkpoint.CatchUp
 	active   bool         // the checkpoint has to have a CatchUp
 	reading  bool         // a pass is in progress, or the last one has ended where the sources do not belong together
 	starting bool         // no pass has been the last one yet
@@ -59,7 +52,7 @@ func (c *catchUp) isConsistent() bool { return !c.reading }
 
 // beginCatchUp returns the catchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
 // without a backlog, because its tables may not be whole.
-func beginCatchUp(p *plan.Plan, topics Topics, from *Checkpoint, followsCuts bool) (c catchUp, err error) {
+func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, followsCuts bool) (c catchUp, err error) {
 	if (!p.Tables || !p.Changes) && !followsCuts {
 		return c, nil
 	}
@@ -189,7 +182,7 @@ func (c *catchUp) cutChanges() (list []<-chan struct{}, outdated bool, err error
 func (c *catchUp) noteEmitted() { c.active = false }
 
 // saved returns Checkpoint.CatchUp.
-func (c *catchUp) saved() *CatchUp {
+func (c *catchUp) saved() *checkpoint.CatchUp {
 	if !c.active {
 		return nil
 	}
@@ -197,4 +190,6 @@ func (c *catchUp) saved() *CatchUp {
 }
 
 // endedAfter reports whether the job has caught up, and a checkpoint does not say so yet.
-func (c *catchUp) endedAfter(last *Checkpoint) bool { return !c.active && last.CatchUp != nil }
+func (c *catchUp) endedAfter(last *checkpoint.Checkpoint) bool {
+	return !c.active && last.CatchUp != nil
+}

@@ -6,13 +6,14 @@ import (
 
 	"leat/log"
 	"leat/operators"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
 
 // startSources returns the first checkpoint of a plan, and its readers without any operators.
-func startSources(t *testing.T, topics Topics, p *plan.Plan) (*Checkpoint, *sources) {
+func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkpoint, *sources) {
 	t.Helper()
 	saved, err := firstCheckpoint(topics, p, p.Sources[0].Cuts)
 	if err != nil {
@@ -33,7 +34,7 @@ type passRig struct {
 }
 
 // startPasses begins to catch up like a job. earlier is Checkpoint.CatchUp of the job before.
-func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *CatchUp) *passRig {
+func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoint.CatchUp) *passRig {
 	t.Helper()
 	p := querytest.Plan(t, b, `{"name":"q",`+members+`}`)
 	saved, s := startSources(t, b, p)
@@ -62,7 +63,7 @@ func (r *passRig) readTo(consistent bool, offsets ...log.Offset) {
 
 func (r *passRig) wantProgress(records, left int64) {
 	r.t.Helper()
-	if got := r.saved(); got == nil || *got != (CatchUp{Records: records, Left: left}) {
+	if got := r.saved(); got == nil || *got != (checkpoint.CatchUp{Records: records, Left: left}) {
 		r.t.Errorf("progress %+v, want %d of %d left", got, left, records)
 	}
 }
@@ -88,7 +89,7 @@ func TestWhoCatchesUp(t *testing.T) {
 func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, someRecords(8), someRecords(2))
-	r := startPasses(t, b, tableIn, &CatchUp{Records: 50, Left: 20})
+	r := startPasses(t, b, tableIn, &checkpoint.CatchUp{Records: 50, Left: 20})
 	r.wantProgress(40, 10)
 	querytest.Append(t, b, 1, someRecords(4)...)
 	r.readTo(false, 7, 3) // a partition that is ahead does not make up for one that is behind
@@ -98,7 +99,7 @@ func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
 	querytest.Append(t, b, 0, someRecords(3)...)
 	r.readTo(true, 8, 6) // the next pass would be as long
 
-	last := &Checkpoint{CatchUp: r.saved()}
+	last := &checkpoint.Checkpoint{CatchUp: r.saved()}
 	r.wantProgress(43, 0)
 	if r.endedAfter(last) {
 		t.Error("it has caught up before it has emitted the changes")
@@ -112,7 +113,7 @@ func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
 // The job before has read the whole backlog, and has failed while it was writing the rows.
 func TestCatchUpOutlastsARestart(t *testing.T) {
 	t.Parallel()
-	r := startPasses(t, querytest.Bus(t, nil), tableIn, &CatchUp{Records: 50})
+	r := startPasses(t, querytest.Bus(t, nil), tableIn, &checkpoint.CatchUp{Records: 50})
 	r.wantProgress(50, 0)
 	if !r.isConsistent() {
 		t.Error("it cannot emit the rest")

@@ -7,6 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -70,7 +71,7 @@ func (s *store) writeGathered(ctx context.Context) {
 	}
 	w, before := &chunkWrite{chunks: q.gathered, done: make(chan struct{})}, q.last()
 	q.gathered, q.writes = nil, append(q.writes, w)
-	txn := bus.Txn{Shard: s.shard, Fence: &bus.Fence{Key: CheckpointKey(s.id), Version: s.version}, Appends: w.chunks}
+	txn := bus.Txn{Shard: s.shard, Fence: &bus.Fence{Key: checkpoint.Key(s.id), Version: s.version}, Appends: w.chunks}
 	go func() { // chunkQueue.shorten waits for done
 		defer close(w.done)
 		defer func() {

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan/sample"
 	"leat/queries/results/output"
 	"leat/queries/spec"
@@ -71,7 +72,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		j.noteSnapshot(j.clock.Now().Sub(encoding))
 	}
 	if j.plan.Partitioned() {
-		output.SetWatermark(j.epoch.results, j.store.latest().outputWatermark())
+		output.SetWatermark(j.epoch.results, j.store.latest().OutputWatermark())
 	}
 	txn.Appends = append(txn.Appends, j.epoch.appends(j.store.id)...)
 	j.store.begin(ctx, next, txn)
@@ -101,7 +102,7 @@ func (j *Job) finishCommits(most int) error {
 }
 
 // nextCheckpoint returns the checkpoint of the next epoch, without the position in the state log.
-func (j *Job) nextCheckpoint() (Checkpoint, error) {
+func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next := *j.latest()
 	next.Epoch++
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
@@ -126,7 +127,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	}
 	now := j.clock.Now()
 	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
-		next.addSteps(j.sources.steps(j.graph), &j.epoch.steps, now.Sub(j.measured), now)
+		addSteps(&next, j.sources.steps(j.graph), &j.epoch.steps, now.Sub(j.measured), now)
 	}
 	j.measured = now
 	next.Sources = slices.Clone(next.Sources)
@@ -147,7 +148,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 			if r.limit >= 0 && r.source.UntilEnd && r.stop >= 0 {
 				list[p].Stop = new(r.stop)
 			}
-			list[p].noteEmitted(j.changes.held())
+			list[p].NoteEmitted(j.changes.held())
 			list[p].Offset, list[p].Idle, list[p].Guided = r.covered, r.marker, r.guided
 			t := int64(r.highest)
 			if r.highest != dataflow.MinTime {

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -16,13 +17,7 @@ type timeSource interface {
 	// completeUpTo says up to which time a query has all changes of the source if it has read its partitions up to the
 	// given positions. If the source has to do something to learn that, it need not do it before its clock has reached
 	// wanted. Errors are faults.
-	completeUpTo(ctx context.Context, at []position, wanted dataflow.Time) (completeness, error)
-}
-
-// position is how far a query has read a partition.
-type position struct {
-	next     log.Offset
-	finished bool // it reads no further
+	completeUpTo(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (completeness, error)
 }
 
 // completeness says how far a source has been read.
@@ -63,7 +58,9 @@ func (j *Job) newTimeSources(sources []plan.Source) (list timeSources) {
 }
 
 // completeUpTo asks all sources. at has the positions by source.
-func (list timeSources) completeUpTo(ctx context.Context, at [][]position, wanted dataflow.Time) (completeness, error) {
+func (list timeSources) completeUpTo(
+	ctx context.Context, at [][]checkpoint.Position, wanted dataflow.Time,
+) (completeness, error) {
 	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
 	for i, s := range list {
 		one, err := s.completeUpTo(ctx, at[i], wanted)
@@ -84,7 +81,9 @@ type topicTime struct {
 	buf     []byte
 }
 
-func (t *topicTime) completeUpTo(ctx context.Context, at []position, wanted dataflow.Time) (completeness, error) {
+func (t *topicTime) completeUpTo(
+	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
+) (completeness, error) {
 	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
 	times, err := t.topics.LogTimes(ctx, t.topic, int64(wanted))
 	if err != nil {
@@ -95,8 +94,8 @@ func (t *topicTime) completeUpTo(ctx context.Context, at []position, wanted data
 	}
 	for p, read := range at[:min(len(times), len(at))] {
 		one := completeness{dataflow.Time(times[p].LogMs), dataflow.Time(times[p].ClockMs)}
-		if !read.finished && read.next < times[p].End {
-			if one.time, err = t.appendTime(int32(p), read.next); err != nil {
+		if !read.Finished && read.Next < times[p].End {
+			if one.time, err = t.appendTime(int32(p), read.Next); err != nil {
 				return all, err
 			}
 		}
@@ -142,7 +141,9 @@ type queryTime struct {
 	promised *promise // the oldest answer whose results have not been read; nil if there is none
 }
 
-func (q *queryTime) completeUpTo(ctx context.Context, at []position, wanted dataflow.Time) (completeness, error) {
+func (q *queryTime) completeUpTo(
+	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
+) (completeness, error) {
 	c, err := q.ofWriter(ctx, wanted)
 	if err != nil {
 		return c, fmt.Errorf("ask how far query %q is: %w", q.writer.Name, err)
@@ -154,10 +155,10 @@ func (q *queryTime) completeUpTo(ctx context.Context, at []position, wanted data
 	if ms := q.cutClock(); ms > 0 {
 		q.reached = max(q.reached, dataflow.Time(ms))
 	}
-	if p := q.promised; p != nil && at[0].next >= p.from {
+	if p := q.promised; p != nil && at[0].Next >= p.from {
 		q.reached, q.promised = max(q.reached, p.watermark), nil
 	}
-	if at[0].next >= results.Next {
+	if at[0].Next >= results.Next {
 		q.reached = max(q.reached, c.time)
 	} else if q.promised == nil {
 		q.promised = &promise{from: results.Next, watermark: c.time}
@@ -172,11 +173,11 @@ func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (complet
 	case err != nil:
 		return completeness{}, err
 	case f.Completed:
-		return q.results.completeUpTo(ctx, []position{{finished: true}}, wanted)
+		return q.results.completeUpTo(ctx, []checkpoint.Position{{Finished: true}}, wanted)
 	case q.sources == nil:
 		q.sources = q.open(sources)
 	}
-	c, err := q.sources.completeUpTo(ctx, f.read, wanted)
-	c.time = min(c.time, f.timeLimit)
+	c, err := q.sources.completeUpTo(ctx, f.Read, wanted)
+	c.time = min(c.time, f.TimeLimit)
 	return c, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -18,7 +19,7 @@ type readQuery struct {
 	Writers
 	*fakebus.Bus
 	t     *testing.T
-	saved Checkpoint
+	saved checkpoint.Checkpoint
 	time  *queryTime
 }
 
@@ -40,13 +41,13 @@ func newReadQuery(t *testing.T) *readQuery {
 	return q
 }
 
-func (q *readQuery) Progress(context.Context, *spec.Writer) ([]plan.Source, Frontier, error) {
+func (q *readQuery) Progress(context.Context, *spec.Writer) ([]plan.Source, checkpoint.Frontier, error) {
 	return nil, q.saved.Frontier(), nil
 }
 
 // commit adds a result, which follows from the records before an offset.
-func (q *readQuery) commit(at PartitionProgress) {
-	q.saved.Sources = []SourceProgress{{Partitions: []PartitionProgress{at}}}
+func (q *readQuery) commit(at checkpoint.PartitionProgress) {
+	q.saved.Sources = []checkpoint.SourceProgress{{Partitions: []checkpoint.PartitionProgress{at}}}
 	if err := q.Append("results", 0, []byte("{}")); err != nil {
 		q.t.Fatal(err)
 	}
@@ -55,7 +56,7 @@ func (q *readQuery) commit(at PartitionProgress) {
 // want checks the time of a reader that has read so many results.
 func (q *readQuery) want(results log.Offset, want dataflow.Time) {
 	q.t.Helper()
-	if c, err := q.time.completeUpTo(q.t.Context(), []position{{next: results}}, 0); err != nil || c.time != want {
+	if c, err := q.time.completeUpTo(q.t.Context(), []checkpoint.Position{{Next: results}}, 0); err != nil || c.time != want {
 		q.t.Errorf("after %d results the time is %d, want %d; error %v", results, c.time, want, err)
 	}
 }
@@ -63,13 +64,13 @@ func (q *readQuery) want(results log.Offset, want dataflow.Time) {
 func TestTimeWaitsForTheResultsOfTheWriter(t *testing.T) {
 	t.Parallel()
 	q := newReadQuery(t)
-	q.commit(PartitionProgress{Offset: 0})
+	q.commit(checkpoint.PartitionProgress{Offset: 0})
 	q.want(0, dataflow.MinTime)
 	q.want(0, dataflow.MinTime)
-	q.commit(PartitionProgress{Offset: 1})
+	q.commit(checkpoint.PartitionProgress{Offset: 1})
 	q.want(0, dataflow.MinTime)
 	q.want(1, 100) // the writer stays ahead, but its first answer holds now
-	q.commit(PartitionProgress{Offset: 2})
+	q.commit(checkpoint.PartitionProgress{Offset: 2})
 	q.want(1, 100)
 	q.want(2, 200)
 	q.want(3, 1000)
@@ -81,18 +82,18 @@ func TestCompleteTimeOfAWriter(t *testing.T) {
 	t.Parallel()
 	one, two := new(log.Offset(1)), new(log.Offset(2))
 	for name, c := range map[string]struct {
-		saved Checkpoint
-		at    PartitionProgress
+		saved checkpoint.Checkpoint
+		at    checkpoint.PartitionProgress
 		want  dataflow.Time
 	}{
-		"it has read everything":     {at: PartitionProgress{Offset: 2}, want: 1000},
-		"it has a backlog":           {at: PartitionProgress{Offset: 1}, want: 200},
-		"it holds changes":           {at: PartitionProgress{Offset: 2, Emitted: one}, want: 200},
-		"a row is due":               {Checkpoint{Now: &NowProgress{Time: 300, Settled: 300, Due: new(int64(500))}}, PartitionProgress{Offset: 2}, 500},
-		"no row is due":              {Checkpoint{Now: &NowProgress{Time: 300, Settled: 300}}, PartitionProgress{Offset: 2}, 1000},
-		"it holds rows that are due": {Checkpoint{Now: &NowProgress{Time: 900, Settled: 300}}, PartitionProgress{Offset: 2, Emitted: two}, 300},
-		"it writes its last rows":    {at: PartitionProgress{Offset: 2, Stop: two}, want: dataflow.MinTime},
-		"it has completed":           {Checkpoint{Completed: true}, PartitionProgress{Offset: 1, Stop: one}, 1000},
+		"it has read everything":     {at: checkpoint.PartitionProgress{Offset: 2}, want: 1000},
+		"it has a backlog":           {at: checkpoint.PartitionProgress{Offset: 1}, want: 200},
+		"it holds changes":           {at: checkpoint.PartitionProgress{Offset: 2, Emitted: one}, want: 200},
+		"a row is due":               {checkpoint.Checkpoint{Now: &checkpoint.NowProgress{Time: 300, Settled: 300, Due: new(int64(500))}}, checkpoint.PartitionProgress{Offset: 2}, 500},
+		"no row is due":              {checkpoint.Checkpoint{Now: &checkpoint.NowProgress{Time: 300, Settled: 300}}, checkpoint.PartitionProgress{Offset: 2}, 1000},
+		"it holds rows that are due": {checkpoint.Checkpoint{Now: &checkpoint.NowProgress{Time: 900, Settled: 300}}, checkpoint.PartitionProgress{Offset: 2, Emitted: two}, 300},
+		"it writes its last rows":    {at: checkpoint.PartitionProgress{Offset: 2, Stop: two}, want: dataflow.MinTime},
+		"it has completed":           {checkpoint.Checkpoint{Completed: true}, checkpoint.PartitionProgress{Offset: 1, Stop: one}, 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := newReadQuery(t)

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
@@ -84,7 +85,7 @@ func (j *Job) followsCuts() bool {
 
 // newCuts returns the cuts of the readers that have been made from a checkpoint. They read nothing until a cut has been
 // taken.
-func newCuts(topics Topics, docs Documents, readers []*partitionReader, from *Checkpoint) *cuts {
+func newCuts(topics Topics, docs Documents, readers []*partitionReader, from *checkpoint.Checkpoint) *cuts {
 	c := &cuts{topics: topics, docs: docs}
 	for number, r := range readers {
 		if r.source.Cuts && r.partition == 0 { // such topics have one partition
@@ -142,7 +143,7 @@ func (c *cuts) take(ends []log.Offset) error {
 func (c *cuts) document(o *cutOrigin) (doc bus.Doc, shard uint64, err error) {
 	first, key := o.members[0], bus.CutKey(o.source)
 	if o.writer != nil {
-		key = CheckpointKey(o.writer.ID)
+		key = checkpoint.Key(o.writer.ID)
 	}
 	p, err := c.topics.Partition(first.topic, 0)
 	if err == nil {
@@ -167,9 +168,9 @@ func (c *cuts) load(o *cutOrigin) error {
 	switch {
 	case doc.Version == 0:
 	case o.writer != nil:
-		var saved Checkpoint
-		saved, err = bus.DecodeDoc[Checkpoint](doc)
-		o.cut = saved.Frontier().cut(o.members[0].topicID)
+		var saved checkpoint.Checkpoint
+		saved, err = bus.DecodeDoc[checkpoint.Checkpoint](doc)
+		o.cut = saved.Frontier().Cut(o.members[0].topicID)
 	default:
 		o.cut, err = bus.DecodeDoc[bus.Cut](doc)
 	}

@@ -17,6 +17,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
 	"leat/queries/querytest"
@@ -157,7 +158,7 @@ func (r *bankRig) noteCheckpoint(t bus.Txn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, doc := range t.Puts {
-		q := r.queries[strings.TrimPrefix(doc.Key, CheckpointKey(""))]
+		q := r.queries[strings.TrimPrefix(doc.Key, checkpoint.Key(""))]
 		if q == nil {
 			continue
 		}
@@ -167,7 +168,7 @@ func (r *bankRig) noteCheckpoint(t bus.Txn) {
 			}
 		}
 		doc.Version = 1
-		saved, err := bus.DecodeDoc[Checkpoint](doc)
+		saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc)
 		switch {
 		case saved.Whole == nil && !slices.ContainsFunc(q.plan.Sources, func(s plan.Source) bool { return s.Cuts }):
 		case err != nil || saved.Whole == nil:
@@ -240,9 +241,9 @@ func (q *bankQuery) start() {
 	synctest.Wait()
 }
 
-func (q *bankQuery) checkpoint() Checkpoint {
+func (q *bankQuery) checkpoint() checkpoint.Checkpoint {
 	synctest.Wait()
-	saved, _, err := LoadCheckpoint(q.Bus, fakebus.DataShard, q.name)
+	saved, _, err := checkpoint.Load(q.Bus, fakebus.DataShard, q.name)
 	q.check(err)
 	return saved
 }

@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 )
 
 // During a backlog, most of the state that an epoch would write is gone or replaced a few seconds later. So a job with
@@ -26,37 +26,6 @@ import (
 //  3. The state is saved before the job rests, evicts keyed state or completes. It is also saved when the job is
 //     stopped, and before it fails because records have been deleted. After other failures it is computed again,
 //     see Job.SaveDeferred.
-
-// DeferredState describes the last epoch whose state has been saved, in the checkpoint of a later one.
-type DeferredState struct {
-	// These five are the members of that epoch's checkpoint.
-	Sources    []SourceProgress        `json:"sources"`
-	Rows       RowCounts               `json:"rows"`
-	StateBytes int64                   `json:"state_bytes"`
-	Steps      map[string]StepProgress `json:"steps,omitempty"`
-	Advanced   *int64                  `json:"advanced,omitempty"`
-	// Incomplete means that some of the records since then have been deleted, and Sources has been moved past them.
-	Incomplete bool `json:"incomplete,omitempty"`
-	// Checksum is the CRC-32C of the values of all results since then.
-	Checksum uint32 `json:"checksum"`
-	// Origin is Config.Origin of the job that has written them.
-	Origin json.RawMessage `json:"origin,omitempty"`
-}
-
-// Replayed returns, by partition, the records of a source that a job would read again if it started from the
-// checkpoint.
-func (c *Checkpoint) Replayed(source int) map[int32]bus.OffsetRange {
-	if c.Deferred == nil || source >= len(c.Sources) {
-		return nil
-	}
-	ranges := map[int32]bus.OffsetRange{}
-	for number, saved := range c.Deferred.Sources[source].Partitions {
-		if to := c.Sources[source].Partitions[number].Offset; saved.Offset < to {
-			ranges[int32(number)] = bus.OffsetRange{From: saved.Offset, To: to}
-		}
-	}
-	return ranges
-}
 
 // addValues continues a CRC-32C with the values of the first records of a block.
 func addValues(checksum uint32, of log.Block, records int) uint32 {
@@ -98,7 +67,7 @@ func (j *Job) isDeferrable() bool {
 // enableDeferral is called when the operators have been restored.
 func (j *Job) enableDeferral() {
 	// When a guided source stops being guided depends on timing, and it changes which rows are late.
-	guided := j.store.saved.hasPartition(func(p PartitionProgress) bool { return p.Guided })
+	guided := j.store.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
 	j.deferral.enabled = j.stateful && j.overlaps && !guided && j.isDeferrable()
 }
 
@@ -147,9 +116,9 @@ func (j *Job) defers() bool {
 }
 
 // deferState returns Checkpoint.Deferred for the current epoch.
-func (j *Job) deferState() *DeferredState {
+func (j *Job) deferState() *checkpoint.DeferredState {
 	last := j.latest()
-	d := DeferredState{
+	d := checkpoint.DeferredState{
 		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Advanced: last.Advanced,
 		Origin: j.deferral.origin,
 	}

@@ -15,6 +15,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -51,9 +52,9 @@ func randomBus(t *testing.T) *fakebus.Bus {
 	return b
 }
 
-func storedCheckpoint(t *testing.T, b *fakebus.Bus) Checkpoint {
+func storedCheckpoint(t *testing.T, b *fakebus.Bus) checkpoint.Checkpoint {
 	t.Helper()
-	c, _, err := LoadCheckpoint(b, fakebus.DataShard, "q1")
+	c, _, err := checkpoint.Load(b, fakebus.DataShard, "q1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func storedCheckpoint(t *testing.T, b *fakebus.Bus) Checkpoint {
 }
 
 // watchCheckpoints calls seen with each checkpoint that is stored, and the bytes of state that have been written.
-func watchCheckpoints(b *fakebus.Bus, seen func(c Checkpoint, stateBytes int)) {
+func watchCheckpoints(b *fakebus.Bus, seen func(c checkpoint.Checkpoint, stateBytes int)) {
 	stateBytes := 0
 	b.Watch(func(t bus.Txn) {
 		for _, a := range t.Appends {
@@ -70,7 +71,7 @@ func watchCheckpoints(b *fakebus.Bus, seen func(c Checkpoint, stateBytes int)) {
 			}
 		}
 		for _, doc := range t.Puts {
-			c, _ := bus.DecodeDoc[Checkpoint](doc)
+			c, _ := bus.DecodeDoc[checkpoint.Checkpoint](doc)
 			seen(c, stateBytes)
 		}
 	})
@@ -140,7 +141,7 @@ func TestWhatIsDeferred(t *testing.T) {
 	// run returns the longest series of epochs without the state, and the bytes of state.
 	run := func(spec string, change func(*fakebus.Bus, *Config)) (longest, written int) {
 		b, series := randomBus(t), 0
-		watchCheckpoints(b, func(c Checkpoint, stateBytes int) {
+		watchCheckpoints(b, func(c checkpoint.Checkpoint, stateBytes int) {
 			series++
 			if c.Deferred == nil {
 				series = 0
@@ -193,7 +194,7 @@ func TestStoppedJobSavesItsState(t *testing.T) {
 	t.Parallel()
 	b := randomBus(t)
 	ctx, stop := context.WithCancel(t.Context())
-	watchCheckpoints(b, func(c Checkpoint, _ int) {
+	watchCheckpoints(b, func(c checkpoint.Checkpoint, _ int) {
 		if c.Deferred != nil && c.Rows.In > 100 {
 			stop()
 		}
@@ -211,10 +212,10 @@ func TestStoppedJobSavesItsState(t *testing.T) {
 }
 
 // killWhileDeferring runs a job until it has committed some results without its state.
-func killWhileDeferring(t *testing.T, b *fakebus.Bus, config Config) Checkpoint {
+func killWhileDeferring(t *testing.T, b *fakebus.Bus, config Config) checkpoint.Checkpoint {
 	t.Helper()
 	dead := false
-	watchCheckpoints(b, func(c Checkpoint, _ int) { dead = c.Deferred != nil && c.Rows.Out > c.Deferred.Rows.Out+50 })
+	watchCheckpoints(b, func(c checkpoint.Checkpoint, _ int) { dead = c.Deferred != nil && c.Rows.Out > c.Deferred.Rows.Out+50 })
 	b.Interfere(func(int, bus.Txn) fakebus.Outcome {
 		if dead {
 			return fakebus.KillBefore
@@ -298,7 +299,7 @@ func TestOvertakenByRetention(t *testing.T) {
 	o.ReadBytes = 1
 	config, deferred := trialConfig(b, querytest.Plan(t, b, windowsSpec), o), false
 	config.Topics = overtakingBus{b}
-	watchCheckpoints(b, func(c Checkpoint, _ int) { deferred = deferred || c.Deferred != nil })
+	watchCheckpoints(b, func(c checkpoint.Checkpoint, _ int) { deferred = deferred || c.Deferred != nil })
 	err := NewJob(config).Run(t.Context())
 	if c := storedCheckpoint(t, b); fault.KindOf(err) != fault.OutOfRange || !deferred || c.Deferred != nil ||
 		c.Rows.In != 120 {
@@ -328,15 +329,15 @@ func TestRelease04RefusesDeferredState(t *testing.T) {
 	var old struct {
 		StateFrom log.Offset `json:"state_from"`
 	}
-	c := Checkpoint{StateFrom: 7}
+	c := checkpoint.Checkpoint{StateFrom: 7}
 	if err := json.Unmarshal(bus.EncodeDoc(c), &old); err != nil || old.StateFrom != 7 {
 		t.Errorf("with the state: %+v, %v", old, err)
 	}
-	c.Deferred = &DeferredState{Checksum: 9}
+	c.Deferred = &checkpoint.DeferredState{Checksum: 9}
 	if err := json.Unmarshal(bus.EncodeDoc(c), &old); err == nil {
 		t.Error("a checkpoint without the state is decoded")
 	}
-	if now, err := bus.DecodeDoc[Checkpoint](bus.Doc{Value: bus.EncodeDoc(c)}); err != nil || now.StateFrom != 7 ||
+	if now, err := bus.DecodeDoc[checkpoint.Checkpoint](bus.Doc{Value: bus.EncodeDoc(c)}); err != nil || now.StateFrom != 7 ||
 		now.Deferred.Checksum != 9 {
 		t.Errorf("%+v, %v", now, err)
 	}

@@ -5,43 +5,9 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
-
-// RowCounts count the rows of a query. At every checkpoint, In = Used + Filtered + Late + DeadLettered. LateWindows
-// counts windows that were closed for rows used in others. FailedPanes counts grouped rows that became dead letters.
-// Waiting counts the rows in Used that a step, such as "distinct", has not decided on.
-type RowCounts struct {
-	In           int64 `json:"in"`
-	Used         int64 `json:"used"`
-	Filtered     int64 `json:"filtered"`
-	Late         int64 `json:"late"`
-	DeadLettered int64 `json:"dead_lettered"`
-	LateWindows  int64 `json:"late_windows"`
-	Out          int64 `json:"out"`
-	FailedPanes  int64 `json:"failed_panes,omitempty"`
-	Waiting      int64 `json:"waiting,omitempty"`
-}
-
-// AllDead returns the number of dead letters if a query has had no other rows, else 0.
-func (c *RowCounts) AllDead() int64 {
-	if c.DeadLettered == c.In || c.Out == 0 && c.FailedPanes > 0 {
-		return c.DeadLettered + c.FailedPanes
-	}
-	return 0
-}
-
-func (c *RowCounts) add(d RowCounts) {
-	c.In += d.In
-	c.Used += d.Used
-	c.Filtered += d.Filtered
-	c.Late += d.Late
-	c.DeadLettered += d.DeadLettered
-	c.LateWindows += d.LateWindows
-	c.Out += d.Out
-	c.FailedPanes += d.FailedPanes
-	c.Waiting += d.Waiting
-}
 
 const (
 	// maxEpochBytes limits the results of an epoch, with the rejected rows known by then. It
@@ -55,11 +21,11 @@ const (
 // epochOutput has the records that the current epoch will append to the logs of the query.
 type epochOutput struct {
 	results, late, dead log.Block
-	committed           [][3]log.Block // buffers of earlier epochs, the oldest first; the last ones may be in use
-	rows                RowCounts      // totals of the query, including this epoch
-	read                int            // rows since the last epoch
-	counted             bool           // rows or an offset has changed since the last epoch
-	steps               stepWork       // since the last epoch
+	committed           [][3]log.Block       // buffers of earlier epochs, the oldest first; the last ones may be in use
+	rows                checkpoint.RowCounts // totals of the query, including this epoch
+	read                int                  // rows since the last epoch
+	counted             bool                 // rows or an offset has changed since the last epoch
+	steps               stepWork             // since the last epoch
 }
 
 func (e *epochOutput) bytes() int {
@@ -86,8 +52,8 @@ func (e *epochOutput) add(from [3]*log.Block) {
 func (e *epochOutput) take(o *outputBuffer) {
 	e.add([3]*log.Block{&o.results, &o.late, &o.dead})
 	e.read += int(o.rows.In)
-	e.counted = e.counted || o.rows != RowCounts{}
-	e.rows.add(o.rows)
+	e.counted = e.counted || o.rows != checkpoint.RowCounts{}
+	e.rows.Add(o.rows)
 	e.steps.take(&o.steps, o.atOnce)
 	o.reset()
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -56,22 +57,22 @@ func (j *Job) grow(ctx context.Context) error {
 }
 
 // withNewPartitions adds the new partitions to the progress of the sources.
-func (g *growth) withNewPartitions() ([]SourceProgress, error) {
+func (g *growth) withNewPartitions() ([]checkpoint.SourceProgress, error) {
 	all := slices.Clone(g.store.saved.Sources)
 	if g.store.saved.Deferred != nil { // the job finds them when it has saved its state
 		return all, nil
 	}
 	for i := range all {
-		s, w := &all[i], g.store.saved.watermark(g.plan, g.plan.Sources[i].Apart)
+		s, w := &all[i], watermarkAt(&g.store.saved, g.plan, g.plan.Sources[i].Apart)
 		for range g.newPartitions(i) {
 			number := len(s.Partitions)
 			p, err := g.topics.Partition(g.plan.Sources[i].Topic, int32(number))
 			if err != nil {
 				return nil, err
 			}
-			added := PartitionProgress{Offset: p.First, Guided: s.Partitions[0].Guided}
+			added := checkpoint.PartitionProgress{Offset: p.First, Guided: s.Partitions[0].Guided}
 			if w != dataflow.MinTime {
-				added.Idle = &IdleMarker{Offset: p.First, Watermark: w}
+				added.Idle = &checkpoint.IdleMarker{Offset: p.First, Watermark: w}
 			}
 			s.Began = cmp.Or(s.Began, number)
 			s.Partitions = append(slices.Clip(s.Partitions), added)
@@ -80,8 +81,8 @@ func (g *growth) withNewPartitions() ([]SourceProgress, error) {
 	return all, nil
 }
 
-// watermark returns the watermark at the checkpoint: that of the query, or of its sources with plan.Source.Apart.
-func (c *Checkpoint) watermark(of *plan.Plan, apart bool) dataflow.Time {
+// watermarkAt returns the watermark at a checkpoint: that of the query, or of its sources with plan.Source.Apart.
+func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {
 		for _, p := range c.Sources[i].Partitions {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -108,7 +109,7 @@ func (g *growing) during(what func()) {
 
 // read tells whether the checkpoint has so many partitions and records of each source.
 func (g *growing) read(want ...int) bool {
-	saved, _, err := LoadCheckpoint(g.b, fakebus.DataShard, "q1")
+	saved, _, err := checkpoint.Load(g.b, fakebus.DataShard, "q1")
 	for i, s := range saved.Sources {
 		records := 0
 		for _, p := range s.Partitions {

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 )
 
 // With "idle_timeout", a partition does not hold back the watermark if it has been read to its end and its own log time
@@ -21,12 +22,6 @@ import (
 //
 // So results depend only on the logs and the markers. Without "idle_timeout" there are no
 // markers, and no clock is read.
-
-// IdleMarker is the last idle marker of a partition.
-type IdleMarker struct {
-	Offset    log.Offset    `json:"offset"` // of the first record that is judged against it
-	Watermark dataflow.Time `json:"watermark"`
-}
 
 // neverQuiet is an offset that no reader can reach.
 const neverQuiet log.Offset = -1
@@ -101,7 +96,7 @@ func (d *idleDetector) atEnd(r *partitionReader) (bool, error) {
 
 // newMarkers returns the markers to commit with the next epoch, by source; nil for sources
 // without a new one. The list is nil if there are none.
-func (d *idleDetector) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
+func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	if !slices.ContainsFunc(d.readers, d.mayIdle) {
 		return nil, nil
 	}
@@ -135,13 +130,13 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 		w = max(w, d.highestWatermark())
 	}
 	d.allIdle = !active
-	var markers []*IdleMarker
+	var markers []*checkpoint.IdleMarker
 	for i, r := range d.readers {
 		if idle[i] && d.times[i].Watermark(i) < w {
 			if markers == nil {
-				markers = make([]*IdleMarker, len(d.readers))
+				markers = make([]*checkpoint.IdleMarker, len(d.readers))
 			}
-			markers[i] = &IdleMarker{Offset: r.next, Watermark: w}
+			markers[i] = &checkpoint.IdleMarker{Offset: r.next, Watermark: w}
 		}
 	}
 	return markers, nil

@@ -16,6 +16,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -73,14 +74,14 @@ func TestLargeRecords(t *testing.T) {
 	}
 	b := querytest.Bus(t, rows)
 	whole := runTrial(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`, Options{})
-	if whole.Rows != (RowCounts{In: 603, Used: 602, DeadLettered: 1, Out: 602}) || string(whole.Results[0]) != rows[0] {
+	if whole.Rows != (checkpoint.RowCounts{In: 603, Used: 602, DeadLettered: 1, Out: 602}) || string(whole.Results[0]) != rows[0] {
 		t.Errorf("rows %+v", whole.Rows)
 	}
 	// Ten times the input: what has no room in an epoch is undone and taken in parts.
 	b2 := querytest.Bus(t, rows)
 	more := runTrial(t, b2, `{"name":"q","source":{"topic":"in","until":"end"},`+
 		`"select":{"b":"a+a+a+a+a","c":"a+a+a+a+a"}}`, Options{})
-	if more.Rows != (RowCounts{In: 603, Used: 601, DeadLettered: 2, Out: 601}) || len(more.Results[5]) < 20000 {
+	if more.Rows != (checkpoint.RowCounts{In: 603, Used: 601, DeadLettered: 2, Out: 601}) || len(more.Results[5]) < 20000 {
 		t.Errorf("rows %+v", more.Rows)
 	}
 	checkConservation(t, more)
@@ -107,7 +108,7 @@ func TestSemantics02Conservation(t *testing.T) {
 	got := runTrial(t, b, `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"filter":"v > 0",`+
 		`"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()","s":"sum(w)"}}`, Options{BatchRows: 3})
 	checkConservation(t, got)
-	if got.Rows != (RowCounts{In: 12, Used: 2, Filtered: 2, Late: 2, DeadLettered: 6, Out: 2}) {
+	if got.Rows != (checkpoint.RowCounts{In: 12, Used: 2, Filtered: 2, Late: 2, DeadLettered: 6, Out: 2}) {
 		t.Errorf("rows %+v", got.Rows)
 	}
 	querytest.WantRows(t, "results", got.Results,
@@ -142,10 +143,10 @@ func TestSemantics04StateIsBounded(t *testing.T) {
 		rows = append(rows, fmt.Sprintf(`{"t":%d,"k":"key-%d","v":1}`, i/10, i))
 	}
 	b := querytest.Bus(t, rows)
-	var most Checkpoint
+	var most checkpoint.Checkpoint
 	b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
 		for _, d := range txn.Puts {
-			saved, err := bus.DecodeDoc[Checkpoint](d)
+			saved, err := bus.DecodeDoc[checkpoint.Checkpoint](d)
 			if err != nil {
 				t.Error(err)
 			}
@@ -406,8 +407,8 @@ func TestClaimsAreToldApart(t *testing.T) {
 	if j.store.saved.Owner != "first" || j.store.saved.Generation != 2 || other.store.saved.Generation != 1 {
 		t.Errorf("saved %+v and %+v", j.store.saved, other.store.saved)
 	}
-	doc, _ := b.Doc(fakebus.DataShard, CheckpointKey("q1"))
-	if saved, err := bus.DecodeDoc[Checkpoint](doc); err != nil || saved.Owner != "first" || doc.Version != j.store.version {
+	doc, _ := b.Doc(fakebus.DataShard, checkpoint.Key("q1"))
+	if saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err != nil || saved.Owner != "first" || doc.Version != j.store.version {
 		t.Errorf("stored %+v, %v", saved, err)
 	}
 }
@@ -453,7 +454,7 @@ func TestJoinedRowsFailOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := (RowCounts{In: 2 * rows, Used: 2 * rows, Out: rows * 9 / 10, FailedPanes: rows / 10}); got.Rows != want || len(got.DeadLetters) != rows/10 {
+		if want := (checkpoint.RowCounts{In: 2 * rows, Used: 2 * rows, Out: rows * 9 / 10, FailedPanes: rows / 10}); got.Rows != want || len(got.DeadLetters) != rows/10 {
 			t.Errorf("%s: rows %+v and %d dead letters, want %+v", refused, got.Rows, len(got.DeadLetters), want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -49,7 +50,7 @@ func TestWindowsCloseInOrder(t *testing.T) {
 		`{"k":"b","n":1,"s":1,"window_start":0,"window_end":10}`,
 		`{"k":"a","n":1,"s":3,"window_start":10,"window_end":20}`,
 		`{"k":null,"n":1,"s":4,"window_start":20,"window_end":30}`)
-	if got.Rows != (RowCounts{In: 5, Used: 5, Out: 4}) {
+	if got.Rows != (checkpoint.RowCounts{In: 5, Used: 5, Out: 4}) {
 		t.Errorf("rows %+v", got.Rows)
 	}
 }
@@ -59,7 +60,7 @@ func TestStateless(t *testing.T) {
 	b := querytest.Bus(t, []string{`{"a": 1, "b":"x"}`, `{"a":2}`, `nonsense`, `{"a":"x"}`})
 	got := runTrial(t, b, `{"name":"q","source":{"topic":"in","until":"end"},"filter":"a < 2"}`, Options{})
 	querytest.WantRows(t, "results", got.Results, `{"a":1,"b":"x"}`)
-	if len(got.DeadLetters) != 2 || got.Rows != (RowCounts{In: 4, Used: 1, Filtered: 1, DeadLettered: 2, Out: 1}) {
+	if len(got.DeadLetters) != 2 || got.Rows != (checkpoint.RowCounts{In: 4, Used: 1, Filtered: 1, DeadLettered: 2, Out: 1}) {
 		t.Errorf("rows %+v, dead %s", got.Rows, got.DeadLetters)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/results/output"
 )
@@ -17,26 +18,6 @@ import (
 //
 // Release 0.3 has all state in the state log. As long as a node of the cluster has that release, the job writes the
 // keyed state there too, so that any node can continue the query. It migrates with the first commit after that.
-
-// KeyedProgress is the part of a checkpoint that describes the keyed state.
-type KeyedProgress struct {
-	// From is the first offset of the keyed log, and Begin the offset at which its last epoch begins.
-	From  log.Offset `json:"from"`
-	Begin log.Offset `json:"begin"`
-	// LogBytes is the size of the log.
-	LogBytes int64 `json:"log_bytes"`
-	// Bytes is the part of Checkpoint.StateBytes that is keyed, and EncodedBytes the size of its keys and values.
-	Bytes        int64 `json:"bytes"`
-	EncodedBytes int64 `json:"encoded_bytes"`
-	// MemoryBytes is the memory that the job uses for it. Partial means that some entries are only on disk.
-	MemoryBytes int64 `json:"memory_bytes"`
-	Partial     bool  `json:"partial,omitempty"`
-	// Misses counts the reads from disk, over all jobs of the query.
-	Misses int64 `json:"misses,omitempty"`
-	// Backlog means that the job is catching up and has memory to spare. Local copies should then leave the processors
-	// to it.
-	Backlog bool `json:"backlog,omitempty"`
-}
 
 // keyedState is what a job knows about its keyed state.
 type keyedState struct {
@@ -80,9 +61,9 @@ func (j *Job) migrates(ctx context.Context) bool {
 }
 
 // snapshotKeyed writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
-func (j *Job) snapshotKeyed(ctx context.Context, next *Checkpoint, txn *bus.Txn, migrates bool) error {
+func (j *Job) snapshotKeyed(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
 	k, topic := &j.keyed, output.Keyed.Topic(j.store.id)
-	var p KeyedProgress
+	var p checkpoint.KeyedProgress
 	if migrates {
 		if err := j.store.beginKeyedLog(ctx); err != nil {
 			return err
@@ -146,7 +127,7 @@ func (j *Job) rewriteKeyed(ctx context.Context, w keyed.Writers, changed, logByt
 }
 
 // measureKeyed sets the figures of a checkpoint.
-func (j *Job) measureKeyed(p *KeyedProgress) {
+func (j *Job) measureKeyed(p *checkpoint.KeyedProgress) {
 	k := &j.keyed
 	u := k.store.Usage()
 	cached, _ := j.graph.Cached()

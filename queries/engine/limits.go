@@ -3,9 +3,9 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"leat/internal/fault"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -116,35 +116,20 @@ func (j *Job) checkDiskLimit() error {
 		j.plan.Name, held, most, how)
 }
 
-const (
-	// fullState begins the warning about a state that takes more than fullPercent of a limit.
-	fullState   = "the state takes more than "
-	fullPercent = 80
-	// noDiskState is the warning for a "max_disk_bytes" that guards nothing.
-	noDiskState = `"max_disk_bytes" has no effect, because all state of this query stays in memory: ` +
-		`"max_state_bytes" limits that`
-)
+// fullPercent is the share of a limit above which the checkpoint has a warning.
+const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
-func ofLimits(warning string) bool {
-	return strings.HasPrefix(warning, fullState) || warning == noDiskState
-}
-
-// RecordWarnings returns the warnings that are not about the limits of the state.
-func (c *Checkpoint) RecordWarnings() spec.Warnings {
-	return slices.DeleteFunc(slices.Clone(c.Warnings), ofLimits)
-}
-
 // withLimitWarnings replaces the warnings about the limits by those that apply now.
 func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
-	if slices.ContainsFunc(all, ofLimits) {
-		all = slices.DeleteFunc(slices.Clone(all), ofLimits)
+	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
+		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
 	}
 	warn := func(held, most int64, where, advice string) {
 		if nearlyFull(held, most) {
 			all = withWarning(all, fmt.Sprintf("%s%d %% of the %d bytes that it may take %s; at the limit the query "+
-				"fails%s", fullState, fullPercent, most, where, advice))
+				"fails%s", checkpoint.FullState, fullPercent, most, where, advice))
 		}
 	}
 	most, advice := j.account.limit, ""
@@ -157,7 +142,7 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 	held, most := j.diskUse()
 	warn(held, most, "on disk", `, so raise "max_disk_bytes"`)
 	if j.plan.MaxDiskBytes > 0 && j.keyed.store == nil {
-		all = withWarning(all, noDiskState)
+		all = withWarning(all, checkpoint.NoDiskState)
 	}
 	return all
 }
@@ -166,15 +151,4 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 func (j *Job) owesLimitWarning() bool {
 	saved := j.store.saved.Warnings
 	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
-}
-
-// LimitWarning returns the first warning that the state is close to a limit at which the query fails; "" if there is
-// none.
-func (c *Checkpoint) LimitWarning() string {
-	for _, w := range c.Warnings {
-		if strings.HasPrefix(w, fullState) {
-			return w
-		}
-	}
-	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/spec"
@@ -32,7 +33,7 @@ type LocalConfig struct {
 //
 // Output is called from the calling goroutine, epoch by epoch. The counts are those of the last
 // epoch, also after an error. Errors are faults or those of Output.
-func RunLocal(ctx context.Context, c LocalConfig) (RowCounts, error) {
+func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) {
 	p := *c.Plan
 	p.Sources = slices.Clone(p.Sources)
 	for i := range p.Sources {

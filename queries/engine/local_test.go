@@ -10,6 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -89,7 +90,7 @@ func TestRunLocalFails(t *testing.T) {
 	t.Parallel()
 	rows := slices.Repeat([]string{`{"t":1}`}, 300)
 	b := querytest.Bus(t, append(rows, `{"t":true}`))
-	run := func(spec string, o Output) (RowCounts, error) {
+	run := func(spec string, o Output) (checkpoint.RowCounts, error) {
 		return RunLocal(t.Context(), LocalConfig{
 			Plan: querytest.Plan(t, b, spec), Topics: sealedBus{b}, Clock: querytest.Clock{}, Output: o,
 			Options: Options{EpochRows: 100, BatchRows: 100, FixedEpochs: true},

@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -57,37 +58,37 @@ func TestLookup(t *testing.T) {
 	for _, c := range []struct {
 		name, rest string
 		want       []string
-		counts     RowCounts
+		counts     checkpoint.RowCounts
 	}{
 		{"inner", `},"select":{"t":"t","name":"airport.name","lat":"airport.at.lat","has":"has(airport)"}`, []string{
 			`{"t":1,"name":"Kennedy","lat":40.5,"has":true}`, `{"t":2,"name":null,"lat":null,"has":true}`,
 			`{"t":6,"name":"seventeen","lat":null,"has":true}`, `{"t":7,"name":"seventeen","lat":null,"has":true}`,
 			`{"t":8,"name":"truth","lat":null,"has":true}`, `{"t":9,"name":null,"lat":null,"has":true}`,
-		}, RowCounts{In: 9, Used: 6, Filtered: 3, Out: 6}},
+		}, checkpoint.RowCounts{In: 9, Used: 6, Filtered: 3, Out: 6}},
 		{"left", `,"type":"left"},"select":{"t":"t","airport":"airport","has":"has(airport)"}`, []string{
 			`{"t":1,"airport":{"name":"Kennedy","size":3,"at":{"lat":40.5}},"has":true}`, `{"t":2,"airport":"LaGuardia","has":true}`,
 			`{"t":3,"airport":null,"has":false}`, `{"t":4,"airport":null,"has":false}`, `{"t":5,"airport":null,"has":false}`,
 			`{"t":6,"airport":{"name":"seventeen"},"has":true}`, `{"t":7,"airport":{"name":"seventeen"},"has":true}`,
 			`{"t":8,"airport":{"name":"truth"},"has":true}`, `{"t":9,"airport":null,"has":true}`,
-		}, RowCounts{In: 9, Used: 9, Out: 9}},
+		}, checkpoint.RowCounts{In: 9, Used: 9, Out: 9}},
 		{"filter", `,"type":"left"},"filter":"airport.size >= 3 or not has(airport) and t == 4","select":{"t":"t"}`, []string{
 			`{"t":1}`, `{"t":4}`,
-		}, RowCounts{In: 9, Used: 2, Filtered: 7, Out: 2}},
+		}, checkpoint.RowCounts{In: 9, Used: 2, Filtered: 7, Out: 2}},
 		{"nothing of the value", `},"select":{"t":"t"}`, []string{
 			`{"t":1}`, `{"t":2}`, `{"t":6}`, `{"t":7}`, `{"t":8}`, `{"t":9}`,
-		}, RowCounts{In: 9, Used: 6, Filtered: 3, Out: 6}},
+		}, checkpoint.RowCounts{In: 9, Used: 6, Filtered: 3, Out: 6}},
 		{"whole records", `}`, []string{
 			`{"t":1,"o":"JFK","airport":{"name":"Kennedy","size":3,"at":{"lat":40.5}}}`, `{"t":2,"o":"LGA","airport":"LaGuardia"}`,
 			`{"t":6,"o":17.0,"airport":{"name":"seventeen"}}`, `{"t":7,"o":"17","airport":{"name":"seventeen"}}`,
 			`{"t":8,"o":true,"airport":{"name":"truth"}}`, `{"t":9,"o":"NIL","airport":null}`,
-		}, RowCounts{In: 9, Used: 6, Filtered: 3, Out: 6}},
+		}, checkpoint.RowCounts{In: 9, Used: 6, Filtered: 3, Out: 6}},
 		{"windows", `,"type":"left"},"group_by":["airport.name"],"window":{"tumbling":100},
 			"aggregate":[{"fn":"count","as":"n"},{"fn":"sum","field":"airport.size","as":"s"},{"fn":"count","as":"f","filter":"airport.size == 3"},{"fn":"max_by","field":"t","by":"airport.size","as":"m"}]`, []string{
 			`{"airport.name":null,"n":5,"s":null,"f":0,"m":null,"window_start":0,"window_end":100}`,
 			`{"airport.name":"Kennedy","n":1,"s":3,"f":1,"m":1,"window_start":0,"window_end":100}`,
 			`{"airport.name":"seventeen","n":2,"s":null,"f":0,"m":null,"window_start":0,"window_end":100}`,
 			`{"airport.name":"truth","n":1,"s":null,"f":0,"m":null,"window_start":0,"window_end":100}`,
-		}, RowCounts{In: 9, Used: 9, Out: 4}},
+		}, checkpoint.RowCounts{In: 9, Used: 9, Out: 4}},
 	} {
 		for _, o := range []Options{{}, {BatchRows: 1, EpochRows: 2}, {BatchRows: 3, Workers: 1}} {
 			got := lookupTrial(t, querytest.Bus(t, rows), airports(), lookupSource+c.rest+"}", o)
@@ -108,12 +109,12 @@ func TestLookups(t *testing.T) {
 	for _, c := range []struct {
 		rest   string
 		want   []string
-		counts RowCounts
+		counts checkpoint.RowCounts
 	}{
 		{`"as":"size"}]`, []string{`{"o":"JFK","airport":{"name":"Kennedy","size":3,"at":{"lat":40.5}},"size":{"text":"large"}}`},
-			RowCounts{In: 3, Used: 1, Filtered: 2, Out: 1}},
+			checkpoint.RowCounts{In: 3, Used: 1, Filtered: 2, Out: 1}},
 		{`"as":"size","type":"left"}],"filter":"size.text != \"small\" or airport.size == 2","select":{"o":"o","is":"size.text"}`,
-			[]string{`{"o":"JFK","is":"large"}`, `{"o":"EWR","is":null}`}, RowCounts{In: 3, Used: 2, Filtered: 1, Out: 2}},
+			[]string{`{"o":"JFK","is":"large"}`, `{"o":"EWR","is":null}`}, checkpoint.RowCounts{In: 3, Used: 2, Filtered: 1, Out: 2}},
 	} {
 		got := lookupTrial(t, querytest.Bus(t, rows), v, `{"name":"q","source":{"topic":"in","until":"end"},
 			"lookup":[{"kv":"airports","key":"o","as":"airport"},{"kv":"sizes","key":"airport.size",`+c.rest+"}", Options{})
@@ -181,7 +182,7 @@ func TestLookupBehindJoin(t *testing.T) {
 	got := lookupTrial(t, bus(), airports(), `{"name":"q",`+sides+`,"lookup":{"kv":"airports",`+key+`},"filter":"airport.size > 0",
 		"select":{"k":"left.k","right":"right.t","name":"airport.name"}}`, Options{})
 	querytest.WantRows(t, "inner", got.Results, `{"k":1,"right":5,"name":"Kennedy"}`, `{"k":1,"right":null,"name":"Newark"}`)
-	if got.Rows != (RowCounts{In: 6, Used: 6, Out: 2, FailedPanes: 1}) {
+	if got.Rows != (checkpoint.RowCounts{In: 6, Used: 6, Out: 2, FailedPanes: 1}) {
 		t.Errorf("rows %+v", got.Rows)
 	}
 	got = lookupTrial(t, bus(), airports(), `{"name":"q",`+sides+`,"lookup":{"kv":"airports",`+key+`,"type":"left"}}`, Options{})
@@ -205,7 +206,7 @@ func TestLookupIsNotTimeOrLateness(t *testing.T) {
 	rows := []string{`{"t":1,"o":"JFK"}`, `{"t":100,"o":"nowhere"}`, `{"t":5,"o":"JFK"}`, `{"t":6,"o":"nowhere"}`}
 	got := lookupTrial(t, querytest.Bus(t, rows), airports(), lookupSource+`},"window":{"tumbling":10},"aggregate":{"n":"count()"}}`, Options{})
 	querytest.WantRows(t, "results", got.Results, `{"n":1,"window_start":0,"window_end":10}`)
-	if want := (RowCounts{In: 4, Used: 1, Filtered: 2, Late: 1, Out: 1}); got.Rows != want {
+	if want := (checkpoint.RowCounts{In: 4, Used: 1, Filtered: 2, Late: 1, Out: 1}); got.Rows != want {
 		t.Errorf("rows %+v, want %+v", got.Rows, want)
 	}
 }
@@ -269,7 +270,7 @@ func TestLookupWithoutLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	querytest.WantRows(t, "results", got.Results, `{"n":"Kennedy"}`, `{"n":"Newark"}`)
-	if got.Rows != (RowCounts{In: 2, Used: 2, Out: 2}) {
+	if got.Rows != (checkpoint.RowCounts{In: 2, Used: 2, Out: 2}) {
 		t.Errorf("rows %+v", got.Rows)
 	}
 }

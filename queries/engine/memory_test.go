@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -160,7 +161,7 @@ func TestLargeValuesDoNotChangeResults(t *testing.T) {
 		got := lookupTrial(t, querytest.Bus(t, records), nil, query, o)
 		querytest.WantRows(t, "results", got.Results,
 			`{"g":"0","n":50}`, `{"g":"1","n":49}`, `{"g":"0","n":100}`, `{"g":"1","n":100}`)
-		if want := (RowCounts{In: 302, Used: 299, Filtered: 1, Late: 1, DeadLettered: 1, Out: 4}); got.Rows != want {
+		if want := (checkpoint.RowCounts{In: 302, Used: 299, Filtered: 1, Late: 1, DeadLettered: 1, Out: 4}); got.Rows != want {
 			t.Errorf("%+v: rows %+v, want %+v", o, got.Rows, want)
 		}
 	}

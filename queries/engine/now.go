@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -22,14 +23,6 @@ import (
 //  1. Time never decreases, and moves only to a time that all sources have confirmed.
 //  2. Settled is not after Time. It moves only when the operators hold back no changes.
 
-// NowProgress is the value of now() in a checkpoint, see dataflow.Now.
-type NowProgress struct {
-	Time    dataflow.Time `json:"time"`
-	Settled dataflow.Time `json:"settled"`
-	// Due is the time at which the next row enters or leaves; absent if there is none.
-	Due *int64 `json:"due,omitempty"`
-}
-
 const (
 	// The time between two questions while rows wait. The upper limit is for clocks that jump.
 	minTimeCheck = 50 * time.Millisecond
@@ -40,10 +33,10 @@ const (
 
 // timeEnv is what a timeKeeper needs from its job.
 type timeEnv struct {
-	operators timedOperators      // nil if the query does not use now()
-	sources   timeSources         // nil if the time does not move, or is not used
-	positions func() [][]position // by source: how far the current epoch has read it
-	noteDue   func()              // called when the operators have changes because rows are due
+	operators timedOperators                 // nil if the query does not use now()
+	sources   timeSources                    // nil if the time does not move, or is not used
+	positions func() [][]checkpoint.Position // by source: how far the current epoch has read it
+	noteDue   func()                         // called when the operators have changes because rows are due
 	clock     Clock
 }
 
@@ -68,7 +61,7 @@ func (j *Job) hasFixedTime() bool {
 
 // fixedTime returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
 // before the ends of the partitions are taken, so that these include all records before it.
-func (j *Job) fixedTime(ctx context.Context) (*NowProgress, error) {
+func (j *Job) fixedTime(ctx context.Context) (*checkpoint.NowProgress, error) {
 	if !j.plan.Timed() || !j.hasFixedTime() {
 		return nil, nil
 	}
@@ -86,7 +79,7 @@ func (j *Job) fixedTime(ctx context.Context) (*NowProgress, error) {
 		}
 	}
 	now, err := j.limitToCuts(now)
-	return &NowProgress{Time: now, Settled: now}, err
+	return &checkpoint.NowProgress{Time: now, Settled: now}, err
 }
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.
@@ -211,11 +204,11 @@ func (k *timeKeeper) timer() <-chan time.Time {
 }
 
 // progress returns the time for the next checkpoint; nil if the query does not use it.
-func (k *timeKeeper) progress() (*NowProgress, error) {
+func (k *timeKeeper) progress() (*checkpoint.NowProgress, error) {
 	if k.env.operators == nil {
 		return nil, nil
 	}
-	p := &NowProgress{Time: k.Time, Settled: k.Settled}
+	p := &checkpoint.NowProgress{Time: k.Time, Settled: k.Settled}
 	due, err := k.env.operators.Due()
 	if due != dataflow.MaxTime && k.env.sources != nil {
 		p.Due = new(int64(due))

@@ -13,6 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -116,8 +117,8 @@ func (r *timedRig) want(rows ...string) {
 	r.seen = len(got.Results)
 }
 
-func (r *timedRig) checkpoint() Checkpoint {
-	c, _, err := LoadCheckpoint(r, fakebus.DataShard, "q1")
+func (r *timedRig) checkpoint() checkpoint.Checkpoint {
+	c, _, err := checkpoint.Load(r, fakebus.DataShard, "q1")
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -388,7 +389,7 @@ type timedJob struct {
 	changes   bool
 }
 
-func (j *timedJob) completeUpTo(context.Context, []position, dataflow.Time) (completeness, error) {
+func (j *timedJob) completeUpTo(context.Context, []checkpoint.Position, dataflow.Time) (completeness, error) {
 	j.questions++
 	return j.answer, j.err
 }
@@ -401,7 +402,7 @@ func (j *timedJob) keeper(sources ...timeSource) *timeKeeper {
 	j.now = dataflow.Now{Time: 10, Settled: 10}
 	return &timeKeeper{Now: j.now, env: timeEnv{
 		operators: j, sources: sources, clock: bubbleClock{}, noteDue: func() { j.changes = true },
-		positions: func() [][]position { return make([][]position, len(sources)) },
+		positions: func() [][]checkpoint.Position { return make([][]checkpoint.Position, len(sources)) },
 	}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 )
 
 // ownedCopy is a local copy that can only be read while the job owns the query. After a takeover the copy gets the
@@ -44,7 +45,7 @@ func (c *ownedCopy) NewCursor() (keyed.Cursor, error) {
 }
 
 func (c *ownedCopy) checkOwner() error {
-	doc, err := c.docs.Doc(c.shard, CheckpointKey(c.id))
+	doc, err := c.docs.Doc(c.shard, checkpoint.Key(c.id))
 	if err != nil {
 		return fmt.Errorf("look at the checkpoint: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs/codecstest"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/results/output"
 )
@@ -50,7 +51,7 @@ func measurePause(b *testing.B, spec string, keys int) {
 			}
 		}
 		for _, d := range txn.Puts {
-			saved, _ := bus.DecodeDoc[Checkpoint](d)
+			saved, _ := bus.DecodeDoc[checkpoint.Checkpoint](d)
 			now := codecstest.ProcessorTime(b)
 			if !saved.Sources[0].Partitions[0].Finished() { // at the end, all windows are sorted for their output
 				longest, most, state = max(longest, now-last), max(most, bytes), max(state, saved.StateBytes)

@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 )
 
 // The commits of several epochs may be in progress at once, so that the log can sync one of them while it replicates
@@ -38,7 +39,7 @@ const (
 
 // pendingCommit is a commit in progress. The data of its transaction must not change until it is done.
 type pendingCommit struct {
-	next  Checkpoint
+	next  checkpoint.Checkpoint
 	value []byte // next, encoded
 	txn   bus.Txn
 
@@ -54,7 +55,7 @@ type pendingCommit struct {
 }
 
 // latest returns the checkpoint of the last commit that has been begun.
-func (s *store) latest() *Checkpoint {
+func (s *store) latest() *checkpoint.Checkpoint {
 	if last := s.pendingAt(1); last != nil {
 		return &last.next
 	}
@@ -70,7 +71,7 @@ func (s *store) pendingAt(n int) *pendingCommit {
 }
 
 // begin starts to write next as the checkpoint, in one transaction with txn and the chunks that have been gathered.
-func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
+func (s *store) begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
 	before, turn := s.pendingAt(1), s.pendingAt(maxInFlight) // p is sent when turn is done
 	if s.polite > 0 {
@@ -88,7 +89,7 @@ func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
 			}
 		}()
 		p.value = bus.EncodeDoc(next)
-		p.txn.Shard, p.txn.Puts = s.shard, []bus.Doc{{Key: CheckpointKey(s.id), Value: p.value}}
+		p.txn.Shard, p.txn.Puts = s.shard, []bus.Doc{{Key: checkpoint.Key(s.id), Value: p.value}}
 		if turn != nil {
 			<-turn.done
 		}
@@ -122,7 +123,7 @@ func (s *store) writeAfter(ctx context.Context, p, before *pendingCommit) error 
 	overlaps := !isClosed(before.done) && !before.disturbed.Load()
 	if overlaps {
 		txn := p.txn
-		txn.Follows = &bus.Doc{Key: CheckpointKey(s.id), Value: before.value}
+		txn.Follows = &bus.Doc{Key: checkpoint.Key(s.id), Value: before.value}
 		if s.attempt(ctx, p, txn) == nil {
 			<-before.done
 			return before.err
@@ -151,7 +152,7 @@ func (s *store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 // earlier attempt may have been applied, or may still be.
 func (s *store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
 	txn := p.txn
-	txn.Fence = &bus.Fence{Key: CheckpointKey(s.id), Version: version}
+	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.id), Version: version}
 	return s.retry(ctx, func() error {
 		if unknown {
 			if applied, err := s.applied(ctx, p, version); err != nil || applied {
@@ -176,7 +177,7 @@ func (s *store) applied(ctx context.Context, p *pendingCommit, before uint64) (b
 	if err := s.barrier(ctx); err != nil {
 		return false, err
 	}
-	stored, version, err := LoadCheckpoint(s.docs, s.shard, s.id)
+	stored, version, err := checkpoint.Load(s.docs, s.shard, s.id)
 	switch {
 	case err != nil || version == 0:
 		return false, err
@@ -224,7 +225,7 @@ func (s *store) finish() error {
 	return s.chunks.shorten(0)
 }
 
-func (s *store) commit(ctx context.Context, next Checkpoint, txn bus.Txn) error {
+func (s *store) commit(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) error {
 	s.begin(ctx, next, txn)
 	return s.finish()
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 )
 
 // An epoch is quiet if it has no output and has not changed the state, as when no record matches the filter of an
@@ -25,12 +26,12 @@ const (
 type quietEpochs struct {
 	// unsaved is the checkpoint after the last quiet epoch, nil if that has been committed. It has the number of the last
 	// committed epoch, and never changes.
-	unsaved *Checkpoint
+	unsaved *checkpoint.Checkpoint
 	next    time.Time // when the next quiet epoch may be committed
 }
 
 // latest returns the checkpoint that the next epoch continues.
-func (j *Job) latest() *Checkpoint {
+func (j *Job) latest() *checkpoint.Checkpoint {
 	if j.quiet.unsaved != nil {
 		return j.quiet.unsaved
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -43,7 +44,7 @@ func (r *readers) waitForWatermark() bool { return r.exist && !r.changes }
 
 // lackWatermark reports whether the job has acted on a watermark that other queries need and a checkpoint does not
 // have. That happens when the watermark moves without any output.
-func (r *readers) lackWatermark(advanced dataflow.Time, last *Checkpoint) bool {
+func (r *readers) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpoint) bool {
 	return (r.topic || r.waitForWatermark()) && advanced != dataflow.MinTime &&
 		(last.Advanced == nil || *last.Advanced < int64(advanced))
 }
@@ -81,4 +82,11 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 		s.key = output.AppendStamp(s.key[:route], b, int(row), results.Count == 0)
 		results.Add(s.key, b.Values[row])
 	}
+}
+
+// owesEmitted reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
+// so do the age of a result that follows cuts and a SELECT that waits for the view.
+func (j *Job) owesEmitted() bool {
+	needed := j.readers.exist || j.catchUp.cuts != nil || !j.options.FixedEpochs
+	return needed && (j.store.saved.Draining || !j.changes.held() && j.store.saved.HoldsChanges())
 }

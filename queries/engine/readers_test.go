@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
 )
 
 func TestFirstReaderIsNoticedOnce(t *testing.T) {
@@ -24,7 +25,7 @@ func TestWhoNeedsTheWatermark(t *testing.T) {
 	for r, needs := range map[readers]bool{
 		{}: false, {exist: true}: true, {exist: true, changes: true}: false, {topic: true}: true, {topic: true, changes: true}: true,
 	} {
-		first, at10 := &Checkpoint{}, &Checkpoint{Advanced: new(int64(10))}
+		first, at10 := &checkpoint.Checkpoint{}, &checkpoint.Checkpoint{Advanced: new(int64(10))}
 		if r.lackWatermark(10, first) != needs || r.lackWatermark(11, at10) != needs {
 			t.Errorf("%+v: a commit is due for a new watermark: %v", r, !needs)
 		}

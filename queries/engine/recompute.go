@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 )
 
 // A job whose checkpoint is ahead of the saved state brings the operators up to that checkpoint before it commits
@@ -27,28 +28,17 @@ import (
 
 // recomputation is the progress of these phases.
 type recomputation struct {
-	target   Checkpoint    // that the operators have to reach
-	ceiling  dataflow.Time // of the watermark
-	reading  bool          // phase 1
-	dropped  int64         // results since the save
-	checksum uint32        // of these
-	differs  bool          // other rows were rejected than in the first run
+	target   checkpoint.Checkpoint // that the operators have to reach
+	ceiling  dataflow.Time         // of the watermark
+	reading  bool                  // phase 1
+	dropped  int64                 // results since the save
+	checksum uint32                // of these
+	differs  bool                  // other rows were rejected than in the first run
 }
 
-// SavedEpoch returns the checkpoint at which the logs of the state are, as far as the operators depend on it.
-func (c *Checkpoint) SavedEpoch() *Checkpoint {
-	d := c.Deferred
-	if d == nil {
-		return c
-	}
-	at := *c
-	at.Sources, at.Rows, at.StateBytes, at.Steps, at.Deferred = d.Sources, d.Rows, d.StateBytes, d.Steps, nil
-	at.Advanced = d.Advanced
-	return &at
-}
-
-// skipDeleted moves a source partition to its first offset. read is its offset in the checkpoint. d may be nil.
-func (d *DeferredState) skipDeleted(source, partition int, read, first log.Offset) {
+// skipDeletedSince moves a source partition of a saved epoch to its first offset. read is its offset in the checkpoint.
+// d may be nil.
+func skipDeletedSince(d *checkpoint.DeferredState, source, partition int, read, first log.Offset) {
 	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {
 		return
 	}
@@ -119,7 +109,7 @@ func (j *Job) recompute(ctx context.Context) error {
 }
 
 // readAgainTo is phase 1.
-func (j *Job) readAgainTo(ctx context.Context, target *Checkpoint) error {
+func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
 	readers := j.sources.readers
 	for _, r := range readers {
 		r.until = new(target.Sources[r.input].Partitions[r.partition].Offset)
@@ -152,7 +142,7 @@ func (j *Job) readAgainTo(ctx context.Context, target *Checkpoint) error {
 
 // skipToWatermark completes phase 1 if records are missing. It takes the event times and the counters from the
 // checkpoint, because they cannot be computed.
-func (j *Job) skipToWatermark(ctx context.Context, target *Checkpoint) error {
+func (j *Job) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
 	for source, r := range j.sources.readers {
 		j.sources.setTimes(source, &target.Sources[r.input].Partitions[r.partition])
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -47,7 +48,7 @@ func (j *Job) open(ctx context.Context) error {
 func (j *Job) claim(ctx context.Context) error {
 	found, err := j.store.load(ctx, j.plan.Topics()...)
 	if err == nil && !found {
-		var now *NowProgress
+		var now *checkpoint.NowProgress
 		if now, err = j.fixedTime(ctx); err != nil {
 			return err
 		}
@@ -66,14 +67,14 @@ func (j *Job) claim(ctx context.Context) error {
 		return err
 	}
 	if j.skips {
-		if err := next.skipDeleted(j.plan, j.topics); err != nil {
+		if err := skipDeleted(&next, j.plan, j.topics); err != nil {
 			return err
 		}
 	}
-	if j.deletions, err = next.readAgain(j.plan, j.topics); err != nil {
+	if j.deletions, err = readAgain(&next, j.plan, j.topics); err != nil {
 		return err
 	}
-	if !j.once && (!found || next.readsAgain()) {
+	if !j.once && (!found || readsAgain(&next)) {
 		for _, text := range j.plan.MissingBeginnings(j.topics, j.topics) {
 			next.Warnings = withWarning(next.Warnings, text)
 		}
@@ -90,12 +91,12 @@ func (j *Job) claim(ctx context.Context) error {
 }
 
 // readsAgain reports whether a partition of a table is read from its first record on once more.
-func (c *Checkpoint) readsAgain() bool {
-	return c.hasPartition(func(p PartitionProgress) bool { return p.Again != nil })
+func readsAgain(c *checkpoint.Checkpoint) bool {
+	return c.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Again != nil })
 }
 
 // skipDeleted moves the sources past deleted records, with a warning for each partition.
-func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) error {
+func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
 	if c.Deferred != nil {
 		c.Deferred = new(*c.Deferred)
 		c.Deferred.Sources = slices.Clone(c.Deferred.Sources)
@@ -108,7 +109,7 @@ func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) error {
 			if err != nil {
 				return err
 			}
-			c.Deferred.skipDeleted(i, number, list[number].Offset, p.First)
+			skipDeletedSince(c.Deferred, i, number, list[number].Offset, p.First)
 			if lost := p.Deleted(list[number].Offset); lost > 0 {
 				c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
 					"deleted before the query read them", lost, topic, number, list[number].Offset))
@@ -202,7 +203,7 @@ func (j *Job) restore(ctx context.Context) error {
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
 	saved := j.store.saved.SavedEpoch()
-	built, err := j.plan.Build(saved.partitions(), j.values)
+	built, err := j.plan.Build(partitionsOf(saved), j.values)
 	if err != nil {
 		return err
 	}
@@ -259,15 +260,11 @@ func (j *Job) build(ctx context.Context) error {
 	return nil
 }
 
-// partitions returns those that the operators are made for.
-func (c *Checkpoint) partitions() []plan.Partitions {
+// partitionsOf returns the partitions that the operators are made for.
+func partitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
 	list := make([]plan.Partitions, len(c.Sources))
-	for i := range list {
-		list[i] = c.Sources[i].counts()
+	for i, s := range c.Sources {
+		list[i] = plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
 	}
 	return list
-}
-
-func (s *SourceProgress) counts() plan.Partitions {
-	return plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
 }

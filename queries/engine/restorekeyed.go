@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/results/output"
 )
@@ -100,7 +101,7 @@ func (j *Job) findKeyedEnd(ctx context.Context, reader *keyedlog.Reader) (keyedl
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}
 	if s.saved.Keyed == nil { // a node of release 0.3 has claimed the query, and dropped what it did not know
-		s.saved.Keyed = &KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
+		s.saved.Keyed = &checkpoint.KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
 	}
 	last, err := reader.Last(ctx, s.saved.Keyed.Begin, p.Next)
 	if err == nil && last.Next == 0 {

@@ -7,6 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -18,7 +19,7 @@ func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id
 	if err := topics.Barrier(ctx, shard); err != nil {
 		return fmt.Errorf("wait for the log to catch up: %w", err)
 	}
-	saved, version, err := LoadCheckpoint(docs, shard, id)
+	saved, version, err := checkpoint.Load(docs, shard, id)
 	if err != nil || saved.Ends != nil {
 		return err
 	}
@@ -31,7 +32,7 @@ func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id
 		}
 		saved.Ends[of] = p.Next
 	}
-	key := CheckpointKey(id)
+	key := checkpoint.Key(id)
 	// The fence makes sure that the ends are those of the last epoch.
 	_, err = docs.Transact(ctx, bus.Txn{
 		Shard: shard, Fence: &bus.Fence{Key: key, Version: version},

@@ -6,6 +6,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -39,7 +40,7 @@ type rounds struct {
 }
 
 // newRounds continues the rounds of a checkpoint, whose results end at an offset.
-func newRounds(env roundsEnv, saved *Checkpoint, end log.Offset) *rounds {
+func newRounds(env roundsEnv, saved *checkpoint.Checkpoint, end log.Offset) *rounds {
 	return &rounds{env: env, first: end, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables}
 }
 
@@ -61,7 +62,7 @@ func (r *rounds) noteWhole(completed bool) {
 }
 
 // endedAfter reports whether a round has ended that a checkpoint does not have.
-func (r *rounds) endedAfter(last *Checkpoint) bool {
+func (r *rounds) endedAfter(last *checkpoint.Checkpoint) bool {
 	if r == nil {
 		return false
 	}
@@ -70,7 +71,7 @@ func (r *rounds) endedAfter(last *Checkpoint) bool {
 }
 
 // commit sets Whole in the checkpoint of the current epoch. The next epoch begins with the call.
-func (r *rounds) commit(next *Checkpoint) {
+func (r *rounds) commit(next *checkpoint.Checkpoint) {
 	if r == nil {
 		return
 	}

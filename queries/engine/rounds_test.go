@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 )
 
 // roundsJob is the environment of rounds.
@@ -17,8 +18,8 @@ type roundsJob struct {
 }
 
 // continued returns the rounds after a checkpoint whose last round ends at offset 7 of 10 results.
-func (j *roundsJob) continued() (*rounds, *Checkpoint) {
-	saved := &Checkpoint{Whole: new(log.Offset(7)), WholeMs: 100, WholeTables: "old"}
+func (j *roundsJob) continued() (*rounds, *checkpoint.Checkpoint) {
+	saved := &checkpoint.Checkpoint{Whole: new(log.Offset(7)), WholeMs: 100, WholeTables: "old"}
 	return newRounds(roundsEnv{
 		results: func() int { return j.results }, draining: func() bool { return j.draining },
 		held: func() bool { return j.held }, clock: func() dataflow.Time { return j.clock }, tables: "new",
@@ -42,7 +43,7 @@ func TestWhenResultsAreWhole(t *testing.T) {
 		if got := r.endedAfter(saved); !c.completed && got != (c.whole > 7) {
 			t.Errorf("%s: a commit is due: %v", name, got)
 		}
-		next := Checkpoint{Completed: c.completed}
+		next := checkpoint.Checkpoint{Completed: c.completed}
 		r.commit(&next)
 		if *next.Whole != c.whole || next.WholeMs != 100 || next.WholeTables != "old" {
 			t.Errorf("%s: Whole is %d at %d with the tables %q, want %d", name, *next.Whole, next.WholeMs, next.WholeTables, c.whole)
@@ -56,7 +57,7 @@ func TestRoundOfSeveralEpochs(t *testing.T) {
 	r, last := job.continued()
 	commit := func(whole log.Offset, ms int64, tables string) {
 		t.Helper()
-		last = &Checkpoint{}
+		last = &checkpoint.Checkpoint{}
 		r.commit(last)
 		job.results = 0
 		if *last.Whole != whole || last.WholeMs != ms || last.WholeTables != tables || r.endedAfter(last) {

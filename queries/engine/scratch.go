@@ -7,6 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -39,7 +40,9 @@ const scratchID = "scratch"
 // RunScratch runs a job that stores nothing: its output goes to out. It returns the checkpoint of
 // the last epoch, also after an error. The fields ID, Owner, Shard, Topics and Docs of c are not
 // used.
-func RunScratch(ctx context.Context, c Config, topics SourceTopics, out Output) (last Checkpoint, err error) {
+func RunScratch(
+	ctx context.Context, c Config, topics SourceTopics, out Output,
+) (last checkpoint.Checkpoint, err error) {
 	s := &scratch{SourceTopics: topics, output: out, next: map[string]log.Offset{}}
 	s.now = func() int64 { return c.Clock.Now().UnixMilli() }
 	if c.NowMs != nil {
@@ -47,7 +50,7 @@ func RunScratch(ctx context.Context, c Config, topics SourceTopics, out Output) 
 	}
 	c.ID, c.Owner, c.Topics, c.Docs, c.Transient = scratchID, scratchID, s, s, true
 	err = runRecovered(ctx, c)
-	last, _, lost := LoadCheckpoint(s, 0, scratchID)
+	last, _, lost := checkpoint.Load(s, 0, scratchID)
 	if err == nil {
 		err = lost
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 )
 
@@ -74,7 +75,7 @@ func (r *partitionReader) releaseChunk() {
 }
 
 // join lets the readers share chunks with other queries.
-func (s *sources) join(cache *feeds.Cache, topics Topics, saved *Checkpoint, o *Options) {
+func (s *sources) join(cache *feeds.Cache, topics Topics, saved *checkpoint.Checkpoint, o *Options) {
 	if cache == nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/operators"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -17,8 +18,8 @@ type sources struct {
 }
 
 // newSources makes the readers of a plan from a checkpoint.
-func newSources(p *plan.Plan, times []*operators.EventTime, saved *Checkpoint) *sources {
-	s := &sources{times: times, partitions: saved.partitions()}
+func newSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Checkpoint) *sources {
+	s := &sources{times: times, partitions: partitionsOf(saved)}
 	for i := range saved.Sources {
 		for number, progress := range saved.Sources[i].Partitions {
 			s.add(&partitionReader{
@@ -32,7 +33,7 @@ func newSources(p *plan.Plan, times []*operators.EventTime, saved *Checkpoint) *
 	return s
 }
 
-func (s *sources) add(r *partitionReader, at PartitionProgress) {
+func (s *sources) add(r *partitionReader, at checkpoint.PartitionProgress) {
 	r.next, r.covered, r.highest, r.stop, r.marker = at.Offset, at.Offset, dataflow.MinTime, -1, at.Idle
 	r.limit = -1
 	if at.Again != nil {
@@ -48,7 +49,7 @@ func (s *sources) add(r *partitionReader, at PartitionProgress) {
 }
 
 // setTimes sets the event times of a source to those of a checkpoint.
-func (s *sources) setTimes(source int, at *PartitionProgress) {
+func (s *sources) setTimes(source int, at *checkpoint.PartitionProgress) {
 	r := s.readers[source]
 	if at.Highest != nil {
 		r.highest = dataflow.Time(*at.Highest)
@@ -101,10 +102,10 @@ func (s *sources) cover(source int) {
 }
 
 // positions returns how far the epoch has read the partitions, by source of the plan.
-func (s *sources) positions() [][]position {
-	at := make([][]position, len(s.partitions))
+func (s *sources) positions() [][]checkpoint.Position {
+	at := make([][]checkpoint.Position, len(s.partitions))
 	for _, r := range s.readers {
-		at[r.input] = append(at[r.input], position{next: r.covered, finished: r.finished()})
+		at[r.input] = append(at[r.input], checkpoint.Position{Next: r.covered, Finished: r.finished()})
 	}
 	return at
 }

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	tablestore "leat/queries/source/store"
 )
 
@@ -23,7 +24,7 @@ type sourceTime struct {
 	buf      []byte
 }
 
-func (s *sourceTime) completeUpTo(_ context.Context, at []position, _ dataflow.Time) (completeness, error) {
+func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _ dataflow.Time) (completeness, error) {
 	c := completeness{dataflow.MinTime, dataflow.Time(s.clock.Now().UnixMilli())}
 	p, err := s.topics.Partition(s.topic.Name, 0)
 	if err != nil {
@@ -36,11 +37,11 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []position, _ dataflow.T
 	c.clock = max(c.clock, dataflow.Time(cut.ClockMs))
 	ms := s.cutClock()
 	switch end := cut.Topics[s.topic.ID]; {
-	case !end.Whole && !at[0].finished:
-	case at[0].finished || at[0].next >= end.End:
+	case !end.Whole && !at[0].Finished:
+	case at[0].Finished || at[0].Next >= end.End:
 		ms = cut.ClockMs
 	case ms == 0:
-		if ms, err = s.commitTime(at[0].next); err != nil {
+		if ms, err = s.commitTime(at[0].Next); err != nil {
 			return c, err
 		}
 		ms = min(ms, cut.ClockMs)

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -44,7 +45,7 @@ func TestWideStateStaysNearItsLimit(t *testing.T) {
 		config := trialConfig(b, plan, Options{})
 		var peak int64
 		disk := watchedCopy{&fakebus.Copy{Bus: b, ID: config.ID}, func() {
-			saved, _, err := LoadCheckpoint(config.Docs, config.Shard, config.ID)
+			saved, _, err := checkpoint.Load(config.Docs, config.Shard, config.ID)
 			if err != nil {
 				t.Fatal(err)
 			}

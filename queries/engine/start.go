@@ -6,14 +6,15 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
 // firstCheckpoint decides where a query begins to read and where a bounded run ends. With atCuts, the end of a source
 // that follows cuts is left open, see cuts.endBounded.
-func firstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (Checkpoint, error) {
-	c := Checkpoint{Query: p.Name}
+func firstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
+	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}
 	for i := range p.Sources {
 		source := &p.Sources[i]
@@ -60,8 +61,8 @@ func findTopic(topics Topics, name string) (found foundTopic, err error) {
 	return found, nil
 }
 
-func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s SourceProgress, err error) {
-	s = SourceProgress{TopicID: t.id, Partitions: make([]PartitionProgress, len(t.partitions))}
+func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s checkpoint.SourceProgress, err error) {
+	s = checkpoint.SourceProgress{TopicID: t.id, Partitions: make([]checkpoint.PartitionProgress, len(t.partitions))}
 	for i, p := range t.partitions {
 		start, err := startOf(topics, source, p)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -58,7 +59,7 @@ type stateRewrite struct {
 
 // snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the
 // checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
-func (j *Job) snapshot(ctx context.Context, next *Checkpoint) (txn bus.Txn, err error) {
+func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateLog.memory,
 		Upgraded: j.stateful && (j.upgraded == nil || j.upgraded(ctx)),
@@ -152,7 +153,7 @@ func (j *Job) rewriteState(w *dataflow.StateWriter, live int64) (done bool, err 
 const maxInflation = 64
 
 // endStateEpoch adds the last records of the epoch to txn, if it has entries or completes a rewrite.
-func (j *Job) endStateEpoch(w *dataflow.StateWriter, next *Checkpoint, txn *bus.Txn, rewritten bool) {
+func (j *Job) endStateEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint, txn *bus.Txn, rewritten bool) {
 	if len(w.Chunks) == 0 && !rewritten {
 		return
 	}

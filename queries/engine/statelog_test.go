@@ -10,6 +10,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -85,7 +86,7 @@ func watchStateLog(t testing.TB, b *fakebus.Bus) *stateLogWatch {
 			}
 		}
 		for _, d := range txn.Puts {
-			saved, err := bus.DecodeDoc[Checkpoint](d)
+			saved, err := bus.DecodeDoc[checkpoint.Checkpoint](d)
 			if err != nil {
 				t.Error(err)
 			}

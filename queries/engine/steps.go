@@ -2,44 +2,11 @@ package engine
 
 import (
 	"maps"
-	"math"
-	"slices"
 	"time"
 
 	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
 )
-
-// StepProgress has the counters of a step since the query was created, and the status of the step at the checkpoint.
-type StepProgress struct {
-	RowsIn     int64  `json:"in,omitempty"`
-	RowsOut    int64  `json:"out,omitempty"`
-	StateBytes int64  `json:"state_bytes,omitempty"`
-	Watermark  *int64 `json:"watermark,omitempty"` // absent before the first event time
-	// Busy is the share of time, from 0 to 1, that the step has worked. It covers about the last
-	// busySpan before the checkpoint, see Checkpoint.BusyAt.
-	Busy float32 `json:"busy,omitempty"`
-}
-
-// busySpan is the time after which a measurement of Busy counts only 1/e.
-const busySpan = 10 * time.Second
-
-// fading returns the weight of a measurement after some time.
-func fading(after time.Duration) float64 {
-	return math.Exp(-max(0, after.Seconds()) / busySpan.Seconds())
-}
-
-// BusyAt returns the share of time that some steps have worked, by default all, at a time after the
-// checkpoint. Since then they have not worked enough to end an epoch.
-func (c *Checkpoint) BusyAt(now time.Time, steps ...string) float64 {
-	sum := 0.0
-	for name, s := range c.Steps {
-		if len(steps) == 0 || slices.Contains(steps, name) {
-			sum += float64(s.Busy)
-		}
-	}
-	sum *= fading(now.Sub(time.UnixMilli(c.MeasuredMs)))
-	return math.Round(1e4*min(sum, 1)) / 1e4
-}
 
 // stepWork has the rows and the time of the steps, by their number in the graph.
 type stepWork struct {
@@ -88,10 +55,10 @@ func (c *stepClock) enter(step int) (before int) {
 }
 
 // addSteps sets the progress of the steps, which have done some work in the span before now.
-func (c *Checkpoint) addSteps(steps []dataflow.Step, work *stepWork, span time.Duration, now time.Time) {
-	old := fading(span)
+func addSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, work *stepWork, span time.Duration, now time.Time) {
+	old := checkpoint.Fading(span)
 	if c.Steps = maps.Clone(c.Steps); c.Steps == nil {
-		c.Steps = map[string]StepProgress{}
+		c.Steps = map[string]checkpoint.StepProgress{}
 	}
 	for i, step := range steps[1:] {
 		passed, p := work.passed[i+1], c.Steps[step.Name]

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 )
 
@@ -79,7 +80,7 @@ func TestBusyFades(t *testing.T) {
 	if _, err := RunTrial(t.Context(), c, nil); err != nil {
 		t.Fatal(err)
 	}
-	saved, _, err := LoadCheckpoint(b, c.Shard, c.ID)
+	saved, _, err := checkpoint.Load(b, c.Shard, c.ID)
 	if err != nil {
 		t.Fatal(err)
 	}

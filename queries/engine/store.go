@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -25,9 +26,9 @@ type store struct {
 	docs   Documents
 	clock  Clock
 
-	saved     Checkpoint // the last one committed
-	version   uint64     // of its document
-	stateNext log.Offset // end of the state log
+	saved     checkpoint.Checkpoint // the last one committed
+	version   uint64                // of its document
+	stateNext log.Offset            // end of the state log
 	// keyedEnd is the end of the last epoch in the keyed log, and keyedNext the end of that log.
 	keyedEnd, keyedNext log.Offset
 	pending             []*pendingCommit // the oldest first
@@ -42,7 +43,7 @@ func (s *store) load(ctx context.Context, sources ...string) (found bool, err er
 	if err := s.barrier(ctx, sources...); err != nil {
 		return false, err
 	}
-	s.saved, s.version, err = LoadCheckpoint(s.docs, s.shard, s.id)
+	s.saved, s.version, err = checkpoint.Load(s.docs, s.shard, s.id)
 	return s.version > 0, err
 }
 
@@ -103,7 +104,7 @@ func (s *store) unlessFenced(err error) error {
 	if err == nil {
 		return nil
 	}
-	if doc, failed := s.docs.Doc(s.shard, CheckpointKey(s.id)); failed == nil && doc.Version != s.version {
+	if doc, failed := s.docs.Doc(s.shard, checkpoint.Key(s.id)); failed == nil && doc.Version != s.version {
 		return fault.New(fault.Conflict, "fenced", "query %q is run by another owner: %v", s.query, err)
 	}
 	return err

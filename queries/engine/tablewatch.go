@@ -9,6 +9,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
@@ -109,7 +110,7 @@ func (w *tableWatch) laggingWriter() (string, error) {
 			if err != nil {
 				return "", fmt.Errorf("look at the results of query %q: %w", writer.Name, err)
 			}
-			saved, _, err := LoadCheckpoint(w.docs, results.Shard, writer.ID)
+			saved, _, err := checkpoint.Load(w.docs, results.Shard, writer.ID)
 			if err != nil {
 				return "", err
 			}

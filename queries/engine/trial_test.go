@@ -4,17 +4,18 @@ import (
 	"context"
 	"fmt"
 
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 )
 
 // Trial is the result of RunTrial.
 type Trial struct {
 	querytest.Written
-	Rows       RowCounts
+	Rows       checkpoint.RowCounts
 	Runs       int // jobs it took
 	Epochs     uint64
 	StateBytes int64 // held at the end
-	Steps      map[string]StepProgress
+	Steps      map[string]checkpoint.StepProgress
 }
 
 // RunTrial runs a bounded plan to its end in the calling goroutine, and collects its output. If a
@@ -39,7 +40,7 @@ func RunTrial(ctx context.Context, c Config, again func(error) bool) (t Trial, e
 	if t.Written, err = querytest.WrittenBy(c.Topics, c.ID); err != nil {
 		return t, err
 	}
-	saved, _, err := LoadCheckpoint(c.Docs, c.Shard, c.ID)
+	saved, _, err := checkpoint.Load(c.Docs, c.Shard, c.ID)
 	t.Rows, t.Epochs, t.StateBytes, t.Steps = saved.Rows, saved.Epoch, saved.StateBytes, saved.Steps
 	return t, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -40,7 +41,7 @@ type Writers interface {
 	Writer(ctx context.Context, source int) (Writer, error)
 	// Progress returns the sources and the frontier of a query whose results are read, also indirectly. The results up to
 	// that frontier are visible to local reads.
-	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, Frontier, error)
+	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
 }
 
 // Writer is a query whose sink writes the topic of a source.
@@ -102,7 +103,7 @@ func (j *Job) followsWriter(source int) bool {
 
 // guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
 // user has said how far rows are out of order.
-func (j *Job) guide(ctx context.Context, first *Checkpoint) {
+func (j *Job) guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	for i := range first.Sources {
 		if !j.followsWriter(i) || j.plan.Sources[i].WatermarkDelay() > 0 {
 			continue
@@ -247,7 +248,7 @@ func (u *upstream) noteEnds(l *link) error {
 
 // addMarkers takes step 3: it adds markers to those of idleDetector.newMarkers. A partition that has more records gets
 // none unless it is guided, because a worker may already have judged these records by the marker before.
-func (u *upstream) addMarkers(markers []*IdleMarker) ([]*IdleMarker, error) {
+func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.readers {
 		if r.promise == nil || r.next < r.promise.from || r.promise.watermark <= u.times[i].Watermark(i) {
 			continue
@@ -260,9 +261,9 @@ func (u *upstream) addMarkers(markers []*IdleMarker) ([]*IdleMarker, error) {
 			continue
 		}
 		if markers == nil {
-			markers = make([]*IdleMarker, len(u.readers))
+			markers = make([]*checkpoint.IdleMarker, len(u.readers))
 		}
-		markers[i] = &IdleMarker{Offset: r.next, Watermark: r.promise.watermark}
+		markers[i] = &checkpoint.IdleMarker{Offset: r.next, Watermark: r.promise.watermark}
 	}
 	return markers, nil
 }
@@ -276,7 +277,7 @@ func (u *upstream) timer() <-chan time.Time {
 }
 
 // newMarkers returns the markers to commit with the next epoch, like idleDetector.newMarkers.
-func (j *Job) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
+func (j *Job) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	markers, err := j.idle.newMarkers(ctx)
 	if err != nil {
 		return nil, err

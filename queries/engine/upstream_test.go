@@ -9,6 +9,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -59,11 +60,11 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 func (r *upstreamRig) Writer(context.Context, int) (Writer, error) { return r.writer, nil }
 
 // want takes the next steps, and checks the marker of partition 1. The zero value stands for none.
-func (r *upstreamRig) want(want IdleMarker) {
+func (r *upstreamRig) want(want checkpoint.IdleMarker) {
 	r.t.Helper()
 	time.Sleep(maxWriterCheck)
 	r.u.check(r.t.Context(), func() bool { return r.large })
-	var got IdleMarker
+	var got checkpoint.IdleMarker
 	markers, err := r.u.addMarkers(nil)
 	if markers != nil && markers[1] != nil {
 		got = *markers[1]
@@ -78,32 +79,32 @@ func TestMarkerFollowsTheRowsOfTheWriter(t *testing.T) {
 	t.Parallel()
 	w := &fakeWriter{earliest: 500, computed: 2}
 	withUpstream(t, w, false, func(r *upstreamRig) {
-		r.want(IdleMarker{}) // the sink has not written the rows
+		r.want(checkpoint.IdleMarker{}) // the sink has not written the rows
 		w.earliest, w.computed, w.written = 600, 3, 2
 		querytest.Append(r.t, r.bus, 1, "{}", "{}")
-		r.want(IdleMarker{}) // the job has not read them
+		r.want(checkpoint.IdleMarker{}) // the job has not read them
 		r.sparse.next = 2
-		r.want(IdleMarker{Offset: 2, Watermark: 500})
-		r.want(IdleMarker{})
+		r.want(checkpoint.IdleMarker{Offset: 2, Watermark: 500})
+		r.want(checkpoint.IdleMarker{})
 		w.written = 3
-		r.want(IdleMarker{Offset: 2, Watermark: 600})
+		r.want(checkpoint.IdleMarker{Offset: 2, Watermark: 600})
 		w.earliest = 5000
-		r.want(IdleMarker{Offset: 2, Watermark: 1000})
+		r.want(checkpoint.IdleMarker{Offset: 2, Watermark: 1000})
 	})
 }
 
 func TestMarkerOfAGrowingPartition(t *testing.T) {
 	t.Parallel()
-	for guided, want := range map[bool]IdleMarker{false: {}, true: {Offset: 1, Watermark: 500}} {
+	for guided, want := range map[bool]checkpoint.IdleMarker{false: {}, true: {Offset: 1, Watermark: 500}} {
 		w := &fakeWriter{earliest: 500}
 		withUpstream(t, w, guided, func(r *upstreamRig) {
 			for range 2 {
 				querytest.Append(r.t, r.bus, 1, "{}")
-				r.want(IdleMarker{})
+				r.want(checkpoint.IdleMarker{})
 				w.earliest += 100
 			}
 			r.sparse.next = 1
-			if markers, err := r.u.addMarkers(make([]*IdleMarker, 2)); err != nil || (markers[1] != nil) != guided || guided && *markers[1] != want {
+			if markers, err := r.u.addMarkers(make([]*checkpoint.IdleMarker, 2)); err != nil || (markers[1] != nil) != guided || guided && *markers[1] != want {
 				r.t.Errorf("guided %v: marker %+v, want %+v; error %v", guided, markers[1], want, err)
 			}
 		})
@@ -113,9 +114,9 @@ func TestMarkerOfAGrowingPartition(t *testing.T) {
 func TestBoundsOfAFormerWriterDoNotCount(t *testing.T) {
 	t.Parallel()
 	withUpstream(t, &fakeWriter{earliest: 900, computed: 1}, false, func(r *upstreamRig) {
-		r.want(IdleMarker{})
+		r.want(checkpoint.IdleMarker{})
 		r.writer = &fakeWriter{earliest: 100, computed: 5, written: 5}
-		r.want(IdleMarker{Watermark: 100})
+		r.want(checkpoint.IdleMarker{Watermark: 100})
 	})
 }
 
@@ -126,10 +127,10 @@ func TestGuidanceEnds(t *testing.T) {
 		"the state is large": func(r *upstreamRig) { r.large = true },
 	} {
 		withUpstream(t, &fakeWriter{computed: 1}, true, func(r *upstreamRig) {
-			r.want(IdleMarker{})
+			r.want(checkpoint.IdleMarker{})
 			before := r.u.highestWatermark()
 			change(r)
-			r.want(IdleMarker{})
+			r.want(checkpoint.IdleMarker{})
 			if before != dataflow.MinTime || r.u.highestWatermark() != 1000 || r.sparse.guided {
 				r.t.Errorf("%s: the watermark has moved from %d to %d", name, before, r.u.highestWatermark())
 			}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/internal/usertext"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 )
 
 // Caveat is a reason why the rows of a query are not those that its input implies.
@@ -19,7 +19,7 @@ type Caveat struct {
 }
 
 // LeftOut returns a Caveat for each kind of row that a query has left out.
-func LeftOut(query string, rows *engine.RowCounts) (list []Caveat) {
+func LeftOut(query string, rows *checkpoint.RowCounts) (list []Caveat) {
 	add := func(count int64, what, advice string) {
 		if count > 0 {
 			message := fmt.Sprintf("view %[1]q %[2]s (%[3]s since it began); "+advice, query, what, usertext.Thousands(count))

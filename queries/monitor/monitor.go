@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/sink"
 )
@@ -108,7 +109,7 @@ func (m *Monitor) Settled(epoch uint64) bool {
 }
 
 // Latest returns the progress of the job: the stored checkpoint, or a later one that the job has not committed yet.
-func (m *Monitor) Latest(stored engine.Checkpoint) engine.Checkpoint {
+func (m *Monitor) Latest(stored checkpoint.Checkpoint) checkpoint.Checkpoint {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if u := m.activity.Unsaved; u != nil && u.Generation == stored.Generation && u.Epoch >= stored.Epoch {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/results/output"
@@ -36,7 +36,7 @@ type Progress struct {
 	Name       string
 	Plan       *plan.Plan
 	Completed  bool
-	Rows       engine.RowCounts
+	Rows       checkpoint.RowCounts
 	Partitions []Partition // empty before the first checkpoint
 	CatchingUp bool        // a query over tables is reading its backlog
 	HasState   bool

@@ -7,6 +7,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 )
 
 // reportRecord is the document "waiting/{id}" in the shard of the query. It exists while the report of the run is not
@@ -60,7 +61,7 @@ func (p *Publisher) Publish(ctx context.Context, r Report, generation uint64) er
 }
 
 // Published returns the report that the node which runs a query has published. saved is the checkpoint of the query.
-func Published(docs engine.Documents, shard uint64, id string, saved *engine.Checkpoint) (Report, error) {
+func Published(docs engine.Documents, shard uint64, id string, saved *checkpoint.Checkpoint) (Report, error) {
 	doc, err := docs.Doc(shard, ReportKey(id))
 	if err != nil || doc.Version == 0 {
 		return Report{}, err

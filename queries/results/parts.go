@@ -7,6 +7,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 )
@@ -31,7 +32,7 @@ func PartsOf(docs engine.Documents, q *catalogue.Query, of output.Log) (Parts, e
 	base := q.Before[of]
 	var parts Parts
 	for _, v := range q.Earlier {
-		saved, _, err := engine.LoadCheckpoint(docs, v.Shard, v.ID)
+		saved, _, err := checkpoint.Load(docs, v.Shard, v.ID)
 		if err != nil {
 			return nil, err
 		}

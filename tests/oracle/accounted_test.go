@@ -16,6 +16,7 @@ import (
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
@@ -28,7 +29,7 @@ import (
 //
 // A job that was killed may have been in the middle of emitting changes. Its state may then be larger than the restored one.
 func (e *caseRun) checkAccounted(killed bool) error {
-	saved, version, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+	saved, version, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
 	if err != nil || version == 0 || saved.Completed || saved.Deferred != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func (e *caseRun) checkAccounted(killed bool) error {
 }
 
 // advancedOf returns the watermark on which the operators had fully acted at a checkpoint.
-func advancedOf(saved *engine.Checkpoint) dataflow.Time {
+func advancedOf(saved *checkpoint.Checkpoint) dataflow.Time {
 	if saved.Advanced == nil {
 		return dataflow.MinTime
 	}
@@ -81,7 +82,7 @@ func advancedOf(saved *engine.Checkpoint) dataflow.Time {
 }
 
 // hasActedOnWatermark reports whether that is the watermark of the sources.
-func hasActedOnWatermark(saved *engine.Checkpoint, of *plan.Plan) bool {
+func hasActedOnWatermark(saved *checkpoint.Checkpoint, of *plan.Plan) bool {
 	watermark := dataflow.MaxTime
 	for i, s := range saved.Sources {
 		for _, p := range s.Partitions {
@@ -208,7 +209,7 @@ func (e *caseRun) catchUp(t *testing.T) int64 {
 	if err := e.run(t.Context(), &feeding{}); err != nil {
 		t.Fatal(err)
 	}
-	saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+	saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 )
@@ -59,7 +60,7 @@ func (r *recomputedTally) check(t *testing.T, all bool) {
 // checkDeferred is called after each job. It fails if the job has not repeated the results of the one before, or has
 // ended by itself without saving its state.
 func (e *caseRun) checkDeferred(ended bool) error {
-	saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+	saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
 	if err != nil {
 		return err
 	}

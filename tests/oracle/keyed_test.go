@@ -11,6 +11,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/log"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -53,7 +54,7 @@ func (e *caseRun) configureKeyed(c *engine.Config, n int) {
 	c.Upgraded = func(context.Context) bool {
 		upgradedFor := k.asked.Add(1) - int64(s.release03)
 		if upgradedFor == 1 {
-			saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+			saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
 			k.migrated.Store(err == nil && saved.Keyed == nil && saved.StateBytes > 0)
 		}
 		return upgradedFor > 0
@@ -124,7 +125,7 @@ func (c *unsteadyCopy) NewCursor() (keyed.Cursor, error) {
 type keyedEvents struct{ missed, trimmed, migrated, lost bool }
 
 func (e *caseRun) keyedEvents() (keyedEvents, error) {
-	saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+	saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
 	if err != nil || saved.Keyed == nil {
 		return keyedEvents{}, err
 	}

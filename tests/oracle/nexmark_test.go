@@ -12,6 +12,7 @@ import (
 	"leat/examples/nexmark"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -348,7 +349,7 @@ func runNexmark(t *testing.T, c *Case, spec []byte) *observed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved, _, err := engine.LoadCheckpoint(e, fakebus.DataShard, queryID)
+	saved, _, err := checkpoint.Load(e, fakebus.DataShard, queryID)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 )
@@ -444,7 +445,7 @@ func observe(b *fakebus.Bus, id string) (*observed, error) {
 			o.keys = keys
 		}
 	}
-	doc, _ := b.Doc(fakebus.DataShard, engine.CheckpointKey(id))
+	doc, _ := b.Doc(fakebus.DataShard, checkpoint.Key(id))
 	if doc.Version == 0 {
 		return nil, errors.New("there is no checkpoint")
 	}

@@ -15,6 +15,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
@@ -95,8 +96,8 @@ func checkSourceGraph(ctx context.Context, g *Graph) error {
 	})
 	var wholes []log.Offset
 	e.Watch(func(t bus.Txn) {
-		if len(t.Puts) > 0 && t.Puts[0].Key == engine.CheckpointKey(queryID) {
-			saved, _ := bus.DecodeDoc[engine.Checkpoint](t.Puts[0])
+		if len(t.Puts) > 0 && t.Puts[0].Key == checkpoint.Key(queryID) {
+			saved, _ := bus.DecodeDoc[checkpoint.Checkpoint](t.Puts[0])
 			wholes = append(wholes, *saved.Whole)
 		}
 	})

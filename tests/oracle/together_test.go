@@ -19,6 +19,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
@@ -375,7 +376,7 @@ func (q *sharing) Quiet(ctx context.Context, topic string, p int32, spanMs int64
 func (s *sharedTopic) watch(t bus.Txn) {
 	for _, d := range t.Puts {
 		for _, q := range s.queries {
-			if d.Key == engine.CheckpointKey(q.id) {
+			if d.Key == checkpoint.Key(q.id) {
 				q.seen.add(d.Value)
 			}
 		}

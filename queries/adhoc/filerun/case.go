@@ -19,6 +19,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -105,13 +106,13 @@ func (c *Case) base() string { return strings.TrimSuffix(c.Spec, specEnd) }
 
 // Result is the result of a case.
 type Result struct {
-	Name        string           `json:"name"`
-	File        string           `json:"file"`
-	OK          bool             `json:"ok"`
-	Rows        engine.RowCounts `json:"rows"`
-	Differences []*Difference    `json:"differences,omitempty"`
-	Updated     []string         `json:"updated,omitempty"` // files that were written
-	Warnings    spec.Warnings    `json:"warnings,omitempty"`
+	Name        string               `json:"name"`
+	File        string               `json:"file"`
+	OK          bool                 `json:"ok"`
+	Rows        checkpoint.RowCounts `json:"rows"`
+	Differences []*Difference        `json:"differences,omitempty"`
+	Updated     []string             `json:"updated,omitempty"` // files that were written
+	Warnings    spec.Warnings        `json:"warnings,omitempty"`
 	// Error is the text of the error that ended the query early. Err is the same error.
 	Error string `json:"error,omitempty"`
 	Err   error  `json:"-"`
@@ -143,24 +144,24 @@ func (c *Case) Run(ctx context.Context, clock engine.Clock, update bool) Result 
 
 func (c *Case) run(
 	ctx context.Context, clock engine.Clock, put *[len(expectedEnds)][][]byte, warned func(spec.Warnings),
-) (engine.RowCounts, error) {
+) (checkpoint.RowCounts, error) {
 	spec, err := readJSON(c.Spec)
 	if err != nil {
-		return engine.RowCounts{}, err
+		return checkpoint.RowCounts{}, err
 	}
 	tables := &inputTables{ctx: ctx, config: &Config{Spec: spec, Hints: c.Hints, Clock: clock}, find: c.inputFor}
 	q, err := tables.parse()
 	tables.close()
 	if err != nil {
-		return engine.RowCounts{}, err
+		return checkpoint.RowCounts{}, err
 	}
 	inputs, namespaces, err := c.inputs(unique(topicsOf(q)), unique(q.Namespaces))
 	if err != nil {
-		return engine.RowCounts{}, err
+		return checkpoint.RowCounts{}, err
 	}
 	now, err := c.now(q)
 	if err != nil {
-		return engine.RowCounts{}, err
+		return checkpoint.RowCounts{}, err
 	}
 	into := func(i int) func([]byte) error {
 		return func(row []byte) error {

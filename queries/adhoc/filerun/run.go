@@ -13,6 +13,7 @@ import (
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -96,8 +97,8 @@ func unique(names []string) (list []string) {
 // Output is called from the calling goroutine. The counts are those of the last epoch, also after
 // an error. Errors are faults, and those of a spec have all problems in the detail "problems";
 // errors of files and of Output are returned as they are.
-func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
-	var none engine.RowCounts
+func Run(ctx context.Context, c Config) (checkpoint.RowCounts, error) {
+	var none checkpoint.RowCounts
 	tables := &inputTables{ctx: ctx, config: &c, find: c.inputFor}
 	defer tables.close()
 	q, err := tables.parse()

@@ -15,6 +15,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -34,7 +35,7 @@ func input(topic, text string) Input {
 // collected is what a run has put out.
 type collected struct {
 	rows, late, dead []string
-	counts           engine.RowCounts
+	counts           checkpoint.RowCounts
 }
 
 func (c *collected) output() engine.Output {
@@ -85,7 +86,7 @@ func overLog(t *testing.T, spec string, partitions int32, lines []string) collec
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved, _, err := engine.LoadCheckpoint(b, fakebus.DataShard, "q")
+	saved, _, err := checkpoint.Load(b, fakebus.DataShard, "q")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 )
 
@@ -192,7 +192,7 @@ func TestTopicIsReadOnce(t *testing.T) {
 	t.Parallel()
 	got := runInShop(t, `"with":{"a":{"source":`+web+`,"select":{"n":"1 % (amount - 1)"}},
 		"b":{"source":`+web+`,"select":{"n":"1 % (amount - 2)"}}},"source":[{"query":"a"},{"query":"b"}]`)
-	if want := (engine.RowCounts{In: 4, Used: 2, DeadLettered: 2, Out: 6}); got.counts != want {
+	if want := (checkpoint.RowCounts{In: 4, Used: 2, DeadLettered: 2, Out: 6}); got.counts != want {
 		t.Errorf("counts %+v, want %+v", got.counts, want)
 	}
 	for i, want := range []string{`"offset":0,"stage":"a","operator":"select"`, `"offset":1,"stage":"b"`} {

@@ -11,6 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
@@ -351,18 +352,18 @@ const maxCheckpoints = 1024
 // checkpoints has decoded checkpoints, because decoding one takes longer than a SELECT by key.
 type checkpoints struct {
 	mu   sync.Mutex
-	byID map[string]*checkpoint
+	byID map[string]*decodedCheckpoint
 }
 
-type checkpoint struct {
-	engine.Checkpoint
+type decodedCheckpoint struct {
+	checkpoint.Checkpoint
 	shard, version uint64
 	writtenMs      int64
 }
 
 // load returns the checkpoint of a query, which must not be changed. It is nil if there is none, or after an error.
-func (s *checkpoints) load(docs engine.Documents, q *catalogue.Query) (*checkpoint, error) {
-	doc, err := docs.Doc(q.Shard, engine.CheckpointKey(q.ID))
+func (s *checkpoints) load(docs engine.Documents, q *catalogue.Query) (*decodedCheckpoint, error) {
+	doc, err := docs.Doc(q.Shard, checkpoint.Key(q.ID))
 	if err != nil || doc.Version == 0 {
 		return nil, err
 	}
@@ -372,14 +373,14 @@ func (s *checkpoints) load(docs engine.Documents, q *catalogue.Query) (*checkpoi
 	if c != nil && c.shard == q.Shard && c.version == doc.Version {
 		return c, nil
 	}
-	c = &checkpoint{shard: q.Shard, writtenMs: doc.UpdatedMs}
-	if c.Checkpoint, c.version, err = engine.LoadCheckpoint(docs, q.Shard, q.ID); err != nil || c.version == 0 {
+	c = &decodedCheckpoint{shard: q.Shard, writtenMs: doc.UpdatedMs}
+	if c.Checkpoint, c.version, err = checkpoint.Load(docs, q.Shard, q.ID); err != nil || c.version == 0 {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byID == nil || len(s.byID) >= maxCheckpoints {
-		s.byID = map[string]*checkpoint{}
+		s.byID = map[string]*decodedCheckpoint{}
 	}
 	s.byID[q.ID] = c
 	return c, nil

@@ -7,7 +7,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 )
 
@@ -83,7 +83,7 @@ func (f *follower) isDue(p bus.Partition) (bool, error) {
 	if from >= p.Next {
 		return false, nil
 	}
-	saved, _, err := engine.LoadCheckpoint(f.all.config.Docs, f.shard.Load(), f.id)
+	saved, _, err := checkpoint.Load(f.all.config.Docs, f.shard.Load(), f.id)
 	state := saved.Keyed
 	if err != nil || state == nil || state.Begin < from { // the records belong to no epoch, or not yet
 		return false, err

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 )
@@ -139,7 +139,7 @@ func (k *keeper) wants(id string, shard uint64, listed, exists bool) (bool, erro
 	if p, err := k.config.Topics.Partition(topic, 0); !exists && (err != nil || p.Bytes < largeBytes/8) {
 		return false, nil // most queries end here
 	}
-	saved, _, err := engine.LoadCheckpoint(k.config.Docs, shard, id)
+	saved, _, err := checkpoint.Load(k.config.Docs, shard, id)
 	if err != nil || saved.Keyed == nil || saved.Completed {
 		return false, err
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/localstore"
 )
 
@@ -22,16 +22,16 @@ func large(t *testing.T) *rig {
 func (r *rig) hasCopy() bool { return r.stores.Has(storePrefix + id) }
 
 func TestWhichCopiesANodeKeeps(t *testing.T) {
-	sized := func(p engine.KeyedProgress) func(*rig) { return func(r *rig) { *r.saved.Keyed = p } }
+	sized := func(p checkpoint.KeyedProgress) func(*rig) { return func(r *rig) { *r.saved.Keyed = p } }
 	for name, c := range map[string]struct {
 		change      func(*rig)
 		made, stays bool
 	}{
 		"large":            {func(*rig) {}, true, true},
-		"small entries":    {sized(engine.KeyedProgress{EncodedBytes: 4 << 20, Bytes: 100 << 20}), true, true},
-		"partial":          {sized(engine.KeyedProgress{EncodedBytes: 1 << 20, Partial: true}), true, true},
-		"a little smaller": {sized(engine.KeyedProgress{EncodedBytes: largeBytes / 2}), false, true},
-		"small":            {sized(engine.KeyedProgress{EncodedBytes: 1 << 20}), false, false},
+		"small entries":    {sized(checkpoint.KeyedProgress{EncodedBytes: 4 << 20, Bytes: 100 << 20}), true, true},
+		"partial":          {sized(checkpoint.KeyedProgress{EncodedBytes: 1 << 20, Partial: true}), true, true},
+		"a little smaller": {sized(checkpoint.KeyedProgress{EncodedBytes: largeBytes / 2}), false, true},
+		"small":            {sized(checkpoint.KeyedProgress{EncodedBytes: 1 << 20}), false, false},
 		"completed":        {func(r *rig) { r.saved.Completed = true }, false, false},
 		"deleted":          {func(r *rig) { r.deleted.Store(true) }, false, false},
 		"moved":            {func(r *rig) { r.moved.Store(true) }, false, false},

@@ -16,7 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
@@ -41,7 +41,7 @@ type rig struct {
 	bus    *fakebus.Bus
 	stores *localstore.Folder
 	copies *Copies
-	saved  engine.Checkpoint
+	saved  checkpoint.Checkpoint
 	model  map[string]string // the committed entries
 
 	leads, moved, deleted, full atomic.Bool
@@ -51,7 +51,7 @@ type rig struct {
 // newRig returns a rig whose stores are in a directory, or in memory for "".
 func newRig(t testing.TB, dir string) *rig {
 	r := &rig{t: t, bus: fakebus.New(), model: map[string]string{}}
-	r.saved.Keyed = &engine.KeyedProgress{}
+	r.saved.Keyed = &checkpoint.KeyedProgress{}
 	r.spare.Store(math.MaxInt64)
 	r.stores = localstore.NewFolder(localstore.Config{Dir: dir, Admit: func(int) error {
 		if r.full.Load() {
@@ -144,7 +144,7 @@ func (r *rig) commit(changes map[string]string) log.Offset {
 func (r *rig) save(appends ...bus.Append) {
 	_, err := r.bus.Transact(r.t.Context(), bus.Txn{
 		Shard: fakebus.DataShard, Appends: appends,
-		Puts: []bus.Doc{{Key: engine.CheckpointKey(id), Value: bus.EncodeDoc(r.saved)}},
+		Puts: []bus.Doc{{Key: checkpoint.Key(id), Value: bus.EncodeDoc(r.saved)}},
 	})
 	must(r.t, err)
 }

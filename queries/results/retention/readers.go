@@ -7,7 +7,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
 )
@@ -67,7 +67,7 @@ func (t *Trimmer) nextOf(v *catalogue.Query, topic string) (next log.Offset, err
 		if source.Topic != topic {
 			continue
 		}
-		saved, _, err := engine.LoadCheckpoint(t.Docs, v.Shard, v.ID)
+		saved, _, err := checkpoint.Load(t.Docs, v.Shard, v.ID)
 		if err != nil || i >= len(saved.Sources) { // it has not started
 			return 0, err
 		}

@@ -19,6 +19,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
@@ -155,7 +156,7 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	if q.AwaitsSweep(oldest.ID) { // its view may still have rows
 		return nil
 	}
-	saved, _, err := engine.LoadCheckpoint(t.Docs, oldest.Shard, oldest.ID)
+	saved, _, err := checkpoint.Load(t.Docs, oldest.Shard, oldest.ID)
 	if err != nil || saved.Ends == nil {
 		return err
 	}
@@ -244,7 +245,7 @@ func (t *Trimmer) hasUnwantedCopy(q *catalogue.Query) bool {
 
 // endOfRounds returns the end of the last whole round in the results of a version; MaxInt64 if it has no rounds.
 func (t *Trimmer) endOfRounds(q *catalogue.Query) (log.Offset, error) {
-	whole, err := engine.LoadWhole(t.Docs, q.Shard, q.ID)
+	whole, err := checkpoint.LoadWhole(t.Docs, q.Shard, q.ID)
 	if whole == nil {
 		return math.MaxInt64, err
 	}

@@ -8,7 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan/relation"
 	"leat/queries/results/output"
 	"leat/queries/sink"
@@ -21,8 +21,8 @@ type currentRun struct {
 }
 
 // checkpoint implements run.
-func (r currentRun) checkpoint() (saved engine.Checkpoint, ok bool) {
-	saved, _, err := engine.LoadCheckpoint(r.Docs, r.q.Shard, r.q.ID)
+func (r currentRun) checkpoint() (saved checkpoint.Checkpoint, ok bool) {
+	saved, _, err := checkpoint.Load(r.Docs, r.q.Shard, r.q.ID)
 	return saved, !r.failed(err)
 }
 
@@ -67,7 +67,7 @@ func (r currentRun) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok
 const writerPatience = 10 * time.Second
 
 // markerPatience implements run.
-func (r currentRun) markerPatience(saved *engine.Checkpoint) (patience time.Duration) {
+func (r currentRun) markerPatience(saved *checkpoint.Checkpoint) (patience time.Duration) {
 	p := r.q.Parsed
 	joins := relation.Has[relation.Join](p.Rows)
 	if !p.HasStages() && (p.Rows.OverTables() || p.Rows.IsTable() && !joins && saved.Rows.Waiting == 0) {
@@ -88,9 +88,9 @@ func (r currentRun) markerPatience(saved *engine.Checkpoint) (patience time.Dura
 }
 
 // closedFewerWindows implements run.
-func (r currentRun) closedFewerWindows(saved *engine.Checkpoint) bool {
+func (r currentRun) closedFewerWindows(saved *checkpoint.Checkpoint) bool {
 	return slices.ContainsFunc(r.q.Unswept(), func(v *catalogue.Query) bool {
-		before, _, err := engine.LoadCheckpoint(r.Docs, v.Shard, v.ID)
+		before, _, err := checkpoint.Load(r.Docs, v.Shard, v.ID)
 		return r.failed(err) || before.ClosedBefore(0) > saved.ClosedBefore(0)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
@@ -21,7 +22,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 	if !keepsHistory(earlier, q) {
 		return math.MinInt64, nil
 	}
-	saved, _, err := engine.LoadCheckpoint(s.Docs, earlier.Shard, earlier.ID)
+	saved, _, err := checkpoint.Load(s.Docs, earlier.Shard, earlier.ID)
 	if err != nil {
 		return 0, err
 	}

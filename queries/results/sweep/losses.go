@@ -8,6 +8,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -71,7 +72,7 @@ func (l Losses) gapsOf(q, next *catalogue.Query, rerun map[string]gaps) (g gaps)
 	if q.Unreadable != nil {
 		return g
 	}
-	saved, _, _ := engine.LoadCheckpoint(l.Docs, q.Shard, q.ID)
+	saved, _, _ := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	for _, source := range plan.SourcesOf(next.Parsed) {
 		if source.Writer != nil {
 			if inherited, ok := rerun[source.Writer.Name]; ok {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 )
 
 // A sweep deletes the keys that the new run of a query does not have. If it began too early, it would delete rows that
@@ -27,14 +27,14 @@ import (
 // run is what readiness needs to know about the new run of a query.
 type run interface {
 	// checkpoint returns the last one. ok is false if it cannot be read now.
-	checkpoint() (saved engine.Checkpoint, ok bool)
+	checkpoint() (saved checkpoint.Checkpoint, ok bool)
 	// sourceEnds returns the ends of the partitions of each source; nil if one of them is not known. rounds says that the
 	// job follows cuts.
 	sourceEnds(ctx context.Context, rounds bool) [][]log.Offset
 	// markerPatience returns the time within which the job gets the idle markers that rows wait for; 0 if there are none.
-	markerPatience(saved *engine.Checkpoint) time.Duration
+	markerPatience(saved *checkpoint.Checkpoint) time.Duration
 	// closedFewerWindows reports whether an earlier version may have closed windows that are open at the checkpoint.
-	closedFewerWindows(saved *engine.Checkpoint) bool
+	closedFewerWindows(saved *checkpoint.Checkpoint) bool
 	// isSettled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
 	isSettled(epoch uint64) bool
 	// resultsEnd returns the end of the results, including all that have been committed. ok is false if it is not known.
@@ -72,7 +72,7 @@ func (r *readiness) check(ctx context.Context, of run, now time.Time) (end log.O
 }
 
 // hasRead reports whether step 1 is done at a checkpoint.
-func (r *readiness) hasRead(ctx context.Context, of run, saved *engine.Checkpoint) bool {
+func (r *readiness) hasRead(ctx context.Context, of run, saved *checkpoint.Checkpoint) bool {
 	if r.ends == nil && len(saved.Sources) > 0 {
 		r.ends = of.sourceEnds(ctx, saved.Whole != nil)
 	}
@@ -92,7 +92,7 @@ func (r *readiness) hasRead(ctx context.Context, of run, saved *engine.Checkpoin
 
 // awaitsMarkers reports whether the job may be about to close windows that an earlier version has closed, because a
 // partition has not got its idle marker yet. Their rows would be deleted and then written again.
-func (r *readiness) awaitsMarkers(of run, saved *engine.Checkpoint, now time.Time) bool {
+func (r *readiness) awaitsMarkers(of run, saved *checkpoint.Checkpoint, now time.Time) bool {
 	if r.readAt.IsZero() {
 		r.readAt = now
 	}

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 )
 
 // fakeRun reads one partition. It starts in a state in which a sweep may begin.
 type fakeRun struct {
 	epoch     uint64
-	read      []engine.PartitionProgress
+	read      []checkpoint.PartitionProgress
 	completed bool
 	end       log.Offset // of the partition
 	patience  time.Duration
@@ -23,13 +23,13 @@ type fakeRun struct {
 }
 
 func newFakeRun() *fakeRun {
-	return &fakeRun{epoch: 5, read: []engine.PartitionProgress{{Offset: 10}}, end: 10, settled: 5, results: 7}
+	return &fakeRun{epoch: 5, read: []checkpoint.PartitionProgress{{Offset: 10}}, end: 10, settled: 5, results: 7}
 }
 
-func (f *fakeRun) checkpoint() (engine.Checkpoint, bool) {
-	saved := engine.Checkpoint{Epoch: f.epoch, Completed: f.completed}
+func (f *fakeRun) checkpoint() (checkpoint.Checkpoint, bool) {
+	saved := checkpoint.Checkpoint{Epoch: f.epoch, Completed: f.completed}
 	if f.read != nil {
-		saved.Sources = []engine.SourceProgress{{Partitions: f.read}}
+		saved.Sources = []checkpoint.SourceProgress{{Partitions: f.read}}
 	}
 	return saved, f.down != "checkpoint"
 }
@@ -41,9 +41,9 @@ func (f *fakeRun) sourceEnds(context.Context, bool) [][]log.Offset {
 	return [][]log.Offset{{f.end}}
 }
 
-func (f *fakeRun) markerPatience(*engine.Checkpoint) time.Duration { return f.patience }
-func (f *fakeRun) closedFewerWindows(*engine.Checkpoint) bool      { return f.open }
-func (f *fakeRun) isSettled(epoch uint64) bool                     { return f.settled >= epoch }
+func (f *fakeRun) markerPatience(*checkpoint.Checkpoint) time.Duration { return f.patience }
+func (f *fakeRun) closedFewerWindows(*checkpoint.Checkpoint) bool      { return f.open }
+func (f *fakeRun) isSettled(epoch uint64) bool                         { return f.settled >= epoch }
 
 func (f *fakeRun) resultsEnd(context.Context) (log.Offset, bool) {
 	return f.results, f.down != "resultsEnd"
@@ -60,7 +60,7 @@ func TestWhatDelaysASweep(t *testing.T) {
 		"a record has not been read":   {func(f *fakeRun) { f.read[0].Offset = 9 }, false},
 		"a partition is new":           {func(f *fakeRun) { f.read = f.read[:0] }, false},
 		"a table is being read again":  {func(f *fakeRun) { f.read[0].Again = new(log.Offset(12)) }, false},
-		"a bounded source has ended":   {func(f *fakeRun) { f.read[0] = engine.PartitionProgress{Offset: 4, Stop: new(log.Offset(4))} }, true},
+		"a bounded source has ended":   {func(f *fakeRun) { f.read[0] = checkpoint.PartitionProgress{Offset: 4, Stop: new(log.Offset(4))} }, true},
 		"a window waits for a marker":  {func(f *fakeRun) { f.patience, f.open = time.Second, true }, false},
 		"no marker will close it":      {func(f *fakeRun) { f.open = true }, true},
 		"the windows are closed":       {func(f *fakeRun) { f.patience = time.Second }, true},

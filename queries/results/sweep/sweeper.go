@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
@@ -129,7 +130,7 @@ func (s *Sweeper) version(ctx context.Context, q *catalogue.Query) (sink.Version
 	if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: its job has never begun
 		return v, err
 	}
-	if v.Whole, err = engine.LoadWhole(s.Docs, q.Shard, q.ID); err != nil {
+	if v.Whole, err = checkpoint.LoadWhole(s.Docs, q.Shard, q.ID); err != nil {
 		return v, err
 	}
 	v.View, v.Results = copied.Rows(q.ID), output.Results.Range(q.ID, results.First, results.Next)

@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/decoded"
 	"leat/queries/plan/relation"
 	"leat/queries/results/output"
@@ -98,7 +99,7 @@ func (l *logs) load() (err error) {
 	}
 	l.closed = math.MinInt64
 	if fallsBack(q) {
-		saved, _, err := engine.LoadCheckpoint(l.docs, q.Shard, q.ID)
+		saved, _, err := checkpoint.Load(l.docs, q.Shard, q.ID)
 		if err != nil {
 			return err
 		}
@@ -116,7 +117,7 @@ func (l *logs) load() (err error) {
 // endWithRound makes the results end with the last whole round, if the query has rounds. It reads the checkpoint after
 // the copy, which was made from a whole round, and after the results, because the first checkpoint precedes them.
 func (l *logs) endWithRound() error {
-	whole, err := l.decoded.wholes.Load(l.docs, l.query.Shard, engine.CheckpointKey(l.query.ID), engine.WholeOf)
+	whole, err := l.decoded.wholes.Load(l.docs, l.query.Shard, checkpoint.Key(l.query.ID), checkpoint.WholeOf)
 	if err != nil || whole == nil {
 		return err
 	}

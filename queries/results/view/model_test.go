@@ -19,7 +19,7 @@ import (
 	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/plan/relation"
@@ -151,8 +151,8 @@ func (r *rig) write(rows, groups int) {
 
 func (r *rig) checkpoint(with ...bus.Append) {
 	r.Helper()
-	saved := bus.EncodeDoc(engine.Checkpoint{Advanced: &r.watermark, Whole: r.whole})
-	r.commit(bus.Txn{Shard: fakebus.DataShard, Appends: with, Puts: []bus.Doc{{Key: engine.CheckpointKey("1"), Value: saved}}})
+	saved := bus.EncodeDoc(checkpoint.Checkpoint{Advanced: &r.watermark, Whole: r.whole})
+	r.commit(bus.Txn{Shard: fakebus.DataShard, Appends: with, Puts: []bus.Doc{{Key: checkpoint.Key("1"), Value: saved}}})
 }
 
 // endRound ends a round with the rows so far.

@@ -16,7 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 )
@@ -268,12 +268,12 @@ func TestWarmingYieldsToABacklog(t *testing.T) {
 		block.Add(nil, []byte("1"))
 	}
 	r.check(output.Open(t.Context(), r.Bus, "in", fakebus.DataShard))
-	saved := engine.Checkpoint{MeasuredMs: r.now.UnixMilli(), Sources: []engine.SourceProgress{
-		{Partitions: []engine.PartitionProgress{{}}},
+	saved := checkpoint.Checkpoint{MeasuredMs: r.now.UnixMilli(), Sources: []checkpoint.SourceProgress{
+		{Partitions: []checkpoint.PartitionProgress{{}}},
 	}}
 	r.commit(bus.Txn{
 		Shard: fakebus.DataShard, Appends: []bus.Append{{Topic: "in", Block: block}},
-		Puts: []bus.Doc{{Key: engine.CheckpointKey("1"), Value: bus.EncodeDoc(saved)}},
+		Puts: []bus.Doc{{Key: checkpoint.Key("1"), Value: bus.EncodeDoc(saved)}},
 	})
 	for _, works := range []bool{false, true} {
 		if n := r.reads(func() { r.check(r.warm(t.Context())) }); (n > 0) != works {

@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
@@ -101,7 +101,7 @@ func (v *Views) warmOne(ctx context.Context, q *catalogue.Query, jobs []*catalog
 // hasBacklog reports whether the job of a version is running, and has many records left to read or is still writing
 // their results.
 func (v *Views) hasBacklog(q *catalogue.Query) bool {
-	saved, _, err := engine.LoadCheckpoint(v.config.Docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(v.config.Docs, q.Shard, q.ID)
 	if err != nil || v.config.Clock.Now().Sub(time.UnixMilli(saved.MeasuredMs)) > 2*warmEvery {
 		return false
 	}

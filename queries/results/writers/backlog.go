@@ -5,7 +5,7 @@ import (
 
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 )
 
 // Backlog is what a query had yet to read at some moment: the ends of the partitions of each source.
@@ -33,7 +33,7 @@ func (x *Index) BacklogOf(ctx context.Context, q *catalogue.Query) (ends Backlog
 
 // IsRead reports whether the query has read the backlog at a checkpoint. A query with rounds need not have, because its
 // readers stop where a round ends, and the backlog may end in a part of a transaction.
-func (b Backlog) IsRead(saved *engine.Checkpoint) bool {
+func (b Backlog) IsRead(saved *checkpoint.Checkpoint) bool {
 	if saved.Whole != nil {
 		return true
 	}

@@ -7,7 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/results"
 	"leat/queries/results/output"
@@ -63,7 +63,7 @@ func (w *writer) progress() (p sink.Progress, err error) {
 
 // Earliest implements engine.Writer.
 func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error) {
-	saved, version, err := engine.LoadCheckpoint(w.index.docs, w.Version.Shard, w.Version.ID)
+	saved, version, err := checkpoint.Load(w.index.docs, w.Version.Shard, w.Version.ID)
 	if err != nil || version == 0 {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Tim
 
 // after returns a lower bound of the event times of the rows that are still to come from a partition of the writer's
 // source. The last records that the writer has read tell it, even if they were filtered out.
-func (w *writer) after(ctx context.Context, from int32, at *engine.PartitionProgress) dataflow.Time {
+func (w *writer) after(ctx context.Context, from int32, at *checkpoint.PartitionProgress) dataflow.Time {
 	source := &w.plan.Sources[0]
 	if at.Finished() {
 		return dataflow.MaxTime
@@ -168,7 +168,7 @@ func (r *relay) bound(partition int) dataflow.Time {
 }
 
 // advance takes the steps that are possible now. read is how far the topic has been read.
-func (r *relay) advance(ctx context.Context, read []engine.PartitionProgress, seen dataflow.Time) error {
+func (r *relay) advance(ctx context.Context, read []checkpoint.PartitionProgress, seen dataflow.Time) error {
 	if r.writer == nil {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
@@ -85,7 +86,7 @@ func (l *resultLog) Earliest(ctx context.Context, _ int, _ dataflow.Time) ([]dat
 	if err != nil {
 		return nil, err
 	}
-	saved, _, err := engine.LoadCheckpoint(l.index.docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(l.index.docs, q.Shard, q.ID)
 	f := saved.Frontier()
 	switch {
 	case err != nil || f.Retired:
@@ -113,12 +114,12 @@ func (l *resultLog) Written(ctx context.Context, _ log.Offset) (bool, error) {
 }
 
 // Progress implements engine.Writers.
-func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, engine.Frontier, error) {
+func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error) {
 	q, err := (&resultLog{index: j.index, writer: of}).query()
 	if err != nil {
-		return nil, engine.Frontier{}, err
+		return nil, checkpoint.Frontier{}, err
 	}
-	saved, version, err := engine.LoadCheckpoint(j.index.docs, q.Shard, q.ID)
+	saved, version, err := checkpoint.Load(j.index.docs, q.Shard, q.ID)
 	f := saved.Frontier()
 	if err == nil && (version == 0 || f.Retired || q.Unreadable != nil) {
 		err = fault.New(fault.Unavailable, "not_ready", "query %q is not running", q.Name)

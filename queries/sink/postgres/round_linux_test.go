@@ -15,7 +15,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -86,15 +86,17 @@ func newRoundRig(t *testing.T, s *schema, query string) *roundRig {
 // endRound stores a checkpoint in which a round ends with the results so far.
 func (r *roundRig) endRound() log.Offset {
 	results, _ := r.Partition(output.Results.Topic("q1"), 0)
-	doc := bus.Doc{Key: engine.CheckpointKey("q1"), Value: bus.EncodeDoc(engine.Checkpoint{Whole: &results.Next})}
+	doc := bus.Doc{Key: checkpoint.Key("q1"), Value: bus.EncodeDoc(checkpoint.Checkpoint{Whole: &results.Next})}
 	if _, err := r.Transact(r.t.Context(), bus.Txn{Shard: fakebus.DataShard, Puts: []bus.Doc{doc}}); err != nil {
 		r.t.Fatal(err)
 	}
 	return results.Next
 }
 
-func (r *roundRig) Whole() (*log.Offset, error) { return engine.LoadWhole(r, fakebus.DataShard, "q1") }
-func (r *roundRig) Changed() <-chan struct{}    { return r.DocsChanged(fakebus.DataShard) }
+func (r *roundRig) Whole() (*log.Offset, error) {
+	return checkpoint.LoadWhole(r, fakebus.DataShard, "q1")
+}
+func (r *roundRig) Changed() <-chan struct{} { return r.DocsChanged(fakebus.DataShard) }
 
 func (r *roundRig) Read(topic string, p int32, from log.Offset, most int, buf []byte) (log.Frames, error) {
 	if r.onRead != nil {

@@ -1,7 +1,10 @@
-package engine
+// Package checkpoint defines the document in which a query stores its progress, and what follows from it. The jobs of
+// package engine write checkpoints. Views, sinks, retention and the status of a query read them.
+package checkpoint
 
 import (
 	"math"
+	"slices"
 
 	"leat/dataflow"
 	"leat/log"
@@ -45,7 +48,7 @@ type Checkpoint struct {
 	// WholeMs is the time of the database at that round, see bus.Cut.ClockMs. It is absent if the query also reads topics
 	// that have no cuts.
 	WholeMs int64 `json:"whole_ms,omitempty"`
-	// WholeTables is Config.Tables of the job that has ended that round. Release 0.4 does not write it.
+	// WholeTables is engine.Config.Tables of the job that has ended that round. Release 0.4 does not write it.
 	WholeTables string `json:"whole_tables,omitempty"`
 	// Advanced is the watermark up to which all windows have been emitted; absent before the first. While closing
 	// windows takes several epochs, the watermark of the sources is ahead of it.
@@ -62,48 +65,8 @@ type Checkpoint struct {
 	Warnings spec.Warnings `json:"warnings,omitempty"`
 	// Pending are those of Warnings that end when a record comes for which an operator waits.
 	Pending spec.Warnings `json:"pending_warnings,omitempty"`
-	// Ends are the ends of the logs after a rebuild has replaced this run, which is then Completed, see Retire.
+	// Ends are the ends of the logs after a rebuild has replaced this run, which is then Completed.
 	Ends map[output.Log]log.Offset `json:"ends,omitempty"`
-}
-
-// SourceProgress is how far a topic has been read.
-type SourceProgress struct {
-	TopicID    uint64              `json:"topic_id"`
-	Partitions []PartitionProgress `json:"partitions"` // by number
-	// Began is how many partitions there were before any were added; absent if none were.
-	Began int `json:"began_with,omitempty"`
-}
-
-// PartitionProgress is how far a source partition has been read.
-type PartitionProgress struct {
-	Offset  log.Offset  `json:"offset"`             // of the next record
-	Stop    *log.Offset `json:"stop,omitempty"`     // end of a bounded run
-	Highest *int64      `json:"max_time,omitempty"` // highest event time, absent before the first
-	Idle    *IdleMarker `json:"idle,omitempty"`     // absent if it never was
-	// Guided means that only idle markers move the watermark, see upstream.
-	Guided bool `json:"guided,omitempty"`
-	// AheadSince is the result of operators.EventTime.AheadSince; absent for MinTime.
-	AheadSince *int64 `json:"ahead_since,omitempty"`
-	// Emitted is present while the job holds back changes. The results then follow from the records before it.
-	Emitted *log.Offset `json:"emitted,omitempty"`
-	// Again is the offset up to which the partition of a table is being read again, see readAgain; absent if it is not.
-	Again *log.Offset `json:"again_until,omitempty"`
-}
-
-// Finished reports whether a bounded run has read the whole partition.
-func (p *PartitionProgress) Finished() bool { return p.Stop != nil && p.Offset >= *p.Stop }
-
-// Watermark returns the watermark of the partition. delayMs is the WatermarkDelay of its source
-// in the plan.
-func (p *PartitionProgress) Watermark(delayMs int64) dataflow.Time {
-	w := dataflow.MinTime
-	if p.Highest != nil && !p.Guided {
-		w = dataflow.Time(*p.Highest).Minus(delayMs)
-	}
-	if p.Idle != nil {
-		w = max(w, p.Idle.Watermark)
-	}
-	return w
 }
 
 // ClosedBefore returns the time such that all windows of the given length that start before it are closed.
@@ -119,18 +82,23 @@ func (c *Checkpoint) TrimmedSince(earlier *Checkpoint) bool {
 	return c.StateFrom != earlier.StateFrom || c.Keyed != nil && earlier.Keyed != nil && c.Keyed.From != earlier.Keyed.From
 }
 
-// CheckpointKey returns the key of the checkpoint's document.
-func CheckpointKey(id string) string { return "checkpoint/" + id }
+// Key returns the key of the checkpoint's document.
+func Key(id string) string { return "checkpoint/" + id }
 
-// LoadCheckpoint reads the checkpoint of a query. version is the version of its document, 0 if
+// Load reads the checkpoint of a query. version is the version of its document, 0 if
 // there is none yet.
-func LoadCheckpoint(docs interface {
+func Load(docs interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 }, shard uint64, id string) (c Checkpoint, version uint64, err error) {
-	doc, err := docs.Doc(shard, CheckpointKey(id))
+	doc, err := docs.Doc(shard, Key(id))
 	if err != nil || doc.Version == 0 {
 		return c, 0, err
 	}
 	c, err = bus.DecodeDoc[Checkpoint](doc)
 	return c, doc.Version, err
+}
+
+// HasPartition reports whether a condition is true of any source partition.
+func (c *Checkpoint) HasPartition(is func(PartitionProgress) bool) bool {
+	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool { return slices.ContainsFunc(s.Partitions, is) })
 }

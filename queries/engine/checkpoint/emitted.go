@@ -1,4 +1,4 @@
-package engine
+package checkpoint
 
 import "leat/log"
 
@@ -28,4 +28,19 @@ func (c *Checkpoint) HasEmitted(ends [][]log.Offset) bool {
 // AwaitsFirstCut reports whether the query follows cuts and has yet to reach one, so that it has no result.
 func (c *Checkpoint) AwaitsFirstCut() bool {
 	return c.Whole != nil && *c.Whole == 0 && c.WholeMs == 0 && c.CatchUp != nil
+}
+
+// HoldsChanges reports whether the results may lack changes that follow from the records which have been read.
+func (c *Checkpoint) HoldsChanges() bool {
+	return c.HasPartition(func(p PartitionProgress) bool { return p.Emitted != nil })
+}
+
+// NoteEmitted sets Emitted in a copy of the previous checkpoint, before Offset is moved.
+func (p *PartitionProgress) NoteEmitted(held bool) {
+	switch {
+	case !held:
+		p.Emitted = nil
+	case p.Emitted == nil:
+		p.Emitted = new(p.Offset)
+	}
 }

@@ -1,4 +1,4 @@
-package engine
+package checkpoint
 
 import (
 	"testing"
@@ -28,7 +28,7 @@ func TestFrontier(t *testing.T) {
 	} {
 		saved, err := bus.DecodeDoc[Checkpoint](bus.Doc{Value: []byte("{" + c.members + "}")})
 		f := saved.Frontier()
-		cut := f.cut(1)
+		cut := f.Cut(1)
 		if at := cut.Topics[1]; err != nil || f.Watermark != c.watermark || int(at.End) != c.end || at.Whole != c.whole || cut.ClockMs != c.clockMs {
 			t.Errorf("%s: %+v, error %v", c.members, f, err)
 		}

@@ -1,4 +1,4 @@
-package engine
+package checkpoint
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 func LoadWhole(docs interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 }, shard uint64, id string) (*log.Offset, error) {
-	doc, err := docs.Doc(shard, CheckpointKey(id))
+	doc, err := docs.Doc(shard, Key(id))
 	if err != nil {
 		return nil, err
 	}
