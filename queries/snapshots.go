@@ -6,7 +6,7 @@ import (
 
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/monitor"
 )
 
@@ -31,7 +31,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 // reportedJobs implements snapshot.Jobs.
 type reportedJobs struct{ *Manager }
 
-func (j reportedJobs) Activity(q *catalogue.Query) (a engine.Activity, local bool) {
+func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local bool) {
 	if r := j.runner.runs.Find(q.ID); r != nil {
 		return r.monitor.Activity(), true
 	}

@@ -11,7 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
@@ -29,9 +29,9 @@ import (
 //   - The status says what the user has to edit.
 
 // reporter returns engine.Config.Report for a job of a run.
-func (u *runner) reporter(r *queryRun) func(engine.Activity) {
+func (u *runner) reporter(r *queryRun) func(activity.Activity) {
 	change := ""
-	return func(a engine.Activity) {
+	return func(a activity.Activity) {
 		r.monitor.JobIs(a)
 		if a.Cut.Change == change {
 			return

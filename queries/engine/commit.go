@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan/sample"
 	"leat/queries/results/output"
@@ -96,7 +97,7 @@ func (j *Job) finishCommits(most int) error {
 			return err
 		}
 		j.noteSaves()
-		j.report(Committed)
+		j.report(activity.Committed)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	tablestore "leat/queries/source/store"
@@ -50,8 +51,8 @@ type cutOrigin struct {
 
 	shard, version uint64 // of the document with the cut; version is 0 if there is none
 	cut            bus.Cut
-	wait           CutWait // why the cut is not whole; zero if it is
-	unsure         bool    // the description of a table was not that of the cut, so both have to be read again
+	wait           activity.CutWait // why the cut is not whole; zero if it is
+	unsure         bool             // the description of a table was not that of the cut, so both have to be read again
 }
 
 // cutMember is a reader that follows cuts. A topic may have several.
@@ -60,22 +61,6 @@ type cutMember struct {
 	number  int // in sources.readers
 	topicID uint64
 	table   describedTable
-}
-
-// CutWait says why a query gets no newer state of a source.
-type CutWait struct {
-	Source string // "" for no wait
-	Topic  string
-	// Table, State and Reason are those of store.Table. State is store.Following if the topic has records after its End,
-	// which belong to a transaction that has not been stored completely.
-	Table  string
-	State  tablestore.State
-	Reason string
-	End    log.Offset
-	// PendingColumns lists the columns that the query waits for although State is store.Following, see bus.TopicCut.
-	PendingColumns string
-	// Change says how the tables differ from those of the plan, see tablechange.Change. If it is set, State is not.
-	Change string
 }
 
 // followsCuts reports whether the job has to. A run that stores nothing reads what it is given, and waits for nothing.
@@ -164,7 +149,7 @@ func (c *cuts) load(o *cutOrigin) error {
 	if shard != o.shard {
 		o.forgetTables()
 	}
-	o.shard, o.version, o.cut, o.wait = shard, doc.Version, bus.Cut{}, CutWait{}
+	o.shard, o.version, o.cut, o.wait = shard, doc.Version, bus.Cut{}, activity.CutWait{}
 	switch {
 	case doc.Version == 0:
 	case o.writer != nil:
@@ -199,8 +184,10 @@ func (c *cuts) findWait(o *cutOrigin) error {
 			table.State = tablestore.Copying
 		}
 		if o.wait.Source == "" || table.State == tablestore.Stopped && o.wait.State != tablestore.Stopped {
-			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: table.Name, State: table.State, Reason: table.Reason}
-			o.wait.PendingColumns = pending
+			o.wait = activity.CutWait{
+				Source: o.source, Topic: m.topic, Table: table.Name, State: table.State, Reason: table.Reason,
+				PendingColumns: pending,
+			}
 		}
 	}
 	return nil
@@ -271,7 +258,7 @@ func (c *cuts) changes() (list []<-chan struct{}, outdated bool, err error) {
 }
 
 // wait returns what the job waits for.
-func (c *cuts) wait() (partial CutWait) {
+func (c *cuts) wait() (partial activity.CutWait) {
 	if c == nil {
 		return partial
 	}
@@ -281,7 +268,7 @@ func (c *cuts) wait() (partial CutWait) {
 		}
 		for _, m := range o.members {
 			if o.source != "" && !m.finished() && (m.next > m.limit || o.waitsForCut(m)) {
-				partial = CutWait{Source: o.source, Topic: m.topic, State: tablestore.Following, End: m.limit}
+				partial = activity.CutWait{Source: o.source, Topic: m.topic, State: tablestore.Following, End: m.limit}
 			}
 		}
 	}

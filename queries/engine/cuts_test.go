@@ -12,6 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -37,7 +38,7 @@ func TestPartOfATransactionIsNotEmitted(t *testing.T) {
 		r.put(r.a, 0, 90)
 		r.mark()
 		q.want(sums(100, 100))
-		q.wantWait(CutWait{Source: "bank", Topic: "bank.a", State: tablestore.Following, End: 1})
+		q.wantWait(activity.CutWait{Source: "bank", Topic: "bank.a", State: tablestore.Following, End: 1})
 		if saved := stream.checkpoint(); saved.Rows.Out != 2 || saved.Whole != nil {
 			t.Errorf("a stream has waited for the cut: %+v", saved)
 		}
@@ -48,7 +49,7 @@ func TestPartOfATransactionIsNotEmitted(t *testing.T) {
 		q.want(sums(100, 100))
 		r.commit() // the cut moves without a record
 		q.want(sums(100, 100), sums(90, 110))
-		q.wantWait(CutWait{})
+		q.wantWait(activity.CutWait{})
 	})
 }
 
@@ -63,7 +64,7 @@ func TestNothingIsEmittedDuringACopy(t *testing.T) {
 		r.put(r.b, 0, 1)
 		r.commit()
 		q.want()
-		q.wantWait(CutWait{Source: "bank", Topic: "bank.b", Table: "public.b", State: tablestore.Copying})
+		q.wantWait(activity.CutWait{Source: "bank", Topic: "bank.b", Table: "public.b", State: tablestore.Copying})
 		onlyA.want(`{"n":1}`)
 		if saved := q.checkpoint(); saved.CatchUp == nil || saved.Rows.In != 2 {
 			t.Errorf("it does not read along: %+v", saved)
@@ -78,7 +79,7 @@ func TestNothingIsEmittedDuringACopy(t *testing.T) {
 		r.put(r.a, 0, 50)
 		r.commit()
 		q.want(sums(100, 100))
-		q.wantWait(CutWait{Source: "bank", Topic: "bank.b", Table: "public.b", State: tablestore.Stopped})
+		q.wantWait(activity.CutWait{Source: "bank", Topic: "bank.b", Table: "public.b", State: tablestore.Stopped})
 		r.describe(tablestore.Copying, r.b)
 		r.put(r.b, 0, 150)
 		r.commit()

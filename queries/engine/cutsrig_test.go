@@ -17,6 +17,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
@@ -64,7 +65,7 @@ type bankQuery struct {
 	plan     *plan.Plan
 	stop     func()
 	jobs     int
-	activity atomic.Pointer[Activity]
+	activity atomic.Pointer[activity.Activity]
 	// These are guarded by bankRig.mu.
 	wholes  []log.Offset // of all checkpoints
 	results log.Offset
@@ -211,7 +212,7 @@ func (q *bankQuery) start() {
 	ended := make(chan struct{})
 	c := Config{
 		ID: q.name, Shard: fakebus.DataShard, Plan: q.plan, Topics: q.bankRig, Docs: q.Bus, Clock: bubbleClock{},
-		Options: q.options, Feeds: q.feeds, Report: func(a Activity) { q.activity.Store(&a) },
+		Options: q.options, Feeds: q.feeds, Report: func(a activity.Activity) { q.activity.Store(&a) },
 	}
 	local := &fakebus.Copy{Bus: q.Bus, ID: q.name}
 	if q.options.KeyedMemory > 0 {
@@ -293,7 +294,7 @@ func (q *bankQuery) want(states ...string) {
 	}
 }
 
-func (q *bankQuery) wantWait(want CutWait) {
+func (q *bankQuery) wantWait(want activity.CutWait) {
 	q.bankRig.t.Helper()
 	synctest.Wait()
 	if q.activity.Load().Cut != want {

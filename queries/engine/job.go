@@ -17,6 +17,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
 	"leat/queries/results/output"
@@ -51,7 +52,7 @@ type Config struct {
 	// Yields reports whether the job gives up its part of the budget when others need it; nil = never.
 	Yields func() bool
 	// Report is called by the goroutine of the job at every change of its phase, and after each epoch. It must not block.
-	Report func(Activity)
+	Report func(activity.Activity)
 	// ReadOnce is true if Topics may drop records once they have been read. Then other processors do not help the job,
 	// because it could not read again what they have read in vain.
 	ReadOnce bool
@@ -86,7 +87,7 @@ type Job struct {
 	skips   bool       // Config.SkipDeleted
 	random  *rand.Rand // nil: partitions are read by watermark
 	account stateAccount
-	reports func(Activity) // Config.Report
+	reports func(activity.Activity) // Config.Report
 
 	stateLog  stateLog
 	keyed     keyedState
@@ -548,7 +549,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)
 	case j.canFill():
-		j.report(Resting)
+		j.report(activity.Resting)
 		return j.fill()
 	}
 	return j.wait(ctx)
@@ -589,8 +590,8 @@ func (j *Job) wait(ctx context.Context) error {
 	j.aheads.shrink()
 	j.store.chunks.spare = nil
 	j.epoch.shrink()
-	j.report(Resting)
-	defer j.report(Working)
+	j.report(activity.Resting)
+	defer j.report(activity.Working)
 	select {
 	case <-waiting.Done():
 	case <-cutTimer:

@@ -3,6 +3,7 @@ package engine
 import (
 	"testing"
 
+	"leat/queries/engine/activity"
 	tablestore "leat/queries/source/store"
 )
 
@@ -20,12 +21,12 @@ func TestOnlyReadersOfAPendingColumnWait(t *testing.T) {
 		r.put(r.a, 1, 7)
 		r.commit()
 		other.want(`{"n":1}`, `{"n":2}`)
-		other.wantWait(CutWait{})
+		other.wantWait(activity.CutWait{})
 		column.want(`{"v":100}`)
 		row.want(`{"id":0,"v":100}`)
 		later.want()
 		for _, q := range []*bankQuery{column, row, later} {
-			q.wantWait(CutWait{
+			q.wantWait(activity.CutWait{
 				Source: "bank", Topic: "bank.a", Table: "public.a", State: tablestore.Following, PendingColumns: "v",
 			})
 		}

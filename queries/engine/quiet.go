@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 )
 
@@ -80,7 +81,7 @@ func (j *Job) endEpoch(ctx context.Context) error {
 	next.Epoch = saved.Epoch
 	j.quiet.unsaved, j.lastCommit = &next, j.clock.Now()
 	j.epoch.next(0)
-	j.report(Working)
+	j.report(activity.Working)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 )
 
@@ -212,7 +213,7 @@ func (j *Job) endRecomputation() {
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
 	j.epoch.rows.Out += r.missing() // it is the end of the log of results
-	j.report(Working)
+	j.report(activity.Working)
 }
 
 // RecomputedWarning begins the warning that a recomputation has not given the committed results.

@@ -17,6 +17,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/activity"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -240,8 +241,8 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 
 // onceBuilt calls dataflow.Graph.Interpose when a job has made its operators.
 func onceBuilt(j *Job, after func(dataflow.Operator) dataflow.Operator) {
-	j.reports = func(a Activity) {
-		if a.Phase == Restoring {
+	j.reports = func(a activity.Activity) {
+		if a.Phase == activity.Restoring {
 			j.graph.Interpose(after)
 		}
 	}

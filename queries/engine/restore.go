@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
@@ -21,7 +22,7 @@ const maxClaims = 3
 // open loads the checkpoint, or makes the first one, and claims the query. From then on all other
 // owners are refused.
 func (j *Job) open(ctx context.Context) error {
-	j.report(Starting)
+	j.report(activity.Starting)
 	if err := j.store.createLogs(ctx); err != nil {
 		return err
 	}
@@ -173,7 +174,7 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.overlaps = !j.transient && (j.after04 == nil || j.after04(ctx))
-	j.report(Restoring)
+	j.report(activity.Restoring)
 	if err := j.replay(ctx); err != nil {
 		return err
 	}
@@ -195,7 +196,7 @@ func (j *Job) restore(ctx context.Context) error {
 	j.expired = max(0, j.graph.StateBytes()-j.store.saved.SavedEpoch().StateBytes)
 	j.enableDeferral()
 	if j.store.saved.Deferred == nil {
-		j.report(Working)
+		j.report(activity.Working)
 	}
 	return j.resumeTime(ctx)
 }

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 )
 
@@ -103,8 +104,8 @@ func TestJobTellsRoundsThatItDrains(t *testing.T) {
 			return left == 0, true, to.Rows(&dataflow.Batch{Source: -1, Selected: []int32{0}, Values: [][]byte{[]byte("{}")}})
 		}
 		r.adapt = func(j *Job) {
-			j.reports = func(a Activity) {
-				if a.Phase == Resting && left == 3 {
+			j.reports = func(a activity.Activity) {
+				if a.Phase == activity.Resting && left == 3 {
 					if err := errors.Join(j.drain(r.t.Context(), emit), j.flush(r.t.Context())); err != nil {
 						r.t.Error(err)
 					}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/plan/tablechange"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
@@ -43,7 +44,7 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 		m.table.held, o.unsure = unsure || m.table.changed, unsure || o.unsure
 		if m.table.changed && !m.table.stopped {
 			change.Compare(m.source.Expects(), m.table.present)
-			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
+			o.wait = activity.CutWait{Source: o.source, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	tablestore "leat/queries/source/store"
@@ -159,7 +160,8 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	for ctx.Err() == nil && errors.Is(j.watch.check(), ErrTablesChanged) && j.watch.change != "" {
 		cause = ErrTablesChanged
 		if j.reports != nil {
-			j.reports(Activity{Phase: Resting, Settled: j.settled.last, Cut: CutWait{Change: j.watch.change}})
+			wait := activity.CutWait{Change: j.watch.change}
+			j.reports(activity.Activity{Phase: activity.Resting, Settled: j.settled.last, Cut: wait})
 		}
 		select {
 		case <-ctx.Done():

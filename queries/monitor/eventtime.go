@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
-	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -45,7 +45,7 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		w = *slowest.Transaction
 	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
 		!slowest.Idle && slowest.Lag == 0 && highest.Minus(span) > slowest.Watermark:
-		w = holdWait(p.Name, engine.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
+		w = holdWait(p.Name, activity.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
 			IdleMs: source.IdleTimeout, Guided: slowest.Guided})
 	default:
 		w = p.needsNewerRecord(slowest, highest.Plus(span))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -39,7 +40,7 @@ type Monitor struct {
 	plan     atomic.Pointer[plan.Plan]   // nil before the first job
 
 	mu         sync.Mutex
-	activity   engine.Activity
+	activity   activity.Activity
 	phaseSince time.Time
 	holdSince  time.Time
 	lullSince  time.Time
@@ -71,7 +72,7 @@ func New(query string, clock engine.Clock) *Monitor {
 func (m *Monitor) Plan() *plan.Plan { return m.plan.Load() }
 
 // JobIs records what the job is doing.
-func (m *Monitor) JobIs(a engine.Activity) {
+func (m *Monitor) JobIs(a activity.Activity) {
 	now := m.clock.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,21 +85,21 @@ func (m *Monitor) JobIs(a engine.Activity) {
 	if a.Cut.Change != m.activity.Cut.Change {
 		m.changeAdvice = ""
 	}
-	if a.Lull.Watermark != m.activity.Lull.Watermark && a.Phase == engine.Resting {
+	if a.Lull.Watermark != m.activity.Lull.Watermark && a.Phase == activity.Resting {
 		m.lullSince = now
-	} else if a.Phase == engine.Working {
+	} else if a.Phase == activity.Working {
 		a.Lull = m.activity.Lull // the job also wakes up without a new record
 	}
-	if a.Phase == engine.Committed || a.Phase == engine.Resting {
+	if a.Phase == activity.Committed || a.Phase == activity.Resting {
 		m.err = nil
 	}
-	if a.Phase != engine.Starting || m.activity.Phase != engine.Starting { // retries do not reset the time
+	if a.Phase != activity.Starting || m.activity.Phase != activity.Starting { // retries do not reset the time
 		m.phaseSince = now
 	}
 	if a.Unsaved == nil { // its commit may still be in progress
 		a.Unsaved = m.activity.Unsaved
 	}
-	m.activity, m.rested, m.failed = a, m.rested || a.Phase == engine.Resting, false
+	m.activity, m.rested, m.failed = a, m.rested || a.Phase == activity.Resting, false
 }
 
 // Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
@@ -119,7 +120,7 @@ func (m *Monitor) Latest(stored checkpoint.Checkpoint) checkpoint.Checkpoint {
 }
 
 // Activity returns what the job has last reported.
-func (m *Monitor) Activity() engine.Activity {
+func (m *Monitor) Activity() activity.Activity {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.activity
@@ -200,7 +201,7 @@ func (m *Monitor) Report() (r Report) {
 	hold, held := m.activity.Hold, now.Sub(m.holdSince)
 	slow, isSlow := phaseWait(m.query, m.activity.Phase, now.Sub(m.phaseSince))
 	source, lacksCut := sourceWait(m.activity.Cut, now.Sub(m.cutSince))
-	r.Restoring = m.activity.Phase == engine.Restoring && !m.ended && !m.failed
+	r.Restoring = m.activity.Phase == activity.Restoring && !m.ended && !m.failed
 	switch {
 	case m.ended:
 	case r.Restoring && isSlow: // the job has got past the error of an earlier one, at least so far

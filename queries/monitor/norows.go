@@ -63,7 +63,7 @@ type Partition struct {
 	Lag, LagMs int64
 	Watermark  dataflow.Time // MinTime before the first event time
 	Idle       bool
-	Guided     bool // see engine.Hold
+	Guided     bool // see activity.Hold
 
 	Transaction *Wait // set if an open transaction withholds its next records
 }

@@ -7,7 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/source/store"
@@ -56,7 +56,7 @@ func errorText(err error) string { return output.Truncate(err.Error(), maxWaitEr
 const checkCluster = `"leat cluster status" shows nodes that are down and shards without a leader`
 
 // holdWait describes a partition that the query waits for.
-func holdWait(query string, h engine.Hold) Wait {
+func holdWait(query string, h activity.Hold) Wait {
 	w := Wait{Reason: waitPartition}
 	if h.Query != "" {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the watermark of query %q does not move", h.Query)
@@ -92,7 +92,7 @@ func holdWait(query string, h engine.Hold) Wait {
 
 // sourceWait describes a source that has no newer cut for the query. ok is false if there is none, or if the time that
 // this has lasted is normal.
-func sourceWait(c engine.CutWait, lasted time.Duration) (w Wait, ok bool) {
+func sourceWait(c activity.CutWait, lasted time.Duration) (w Wait, ok bool) {
 	if c.Source == "" {
 		return w, false
 	}
@@ -133,7 +133,7 @@ func (r Report) ExplainToReader(query string) (text string, ok bool) {
 // lullWarning says what will release the last rows of a query whose sources have no new records. ok is false during
 // an ordinary pause between records. A pause is ordinary if the clock has not passed the time at which the rows are
 // due, or if a query without "idle_timeout" has emitted other rows.
-func lullWarning(query string, l engine.Lull, now time.Time, lasted time.Duration) (text string, ok bool) {
+func lullWarning(query string, l activity.Lull, now time.Time, lasted time.Duration) (text string, ok bool) {
 	overdue := int64(l.Due) < now.UnixMilli()
 	if !l.Waits || l.Idle && !l.NoRows && !overdue || !l.Idle && (!l.NoRows || !overdue || lasted < holdReportedAfter) {
 		return "", false
@@ -183,16 +183,16 @@ func sinkWait(to sink.Sink, err error) Wait {
 }
 
 // phaseWait describes a job that has been in a phase for some time. ok is false if that time is normal.
-func phaseWait(query string, phase engine.Phase, lasted time.Duration) (w Wait, ok bool) {
+func phaseWait(query string, phase activity.Phase, lasted time.Duration) (w Wait, ok bool) {
 	switch phase {
-	case engine.Starting:
+	case activity.Starting:
 		return Wait{waitStart, "the query is waiting for the shards that it needs to start", checkCluster},
 			lasted >= startReportedAfter
-	case engine.Restoring:
+	case activity.Restoring:
 		return Wait{waitStart, "the query is restoring its state", "it continues by itself; a large state takes a while"},
 			lasted >= startReportedAfter
 	}
-	return StalledWait(query), phase != engine.Resting && lasted >= StallReportedAfter
+	return StalledWait(query), phase != activity.Resting && lasted >= StallReportedAfter
 }
 
 // writerWait describes a job that starts when a query that it depends on has caught up.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"leat/queries/catalogue"
-	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 )
@@ -42,7 +42,7 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 }
 
 // latest returns the checkpoint, or the progress that its job on this node has made since.
-func (c *decodedCheckpoint) latest(a *engine.Activity) *checkpoint.Checkpoint {
+func (c *decodedCheckpoint) latest(a *activity.Activity) *checkpoint.Checkpoint {
 	if u := a.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
 		return u
 	}

@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/decoded"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -49,7 +50,7 @@ type Config struct {
 // Jobs reports on the continuous queries.
 type Jobs interface {
 	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
-	Activity(q *catalogue.Query) (a engine.Activity, local bool)
+	Activity(q *catalogue.Query) (a activity.Activity, local bool)
 	HasFailed(q *catalogue.Query) bool
 	Stale(name string) *monitor.Stale
 }
