@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"leat/queries/engine"
+	"leat/queries/plan/sourcetable"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 )
@@ -34,5 +35,5 @@ func (s SourceTables) SourceTable(name string) (*spec.SourceTable, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look up the columns of topic %q: %w", name, err)
 	}
-	return engine.DescribeTable(name, &t), nil
+	return sourcetable.Describe(name, &t), nil
 }

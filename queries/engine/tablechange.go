@@ -5,6 +5,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine/activity"
+	"leat/queries/plan/sourcetable"
 	"leat/queries/plan/tablechange"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
@@ -63,7 +64,7 @@ func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
 	}
 	m.table = describedTable{
 		version: doc.Version, schemaVersion: t.SchemaVersion, stopped: t.State == tablestore.Stopped,
-		present: DescribeTable(m.topic, &t),
+		present: sourcetable.Describe(m.topic, &t),
 	}
 	var change tablechange.Change
 	change.Compare(m.source.Expects(), m.table.present)

@@ -12,6 +12,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/plan/sourcetable"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
 )
@@ -147,7 +148,7 @@ func (w *tableWatch) load(t *watchedTable) (newer bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	t.shard, t.version, t.stored, t.present = p.Shard, doc.Version, stored, DescribeTable(t.topic.Name, &stored)
+	t.shard, t.version, t.stored, t.present = p.Shard, doc.Version, stored, sourcetable.Describe(t.topic.Name, &stored)
 	return true, nil
 }
 

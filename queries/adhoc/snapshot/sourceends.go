@@ -10,9 +10,9 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/plan"
+	"leat/queries/plan/sourcetable"
 	"leat/queries/plan/tablechange"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -137,7 +137,7 @@ func (r *Reader) sourceTables(p *plan.Plan) (tables []sourceTable, _ error) {
 // check returns nil if the table can be read up to its end in the cut.
 func (t *sourceTable) check() *incompleteError {
 	var change tablechange.Change
-	change.Compare(t.input.Expects(), engine.DescribeTable(t.topic.Name, &t.stored))
+	change.Compare(t.input.Expects(), sourcetable.Describe(t.topic.Name, &t.stored))
 	e := &incompleteError{topic: t.topic}
 	stopped := t.stored.State == store.Stopped
 	switch {

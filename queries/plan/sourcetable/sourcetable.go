@@ -1,13 +1,14 @@
-package engine
+// Package sourcetable converts the description that a source stores for a table to the one that plans are made with.
+package sourcetable
 
 import (
 	"leat/codecs"
-	tablestore "leat/queries/source/store"
+	"leat/queries/source/store"
 	"leat/queries/spec"
 )
 
-// DescribeTable returns the key and the types that a table of a source has in queries; nil if they are not known yet.
-func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
+// Describe returns the key and the types that a table of a source has in queries; nil if they are not known yet.
+func Describe(topic string, t *store.Table) *spec.SourceTable {
 	if len(t.Columns) == 0 { // the source has yet to describe it
 		return nil
 	}
@@ -29,31 +30,31 @@ func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
 
 // columnType returns the type that a column has in queries. Any column may be null, because constraints can be dropped.
 // The type omits the strings that stand for NaN and the like, as that of a column in Debezium's envelope does.
-func columnType(c tablestore.Column) *codecs.Type {
+func columnType(c store.Column) *codecs.Type {
 	null := codecs.Kinds(codecs.Null)
-	t := &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: map[tablestore.Meaning]codecs.Logical{
-		tablestore.LocalTimestamp: codecs.LogicalLocalTimestamp, tablestore.Time: codecs.LogicalTime,
-		tablestore.ZonedTime: codecs.LogicalZonedTime, tablestore.Interval: codecs.LogicalInterval,
-		tablestore.UUID: codecs.LogicalUUID,
+	t := &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: map[store.Meaning]codecs.Logical{
+		store.LocalTimestamp: codecs.LogicalLocalTimestamp, store.Time: codecs.LogicalTime,
+		store.ZonedTime: codecs.LogicalZonedTime, store.Interval: codecs.LogicalInterval,
+		store.UUID: codecs.LogicalUUID,
 	}[c.Meaning]}
 	switch c.Type {
-	case tablestore.Bool:
+	case store.Bool:
 		t.Kinds = codecs.Kinds(codecs.Bool)
-	case tablestore.Int:
+	case store.Int:
 		t.Kinds = codecs.Kinds(codecs.Int)
-	case tablestore.Float:
+	case store.Float:
 		t.Kinds = codecs.Kinds(codecs.Float)
-	case tablestore.Decimal:
+	case store.Decimal:
 		t.Kinds, t.Precision, t.Scale = codecs.Kinds(codecs.Decimal), c.Precision, c.Scale
-	case tablestore.Bytes:
+	case store.Bytes:
 		t.Kinds = codecs.Kinds(codecs.Bytes)
-	case tablestore.Date:
+	case store.Date:
 		t.Logical = codecs.LogicalDate
-	case tablestore.Timestamp:
-		if c.Meaning != tablestore.LocalTimestamp {
+	case store.Timestamp:
+		if c.Meaning != store.LocalTimestamp {
 			t.Logical = codecs.LogicalTimestamp
 		}
-	case tablestore.JSON:
+	case store.JSON:
 		t.Kinds, t.Logical = codecs.AnyKind, codecs.LogicalJSON
 	}
 	t.Kinds |= null
