@@ -12,6 +12,7 @@ import (
 
 // Topics is the replicated log. Errors are faults.
 type Topics interface {
+	engine.Topics
 	sqlcatalog.Topics
 	// InternalTopics returns the shard of each topic that CreateInternal has created, by name.
 	InternalTopics() map[string]uint64

@@ -111,7 +111,19 @@ func (u *runner) openSources(r *queryRun, p *plan.Plan, starts bool) (engine.Top
 	if err := u.awaitWriters(ctx, r.query.Reads); err != nil {
 		return nil, nil, err
 	}
-	return u.writers.Open(ctx, p, starts)
+	topics, found, err := u.writers.Open(ctx, p, starts)
+	if err != nil {
+		return nil, nil, err
+	}
+	return topics, jobWriters{found}, nil
+}
+
+// jobWriters implements engine.Writers.
+type jobWriters struct{ *writers.OfJob }
+
+// Writer implements engine.Writers.
+func (w jobWriters) Writer(ctx context.Context, source int) (engine.Writer, error) {
+	return w.OfJob.Writer(ctx, source)
 }
 
 // unlessOutdated returns the error of a job. If a query that it reads has been rebuilt or restarted, the error is only

@@ -3,8 +3,12 @@ package queries
 import (
 	"context"
 
+	"leat/dataflow"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/plan"
 	"leat/queries/results/output"
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
@@ -20,7 +24,10 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 	if v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
 			Node: u.node(), Catalogue: u.catalogue, Topics: u.Topics, Docs: u.Docs, Query: r.query,
-			Values: valuesUntil(r.Context(), u.Values), Settled: r.monitor.Settled,
+			Settled: r.monitor.Settled,
+			HighestBefore: func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error) {
+				return engine.HighestBefore(ctx, u.Topics, valuesUntil(r.Context(), u.Values), p, partition, from)
+			},
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/sink"
 )
@@ -27,9 +27,20 @@ const (
 	sequenceKey   = "query-sequence"
 )
 
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
+}
+
 // Documents are the replicated documents. Errors are faults.
 type Documents interface {
-	engine.Documents
+	Doc(shard uint64, key string) (bus.Doc, error)
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+	// DocsChanged returns a channel that is closed when any document of the shard changes, or earlier.
+	DocsChanged(shard uint64) <-chan struct{}
 	// Docs returns the documents with a key prefix, sorted by key.
 	Docs(shard uint64, prefix string) ([]bus.Doc, error)
 }
@@ -37,7 +48,7 @@ type Documents interface {
 // Catalogue reads and changes the stored queries. It parses a spec once for each version of its document. It is safe
 // for concurrent use.
 type Catalogue struct {
-	topics  engine.Topics
+	topics  Topics
 	docs    Documents
 	spaces  sink.Namespaces
 	formats plan.Formats
@@ -50,7 +61,7 @@ type Catalogue struct {
 }
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
-func New(topics engine.Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats) *Catalogue {
+func New(topics Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats) *Catalogue {
 	return &Catalogue{
 		topics: topics, docs: docs, spaces: spaces, formats: formats,
 		known: map[string]*Query{}, turn: make(chan struct{}, 1),

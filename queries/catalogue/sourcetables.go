@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"leat/queries/engine"
 	"leat/queries/plan/sourcetable"
 	"leat/queries/source/store"
 	"leat/queries/spec"
@@ -12,7 +11,7 @@ import (
 
 // SourceTables implements spec.SourceTables with what the sources say about their tables now.
 type SourceTables struct {
-	Topics engine.Topics
+	Topics Topics
 	Docs   store.DocReader
 	// Fresh is the context in which a lookup waits until this node has all acknowledged changes; nil = it does not wait.
 	Fresh context.Context

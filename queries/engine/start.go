@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
@@ -64,7 +63,7 @@ func findTopic(topics Topics, name string) (found foundTopic, err error) {
 func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s checkpoint.SourceProgress, err error) {
 	s = checkpoint.SourceProgress{TopicID: t.id, Partitions: make([]checkpoint.PartitionProgress, len(t.partitions))}
 	for i, p := range t.partitions {
-		start, err := startOf(topics, source, p)
+		start, err := source.StartIn(topics, p)
 		if err != nil {
 			return s, err
 		}
@@ -75,33 +74,6 @@ func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s checkp
 		}
 	}
 	return s, nil
-}
-
-// StartOf returns the offset at which a query that begins now would start to read a partition.
-func StartOf(topics Topics, source *plan.Source, partition int32) (log.Offset, error) {
-	p, err := topics.Partition(source.Topic, partition)
-	if err != nil {
-		return 0, fmt.Errorf("look at %s/%d: %w", source.Topic, partition, err)
-	}
-	return startOf(topics, source, p)
-}
-
-func startOf(topics Topics, source *plan.Source, p bus.Partition) (log.Offset, error) {
-	switch s := source.Start; s.Kind {
-	case spec.StartLatest:
-		return p.Next, nil
-	case spec.StartTimestamp:
-		start, err := topics.OffsetAtTime(source.Topic, p.Partition, s.Timestamp)
-		if err != nil {
-			return 0, fmt.Errorf("find the start in %s/%d: %w", source.Topic, p.Partition, err)
-		}
-		return start, nil
-	case spec.StartOffset:
-		if start, ok := s.Offsets[p.Partition]; ok {
-			return max(start, p.First), nil
-		}
-	}
-	return p.First, nil
 }
 
 func errNoTopic(name string) error {

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
@@ -31,10 +30,13 @@ type Report struct {
 // SinkKey identifies a sink among those of all versions of a query.
 func SinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
 
+// Clock tells how long a wait has lasted.
+type Clock interface{ Now() time.Time }
+
 // Monitor records what the job and the sinks of a run are doing. It is safe for concurrent use.
 type Monitor struct {
 	query    string
-	clock    engine.Clock
+	clock    Clock
 	records  atomic.Pointer[recordWatch] // may be nil
 	warnings atomic.Pointer[[]string]    // see Warn
 	plan     atomic.Pointer[plan.Plan]   // nil before the first job
@@ -64,7 +66,7 @@ type waitingSink struct {
 }
 
 // New returns the monitor of a run that is starting now.
-func New(query string, clock engine.Clock) *Monitor {
+func New(query string, clock Clock) *Monitor {
 	return &Monitor{query: query, clock: clock, phaseSince: clock.Now(), sinks: map[string]waitingSink{}}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine"
+	"leat/log/bus"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -56,10 +56,17 @@ const (
 	maxRowsBytes = 16 << 20
 )
 
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+}
+
 // ReadLog reads up to limit rows from a log of the query, or fewer if they take more than 16 MiB.
 // A log that does not exist yet is empty. If rows at from have been trimmed, it begins with the
 // first row that exists.
-func ReadLog(topics engine.SourceTopics, topic string, from log.Offset, limit int) (Rows, error) {
+func ReadLog(topics Topics, topic string, from log.Offset, limit int) (Rows, error) {
 	rows := Rows{From: from, Next: from}
 	if _, ok := topics.Topic(topic); !ok {
 		return rows, nil
@@ -90,7 +97,7 @@ func ReadLog(topics engine.SourceTopics, topic string, from log.Offset, limit in
 }
 
 // Read is like ReadLog, but reads across the logs of all versions. It returns at most 1,000 rows.
-func Read(topics engine.SourceTopics, parts Parts, offset log.Offset, limit int) (Rows, error) {
+func Read(topics Topics, parts Parts, offset log.Offset, limit int) (Rows, error) {
 	rows := Rows{From: offset, Next: offset}
 	if offset < 0 {
 		return rows, fault.New(fault.Invalid, "invalid_offset", "offset %d is negative", offset)

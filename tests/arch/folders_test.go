@@ -50,6 +50,12 @@ var bans = []ban{
 		reason: "a plan does not depend on what is running",
 	},
 	{
+		in: "queries/results queries/catalogue queries/monitor queries/sql", imports: "queries/engine",
+		except: "queries/engine/activity queries/engine/checkpoint queries/engine/decoded queries/engine/localstore " +
+			"queries/engine/supervisor",
+		reason: "they read what jobs have stored or reported, and do not run any",
+	},
+	{
 		in: "queries/source", imports: "queries/spec queries/plan queries/catalogue queries/engine",
 		except: "queries/engine/localstore queries/engine/supervisor",
 		reason: "a source writes topics, and does not know the queries that read them",
@@ -129,6 +135,8 @@ func TestImportRefusal(t *testing.T) {
 		{"api/keys", "cluster/kv", true},
 		{"api/keys", "cluster", false},
 		{"queries/plan", "queries/engine", false},
+		{"queries/results/view", "queries/engine", false},
+		{"queries/results/view", "queries/engine/checkpoint", true},
 		{"queries/engine", "log/crashfs", false},
 		{"queries/querytest", "log/crashfs", true},
 	} {

@@ -8,9 +8,7 @@ import (
 )
 
 // LoadWhole returns Checkpoint.Whole of a query; nil if there is no checkpoint yet.
-func LoadWhole(docs interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}, shard uint64, id string) (*log.Offset, error) {
+func LoadWhole(docs Documents, shard uint64, id string) (*log.Offset, error) {
 	doc, err := docs.Doc(shard, Key(id))
 	if err != nil {
 		return nil, err

@@ -18,7 +18,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
@@ -28,6 +27,20 @@ import (
 
 // trimEvery is the interval at which the retention of results is enforced.
 const trimEvery = 250 * time.Millisecond
+
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	Partition(topic string, p int32) (bus.Partition, error)
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
+}
+
+// Documents are the replicated documents. A missing one has version 0. Errors are faults.
+type Documents interface {
+	Doc(shard uint64, key string) (bus.Doc, error)
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+}
 
 // Storage is the disk space for the logs of queries. Errors are faults.
 type Storage interface {
@@ -45,8 +58,8 @@ type Storage interface {
 type Config struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
-	Topics    engine.Topics
-	Docs      engine.Documents
+	Topics    Topics
+	Docs      Documents
 	Spaces    sink.Namespaces
 	Storage   Storage
 	Views     *view.Views

@@ -2,13 +2,14 @@ package sweep
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/log"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
@@ -42,7 +43,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 			return math.MaxInt64, nil
 		}
 		for partition, progress := range read.Partitions {
-			start, err := engine.StartOf(s.Topics, &sources[now], int32(partition))
+			start, err := startOf(s.Topics, &sources[now], int32(partition))
 			switch {
 			case err != nil:
 				return 0, err
@@ -56,7 +57,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 					return allHistory(err)
 				}
 			}
-			before, err := engine.HighestBefore(ctx, s.Topics, s.Values, p, int32(partition), start)
+			before, err := s.HighestBefore(ctx, p, int32(partition), start)
 			if err != nil {
 				return allHistory(err)
 			}
@@ -98,7 +99,7 @@ func (s *Sweeper) recomputed(earlier *spec.Writer, q *catalogue.Query) (bool, er
 			}
 			topic, _ := s.Topics.Topic(source.Topic)
 			for p := range topic.Partitions {
-				if start, err := engine.StartOf(s.Topics, &source, p); err != nil || start > 0 {
+				if start, err := startOf(s.Topics, &source, p); err != nil || start > 0 {
 					return false, err
 				}
 			}
@@ -113,4 +114,13 @@ func allHistory(err error) (from int64, _ error) {
 		return 0, err
 	}
 	return math.MaxInt64, nil
+}
+
+// startOf returns the offset at which a query that begins now would start to read a partition.
+func startOf(topics Topics, source *plan.Source, partition int32) (log.Offset, error) {
+	p, err := topics.Partition(source.Topic, partition)
+	if err != nil {
+		return 0, fmt.Errorf("look at %s/%d: %w", source.Topic, partition, err)
+	}
+	return source.StartIn(topics, p)
 }

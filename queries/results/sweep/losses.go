@@ -7,7 +7,6 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -17,8 +16,8 @@ import (
 // what it cannot read: a query has to be restarted even if its shard is down.
 type Losses struct {
 	Catalogue *catalogue.Catalogue
-	Topics    engine.Topics
-	Docs      engine.Documents
+	Topics    Topics
+	Docs      checkpoint.Documents
 }
 
 // gaps says which records a new run cannot read. Each field is a clause for a warning, or "" if there are none.
@@ -106,7 +105,7 @@ func (l Losses) gapsIn(source *plan.Source, at bus.Partition) (g gaps) {
 		return g
 	}
 	if at.First > source.Start.Offsets[at.Partition] {
-		if start, err := engine.StartOf(l.Topics, source, at.Partition); err == nil && start == at.First {
+		if start, err := startOf(l.Topics, source, at.Partition); err == nil && start == at.First {
 			g.deleted = fmt.Sprintf("the first records of topic %q have expired or been deleted", source.Topic)
 		}
 	}

@@ -7,28 +7,38 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
+	"leat/queries/plan"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
 	"leat/queries/sink"
 )
 
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
+}
+
 // Sweeper implements sink.Sweeper for the current version of a query. It is not safe for concurrent use.
 type Sweeper struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
-	Topics    engine.Topics
-	Docs      engine.Documents
-	Values    engine.Values
+	Topics    Topics
+	Docs      checkpoint.Documents
 	Query     *catalogue.Query // the version, as it was when its run started
 	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
 	Settled func(epoch uint64) bool
+	// HighestBefore estimates the highest event time of the records before an offset, see engine.HighestBefore.
+	HighestBefore func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error)
 
 	readiness readiness // the state of CaughtUp
 }

@@ -11,7 +11,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/decoded"
 	"leat/queries/plan/relation"
@@ -58,8 +57,8 @@ func decodeRecord(value []byte) record {
 // logs reads the copy of trimmed rows and the result log of a version as one sequence. The position of a result is its
 // offset. The rows of the copy have the positions just before copy.Results, which may be negative.
 type logs struct {
-	topics  engine.Topics
-	docs    engine.Documents
+	topics  Topics
+	docs    checkpoint.Documents
 	decoded *decodedDocs
 	query   *catalogue.Query
 	copy    Copy

@@ -21,7 +21,7 @@ const (
 	lastRecordBytes = 64 << 10
 )
 
-// writer implements engine.Writer.
+// writer implements Writer.
 type writer struct {
 	catalogue.Sink
 	index *Index
@@ -31,15 +31,15 @@ type writer struct {
 	buf   []byte
 }
 
-// Unordered implements engine.Writer.
+// Unordered implements Writer.
 func (w *writer) Unordered() bool { return w.order.Unordered || w.relay.unordered() }
 
-// Computed implements engine.Writer.
+// Computed implements Writer.
 func (w *writer) Computed(ctx context.Context) (log.Offset, error) {
 	return w.index.computedRows(ctx, w.Sink)
 }
 
-// Written implements engine.Writer.
+// Written implements Writer.
 func (w *writer) Written(ctx context.Context, rows log.Offset) (bool, error) {
 	p, err := w.progress()
 	if err != nil || p.Done < rows {
@@ -61,7 +61,7 @@ func (w *writer) progress() (p sink.Progress, err error) {
 	return p, err
 }
 
-// Earliest implements engine.Writer.
+// Earliest implements Writer.
 func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error) {
 	saved, version, err := checkpoint.Load(w.index.docs, w.Version.Shard, w.Version.ID)
 	if err != nil || version == 0 {

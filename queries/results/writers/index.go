@@ -8,10 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/results"
 	"leat/queries/results/output"
@@ -24,10 +25,29 @@ const writerTimeout = 2 * time.Second
 // maxChain is the highest number of queries that a reader follows back from its topic. Queries may form a cycle.
 const maxChain = 8
 
+// Topics is the replicated log. Open passes it on to a job, so it has all methods of engine.Topics. Errors are faults.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
+	LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error)
+	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
+	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
+}
+
+// Documents are the replicated documents. A missing one has version 0. Errors are faults.
+type Documents interface {
+	Doc(shard uint64, key string) (bus.Doc, error)
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+}
+
 // Index finds the queries whose sinks write topics. It is safe for concurrent use.
 type Index struct {
-	topics    engine.Topics
-	docs      engine.Documents
+	topics    Topics
+	docs      Documents
 	spaces    sink.Namespaces
 	catalogue *catalogue.Catalogue
 
@@ -37,7 +57,7 @@ type Index struct {
 }
 
 // New returns an index of the queries in a catalogue.
-func New(topics engine.Topics, docs engine.Documents, spaces sink.Namespaces, queries *catalogue.Catalogue) *Index {
+func New(topics Topics, docs Documents, spaces sink.Namespaces, queries *catalogue.Catalogue) *Index {
 	return &Index{topics: topics, docs: docs, spaces: spaces, catalogue: queries}
 }
 
@@ -135,16 +155,25 @@ func (x *Index) Passes(ctx context.Context, topic string, p int32, byAppendTime 
 	return false
 }
 
-// jobWriters implements engine.Writers for one job.
-type jobWriters struct {
+// Writer is a query that writes a source of a job. It has the methods of engine.Writer, which explains them.
+type Writer interface {
+	Unordered() bool
+	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
+	Computed(ctx context.Context) (log.Offset, error)
+	Written(ctx context.Context, rows log.Offset) (bool, error)
+}
+
+// OfJob finds the writers of the sources of one job, see engine.Writers.
+type OfJob struct {
 	index   *Index
 	reader  *plan.Plan
 	known   map[int]*writer // by source
 	results resultTopics
 }
 
-// Writer implements engine.Writers.
-func (j *jobWriters) Writer(ctx context.Context, source int) (engine.Writer, error) {
+// Writer returns the only writer of a source; nil if there is none. The result is the same value as long as the writer
+// is not changed.
+func (j *OfJob) Writer(ctx context.Context, source int) (Writer, error) {
 	if l := j.results.find(j.reader.Sources[source].Topic); l != nil {
 		return l, nil
 	}

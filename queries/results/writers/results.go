@@ -11,7 +11,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/results/output"
@@ -19,7 +18,7 @@ import (
 	"leat/queries/spec"
 )
 
-// resultLog is the result log of a query, as one job of another query reads it. It implements engine.Writer.
+// resultLog is the result log of a query, as one job of another query reads it. It implements Writer.
 //
 // If the rows are a table, the log begins with those that the view has kept of trimmed results. They have the offsets
 // just before the first result. They stay as they are while the reader needs them, because the results are not trimmed
@@ -77,10 +76,10 @@ func (l *resultLog) readCopy(from log.Offset, maxBytes int, buf []byte) (log.Fra
 	return log.MemoryFrames(buf, from, 0, rows), nil
 }
 
-// Unordered implements engine.Writer. The rows carry their watermarks, so they need no guide.
+// Unordered implements Writer. The rows carry their watermarks, so they need no guide.
 func (l *resultLog) Unordered() bool { return false }
 
-// Earliest implements engine.Writer. It also seals the log if the writer has completed.
+// Earliest implements Writer. It also seals the log if the writer has completed.
 func (l *resultLog) Earliest(ctx context.Context, _ int, _ dataflow.Time) ([]dataflow.Time, error) {
 	q, err := l.query()
 	if err != nil {
@@ -101,10 +100,10 @@ func (l *resultLog) Earliest(ctx context.Context, _ int, _ dataflow.Time) ([]dat
 	return []dataflow.Time{f.Watermark}, nil
 }
 
-// Computed implements engine.Writer. The rows are in the log as soon as they are computed.
+// Computed implements Writer. The rows are in the log as soon as they are computed.
 func (l *resultLog) Computed(context.Context) (log.Offset, error) { return 0, nil }
 
-// Written implements engine.Writer.
+// Written implements Writer.
 func (l *resultLog) Written(ctx context.Context, _ log.Offset) (bool, error) {
 	q, err := l.query()
 	if err == nil {
@@ -113,8 +112,8 @@ func (l *resultLog) Written(ctx context.Context, _ log.Offset) (bool, error) {
 	return err == nil, err
 }
 
-// Progress implements engine.Writers.
-func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error) {
+// Progress returns the sources and the frontier of a query whose results the job reads, also indirectly.
+func (j *OfJob) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error) {
 	q, err := (&resultLog{index: j.index, writer: of}).query()
 	if err != nil {
 		return nil, checkpoint.Frontier{}, err
@@ -135,7 +134,7 @@ func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Sour
 
 // resultTopics are the topics of a job that reads other queries.
 type resultTopics struct {
-	engine.Topics
+	Topics
 	logs []*resultLog
 }
 
@@ -146,7 +145,7 @@ func (t *resultTopics) find(topic string) *resultLog {
 	return nil
 }
 
-// Partition implements engine.Topics.
+// Partition implements Topics.
 func (t *resultTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	l := t.find(topic)
 	if l == nil {
@@ -161,7 +160,7 @@ func (t *resultTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	return at, err
 }
 
-// Read implements engine.Topics.
+// Read implements Topics.
 func (t *resultTopics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if l := t.find(topic); l != nil && from < l.copy.Results {
 		return l.readCopy(from, maxBytes, buf)
@@ -171,8 +170,8 @@ func (t *resultTopics) Read(topic string, p int32, from log.Offset, maxBytes int
 
 // Open returns the topics and the writers for one job of a plan. The queries that it reads must have started. starts
 // says that the job will make the first checkpoint of a stored query.
-func (x *Index) Open(ctx context.Context, reader *plan.Plan, starts bool) (engine.Topics, engine.Writers, error) {
-	writers := &jobWriters{index: x, reader: reader, known: map[int]*writer{}, results: resultTopics{Topics: x.topics}}
+func (x *Index) Open(ctx context.Context, reader *plan.Plan, starts bool) (Topics, *OfJob, error) {
+	writers := &OfJob{index: x, reader: reader, known: map[int]*writer{}, results: resultTopics{Topics: x.topics}}
 	for i := range reader.Sources {
 		if w := reader.Sources[i].Writer; w != nil {
 			l := &resultLog{index: x, writer: w, topic: reader.Sources[i].Topic}

@@ -8,11 +8,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/sql/sqltable"
@@ -20,7 +20,7 @@ import (
 
 // Topics is the replicated log. Errors are faults.
 type Topics interface {
-	engine.Topics
+	catalogue.Topics
 	ListTopics() []bus.Topic
 	// CreateTopicWith fails with Conflict if the topic exists.
 	CreateTopicWith(
@@ -34,7 +34,7 @@ type Config struct {
 	Topics  Topics
 	Docs    catalogue.Documents
 	Queries *catalogue.Catalogue
-	Clock   engine.Clock
+	Clock   interface{ Now() time.Time }
 	// Settings returns those of a topic. If it is nil, a topic counts as compacted once it has been.
 	Settings func(topic string) (bus.TopicSettings, error)
 	// Allow and AllowQuery return an error unless the caller may read a topic, a namespace or a view, or else a query.
