@@ -29,17 +29,17 @@ func (j *Job) report(phase activity.Phase) {
 
 // lull returns the lull of a job that has nothing to read.
 func (j *Job) lull() activity.Lull {
-	w := j.sources.watermark()
+	w := j.flow.sources.watermark()
 	waits, span := j.plan.Waits()
 	if w == dataflow.MinTime || !waits || j.emitsEarly() || j.idle.silence.applies(&j.idle) ||
-		releasableBytes(j.graph, j.endless) == 0 || j.plan.Reads() != nil { // the remedy would be in the other query
+		j.flow.releasableBytes() == 0 || j.plan.Reads() != nil { // the remedy would be in the other query
 		return activity.Lull{}
 	}
-	if slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
+	if slices.ContainsFunc(j.flow.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
 		return activity.Lull{}
 	}
 	return activity.Lull{
-		Waits: true, Watermark: w, Due: j.sources.highestWatermark().Plus(span), Idle: j.idle.allIdle,
+		Waits: true, Watermark: w, Due: j.flow.sources.highestWatermark().Plus(span), Idle: j.idle.allIdle,
 		NoRows: j.epoch.rows.Out == 0,
 	}
 }
@@ -47,13 +47,13 @@ func (j *Job) lull() activity.Lull {
 // hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
 // no idle timeout, is at least a window behind, and keeps results from being written.
 func (j *Job) hold() (h activity.Hold) {
-	lowest, highest := j.sources.watermark(), dataflow.MinTime
-	for i, r := range j.sources.readers {
+	lowest, highest := j.flow.sources.watermark(), dataflow.MinTime
+	for i, r := range j.flow.sources.readers {
 		if r.source.Apart {
 			continue
 		}
-		w := j.sources.times[i].Watermark(i)
-		highest = max(highest, w, j.sources.times[i].Reached(i))
+		w := j.flow.sources.times[i].Watermark(i)
+		highest = max(highest, w, j.flow.sources.times[i].Reached(i))
 		idle := r.idleMs > 0 && r.quietAt == r.next
 		lacks := !r.ready && !r.withheld && !r.finished() // the status reports open transactions by itself
 		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
@@ -66,13 +66,13 @@ func (j *Job) hold() (h activity.Hold) {
 	if h.Topic == "" {
 		return h
 	}
-	h.Stops = slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.heldBack })
+	h.Stops = slices.ContainsFunc(j.flow.sources.readers, func(r *partitionReader) bool { return r.heldBack })
 	span := minHoldMs
 	if w := j.plan.Window; w != nil {
 		span = max(span, w.LongestMs(), w.TTLMs)
 	}
 	behind := h.IdleMs == 0 && highest.Minus(span) > lowest
-	if h.Stops || behind && !j.emitsEarly() && releasableBytes(j.graph, j.endless) > 0 {
+	if h.Stops || behind && !j.emitsEarly() && j.flow.releasableBytes() > 0 {
 		return h
 	}
 	return activity.Hold{}

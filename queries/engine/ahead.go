@@ -18,9 +18,10 @@ import (
 
 // aheads has the partitions of a job that are being read ahead.
 type aheads struct {
-	job    *Job
-	ctx    context.Context
-	cancel context.CancelFunc
+	flow     *flow
+	wideRows func() int // see Job.rowsOfWideState; only the job calls it
+	ctx      context.Context
+	cancel   context.CancelFunc
 	// admitted: the budget counts the job among those that read ahead. Only the job uses it.
 	admitted bool
 
@@ -64,8 +65,8 @@ const (
 	retryAfterRows = 64 << 10
 )
 
-func newAheads(ctx context.Context, j *Job) *aheads {
-	s := &aheads{job: j}
+func newAheads(ctx context.Context, of *flow, wideRows func() int) *aheads {
+	s := &aheads{flow: of, wideRows: wideRows}
 	s.changed.L = &s.mu
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
@@ -74,18 +75,17 @@ func newAheads(ctx context.Context, j *Job) *aheads {
 // start begins to read ahead in the partitions with a large backlog. While it reads any, a smaller backlog is enough,
 // because the job then takes one partition at a time.
 func (s *aheads) start() {
-	j := s.job
-	if j.crew.Len() == 1 || len(j.sources.readers) > maxAheadPartitions {
+	if s.flow.crew.Len() == 1 || len(s.flow.sources.readers) > maxAheadPartitions {
 		return
 	}
-	for source, r := range j.sources.readers {
-		least := max(1, j.options.Backlog/max(1, r.fanOut))
+	for source, r := range s.flow.sources.readers {
+		least := max(1, s.flow.options.Backlog/max(1, r.fanOut))
 		if len(s.active) > 0 {
 			least = max(1, least/8)
 		}
 		// A reader with a shared chunk still has records of it, which would be read again.
 		if r.ahead == nil && r.backlog() >= least && r.next >= r.aloneUntil && r.fitting == 0 &&
-			r.chunk == nil && !r.isShared() && (r.fanOut > 0 || !j.plan.Unnests) && s.admit() {
+			r.chunk == nil && !r.isShared() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
 			s.add(source, r)
 		}
 	}
@@ -94,23 +94,23 @@ func (s *aheads) start() {
 // admit reports whether the job may read ahead. At most as many jobs of a node do so as there are workers. They keep
 // the processors busy, and the fronts of further jobs would only take memory.
 func (s *aheads) admit() bool {
-	s.admitted = s.admitted || s.job.account.budget.budget.admitAhead(s.job.crew.Len())
+	s.admitted = s.admitted || s.flow.account.budget.budget.admitAhead(s.flow.crew.Len())
 	return s.admitted
 }
 
 // resign lets another job read ahead. This one still takes the fronts of the partitions that it has begun.
 func (s *aheads) resign() {
 	if s.admitted {
-		s.job.account.budget.budget.resignAhead()
+		s.flow.account.budget.budget.resignAhead()
 		s.admitted = false
 	}
 }
 
 func (s *aheads) add(source int, r *partitionReader) {
-	j, times := s.job, s.job.sources.times[source]
+	times := s.flow.sources.times[source]
 	a := &ahead{
-		of: s, source: source, input: r.input, rows: min(j.options.BatchRows, max(1, j.rowsOfWideState()/2)),
-		rule: j.sources.timeRule(source), last: timeRelayOf(times.Progress(source)),
+		of: s, source: source, input: r.input, rows: min(s.flow.options.BatchRows, max(1, s.wideRows()/2)),
+		rule: s.flow.sources.timeRule(source), last: timeRelayOf(times.Progress(source)),
 		current: &readBuffer{buf: r.buf, refs: 1},
 		reader: partitionReader{source: r.source, topic: r.topic, partition: r.partition, next: r.next,
 			stop: min(r.end, r.bound()), limit: -1, cursor: r.cursor, buf: r.buf, headers: r.headers, keys: r.keys,
@@ -121,8 +121,8 @@ func (s *aheads) add(source int, r *partitionReader) {
 	s.mu.Lock()
 	s.active = append(s.active, a)
 	s.mu.Unlock()
-	j.crew.SetHurry(true)
-	j.crew.Wake()
+	s.flow.crew.SetHurry(true)
+	s.flow.crew.Wake()
 }
 
 // work reads and prepares one batch. It returns false if there is none, or no room for it. It is the background work of
@@ -137,9 +137,9 @@ func (s *aheads) workOn(wanted *ahead) bool {
 	}
 	f = s.read(a, f)
 	s.enqueue(a, f)
-	s.job.crew.Wake()
+	s.flow.crew.Wake()
 	if f != nil {
-		f.prepare(s.ctx, s.job, a)
+		f.prepare(s.ctx, s.flow, a)
 	}
 	return true
 }
@@ -148,7 +148,7 @@ func (s *aheads) workOn(wanted *ahead) bool {
 func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	room := max(minFronts, frontsPerWorker*s.job.crew.Len(), frontsPerPartition*len(s.active))
+	room := max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*len(s.active))
 	for _, a := range s.active {
 		switch {
 		case a.reading || a.ended || s.queued >= room && len(a.queue) > 0:
@@ -171,10 +171,10 @@ func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
 // read fills a front with the next records of a partition, and makes one if f is nil. It returns nil at the end, and
 // after an error or a panic. The job then reads on itself, and reports the failure if it recurs.
 func (s *aheads) read(a *ahead, f *front) (filled *front) {
-	j, r := s.job, &a.reader
+	r := &a.reader
 	from := r.cursor
 	defer func() {
-		fault.LogPanic(j.options.Logger, "reading ahead", recover())
+		fault.LogPanic(s.flow.options.Logger, "reading ahead", recover())
 		if filled == nil {
 			r.cursor = from
 		}
@@ -186,13 +186,13 @@ func (s *aheads) read(a *ahead, f *front) (filled *front) {
 	}
 	f.reset()
 	rows := a.batchRows()
-	if r.isShared() || r.fill(&f.recordBatch, rows, j.options.BatchBytes) != nil {
+	if r.isShared() || r.fill(&f.recordBatch, rows, s.flow.options.BatchBytes) != nil {
 		return nil
 	}
 	if len(f.values) == 0 {
 		from = log.Cursor{}
 		s.nextBuffer(a)
-		err := r.read(&f.recordBatch, j.topics, j.options.ReadBytes, rows, j.options.BatchBytes)
+		err := r.read(&f.recordBatch, s.flow.topics, s.flow.options.ReadBytes, rows, s.flow.options.BatchBytes)
 		a.current.buf = r.buf
 		if err != nil || len(f.values) == 0 {
 			return nil
@@ -210,14 +210,15 @@ func (a *ahead) batchRows() int {
 
 // newFront returns nil if the plan cannot be built.
 func (s *aheads) newFront() *front {
-	j := s.job
-	built, err := j.plan.Build(j.sources.partitions, j.values)
+	built, err := s.flow.plan.Build(s.flow.sources.partitions, s.flow.values)
 	if err != nil {
 		return nil
 	}
 	built.Graph.StopAt(s.ctx.Done())
-	f := &front{graph: j.graph.NewFront(built.Graph), eventTimes: built.Times, output: j.newOutputBuffer(built.Graph),
-		decoders: make([]frontDecoder, len(j.plan.Sources))}
+	f := &front{
+		graph: s.flow.graph.NewFront(built.Graph), eventTimes: built.Times,
+		output: s.flow.newOutputBuffer(built.Graph), decoders: make([]frontDecoder, len(s.flow.plan.Sources)),
+	}
 	for _, times := range built.Times {
 		times.SetRelay(f)
 	}
@@ -322,13 +323,13 @@ func (r *partitionReader) pass(records int) {
 		s.release(f.memory)
 		a.queue, s.free, s.queued = slices.Delete(a.queue, 0, 1), append(s.free, f), s.queued-1
 	}
-	a.rule = s.job.sources.timeRule(a.source)
+	a.rule = s.flow.sources.timeRule(a.source)
 	over := len(a.queue) == 0 && a.ended && !a.reading
 	s.mu.Unlock()
 	if over {
 		s.remove(r)
 	} else {
-		s.job.crew.Wake()
+		s.flow.crew.Wake()
 	}
 }
 
@@ -364,6 +365,6 @@ func (s *aheads) stop() {
 	for _, a := range s.active {
 		a.end()
 	}
-	s.job.crew.Wait()
+	s.flow.crew.Wait()
 	s.resign()
 }

@@ -32,7 +32,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 	}
 	defer j.stopWorkers()
 	topic, _ := b.Topic("in")
-	r, next, parts, shared := j.sources.readers[0], 0, 0, 0
+	r, next, parts, shared := j.flow.sources.readers[0], 0, 0, 0
 	join := func() *feeds.Reader {
 		return c.Feeds.Join(feeds.Partition{Log: b, Source: r.source, TopicID: topic.ID, Next: r.next, MinReaders: 2, Slots: 2})
 	}
@@ -91,7 +91,7 @@ func readingAhead(t *testing.T, spec string, rows []string) (*Job, *partitionRea
 	if _, err := j.pick(); err != nil {
 		t.Fatal(err)
 	}
-	return j, j.sources.readers[0]
+	return j, j.flow.sources.readers[0]
 }
 
 // TestFrontsAreUsed: the job takes what the workers have prepared, instead of decoding the records again.
@@ -177,7 +177,7 @@ func TestFrontWithOldMarker(t *testing.T) {
 	j.aheads.start()
 	for j.aheads.work() {
 	}
-	j.sources.times[0].SetMark(0, 60)
+	j.flow.sources.times[0].SetMark(0, 60)
 	for !r.finished() {
 		if err := j.process(t.Context(), []int{0}); err != nil {
 			t.Fatal(err)

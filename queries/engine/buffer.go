@@ -71,24 +71,6 @@ func (r rejectedRow) compare(other rejectedRow) int {
 	return r.row - other.row
 }
 
-func (j *Job) newOutputBuffer(of *dataflow.Graph) outputBuffer {
-	routed := map[output.Log]bool{}
-	for _, s := range j.plan.Sinks {
-		routed[s.Log] = true
-	}
-	var origins []plan.Origin
-	for _, step := range of.Steps() {
-		origins = append(origins, j.origins[step.Name])
-	}
-	steps := newStepWork(len(origins))
-	return outputBuffer{
-		steps: steps, timer: stepClock{clock: j.clock, busy: steps.busy}, atOnce: 1,
-		passed: make([]passedRows, len(steps.passed)),
-		full:   j.options.EpochBytes, routed: routed, branches: j.branches, origins: origins,
-		encoder: rejectEncoder{readers: j.sources.readers},
-	}
-}
-
 func (o *outputBuffer) bytes() int {
 	return len(o.results.Bytes) + len(o.late.Bytes) + len(o.dead.Bytes)
 }

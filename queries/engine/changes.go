@@ -30,7 +30,7 @@ func (j *Job) flush(ctx context.Context) error {
 				// then.
 				sink = withoutDead{sink}
 			}
-			return j.graph.Changes(sink)
+			return j.flow.graph.Changes(sink)
 		})
 		if err != nil {
 			return err
@@ -40,7 +40,7 @@ func (j *Job) flush(ctx context.Context) error {
 		j.time.settle()
 		j.rounds.end()
 	} else if !j.catchUp.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
-		if err := j.drain(ctx, j.passEarly); err != nil {
+		if err := j.drain(ctx, j.flow.passEarly); err != nil {
 			return err
 		}
 	}
@@ -55,21 +55,13 @@ func (j *Job) flush(ctx context.Context) error {
 	return err
 }
 
-// passEarly moves the changes that the operators hold as far on as is possible without writing any.
-func (j *Job) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
-	if j.gathers > 0 {
-		return j.graph.ChangesBefore(j.gathers, sink)
-	}
-	return j.graph.Relieve(sink)
-}
-
 // passEager passes on the rows of streams that are read as tables, unless the next flush will.
 func (j *Job) passEager(ctx context.Context) error {
-	if j.eager == nil || j.changes.due() {
+	if j.flow.eager == nil || j.changes.due() {
 		return nil
 	}
 	return j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-		return j.graph.Relieve(sink, j.eager...)
+		return j.flow.graph.Relieve(sink, j.flow.eager...)
 	})
 }
 

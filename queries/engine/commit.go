@@ -27,8 +27,8 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	}
 	j.endRecomputation()
 	defers := !completed && markers == nil && j.defers()
-	saves, pending := j.stateful && !defers, 0
-	if !saves && j.overlaps && (j.draining || j.hasBacklog()) {
+	saves, pending := j.flow.stateful && !defers, 0
+	if !saves && j.overlaps && (j.draining || j.flow.hasBacklog()) {
 		pending = j.options.Commits - 1
 	}
 	if over := len(j.store.pending) - pending; over > 0 {
@@ -43,10 +43,10 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	}
 	for i, marker := range markers {
 		if marker != nil {
-			j.sources.readers[i].marker = marker
+			j.flow.sources.readers[i].marker = marker
 		}
 	}
-	if err := j.graph.Flush(); err != nil {
+	if err := j.flow.graph.Flush(); err != nil {
 		return err
 	}
 	if err := j.checkDiskLimit(); err != nil {
@@ -82,7 +82,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		if err := j.finishCommits(0); err != nil {
 			return err
 		}
-		j.sources.applyIdleMarkers()
+		j.flow.sources.applyIdleMarkers()
 	}
 	j.epoch.next(len(j.store.pending))
 	j.lastCommit = j.clock.Now()
@@ -109,7 +109,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
 	next.StateBytes = j.stateBytes()
 	next.Draining = j.draining && !j.changes.held()
-	lasting, pending := j.graph.Warnings()
+	lasting, pending := j.flow.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
 	next.Warnings = j.withLimitWarnings(next.Warnings)
 	var err error
@@ -121,18 +121,18 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 		next.Advanced = new(int64(j.advanced))
 	}
 	next.OldestSession = nil
-	if j.sessions != nil {
-		if t := j.sessions.OldestStart(); t != dataflow.MaxTime {
+	if j.flow.sessions != nil {
+		if t := j.flow.sessions.OldestStart(); t != dataflow.MaxTime {
 			next.OldestSession = new(int64(t))
 		}
 	}
 	now := j.clock.Now()
 	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
-		addSteps(&next, j.sources.steps(j.graph), &j.epoch.steps, now.Sub(j.measured), now)
+		addSteps(&next, j.flow.sources.steps(j.flow.graph), &j.epoch.steps, now.Sub(j.measured), now)
 	}
 	j.measured = now
 	next.Sources = slices.Clone(next.Sources)
-	readers := j.sources.readers
+	readers := j.flow.sources.readers
 	for i := range next.Sources {
 		list := slices.Clone(next.Sources[i].Partitions)
 		for p, r := range readers[:len(list)] {
@@ -188,7 +188,7 @@ func withWarning(all spec.Warnings, text string) spec.Warnings {
 // While a partition has a backlog, it adds no new ones, because the records that they wait for may be in it.
 func (j *Job) withPending(lasting spec.Warnings, pending []string) (all, added spec.Warnings) {
 	all = lasting
-	behind := j.sources.hasBacklog()
+	behind := j.flow.sources.hasBacklog()
 	for _, text := range pending {
 		text = output.Truncate(text, maxWarningBytes)
 		if !slices.Contains(lasting, text) && (!behind || slices.Contains(j.store.latest().Pending, text)) {
@@ -208,22 +208,22 @@ func (j *Job) warnings(ofOperators []string) spec.Warnings {
 	for _, text := range slices.Concat(j.plan.Notices, j.notices, ofOperators) {
 		add(text)
 	}
-	for i, d := range j.decoders {
+	for i, d := range j.flow.decoders {
 		if d == nil {
 			continue
 		}
 		for _, m := range d.Misfits() {
-			add(fmt.Sprintf("topic %q: %s", j.sources.readers[i].topic, m))
+			add(fmt.Sprintf("topic %q: %s", j.flow.sources.readers[i].topic, m))
 		}
 	}
-	for _, r := range j.sources.readers {
+	for _, r := range j.flow.sources.readers {
 		for _, m := range r.misfits {
 			add(fmt.Sprintf("topic %q: %s", r.topic, m))
 		}
 	}
-	for i, times := range j.sources.times {
+	for i, times := range j.flow.sources.times {
 		if as, seems := times.Misread(i); seems != codecs.UnstatedUnit {
-			add(sample.MisreadTimes(j.sources.readers[i].topic, as, seems))
+			add(sample.MisreadTimes(j.flow.sources.readers[i].topic, as, seems))
 		}
 	}
 	return all

@@ -68,7 +68,7 @@ func (j *Job) isDeferrable() bool {
 func (j *Job) enableDeferral() {
 	// When a guided source stops being guided depends on timing, and it changes which rows are late.
 	guided := j.store.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
-	j.deferral.enabled = j.stateful && j.overlaps && !guided && j.isDeferrable()
+	j.deferral.enabled = j.flow.stateful && j.overlaps && !guided && j.isDeferrable()
 }
 
 // isDeferring reports whether the last commit has left out the state.
@@ -82,10 +82,11 @@ func (j *Job) mayDefer() bool {
 		return false
 	case j.isDeferring() && j.clock.Now().Sub(d.since) >= j.options.SaveInterval:
 		return false
-	case j.epoch.dead.Count > 0 && j.hasUnstableDeadLetters():
+	case j.epoch.dead.Count > 0 && j.flow.hasUnstableDeadLetters():
 		return false
 	}
-	return (j.hasBacklog() || j.sources.bounded()) && !slices.ContainsFunc(j.sources.readers, j.cannotReplay)
+	from := j.flow.sources
+	return (j.flow.hasBacklog() || from.bounded()) && !slices.ContainsFunc(from.readers, j.cannotReplay)
 }
 
 // cannotReplay reports whether a later job could not read the same records of a partition since the last save.
@@ -98,20 +99,9 @@ func (j *Job) cannotReplay(r *partitionReader) bool {
 	return r.compacted || r.first > saved[r.input].Partitions[r.partition].Offset
 }
 
-// hasUnstableDeadLetters reports whether a record might be a dead letter in one run and not in another, because its
-// schema is registered in between or because the limits of unnest depend on the batch.
-func (j *Job) hasUnstableDeadLetters() bool {
-	for _, d := range j.decoders {
-		if d != nil {
-			return true
-		}
-	}
-	return j.plan.Unnests
-}
-
 // defers reports whether the commit of the current epoch should leave out the state.
 func (j *Job) defers() bool {
-	size := j.graph.ChangedBytes() + j.changedKeyedBytes() + int64(j.epoch.bytes())
+	size := j.flow.graph.ChangedBytes() + j.changedKeyedBytes() + int64(j.epoch.bytes())
 	return (j.isDeferring() || size*deferShare >= int64(j.options.EpochBytes)) && j.mayDefer()
 }
 

@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 const (
 	// changedFactor is how much larger the changed keyed state of an epoch may be than its output. It is written in
@@ -37,7 +34,7 @@ func (j *Job) due() bool {
 	if keyed >= int64(o.EpochBytes) || j.isDeferring() {
 		return true
 	}
-	changed := keyed+j.graph.ChangedBytes()/residentFactor >= int64(o.EpochBytes)
+	changed := keyed+j.flow.graph.ChangedBytes()/residentFactor >= int64(o.EpochBytes)
 	if o.FixedEpochs {
 		return changed
 	}
@@ -48,8 +45,8 @@ func (j *Job) due() bool {
 // mostKeyedBytes returns the size of the changed keyed state at which the epoch ends. If much other state has changed,
 // it is larger during a backlog, because each further epoch would write all rows that wait for the watermark.
 func (j *Job) mostKeyedBytes() int64 {
-	usual, resident := int64(changedFactor*j.options.EpochBytes), j.graph.ChangedBytes()
-	if changedFactor*resident <= usual || !j.hasBacklog() {
+	usual, resident := int64(changedFactor*j.options.EpochBytes), j.flow.graph.ChangedBytes()
+	if changedFactor*resident <= usual || !j.flow.hasBacklog() {
 		return usual
 	}
 	return min(changedFactor*resident, int64(residentFactor*j.options.EpochBytes))
@@ -66,14 +63,8 @@ func (j *Job) noteSnapshot(took time.Duration) {
 
 // shortestEpoch returns how long an epoch lasts at least, unless it is full.
 func (j *Job) shortestEpoch() time.Duration {
-	if !j.hasBacklog() {
+	if !j.flow.hasBacklog() {
 		return 0
 	}
 	return min(snapshotFactor*j.snapshotTime, maxIntervalFactor*j.options.EpochInterval)
-}
-
-// hasBacklog reports whether any partition has at least Options.Backlog unread records.
-func (j *Job) hasBacklog() bool {
-	isBehind := func(r *partitionReader) bool { return r.backlog() >= j.options.Backlog }
-	return slices.ContainsFunc(j.sources.readers, isBehind)
 }

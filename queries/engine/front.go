@@ -86,12 +86,11 @@ func (f *front) After(p operators.TimeProgress) {
 	f.after.set(p, true)
 }
 
-// prepare decodes the records and passes them through the copy of the graph. It uses only those fields of the job that
-// are constant while it runs.
-func (f *front) prepare(ctx context.Context, j *Job, a *ahead) {
+// prepare decodes the records and passes them through the copy of the graph.
+func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 	defer close(f.prepared)
 	defer func() {
-		fault.LogPanic(j.options.Logger, "preparing a batch", recover())
+		fault.LogPanic(of.options.Logger, "preparing a batch", recover())
 		if !f.timed {
 			f.after.set(operators.TimeProgress{}, false)
 		}
@@ -100,7 +99,7 @@ func (f *front) prepare(ctx context.Context, j *Job, a *ahead) {
 	o.reset()
 	o.steps.reset()
 	o.timer.step = 0
-	o.Enter(j.graph.EntryStep(f.source))
+	o.Enter(of.graph.EntryStep(f.source))
 	if !f.decode(ctx, a) {
 		return
 	}
@@ -110,7 +109,7 @@ func (f *front) prepare(ctx context.Context, j *Job, a *ahead) {
 	err := f.graph.Prepare(f.ofSource(f.source, operators.MaxElements), o)
 	o.Enter(0)
 	for step := range o.steps.busy {
-		o.steps.busy[step] /= time.Duration(j.crew.Len())
+		o.steps.busy[step] /= time.Duration(of.crew.Len())
 	}
 	f.usable = err == nil && ctx.Err() == nil // expressions may have been stopped, and their rows are no dead letters
 }

@@ -149,15 +149,15 @@ func TestGrowthEndsReadingAhead(t *testing.T) {
 	if picked, err := j.pick(); err != nil || j.step(t.Context(), picked) != nil {
 		t.Fatal(picked, err)
 	}
-	before := j.sources.readers[0]
+	before := j.flow.sources.readers[0]
 	if before.ahead == nil {
 		t.Fatal("nobody reads ahead")
 	}
 	if err := b.Grow("in", 2); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.grow(t.Context()); err != nil || len(j.sources.readers) != 2 {
-		t.Fatalf("%v, %d readers", err, len(j.sources.readers))
+	if err := j.grow(t.Context()); err != nil || len(j.flow.sources.readers) != 2 {
+		t.Fatalf("%v, %d readers", err, len(j.flow.sources.readers))
 	}
 	if _, ended := before.ahead.first(); !ended {
 		t.Error("the first reader still reads ahead")

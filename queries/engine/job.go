@@ -10,9 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"leat/codecs"
 	"leat/dataflow"
-	"leat/dataflow/crew"
 	"leat/internal/fault"
 	"leat/internal/headroom"
 	"leat/log"
@@ -20,7 +18,6 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 
@@ -78,7 +75,6 @@ type Job struct {
 	numbers []int // Config.StateNumbers
 	store   store
 	topics  Topics
-	values  Values
 	writers Writers
 	clock   Clock
 	feeds   *feeds.Cache
@@ -98,26 +94,17 @@ type Job struct {
 	after04  func(context.Context) bool // Config.After04
 	overlaps bool                       // its answer when the job began; false for a transient job
 
-	graph     *dataflow.Graph
-	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
-	deletions []log.Offset           // by source: Partition.Deletions when the job began; nil for streams
-	endless   []int                  // nodes whose state no watermark releases
-	origins   map[string]plan.Origin // see plan.Pipeline
-	branches  bool                   // see plan.Plan.Branches
-	gathers   int                    // see plan.Pipeline
-	eager     []int                  // see plan.Pipeline
-	stateful  bool                   // an operator keeps state
-	parallel  int                    // maximum number of sources in a step
-	sources   *sources
+	deletions []log.Offset // by source: Partition.Deletions when the job began; nil for streams
+	parallel  int          // maximum number of sources in a step
 	schedule  scheduler
 	idle      idleDetector
 	upstream  upstream
-	sessions  plan.Sessions // see plan.Pipeline
-	workers   []*worker     // as many as the largest step so far had sources
+	workers   []*worker // as many as the largest step so far had sources
 
-	crew   *crew.Crew
 	aheads *aheads
 
+	// The parts of the job.
+	flow    flow
 	readers readers
 	changes changes
 	catchUp catchUp
@@ -146,32 +133,6 @@ type Job struct {
 	expired       int64         // bytes of the restored state that the first watermark removes, see stateBytes
 }
 
-// NewJob makes a job. It does nothing before Run.
-func NewJob(c Config) *Job {
-	j := &Job{
-		owner: c.Owner, plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, values: c.Values, clock: c.Clock,
-		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted,
-		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
-		store: store{
-			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
-			logger: c.Options.Logger,
-		},
-		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
-		tables: c.Tables, after04: c.After04,
-		deferral: deferral{origin: c.Origin, stopped: func() error { return nil }},
-	}
-	if c.Plan.Needs04() { // it was created after the last node had been upgraded
-		j.upgraded = nil
-	}
-	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
-	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
-	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
-	if seed := c.Options.ReadSeed; seed != 0 {
-		j.random = rand.New(rand.NewPCG(seed, seed))
-	}
-	return j
-}
-
 // Run returns nil when a bounded run has read everything and committed the last epoch; otherwise
 // it runs until ctx ends or an error occurs. It may be called once.
 //
@@ -196,7 +157,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	}
 	defer j.account.budget.release()
 	defer j.closeKeyed()
-	defer func() { j.sources.leave() }()
+	defer func() { j.flow.sources.leave() }()
 	defer j.stopWorkers()
 	defer func() { _ = j.store.finish() }() // the run has an error already, or nothing is pending
 	partitions := 0
@@ -242,7 +203,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return err
 		}
 		j.noticeReaders()
-		j.upstream.check(ctx, j.large)
+		j.upstream.check(ctx, j.flow.isLarge)
 		if err := j.advanceIfDue(ctx); err != nil {
 			return err
 		}
@@ -257,7 +218,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			err = j.step(ctx, sources)
 		case j.hasPostponed():
 			err = j.advanceAll(ctx)
-		case j.sources.finished():
+		case j.flow.sources.finished():
 			return j.finish(ctx)
 		case j.isDeferring():
 			err = j.saveState(ctx)
@@ -302,7 +263,7 @@ func (j *Job) explainLoss(err error) error {
 // A query that has results without a watermark does not wait for a partition that has nothing to read, as long as its
 // state is far enough from its limits.
 func (j *Job) pick() ([]int, error) {
-	large, most := j.large(), j.parallel
+	large, most := j.flow.isLarge(), j.parallel
 	if len(j.aheads.active) > 0 {
 		most = 1
 	}
@@ -313,24 +274,10 @@ func (j *Job) pick() ([]int, error) {
 	return sources, err
 }
 
-// large reports whether the state that watermarks release is above its soft limit.
-func (j *Job) large() bool { return releasableBytes(j.graph, j.endless) > j.options.LeadBytes }
-
 // emitsEarly reports whether rows lead to results before the watermark has passed them: the query emits changes, and
 // its rows do not wait in a join or another step.
 func (j *Job) emitsEarly() bool {
 	return j.plan.EmitsEarly() && j.epoch.rows.Waiting == 0
-}
-
-// releasableBytes returns the memory of the state that watermarks release: all but that of the nodes endless. It
-// includes what operators have cached, because that counts against the limits too.
-func releasableBytes(g *dataflow.Graph, endless []int) int64 {
-	_, held := g.Cached()
-	held += g.StateBytes()
-	for _, node := range endless {
-		held -= g.StateBytesOf(node) + g.UnflushedOf(node)
-	}
-	return held
 }
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
@@ -386,39 +333,20 @@ func (j *Job) takeAll(ctx context.Context, sources []int) error {
 // take adds the output of a source to the epoch. Without state, sources may end up in different
 // epochs; with state, all sources of a step are in the same epoch, which has room for them.
 func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
-	if !j.stateful && !j.epoch.empty() && j.epoch.bytes()+o.bytes() > maxEpochBytes {
+	if !j.flow.stateful && !j.epoch.empty() && j.epoch.bytes()+o.bytes() > maxEpochBytes {
 		if err := j.commit(ctx, false); err != nil {
 			return err
 		}
 	}
 	j.changes.pending = j.changes.pending || o.rows.Used > 0
 	j.takeOutput(o)
-	if r := j.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
+	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
 		j.epoch.counted = true
 	}
-	j.sources.cover(source)
-	ended, err := j.sources.endReadAgain(source)
+	j.flow.sources.cover(source)
+	ended, err := j.flow.sources.endReadAgain(source)
 	j.changes.pending = ended || j.changes.pending
 	return err
-}
-
-// stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
-// is not committed, so the output is a prefix of what it would have been.
-func (j *Job) stopOnError(o *outputBuffer) error {
-	if !j.plan.StopOnError {
-		return nil
-	}
-	for i := range o.rejects {
-		if r := &o.rejects[i]; !r.late {
-			place := "a grouped row"
-			if r.source >= 0 {
-				place = fmt.Sprintf("%s, offset %d", j.sources.readers[r.source], r.offset)
-			}
-			return fault.New(fault.Unprocessable, "row_failed", `stopped at %s: %s: %s; "on_error" is "stop"`,
-				place, r.operator, output.Truncate(r.reason, output.MaxReasonBytes))
-		}
-	}
-	return nil
 }
 
 // advance passes the watermark to the operators, over as many epochs as their output takes. The
@@ -435,13 +363,14 @@ func (j *Job) advance(ctx context.Context) error {
 func (j *Job) advanceAll(ctx context.Context) error {
 	j.gathered = gatheredSteps{}
 	for {
-		w, apart := min(j.sources.watermark(), j.watermarkCeiling()), max(j.advancedApart, j.sources.watermarkApart())
+		w := min(j.flow.sources.watermark(), j.watermarkCeiling())
+		apart := max(j.advancedApart, j.flow.sources.watermarkApart())
 		if w <= j.advanced && apart == j.advancedApart {
 			break
 		}
-		j.graph.SetApart(apart)
+		j.flow.graph.SetApart(apart)
 		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-			done, moved, err = j.graph.Advance(w, sink)
+			done, moved, err = j.flow.graph.Advance(w, sink)
 			j.changes.pending = j.changes.pending || moved && !done // a join has passed rows to the operators after it
 			return done, moved, err
 		})
@@ -460,7 +389,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 	defer func() { j.draining = false }()
 	for {
 		if len(j.plan.Sources) > 1 || j.plan.HasStages() {
-			if err := j.refreshValues(ctx); err != nil {
+			if err := j.flow.refreshValues(ctx); err != nil {
 				return err
 			}
 		}
@@ -477,7 +406,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 			return context.Cause(ctx)
 		}
 		if err == nil {
-			err = j.stopOnError(&j.output)
+			err = j.flow.stopOnError(&j.output)
 		}
 		if err != nil {
 			return err
@@ -527,7 +456,7 @@ func (j *Job) finish(ctx context.Context) error {
 // rest is called when there is nothing to read. It commits new idle markers, or a watermark or the size of a state that
 // has changed without any output, as when keys expire. Otherwise it waits.
 func (j *Job) rest(ctx context.Context) error {
-	j.crew.SetHurry(false)
+	j.flow.crew.SetHurry(false)
 	if err := j.store.finish(); err != nil {
 		return err
 	}
@@ -620,8 +549,8 @@ func (j *Job) wait(ctx context.Context) error {
 // appendGrown appends a channel for each partition whose next record the job would read. It is closed when that record
 // is there.
 func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
-	list = slices.Grow(list, len(j.sources.readers))
-	for _, r := range j.sources.readers {
+	list = slices.Grow(list, len(j.flow.sources.readers))
+	for _, r := range j.flow.sources.readers {
 		if r.finished() || r.heldBack || j.catchUp.holdsBack(r) {
 			continue
 		}

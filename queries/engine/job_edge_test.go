@@ -359,7 +359,7 @@ func TestReadingIsFair(t *testing.T) {
 		}
 	}
 	var read [3]int
-	for i, reader := range j.sources.readers {
+	for i, reader := range j.flow.sources.readers {
 		read[i] = int(reader.next)
 	}
 	if read[0] < 400 || read[1] < steps/(maxSkipped+1) || read[2] != 0 {

@@ -50,7 +50,7 @@ func (j *Job) changedKeyedBytes() int64 {
 	if j.keyed.store == nil {
 		return 0
 	}
-	_, unflushed := j.graph.Cached()
+	_, unflushed := j.flow.graph.Cached()
 	return j.keyed.store.Usage().Changed + unflushed
 }
 
@@ -68,7 +68,7 @@ func (j *Job) snapshotKeyed(ctx context.Context, next *checkpoint.Checkpoint, tx
 		if err := j.store.beginKeyedLog(ctx); err != nil {
 			return err
 		}
-		j.graph.EndRelease03()
+		j.flow.graph.EndRelease03()
 		p.From = j.store.keyedNext // after what earlier attempts have left
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
@@ -78,7 +78,7 @@ func (j *Job) snapshotKeyed(ctx context.Context, next *checkpoint.Checkpoint, tx
 	w := keyedlog.Writer{Block: k.block, ChunkBytes: j.options.StateChunkBytes, Ahead: func(chunk log.Block) error {
 		return j.store.appendState(ctx, output.Keyed, chunk)
 	}}
-	writers := keyed.Writers{ByTask: w.Fork(j.crew.Len()), Each: j.crew.Each}
+	writers := keyed.Writers{ByTask: w.Fork(j.flow.crew.Len()), Each: j.flow.crew.Each}
 	k.store.SnapshotTo(writers, migrates)
 	rewritten, err := j.rewriteKeyed(ctx, writers, w.Bytes(), p.LogBytes)
 	if err != nil {
@@ -130,10 +130,10 @@ func (j *Job) rewriteKeyed(ctx context.Context, w keyed.Writers, changed, logByt
 func (j *Job) measureKeyed(p *checkpoint.KeyedProgress) {
 	k := &j.keyed
 	u := k.store.Usage()
-	cached, _ := j.graph.Cached()
+	cached, _ := j.flow.graph.Cached()
 	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
 	p.Misses = k.misses + u.Misses
-	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && (j.draining || j.sources.hasBacklog())
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && (j.draining || j.flow.sources.hasBacklog())
 }
 
 // owesKeyedCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with

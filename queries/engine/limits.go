@@ -65,7 +65,7 @@ func (j *Job) setLimits() {
 // stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
 func (j *Job) stateBytes() int64 {
-	held := j.graph.StateBytes()
+	held := j.flow.graph.StateBytes()
 	return max(held-j.expired, min(held, j.store.saved.SavedEpoch().StateBytes))
 }
 
@@ -74,7 +74,7 @@ func (j *Job) residentBytes() int64 {
 	if j.spills() {
 		return max(0, j.stateBytes()-j.keyed.store.Usage().Bytes)
 	}
-	_, unflushed := j.graph.Cached()
+	_, unflushed := j.flow.graph.Cached()
 	return j.stateBytes() + unflushed
 }
 

@@ -84,12 +84,12 @@ func (j *Job) fixedTime(ctx context.Context) (*checkpoint.NowProgress, error) {
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.
 func (j *Job) resumeTime(ctx context.Context) error {
-	if !j.graph.Timed() {
+	if !j.flow.graph.Timed() {
 		return nil
 	}
 	saved := &j.store.saved
 	env := timeEnv{
-		operators: j.graph, positions: j.sources.positions, clock: j.clock,
+		operators: j.flow.graph, positions: j.flow.sources.positions, clock: j.clock,
 		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
 	}
 	if !j.hasFixedTime() {
@@ -100,7 +100,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
 	}
 	j.time = timeKeeper{Now: now, env: env}
-	j.graph.SetNow(now)
+	j.flow.graph.SetNow(now)
 	err := j.time.follow(ctx)
 	if saved.Rows.In == 0 {
 		j.time.settle()

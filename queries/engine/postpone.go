@@ -22,17 +22,17 @@ const postponeFactor, postponeShare = 2, 8
 // postponesResults reports whether the operators after the last join should wait for the watermark.
 func (j *Job) postponesResults() bool {
 	most := j.options.EpochBytes
-	return !j.deferral.enabled && j.epoch.bytes() >= most/postponeShare && j.graph.ActsAfterHolders() &&
-		j.graph.ChangedBytes() >= int64(postponeFactor*most) && j.hasBacklog() && j.hasRoom() &&
-		j.sources.watermark() < dataflow.MaxTime && j.sources.watermarkApart() <= j.advancedApart
+	return !j.deferral.enabled && j.epoch.bytes() >= most/postponeShare && j.flow.graph.ActsAfterHolders() &&
+		j.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && j.flow.hasBacklog() && j.hasRoom() &&
+		j.flow.sources.watermark() < dataflow.MaxTime && j.flow.sources.watermarkApart() <= j.advancedApart
 }
 
 // advanceJoins passes the watermark to the operators up to the last join.
 func (j *Job) advanceJoins(ctx context.Context) error {
 	j.gathered = gatheredSteps{}
-	for w := j.sources.watermark(); w > max(j.joined, j.advanced); w = j.sources.watermark() {
+	for w := j.flow.sources.watermark(); w > max(j.joined, j.advanced); w = j.flow.sources.watermark() {
 		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-			done, moved, err = j.graph.AdvanceHolders(w, sink)
+			done, moved, err = j.flow.graph.AdvanceHolders(w, sink)
 			j.changes.pending = j.changes.pending || moved && !done
 			return done, moved, err
 		})

@@ -81,7 +81,7 @@ func (j *Job) recompute(ctx context.Context) error {
 		r.ceiling = dataflow.Time(*target.Advanced)
 	}
 	j.recomputation, j.deferral.owed = r, true
-	for i, step := range j.graph.Steps() { // the steps count these rows a second time
+	for i, step := range j.flow.graph.Steps() { // the steps count these rows a second time
 		then, now := target.Deferred.Steps[step.Name], target.Steps[step.Name]
 		j.epoch.steps.passed[i] = passedRows{In: then.RowsIn - now.RowsIn, Out: then.RowsOut - now.RowsOut}
 	}
@@ -111,7 +111,7 @@ func (j *Job) recompute(ctx context.Context) error {
 
 // readAgainTo is phase 1.
 func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	readers := j.sources.readers
+	readers := j.flow.sources.readers
 	for _, r := range readers {
 		r.until = new(target.Sources[r.input].Partitions[r.partition].Offset)
 	}
@@ -144,8 +144,8 @@ func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) er
 // skipToWatermark completes phase 1 if records are missing. It takes the event times and the counters from the
 // checkpoint, because they cannot be computed.
 func (j *Job) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
-	for source, r := range j.sources.readers {
-		j.sources.setTimes(source, &target.Sources[r.input].Partitions[r.partition])
+	for source, r := range j.flow.sources.readers {
+		j.flow.sources.setTimes(source, &target.Sources[r.input].Partitions[r.partition])
 	}
 	r := j.recomputation
 	r.ceiling = dataflow.MaxTime

@@ -157,7 +157,7 @@ func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	switch {
 	case !refuses:
 		return out.Emit(b)
-	case f.forked && !f.job.stateful:
+	case f.forked && !f.job.flow.stateful:
 		return dataflow.ErrFull // the job undoes what all branches have done
 	case !f.job.draining:
 		return dataflow.ErrManyRows // the kind of ErrFull after which any job reads the records again
@@ -193,7 +193,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	}
 	var refusers []*refuser
 	r.adapt = func(j *Job) {
-		j.values = values
+		j.flow.values = values
 		onceBuilt(j, func(op dataflow.Operator) dataflow.Operator {
 			refusers = append(refusers, &refuser{after: strings.TrimPrefix(fmt.Sprintf("%T", op), "*"), refusing: map[int]bool{}})
 			return nil
@@ -203,7 +203,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	var runs []*bankQuery
 	for i, f := range refusers {
 		r.adapt = func(j *Job) {
-			j.values, f.job, f.forked = values, j, forked
+			j.flow.values, f.job, f.forked = values, j, forked
 			node := -1
 			onceBuilt(j, func(dataflow.Operator) dataflow.Operator {
 				if node++; node != i {
@@ -216,7 +216,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	}
 	sized := !strings.Contains(members, `"lag"`) // it packs its keys into blocks at the end of each epoch
 	// A union without state passes on each batch branch by branch, so the order of its rows depends on the batches.
-	ordered := !forked || refusers[0].job.stateful
+	ordered := !forked || refusers[0].job.flow.stateful
 	for round := range 4 {
 		r.SetTime(int64(40*round + 20))
 		for _, topic := range topics {
@@ -243,7 +243,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 func onceBuilt(j *Job, after func(dataflow.Operator) dataflow.Operator) {
 	j.reports = func(a activity.Activity) {
 		if a.Phase == activity.Restoring {
-			j.graph.Interpose(after)
+			j.flow.graph.Interpose(after)
 		}
 	}
 }

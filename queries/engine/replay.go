@@ -39,7 +39,7 @@ func (j *Job) restoreRecord(r *log.Record) error {
 	case string(key) == keyedMark && j.keyed.store != nil:
 		j.keyed.logged = true
 	default:
-		if err := j.graph.Restore(key, r.Value); err != nil {
+		if err := j.flow.graph.Restore(key, r.Value); err != nil {
 			return fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: %w", r.Offset, err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"leat/dataflow"
-	"leat/dataflow/crew"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -188,12 +187,12 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.migrates(ctx) {
-		j.graph.BeginRelease03()
+		j.flow.graph.BeginRelease03()
 	}
-	if err := j.graph.Open(); err != nil {
+	if err := j.flow.graph.Open(); err != nil {
 		return err
 	}
-	j.expired = max(0, j.graph.StateBytes()-j.store.saved.SavedEpoch().StateBytes)
+	j.expired = max(0, j.flow.graph.StateBytes()-j.store.saved.SavedEpoch().StateBytes)
 	j.enableDeferral()
 	if j.store.saved.Deferred == nil {
 		j.report(activity.Working)
@@ -204,7 +203,7 @@ func (j *Job) restore(ctx context.Context) error {
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
 	saved := j.store.saved.SavedEpoch()
-	built, err := j.plan.Build(partitionsOf(saved), j.values)
+	built, err := j.plan.Build(partitionsOf(saved), j.flow.values)
 	if err != nil {
 		return err
 	}
@@ -213,49 +212,27 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.aheads = newAheads(ctx, j)
-	j.crew = crew.New(crew.Config{
-		Size: j.options.Workers, MinRows: j.options.SharedRows, Background: j.aheads.work, Logger: j.options.Logger,
-	})
-	built.Graph.Divide(j.crew, dataflow.NewLocalExchange(j.crew))
-	built.Graph.StopAt(ctx.Done())
-	built.Graph.ChargeTo(&j.account)
-	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless
-	j.stateful, j.origins, j.branches = j.graph.Stateful(), built.Origins, j.plan.Branches()
-	j.gathers, j.eager = built.Gathers, built.Eager
+	j.aheads = newAheads(ctx, &j.flow, j.rowsOfWideState)
+	j.flow.setOperators(ctx, &built, j.aheads.work)
 	j.closeKeyed()
-	if j.keyed.store = j.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
+	if j.keyed.store = j.flow.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
 		j.keyed.copy = j.ownCopy(j.holdCopy())
 	}
 	j.setLimits()
-	j.sources.leave()
-	j.sources = newSources(j.plan, built.Times, saved)
-	for source, t := range built.Tables {
-		r := j.sources.readers[source]
-		j.sources.tables = append(j.sources.tables, t)
-		if t == nil {
-			continue
-		}
-		r.deletions = j.deletions[source]
-		t.Resume(source, int64(r.next))
-		if r.again > 0 {
-			t.ReadAgain(source)
-		}
-	}
-	j.sources.join(j.feeds, j.topics, saved, &j.options)
-	j.parallel = min(j.options.Workers, len(j.sources.readers))
-	if j.graph.Shares() {
+	j.flow.setSources(&built, saved, j.deletions, j.feeds)
+	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))
+	if j.flow.graph.Shares() {
 		j.parallel = 1
 	}
-	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.sources.readers}
-	j.schedule = scheduler{sources: j.sources, topics: j.topics, random: j.random}
-	j.idle = idleDetector{sources: j.sources, topics: j.topics, clock: j.clock, stateful: j.stateful || j.readers.exist,
-		silence: silence{holds: func() bool {
-			return j.readers.waitForWatermark() || releasableBytes(j.graph, j.endless) > 0
-		}}}
-	j.upstream, j.sessions = j.newUpstream(), built.Sessions
-	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}
-	j.output = j.newOutputBuffer(j.graph)
+	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.flow.sources.readers}
+	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random}
+	j.idle = idleDetector{
+		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
+		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
+	}
+	j.upstream = j.newUpstream()
+	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
+	j.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.advanced, j.advancedApart, j.changes.pending = dataflow.MinTime, dataflow.MinTime, true
 	j.joined = dataflow.MinTime
 	return nil

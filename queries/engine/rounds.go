@@ -98,9 +98,9 @@ func (j *Job) beginRounds() error {
 		tables:   j.tables,
 	}, saved, p.Next)
 	if j.plan.StopOnError { // a row that only a part of a transaction has must not stop the query
-		j.gathers = 0
+		j.flow.gathers = 0
 	}
-	return j.catchUp.follow(newCuts(j.topics, j.store.docs, j.sources.readers, saved))
+	return j.catchUp.follow(newCuts(j.topics, j.store.docs, j.flow.sources.readers, saved))
 }
 
 // followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when a

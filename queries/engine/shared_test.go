@@ -203,8 +203,8 @@ func TestFinishedKeepsNoChunk(t *testing.T) {
 	if err := j.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { j.sources.leave() }()
-	r := j.sources.readers[0]
+	defer func() { j.flow.sources.leave() }()
+	r := j.flow.sources.readers[0]
 	topic, _ := b.Topic("in")
 	near := c.Feeds.Join(feeds.Partition{Log: b, Source: r.source, TopicID: topic.ID, MinReaders: 2, Slots: 1})
 	defer near.Leave()

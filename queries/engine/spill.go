@@ -44,7 +44,7 @@ func (j *Job) rowsOfWideState() int {
 // allow sets the memory that the keyed state may take: what the limit of the query leaves, and at most its share of the
 // node's budget. wanted is the memory that it would take if none of it were on disk, and held what it takes now.
 func (j *Job) allow(wanted, held int64) {
-	own := max(0, j.account.limit-j.graph.ResidentBytes())
+	own := max(0, j.account.limit-j.flow.graph.ResidentBytes())
 	if j.options.KeyedMemory > 0 {
 		own = min(own, j.options.KeyedMemory)
 	}
@@ -58,7 +58,7 @@ func (j *Job) isCramped() bool {
 		return false
 	}
 	u := j.keyed.store.Usage()
-	cached, _ := j.graph.Cached()
+	cached, _ := j.flow.graph.Cached()
 	j.allow(u.Bytes+cached, u.Memory+cached)
 	return u.Memory+cached > j.keyed.allowance
 }
@@ -81,8 +81,8 @@ func (j *Job) fitState(ctx context.Context) error {
 	if err := k.copy.Advance(ctx, j.store.keyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
-	cached, _ := j.graph.Cached() // the caches will soon be as large again
-	j.graph.Release()
+	cached, _ := j.flow.graph.Cached() // the caches will soon be as large again
+	j.flow.graph.Release()
 	k.store.Evict(k.copy, k.allowance-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	return nil
 }

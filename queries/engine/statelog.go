@@ -62,12 +62,12 @@ type stateRewrite struct {
 func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateLog.memory,
-		Upgraded: j.stateful && (j.upgraded == nil || j.upgraded(ctx)),
+		Upgraded: j.flow.stateful && (j.upgraded == nil || j.upgraded(ctx)),
 		Ahead:    func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
 	}
 	s, k, migrates := &j.stateLog, &j.keyed, j.migrates(ctx)
 	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too
-	live, changed := j.graph.ResidentBytes(), j.graph.ChangedBytes()
+	live, changed := j.flow.graph.ResidentBytes(), j.flow.graph.ChangedBytes()
 	if together {
 		live, changed = next.StateBytes, changed+j.changedKeyedBytes()
 	}
@@ -76,8 +76,8 @@ func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bu
 		w.Full, begins = s.decide(&j.options, next.StateLogBytes, live, changed, together || !w.Upgraded)
 		w.Full = w.Full || migrates
 	}
-	if err = j.graph.Snapshot(&w); err == nil && together {
-		err = j.graph.SnapshotRelease03(&w)
+	if err = j.flow.graph.Snapshot(&w); err == nil && together {
+		err = j.flow.graph.SnapshotRelease03(&w)
 	}
 	switch {
 	case err != nil || k.store == nil:
@@ -96,7 +96,7 @@ func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bu
 	j.endStateEpoch(&w, next, &txn, rewritten)
 	if begins && !w.Full {
 		s.rewriting, s.rewrite = true, stateRewrite{live: live}
-		j.graph.BeginRewrite()
+		j.flow.graph.BeginRewrite()
 	}
 	return txn, nil
 }
@@ -134,7 +134,7 @@ func (j *Job) rewriteState(w *dataflow.StateWriter, live int64) (done bool, err 
 	case w.Full:
 		done, *r = true, stateRewrite{rewritten: w.Bytes()}
 	case s.rewriting:
-		done, err = j.graph.Rewrite(w, rewriteQuota(&j.options, changed))
+		done, err = j.flow.graph.Rewrite(w, rewriteQuota(&j.options, changed))
 		r.rewritten += w.Bytes() - changed
 	default:
 		return false, nil

@@ -116,7 +116,7 @@ func (j *Job) guide(ctx context.Context, first *checkpoint.Checkpoint) {
 }
 
 func (j *Job) newUpstream() upstream {
-	u := upstream{sources: j.sources, writers: j.writers, topics: j.topics, clock: j.clock, read: -1}
+	u := upstream{sources: j.flow.sources, writers: j.writers, topics: j.topics, clock: j.clock, read: -1}
 	from := 0
 	for i, s := range j.store.saved.Sources {
 		l := link{source: i, from: from, to: from + len(s.Partitions)}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 
 	"leat/dataflow"
@@ -14,14 +13,13 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/spec"
 )
 
 // worker processes one source during a step: it reads, decodes and processes some batches, and
 // buffers their output until the epoch takes it. Meanwhile it only uses the reader of the source,
 // its own memory, and the state that operators keep for the source.
 type worker struct {
-	job     *Job
+	flow    *flow
 	source  int
 	share   share
 	retries bool // the source has asked for a step of its own, because its next record needs all the room
@@ -64,7 +62,7 @@ func (j *Job) shareOf(n int) share {
 // the first source that has one.
 func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	for len(j.workers) < len(sources) {
-		j.workers = append(j.workers, &worker{job: j, output: j.newOutputBuffer(j.graph)})
+		j.workers = append(j.workers, &worker{flow: &j.flow, output: j.flow.newOutputBuffer(j.flow.graph)})
 	}
 	share := j.shareOf(len(sources))
 	var others sync.WaitGroup
@@ -103,7 +101,7 @@ func failureOf(workers []*worker) (err error) {
 func (w *worker) run(ctx context.Context) {
 	defer func() {
 		if w.panic = recover(); !headroom.IsShortage(w.panic) {
-			fault.LogPanic(w.job.options.Logger, "processing a partition", w.panic)
+			fault.LogPanic(w.flow.options.Logger, "processing a partition", w.panic)
 		}
 	}()
 	w.err = w.process(ctx)
@@ -112,10 +110,9 @@ func (w *worker) run(ctx context.Context) {
 // process passes batches to the operators until the share is used up, the source has no more
 // rows, or the buffer is full.
 func (w *worker) process(ctx context.Context) error {
-	j := w.job
-	r := j.sources.readers[w.source]
+	r := w.flow.sources.readers[w.source]
 	w.retries, r.alone = r.alone, false
-	defer w.output.Enter(w.output.Enter(j.graph.EntryStep(w.source)))
+	defer w.output.Enter(w.output.Enter(w.flow.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
 	for r.next < r.bound() && int(w.output.rows.In) < w.share.rows && read < w.share.bytes {
 		if f := w.usableFront(r); f != nil {
@@ -123,7 +120,7 @@ func (w *worker) process(ctx context.Context) error {
 				return nil
 			}
 			read += f.bytes
-			if err := w.finishFront(ctx, r, f); err != nil || j.account.grown.Load() > stepGrowth {
+			if err := w.finishFront(ctx, r, f); err != nil || w.flow.account.grown.Load() > stepGrowth {
 				return err
 			}
 			continue
@@ -136,7 +133,7 @@ func (w *worker) process(ctx context.Context) error {
 			return nil
 		}
 		if !r.readShared(ctx, &w.records, rows, bytes) {
-			if err := r.read(&w.records, j.topics, j.options.ReadBytes, rows, bytes); err != nil {
+			if err := r.read(&w.records, w.flow.topics, w.flow.options.ReadBytes, rows, bytes); err != nil {
 				return err
 			}
 		}
@@ -149,7 +146,7 @@ func (w *worker) process(ctx context.Context) error {
 			r.alone = w.output.rows.In == 0
 			return nil
 		}
-		if d := j.decoders[w.source]; d != nil && !w.records.batch.Decoded {
+		if d := w.flow.decoders[w.source]; d != nil && !w.records.batch.Decoded {
 			if err := d.Prepare(ctx, w.records.values); err != nil {
 				return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.next, err)
 			}
@@ -175,15 +172,15 @@ func (w *worker) process(ctx context.Context) error {
 // conclude moves the reader past a batch, or back before it, depending on the result of processing it. It returns the
 // most records of the next batch, and whether the worker's part of the step ends.
 func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, result error) (int, bool, error) {
-	j, n := w.job, len(w.records.values)
+	n := len(w.records.values)
 	large, full := errors.Is(result, dataflow.ErrLargeBatch), errors.Is(result, dataflow.ErrFull)
 	switch {
 	case result == nil:
 		r.advance(&w.records)
 		runtime.Gosched() // the epoch before is being committed
 		// Batches of large values end the step, so that the state is measured.
-		ends := r.fitting > 0 || j.account.grown.Load() > stepGrowth
-		if r.fitting += (r.fitting + 3) / 4; r.fitting >= j.options.BatchRows {
+		ends := r.fitting > 0 || w.flow.account.grown.Load() > stepGrowth
+		if r.fitting += (r.fitting + 3) / 4; r.fitting >= w.flow.options.BatchRows {
 			r.fitting = 0
 		}
 		return most, ends, nil
@@ -203,7 +200,7 @@ func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, res
 		r.unread(&w.records)
 		r.alone = true
 		return most, true, nil
-	case full && j.plan.Unnests:
+	case full && w.flow.plan.Unnests:
 		return most, false, w.rejectRecord(r, "its rows are more output than an epoch has room for")
 	}
 	return most, true, r.explain(result)
@@ -232,13 +229,13 @@ func (w *worker) usableFront(r *partitionReader) *front {
 	if r.feed != nil {
 		r.feed.SetPosition(r.next)
 	}
-	times := w.job.sources.times[w.source]
+	times := w.flow.sources.times[w.source]
 	switch {
 	case !f.usable || len(f.values) > w.share.wide || f.timed && f.before.progress != times.Progress(w.source):
 		r.ahead.end()
 		r.aloneUntil = r.next + log.Offset(retryAfterRows/max(1, r.fanOut))
 		return nil
-	case f.timed && f.rule != w.job.sources.timeRule(w.source):
+	case f.timed && f.rule != w.flow.sources.timeRule(w.source):
 		return nil
 	}
 	return f
@@ -263,7 +260,7 @@ func (w *worker) finishFront(ctx context.Context, r *partitionReader, f *front) 
 		return r.explain(err)
 	}
 	if f.timed {
-		w.job.sources.times[w.source].SetProgress(w.source, f.after.progress)
+		w.flow.sources.times[w.source].SetProgress(w.source, f.after.progress)
 	}
 	w.output.takeOver(&f.output)
 	r.advance(&f.recordBatch)
@@ -271,10 +268,10 @@ func (w *worker) finishFront(ctx context.Context, r *partitionReader, f *front) 
 	return nil
 }
 
-// refreshValues calls Job.refreshValues if a source batch can reach a lookup.
+// refreshValues calls flow.refreshValues if a source batch can reach a lookup.
 func (w *worker) refreshValues(ctx context.Context) error {
-	if j := w.job; len(j.plan.Sources) == 1 || j.plan.HasStages() {
-		return j.refreshValues(ctx)
+	if len(w.flow.plan.Sources) == 1 || w.flow.plan.HasStages() {
+		return w.flow.refreshValues(ctx)
 	}
 	return nil
 }
@@ -297,7 +294,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 		return min(rows, most), bytes
 	case w.output.Full():
 		return 0, 0
-	case w.job.stateful:
+	case w.flow.stateful:
 		// State cannot be undone, so there must be room for all rows to be rejected.
 		all := maxRejectBytes(rows, bytes)
 		left := all - used
@@ -318,22 +315,21 @@ func (w *worker) processBatch() error {
 		maxRows = operators.MaxElements
 	}
 	return w.operate(&w.output, func() error {
-		return w.job.graph.Process(w.records.ofSource(w.source, maxRows), &w.output)
+		return w.flow.graph.Process(w.records.ofSource(w.source, maxRows), &w.output)
 	})
 }
 
 // operate calls process, which passes a batch to the operators, and ends the operation of its output. After ErrFull the
 // operation has been undone.
 func (w *worker) operate(o *outputBuffer, process func() error) error {
-	j := w.job
-	times := j.sources.times[w.source]
+	times := w.flow.sources.times[w.source]
 	before := times.Progress(w.source)
 	err := process()
-	if err == nil && !j.stateful && o.overflows() {
+	if err == nil && !w.flow.stateful && o.overflows() {
 		err = dataflow.ErrFull
 	}
 	if errors.Is(err, dataflow.ErrFull) {
-		if j.stateful && !errors.Is(err, dataflow.ErrManyRows) && !errors.Is(err, dataflow.ErrLargeBatch) {
+		if w.flow.stateful && !errors.Is(err, dataflow.ErrManyRows) && !errors.Is(err, dataflow.ErrLargeBatch) {
 			return fault.New(fault.Internal, "internal", "an operator with state found no room for its output")
 		}
 		o.undo()
@@ -341,13 +337,13 @@ func (w *worker) operate(o *outputBuffer, process func() error) error {
 		return err
 	}
 	if err == nil {
-		err = j.stopOnError(o)
+		err = w.flow.stopOnError(o)
 	}
 	if err != nil {
 		return err
 	}
-	if j.plan.Unnests {
-		j.sources.readers[w.source].noteFanOut(o.records, int(o.pending.In))
+	if w.flow.plan.Unnests {
+		w.flow.sources.readers[w.source].noteFanOut(o.records, int(o.pending.In))
 	}
 	o.end()
 	return nil
@@ -357,31 +353,10 @@ func (w *worker) operate(o *outputBuffer, process func() error) error {
 func (w *worker) rejectRecord(r *partitionReader, reason string) error {
 	w.output.begin(1)
 	w.output.Dead(w.records.ofSource(w.source, 1), 0, "unnest", reason)
-	if err := w.job.stopOnError(&w.output); err != nil {
+	if err := w.flow.stopOnError(&w.output); err != nil {
 		return err
 	}
 	w.output.end()
 	r.advance(&w.records)
-	return nil
-}
-
-// refreshValues makes later lookups see everything that has been acknowledged by now, so a value
-// is never older than the rows that it is joined with.
-func (j *Job) refreshValues(ctx context.Context) error {
-	if j.plan.Namespaces == nil {
-		return nil
-	}
-	if j.values == nil {
-		return fault.New(fault.Unprocessable, spec.CodeUnsupported,
-			"there are no key-value namespaces here to look up in")
-	}
-	for i, namespace := range j.plan.Namespaces {
-		if slices.Contains(j.plan.Namespaces[:i], namespace) {
-			continue
-		}
-		if err := j.values.Fresh(ctx, namespace); err != nil {
-			return fmt.Errorf("look up in namespace %q: %w", namespace, err)
-		}
-	}
 	return nil
 }

@@ -1,0 +1,176 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/dataflow/crew"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/feeds"
+	"leat/queries/plan"
+	"leat/queries/results/output"
+	"leat/queries/spec"
+)
+
+// flow is the graph of a job's operators, together with the readers that feed it and the crew that runs it. It is all
+// that workers see of their job.
+//
+// Invariant: its fields change only while no worker runs, which is when the job begins and when it continues with new
+// partitions. So workers read them without a lock.
+type flow struct {
+	plan    *plan.Plan
+	options *Options
+	topics  Topics
+	values  Values
+	clock   Clock
+	account *stateAccount
+
+	graph    *dataflow.Graph
+	crew     *crew.Crew
+	sources  *sources
+	decoders []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
+	endless  []int                  // nodes whose state no watermark releases
+	origins  map[string]plan.Origin // see plan.Pipeline
+	gathers  int                    // see plan.Pipeline
+	eager    []int                  // see plan.Pipeline
+	sessions plan.Sessions          // see plan.Pipeline
+	branches bool                   // see plan.Plan.Branches
+	stateful bool                   // an operator keeps state
+}
+
+// setOperators divides new operators among a new crew, which calls background when it has no other work. The operators
+// stop when ctx ends.
+func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, background func() bool) {
+	f.crew = crew.New(crew.Config{
+		Size: f.options.Workers, MinRows: f.options.SharedRows, Background: background, Logger: f.options.Logger,
+	})
+	built.Graph.Divide(f.crew, dataflow.NewLocalExchange(f.crew))
+	built.Graph.StopAt(ctx.Done())
+	built.Graph.ChargeTo(f.account)
+	f.graph, f.decoders, f.endless = built.Graph, built.Decoders, built.Endless
+	f.stateful, f.origins, f.branches = f.graph.Stateful(), built.Origins, f.plan.Branches()
+	f.gathers, f.eager, f.sessions = built.Gathers, built.Eager, built.Sessions
+}
+
+// setSources replaces the readers by ones that continue from a checkpoint. deletions is the result of readAgain.
+func (f *flow) setSources(
+	built *plan.Pipeline, saved *checkpoint.Checkpoint, deletions []log.Offset, shared *feeds.Cache,
+) {
+	f.sources.leave()
+	f.sources = newSources(f.plan, built.Times, saved)
+	for source, t := range built.Tables {
+		r := f.sources.readers[source]
+		f.sources.tables = append(f.sources.tables, t)
+		if t == nil {
+			continue
+		}
+		r.deletions = deletions[source]
+		t.Resume(source, int64(r.next))
+		if r.again > 0 {
+			t.ReadAgain(source)
+		}
+	}
+	f.sources.join(shared, f.topics, saved, f.options)
+}
+
+// releasableBytes returns the memory of the state that watermarks release: all but that of the nodes in endless. It
+// includes what operators have cached, because that counts against the limits too.
+func (f *flow) releasableBytes() int64 {
+	_, held := f.graph.Cached()
+	held += f.graph.StateBytes()
+	for _, node := range f.endless {
+		held -= f.graph.StateBytesOf(node) + f.graph.UnflushedOf(node)
+	}
+	return held
+}
+
+// isLarge reports whether the state that watermarks release is above its soft limit.
+func (f *flow) isLarge() bool { return f.releasableBytes() > f.options.LeadBytes }
+
+// hasBacklog reports whether any partition has at least Options.Backlog unread records.
+func (f *flow) hasBacklog() bool {
+	isBehind := func(r *partitionReader) bool { return r.backlog() >= f.options.Backlog }
+	return slices.ContainsFunc(f.sources.readers, isBehind)
+}
+
+// hasUnstableDeadLetters reports whether a record might be a dead letter in one run and not in another, because its
+// schema is registered in between or because the limits of unnest depend on the batch.
+func (f *flow) hasUnstableDeadLetters() bool {
+	for _, d := range f.decoders {
+		if d != nil {
+			return true
+		}
+	}
+	return f.plan.Unnests
+}
+
+// passEarly moves the changes that the operators hold as far on as is possible without writing any.
+func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
+	if f.gathers > 0 {
+		return f.graph.ChangesBefore(f.gathers, sink)
+	}
+	return f.graph.Relieve(sink)
+}
+
+func (f *flow) newOutputBuffer(of *dataflow.Graph) outputBuffer {
+	routed := map[output.Log]bool{}
+	for _, s := range f.plan.Sinks {
+		routed[s.Log] = true
+	}
+	var origins []plan.Origin
+	for _, step := range of.Steps() {
+		origins = append(origins, f.origins[step.Name])
+	}
+	steps := newStepWork(len(origins))
+	return outputBuffer{
+		steps: steps, timer: stepClock{clock: f.clock, busy: steps.busy}, atOnce: 1,
+		passed: make([]passedRows, len(steps.passed)),
+		full:   f.options.EpochBytes, routed: routed, branches: f.branches, origins: origins,
+		encoder: rejectEncoder{readers: f.sources.readers},
+	}
+}
+
+// stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
+// is not committed, so the output is a prefix of what it would have been.
+func (f *flow) stopOnError(o *outputBuffer) error {
+	if !f.plan.StopOnError {
+		return nil
+	}
+	for i := range o.rejects {
+		if r := &o.rejects[i]; !r.late {
+			place := "a grouped row"
+			if r.source >= 0 {
+				place = fmt.Sprintf("%s, offset %d", f.sources.readers[r.source], r.offset)
+			}
+			return fault.New(fault.Unprocessable, "row_failed", `stopped at %s: %s: %s; "on_error" is "stop"`,
+				place, r.operator, output.Truncate(r.reason, output.MaxReasonBytes))
+		}
+	}
+	return nil
+}
+
+// refreshValues makes later lookups see everything that has been acknowledged by now, so a value
+// is never older than the rows that it is joined with.
+func (f *flow) refreshValues(ctx context.Context) error {
+	if f.plan.Namespaces == nil {
+		return nil
+	}
+	if f.values == nil {
+		return fault.New(fault.Unprocessable, spec.CodeUnsupported,
+			"there are no key-value namespaces here to look up in")
+	}
+	for i, namespace := range f.plan.Namespaces {
+		if slices.Contains(f.plan.Namespaces[:i], namespace) {
+			continue
+		}
+		if err := f.values.Fresh(ctx, namespace); err != nil {
+			return fmt.Errorf("look up in namespace %q: %w", namespace, err)
+		}
+	}
+	return nil
+}
