@@ -19,7 +19,7 @@ import (
 // aheads has the partitions of a job that are being read ahead.
 type aheads struct {
 	flow     *flow
-	wideRows func() int // see Job.rowsOfWideState; only the job calls it
+	wideRows func() int // see keyedState.rowsOfWideState; only the job calls it
 	ctx      context.Context
 	cancel   context.CancelFunc
 	// admitted: the budget counts the job among those that read ahead. Only the job uses it.

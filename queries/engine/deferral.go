@@ -101,7 +101,7 @@ func (j *Job) cannotReplay(r *partitionReader) bool {
 
 // defers reports whether the commit of the current epoch should leave out the state.
 func (j *Job) defers() bool {
-	size := j.flow.graph.ChangedBytes() + j.changedKeyedBytes() + int64(j.epoch.bytes())
+	size := j.flow.graph.ChangedBytes() + j.keyed.changedBytes() + int64(j.epoch.bytes())
 	return (j.isDeferring() || size*deferShare >= int64(j.options.EpochBytes)) && j.mayDefer()
 }
 

@@ -21,7 +21,7 @@ const (
 // due reports whether to commit the epoch. The answer does not affect results.
 func (j *Job) due() bool {
 	o := &j.options
-	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || j.isCramped() {
+	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || j.keyed.isCramped() {
 		return true
 	}
 	if j.mayDefer() {
@@ -30,7 +30,7 @@ func (j *Job) due() bool {
 	if j.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
 		return false
 	}
-	keyed := j.changedKeyedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
+	keyed := j.keyed.changedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
 	if keyed >= int64(o.EpochBytes) || j.isDeferring() {
 		return true
 	}

@@ -70,7 +70,6 @@ type Config struct {
 
 // Job runs one query. It continues from the checkpoint of the query, or makes the first one.
 type Job struct {
-	owner   string
 	plan    *plan.Plan
 	numbers []int // Config.StateNumbers
 	store   store
@@ -86,8 +85,6 @@ type Job struct {
 	reports func(activity.Activity) // Config.Report
 
 	stateLog  stateLog
-	keyed     keyedState
-	holdCopy  func() Copy                // Config.HoldCopy
 	upgraded  func(context.Context) bool // Config.Upgraded
 	transient bool                       // Config.Transient
 
@@ -104,6 +101,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	keyed   keyedState
 	flow    flow
 	readers readers
 	changes changes
@@ -156,7 +154,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 		defer release()
 	}
 	defer j.account.budget.release()
-	defer j.closeKeyed()
+	defer j.keyed.close()
 	defer func() { j.flow.sources.leave() }()
 	defer j.stopWorkers()
 	defer func() { _ = j.store.finish() }() // the run has an error already, or nothing is pending
@@ -305,7 +303,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 			return err
 		}
 	}
-	return j.fill()
+	return j.keyed.fill()
 }
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.
@@ -400,7 +398,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		}
 		j.output.before = j.epoch.bytes()
 		j.output.begin(0)
-		changed := j.changedKeyedBytes()
+		changed := j.keyed.changedBytes()
 		done, moved, err := emit(&j.output)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -411,7 +409,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		if err != nil {
 			return err
 		}
-		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0 || j.changedKeyedBytes() != changed
+		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0 || j.keyed.changedBytes() != changed
 		j.deferral.owed = j.deferral.owed || len(j.output.rejects) > 0 // their order depends on the epochs
 		j.output.end()
 		j.takeOutput(&j.output)
@@ -419,7 +417,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		case done:
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.changedKeyedBytes() >= 2*j.mostKeyedBytes() && j.recomputation == nil && !j.mayDefer():
+			j.keyed.changedBytes() >= 2*j.mostKeyedBytes() && j.recomputation == nil && !j.mayDefer():
 			if err := j.commit(ctx, false); err != nil {
 				return err
 			}
@@ -472,14 +470,14 @@ func (j *Job) rest(ctx context.Context) error {
 		return err
 	case markers != nil, !j.options.FixedEpochs && j.stateBytes() != j.store.saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.advanced, j.latest()),
-		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
+		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved):
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)
-	case j.canFill():
+	case j.keyed.canFill():
 		j.report(activity.Resting)
-		return j.fill()
+		return j.keyed.fill()
 	}
 	return j.wait(ctx)
 }

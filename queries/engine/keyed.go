@@ -19,14 +19,30 @@ import (
 // Release 0.3 has all state in the state log. As long as a node of the cluster has that release, the job writes the
 // keyed state there too, so that any node can continue the query. It migrates with the first commit after that.
 
-// keyedState is what a job knows about its keyed state.
+// keyedEnv is what the keyed state needs from its job.
+type keyedEnv struct {
+	flow      *flow
+	logs      *store
+	holdCopy  func() Copy                // Config.HoldCopy
+	upgraded  func(context.Context) bool // Config.Upgraded
+	transient bool                       // Config.Transient
+	draining  func() bool                // more epochs follow at once
+}
+
+// keyedState writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
+//
+// Invariants:
+//
+//  1. An entry leaves memory only when the log has its last change, and the local copy has that epoch.
+//  2. While some entries are only on disk, the log is not trimmed beyond what the copy has.
 type keyedState struct {
+	keyedEnv
 	store  *keyed.Store // nil if the query has none
 	copy   Copy         // nil if the state has to stay in memory
 	logged bool         // the keyed log has it; otherwise the state log does
 	misses int64        // of earlier jobs and stores
 
-	allowance int64   // memory that it may take, see Job.fitState
+	allowance int64   // memory that it may take, see allow
 	ceiling   ceiling // lowers the allowance while the process is short of memory
 	cramped   bool    // it needs the disk, and therefore the keyed log
 
@@ -45,47 +61,66 @@ const (
 	rewriteFactor = 2
 )
 
-// changedKeyedBytes returns roughly how much the next commit writes to the keyed log.
-func (j *Job) changedKeyedBytes() int64 {
-	if j.keyed.store == nil {
+// open begins to manage the keyed state of new operators, which is still empty.
+func (k *keyedState) open() {
+	k.close()
+	if k.store = k.flow.graph.Store(); k.store != nil && k.holdCopy != nil && !k.transient {
+		k.copy = ownCopy(k.holdCopy(), k.logs)
+	}
+}
+
+// close ends the use of the disk.
+func (k *keyedState) close() {
+	if k.store != nil {
+		k.store.Close()
+	}
+	if k.copy != nil {
+		k.copy.Release()
+	}
+	*k = keyedState{keyedEnv: k.keyedEnv}
+}
+
+// changedBytes returns roughly how much the next commit writes to the keyed log.
+func (k *keyedState) changedBytes() int64 {
+	if k.store == nil {
 		return 0
 	}
-	_, unflushed := j.flow.graph.Cached()
-	return j.keyed.store.Usage().Changed + unflushed
+	_, unflushed := k.flow.graph.Cached()
+	return k.store.Usage().Changed + unflushed
 }
 
 // migrates reports whether the next commit has to move the keyed state to its own log.
-func (j *Job) migrates(ctx context.Context) bool {
-	k := &j.keyed
-	return k.store != nil && !k.logged && !j.transient && (k.cramped || j.upgraded == nil || j.upgraded(ctx))
+func (k *keyedState) migrates(ctx context.Context) bool {
+	return k.store != nil && !k.logged && !k.transient && (k.cramped || k.upgraded == nil || k.upgraded(ctx))
 }
 
-// snapshotKeyed writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
-func (j *Job) snapshotKeyed(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
-	k, topic := &j.keyed, output.Keyed.Topic(j.store.id)
+// snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
+func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
+	topic := output.Keyed.Topic(k.logs.id)
 	var p checkpoint.KeyedProgress
 	if migrates {
-		if err := j.store.beginKeyedLog(ctx); err != nil {
+		if err := k.logs.beginKeyedLog(ctx); err != nil {
 			return err
 		}
-		j.flow.graph.EndRelease03()
-		p.From = j.store.keyedNext // after what earlier attempts have left
+		k.flow.graph.EndRelease03()
+		p.From = k.logs.keyedNext // after what earlier attempts have left
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
 		p = *next.Keyed
 	}
 	k.block.Reset()
-	w := keyedlog.Writer{Block: k.block, ChunkBytes: j.options.StateChunkBytes, Ahead: func(chunk log.Block) error {
-		return j.store.appendState(ctx, output.Keyed, chunk)
-	}}
-	writers := keyed.Writers{ByTask: w.Fork(j.flow.crew.Len()), Each: j.flow.crew.Each}
+	w := keyedlog.Writer{
+		Block: k.block, ChunkBytes: k.flow.options.StateChunkBytes,
+		Ahead: func(chunk log.Block) error { return k.logs.appendState(ctx, output.Keyed, chunk) },
+	}
+	writers := keyed.Writers{ByTask: w.Fork(k.flow.crew.Len()), Each: k.flow.crew.Each}
 	k.store.SnapshotTo(writers, migrates)
-	rewritten, err := j.rewriteKeyed(ctx, writers, w.Bytes(), p.LogBytes)
+	rewritten, err := k.rewrite(ctx, writers, w.Bytes(), p.LogBytes)
 	if err != nil {
 		return err
 	}
 	if w.Bytes() > 0 || migrates || rewritten {
-		p.Begin = j.store.keyedNext
+		p.Begin = k.logs.keyedNext
 		end := keyedlog.End{Epoch: next.Epoch, Generation: next.Generation, Begin: p.Begin, Sizes: k.store.Sizes()}
 		if err := w.End(end); err != nil {
 			return err
@@ -97,59 +132,57 @@ func (j *Job) snapshotKeyed(ctx context.Context, next *checkpoint.Checkpoint, tx
 		p.From, p.LogBytes = k.rewriteFrom, k.rewriteBytes
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	}
-	j.measureKeyed(&p)
+	k.measure(&p)
 	k.block, k.logged, next.Keyed = w.Block, true, &p
 	return nil
 }
 
-// rewriteKeyed writes further entries again if that is due, and reports whether the log can be trimmed to rewriteFrom.
-func (j *Job) rewriteKeyed(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
-	k := &j.keyed
+// rewrite writes further entries again if that is due, and reports whether the log can be trimmed to rewriteFrom.
+func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
 	u := k.store.Usage()
-	longest := max(j.options.StateLogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
+	longest := max(k.flow.options.StateLogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
 	if !k.rewriting && logBytes > longest {
-		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, j.store.keyedEnd, 0
+		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.logs.keyedEnd, 0
 	}
 	if !k.rewriting {
 		return false, nil
 	}
-	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(j.options.StateChunkBytes)))
+	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(k.flow.options.StateChunkBytes)))
 	if err != nil || !done {
 		return false, err
 	}
 	k.rewriting = false
 	if u.Partial { // the copy must not need the records that are trimmed
-		if err := k.copy.Advance(ctx, j.store.keyedEnd); err != nil {
+		if err := k.copy.Advance(ctx, k.logs.keyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}
 	}
 	return true, nil
 }
 
-// measureKeyed sets the figures of a checkpoint.
-func (j *Job) measureKeyed(p *checkpoint.KeyedProgress) {
-	k := &j.keyed
+// measure sets the figures of a checkpoint.
+func (k *keyedState) measure(p *checkpoint.KeyedProgress) {
 	u := k.store.Usage()
-	cached, _ := j.flow.graph.Cached()
+	cached, _ := k.flow.graph.Cached()
 	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
 	p.Misses = k.misses + u.Misses
-	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && (j.draining || j.flow.sources.hasBacklog())
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && (k.draining() || k.flow.sources.hasBacklog())
 }
 
-// owesKeyedCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
+// owesCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
 // rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
-func (j *Job) owesKeyedCommit(ctx context.Context) bool {
-	k, saved := &j.keyed, j.store.saved.Keyed
-	if k.store == nil || j.transient {
+func (k *keyedState) owesCommit(ctx context.Context) bool {
+	saved := k.logs.saved.Keyed
+	if k.store == nil || k.transient {
 		return false
 	}
 	if !k.logged {
-		return k.store.Usage().Bytes > 0 && j.migrates(ctx)
+		return k.store.Usage().Bytes > 0 && k.migrates(ctx)
 	}
 	now := *saved
-	j.measureKeyed(&now)
+	k.measure(&now)
 	const noticeable = 1 << 20 // bytes
 	grown := now.MemoryBytes - saved.MemoryBytes
 	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
-	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !j.canFill()
+	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !k.canFill()
 }

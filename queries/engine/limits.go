@@ -40,7 +40,7 @@ func (j *Job) setLimits() {
 		onNode   = "create the query on a node, where tables and running groups continue on disk"
 	)
 	a := &j.account
-	a.limit, a.spills = j.options.stateLimit(j.plan), j.spills()
+	a.limit, a.spills = j.options.stateLimit(j.plan), j.keyed.spills()
 	switch {
 	case !j.transient:
 		a.memoryAdvice = "give the node more memory, pause other queries, or rebuild the query with shorter windows, " +
@@ -71,7 +71,7 @@ func (j *Job) stateBytes() int64 {
 
 // residentBytes returns the size of the state that cannot be moved to disk.
 func (j *Job) residentBytes() int64 {
-	if j.spills() {
+	if j.keyed.spills() {
 		return max(0, j.stateBytes()-j.keyed.store.Usage().Bytes)
 	}
 	_, unflushed := j.flow.graph.Cached()

@@ -21,13 +21,12 @@ type ownedCopy struct {
 	confirmed        atomic.Uint64 // a version of the checkpoint that has this owner
 }
 
-// ownCopy returns the copy that the job reads; nil if there is none.
-func (j *Job) ownCopy(c Copy) Copy {
+// ownCopy returns the copy that the job with a store reads; nil if there is none.
+func ownCopy(c Copy, s *store) Copy {
 	if c == nil {
 		return nil
 	}
-	s := &j.store
-	return &ownedCopy{Copy: c, docs: s.docs, shard: s.shard, id: s.id, query: s.query, owner: j.owner}
+	return &ownedCopy{Copy: c, docs: s.docs, shard: s.shard, id: s.id, query: s.query, owner: s.owner}
 }
 
 // NewCursor implements keyed.Disk. A cursor sees the copy as it was when it was opened, and an owner claims the query

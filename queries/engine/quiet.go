@@ -53,7 +53,7 @@ func (j *Job) quietInterval() time.Duration {
 
 // endEpoch commits the epoch, unless it is quiet and that would be too soon.
 func (j *Job) endEpoch(ctx context.Context) error {
-	if j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.flow.graph.ChangedBytes()+j.changedKeyedBytes() > 0 ||
+	if j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.flow.graph.ChangedBytes()+j.keyed.changedBytes() > 0 ||
 		j.owesWhole() || j.isDeferring() {
 		return j.commit(ctx, false)
 	}

@@ -86,7 +86,7 @@ func (j *Job) claim(ctx context.Context) error {
 		next.Whole = new(log.Offset(0))
 	}
 	next.Generation++
-	next.Owner, next.CatchUp = j.owner, j.catchUp.saved()
+	next.Owner, next.CatchUp = j.store.owner, j.catchUp.saved()
 	return j.store.commit(ctx, next, bus.Txn{})
 }
 
@@ -179,14 +179,14 @@ func (j *Job) restore(ctx context.Context) error {
 	}
 	var err error
 	if j.keyed.logged {
-		err = j.restoreKeyed(ctx)
+		err = j.keyed.restore(ctx)
 	} else if j.keyed.store != nil && j.store.stateNext > 0 {
 		j.stateLog.needsFull = true // see dataflow.Keyed.SnapshotRelease03
 	}
 	if err != nil {
 		return err
 	}
-	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.migrates(ctx) {
+	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.keyed.migrates(ctx) {
 		j.flow.graph.BeginRelease03()
 	}
 	if err := j.flow.graph.Open(); err != nil {
@@ -212,12 +212,9 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.aheads = newAheads(ctx, &j.flow, j.rowsOfWideState)
+	j.aheads = newAheads(ctx, &j.flow, j.keyed.rowsOfWideState)
 	j.flow.setOperators(ctx, &built, j.aheads.work)
-	j.closeKeyed()
-	if j.keyed.store = j.flow.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
-		j.keyed.copy = j.ownCopy(j.holdCopy())
-	}
+	j.keyed.open()
 	j.setLimits()
 	j.flow.setSources(&built, saved, j.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))

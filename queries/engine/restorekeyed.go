@@ -33,21 +33,21 @@ func ExplainRelease03(failure string) string {
 // errNoRoom ends the replay of a keyed log whose entries do not fit in memory.
 var errNoRoom = errors.New("the state does not fit in memory")
 
-// restoreKeyed restores the keyed state from its log, into a store that is still empty.
+// restore restores the keyed state from its log, into a store that is still empty.
 //
 // With a local copy, only the records that the copy lacks are read, and they stay in memory. If they do not fit there,
 // the copy has to catch up first.
-func (j *Job) restoreKeyed(ctx context.Context) error {
-	k, reader := &j.keyed, &keyedlog.Reader{Topics: j.topics, ID: j.store.id}
-	last, err := j.findKeyedEnd(ctx, reader)
+func (k *keyedState) restore(ctx context.Context) error {
+	reader := &keyedlog.Reader{Topics: k.flow.topics, ID: k.logs.id}
+	last, err := k.findEnd(ctx, reader)
 	if err != nil {
 		return err
 	}
-	saved := j.store.saved.Keyed
+	saved := k.logs.saved.Keyed
 	k.misses = saved.Misses
 	var copied log.Offset
 	if k.copy != nil {
-		j.allow(saved.Bytes, 0)
+		k.allow(saved.Bytes, 0)
 		if copied, err = k.copy.Open(ctx); err != nil {
 			return fmt.Errorf("open the state on disk: %w", err)
 		}
@@ -61,7 +61,7 @@ func (j *Job) restoreKeyed(ctx context.Context) error {
 	}
 	err = errNoRoom
 	if k.copy == nil || copied > 0 || saved.Bytes <= k.allowance {
-		_, err = reader.Replay(ctx, from, last.Next, 0, j.restoreEntry())
+		_, err = reader.Replay(ctx, from, last.Next, 0, k.restoreEntry())
 	}
 	if !errors.Is(err, errNoRoom) {
 		return err
@@ -75,9 +75,9 @@ func (j *Job) restoreKeyed(ctx context.Context) error {
 }
 
 // restoreEntry returns a function that applies an entry of the keyed log.
-func (j *Job) restoreEntry() func(key, value []byte, deleted bool) error {
+func (k *keyedState) restoreEntry() func(key, value []byte, deleted bool) error {
 	const checkBytes = 64 << 10
-	k, unchecked := &j.keyed, 0
+	unchecked := 0
 	return func(key, value []byte, deleted bool) error {
 		if err := k.store.Restore(key, value, deleted); err != nil {
 			return fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state: %w", err)
@@ -93,10 +93,10 @@ func (j *Job) restoreEntry() func(key, value []byte, deleted bool) error {
 	}
 }
 
-// findKeyedEnd returns the last epoch in the keyed log.
-func (j *Job) findKeyedEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
-	s := &j.store
-	p, err := j.topics.Partition(output.Keyed.Topic(s.id), 0)
+// findEnd returns the last epoch in the keyed log.
+func (k *keyedState) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
+	s := k.logs
+	p, err := k.flow.topics.Partition(output.Keyed.Topic(s.id), 0)
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}

@@ -65,11 +65,11 @@ func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bu
 		Upgraded: j.flow.stateful && (j.upgraded == nil || j.upgraded(ctx)),
 		Ahead:    func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
 	}
-	s, k, migrates := &j.stateLog, &j.keyed, j.migrates(ctx)
+	s, k, migrates := &j.stateLog, &j.keyed, j.keyed.migrates(ctx)
 	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too
 	live, changed := j.flow.graph.ResidentBytes(), j.flow.graph.ChangedBytes()
 	if together {
-		live, changed = next.StateBytes, changed+j.changedKeyedBytes()
+		live, changed = next.StateBytes, changed+j.keyed.changedBytes()
 	}
 	var begins bool
 	if !j.transient { // otherwise the log is not kept
@@ -84,7 +84,7 @@ func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bu
 	case together || j.transient:
 		k.store.ForgetChanges()
 	default:
-		err = j.snapshotKeyed(ctx, next, &txn, migrates)
+		err = j.keyed.snapshot(ctx, next, &txn, migrates)
 	}
 	if err != nil {
 		return txn, err

@@ -21,6 +21,7 @@ type store struct {
 	logger *slog.Logger
 	id     string // of the query
 	query  string // its name
+	owner  string // Config.Owner
 	shard  uint64
 	topics Topics
 	docs   Documents

@@ -4,20 +4,20 @@ import "math/rand/v2"
 
 // NewJob makes a job. It does nothing before Run.
 func NewJob(c Config) *Job {
+	if c.Plan.Needs04() { // it was created after the last node had been upgraded
+		c.Upgraded = nil
+	}
 	j := &Job{
-		owner: c.Owner, plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock,
+		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock,
 		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted,
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
-			logger: c.Options.Logger,
+			owner: c.Owner, logger: c.Options.Logger,
 		},
-		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
+		reports: c.Report, writers: c.Writers, upgraded: c.Upgraded, transient: c.Transient,
 		tables: c.Tables, after04: c.After04,
 		deferral: deferral{origin: c.Origin, stopped: func() error { return nil }},
-	}
-	if c.Plan.Needs04() { // it was created after the last node had been upgraded
-		j.upgraded = nil
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
@@ -34,5 +34,9 @@ func NewJob(c Config) *Job {
 func (j *Job) connect(c Config) {
 	j.flow = flow{
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: &j.account,
+	}
+	j.keyed.keyedEnv = keyedEnv{
+		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
+		draining: func() bool { return j.draining },
 	}
 }

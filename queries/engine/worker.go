@@ -34,7 +34,7 @@ type worker struct {
 type share struct {
 	rows  int // limit of rows to process
 	bytes int // and of the bytes of their records; the last batch may exceed both
-	wide  int // further limit of the rows of a batch, see Job.rowsOfWideState
+	wide  int // further limit of the rows of a batch, see keyedState.rowsOfWideState
 	batch struct{ rows, bytes int }
 	alone bool // no other source takes part
 }
@@ -53,7 +53,7 @@ func (j *Job) shareOf(n int) share {
 	if j.schedule.waiting {
 		s.rows = 1
 	}
-	s.bytes, s.wide = max(1, j.keyedStepBytes()/n), max(1, j.rowsOfWideState()/n)
+	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
 	s.rows = min(s.rows, s.wide)
 	return s
 }
