@@ -67,7 +67,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		next.Deferred = j.deferState()
 	} else if saves {
 		encoding := j.clock.Now()
-		if txn, err = j.snapshot(ctx, &next); err != nil {
+		if txn, err = j.stateLog.snapshot(ctx, &next); err != nil {
 			return err
 		}
 		j.noteSnapshot(j.clock.Now().Sub(encoding))

@@ -84,9 +84,7 @@ type Job struct {
 	account stateAccount
 	reports func(activity.Activity) // Config.Report
 
-	stateLog  stateLog
-	upgraded  func(context.Context) bool // Config.Upgraded
-	transient bool                       // Config.Transient
+	transient bool // Config.Transient
 
 	after04  func(context.Context) bool // Config.After04
 	overlaps bool                       // its answer when the job began; false for a transient job
@@ -101,18 +99,19 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
-	keyed   keyedState
-	flow    flow
-	readers readers
-	changes changes
-	catchUp catchUp
-	rounds  *rounds
-	watch   tableWatch
-	tables  string // Config.Tables
-	time    timeKeeper
-	quiet   quietEpochs
-	growth  growth
-	settled settledEpochs
+	stateLog stateLog
+	keyed    keyedState
+	flow     flow
+	readers  readers
+	changes  changes
+	catchUp  catchUp
+	rounds   *rounds
+	watch    tableWatch
+	tables   string // Config.Tables
+	time     timeKeeper
+	quiet    quietEpochs
+	growth   growth
+	settled  settledEpochs
 
 	deferral      deferral
 	recomputation *recomputation // nil unless the operators are behind the checkpoint

@@ -18,7 +18,7 @@ func (j *Job) replay(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	j.stateLog = stateLog{restored: true, uncommitted: rest}
+	j.stateLog.resume(rest)
 	// The limits of the query do not apply yet, because the log has entries that later ones remove.
 	var restored headroom.Meter
 	restore := func(r *log.Record) error {

@@ -35,8 +35,23 @@ const (
 // stateLogFactor is how many times larger than the state its log may be before it is rewritten.
 const stateLogFactor = 4
 
-// stateLog is what a job knows about the state log, besides the checkpoint.
+// stateLogEnv is what the state log needs from its job.
+type stateLogEnv struct {
+	flow      *flow
+	store     *store
+	keyed     *keyedState
+	upgraded  func(context.Context) bool // Config.Upgraded
+	transient bool                       // Config.Transient
+}
+
+// stateLog writes the state of a job at the end of an epoch.
+//
+// Invariants:
+//
+//  1. The entries of an epoch count only if epochEnd follows them, which is written together with the checkpoint.
+//  2. The log is trimmed only in the transaction that completes a rewrite, and only up to where that began.
 type stateLog struct {
+	stateLogEnv
 	needsFull   bool  // the next snapshot has to be a full one
 	restored    bool  // there has been no snapshot since the restore
 	uncommitted int64 // bytes at the end of the log that belong to no epoch
@@ -57,46 +72,51 @@ type stateRewrite struct {
 	live      int64      // the largest size of the state so far
 }
 
+// resume continues a log that has been restored. uncommitted is the size of the records after its last epoch.
+func (s *stateLog) resume(uncommitted int64) {
+	*s = stateLog{stateLogEnv: s.stateLogEnv, restored: true, uncommitted: uncommitted}
+}
+
 // snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the
 // checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
-func (j *Job) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
+func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
-		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateLog.memory,
-		Upgraded: j.flow.stateful && (j.upgraded == nil || j.upgraded(ctx)),
-		Ahead:    func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
+		ChunkBytes: s.flow.options.StateChunkBytes, Memory: s.memory,
+		Upgraded: s.flow.stateful && (s.upgraded == nil || s.upgraded(ctx)),
+		Ahead:    func(chunk log.Block) error { return s.store.appendState(ctx, output.State, chunk) },
 	}
-	s, k, migrates := &j.stateLog, &j.keyed, j.keyed.migrates(ctx)
-	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too
-	live, changed := j.flow.graph.ResidentBytes(), j.flow.graph.ChangedBytes()
+	k, migrates := s.keyed, s.keyed.migrates(ctx)
+	together := k.store != nil && !k.logged && !migrates && !s.transient // the state log has the keyed state too
+	live, changed := s.flow.graph.ResidentBytes(), s.flow.graph.ChangedBytes()
 	if together {
-		live, changed = next.StateBytes, changed+j.keyed.changedBytes()
+		live, changed = next.StateBytes, changed+s.keyed.changedBytes()
 	}
 	var begins bool
-	if !j.transient { // otherwise the log is not kept
-		w.Full, begins = s.decide(&j.options, next.StateLogBytes, live, changed, together || !w.Upgraded)
+	if !s.transient { // otherwise the log is not kept
+		w.Full, begins = s.decide(s.flow.options, next.StateLogBytes, live, changed, together || !w.Upgraded)
 		w.Full = w.Full || migrates
 	}
-	if err = j.flow.graph.Snapshot(&w); err == nil && together {
-		err = j.flow.graph.SnapshotRelease03(&w)
+	if err = s.flow.graph.Snapshot(&w); err == nil && together {
+		err = s.flow.graph.SnapshotRelease03(&w)
 	}
 	switch {
 	case err != nil || k.store == nil:
-	case together || j.transient:
+	case together || s.transient:
 		k.store.ForgetChanges()
 	default:
-		err = j.keyed.snapshot(ctx, next, &txn, migrates)
+		err = s.keyed.snapshot(ctx, next, &txn, migrates)
 	}
 	if err != nil {
 		return txn, err
 	}
-	rewritten, err := j.rewriteState(&w, live)
+	rewritten, err := s.continueRewrite(&w, live)
 	if err != nil {
 		return txn, err
 	}
-	j.endStateEpoch(&w, next, &txn, rewritten)
+	s.endEpoch(&w, next, &txn, rewritten)
 	if begins && !w.Full {
 		s.rewriting, s.rewrite = true, stateRewrite{live: live}
-		j.flow.graph.BeginRewrite()
+		s.flow.graph.BeginRewrite()
 	}
 	return txn, nil
 }
@@ -125,22 +145,22 @@ func rewriteQuota(o *Options, changed int64) int64 {
 	return cmp.Or(o.RewriteBytes, max(rewriteFactor*changed, int64(o.StateChunkBytes)))
 }
 
-// rewriteState continues a rewrite after the changes of an epoch. It reports whether the log can be trimmed to
-// j.stateLog.rewrite.from, as it can after a full snapshot.
-func (j *Job) rewriteState(w *dataflow.StateWriter, live int64) (done bool, err error) {
-	s, r := &j.stateLog, &j.stateLog.rewrite
+// continueRewrite continues a rewrite after the changes of an epoch. It reports whether the log can be trimmed to
+// stateRewrite.from, as it can after a full snapshot.
+func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bool, err error) {
+	r := &s.rewrite
 	changed := w.Bytes()
 	switch {
 	case w.Full:
 		done, *r = true, stateRewrite{rewritten: w.Bytes()}
 	case s.rewriting:
-		done, err = j.flow.graph.Rewrite(w, rewriteQuota(&j.options, changed))
+		done, err = s.flow.graph.Rewrite(w, rewriteQuota(s.flow.options, changed))
 		r.rewritten += w.Bytes() - changed
 	default:
 		return false, nil
 	}
 	if r.logBytes == 0 {
-		r.from = j.store.stateNext
+		r.from = s.store.stateNext
 	}
 	r.logBytes, r.live = r.logBytes+w.Bytes(), max(r.live, live)
 	if done {
@@ -152,12 +172,12 @@ func (j *Job) rewriteState(w *dataflow.StateWriter, live int64) (done bool, err 
 // maxInflation limits stateLog.inflation, which says little if the state was nearly empty.
 const maxInflation = 64
 
-// endStateEpoch adds the last records of the epoch to txn, if it has entries or completes a rewrite.
-func (j *Job) endStateEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint, txn *bus.Txn, rewritten bool) {
+// endEpoch adds the last records of the epoch to txn, if it has entries or completes a rewrite.
+func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint, txn *bus.Txn, rewritten bool) {
 	if len(w.Chunks) == 0 && !rewritten {
 		return
 	}
-	s, topic := &j.stateLog, output.State.Topic(j.store.id)
+	topic := output.State.Topic(s.store.id)
 	next.StateLogBytes += s.uncommitted + w.Bytes()
 	if rewritten {
 		next.StateFrom, next.StateLogBytes = s.rewrite.from, s.rewrite.logBytes
@@ -167,11 +187,11 @@ func (j *Job) endStateEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 	if len(w.Chunks) > 0 {
 		last = w.Chunks[0]
 	}
-	if rewritten && j.keyed.logged {
+	if rewritten && s.keyed.logged {
 		last.Add([]byte(keyedMark), []byte{1})
 	}
 	if !w.Full && (rewritten || s.uncommitted > 0) {
-		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(j.store.stateNext)))
+		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.store.stateNext)))
 	}
 	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))
 	s.memory, s.uncommitted = last.Bytes, 0

@@ -15,7 +15,7 @@ func NewJob(c Config) *Job {
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
 		},
-		reports: c.Report, writers: c.Writers, upgraded: c.Upgraded, transient: c.Transient,
+		reports: c.Report, writers: c.Writers, transient: c.Transient,
 		tables: c.Tables, after04: c.After04,
 		deferral: deferral{origin: c.Origin, stopped: func() error { return nil }},
 	}
@@ -38,5 +38,8 @@ func (j *Job) connect(c Config) {
 	j.keyed.keyedEnv = keyedEnv{
 		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
 		draining: func() bool { return j.draining },
+	}
+	j.stateLog.stateLogEnv = stateLogEnv{
+		flow: &j.flow, store: &j.store, keyed: &j.keyed, upgraded: c.Upgraded, transient: c.Transient,
 	}
 }
