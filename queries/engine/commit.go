@@ -49,7 +49,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err := j.flow.graph.Flush(); err != nil {
 		return err
 	}
-	if err := j.checkDiskLimit(); err != nil {
+	if err := j.limits.checkDisk(); err != nil {
 		return err
 	}
 	next, err := j.nextCheckpoint()
@@ -107,11 +107,11 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next := *j.latest()
 	next.Epoch++
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
-	next.StateBytes = j.stateBytes()
+	next.StateBytes = j.limits.stateBytes()
 	next.Draining = j.draining && !j.changes.held()
 	lasting, pending := j.flow.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
-	next.Warnings = j.withLimitWarnings(next.Warnings)
+	next.Warnings = j.limits.withWarnings(next.Warnings)
 	var err error
 	if next.Now, err = j.time.progress(); err != nil {
 		return next, err

@@ -19,7 +19,7 @@ func (g *gatheredSteps) add(rows int64) { g.steps, g.rows = g.steps+1, g.rows+ro
 func (j *Job) advanceIfDue(ctx context.Context) error {
 	g := j.gathered
 	if g.steps > 0 && g.steps < maxGatheredSteps && g.rows < int64(gatheredBatches*j.options.BatchRows) &&
-		j.flow.stateful && j.flow.hasBacklog() && j.hasRoom() {
+		j.flow.stateful && j.flow.hasBacklog() && j.limits.hasRoom() {
 		return nil
 	}
 	return j.advance(ctx)

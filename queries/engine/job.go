@@ -99,6 +99,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	limits   stateLimits
 	stateLog stateLog
 	keyed    keyedState
 	flow     flow
@@ -127,7 +128,6 @@ type Job struct {
 	lastCommit    time.Time
 	snapshotTime  time.Duration // see noteSnapshot
 	measured      time.Time     // when the work of the steps was last added to a checkpoint
-	expired       int64         // bytes of the restored state that the first watermark removes, see stateBytes
 }
 
 // Run returns nil when a bounded run has read everything and committed the last epoch; otherwise
@@ -184,7 +184,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 	if j.store.saved.Completed {
 		return nil
 	}
-	if err := j.checkStateLimit(); err != nil {
+	if err := j.limits.check(); err != nil {
 		return err
 	}
 	for {
@@ -265,7 +265,7 @@ func (j *Job) pick() ([]int, error) {
 		most = 1
 	}
 	sources, err := j.schedule.pick(most, large)
-	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.hasRoom() {
+	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.limits.hasRoom() {
 		return j.schedule.pick(most, false)
 	}
 	return sources, err
@@ -290,7 +290,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.passEager(ctx); err != nil {
 		return err
 	}
-	if err := j.checkStateLimit(); err != nil {
+	if err := j.limits.check(); err != nil {
 		return err
 	}
 	caughtUp, err := j.catchUp.update()
@@ -376,7 +376,7 @@ func (j *Job) advanceAll(ctx context.Context) error {
 		}
 		j.advanced, j.advancedApart = w, apart
 	}
-	j.expired = 0
+	j.limits.noteWatermark()
 	return nil
 }
 
@@ -391,7 +391,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 			}
 		}
 		if len(j.plan.Sources) > 2 || j.plan.HasStages() { // the second join keeps the output of the first
-			if err := j.checkStateLimit(); err != nil {
+			if err := j.limits.check(); err != nil {
 				return err
 			}
 		}
@@ -427,7 +427,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		if err := j.stopIfAsked(ctx); err != nil {
 			return err
 		}
-		if err := j.account.correct(j.residentBytes()); err != nil { // an operator may keep the output of another
+		if err := j.account.correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
 			return err
 		}
 		if err := j.fitState(ctx); err != nil {
@@ -467,9 +467,9 @@ func (j *Job) rest(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case markers != nil, !j.options.FixedEpochs && j.stateBytes() != j.store.saved.StateBytes,
+	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.advanced, j.latest()),
-		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
+		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved):
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
@@ -484,7 +484,7 @@ func (j *Job) rest(ctx context.Context) error {
 // wait blocks until there is something new to read, a partition may have become idle, changes are
 // due, a source topic is gone or ctx ends.
 func (j *Job) wait(ctx context.Context) error {
-	if err := j.checkStateLimit(); err != nil { // windows may have closed since the last step
+	if err := j.limits.check(); err != nil { // windows may have closed since the last step
 		return err
 	}
 	if err := j.checkTopics(); err != nil {

@@ -32,88 +32,114 @@ func (o *Options) stateLimit(of *plan.Plan) int64 {
 	return limit
 }
 
-// setLimits tells the account what the state may take, and what to advise if it takes more.
-func (j *Job) setLimits() {
+// limitsEnv is what stateLimits need from their job.
+type limitsEnv struct {
+	flow      *flow
+	keyed     *keyedState
+	saved     *checkpoint.Checkpoint // always the last one that is durable
+	transient bool                   // Config.Transient
+}
+
+// stateLimits measure the state of a job between its steps, and compare it with the limits.
+//
+// Invariant: a restored state counts as no larger than its checkpoint says. So a query that was within its limits does
+// not fail because of a restart.
+type stateLimits struct {
+	limitsEnv
+	expired int64 // bytes of the restored state that the first watermark removes, see stateBytes
+}
+
+// set tells the account what the state may take, and what to advise if it takes more.
+func (l *stateLimits) set() {
 	const (
 		resident = "windows, sessions, joins of streams and rows that wait for the watermark have to stay in memory"
 		smaller  = `rebuild the query with shorter windows or fewer groups`
 		onNode   = "create the query on a node, where tables and running groups continue on disk"
 	)
-	a := &j.account
-	a.limit, a.spills = j.options.stateLimit(j.plan), j.keyed.spills()
+	a := l.flow.account
+	a.limit, a.spills = l.flow.options.stateLimit(l.flow.plan), l.keyed.spills()
 	switch {
-	case !j.transient:
+	case !l.transient:
 		a.memoryAdvice = "give the node more memory, pause other queries, or rebuild the query with shorter windows, " +
 			"fewer groups, or fewer values in aggregates such as collect"
 		a.limitAdvice = fmt.Sprintf(`%s; raise "max_state_bytes" with "leat query edit %s", or %s`,
-			resident, j.plan.Name, smaller)
+			resident, l.flow.plan.Name, smaller)
 		a.budgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
 			resident, smaller)
 		return
-	case a.limit == j.plan.MaxStateBytes:
+	case a.limit == l.flow.plan.MaxStateBytes:
 		a.limitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
 	default:
 		a.limitAdvice = "this run keeps all state in memory; give it fewer records"
 	}
-	if j.keyed.store != nil {
+	if l.keyed.store != nil {
 		a.limitAdvice += ", or " + onNode
 	}
 	a.memoryAdvice = "this run keeps all state in memory; give it fewer records, or more memory"
 	a.budgetAdvice = "this run keeps all state in memory; start the node with a higher --max-state-bytes"
 }
 
+// noteRestored is called when the operators have been restored.
+func (l *stateLimits) noteRestored() {
+	l.expired = max(0, l.flow.graph.StateBytes()-l.saved.SavedEpoch().StateBytes)
+}
+
+// noteWatermark is called when the operators have acted on the watermark of the sources.
+func (l *stateLimits) noteWatermark() { l.expired = 0 }
+
 // stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
-func (j *Job) stateBytes() int64 {
-	held := j.flow.graph.StateBytes()
-	return max(held-j.expired, min(held, j.store.saved.SavedEpoch().StateBytes))
+func (l *stateLimits) stateBytes() int64 {
+	held := l.flow.graph.StateBytes()
+	return max(held-l.expired, min(held, l.saved.SavedEpoch().StateBytes))
 }
 
 // residentBytes returns the size of the state that cannot be moved to disk.
-func (j *Job) residentBytes() int64 {
-	if j.keyed.spills() {
-		return max(0, j.stateBytes()-j.keyed.store.Usage().Bytes)
+func (l *stateLimits) residentBytes() int64 {
+	if l.keyed.spills() {
+		return max(0, l.stateBytes()-l.keyed.store.Usage().Bytes)
 	}
-	_, unflushed := j.flow.graph.Cached()
-	return j.stateBytes() + unflushed
+	_, unflushed := l.flow.graph.Cached()
+	return l.stateBytes() + unflushed
 }
 
 // diskUse returns the size of the keys and values of the keyed state, and its limit. Both are 0 if there is no limit.
-func (j *Job) diskUse() (held, most int64) {
-	if j.keyed.store == nil || j.plan.MaxDiskBytes == 0 {
+func (l *stateLimits) diskUse() (held, most int64) {
+	if l.keyed.store == nil || l.flow.plan.MaxDiskBytes == 0 {
 		return 0, 0
 	}
-	return j.keyed.store.Usage().Encoded, j.plan.MaxDiskBytes
+	return l.keyed.store.Usage().Encoded, l.flow.plan.MaxDiskBytes
 }
 
 // hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
 // another one of the node fails.
-func (j *Job) hasRoom() bool {
-	return !nearlyFull(j.residentBytes(), j.account.limit) && !nearlyFull(j.diskUse()) && j.account.budget.halfFree()
+func (l *stateLimits) hasRoom() bool {
+	a := l.flow.account
+	return !nearlyFull(l.residentBytes(), a.limit) && !nearlyFull(l.diskUse()) && a.budget.halfFree()
 }
 
-// checkStateLimit fails if the state takes more memory than the query may use, or than all queries of the node may use
+// check fails if the state takes more memory than the query may use, or than all queries of the node may use
 // together, or too much disk. The epoch is then not committed, so a resumed query continues from the one before.
-func (j *Job) checkStateLimit() error {
-	if err := j.checkDiskLimit(); err != nil {
+func (l *stateLimits) check() error {
+	if err := l.checkDisk(); err != nil {
 		return err
 	}
-	return j.account.settle(j.residentBytes())
+	return l.flow.account.settle(l.residentBytes())
 }
 
-// checkDiskLimit fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
-func (j *Job) checkDiskLimit() error {
-	held, most := j.diskUse()
+// checkDisk fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
+func (l *stateLimits) checkDisk() error {
+	held, most := l.diskUse()
 	if held <= most {
 		return nil
 	}
 	how := ""
-	if !j.transient {
-		how = fmt.Sprintf(` with "leat query edit %s", and the query continues`, j.plan.Name)
+	if !l.transient {
+		how = fmt.Sprintf(` with "leat query edit %s", and the query continues`, l.flow.plan.Name)
 	}
 	return fault.New(fault.Unprocessable, codeStateLimit,
 		`query %q has %d bytes of state to keep on disk, more than the %d of "max_disk_bytes": raise that%s`,
-		j.plan.Name, held, most, how)
+		l.flow.plan.Name, held, most, how)
 }
 
 // fullPercent is the share of a limit above which the checkpoint has a warning.
@@ -121,8 +147,8 @@ const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
-// withLimitWarnings replaces the warnings about the limits by those that apply now.
-func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
+// withWarnings replaces the warnings about the limits by those that apply now.
+func (l *stateLimits) withWarnings(all spec.Warnings) spec.Warnings {
 	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
 		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
 	}
@@ -132,23 +158,23 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 				"fails%s", checkpoint.FullState, fullPercent, most, where, advice))
 		}
 	}
-	most, advice := j.account.limit, ""
-	if b := j.account.budget.budget; b != nil && b.max < most {
+	most, advice := l.flow.account.limit, ""
+	if b := l.flow.account.budget.budget; b != nil && b.max < most {
 		most, advice = b.max, ", so raise --max-state-bytes"
-	} else if most == j.plan.MaxStateBytes {
+	} else if most == l.flow.plan.MaxStateBytes {
 		advice = `, so raise "max_state_bytes"`
 	}
-	warn(j.residentBytes(), most, "in memory", advice)
-	held, most := j.diskUse()
+	warn(l.residentBytes(), most, "in memory", advice)
+	held, most := l.diskUse()
 	warn(held, most, "on disk", `, so raise "max_disk_bytes"`)
-	if j.plan.MaxDiskBytes > 0 && j.keyed.store == nil {
+	if l.flow.plan.MaxDiskBytes > 0 && l.keyed.store == nil {
 		all = withWarning(all, checkpoint.NoDiskState)
 	}
 	return all
 }
 
-// owesLimitWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
-func (j *Job) owesLimitWarning() bool {
-	saved := j.store.saved.Warnings
-	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
+// owesWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
+func (l *stateLimits) owesWarning() bool {
+	saved := l.saved.Warnings
+	return !l.flow.options.FixedEpochs && !slices.Equal(saved, l.withWarnings(saved))
 }

@@ -23,7 +23,7 @@ const postponeFactor, postponeShare = 2, 8
 func (j *Job) postponesResults() bool {
 	most := j.options.EpochBytes
 	return !j.deferral.enabled && j.epoch.bytes() >= most/postponeShare && j.flow.graph.ActsAfterHolders() &&
-		j.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && j.flow.hasBacklog() && j.hasRoom() &&
+		j.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && j.flow.hasBacklog() && j.limits.hasRoom() &&
 		j.flow.sources.watermark() < dataflow.MaxTime && j.flow.sources.watermarkApart() <= j.advancedApart
 }
 

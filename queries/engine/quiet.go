@@ -61,7 +61,7 @@ func (j *Job) endEpoch(ctx context.Context) error {
 		return err
 	}
 	saved, rows := &j.store.saved, &j.epoch.rows
-	if rows.Used != saved.Rows.Used || rows.In-saved.Rows.In >= maxQuietRows || j.stateBytes() != saved.StateBytes {
+	if rows.Used != saved.Rows.Used || rows.In-saved.Rows.In >= maxQuietRows || j.limits.stateBytes() != saved.StateBytes {
 		return j.commit(ctx, false)
 	}
 	if now := j.clock.Now(); !now.Before(j.quiet.next) {

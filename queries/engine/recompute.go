@@ -126,7 +126,7 @@ func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) er
 			err = j.process(ctx, sources)
 		}
 		if err == nil {
-			err = j.checkStateLimit()
+			err = j.limits.check()
 		}
 		if err != nil {
 			return err

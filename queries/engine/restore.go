@@ -192,7 +192,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.flow.graph.Open(); err != nil {
 		return err
 	}
-	j.expired = max(0, j.flow.graph.StateBytes()-j.store.saved.SavedEpoch().StateBytes)
+	j.limits.noteRestored()
 	j.enableDeferral()
 	if j.store.saved.Deferred == nil {
 		j.report(activity.Working)
@@ -215,7 +215,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.aheads = newAheads(ctx, &j.flow, j.keyed.rowsOfWideState)
 	j.flow.setOperators(ctx, &built, j.aheads.work)
 	j.keyed.open()
-	j.setLimits()
+	j.limits.set()
 	j.flow.setSources(&built, saved, j.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))
 	if j.flow.graph.Shares() {

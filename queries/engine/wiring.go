@@ -42,4 +42,5 @@ func (j *Job) connect(c Config) {
 	j.stateLog.stateLogEnv = stateLogEnv{
 		flow: &j.flow, store: &j.store, keyed: &j.keyed, upgraded: c.Upgraded, transient: c.Transient,
 	}
+	j.limits.limitsEnv = limitsEnv{flow: &j.flow, keyed: &j.keyed, saved: &j.store.saved, transient: c.Transient}
 }
