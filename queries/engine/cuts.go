@@ -63,11 +63,6 @@ type cutMember struct {
 	table   describedTable
 }
 
-// followsCuts reports whether the job has to. A run that stores nothing reads what it is given, and waits for nothing.
-func (j *Job) followsCuts() bool {
-	return !j.transient && slices.ContainsFunc(j.plan.Sources, func(s plan.Source) bool { return s.Cuts })
-}
-
 // newCuts returns the cuts of the readers that have been made from a checkpoint. They read nothing until a cut has been
 // taken.
 func newCuts(topics Topics, docs Documents, readers []*partitionReader, from *checkpoint.Checkpoint) *cuts {

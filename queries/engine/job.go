@@ -13,7 +13,6 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/headroom"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
@@ -78,27 +77,27 @@ type Job struct {
 	clock   Clock
 	feeds   *feeds.Cache
 	options Options
-	once    bool       // Config.ReadOnce
-	skips   bool       // Config.SkipDeleted
-	random  *rand.Rand // nil: partitions are read by watermark
-	account stateAccount
-	reports func(activity.Activity) // Config.Report
+	// followsCuts is false for a run that stores nothing: it reads what it is given, and waits for nothing.
+	followsCuts bool
+	random      *rand.Rand // nil: partitions are read by watermark
+	account     stateAccount
+	reports     func(activity.Activity) // Config.Report
 
 	transient bool // Config.Transient
 
 	after04  func(context.Context) bool // Config.After04
 	overlaps bool                       // its answer when the job began; false for a transient job
 
-	deletions []log.Offset // by source: Partition.Deletions when the job began; nil for streams
-	parallel  int          // maximum number of sources in a step
-	schedule  scheduler
-	idle      idleDetector
-	upstream  upstream
-	workers   []*worker // as many as the largest step so far had sources
+	parallel int // maximum number of sources in a step
+	schedule scheduler
+	idle     idleDetector
+	upstream upstream
+	workers  []*worker // as many as the largest step so far had sources
 
 	aheads *aheads
 
 	// The parts of the job.
+	claimer  claimer
 	limits   stateLimits
 	stateLog stateLog
 	keyed    keyedState
@@ -244,7 +243,7 @@ func (j *Job) explainLoss(err error) error {
 	if f == nil || f.Kind != fault.NotFound {
 		return err
 	}
-	if gone := j.checkTopics(); gone != nil {
+	if gone := j.store.checkTopics(j.plan); gone != nil {
 		return gone
 	}
 	if f.Code == spec.CodeUnknownTopic {
@@ -487,7 +486,7 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.limits.check(); err != nil { // windows may have closed since the last step
 		return err
 	}
-	if err := j.checkTopics(); err != nil {
+	if err := j.store.checkTopics(j.plan); err != nil {
 		return err
 	}
 	news, outdated, err := j.catchUp.cutChanges()

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -54,32 +53,9 @@ type timeKeeper struct {
 	wait   time.Duration // until they are asked again if there is nothing to read; 0 = they are not
 }
 
-// hasFixedTime reports whether now() does not move during the run.
-func (j *Job) hasFixedTime() bool {
-	return j.transient || !slices.ContainsFunc(j.plan.Sources, func(s plan.Source) bool { return !s.UntilEnd })
-}
-
-// fixedTime returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
-// before the ends of the partitions are taken, so that these include all records before it.
-func (j *Job) fixedTime(ctx context.Context) (*checkpoint.NowProgress, error) {
-	if !j.plan.Timed() || !j.hasFixedTime() {
-		return nil, nil
-	}
-	now := dataflow.MinTime
-	if len(j.plan.Sources) == 0 {
-		now = dataflow.Time(j.clock.Now().UnixMilli())
-	}
-	for _, topic := range j.plan.Topics() {
-		times, err := j.topics.LogTimes(ctx, topic, int64(dataflow.MinTime))
-		if err != nil {
-			return nil, fmt.Errorf("ask for the log time of topic %q: %w", topic, err)
-		}
-		for _, at := range times {
-			now = max(now, dataflow.Time(at.LogMs))
-		}
-	}
-	now, err := j.limitToCuts(now)
-	return &checkpoint.NowProgress{Time: now, Settled: now}, err
+// hasFixedTime reports whether now() does not move during a run.
+func hasFixedTime(p *plan.Plan, transient bool) bool {
+	return transient || !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return !s.UntilEnd })
 }
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.
@@ -92,7 +68,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		operators: j.flow.graph, positions: j.flow.sources.positions, clock: j.clock,
 		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
 	}
-	if !j.hasFixedTime() {
+	if !hasFixedTime(j.plan, j.transient) {
 		env.sources = j.newTimeSources(j.plan.Sources)
 	}
 	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -37,17 +36,6 @@ type recomputation struct {
 	differs  bool                  // other rows were rejected than in the first run
 }
 
-// skipDeletedSince moves a source partition of a saved epoch to its first offset. read is its offset in the checkpoint.
-// d may be nil.
-func skipDeletedSince(d *checkpoint.DeferredState, source, partition int, read, first log.Offset) {
-	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {
-		return
-	}
-	list := slices.Clone(d.Sources[source].Partitions)
-	d.Incomplete = d.Incomplete || list[partition].Offset < read
-	list[partition].Offset, d.Sources[source].Partitions = first, list
-}
-
 // errSaved ends the run of Job.SaveDeferred.
 var errSaved = errors.New("the deferred state has been saved")
 
@@ -56,16 +44,6 @@ var errSaved = errors.New("the deferred state has been saved")
 func (j *Job) SaveDeferred(ctx context.Context) error {
 	if err := j.runUntil(ctx, func() error { return errSaved }); !errors.Is(err, errSaved) {
 		return err
-	}
-	return nil
-}
-
-// checkOrigin returns an error if the state has been deferred with another plan. That can happen to a caller who has
-// looked at the checkpoint while an earlier job was still committing, and who should then try again.
-func (j *Job) checkOrigin() error {
-	if d := j.store.saved.Deferred; d != nil && !bytes.Equal(d.Origin, j.deferral.origin) {
-		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
-			j.plan.Name)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (r *rounds) commit(next *checkpoint.Checkpoint) {
 
 // beginRounds is called when the transactions of earlier jobs have all been applied or refused.
 func (j *Job) beginRounds() error {
-	if !j.followsCuts() {
+	if !j.followsCuts {
 		return nil
 	}
 	saved := &j.store.saved

@@ -71,26 +71,3 @@ func (s *sourceTime) commitTime(offset log.Offset) (ms int64, err error) {
 	}
 	return ms, nil
 }
-
-// limitToCuts returns now() for a bounded run. It is not after the clock of a source that the run reads, if that is
-// known.
-func (j *Job) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
-	for _, name := range j.plan.Topics() {
-		topic, _ := j.topics.Topic(name)
-		if !topic.Owned || j.transient {
-			continue
-		}
-		p, err := j.topics.Partition(name, 0)
-		if err != nil {
-			return 0, fmt.Errorf("look at %s: %w", name, err)
-		}
-		cut, err := tablestore.LoadCut(j.store.docs, p.Shard, topic.Source())
-		if err != nil {
-			return 0, fmt.Errorf("ask for the time of source %q: %w", topic.Source(), err)
-		}
-		if cut.ClockMs > 0 {
-			now = min(now, dataflow.Time(cut.ClockMs))
-		}
-	}
-	return now, nil
-}

@@ -12,6 +12,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
 	"leat/queries/results/output"
 )
 
@@ -133,4 +134,40 @@ func (s *store) retry(ctx context.Context, try func() error) error {
 		}
 		backoff = min(2*backoff, maxBackoff)
 	}
+}
+
+// checkTopics returns an error if a source topic does not exist, or is another one.
+func (s *store) checkTopics(p *plan.Plan) error {
+	for i := range p.Sources {
+		name := p.Sources[i].Topic
+		if _, ok := s.topics.Topic(name); ok {
+			continue
+		}
+		if p.IsOnce() && len(s.saved.Sources) > 0 {
+			return errDeletedMeanwhile(name)
+		}
+		return errNoTopic(name)
+	}
+	return s.checkReplaced(p)
+}
+
+func errDeletedMeanwhile(topic string) error {
+	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
+}
+
+// checkReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
+// name of the topic, so records count only if this has been checked after they were read.
+func (s *store) checkReplaced(p *plan.Plan) error {
+	for i := range s.saved.Sources { // empty before anything has been read
+		topic, ok := s.topics.Topic(p.Sources[i].Topic)
+		if of := &s.saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
+			if p.IsOnce() {
+				return errDeletedMeanwhile(topic.Name)
+			}
+			return fault.New(fault.NotFound, "unknown_topic",
+				"source topic %q was deleted; the topic that has its name now is another one: POST /queries/%s/restart "+
+					"(leat query restart) starts the query over with it", topic.Name, p.Name)
+		}
+	}
+	return nil
 }

@@ -1,6 +1,11 @@
 package engine
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+
+	"leat/queries/plan"
+)
 
 // NewJob makes a job. It does nothing before Run.
 func NewJob(c Config) *Job {
@@ -9,8 +14,9 @@ func NewJob(c Config) *Job {
 	}
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock,
-		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted,
-		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
+		feeds: c.Feeds, options: c.Options,
+		followsCuts: !c.Transient && slices.ContainsFunc(c.Plan.Sources, func(s plan.Source) bool { return s.Cuts }),
+		account:     stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
@@ -43,4 +49,8 @@ func (j *Job) connect(c Config) {
 		flow: &j.flow, store: &j.store, keyed: &j.keyed, upgraded: c.Upgraded, transient: c.Transient,
 	}
 	j.limits.limitsEnv = limitsEnv{flow: &j.flow, keyed: &j.keyed, saved: &j.store.saved, transient: c.Transient}
+	j.claimer.claimEnv = claimEnv{
+		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.guide,
+		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
+	}
 }

@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+)
+
+// A job begins by claiming its query: it writes the checkpoint again, with its own name and the next generation. That
+// changes the version of the document, so the transactions of all earlier owners are refused from then on.
+//
+// Invariants:
+//
+//  1. A job reads no state and no record before its claim is durable.
+//  2. All decisions on where to read are part of the claim: the start of a new query, new partitions, deleted records,
+//     and tables that are read again. So a later job cannot decide differently.
+//  3. A query that has completed is not claimed, and its checkpoint is not written.
+
+// maxClaims is how often a job tries to claim its query.
+const maxClaims = 3
+
+// claimEnv is what a claimer needs from its job.
+type claimEnv struct {
+	plan   *plan.Plan
+	topics Topics
+	clock  Clock
+	store  *store
+	growth *growth
+	guide  func(ctx context.Context, first *checkpoint.Checkpoint) // decides which sources are guided, see upstream
+
+	origin      json.RawMessage // Config.Origin
+	skips       bool            // Config.SkipDeleted
+	once        bool            // Config.ReadOnce
+	transient   bool            // Config.Transient
+	followsCuts bool
+}
+
+// claimer claims the query of a job. It keeps what it has found out about the sources at that moment.
+type claimer struct {
+	claimEnv
+	deletions []log.Offset // by source: Partition.Deletions; nil for streams
+	catchUp   catchUp      // with which the job begins
+}
+
+// run loads the checkpoint, or makes the first one, and claims the query unless it has completed. The store has that
+// checkpoint afterwards.
+func (c *claimer) run(ctx context.Context) error {
+	if err := c.store.createLogs(ctx); err != nil {
+		return err
+	}
+	for tries := 1; ; tries++ {
+		if err := c.try(ctx); err == nil || fault.KindOf(err) != fault.Conflict || tries == maxClaims {
+			return err
+		}
+		// The last transaction of an earlier owner has been applied in the meantime.
+	}
+}
+
+func (c *claimer) try(ctx context.Context) error {
+	found, err := c.store.load(ctx, c.plan.Topics()...)
+	if err == nil && !found {
+		var now *checkpoint.NowProgress
+		if now, err = c.fixedTime(ctx); err != nil {
+			return err
+		}
+		c.store.saved, err = firstCheckpoint(c.topics, c.plan, c.followsCuts)
+		c.store.saved.Now = now
+		c.guide(ctx, &c.store.saved)
+	}
+	if err != nil || c.store.saved.Completed {
+		return err
+	}
+	if err := cmp.Or(c.store.checkTopics(c.plan), c.checkOrigin()); err != nil {
+		return err
+	}
+	next := c.store.saved
+	if next.Sources, err = c.growth.withNewPartitions(); err != nil {
+		return err
+	}
+	if c.skips {
+		if err := skipDeleted(&next, c.plan, c.topics); err != nil {
+			return err
+		}
+	}
+	if c.deletions, err = readAgain(&next, c.plan, c.topics); err != nil {
+		return err
+	}
+	if !c.once && (!found || readsAgain(&next)) {
+		for _, text := range c.plan.MissingBeginnings(c.topics, c.topics) {
+			next.Warnings = withWarning(next.Warnings, text)
+		}
+	}
+	if c.catchUp, err = beginCatchUp(c.plan, c.topics, &next, c.followsCuts); err != nil {
+		return err
+	}
+	if c.followsCuts && next.Whole == nil {
+		next.Whole = new(log.Offset(0))
+	}
+	next.Generation++
+	next.Owner, next.CatchUp = c.store.owner, c.catchUp.saved()
+	return c.store.commit(ctx, next, bus.Txn{})
+}
+
+// checkOrigin returns an error if the state has been deferred with another plan. That can happen to a caller who has
+// looked at the checkpoint while an earlier job was still committing, and who should then try again.
+func (c *claimer) checkOrigin() error {
+	if d := c.store.saved.Deferred; d != nil && !bytes.Equal(d.Origin, c.origin) {
+		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
+			c.plan.Name)
+	}
+	return nil
+}
+
+// readsAgain reports whether a partition of a table is read from its first record on once more.
+func readsAgain(c *checkpoint.Checkpoint) bool {
+	return c.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Again != nil })
+}
+
+// skipDeleted moves the sources past deleted records, with a warning for each partition.
+func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
+	if c.Deferred != nil {
+		c.Deferred = new(*c.Deferred)
+		c.Deferred.Sources = slices.Clone(c.Deferred.Sources)
+	}
+	for i := range c.Sources {
+		list := slices.Clone(c.Sources[i].Partitions)
+		for number := range list {
+			topic := of.Sources[i].Topic
+			p, err := topics.Partition(topic, int32(number))
+			if err != nil {
+				return err
+			}
+			skipDeletedSince(c.Deferred, i, number, list[number].Offset, p.First)
+			if lost := p.Deleted(list[number].Offset); lost > 0 {
+				c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
+					"deleted before the query read them", lost, topic, number, list[number].Offset))
+				list[number].Offset = p.First
+			}
+		}
+		c.Sources[i].Partitions = list
+	}
+	return nil
+}
+
+// skipDeletedSince moves a source partition of a saved epoch to its first offset. read is its offset in the checkpoint.
+// d may be nil.
+func skipDeletedSince(d *checkpoint.DeferredState, source, partition int, read, first log.Offset) {
+	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {
+		return
+	}
+	list := slices.Clone(d.Sources[source].Partitions)
+	d.Incomplete = d.Incomplete || list[partition].Offset < read
+	list[partition].Offset, d.Sources[source].Partitions = first, list
+}
