@@ -1,115 +1,140 @@
 package engine
 
 import (
-	"cmp"
 	"context"
+	"encoding/binary"
+	"fmt"
 
-	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/plan"
+	"leat/internal/headroom"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/results/output"
 )
 
-// open claims the query, and brings the operators and the readers to its checkpoint.
-func (j *Job) open(ctx context.Context) error {
-	j.report(activity.Starting)
-	if err := j.claimer.run(ctx); err != nil || j.store.saved.Completed {
-		return err
-	}
-	j.catchUp = j.claimer.catchUp
-	if err := j.watch.check(); err != nil { // before the job takes its first cut
-		return err
-	}
-	if err := j.restore(ctx); err != nil {
-		return j.store.unlessFenced(err)
-	}
-	return j.recompute(ctx)
+// Once a job has claimed its query, it restores the state of its operators from the state log and the keyed log.
+//
+// Invariants:
+//
+//  1. The end of the state log is taken after the claim and a barrier. No earlier owner can append after that.
+//  2. The operators get the entries of all committed epochs from Checkpoint.StateFrom on, in the order of the log,
+//     and no others. A job that fails may leave entries behind, also between two epochs.
+//  3. The keyed log is read last, because the state log says whether the keyed state is there.
+
+// restoreEnv is what a restorer needs from its job.
+type restoreEnv struct {
+	store     *store
+	keyed     *keyedState
+	apply     func(key, value []byte) error // gives an entry of the state log to its operator
+	readBytes int
 }
 
-// restore makes the operators and readers, and restores the state of the operators.
-func (j *Job) restore(ctx context.Context) error {
-	if err := j.build(ctx); err != nil {
-		return err
-	}
-	// All transactions of earlier owners have been applied or refused by now.
-	if err := j.store.barrier(ctx); err != nil {
-		return err
-	}
-	if err := j.store.findStateEnd(); err != nil {
-		return err
-	}
-	if err := j.beginRounds(); err != nil {
-		return err
-	}
-	j.overlaps = !j.transient && (j.after04 == nil || j.after04(ctx))
-	j.report(activity.Restoring)
-	if err := j.replay(ctx); err != nil {
-		return err
-	}
-	var err error
-	if j.keyed.logged {
-		err = j.keyed.restore(ctx)
-	} else if j.keyed.store != nil && j.store.stateNext > 0 {
-		j.stateLog.needsFull = true // see dataflow.Keyed.SnapshotRelease03
-	}
-	if err != nil {
-		return err
-	}
-	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.keyed.migrates(ctx) {
-		j.flow.graph.BeginRelease03()
-	}
-	if err := j.flow.graph.Open(); err != nil {
-		return err
-	}
-	j.limits.noteRestored()
-	j.enableDeferral()
-	if j.store.saved.Deferred == nil {
-		j.report(activity.Working)
-	}
-	return j.resumeTime(ctx)
+// restorer restores the state of new operators. It is used once.
+type restorer struct {
+	restoreEnv
+	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs
+	uncommitted int64             // the size of the records after them
 }
 
-// build makes the operators and readers as the checkpoint describes them.
-func (j *Job) build(ctx context.Context) error {
-	saved := j.store.saved.SavedEpoch()
-	built, err := j.plan.Build(partitionsOf(saved), j.flow.values)
-	if err != nil {
+// findEnd waits until all transactions of earlier owners have been applied or refused, and finds the end of the state
+// log.
+func (r *restorer) findEnd(ctx context.Context) error {
+	if err := r.store.barrier(ctx); err != nil {
 		return err
 	}
-	if j.numbers != nil {
-		if err := built.Graph.NumberState(j.numbers); err != nil {
-			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
+	return r.store.findStateEnd()
+}
+
+// run restores the state. It is called after findEnd.
+func (r *restorer) run(ctx context.Context) error {
+	if err := r.findEpochs(ctx); err != nil {
+		return err
+	}
+	// The limits of the query do not apply yet, because the log has entries that later ones remove.
+	var restored headroom.Meter
+	restore := func(record *log.Record) error {
+		restored.Add(len(record.Key) + len(record.Value))
+		return r.applyRecord(record)
+	}
+	for _, part := range r.committed {
+		if err := r.read(ctx, part, restore); err != nil {
+			return err
 		}
 	}
-	j.aheads = newAheads(ctx, &j.flow, j.keyed.rowsOfWideState)
-	j.flow.setOperators(ctx, &built, j.aheads.work)
-	j.keyed.open()
-	j.limits.set()
-	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
-	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))
-	if j.flow.graph.Shares() {
-		j.parallel = 1
+	if r.keyed.logged {
+		return r.keyed.restore(ctx)
 	}
-	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.flow.sources.readers}
-	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random}
-	j.idle = idleDetector{
-		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
-		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
-	}
-	j.upstream = j.newUpstream()
-	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
-	j.output = j.flow.newOutputBuffer(j.flow.graph)
-	j.advanced, j.advancedApart, j.changes.pending = dataflow.MinTime, dataflow.MinTime, true
-	j.joined = dataflow.MinTime
 	return nil
 }
 
-// partitionsOf returns the partitions that the operators are made for.
-func partitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
-	list := make([]plan.Partitions, len(c.Sources))
-	for i, s := range c.Sources {
-		list[i] = plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
+func (r *restorer) applyRecord(record *log.Record) error {
+	switch key := record.Key; {
+	case string(key) == epochEnd || string(key) == epochBegin:
+	case string(key) == keyedMark && r.keyed.store != nil:
+		r.keyed.logged = true
+	default:
+		if err := r.apply(key, record.Value); err != nil {
+			return fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: %w", record.Offset, err)
+		}
 	}
-	return list
+	return nil
+}
+
+// findEpochs sets committed and uncommitted.
+func (r *restorer) findEpochs(ctx context.Context) error {
+	begin := r.store.saved.StateFrom // of the epoch that is being read
+	return r.read(ctx, bus.OffsetRange{From: begin, To: r.store.stateNext}, func(record *log.Record) error {
+		r.uncommitted += int64(len(record.Key) + len(record.Value))
+		switch string(record.Key) {
+		case epochBegin:
+			at, n := binary.Uvarint(record.Value[min(1, len(record.Value)):])
+			if n <= 0 || at < uint64(begin) || at > uint64(record.Offset) {
+				return fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: damaged record", record.Offset)
+			}
+			begin = log.Offset(at)
+		case epochEnd:
+			if last := len(r.committed) - 1; last >= 0 && r.committed[last].To == begin {
+				r.committed[last].To = record.Offset + 1
+			} else {
+				r.committed = append(r.committed, bus.OffsetRange{From: begin, To: record.Offset + 1})
+			}
+			begin, r.uncommitted = record.Offset+1, 0
+		}
+		return nil
+	})
+}
+
+// read calls visit for each record in a part of the state log.
+func (r *restorer) read(ctx context.Context, part bus.OffsetRange, visit func(*log.Record) error) error {
+	topic := output.State.Topic(r.store.id)
+	var buf []byte
+	var record log.Record
+	for at := part.From; at < part.To; {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		frames, err := r.store.topics.Read(topic, 0, at, r.readBytes, buf)
+		if err != nil {
+			return fmt.Errorf("read the state log from offset %d: %w", at, err)
+		}
+		if frames.Empty() {
+			return fault.New(fault.Corrupt, "corrupt_record", "the state log ends at offset %d, before %d", at, part.To)
+		}
+		buf = frames.Bytes()
+		cursor := frames.Records(at)
+		for {
+			var ok bool
+			if record, ok = cursor.Next(); !ok || record.Offset >= part.To {
+				break
+			}
+			if err := visit(&record); err != nil {
+				return err
+			}
+		}
+		if err := cursor.Err(); err != nil {
+			return fmt.Errorf("read the state log: %w", err)
+		}
+		at = frames.Next()
+	}
+	return nil
 }

@@ -75,6 +75,8 @@ type stateRewrite struct {
 // resume continues a log that has been restored. uncommitted is the size of the records after its last epoch.
 func (s *stateLog) resume(uncommitted int64) {
 	*s = stateLog{stateLogEnv: s.stateLogEnv, restored: true, uncommitted: uncommitted}
+	// See dataflow.Keyed.SnapshotRelease03.
+	s.needsFull = !s.keyed.logged && s.keyed.store != nil && s.store.stateNext > 0
 }
 
 // snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the

@@ -1,0 +1,106 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+)
+
+// open claims the query, and brings the operators and the readers to its checkpoint.
+func (j *Job) open(ctx context.Context) error {
+	j.report(activity.Starting)
+	if err := j.claimer.run(ctx); err != nil || j.store.saved.Completed {
+		return err
+	}
+	j.catchUp = j.claimer.catchUp
+	if err := j.watch.check(); err != nil { // before the job takes its first cut
+		return err
+	}
+	if err := j.restore(ctx); err != nil {
+		return j.store.unlessFenced(err)
+	}
+	return j.recompute(ctx)
+}
+
+// restore makes the operators and readers, and restores the state of the operators.
+func (j *Job) restore(ctx context.Context) error {
+	if err := j.build(ctx); err != nil {
+		return err
+	}
+	state := restorer{restoreEnv: restoreEnv{
+		store: &j.store, keyed: &j.keyed, apply: j.flow.graph.Restore, readBytes: j.options.ReadBytes,
+	}}
+	if err := state.findEnd(ctx); err != nil {
+		return err
+	}
+	if err := j.beginRounds(); err != nil {
+		return err
+	}
+	j.overlaps = !j.transient && (j.after04 == nil || j.after04(ctx))
+	j.report(activity.Restoring)
+	if err := state.run(ctx); err != nil {
+		return err
+	}
+	j.stateLog.resume(state.uncommitted)
+	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.keyed.migrates(ctx) {
+		j.flow.graph.BeginRelease03()
+	}
+	if err := j.flow.graph.Open(); err != nil {
+		return err
+	}
+	j.limits.noteRestored()
+	j.enableDeferral()
+	if j.store.saved.Deferred == nil {
+		j.report(activity.Working)
+	}
+	return j.resumeTime(ctx)
+}
+
+// build makes the operators and readers as the checkpoint describes them.
+func (j *Job) build(ctx context.Context) error {
+	saved := j.store.saved.SavedEpoch()
+	built, err := j.plan.Build(partitionsOf(saved), j.flow.values)
+	if err != nil {
+		return err
+	}
+	if j.numbers != nil {
+		if err := built.Graph.NumberState(j.numbers); err != nil {
+			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
+		}
+	}
+	j.aheads = newAheads(ctx, &j.flow, j.keyed.rowsOfWideState)
+	j.flow.setOperators(ctx, &built, j.aheads.work)
+	j.keyed.open()
+	j.limits.set()
+	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
+	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))
+	if j.flow.graph.Shares() {
+		j.parallel = 1
+	}
+	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.flow.sources.readers}
+	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random}
+	j.idle = idleDetector{
+		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
+		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
+	}
+	j.upstream = j.newUpstream()
+	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
+	j.output = j.flow.newOutputBuffer(j.flow.graph)
+	j.advanced, j.advancedApart, j.changes.pending = dataflow.MinTime, dataflow.MinTime, true
+	j.joined = dataflow.MinTime
+	return nil
+}
+
+// partitionsOf returns the partitions that the operators are made for.
+func partitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
+	list := make([]plan.Partitions, len(c.Sources))
+	for i, s := range c.Sources {
+		list[i] = plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
+	}
+	return list
+}
