@@ -26,7 +26,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		return err
 	}
 	j.endRecomputation()
-	defers := !completed && markers == nil && j.defers()
+	defers := !completed && markers == nil && j.deferral.applies()
 	saves, pending := j.flow.stateful && !defers, 0
 	if !saves && j.overlaps && (j.draining || j.flow.hasBacklog()) {
 		pending = j.options.Commits - 1
@@ -64,7 +64,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	var txn bus.Txn
 	next.Deferred, j.deferral.owed = nil, false
 	if defers {
-		next.Deferred = j.deferState()
+		next.Deferred = j.deferral.next(j.lastCommit)
 	} else if saves {
 		encoding := j.clock.Now()
 		if txn, err = j.stateLog.snapshot(ctx, &next); err != nil {
@@ -96,7 +96,7 @@ func (j *Job) finishCommits(most int) error {
 		if err := s.finishOldest(); err != nil {
 			return err
 		}
-		j.noteSaves()
+		j.deferral.noteSaves()
 		j.report(activity.Committed)
 	}
 	return nil

@@ -37,12 +37,23 @@ func addValues(checksum uint32, of log.Block, records int) uint32 {
 	return checksum
 }
 
+// deferralEnv is what a deferral needs from its job.
+type deferralEnv struct {
+	flow         *flow
+	epoch        *epochOutput
+	saved        *checkpoint.Checkpoint        // always the last one that is durable
+	latest       func() *checkpoint.Checkpoint // the one that the current epoch continues
+	changedBytes func() int64                  // of the state, since it was last saved
+	origin       json.RawMessage               // Config.Origin
+	transient    bool                          // Config.Transient
+}
+
 // deferral decides which commits of a job leave out the state.
 type deferral struct {
+	deferralEnv
 	enabled bool
-	origin  json.RawMessage // Config.Origin
-	since   time.Time       // when the work began whose state has not been saved
-	owed    bool            // the next commit has to save the state
+	since   time.Time // when the work began whose state has not been saved
+	owed    bool      // the next commit has to save the state
 
 	// unsaved is true from before a commit without the state until the next save is durable. Another goroutine reads it
 	// when the job is stopped.
@@ -58,68 +69,67 @@ const (
 	maxSaveTime = 3 * time.Second
 )
 
-// isDeferrable reports whether the job may ever leave out the state.
-func (j *Job) isDeferrable() bool {
+// isPossible reports whether the job may ever leave out the state.
+func (d *deferral) isPossible() bool {
 	// With "on_error": "stop", a row could fail during the recomputation, and no edit could help.
-	return j.options.SaveInterval > 0 && !j.transient && !j.plan.StopOnError && j.plan.Repeatable()
+	return d.flow.options.SaveInterval > 0 && !d.transient && !d.flow.plan.StopOnError && d.flow.plan.Repeatable()
 }
 
-// enableDeferral is called when the operators have been restored.
-func (j *Job) enableDeferral() {
+// enable is called when the operators have been restored. overlaps says that commits may overlap.
+func (d *deferral) enable(overlaps bool) {
 	// When a guided source stops being guided depends on timing, and it changes which rows are late.
-	guided := j.store.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
-	j.deferral.enabled = j.flow.stateful && j.overlaps && !guided && j.isDeferrable()
+	guided := d.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
+	d.enabled = d.flow.stateful && overlaps && !guided && d.isPossible()
 }
 
-// isDeferring reports whether the last commit has left out the state.
-func (j *Job) isDeferring() bool { return j.latest().Deferred != nil }
+// isActive reports whether the last commit has left out the state.
+func (d *deferral) isActive() bool { return d.latest().Deferred != nil }
 
-// mayDefer reports whether the job is working off a backlog, and need not save its state yet.
-func (j *Job) mayDefer() bool {
-	d := &j.deferral
+// isAllowed reports whether the job is working off a backlog, and need not save its state yet.
+func (d *deferral) isAllowed() bool {
 	switch {
 	case !d.enabled || d.owed || d.stopped() != nil:
 		return false
-	case j.isDeferring() && j.clock.Now().Sub(d.since) >= j.options.SaveInterval:
+	case d.isActive() && d.flow.clock.Now().Sub(d.since) >= d.flow.options.SaveInterval:
 		return false
-	case j.epoch.dead.Count > 0 && j.flow.hasUnstableDeadLetters():
+	case d.epoch.dead.Count > 0 && d.flow.hasUnstableDeadLetters():
 		return false
 	}
-	from := j.flow.sources
-	return (j.flow.hasBacklog() || from.bounded()) && !slices.ContainsFunc(from.readers, j.cannotReplay)
+	from := d.flow.sources
+	return (d.flow.hasBacklog() || from.bounded()) && !slices.ContainsFunc(from.readers, d.cannotReplay)
 }
 
 // cannotReplay reports whether a later job could not read the same records of a partition since the last save.
 // Compaction removes other records on each replica. A deletion may have been decided before the state was deferred.
-func (j *Job) cannotReplay(r *partitionReader) bool {
-	saved := j.latest().Sources
-	if j.isDeferring() {
-		saved = j.latest().Deferred.Sources
+func (d *deferral) cannotReplay(r *partitionReader) bool {
+	saved := d.latest().Sources
+	if d.isActive() {
+		saved = d.latest().Deferred.Sources
 	}
 	return r.compacted || r.first > saved[r.input].Partitions[r.partition].Offset
 }
 
-// defers reports whether the commit of the current epoch should leave out the state.
-func (j *Job) defers() bool {
-	size := j.flow.graph.ChangedBytes() + j.keyed.changedBytes() + int64(j.epoch.bytes())
-	return (j.isDeferring() || size*deferShare >= int64(j.options.EpochBytes)) && j.mayDefer()
+// applies reports whether the commit of the current epoch should leave out the state.
+func (d *deferral) applies() bool {
+	size := d.changedBytes() + int64(d.epoch.bytes())
+	return (d.isActive() || size*deferShare >= int64(d.flow.options.EpochBytes)) && d.isAllowed()
 }
 
-// deferState returns Checkpoint.Deferred for the current epoch.
-func (j *Job) deferState() *checkpoint.DeferredState {
-	last := j.latest()
-	d := checkpoint.DeferredState{
+// next returns Checkpoint.Deferred for the current epoch, which began at a time.
+func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
+	last := d.latest()
+	state := checkpoint.DeferredState{
 		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Advanced: last.Advanced,
-		Origin: j.deferral.origin,
+		Origin: d.origin,
 	}
 	if last.Deferred != nil {
-		d = *last.Deferred
+		state = *last.Deferred
 	} else {
-		j.deferral.since = j.lastCommit
-		j.deferral.unsaved.Store(true)
+		d.since = began
+		d.unsaved.Store(true)
 	}
-	d.Checksum = addValues(d.Checksum, j.epoch.results, j.epoch.results.Count)
-	return &d
+	state.Checksum = addValues(state.Checksum, d.epoch.results, d.epoch.results.Count)
+	return &state
 }
 
 // saveState commits the epoch together with the state.
@@ -129,14 +139,14 @@ func (j *Job) saveState(ctx context.Context) error {
 }
 
 // noteSaves is called when commits have become durable.
-func (j *Job) noteSaves() { j.deferral.unsaved.Store(j.store.saved.Deferred != nil || j.isDeferring()) }
+func (d *deferral) noteSaves() { d.unsaved.Store(d.saved.Deferred != nil || d.isActive()) }
 
 // saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
 // operators are intact, and the records that a recomputation would need are gone too. So it commits what the workers
 // have done, together with the state.
 func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
-	if !j.isDeferring() || j.recomputation != nil || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+	if !j.deferral.isActive() || j.recomputation != nil || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
 		return nil
 	}
 	if err := j.takeAll(ctx, sources); err != nil {
@@ -180,7 +190,7 @@ func (j *Job) stopIfAsked(ctx context.Context) error {
 	if reason == nil || j.recomputation != nil {
 		return nil
 	}
-	if j.isDeferring() {
+	if j.deferral.isActive() {
 		if err := j.saveState(ctx); err != nil {
 			return err
 		}

@@ -24,14 +24,14 @@ func (j *Job) due() bool {
 	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || j.keyed.isCramped() {
 		return true
 	}
-	if j.mayDefer() {
+	if j.deferral.isAllowed() {
 		return !o.FixedEpochs && j.clock.Now().Sub(j.lastCommit) >= o.EpochInterval
 	}
 	if j.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
 		return false
 	}
 	keyed := j.keyed.changedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
-	if keyed >= int64(o.EpochBytes) || j.isDeferring() {
+	if keyed >= int64(o.EpochBytes) || j.deferral.isActive() {
 		return true
 	}
 	changed := keyed+j.flow.graph.ChangedBytes()/residentFactor >= int64(o.EpochBytes)

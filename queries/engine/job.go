@@ -97,6 +97,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	deferral deferral
 	claimer  claimer
 	limits   stateLimits
 	stateLog stateLog
@@ -113,7 +114,6 @@ type Job struct {
 	growth   growth
 	settled  settledEpochs
 
-	deferral      deferral
 	recomputation *recomputation // nil unless the operators are behind the checkpoint
 	notices       []string       // lasting warnings of the job itself
 
@@ -146,7 +146,7 @@ func (j *Job) Run(ctx context.Context) error {
 func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	work := ctx
 	j.deferral.stopped = stopped
-	if j.isDeferrable() {
+	if j.deferral.isPossible() {
 		var release func()
 		work, release = j.deferral.outlast(ctx)
 		defer release()
@@ -216,7 +216,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			err = j.advanceAll(ctx)
 		case j.flow.sources.finished():
 			return j.finish(ctx)
-		case j.isDeferring():
+		case j.deferral.isActive():
 			err = j.saveState(ctx)
 		case !j.options.FixedEpochs && (!j.epoch.empty() || j.changes.due()):
 			err = j.flush(ctx)
@@ -415,7 +415,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		case done:
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.keyed.changedBytes() >= 2*j.mostKeyedBytes() && j.recomputation == nil && !j.mayDefer():
+			j.keyed.changedBytes() >= 2*j.mostKeyedBytes() && j.recomputation == nil && !j.deferral.isAllowed():
 			if err := j.commit(ctx, false); err != nil {
 				return err
 			}
@@ -456,7 +456,7 @@ func (j *Job) rest(ctx context.Context) error {
 	if err := j.store.finish(); err != nil {
 		return err
 	}
-	j.noteSaves()
+	j.deferral.noteSaves()
 	if due, err := j.time.await(ctx); err == nil && due && j.changes.due() {
 		return j.flush(ctx)
 	} else if err != nil {
@@ -558,3 +558,6 @@ func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 	}
 	return list, nil
 }
+
+// changedBytes returns roughly how much state the next commit would write.
+func (j *Job) changedBytes() int64 { return j.flow.graph.ChangedBytes() + j.keyed.changedBytes() }

@@ -54,7 +54,7 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.limits.noteRestored()
-	j.enableDeferral()
+	j.deferral.enable(j.overlaps)
 	if j.store.saved.Deferred == nil {
 		j.report(activity.Working)
 	}

@@ -53,8 +53,8 @@ func (j *Job) quietInterval() time.Duration {
 
 // endEpoch commits the epoch, unless it is quiet and that would be too soon.
 func (j *Job) endEpoch(ctx context.Context) error {
-	if j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.flow.graph.ChangedBytes()+j.keyed.changedBytes() > 0 ||
-		j.owesWhole() || j.isDeferring() {
+	if j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.changedBytes() > 0 ||
+		j.owesWhole() || j.deferral.isActive() {
 		return j.commit(ctx, false)
 	}
 	if err := j.finishCommits(0); err != nil {

@@ -70,7 +70,7 @@ func (j *Job) fitState(ctx context.Context) error {
 	}
 	k := &j.keyed
 	k.cramped = true
-	if j.keyed.changedBytes() > 0 || !k.logged || j.isDeferring() {
+	if j.keyed.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
 		if err := j.saveState(ctx); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func NewJob(c Config) *Job {
 		},
 		reports: c.Report, writers: c.Writers, transient: c.Transient,
 		tables: c.Tables, after04: c.After04,
-		deferral: deferral{origin: c.Origin, stopped: func() error { return nil }},
+		deferral: deferral{stopped: func() error { return nil }},
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
@@ -52,5 +52,9 @@ func (j *Job) connect(c Config) {
 	j.claimer.claimEnv = claimEnv{
 		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.guide,
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
+	}
+	j.deferral.deferralEnv = deferralEnv{
+		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.latest, changedBytes: j.changedBytes,
+		origin: c.Origin, transient: c.Transient,
 	}
 }
