@@ -64,13 +64,13 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	var txn bus.Txn
 	next.Deferred, j.deferral.owed = nil, false
 	if defers {
-		next.Deferred = j.deferral.next(j.lastCommit)
+		next.Deferred = j.deferral.next(j.pace.lastCommit)
 	} else if saves {
 		encoding := j.clock.Now()
 		if txn, err = j.stateLog.snapshot(ctx, &next); err != nil {
 			return err
 		}
-		j.noteSnapshot(j.clock.Now().Sub(encoding))
+		j.pace.noteSnapshot(j.clock.Now().Sub(encoding))
 	}
 	if j.plan.Partitioned() {
 		output.SetWatermark(j.epoch.results, j.store.latest().OutputWatermark())
@@ -85,8 +85,8 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		j.flow.sources.applyIdleMarkers()
 	}
 	j.epoch.next(len(j.store.pending))
-	j.lastCommit = j.clock.Now()
-	j.epoch.steps.busy[len(j.epoch.steps.busy)-1] += j.lastCommit.Sub(began) // time of the results step
+	j.pace.lastCommit = j.clock.Now()
+	j.epoch.steps.busy[len(j.epoch.steps.busy)-1] += j.pace.lastCommit.Sub(began) // time of the results step
 	return nil
 }
 

@@ -68,9 +68,10 @@ func TestShortestEpoch(t *testing.T) {
 		{1 << 20, 900 * ms, 2000 * ms},
 		{100, 900 * ms, 0},
 	} {
-		j := Job{options: Options{}.withDefaults(1), snapshotTime: c.snapshot}
-		j.flow = flow{options: &j.options, sources: &sources{readers: []*partitionReader{{end: c.backlog, stop: -1, limit: -1}}}}
-		if got := j.shortestEpoch(); got != c.want {
+		behind := &sources{readers: []*partitionReader{{end: c.backlog, stop: -1, limit: -1}}}
+		p := pacer{snapshotTime: c.snapshot}
+		p.flow = &flow{options: new(Options{}.withDefaults(1)), sources: behind}
+		if got := p.shortestEpoch(); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

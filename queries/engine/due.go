@@ -18,53 +18,70 @@ const (
 	maxIntervalFactor = 10
 )
 
-// due reports whether to commit the epoch. The answer does not affect results.
-func (j *Job) due() bool {
-	o := &j.options
-	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || j.keyed.isCramped() {
+// pacerEnv is what a pacer needs from its job.
+type pacerEnv struct {
+	flow     *flow
+	epoch    *epochOutput
+	keyed    *keyedState
+	deferral *deferral
+}
+
+// pacer decides when an epoch ends.
+//
+// Invariant: with Options.FixedEpochs, the answer does not depend on how long the epoch has lasted.
+type pacer struct {
+	pacerEnv
+	lastCommit   time.Time     // when the current epoch began
+	snapshotTime time.Duration // see noteSnapshot
+}
+
+// isDue reports whether to commit the epoch. The answer does not affect results.
+func (p *pacer) isDue() bool {
+	o := p.flow.options
+	if p.epoch.read >= o.EpochRows || p.epoch.bytes() >= o.EpochBytes || p.keyed.isCramped() {
 		return true
 	}
-	if j.deferral.isAllowed() {
-		return !o.FixedEpochs && j.clock.Now().Sub(j.lastCommit) >= o.EpochInterval
+	if p.deferral.isAllowed() {
+		return !o.FixedEpochs && p.flow.clock.Now().Sub(p.lastCommit) >= o.EpochInterval
 	}
-	if j.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
+	if p.flow.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
 		return false
 	}
-	keyed := j.keyed.changedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
-	if keyed >= int64(o.EpochBytes) || j.deferral.isActive() {
+	keyed := p.keyed.changedBytes() * int64(o.EpochBytes) / p.mostKeyedBytes() // as a share of EpochBytes
+	if keyed >= int64(o.EpochBytes) || p.deferral.isActive() {
 		return true
 	}
-	changed := keyed+j.flow.graph.ChangedBytes()/residentFactor >= int64(o.EpochBytes)
+	changed := keyed+p.flow.graph.ChangedBytes()/residentFactor >= int64(o.EpochBytes)
 	if o.FixedEpochs {
 		return changed
 	}
-	lasted := j.clock.Now().Sub(j.lastCommit)
-	return (changed || lasted >= o.EpochInterval) && lasted >= j.shortestEpoch()
+	lasted := p.flow.clock.Now().Sub(p.lastCommit)
+	return (changed || lasted >= o.EpochInterval) && lasted >= p.shortestEpoch()
 }
 
 // mostKeyedBytes returns the size of the changed keyed state at which the epoch ends. If much other state has changed,
 // it is larger during a backlog, because each further epoch would write all rows that wait for the watermark.
-func (j *Job) mostKeyedBytes() int64 {
-	usual, resident := int64(changedFactor*j.options.EpochBytes), j.flow.graph.ChangedBytes()
-	if changedFactor*resident <= usual || !j.flow.hasBacklog() {
+func (p *pacer) mostKeyedBytes() int64 {
+	usual, resident := int64(changedFactor*p.flow.options.EpochBytes), p.flow.graph.ChangedBytes()
+	if changedFactor*resident <= usual || !p.flow.hasBacklog() {
 		return usual
 	}
-	return min(changedFactor*resident, int64(residentFactor*j.options.EpochBytes))
+	return min(changedFactor*resident, int64(residentFactor*p.flow.options.EpochBytes))
 }
 
 // noteSnapshot records how long a commit has taken to encode the state. An epoch that only continues the output of the
 // one before counts together with that.
-func (j *Job) noteSnapshot(took time.Duration) {
-	if j.epoch.read > 0 {
-		j.snapshotTime = 0
+func (p *pacer) noteSnapshot(took time.Duration) {
+	if p.epoch.read > 0 {
+		p.snapshotTime = 0
 	}
-	j.snapshotTime += took
+	p.snapshotTime += took
 }
 
 // shortestEpoch returns how long an epoch lasts at least, unless it is full.
-func (j *Job) shortestEpoch() time.Duration {
-	if !j.flow.hasBacklog() {
+func (p *pacer) shortestEpoch() time.Duration {
+	if !p.flow.hasBacklog() {
 		return 0
 	}
-	return min(snapshotFactor*j.snapshotTime, maxIntervalFactor*j.options.EpochInterval)
+	return min(snapshotFactor*p.snapshotTime, maxIntervalFactor*p.flow.options.EpochInterval)
 }

@@ -97,6 +97,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	pace     pacer
 	deferral deferral
 	claimer  claimer
 	limits   stateLimits
@@ -124,8 +125,6 @@ type Job struct {
 	joined        dataflow.Time // if it is later than advanced, the joins have acted on it; see postpone.go
 	gathered      gatheredSteps // since the operators last got a watermark
 	draining      bool          // drain is running, so more epochs follow at once
-	lastCommit    time.Time
-	snapshotTime  time.Duration // see noteSnapshot
 	measured      time.Time     // when the work of the steps was last added to a checkpoint
 }
 
@@ -166,8 +165,8 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	if j.plan.Unnests {
 		j.options.BatchRows = min(j.options.BatchRows, unnestedBatchRows)
 	}
-	j.lastCommit = j.clock.Now()
-	j.measured = j.lastCommit
+	j.pace.lastCommit = j.clock.Now()
+	j.measured = j.pace.lastCommit
 	err := j.run(work)
 	if ctx.Err() != nil || err != nil && !fault.Retryable(err) && !bus.IsFenced(err) {
 		j.saveQuietEpochs(ctx)
@@ -296,7 +295,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err != nil {
 		return err
 	}
-	if caughtUp || j.due() {
+	if caughtUp || j.pace.isDue() {
 		if err := j.flush(ctx); err != nil {
 			return err
 		}
@@ -415,7 +414,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		case done:
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.keyed.changedBytes() >= 2*j.mostKeyedBytes() && j.recomputation == nil && !j.deferral.isAllowed():
+			j.keyed.changedBytes() >= 2*j.pace.mostKeyedBytes() && j.recomputation == nil && !j.deferral.isAllowed():
 			if err := j.commit(ctx, false); err != nil {
 				return err
 			}

@@ -344,7 +344,7 @@ func TestReadingIsFair(t *testing.T) {
 	b := querytest.Bus(t, old, fresh, nil)
 	j := NewJob(trialConfig(b, querytest.Plan(t, b, liveSpec), Options{BatchRows: 1, Workers: 1}))
 	j.options = j.options.withDefaults(3)
-	j.lastCommit = j.clock.Now()
+	j.pace.lastCommit = j.clock.Now()
 	if err := j.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}

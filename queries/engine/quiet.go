@@ -79,7 +79,7 @@ func (j *Job) endEpoch(ctx context.Context) error {
 		return err
 	}
 	next.Epoch = saved.Epoch
-	j.quiet.unsaved, j.lastCommit = &next, j.clock.Now()
+	j.quiet.unsaved, j.pace.lastCommit = &next, j.clock.Now()
 	j.epoch.next(0)
 	j.report(activity.Working)
 	return nil

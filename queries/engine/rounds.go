@@ -112,7 +112,7 @@ func (j *Job) followCuts(ctx context.Context) error {
 	if began, err := j.catchUp.takeNewerCuts(); err != nil {
 		return err
 	} else if began && j.epoch.empty() {
-		j.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
+		j.pace.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
 	}
 	reached, err := j.catchUp.update()
 	if err != nil || !reached {

@@ -57,4 +57,5 @@ func (j *Job) connect(c Config) {
 		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.latest, changedBytes: j.changedBytes,
 		origin: c.Origin, transient: c.Transient,
 	}
+	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
 }
