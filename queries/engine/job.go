@@ -97,6 +97,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	warnings warnings
 	pace     pacer
 	deferral deferral
 	claimer  claimer
@@ -116,7 +117,6 @@ type Job struct {
 	settled  settledEpochs
 
 	recomputation *recomputation // nil unless the operators are behind the checkpoint
-	notices       []string       // lasting warnings of the job itself
 
 	output        outputBuffer // output caused by watermarks
 	epoch         epochOutput

@@ -184,10 +184,10 @@ func (j *Job) endRecomputation() {
 	j.deferral.unsaved.Store(true)
 	switch d, end := r.target.Deferred, r.target.Rows.Out; {
 	case d.Incomplete:
-		j.notices = append(j.notices, fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
+		j.warnings.notices = append(j.warnings.notices, fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
 			"lack what these records had added", RecomputedWarning, end))
 	case r.differs || r.missing() != 0 || r.checksum != d.Checksum:
-		j.notices = append(j.notices, fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
+		j.warnings.notices = append(j.warnings.notices, fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
 	j.epoch.rows.Out += r.missing() // it is the end of the log of results

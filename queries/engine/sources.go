@@ -101,6 +101,43 @@ func (s *sources) cover(source int) {
 	r.covered, r.highest, r.aheadSince = r.next, times.Highest(source), times.AheadSince(source)
 }
 
+// record sets the progress of the sources in a copy of the previous checkpoint. held says that the operators hold back
+// changes.
+func (s *sources) record(next *checkpoint.Checkpoint, topics Topics, held bool) error {
+	next.Sources = slices.Clone(next.Sources)
+	readers := s.readers
+	for i := range next.Sources {
+		list := slices.Clone(next.Sources[i].Partitions)
+		for p, r := range readers[:len(list)] {
+			if r.source.Table {
+				if err := r.checkDeletions(topics, list[p].Offset); err != nil {
+					return err
+				}
+				if until := r.again; until > 0 {
+					list[p].Again = &until
+				} else {
+					list[p].Again = nil
+				}
+			}
+			if r.limit >= 0 && r.source.UntilEnd && r.stop >= 0 {
+				list[p].Stop = new(r.stop)
+			}
+			list[p].NoteEmitted(held)
+			list[p].Offset, list[p].Idle, list[p].Guided = r.covered, r.marker, r.guided
+			t := int64(r.highest)
+			if r.highest != dataflow.MinTime {
+				list[p].Highest = &t
+			}
+			list[p].AheadSince = nil
+			if r.aheadSince != dataflow.MinTime {
+				list[p].AheadSince = new(int64(r.aheadSince))
+			}
+		}
+		next.Sources[i].Partitions, readers = list, readers[len(list):]
+	}
+	return nil
+}
+
 // positions returns how far the epoch has read the partitions, by source of the plan.
 func (s *sources) positions() [][]checkpoint.Position {
 	at := make([][]checkpoint.Position, len(s.partitions))

@@ -58,4 +58,5 @@ func (j *Job) connect(c Config) {
 		origin: c.Origin, transient: c.Transient,
 	}
 	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
+	j.warnings.flow = &j.flow
 }

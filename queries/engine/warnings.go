@@ -1,0 +1,87 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan/sample"
+	"leat/queries/results/output"
+	"leat/queries/spec"
+)
+
+// Limits of the warnings in a checkpoint.
+const (
+	MaxWarnings     = codecs.MaxMisfits
+	maxWarningBytes = 1 << 10
+)
+
+// withWarning returns a sorted list with one more warning, if there is room for it.
+func withWarning(all spec.Warnings, text string) spec.Warnings {
+	text = output.Truncate(text, maxWarningBytes)
+	at, found := slices.BinarySearch(all, text)
+	if found || len(all) >= MaxWarnings {
+		return all
+	}
+	return slices.Insert(slices.Clone(all), at, text)
+}
+
+// warnings collects the warnings of a job for its checkpoints.
+type warnings struct {
+	flow    *flow
+	notices []string // lasting warnings of the job itself
+}
+
+// record sets the warnings of the next checkpoint. last is that of the last commit that has been begun.
+func (w *warnings) record(next, last *checkpoint.Checkpoint) {
+	lasting, pending := w.flow.graph.Warnings()
+	next.Warnings, next.Pending = w.withPending(last, w.lasting(last, lasting), pending)
+}
+
+// withPending adds the pending warnings of the operators to the lasting ones, and also returns those that it has added.
+// While a partition has a backlog, it adds no new ones, because the records that they wait for may be in it.
+func (w *warnings) withPending(
+	last *checkpoint.Checkpoint, lasting spec.Warnings, pending []string,
+) (all, added spec.Warnings) {
+	all = lasting
+	behind := w.flow.sources.hasBacklog()
+	for _, text := range pending {
+		text = output.Truncate(text, maxWarningBytes)
+		if !slices.Contains(lasting, text) && (!behind || slices.Contains(last.Pending, text)) {
+			all, added = withWarning(all, text), withWarning(added, text)
+		}
+	}
+	return all, added
+}
+
+// lasting returns the lasting warnings of the last checkpoint, of the plan, of the operators, and of the decoders
+// since then, sorted by text.
+func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) spec.Warnings {
+	all := slices.DeleteFunc(slices.Clone(last.Warnings), func(text string) bool {
+		return slices.Contains(last.Pending, text)
+	})
+	add := func(text string) { all = withWarning(all, text) }
+	for _, text := range slices.Concat(w.flow.plan.Notices, w.notices, ofOperators) {
+		add(text)
+	}
+	for i, d := range w.flow.decoders {
+		if d == nil {
+			continue
+		}
+		for _, m := range d.Misfits() {
+			add(fmt.Sprintf("topic %q: %s", w.flow.sources.readers[i].topic, m))
+		}
+	}
+	for _, r := range w.flow.sources.readers {
+		for _, m := range r.misfits {
+			add(fmt.Sprintf("topic %q: %s", r.topic, m))
+		}
+	}
+	for i, times := range w.flow.sources.times {
+		if as, seems := times.Misread(i); seems != codecs.UnstatedUnit {
+			add(sample.MisreadTimes(w.flow.sources.readers[i].topic, as, seems))
+		}
+	}
+	return all
+}
