@@ -17,7 +17,7 @@ func (j *Job) report(phase activity.Phase) {
 		return
 	}
 	j.settled.update(j.store.saved.Epoch, phase == activity.Resting && !j.changes.held())
-	a := activity.Activity{Phase: phase, Settled: j.settled.last, Unsaved: j.quiet.unsaved}
+	a := activity.Activity{Phase: phase, Settled: j.settled.last, Unsaved: j.commits.skipped}
 	if phase > activity.Restoring {
 		a.Hold, a.Cut = j.hold(), j.catchUp.cuts.wait()
 	}

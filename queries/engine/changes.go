@@ -47,7 +47,7 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.epoch.empty() && !j.owesWhole() {
 		return nil
 	}
-	err := j.endEpoch(ctx)
+	err := j.quiet.endEpoch(ctx)
 	// An epoch with idle markers is not pending, and may close windows.
 	if len(j.store.pending) > 0 && !j.changes.held() {
 		j.settled.expect(j.store.latest().Epoch)

@@ -1,135 +1,172 @@
 package engine
 
 import (
-	"cmp"
 	"context"
+	"time"
 
-	"leat/dataflow"
-	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 )
 
-// commit ends the epoch: its output, the changes of state and the checkpoint become durable together, while the job
-// processes the next epochs. It first waits until few enough commits are pending. It waits for its own commit only if
-// this is the last epoch, or if the epoch has idle markers, which take effect when they are durable.
-func (j *Job) commit(ctx context.Context, completed bool) error {
-	markers, err := j.newMarkers(ctx)
+// A commit ends an epoch. The job continues with the next epochs while the store writes it, see pipeline.go.
+//
+// Invariants:
+//
+//  1. The output of an epoch, its changes of the state and its checkpoint become durable together, or not at all.
+//  2. The inputs are checked after the last record of the epoch has been read. If that fails, nothing is written.
+//  3. A commit that writes state begins only when all earlier ones are durable. Only commits without state overlap, and
+//     only during a backlog.
+//  4. Idle markers take effect only when they are durable. A bounded run ends only when its last epoch is.
+//  5. A skipped epoch gets no number. The next commit continues its checkpoint, and so includes it.
+
+// lastCommitTime limits how long a job that is being stopped tries to commit the epochs that it has skipped.
+const lastCommitTime = time.Second
+
+// commitEnv is what a committer needs from its job.
+type commitEnv struct {
+	store    *store
+	epoch    *epochOutput
+	deferral *deferral
+	pace     *pacer
+
+	// The steps of a commit, in their order.
+	prepare      func(context.Context) ([]*checkpoint.IdleMarker, error) // returns the new idle markers; nil for none
+	checkInputs  func() error
+	seal         func(markers []*checkpoint.IdleMarker, completed bool) (checkpoint.Checkpoint, error)
+	snapshot     func(context.Context, *checkpoint.Checkpoint) (bus.Txn, error)
+	applyMarkers func()
+
+	isBehind func() bool                // more epochs follow at once
+	help     func(done <-chan struct{}) // may do other work until done is closed
+	report   func(activity.Phase)
+}
+
+// commitMode is what a committer has to know about the operators and the cluster. It is set when the state is restored.
+type commitMode struct {
+	stateful    bool // an operator keeps state
+	partitioned bool // see plan.Plan.Partitioned
+	overlap     int  // how many commits may be pending when one without state begins
+}
+
+// committer ends the epochs of a job. Only the goroutine of the job uses it.
+type committer struct {
+	commitEnv
+	mode commitMode
+	// skipped is the checkpoint after the last epoch if that has not been committed, and otherwise nil. The value that it
+	// points to never changes, because other goroutines read it.
+	skipped *checkpoint.Checkpoint
+}
+
+// latest returns the checkpoint that the current epoch continues.
+func (c *committer) latest() *checkpoint.Checkpoint {
+	if c.skipped != nil {
+		return c.skipped
+	}
+	return c.store.latest()
+}
+
+// commit ends the epoch. It first waits until few enough commits are pending. It waits for its own commit only if this
+// is the last epoch, or if the epoch has idle markers.
+func (c *committer) commit(ctx context.Context, completed bool) error {
+	markers, err := c.prepare(ctx)
 	if err != nil {
 		return err
 	}
-	j.endRecomputation()
-	defers := !completed && markers == nil && j.deferral.applies()
-	saves, pending := j.flow.stateful && !defers, 0
-	if !saves && j.overlaps && (j.draining || j.flow.hasBacklog()) {
-		pending = j.options.Commits - 1
+	defers := !completed && markers == nil && c.deferral.applies()
+	saves, pending := c.mode.stateful && !defers, 0
+	if !saves && c.mode.overlap > 0 && c.isBehind() {
+		pending = c.mode.overlap
 	}
-	if over := len(j.store.pending) - pending; over > 0 {
-		j.aheads.help(j.store.pending[over-1].done)
+	if over := len(c.store.pending) - pending; over > 0 {
+		c.help(c.store.pending[over-1].done)
 	}
-	began := j.clock.Now()
-	if err := j.finishCommits(pending); err != nil {
+	clock := c.store.clock
+	began := clock.Now()
+	if err := c.finish(pending); err != nil {
 		return err
 	}
-	if err := cmp.Or(j.store.checkReplaced(j.plan), j.watch.check()); err != nil {
+	if err := c.checkInputs(); err != nil {
 		return err
 	}
-	for i, marker := range markers {
-		if marker != nil {
-			j.flow.sources.readers[i].marker = marker
-		}
-	}
-	if err := j.flow.graph.Flush(); err != nil {
-		return err
-	}
-	if err := j.limits.checkDisk(); err != nil {
-		return err
-	}
-	next, err := j.nextCheckpoint()
+	next, err := c.seal(markers, completed)
 	if err != nil {
 		return err
 	}
-	next.Completed = completed
-	if completed {
-		next.CatchUp = nil
-	}
-	j.rounds.commit(&next)
 	var txn bus.Txn
-	next.Deferred, j.deferral.owed = nil, false
+	next.Deferred, c.deferral.owed = nil, false
 	if defers {
-		next.Deferred = j.deferral.next(j.pace.lastCommit)
+		next.Deferred = c.deferral.next(c.pace.lastCommit)
 	} else if saves {
-		encoding := j.clock.Now()
-		if txn, err = j.stateLog.snapshot(ctx, &next); err != nil {
+		encoding := clock.Now()
+		if txn, err = c.snapshot(ctx, &next); err != nil {
 			return err
 		}
-		j.pace.noteSnapshot(j.clock.Now().Sub(encoding))
+		c.pace.noteSnapshot(clock.Now().Sub(encoding))
 	}
-	if j.plan.Partitioned() {
-		output.SetWatermark(j.epoch.results, j.store.latest().OutputWatermark())
+	if c.mode.partitioned {
+		output.SetWatermark(c.epoch.results, c.store.latest().OutputWatermark())
 	}
-	txn.Appends = append(txn.Appends, j.epoch.appends(j.store.id)...)
-	j.store.begin(ctx, next, txn)
-	j.quiet.unsaved = nil
+	txn.Appends = append(txn.Appends, c.epoch.appends(c.store.id)...)
+	c.store.begin(ctx, next, txn)
+	c.skipped = nil
 	if completed || markers != nil {
-		if err := j.finishCommits(0); err != nil {
+		if err := c.finish(0); err != nil {
 			return err
 		}
-		j.flow.sources.applyIdleMarkers()
+		c.applyMarkers()
 	}
-	j.epoch.next(len(j.store.pending))
-	j.pace.lastCommit = j.clock.Now()
-	j.epoch.steps.busy[len(j.epoch.steps.busy)-1] += j.pace.lastCommit.Sub(began) // time of the results step
+	c.epoch.next(len(c.store.pending))
+	c.pace.lastCommit = clock.Now()
+	c.epoch.steps.busy[len(c.epoch.steps.busy)-1] += c.pace.lastCommit.Sub(began) // time of the results step
 	return nil
 }
 
-// finishCommits waits until at most so many commits are pending. It also takes note of the others that are durable.
-func (j *Job) finishCommits(most int) error {
-	for s := &j.store; len(s.pending) > most || len(s.pending) > 0 && isClosed(s.pending[0].done); {
+// commitState commits the epoch together with the state, even if that could be deferred.
+func (c *committer) commitState(ctx context.Context) error {
+	c.deferral.owed = true
+	return c.commit(ctx, false)
+}
+
+// finish waits until at most so many commits are pending. It also takes note of the others that are durable.
+func (c *committer) finish(most int) error {
+	for s := c.store; len(s.pending) > most || len(s.pending) > 0 && isClosed(s.pending[0].done); {
 		if err := s.finishOldest(); err != nil {
 			return err
 		}
-		j.deferral.noteSaves()
-		j.report(activity.Committed)
+		c.deferral.noteSaves()
+		c.report(activity.Committed)
 	}
 	return nil
 }
 
-// nextCheckpoint returns the checkpoint of the next epoch, without the position in the state log.
-func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
-	next := *j.latest()
+// skip ends an epoch that has no output and no changes of the state, and keeps its checkpoint in memory. No commit may
+// be pending. describe returns that checkpoint.
+func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
+	if err := c.checkInputs(); err != nil {
+		return err
+	}
+	next, err := describe()
+	if err != nil {
+		return err
+	}
+	next.Epoch = c.store.saved.Epoch
+	c.skipped, c.pace.lastCommit = &next, c.store.clock.Now()
+	c.epoch.next(0)
+	c.report(activity.Working)
+	return nil
+}
+
+// saveSkipped is called when the job is stopped or has failed. The status has shown the records of skipped epochs as
+// read, so they may be deleted, and a query that is resumed or edited must not read them again.
+func (c *committer) saveSkipped(ctx context.Context) error {
+	if c.skipped == nil {
+		return nil
+	}
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), lastCommitTime)
+	defer stop()
+	next := *c.skipped
 	next.Epoch++
-	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
-	next.StateBytes = j.limits.stateBytes()
-	next.Draining = j.draining && !j.changes.held()
-	j.warnings.record(&next, j.store.latest())
-	next.Warnings = j.limits.withWarnings(next.Warnings)
-	var err error
-	if next.Now, err = j.time.progress(); err != nil {
-		return next, err
-	}
-	next.Advanced = nil
-	if j.advanced != dataflow.MinTime {
-		next.Advanced = new(int64(j.advanced))
-	}
-	next.OldestSession = nil
-	if j.flow.sessions != nil {
-		if t := j.flow.sessions.OldestStart(); t != dataflow.MaxTime {
-			next.OldestSession = new(int64(t))
-		}
-	}
-	now := j.clock.Now()
-	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
-		addSteps(&next, j.flow.sources.steps(j.flow.graph), &j.epoch.steps, now.Sub(j.measured), now)
-	}
-	j.measured = now
-	if err := j.flow.sources.record(&next, j.topics, j.changes.held()); err != nil {
-		return next, err
-	}
-	if r := next.Rows; r.In != r.Used+r.Filtered+r.Late+r.DeadLettered {
-		return next, fault.New(fault.Internal, "internal", "query %q lost count of its rows: %+v", j.plan.Name, r)
-	}
-	return next, nil
+	return c.store.commit(ctx, next, bus.Txn{})
 }

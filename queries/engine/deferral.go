@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
 )
@@ -132,31 +131,8 @@ func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 	return &state
 }
 
-// saveState commits the epoch together with the state.
-func (j *Job) saveState(ctx context.Context) error {
-	j.deferral.owed = true
-	return j.commit(ctx, false)
-}
-
 // noteSaves is called when commits have become durable.
 func (d *deferral) noteSaves() { d.unsaved.Store(d.saved.Deferred != nil || d.isActive()) }
-
-// saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
-// operators are intact, and the records that a recomputation would need are gone too. So it commits what the workers
-// have done, together with the state.
-func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
-	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
-	if !j.deferral.isActive() || j.recomputation != nil || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
-		return nil
-	}
-	if err := j.takeAll(ctx, sources); err != nil {
-		return err
-	}
-	if err := j.saveState(ctx); err != nil {
-		return err
-	}
-	return j.finishCommits(0)
-}
 
 // outlast returns the context for the work of a job. It ends with ctx, unless the job has state to save: the operators
 // cannot be saved once they have been interrupted. The job then has maxSaveTime to find out from stopped that it should
@@ -179,26 +155,4 @@ func (d *deferral) outlast(ctx context.Context) (work context.Context, release f
 			<-done
 		}
 	}
-}
-
-// stopIfAsked ends a job that has been stopped, and first saves its state if that is behind.
-func (j *Job) stopIfAsked(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	reason := j.deferral.stopped()
-	if reason == nil || j.recomputation != nil {
-		return nil
-	}
-	if j.deferral.isActive() {
-		if err := j.saveState(ctx); err != nil {
-			return err
-		}
-	}
-	if j.deferral.unsaved.Load() {
-		if err := j.finishCommits(0); err != nil {
-			return err
-		}
-	}
-	return reason
 }

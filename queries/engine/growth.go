@@ -45,10 +45,10 @@ func (g *growth) found() bool {
 
 // grow commits the epoch and restarts the job from that checkpoint with the new partitions.
 func (j *Job) grow(ctx context.Context) error {
-	if err := j.saveState(ctx); err != nil {
+	if err := j.commits.commitState(ctx); err != nil {
 		return err
 	}
-	if err := j.finishCommits(0); err != nil {
+	if err := j.commits.finish(0); err != nil {
 		return err
 	}
 	j.stopWorkers()

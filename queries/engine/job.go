@@ -85,8 +85,7 @@ type Job struct {
 
 	transient bool // Config.Transient
 
-	after04  func(context.Context) bool // Config.After04
-	overlaps bool                       // its answer when the job began; false for a transient job
+	after04 func(context.Context) bool // Config.After04
 
 	parallel int // maximum number of sources in a step
 	schedule scheduler
@@ -97,6 +96,8 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	commits  committer
+	quiet    quietEpochs
 	warnings warnings
 	pace     pacer
 	deferral deferral
@@ -112,7 +113,6 @@ type Job struct {
 	watch    tableWatch
 	tables   string // Config.Tables
 	time     timeKeeper
-	quiet    quietEpochs
 	growth   growth
 	settled  settledEpochs
 
@@ -169,7 +169,9 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	j.measured = j.pace.lastCommit
 	err := j.run(work)
 	if ctx.Err() != nil || err != nil && !fault.Retryable(err) && !bus.IsFenced(err) {
-		j.saveQuietEpochs(ctx)
+		if err := j.commits.saveSkipped(ctx); err != nil {
+			j.options.Logger.Debug("queries: the next job reads the last records again", "query", j.plan.Name, "err", err)
+		}
 	}
 	return j.explainLoss(err)
 }
@@ -216,7 +218,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		case j.flow.sources.finished():
 			return j.finish(ctx)
 		case j.deferral.isActive():
-			err = j.saveState(ctx)
+			err = j.commits.commitState(ctx)
 		case !j.options.FixedEpochs && (!j.epoch.empty() || j.changes.due()):
 			err = j.flush(ctx)
 		default:
@@ -329,7 +331,7 @@ func (j *Job) takeAll(ctx context.Context, sources []int) error {
 // epochs; with state, all sources of a step are in the same epoch, which has room for them.
 func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	if !j.flow.stateful && !j.epoch.empty() && j.epoch.bytes()+o.bytes() > maxEpochBytes {
-		if err := j.commit(ctx, false); err != nil {
+		if err := j.commits.commit(ctx, false); err != nil {
 			return err
 		}
 	}
@@ -415,7 +417,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
 			j.keyed.changedBytes() >= 2*j.pace.mostKeyedBytes() && j.recomputation == nil && !j.deferral.isAllowed():
-			if err := j.commit(ctx, false); err != nil {
+			if err := j.commits.commit(ctx, false); err != nil {
 				return err
 			}
 		case !progress:
@@ -445,7 +447,7 @@ func (j *Job) finish(ctx context.Context) error {
 	if err := j.advance(ctx); err != nil {
 		return err
 	}
-	return j.commit(ctx, true)
+	return j.commits.commit(ctx, true)
 }
 
 // rest is called when there is nothing to read. It commits new idle markers, or a watermark or the size of a state that
@@ -466,12 +468,12 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
-		!j.options.FixedEpochs && j.readers.lackWatermark(j.advanced, j.latest()),
+		!j.options.FixedEpochs && j.readers.lackWatermark(j.advanced, j.commits.latest()),
 		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved):
-		return j.commit(ctx, false)
-	case j.owesQuietCommit():
-		return j.endEpoch(ctx)
+		return j.commits.commit(ctx, false)
+	case j.quiet.owesCommit():
+		return j.quiet.endEpoch(ctx)
 	case j.keyed.canFill():
 		j.report(activity.Resting)
 		return j.keyed.fill()
@@ -530,7 +532,7 @@ func (j *Job) wait(ctx context.Context) error {
 		stop()
 	case <-j.time.timer():
 		stop()
-	case <-j.quietTimer():
+	case <-j.quiet.timer():
 		stop()
 	case <-j.growthTimer():
 		stop()
@@ -558,5 +560,41 @@ func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 	return list, nil
 }
 
-// changedBytes returns roughly how much state the next commit would write.
-func (j *Job) changedBytes() int64 { return j.flow.graph.ChangedBytes() + j.keyed.changedBytes() }
+// saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
+// operators are intact, and the records that a recomputation would need are gone too. So it commits what the workers
+// have done, together with the state.
+func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
+	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
+	if !j.deferral.isActive() || j.recomputation != nil || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+		return nil
+	}
+	if err := j.takeAll(ctx, sources); err != nil {
+		return err
+	}
+	if err := j.commits.commitState(ctx); err != nil {
+		return err
+	}
+	return j.commits.finish(0)
+}
+
+// stopIfAsked ends a job that has been stopped, and first saves its state if that is behind.
+func (j *Job) stopIfAsked(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	reason := j.deferral.stopped()
+	if reason == nil || j.recomputation != nil {
+		return nil
+	}
+	if j.deferral.isActive() {
+		if err := j.commits.commitState(ctx); err != nil {
+			return err
+		}
+	}
+	if j.deferral.unsaved.Load() {
+		if err := j.commits.finish(0); err != nil {
+			return err
+		}
+	}
+	return reason
+}

@@ -41,7 +41,11 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.beginRounds(); err != nil {
 		return err
 	}
-	j.overlaps = !j.transient && (j.after04 == nil || j.after04(ctx))
+	overlaps := !j.transient && (j.after04 == nil || j.after04(ctx))
+	j.commits.mode = commitMode{stateful: j.flow.stateful, partitioned: j.plan.Partitioned()}
+	if overlaps {
+		j.commits.mode.overlap = j.options.Commits - 1
+	}
 	j.report(activity.Restoring)
 	if err := state.run(ctx); err != nil {
 		return err
@@ -54,7 +58,7 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.limits.noteRestored()
-	j.deferral.enable(j.overlaps)
+	j.deferral.enable(overlaps)
 	if j.store.saved.Deferred == nil {
 		j.report(activity.Working)
 	}

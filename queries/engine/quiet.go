@@ -1,12 +1,9 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"time"
 
-	"leat/log/bus"
-	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 )
 
@@ -19,96 +16,61 @@ const (
 	quietBurst = 3
 	// maxQuietRows is how many rows may be read without a commit.
 	maxQuietRows = 64 << 10
-	// lastCommitTime limits how long a job that is being stopped tries to commit its quiet epochs.
-	lastCommitTime = time.Second
 )
 
-// quietEpochs has the progress that a job has not committed.
+// quietEnv is what quietEpochs need from their job.
+type quietEnv struct {
+	commits    *committer
+	epoch      *epochOutput
+	saved      *checkpoint.Checkpoint // always the last one that is durable
+	clock      Clock
+	interval   func() time.Duration // the average time between the commits of quiet epochs
+	mustCommit func() bool          // the epoch has something to write, or no epoch may be skipped
+	stateBytes func() int64
+	describe   func() (checkpoint.Checkpoint, error) // returns the checkpoint after the epoch
+}
+
+// quietEpochs decides which epochs are skipped.
+//
+// Invariant: an epoch is skipped only if no row has been used and the state has kept its size since the last commit,
+// and fewer than maxQuietRows rows have been read.
 type quietEpochs struct {
-	// unsaved is the checkpoint after the last quiet epoch, nil if that has been committed. It has the number of the last
-	// committed epoch, and never changes.
-	unsaved *checkpoint.Checkpoint
-	next    time.Time // when the next quiet epoch may be committed
-}
-
-// latest returns the checkpoint that the next epoch continues.
-func (j *Job) latest() *checkpoint.Checkpoint {
-	if j.quiet.unsaved != nil {
-		return j.quiet.unsaved
-	}
-	return j.store.latest()
-}
-
-// quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
-// the watermark from the checkpoint, and shortest for SQL, because a SELECT on another node waits for that checkpoint.
-func (j *Job) quietInterval() time.Duration {
-	if j.plan.HasSQL() {
-		return j.options.QuietInterval / 20
-	}
-	if j.readers.useCheckpoints() {
-		return j.options.QuietInterval / 4
-	}
-	return j.options.QuietInterval
+	quietEnv
+	next time.Time // when the next quiet epoch may be committed
 }
 
 // endEpoch commits the epoch, unless it is quiet and that would be too soon.
-func (j *Job) endEpoch(ctx context.Context) error {
-	if j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.changedBytes() > 0 ||
-		j.owesWhole() || j.deferral.isActive() {
-		return j.commit(ctx, false)
+func (q *quietEpochs) endEpoch(ctx context.Context) error {
+	if q.mustCommit() {
+		return q.commits.commit(ctx, false)
 	}
-	if err := j.finishCommits(0); err != nil {
+	if err := q.commits.finish(0); err != nil {
 		return err
 	}
-	saved, rows := &j.store.saved, &j.epoch.rows
-	if rows.Used != saved.Rows.Used || rows.In-saved.Rows.In >= maxQuietRows || j.limits.stateBytes() != saved.StateBytes {
-		return j.commit(ctx, false)
+	saved, rows := q.saved, &q.epoch.rows
+	if rows.Used != saved.Rows.Used || rows.In-saved.Rows.In >= maxQuietRows || q.stateBytes() != saved.StateBytes {
+		return q.commits.commit(ctx, false)
 	}
-	if now := j.clock.Now(); !now.Before(j.quiet.next) {
-		if earliest := now.Add(-(quietBurst - 1) * j.quietInterval()); j.quiet.next.Before(earliest) {
-			j.quiet.next = earliest
-		}
-		j.quiet.next = j.quiet.next.Add(j.quietInterval())
-		return j.commit(ctx, false)
+	now := q.clock.Now()
+	if now.Before(q.next) {
+		return q.commits.skip(q.describe)
 	}
-	if err := cmp.Or(j.store.checkReplaced(j.plan), j.watch.check()); err != nil {
-		return err
+	if earliest := now.Add(-(quietBurst - 1) * q.interval()); q.next.Before(earliest) {
+		q.next = earliest
 	}
-	next, err := j.nextCheckpoint()
-	if err != nil {
-		return err
-	}
-	next.Epoch = saved.Epoch
-	j.quiet.unsaved, j.pace.lastCommit = &next, j.clock.Now()
-	j.epoch.next(0)
-	j.report(activity.Working)
-	return nil
+	q.next = q.next.Add(q.interval())
+	return q.commits.commit(ctx, false)
 }
 
-// owesQuietCommit reports whether it is time to commit the quiet epochs.
-func (j *Job) owesQuietCommit() bool {
-	return j.quiet.unsaved != nil && !j.clock.Now().Before(j.quiet.next)
+// owesCommit reports whether it is time to commit the skipped epochs.
+func (q *quietEpochs) owesCommit() bool {
+	return q.commits.skipped != nil && !q.clock.Now().Before(q.next)
 }
 
-// quietTimer fires when owesQuietCommit becomes true; nil if it never does.
-func (j *Job) quietTimer() <-chan time.Time {
-	if j.quiet.unsaved == nil {
+// timer fires when owesCommit becomes true; nil if it never does.
+func (q *quietEpochs) timer() <-chan time.Time {
+	if q.commits.skipped == nil {
 		return nil
 	}
-	return j.clock.After(max(0, j.quiet.next.Sub(j.clock.Now())))
-}
-
-// saveQuietEpochs is called when the job is stopped or has failed. The status has shown those records as read, so they
-// may be deleted, and a query that is resumed or edited must not read them again.
-func (j *Job) saveQuietEpochs(ctx context.Context) {
-	if j.quiet.unsaved == nil {
-		return
-	}
-	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), lastCommitTime)
-	defer stop()
-	next := *j.quiet.unsaved
-	next.Epoch++
-	if err := j.store.commit(ctx, next, bus.Txn{}); err != nil {
-		j.options.Logger.Debug("queries: the next job reads the last records again", "query", j.plan.Name, "err", err)
-	}
+	return q.clock.After(max(0, q.next.Sub(q.clock.Now())))
 }

@@ -82,7 +82,7 @@ func (j *Job) recompute(ctx context.Context) error {
 	}
 	j.endRecomputation()
 	if j.deferral.isActive() && j.deferral.owed { // otherwise phase 2 has saved the state
-		return j.commit(ctx, false)
+		return j.commits.commit(ctx, false)
 	}
 	return nil
 }

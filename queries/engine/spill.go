@@ -71,11 +71,11 @@ func (j *Job) fitState(ctx context.Context) error {
 	k := &j.keyed
 	k.cramped = true
 	if j.keyed.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
-		if err := j.saveState(ctx); err != nil {
+		if err := j.commits.commitState(ctx); err != nil {
 			return err
 		}
 	}
-	if err := j.finishCommits(0); err != nil {
+	if err := j.commits.finish(0); err != nil {
 		return err
 	}
 	return k.evict(ctx)

@@ -275,12 +275,3 @@ func (u *upstream) timer() <-chan time.Time {
 	}
 	return u.clock.After(max(0, u.next.Sub(u.clock.Now())))
 }
-
-// newMarkers returns the markers to commit with the next epoch, like idleDetector.newMarkers.
-func (j *Job) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
-	markers, err := j.idle.newMarkers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return j.upstream.addMarkers(markers)
-}

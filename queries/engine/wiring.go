@@ -54,9 +54,26 @@ func (j *Job) connect(c Config) {
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
 	}
 	j.deferral.deferralEnv = deferralEnv{
-		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.latest, changedBytes: j.changedBytes,
+		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.commits.latest, changedBytes: j.changedBytes,
 		origin: c.Origin, transient: c.Transient,
 	}
 	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
 	j.warnings.flow = &j.flow
+	j.connectCommits()
+}
+
+// connectCommits is the part of connect for the end of an epoch.
+func (j *Job) connectCommits() {
+	j.commits.commitEnv = commitEnv{
+		store: &j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
+		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.stateLog.snapshot,
+		applyMarkers: func() { j.flow.sources.applyIdleMarkers() },
+		isBehind:     func() bool { return j.draining || j.flow.hasBacklog() },
+		help:         func(done <-chan struct{}) { j.aheads.help(done) },
+		report:       j.report,
+	}
+	j.quiet.quietEnv = quietEnv{
+		commits: &j.commits, epoch: &j.epoch, saved: &j.store.saved, clock: j.clock, interval: j.quietInterval,
+		mustCommit: j.mustCommit, stateBytes: j.limits.stateBytes, describe: j.nextCheckpoint,
+	}
 }

@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/queries/engine/checkpoint"
+)
+
+// prepareCommit is called first in each commit. It returns the idle markers to commit with the epoch.
+func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
+	markers, err := j.newMarkers(ctx)
+	if err == nil {
+		j.endRecomputation()
+	}
+	return markers, err
+}
+
+// newMarkers returns the markers to commit with the next epoch, like idleDetector.newMarkers.
+func (j *Job) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
+	markers, err := j.idle.newMarkers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return j.upstream.addMarkers(markers)
+}
+
+// checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.
+func (j *Job) checkInputs() error { return cmp.Or(j.store.checkReplaced(j.plan), j.watch.check()) }
+
+// seal makes the operators flush their caches, and returns the checkpoint to commit with the epoch. It lacks only the
+// position of the state.
+func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next checkpoint.Checkpoint, err error) {
+	for i, marker := range markers {
+		if marker != nil {
+			j.flow.sources.readers[i].marker = marker
+		}
+	}
+	if err := j.flow.graph.Flush(); err != nil {
+		return next, err
+	}
+	if err := j.limits.checkDisk(); err != nil {
+		return next, err
+	}
+	if next, err = j.nextCheckpoint(); err != nil {
+		return next, err
+	}
+	next.Completed = completed
+	if completed {
+		next.CatchUp = nil
+	}
+	j.rounds.commit(&next)
+	return next, nil
+}
+
+// nextCheckpoint returns the checkpoint of the next epoch, without the position in the state log.
+func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
+	next := *j.commits.latest()
+	next.Epoch++
+	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
+	next.StateBytes = j.limits.stateBytes()
+	next.Draining = j.draining && !j.changes.held()
+	j.warnings.record(&next, j.store.latest())
+	next.Warnings = j.limits.withWarnings(next.Warnings)
+	var err error
+	if next.Now, err = j.time.progress(); err != nil {
+		return next, err
+	}
+	next.Advanced = nil
+	if j.advanced != dataflow.MinTime {
+		next.Advanced = new(int64(j.advanced))
+	}
+	next.OldestSession = nil
+	if j.flow.sessions != nil {
+		if t := j.flow.sessions.OldestStart(); t != dataflow.MaxTime {
+			next.OldestSession = new(int64(t))
+		}
+	}
+	now := j.clock.Now()
+	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
+		addSteps(&next, j.flow.sources.steps(j.flow.graph), &j.epoch.steps, now.Sub(j.measured), now)
+	}
+	j.measured = now
+	if err := j.flow.sources.record(&next, j.topics, j.changes.held()); err != nil {
+		return next, err
+	}
+	if r := next.Rows; r.In != r.Used+r.Filtered+r.Late+r.DeadLettered {
+		return next, fault.New(fault.Internal, "internal", "query %q lost count of its rows: %+v", j.plan.Name, r)
+	}
+	return next, nil
+}
+
+// mustCommit reports whether the epoch has to be committed, however recent the last commit is.
+func (j *Job) mustCommit() bool {
+	return j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.changedBytes() > 0 || j.owesWhole() ||
+		j.deferral.isActive()
+}
+
+// quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
+// the watermark from the checkpoint, and shortest for SQL, because a SELECT on another node waits for that checkpoint.
+func (j *Job) quietInterval() time.Duration {
+	if j.plan.HasSQL() {
+		return j.options.QuietInterval / 20
+	}
+	if j.readers.useCheckpoints() {
+		return j.options.QuietInterval / 4
+	}
+	return j.options.QuietInterval
+}
+
+// changedBytes returns roughly how much state the next commit would write.
+func (j *Job) changedBytes() int64 { return j.flow.graph.ChangedBytes() + j.keyed.changedBytes() }
