@@ -15,8 +15,8 @@ import (
 
 // flush commits the epoch, together with the changes if they are due.
 func (j *Job) flush(ctx context.Context) error {
-	if j.hasPostponed() {
-		if err := j.advanceAll(ctx); err != nil {
+	if j.watermarks.hasPostponed() {
+		if err := j.watermarks.advanceAll(ctx); err != nil {
 			return err
 		}
 	}

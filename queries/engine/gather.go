@@ -16,11 +16,11 @@ type gatheredSteps struct{ steps, rows int64 }
 func (g *gatheredSteps) add(rows int64) { g.steps, g.rows = g.steps+1, g.rows+rows }
 
 // advanceIfDue is like advance, unless the watermark can wait for further steps.
-func (j *Job) advanceIfDue(ctx context.Context) error {
-	g := j.gathered
-	if g.steps > 0 && g.steps < maxGatheredSteps && g.rows < int64(gatheredBatches*j.options.BatchRows) &&
-		j.flow.stateful && j.flow.hasBacklog() && j.limits.hasRoom() {
+func (m *watermarks) advanceIfDue(ctx context.Context) error {
+	g := m.gathered
+	if g.steps > 0 && g.steps < maxGatheredSteps && g.rows < int64(gatheredBatches*m.flow.options.BatchRows) &&
+		m.flow.stateful && m.flow.hasBacklog() && m.limits.hasRoom() {
 		return nil
 	}
-	return j.advance(ctx)
+	return m.advance(ctx)
 }

@@ -96,36 +96,33 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
-	commits  committer
-	quiet    quietEpochs
-	warnings warnings
-	pace     pacer
-	deferral deferral
-	claimer  claimer
-	limits   stateLimits
-	stateLog stateLog
-	keyed    keyedState
-	flow     flow
-	readers  readers
-	changes  changes
-	catchUp  catchUp
-	rounds   *rounds
-	watch    tableWatch
-	tables   string // Config.Tables
-	time     timeKeeper
-	growth   growth
-	settled  settledEpochs
+	watermarks watermarks
+	commits    committer
+	quiet      quietEpochs
+	warnings   warnings
+	pace       pacer
+	deferral   deferral
+	claimer    claimer
+	limits     stateLimits
+	stateLog   stateLog
+	keyed      keyedState
+	flow       flow
+	readers    readers
+	changes    changes
+	catchUp    catchUp
+	rounds     *rounds
+	watch      tableWatch
+	tables     string // Config.Tables
+	time       timeKeeper
+	growth     growth
+	settled    settledEpochs
 
 	recomputation *recomputation // nil unless the operators are behind the checkpoint
 
-	output        outputBuffer // output caused by watermarks
-	epoch         epochOutput
-	advanced      dataflow.Time // the watermark that the operators have fully acted on
-	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
-	joined        dataflow.Time // if it is later than advanced, the joins have acted on it; see postpone.go
-	gathered      gatheredSteps // since the operators last got a watermark
-	draining      bool          // drain is running, so more epochs follow at once
-	measured      time.Time     // when the work of the steps was last added to a checkpoint
+	output   outputBuffer // output caused by watermarks
+	epoch    epochOutput
+	draining bool      // drain is running, so more epochs follow at once
+	measured time.Time // when the work of the steps was last added to a checkpoint
 }
 
 // Run returns nil when a bounded run has read everything and committed the last epoch; otherwise
@@ -201,7 +198,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		}
 		j.noticeReaders()
 		j.upstream.check(ctx, j.flow.isLarge)
-		if err := j.advanceIfDue(ctx); err != nil {
+		if err := j.watermarks.advanceIfDue(ctx); err != nil {
 			return err
 		}
 		if err := j.followCuts(ctx); err != nil {
@@ -213,8 +210,8 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return err
 		case len(sources) > 0:
 			err = j.step(ctx, sources)
-		case j.hasPostponed():
-			err = j.advanceAll(ctx)
+		case j.watermarks.hasPostponed():
+			err = j.watermarks.advanceAll(ctx)
 		case j.flow.sources.finished():
 			return j.finish(ctx)
 		case j.deferral.isActive():
@@ -283,8 +280,8 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.process(ctx, sources); err != nil {
 		return err
 	}
-	j.gathered.add(j.epoch.rows.In - before)
-	if err := j.advanceIfDue(ctx); err != nil {
+	j.watermarks.gathered.add(j.epoch.rows.In - before)
+	if err := j.watermarks.advanceIfDue(ctx); err != nil {
 		return err
 	}
 	if err := j.passEager(ctx); err != nil {
@@ -344,40 +341,6 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	ended, err := j.flow.sources.endReadAgain(source)
 	j.changes.pending = ended || j.changes.pending
 	return err
-}
-
-// advance passes the watermark to the operators, over as many epochs as their output takes. The
-// idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
-// is MaxTime.
-func (j *Job) advance(ctx context.Context) error {
-	if j.postponesResults() {
-		return j.advanceJoins(ctx)
-	}
-	return j.advanceAll(ctx)
-}
-
-// advanceAll is advance without postponing results.
-func (j *Job) advanceAll(ctx context.Context) error {
-	j.gathered = gatheredSteps{}
-	for {
-		w := min(j.flow.sources.watermark(), j.watermarkCeiling())
-		apart := max(j.advancedApart, j.flow.sources.watermarkApart())
-		if w <= j.advanced && apart == j.advancedApart {
-			break
-		}
-		j.flow.graph.SetApart(apart)
-		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-			done, moved, err = j.flow.graph.Advance(w, sink)
-			j.changes.pending = j.changes.pending || moved && !done // a join has passed rows to the operators after it
-			return done, moved, err
-		})
-		if err != nil {
-			return err
-		}
-		j.advanced, j.advancedApart = w, apart
-	}
-	j.limits.noteWatermark()
-	return nil
 }
 
 // drain calls emit until the operators hold no more output, over as many epochs as that takes.
@@ -444,7 +407,7 @@ func (j *Job) finish(ctx context.Context) error {
 	if err := j.time.follow(ctx); err != nil { // it may have read a query that has completed
 		return err
 	}
-	if err := j.advance(ctx); err != nil {
+	if err := j.watermarks.advance(ctx); err != nil {
 		return err
 	}
 	return j.commits.commit(ctx, true)
@@ -468,7 +431,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
-		!j.options.FixedEpochs && j.readers.lackWatermark(j.advanced, j.commits.latest()),
+		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
 		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved):
 		return j.commits.commit(ctx, false)

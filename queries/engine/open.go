@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
@@ -95,8 +94,8 @@ func (j *Job) build(ctx context.Context) error {
 	j.upstream = j.newUpstream()
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
 	j.output = j.flow.newOutputBuffer(j.flow.graph)
-	j.advanced, j.advancedApart, j.changes.pending = dataflow.MinTime, dataflow.MinTime, true
-	j.joined = dataflow.MinTime
+	j.watermarks.reset()
+	j.changes.pending = true
 	return nil
 }
 

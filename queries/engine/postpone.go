@@ -20,29 +20,29 @@ import (
 const postponeFactor, postponeShare = 2, 8
 
 // postponesResults reports whether the operators after the last join should wait for the watermark.
-func (j *Job) postponesResults() bool {
-	most := j.options.EpochBytes
-	return !j.deferral.enabled && j.epoch.bytes() >= most/postponeShare && j.flow.graph.ActsAfterHolders() &&
-		j.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && j.flow.hasBacklog() && j.limits.hasRoom() &&
-		j.flow.sources.watermark() < dataflow.MaxTime && j.flow.sources.watermarkApart() <= j.advancedApart
+func (m *watermarks) postponesResults() bool {
+	most := m.flow.options.EpochBytes
+	return !m.deferral.enabled && m.epoch.bytes() >= most/postponeShare && m.flow.graph.ActsAfterHolders() &&
+		m.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && m.flow.hasBacklog() && m.limits.hasRoom() &&
+		m.flow.sources.watermark() < dataflow.MaxTime && m.flow.sources.watermarkApart() <= m.advancedApart
 }
 
 // advanceJoins passes the watermark to the operators up to the last join.
-func (j *Job) advanceJoins(ctx context.Context) error {
-	j.gathered = gatheredSteps{}
-	for w := j.flow.sources.watermark(); w > max(j.joined, j.advanced); w = j.flow.sources.watermark() {
-		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-			done, moved, err = j.flow.graph.AdvanceHolders(w, sink)
-			j.changes.pending = j.changes.pending || moved && !done
+func (m *watermarks) advanceJoins(ctx context.Context) error {
+	m.gathered = gatheredSteps{}
+	for w := m.flow.sources.watermark(); w > max(m.joined, m.advanced); w = m.flow.sources.watermark() {
+		err := m.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+			done, moved, err = m.flow.graph.AdvanceHolders(w, sink)
+			m.changes.pending = m.changes.pending || moved && !done
 			return done, moved, err
 		})
 		if err != nil {
 			return err
 		}
-		j.joined = w
+		m.joined = w
 	}
 	return nil
 }
 
 // hasPostponed reports whether some operators may not have got the watermark of the sources.
-func (j *Job) hasPostponed() bool { return j.joined > j.advanced || j.gathered.steps > 0 }
+func (m *watermarks) hasPostponed() bool { return m.joined > m.advanced || m.gathered.steps > 0 }

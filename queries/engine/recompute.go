@@ -76,7 +76,7 @@ func (j *Job) recompute(ctx context.Context) error {
 		rows.FailedPanes != target.Rows.FailedPanes
 	r.reading, r.ceiling = false, dataflow.MaxTime
 	if r.missing() > 0 {
-		if err := j.advanceAll(ctx); err != nil {
+		if err := j.watermarks.advanceAll(ctx); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) er
 	// If there is nothing to read, it does not advance: the saved state may be partway through a higher watermark.
 	isBehind := func(r *partitionReader) bool { return r.next < *r.until }
 	for more := slices.ContainsFunc(readers, isBehind); more; {
-		if err := j.advanceAll(ctx); err != nil {
+		if err := j.watermarks.advanceAll(ctx); err != nil {
 			return err
 		}
 		sources, err := j.schedule.pick(1, false)
@@ -127,7 +127,7 @@ func (j *Job) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint
 	}
 	r := j.recomputation
 	r.ceiling = dataflow.MaxTime
-	if err := j.advanceAll(ctx); err != nil {
+	if err := j.watermarks.advanceAll(ctx); err != nil {
 		return err
 	}
 	waiting := j.epoch.rows.Waiting

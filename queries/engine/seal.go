@@ -70,8 +70,8 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 		return next, err
 	}
 	next.Advanced = nil
-	if j.advanced != dataflow.MinTime {
-		next.Advanced = new(int64(j.advanced))
+	if j.watermarks.advanced != dataflow.MinTime {
+		next.Advanced = new(int64(j.watermarks.advanced))
 	}
 	next.OldestSession = nil
 	if j.flow.sessions != nil {

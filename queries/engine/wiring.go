@@ -60,6 +60,10 @@ func (j *Job) connect(c Config) {
 	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
 	j.warnings.flow = &j.flow
 	j.connectCommits()
+	j.watermarks.watermarksEnv = watermarksEnv{
+		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
+		ceiling: j.watermarkCeiling, drain: j.drain,
+	}
 }
 
 // connectCommits is the part of connect for the end of an epoch.

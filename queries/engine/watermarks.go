@@ -1,0 +1,75 @@
+package engine
+
+import (
+	"context"
+
+	"leat/dataflow"
+)
+
+// The operators get the watermark of the sources after each step. During a backlog they may get it later, see gather.go
+// and postpone.go.
+//
+// Invariants:
+//
+//  1. The watermark of the operators never decreases, and is not above that of the sources.
+//  2. It counts as advanced only when the operators have emitted all that it releases, which may take several epochs.
+
+// watermarksEnv is what watermarks need from their job.
+type watermarksEnv struct {
+	flow     *flow
+	epoch    *epochOutput
+	changes  *changes
+	limits   *stateLimits
+	deferral *deferral
+	ceiling  func() dataflow.Time // the highest watermark that the operators may get
+	// drain calls emit until the operators hold no more output.
+	drain func(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error
+}
+
+// watermarks passes the watermark of the sources to the operators.
+type watermarks struct {
+	watermarksEnv
+	advanced      dataflow.Time // the watermark that the operators have fully acted on
+	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
+	joined        dataflow.Time // if it is later than advanced, the joins have acted on it
+	gathered      gatheredSteps // since the operators last got a watermark
+}
+
+// reset is called for new operators, which have not had a watermark.
+func (m *watermarks) reset() {
+	m.advanced, m.advancedApart, m.joined = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
+}
+
+// advance passes the watermark to the operators, over as many epochs as their output takes. The
+// idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
+// is MaxTime.
+func (m *watermarks) advance(ctx context.Context) error {
+	if m.postponesResults() {
+		return m.advanceJoins(ctx)
+	}
+	return m.advanceAll(ctx)
+}
+
+// advanceAll is advance without postponing results.
+func (m *watermarks) advanceAll(ctx context.Context) error {
+	m.gathered = gatheredSteps{}
+	for {
+		w := min(m.flow.sources.watermark(), m.ceiling())
+		apart := max(m.advancedApart, m.flow.sources.watermarkApart())
+		if w <= m.advanced && apart == m.advancedApart {
+			break
+		}
+		m.flow.graph.SetApart(apart)
+		err := m.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+			done, moved, err = m.flow.graph.Advance(w, sink)
+			m.changes.pending = m.changes.pending || moved && !done // a join has passed rows to the operators after it
+			return done, moved, err
+		})
+		if err != nil {
+			return err
+		}
+		m.advanced, m.advancedApart = w, apart
+	}
+	m.limits.noteWatermark()
+	return nil
+}
