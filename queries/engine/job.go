@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -96,28 +97,27 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
-	watermarks watermarks
-	commits    committer
-	quiet      quietEpochs
-	warnings   warnings
-	pace       pacer
-	deferral   deferral
-	claimer    claimer
-	limits     stateLimits
-	stateLog   stateLog
-	keyed      keyedState
-	flow       flow
-	readers    readers
-	changes    changes
-	catchUp    catchUp
-	rounds     *rounds
-	watch      tableWatch
-	tables     string // Config.Tables
-	time       timeKeeper
-	growth     growth
-	settled    settledEpochs
-
-	recomputation *recomputation // nil unless the operators are behind the checkpoint
+	recomputation recomputation
+	watermarks    watermarks
+	commits       committer
+	quiet         quietEpochs
+	warnings      warnings
+	pace          pacer
+	deferral      deferral
+	claimer       claimer
+	limits        stateLimits
+	stateLog      stateLog
+	keyed         keyedState
+	flow          flow
+	readers       readers
+	changes       changes
+	catchUp       catchUp
+	rounds        *rounds
+	watch         tableWatch
+	tables        string // Config.Tables
+	time          timeKeeper
+	growth        growth
+	settled       settledEpochs
 
 	output   outputBuffer // output caused by watermarks
 	epoch    epochOutput
@@ -314,6 +314,19 @@ func (j *Job) process(ctx context.Context, sources []int) error {
 	return j.takeAll(ctx, sources)
 }
 
+// readNext processes some batches of one source, and leaves the watermark and the end of the epoch to the caller. It
+// returns false if there is nothing to read.
+func (j *Job) readNext(ctx context.Context) (more bool, err error) {
+	sources, err := j.schedule.pick(1, false)
+	if more = len(sources) > 0; more && err == nil {
+		err = j.process(ctx, sources)
+	}
+	if err != nil {
+		return more, err
+	}
+	return more, j.limits.check()
+}
+
 // takeAll adds the output of the workers of a step to the epoch.
 func (j *Job) takeAll(ctx context.Context, sources []int) error {
 	for i, source := range sources {
@@ -333,7 +346,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 		}
 	}
 	j.changes.pending = j.changes.pending || o.rows.Used > 0
-	j.takeOutput(o)
+	j.recomputation.takeOutput(o)
 	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
 		j.epoch.counted = true
 	}
@@ -374,12 +387,12 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0 || j.keyed.changedBytes() != changed
 		j.deferral.owed = j.deferral.owed || len(j.output.rejects) > 0 // their order depends on the epochs
 		j.output.end()
-		j.takeOutput(&j.output)
+		j.recomputation.takeOutput(&j.output)
 		switch {
 		case done:
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.keyed.changedBytes() >= 2*j.pace.mostKeyedBytes() && j.recomputation == nil && !j.deferral.isAllowed():
+			j.keyed.changedBytes() >= 2*j.pace.mostKeyedBytes() && !j.recomputation.active && !j.deferral.isAllowed():
 			if err := j.commits.commit(ctx, false); err != nil {
 				return err
 			}
@@ -528,7 +541,7 @@ func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 // have done, together with the state.
 func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
-	if !j.deferral.isActive() || j.recomputation != nil || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+	if !j.deferral.isActive() || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
 		return nil
 	}
 	if err := j.takeAll(ctx, sources); err != nil {
@@ -546,7 +559,7 @@ func (j *Job) stopIfAsked(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	reason := j.deferral.stopped()
-	if reason == nil || j.recomputation != nil {
+	if reason == nil || j.recomputation.active {
 		return nil
 	}
 	if j.deferral.isActive() {
@@ -560,4 +573,16 @@ func (j *Job) stopIfAsked(ctx context.Context) error {
 		}
 	}
 	return reason
+}
+
+// errSaved ends the run of Job.SaveDeferred.
+var errSaved = errors.New("the deferred state has been saved")
+
+// SaveDeferred is like Run, but returns as soon as the checkpoint of the query has no Deferred. It is for a job with
+// the plan that Deferred.Origin describes, before one with an edited plan continues.
+func (j *Job) SaveDeferred(ctx context.Context) error {
+	if err := j.runUntil(ctx, func() error { return errSaved }); !errors.Is(err, errSaved) {
+		return err
+	}
+	return nil
 }

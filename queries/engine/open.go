@@ -23,7 +23,7 @@ func (j *Job) open(ctx context.Context) error {
 	if err := j.restore(ctx); err != nil {
 		return j.store.unlessFenced(err)
 	}
-	return j.recompute(ctx)
+	return j.recomputation.run(ctx, j.store.saved)
 }
 
 // restore makes the operators and readers, and restores the state of the operators.

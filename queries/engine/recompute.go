@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -26,8 +25,23 @@ import (
 // If records since the save have been deleted, the results cannot be matched by their number. Then phase 1 drops the
 // output of the whole watermark of the checkpoint. So rows may be missing or incomplete, but none is written twice.
 
+// recomputeEnv is what a recomputation needs from its job.
+type recomputeEnv struct {
+	flow     *flow
+	epoch    *epochOutput
+	deferral *deferral
+	commits  *committer
+	warnings *warnings
+	advance  func(context.Context) error                  // passes the watermark to all operators
+	readNext func(context.Context) (more bool, err error) // processes some records, unless there are none
+	report   func(activity.Phase)
+}
+
 // recomputation is the progress of these phases.
 type recomputation struct {
+	recomputeEnv
+	active bool // the operators are behind the checkpoint; otherwise the following fields mean nothing
+
 	target   checkpoint.Checkpoint // that the operators have to reach
 	ceiling  dataflow.Time         // of the watermark
 	reading  bool                  // phase 1
@@ -36,104 +50,86 @@ type recomputation struct {
 	differs  bool                  // other rows were rejected than in the first run
 }
 
-// errSaved ends the run of Job.SaveDeferred.
-var errSaved = errors.New("the deferred state has been saved")
-
-// SaveDeferred is like Run, but returns as soon as the checkpoint of the query has no Deferred. It is for a job with
-// the plan that Deferred.Origin describes, before one with an edited plan continues.
-func (j *Job) SaveDeferred(ctx context.Context) error {
-	if err := j.runUntil(ctx, func() error { return errSaved }); !errors.Is(err, errSaved) {
-		return err
-	}
-	return nil
-}
-
-// recompute is called when the saved state has been restored.
-func (j *Job) recompute(ctx context.Context) error {
-	target := j.store.saved
+// run is called when the saved state has been restored. target is the checkpoint of the query.
+func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) error {
 	if target.Deferred == nil {
 		return nil
 	}
-	r := &recomputation{target: target, ceiling: dataflow.MinTime, reading: true}
+	*r = recomputation{
+		recomputeEnv: r.recomputeEnv, active: true, target: target, ceiling: dataflow.MinTime, reading: true,
+	}
 	if target.Advanced != nil {
 		r.ceiling = dataflow.Time(*target.Advanced)
 	}
-	j.recomputation, j.deferral.owed = r, true
-	for i, step := range j.flow.graph.Steps() { // the steps count these rows a second time
+	r.deferral.owed = true
+	for i, step := range r.flow.graph.Steps() { // the steps count these rows a second time
 		then, now := target.Deferred.Steps[step.Name], target.Steps[step.Name]
-		j.epoch.steps.passed[i] = passedRows{In: then.RowsIn - now.RowsIn, Out: then.RowsOut - now.RowsOut}
+		r.epoch.steps.passed[i] = passedRows{In: then.RowsIn - now.RowsIn, Out: then.RowsOut - now.RowsOut}
 	}
-	if err := j.readAgainTo(ctx, &target); err != nil {
+	if err := r.readAgainTo(ctx, &target); err != nil {
 		return err
 	}
 	if target.Deferred.Incomplete {
-		if err := j.skipToWatermark(ctx, &target); err != nil {
+		if err := r.skipToWatermark(ctx, &target); err != nil {
 			return err
 		}
 	}
-	rows := &j.epoch.rows
+	rows := &r.epoch.rows
 	r.differs = rows.Late != target.Rows.Late || rows.DeadLettered != target.Rows.DeadLettered ||
 		rows.FailedPanes != target.Rows.FailedPanes
 	r.reading, r.ceiling = false, dataflow.MaxTime
 	if r.missing() > 0 {
-		if err := j.watermarks.advanceAll(ctx); err != nil {
+		if err := r.advance(ctx); err != nil {
 			return err
 		}
 	}
-	j.endRecomputation()
-	if j.deferral.isActive() && j.deferral.owed { // otherwise phase 2 has saved the state
-		return j.commits.commit(ctx, false)
+	r.end()
+	if r.deferral.isActive() && r.deferral.owed { // otherwise phase 2 has saved the state
+		return r.commits.commit(ctx, false)
 	}
 	return nil
 }
 
 // readAgainTo is phase 1.
-func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	readers := j.flow.sources.readers
-	for _, r := range readers {
-		r.until = new(target.Sources[r.input].Partitions[r.partition].Offset)
+func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
+	readers := r.flow.sources.readers
+	for _, p := range readers {
+		p.until = new(target.Sources[p.input].Partitions[p.partition].Offset)
 	}
 	// If there is nothing to read, it does not advance: the saved state may be partway through a higher watermark.
-	isBehind := func(r *partitionReader) bool { return r.next < *r.until }
+	isBehind := func(p *partitionReader) bool { return p.next < *p.until }
 	for more := slices.ContainsFunc(readers, isBehind); more; {
-		if err := j.watermarks.advanceAll(ctx); err != nil {
+		if err := r.advance(ctx); err != nil {
 			return err
 		}
-		sources, err := j.schedule.pick(1, false)
-		if more = len(sources) > 0; more && err == nil {
-			err = j.process(ctx, sources)
-		}
-		if err == nil {
-			err = j.limits.check()
-		}
-		if err != nil {
+		var err error
+		if more, err = r.readNext(ctx); err != nil {
 			return err
 		}
 	}
-	for _, r := range readers {
-		if isBehind(r) {
-			return fault.New(fault.Unavailable, "not_ready", "%s ends at offset %d, before the checkpoint", r, r.next)
+	for _, p := range readers {
+		if isBehind(p) {
+			return fault.New(fault.Unavailable, "not_ready", "%s ends at offset %d, before the checkpoint", p, p.next)
 		}
-		r.until = nil
+		p.until = nil
 	}
 	return nil
 }
 
 // skipToWatermark completes phase 1 if records are missing. It takes the event times and the counters from the
 // checkpoint, because they cannot be computed.
-func (j *Job) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
-	for source, r := range j.flow.sources.readers {
-		j.flow.sources.setTimes(source, &target.Sources[r.input].Partitions[r.partition])
+func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
+	for source, p := range r.flow.sources.readers {
+		r.flow.sources.setTimes(source, &target.Sources[p.input].Partitions[p.partition])
 	}
-	r := j.recomputation
 	r.ceiling = dataflow.MaxTime
-	if err := j.watermarks.advanceAll(ctx); err != nil {
+	if err := r.advance(ctx); err != nil {
 		return err
 	}
-	waiting := j.epoch.rows.Waiting
-	j.epoch.rows, r.dropped = target.Rows, r.dropped+r.missing()
-	j.epoch.rows.Waiting = waiting
-	j.epoch.steps.reset()
+	waiting := r.epoch.rows.Waiting
+	r.epoch.rows, r.dropped = target.Rows, r.dropped+r.missing()
+	r.epoch.rows.Waiting = waiting
+	r.epoch.steps.reset()
 	return nil
 }
 
@@ -143,18 +139,17 @@ func (r *recomputation) missing() int64 {
 }
 
 // watermarkCeiling returns the highest watermark that the operators may get.
-func (j *Job) watermarkCeiling() dataflow.Time {
-	if j.recomputation == nil {
+func (r *recomputation) watermarkCeiling() dataflow.Time {
+	if !r.active {
 		return dataflow.MaxTime
 	}
-	return j.recomputation.ceiling
+	return r.ceiling
 }
 
 // takeOutput moves the contents of a buffer to the epoch, without the output that has already been committed.
-func (j *Job) takeOutput(o *outputBuffer) {
-	r := j.recomputation
-	if r == nil {
-		j.epoch.take(o)
+func (r *recomputation) takeOutput(o *outputBuffer) {
+	if !r.active {
+		r.epoch.take(o)
 		return
 	}
 	drop := o.results.Count
@@ -167,31 +162,30 @@ func (j *Job) takeOutput(o *outputBuffer) {
 	r.checksum, r.dropped = addValues(r.checksum, o.results, drop), r.dropped+int64(drop)
 	rest, _ := o.results.After(drop) // the block was encoded just now
 	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
-	j.epoch.take(o)
+	r.epoch.take(o)
 	if !r.reading && r.missing() <= 0 {
-		j.endRecomputation()
+		r.end()
 	}
 }
 
-// endRecomputation lets the job commit again. It adds a warning if the results were not the committed ones. That
+// end lets the job commit again. It adds a warning if the results were not the committed ones. That
 // happens if records or schemas were deleted meanwhile, or if another release computes other rows.
-func (j *Job) endRecomputation() {
-	r := j.recomputation
-	if r == nil {
+func (r *recomputation) end() {
+	if !r.active {
 		return
 	}
-	j.recomputation = nil
-	j.deferral.unsaved.Store(true)
+	r.active = false
+	r.deferral.unsaved.Store(true)
 	switch d, end := r.target.Deferred, r.target.Rows.Out; {
 	case d.Incomplete:
-		j.warnings.notices = append(j.warnings.notices, fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
+		r.warnings.notices = append(r.warnings.notices, fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
 			"lack what these records had added", RecomputedWarning, end))
 	case r.differs || r.missing() != 0 || r.checksum != d.Checksum:
-		j.warnings.notices = append(j.warnings.notices, fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
+		r.warnings.notices = append(r.warnings.notices, fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
-	j.epoch.rows.Out += r.missing() // it is the end of the log of results
-	j.report(activity.Working)
+	r.epoch.rows.Out += r.missing() // it is the end of the log of results
+	r.report(activity.Working)
 }
 
 // RecomputedWarning begins the warning that a recomputation has not given the committed results.

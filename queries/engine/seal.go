@@ -14,7 +14,7 @@ import (
 func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	markers, err := j.newMarkers(ctx)
 	if err == nil {
-		j.endRecomputation()
+		j.recomputation.end()
 	}
 	return markers, err
 }

@@ -65,7 +65,7 @@ func (k *keyedState) isCramped() bool {
 
 // fitState evicts keyed state if it takes more memory than it may. The epoch ends if it has changed the state.
 func (j *Job) fitState(ctx context.Context) error {
-	if j.recomputation != nil || !j.keyed.isCramped() { // nothing can be committed during a recomputation
+	if j.recomputation.active || !j.keyed.isCramped() { // nothing can be committed during a recomputation
 		return nil
 	}
 	k := &j.keyed

@@ -62,7 +62,11 @@ func (j *Job) connect(c Config) {
 	j.connectCommits()
 	j.watermarks.watermarksEnv = watermarksEnv{
 		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
-		ceiling: j.watermarkCeiling, drain: j.drain,
+		ceiling: j.recomputation.watermarkCeiling, drain: j.drain,
+	}
+	j.recomputation.recomputeEnv = recomputeEnv{
+		flow: &j.flow, epoch: &j.epoch, deferral: &j.deferral, commits: &j.commits, warnings: &j.warnings,
+		advance: j.watermarks.advanceAll, readNext: j.readNext, report: j.report,
 	}
 }
 
