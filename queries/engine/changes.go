@@ -50,7 +50,7 @@ func (j *Job) flush(ctx context.Context) error {
 	err := j.quiet.endEpoch(ctx)
 	// An epoch with idle markers is not pending, and may close windows.
 	if len(j.store.pending) > 0 && !j.changes.held() {
-		j.settled.expect(j.store.latest().Epoch)
+		j.status.settled.expect(j.store.latest().Epoch)
 	}
 	return err
 }

@@ -82,7 +82,6 @@ type Job struct {
 	followsCuts bool
 	random      *rand.Rand // nil: partitions are read by watermark
 	account     stateAccount
-	reports     func(activity.Activity) // Config.Report
 
 	transient bool // Config.Transient
 
@@ -97,6 +96,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	status        status
 	recomputation recomputation
 	watermarks    watermarks
 	commits       committer
@@ -117,7 +117,6 @@ type Job struct {
 	tables        string // Config.Tables
 	time          timeKeeper
 	growth        growth
-	settled       settledEpochs
 
 	output   outputBuffer // output caused by watermarks
 	epoch    epochOutput
@@ -451,7 +450,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case j.quiet.owesCommit():
 		return j.quiet.endEpoch(ctx)
 	case j.keyed.canFill():
-		j.report(activity.Resting)
+		j.status.report(activity.Resting)
 		return j.keyed.fill()
 	}
 	return j.wait(ctx)
@@ -492,8 +491,8 @@ func (j *Job) wait(ctx context.Context) error {
 	j.aheads.shrink()
 	j.store.chunks.spare = nil
 	j.epoch.shrink()
-	j.report(activity.Resting)
-	defer j.report(activity.Working)
+	j.status.report(activity.Resting)
+	defer j.status.report(activity.Working)
 	select {
 	case <-waiting.Done():
 	case <-cutTimer:

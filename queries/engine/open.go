@@ -12,7 +12,7 @@ import (
 
 // open claims the query, and brings the operators and the readers to its checkpoint.
 func (j *Job) open(ctx context.Context) error {
-	j.report(activity.Starting)
+	j.status.report(activity.Starting)
 	if err := j.claimer.run(ctx); err != nil || j.store.saved.Completed {
 		return err
 	}
@@ -45,7 +45,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if overlaps {
 		j.commits.mode.overlap = j.options.Commits - 1
 	}
-	j.report(activity.Restoring)
+	j.status.report(activity.Restoring)
 	if err := state.run(ctx); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (j *Job) restore(ctx context.Context) error {
 	j.limits.noteRestored()
 	j.deferral.enable(overlaps)
 	if j.store.saved.Deferred == nil {
-		j.report(activity.Working)
+		j.status.report(activity.Working)
 	}
 	return j.resumeTime(ctx)
 }

@@ -241,7 +241,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 
 // onceBuilt calls dataflow.Graph.Interpose when a job has made its operators.
 func onceBuilt(j *Job, after func(dataflow.Operator) dataflow.Operator) {
-	j.reports = func(a activity.Activity) {
+	j.status.send = func(a activity.Activity) {
 		if a.Phase == activity.Restoring {
 			j.flow.graph.Interpose(after)
 		}

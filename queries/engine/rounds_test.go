@@ -104,7 +104,7 @@ func TestJobTellsRoundsThatItDrains(t *testing.T) {
 			return left == 0, true, to.Rows(&dataflow.Batch{Source: -1, Selected: []int32{0}, Values: [][]byte{[]byte("{}")}})
 		}
 		r.adapt = func(j *Job) {
-			j.reports = func(a activity.Activity) {
+			j.status.send = func(a activity.Activity) {
 				if a.Phase == activity.Resting && left == 3 {
 					if err := errors.Join(j.drain(r.t.Context(), emit), j.flush(r.t.Context())); err != nil {
 						r.t.Error(err)

@@ -9,7 +9,6 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/sourcetable"
@@ -160,10 +159,7 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	}
 	for ctx.Err() == nil && errors.Is(j.watch.check(), ErrTablesChanged) && j.watch.change != "" {
 		cause = ErrTablesChanged
-		if j.reports != nil {
-			wait := activity.CutWait{Change: j.watch.change}
-			j.reports(activity.Activity{Phase: activity.Resting, Settled: j.settled.last, Cut: wait})
-		}
+		j.status.reportChange(j.watch.change)
 		select {
 		case <-ctx.Done():
 		case <-j.clock.After(tableCheck):

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
 
@@ -21,7 +23,7 @@ func NewJob(c Config) *Job {
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
 		},
-		reports: c.Report, writers: c.Writers, transient: c.Transient,
+		writers: c.Writers, transient: c.Transient,
 		tables: c.Tables, after04: c.After04,
 		deferral: deferral{stopped: func() error { return nil }},
 	}
@@ -66,7 +68,13 @@ func (j *Job) connect(c Config) {
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
 		flow: &j.flow, epoch: &j.epoch, deferral: &j.deferral, commits: &j.commits, warnings: &j.warnings,
-		advance: j.watermarks.advanceAll, readNext: j.readNext, report: j.report,
+		advance: j.watermarks.advanceAll, readNext: j.readNext, report: j.status.report,
+	}
+	j.status.statusEnv = statusEnv{
+		send: c.Report, plan: c.Plan, idle: &j.idle, rows: &j.epoch.rows, saved: &j.store.saved,
+		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
+		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
+		cutWait: func() activity.CutWait { return j.catchUp.cuts.wait() },
 	}
 }
 
@@ -78,7 +86,7 @@ func (j *Job) connectCommits() {
 		applyMarkers: func() { j.flow.sources.applyIdleMarkers() },
 		isBehind:     func() bool { return j.draining || j.flow.hasBacklog() },
 		help:         func(done <-chan struct{}) { j.aheads.help(done) },
-		report:       j.report,
+		report:       j.status.report,
 	}
 	j.quiet.quietEnv = quietEnv{
 		commits: &j.commits, epoch: &j.epoch, saved: &j.store.saved, clock: j.clock, interval: j.quietInterval,

@@ -1,0 +1,117 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"leat/dataflow"
+	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+)
+
+// minHoldMs is the distance in event time from which a partition counts as being behind the others.
+const minHoldMs = int64(time.Minute / time.Millisecond)
+
+// The status tells the owner of a job what the job is doing, and what it waits for.
+//
+// Invariants:
+//
+//  1. A report changes nothing that the job computes or stores.
+//  2. Up to the phase Restoring, a report does not look at readers or operators, because there may be none.
+//  3. A lull is reported only at rest, and never together with a hold.
+
+// statusEnv is what the status needs from its job.
+type statusEnv struct {
+	send  func(activity.Activity) // Config.Report
+	plan  *plan.Plan
+	idle  *idleDetector          // it also has the sources
+	rows  *checkpoint.RowCounts  // including the current epoch
+	saved *checkpoint.Checkpoint // always the last one that is durable
+
+	skipped         func() *checkpoint.Checkpoint // see committer
+	cutWait         func() activity.CutWait
+	held            func() bool  // the operators hold back changes
+	emitsEarly      func() bool  // rows lead to results before the watermark has passed them
+	releasableBytes func() int64 // of the state that waits for the watermark
+}
+
+// status makes the reports of a job. Only the goroutine of the job uses it.
+type status struct {
+	statusEnv
+	settled settledEpochs
+}
+
+// report passes the activity of the job to Config.Report.
+func (s *status) report(phase activity.Phase) {
+	if s.send == nil {
+		return
+	}
+	s.settled.update(s.saved.Epoch, phase == activity.Resting && !s.held())
+	a := activity.Activity{Phase: phase, Settled: s.settled.last, Unsaved: s.skipped()}
+	if phase > activity.Restoring {
+		a.Hold, a.Cut = s.hold(), s.cutWait()
+	}
+	if phase == activity.Resting && a.Hold.Topic == "" {
+		a.Lull = s.lull()
+	}
+	s.send(a)
+}
+
+// reportChange reports that the job has ended its run, and waits because its tables differ from those of the plan.
+func (s *status) reportChange(change string) {
+	if s.send != nil {
+		s.send(activity.Activity{Phase: activity.Resting, Settled: s.settled.last, Cut: activity.CutWait{Change: change}})
+	}
+}
+
+// lull returns the lull of a job that has nothing to read.
+func (s *status) lull() activity.Lull {
+	w := s.idle.sources.watermark()
+	waits, span := s.plan.Waits()
+	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.idle.silence.applies(s.idle) ||
+		s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
+		return activity.Lull{}
+	}
+	if slices.ContainsFunc(s.idle.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
+		return activity.Lull{}
+	}
+	return activity.Lull{
+		Waits: true, Watermark: w, Due: s.idle.sources.highestWatermark().Plus(span), Idle: s.idle.allIdle,
+		NoRows: s.rows.Out == 0,
+	}
+}
+
+// hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
+// no idle timeout, is at least a window behind, and keeps results from being written.
+func (s *status) hold() (h activity.Hold) {
+	lowest, highest := s.idle.sources.watermark(), dataflow.MinTime
+	for i, r := range s.idle.sources.readers {
+		if r.source.Apart {
+			continue
+		}
+		w := s.idle.sources.times[i].Watermark(i)
+		highest = max(highest, w, s.idle.sources.times[i].Reached(i))
+		idle := r.idleMs > 0 && r.quietAt == r.next
+		lacks := !r.ready && !r.withheld && !r.finished() // the status reports open transactions by itself
+		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
+			h = activity.Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs, Guided: r.guided}
+			if r.source.Writer != nil {
+				h.Query = r.source.Writer.Name
+			}
+		}
+	}
+	if h.Topic == "" {
+		return h
+	}
+	h.Stops = slices.ContainsFunc(s.idle.sources.readers, func(r *partitionReader) bool { return r.heldBack })
+	span := minHoldMs
+	if w := s.plan.Window; w != nil {
+		span = max(span, w.LongestMs(), w.TTLMs)
+	}
+	behind := h.IdleMs == 0 && highest.Minus(span) > lowest
+	if h.Stops || behind && !s.emitsEarly() && s.releasableBytes() > 0 {
+		return h
+	}
+	return activity.Hold{}
+}
