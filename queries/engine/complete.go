@@ -34,22 +34,31 @@ func (c completeness) and(other completeness) completeness {
 // timeSources are the sources of a query, in the order of its plan.
 type timeSources []timeSource
 
-// newTimeSources returns those of the job's own plan, or of a query that it reads.
-func (j *Job) newTimeSources(sources []plan.Source) (list timeSources) {
+// timeSourceEnv is what the timeSources of a job need from it.
+type timeSourceEnv struct {
+	topics   Topics
+	docs     Documents
+	clock    Clock
+	writers  Writers                       // nil if there are none
+	cutClock func(*plan.Source) (ms int64) // see cuts.clockOf
+}
+
+// open returns the timeSources of the job's own plan, or of a query that it reads.
+func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 	for i := range sources {
 		s := &sources[i]
-		own := topicTime{topics: j.topics, topic: s.Topic, bounded: s.UntilEnd}
-		cutClock := func() int64 { return j.catchUp.cuts.clockOf(s) }
-		switch topic, _ := j.topics.Topic(s.Topic); {
+		own := topicTime{topics: e.topics, topic: s.Topic, bounded: s.UntilEnd}
+		cutClock := func() int64 { return e.cutClock(s) }
+		switch topic, _ := e.topics.Topic(s.Topic); {
 		case topic.Owned:
 			list = append(list, &sourceTime{
-				topics: j.topics, docs: j.store.docs, clock: j.clock, topic: topic, cutClock: cutClock,
+				topics: e.topics, docs: e.docs, clock: e.clock, topic: topic, cutClock: cutClock,
 			})
-		case s.Writer == nil || j.writers == nil:
+		case s.Writer == nil || e.writers == nil:
 			list = append(list, &own)
 		default:
 			list = append(list, &queryTime{
-				results: own, writers: j.writers, writer: s.Writer, open: j.newTimeSources, cutClock: cutClock,
+				results: own, writers: e.writers, writer: s.Writer, open: e.open, cutClock: cutClock,
 				reached: dataflow.MinTime,
 			})
 		}

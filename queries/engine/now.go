@@ -69,7 +69,11 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
 	}
 	if !hasFixedTime(j.plan, j.transient) {
-		env.sources = j.newTimeSources(j.plan.Sources)
+		of := timeSourceEnv{
+			topics: j.topics, docs: j.store.docs, clock: j.clock, writers: j.writers,
+			cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
+		}
+		env.sources = of.open(j.plan.Sources)
 	}
 	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
 	if saved.Now != nil {
