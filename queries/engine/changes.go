@@ -24,7 +24,7 @@ func (j *Job) flush(ctx context.Context) error {
 		return err
 	}
 	if j.changes.due() {
-		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+		err := j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			if !j.plan.Tables {
 				// Skip rows that fail in a later operator. They become dead letters when their window closes, if they still fail
 				// then.
@@ -40,7 +40,7 @@ func (j *Job) flush(ctx context.Context) error {
 		j.time.settle()
 		j.rounds.end()
 	} else if !j.catchUp.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
-		if err := j.drain(ctx, j.flow.passEarly); err != nil {
+		if err := j.drainer.drain(ctx, j.flow.passEarly); err != nil {
 			return err
 		}
 	}
@@ -60,7 +60,7 @@ func (j *Job) passEager(ctx context.Context) error {
 	if j.flow.eager == nil || j.changes.due() {
 		return nil
 	}
-	return j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+	return j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 		return j.flow.graph.Relieve(sink, j.flow.eager...)
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/headroom"
 	"leat/log/bus"
@@ -96,6 +95,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	drainer       drainer
 	status        status
 	recomputation recomputation
 	watermarks    watermarks
@@ -118,9 +118,7 @@ type Job struct {
 	time          timeKeeper
 	growth        growth
 
-	output   outputBuffer // output caused by watermarks
 	epoch    epochOutput
-	draining bool      // drain is running, so more epochs follow at once
 	measured time.Time // when the work of the steps was last added to a checkpoint
 }
 
@@ -355,66 +353,6 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	return err
 }
 
-// drain calls emit until the operators hold no more output, over as many epochs as that takes.
-func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error {
-	j.draining = true
-	defer func() { j.draining = false }()
-	for {
-		if len(j.plan.Sources) > 1 || j.plan.HasStages() {
-			if err := j.flow.refreshValues(ctx); err != nil {
-				return err
-			}
-		}
-		if len(j.plan.Sources) > 2 || j.plan.HasStages() { // the second join keeps the output of the first
-			if err := j.limits.check(); err != nil {
-				return err
-			}
-		}
-		j.output.before = j.epoch.bytes()
-		j.output.begin(0)
-		changed := j.keyed.changedBytes()
-		done, moved, err := emit(&j.output)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err == nil {
-			err = j.flow.stopOnError(&j.output)
-		}
-		if err != nil {
-			return err
-		}
-		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0 || j.keyed.changedBytes() != changed
-		j.deferral.owed = j.deferral.owed || len(j.output.rejects) > 0 // their order depends on the epochs
-		j.output.end()
-		j.recomputation.takeOutput(&j.output)
-		switch {
-		case done:
-			return nil
-		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.keyed.changedBytes() >= 2*j.pace.mostKeyedBytes() && !j.recomputation.active && !j.deferral.isAllowed():
-			if err := j.commits.commit(ctx, false); err != nil {
-				return err
-			}
-		case !progress:
-			return fault.New(fault.Unprocessable, "row_failed",
-				"query %q cannot put out a row: the rows of one change take too much memory", j.plan.Name)
-		}
-		if err := j.stopIfAsked(ctx); err != nil {
-			return err
-		}
-		if err := j.account.correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
-			return err
-		}
-		if err := j.fitState(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// drainedBytes is the output after which an epoch ends while operators hold more. It is more than that at which an
-// epoch is due, because the state of a window that has been emitted need not be saved.
-func (j *Job) drainedBytes() int { return j.options.EpochBytes * 3 / 2 }
-
 func (j *Job) finish(ctx context.Context) error {
 	if err := j.time.follow(ctx); err != nil { // it may have read a query that has completed
 		return err
@@ -584,4 +522,16 @@ func (j *Job) SaveDeferred(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// pause is called while the operators are in the middle of their output. It ends the job if that has been stopped, and
+// keeps the state within its limits.
+func (j *Job) pause(ctx context.Context) error {
+	if err := j.stopIfAsked(ctx); err != nil {
+		return err
+	}
+	if err := j.account.correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
+		return err
+	}
+	return j.fitState(ctx)
 }

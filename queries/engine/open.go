@@ -93,7 +93,7 @@ func (j *Job) build(ctx context.Context) error {
 	}
 	j.upstream = j.newUpstream()
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
-	j.output = j.flow.newOutputBuffer(j.flow.graph)
+	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
 	j.changes.pending = true
 	return nil

@@ -31,7 +31,7 @@ func (m *watermarks) postponesResults() bool {
 func (m *watermarks) advanceJoins(ctx context.Context) error {
 	m.gathered = gatheredSteps{}
 	for w := m.flow.sources.watermark(); w > max(m.joined, m.advanced); w = m.flow.sources.watermark() {
-		err := m.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.AdvanceHolders(w, sink)
 			m.changes.pending = m.changes.pending || moved && !done
 			return done, moved, err

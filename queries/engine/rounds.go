@@ -92,7 +92,7 @@ func (j *Job) beginRounds() error {
 	}
 	j.rounds = newRounds(roundsEnv{
 		results:  func() int { return j.epoch.results.Count },
-		draining: func() bool { return j.draining },
+		draining: func() bool { return j.drainer.active },
 		held:     j.changes.held,
 		clock:    func() dataflow.Time { return min(j.time.limit(), j.catchUp.cuts.clockOfAll(j.plan.Sources)) },
 		tables:   j.tables,

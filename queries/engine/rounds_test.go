@@ -106,7 +106,7 @@ func TestJobTellsRoundsThatItDrains(t *testing.T) {
 		r.adapt = func(j *Job) {
 			j.status.send = func(a activity.Activity) {
 				if a.Phase == activity.Resting && left == 3 {
-					if err := errors.Join(j.drain(r.t.Context(), emit), j.flush(r.t.Context())); err != nil {
+					if err := errors.Join(j.drainer.drain(r.t.Context(), emit), j.flush(r.t.Context())); err != nil {
 						r.t.Error(err)
 					}
 				}

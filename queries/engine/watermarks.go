@@ -21,9 +21,8 @@ type watermarksEnv struct {
 	changes  *changes
 	limits   *stateLimits
 	deferral *deferral
+	drainer  *drainer
 	ceiling  func() dataflow.Time // the highest watermark that the operators may get
-	// drain calls emit until the operators hold no more output.
-	drain func(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error
 }
 
 // watermarks passes the watermark of the sources to the operators.
@@ -60,7 +59,7 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 			break
 		}
 		m.flow.graph.SetApart(apart)
-		err := m.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.Advance(w, sink)
 			m.changes.pending = m.changes.pending || moved && !done // a join has passed rows to the operators after it
 			return done, moved, err

@@ -45,7 +45,7 @@ func (j *Job) connect(c Config) {
 	}
 	j.keyed.keyedEnv = keyedEnv{
 		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
-		draining: func() bool { return j.draining },
+		draining: func() bool { return j.drainer.active },
 	}
 	j.stateLog.stateLogEnv = stateLogEnv{
 		flow: &j.flow, store: &j.store, keyed: &j.keyed, upgraded: c.Upgraded, transient: c.Transient,
@@ -64,7 +64,7 @@ func (j *Job) connect(c Config) {
 	j.connectCommits()
 	j.watermarks.watermarksEnv = watermarksEnv{
 		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
-		ceiling: j.recomputation.watermarkCeiling, drain: j.drain,
+		ceiling: j.recomputation.watermarkCeiling, drainer: &j.drainer,
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
 		flow: &j.flow, epoch: &j.epoch, deferral: &j.deferral, commits: &j.commits, warnings: &j.warnings,
@@ -76,6 +76,10 @@ func (j *Job) connect(c Config) {
 		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
 		cutWait: func() activity.CutWait { return j.catchUp.cuts.wait() },
 	}
+	j.drainer.drainEnv = drainEnv{
+		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, limits: &j.limits, deferral: &j.deferral, pace: &j.pace,
+		commits: &j.commits, recomputation: &j.recomputation, pause: j.pause,
+	}
 }
 
 // connectCommits is the part of connect for the end of an epoch.
@@ -84,7 +88,7 @@ func (j *Job) connectCommits() {
 		store: &j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
 		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.stateLog.snapshot,
 		applyMarkers: func() { j.flow.sources.applyIdleMarkers() },
-		isBehind:     func() bool { return j.draining || j.flow.hasBacklog() },
+		isBehind:     func() bool { return j.drainer.active || j.flow.hasBacklog() },
 		help:         func(done <-chan struct{}) { j.aheads.help(done) },
 		report:       j.status.report,
 	}

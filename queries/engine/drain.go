@@ -1,0 +1,90 @@
+package engine
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+)
+
+// A watermark, or a request for changes, may release more rows than an epoch has room for. The operators then return
+// when the buffer is full, and are called again.
+//
+// Invariants:
+//
+//  1. An epoch ends only between two such calls, and after it has taken the buffer.
+//  2. A call that makes no progress is repeated only with an empty epoch. If it makes none then, the query fails.
+
+// drainEnv is what a drainer needs from its job.
+type drainEnv struct {
+	flow          *flow
+	epoch         *epochOutput
+	keyed         *keyedState
+	limits        *stateLimits
+	deferral      *deferral
+	pace          *pacer
+	commits       *committer
+	recomputation *recomputation
+	pause         func(context.Context) error // is called between two calls of the operators
+}
+
+// drainer moves output that the operators hold to the epochs.
+type drainer struct {
+	drainEnv
+	output outputBuffer
+	active bool // drain is running, so more epochs follow at once
+}
+
+// drain calls emit until the operators hold no more output, over as many epochs as that takes.
+func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error {
+	d.active = true
+	defer func() { d.active = false }()
+	for {
+		if len(d.flow.plan.Sources) > 1 || d.flow.plan.HasStages() {
+			if err := d.flow.refreshValues(ctx); err != nil {
+				return err
+			}
+		}
+		if len(d.flow.plan.Sources) > 2 || d.flow.plan.HasStages() { // the second join keeps the output of the first
+			if err := d.limits.check(); err != nil {
+				return err
+			}
+		}
+		d.output.before = d.epoch.bytes()
+		d.output.begin(0)
+		changed := d.keyed.changedBytes()
+		done, moved, err := emit(&d.output)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err == nil {
+			err = d.flow.stopOnError(&d.output)
+		}
+		if err != nil {
+			return err
+		}
+		progress := moved || len(d.output.rejects) > 0 || d.output.pending.Out > 0 || d.keyed.changedBytes() != changed
+		d.deferral.owed = d.deferral.owed || len(d.output.rejects) > 0 // their order depends on the epochs
+		d.output.end()
+		d.recomputation.takeOutput(&d.output)
+		switch {
+		case done:
+			return nil
+		case d.epoch.bytes() >= d.drainedBytes() || !progress && d.epoch.bytes() > 0,
+			d.keyed.changedBytes() >= 2*d.pace.mostKeyedBytes() && !d.recomputation.active && !d.deferral.isAllowed():
+			if err := d.commits.commit(ctx, false); err != nil {
+				return err
+			}
+		case !progress:
+			return fault.New(fault.Unprocessable, "row_failed",
+				"query %q cannot put out a row: the rows of one change take too much memory", d.flow.plan.Name)
+		}
+		if err := d.pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// drainedBytes is the output after which an epoch ends while operators hold more. It is more than that at which an
+// epoch is due, because the state of a window that has been emitted need not be saved.
+func (d *drainer) drainedBytes() int { return d.flow.options.EpochBytes * 3 / 2 }
