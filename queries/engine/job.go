@@ -95,6 +95,7 @@ type Job struct {
 	aheads *aheads
 
 	// The parts of the job.
+	following     following
 	drainer       drainer
 	status        status
 	recomputation recomputation

@@ -91,7 +91,7 @@ func (j *Job) build(ctx context.Context) error {
 		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
 		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
 	}
-	j.upstream = j.newUpstream()
+	j.upstream = j.following.newUpstream(j.flow.sources, &j.store.saved)
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()

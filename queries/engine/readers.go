@@ -52,7 +52,7 @@ func (r *readers) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpo
 // noticeReaders adapts the job to its first reader.
 func (j *Job) noticeReaders() {
 	if j.readers.notice() {
-		j.idle.stateful, j.upstream = true, j.newUpstream()
+		j.idle.stateful, j.upstream = true, j.following.newUpstream(j.flow.sources, &j.store.saved)
 	}
 }
 

@@ -92,36 +92,45 @@ type promise struct {
 	watermark dataflow.Time
 }
 
-// followsWriter reports whether a source takes markers from a writer. With "idle_timeout" the user decides instead.
+// following decides which sources of a job follow their writers.
+type following struct {
+	plan    *plan.Plan
+	writers Writers // nil if there are none
+	readers *readers
+	topics  Topics
+	clock   Clock
+}
+
+// follows reports whether a source takes markers from a writer. With "idle_timeout" the user decides instead.
 // Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
-func (j *Job) followsWriter(source int) bool {
-	waits, _ := j.plan.Waits()
-	waits = waits || j.plan.Window != nil && !j.plan.Tables || j.readers.waitForWatermark()
-	from := &j.plan.Sources[source]
-	return j.writers != nil && (from.Writer != nil || waits && from.IdleTimeout == 0 && !from.Apart)
+func (f *following) follows(source int) bool {
+	waits, _ := f.plan.Waits()
+	waits = waits || f.plan.Window != nil && !f.plan.Tables || f.readers.waitForWatermark()
+	from := &f.plan.Sources[source]
+	return f.writers != nil && (from.Writer != nil || waits && from.IdleTimeout == 0 && !from.Apart)
 }
 
 // guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
 // user has said how far rows are out of order.
-func (j *Job) guide(ctx context.Context, first *checkpoint.Checkpoint) {
+func (f *following) guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	for i := range first.Sources {
-		if !j.followsWriter(i) || j.plan.Sources[i].WatermarkDelay() > 0 {
+		if !f.follows(i) || f.plan.Sources[i].WatermarkDelay() > 0 {
 			continue
 		}
-		w, _ := j.writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
+		w, _ := f.writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
 		for p := range first.Sources[i].Partitions {
 			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
 		}
 	}
 }
 
-func (j *Job) newUpstream() upstream {
-	u := upstream{sources: j.flow.sources, writers: j.writers, topics: j.topics, clock: j.clock, read: -1}
+func (f *following) newUpstream(of *sources, saved *checkpoint.Checkpoint) upstream {
+	u := upstream{sources: of, writers: f.writers, topics: f.topics, clock: f.clock, read: -1}
 	from := 0
-	for i, s := range j.store.saved.Sources {
+	for i, s := range saved.Sources {
 		l := link{source: i, from: from, to: from + len(s.Partitions)}
 		from = l.to
-		if j.followsWriter(i) {
+		if f.follows(i) {
 			u.links = append(u.links, l)
 		} else {
 			u.release(&l)

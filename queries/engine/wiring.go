@@ -52,7 +52,7 @@ func (j *Job) connect(c Config) {
 	}
 	j.limits.limitsEnv = limitsEnv{flow: &j.flow, keyed: &j.keyed, saved: &j.store.saved, transient: c.Transient}
 	j.claimer.claimEnv = claimEnv{
-		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.guide,
+		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.following.guide,
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
 	}
 	j.deferral.deferralEnv = deferralEnv{
@@ -80,6 +80,7 @@ func (j *Job) connect(c Config) {
 		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, limits: &j.limits, deferral: &j.deferral, pace: &j.pace,
 		commits: &j.commits, recomputation: &j.recomputation, pause: j.pause,
 	}
+	j.following = following{plan: c.Plan, writers: c.Writers, readers: &j.readers, topics: c.Topics, clock: c.Clock}
 }
 
 // connectCommits is the part of connect for the end of an epoch.
