@@ -2,9 +2,7 @@ package engine
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"time"
 
 	"leat/dataflow"
 	"leat/queries/engine/checkpoint"
@@ -43,19 +41,6 @@ func (g *growth) found() bool {
 	return false
 }
 
-// grow commits the epoch and restarts the job from that checkpoint with the new partitions.
-func (j *Job) grow(ctx context.Context) error {
-	if err := j.commits.commitState(ctx); err != nil {
-		return err
-	}
-	if err := j.commits.finish(0); err != nil {
-		return err
-	}
-	j.stopWorkers()
-	j.workers = nil
-	return j.open(ctx)
-}
-
 // withNewPartitions adds the new partitions to the progress of the sources.
 func (g *growth) withNewPartitions() ([]checkpoint.SourceProgress, error) {
 	all := slices.Clone(g.store.saved.Sources)
@@ -92,12 +77,4 @@ func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.T
 		}
 	}
 	return w
-}
-
-// growthTimer fires when it is time to look for new partitions while there is nothing to read; nil for never.
-func (j *Job) growthTimer() <-chan time.Time {
-	if j.options.GrowthCheck == 0 {
-		return nil
-	}
-	return j.clock.After(j.options.GrowthCheck)
 }

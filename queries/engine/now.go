@@ -58,36 +58,6 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 	return transient || !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return !s.UntilEnd })
 }
 
-// resumeTime gives the operators the time of the checkpoint, or the first one.
-func (j *Job) resumeTime(ctx context.Context) error {
-	if !j.flow.graph.Timed() {
-		return nil
-	}
-	saved := &j.store.saved
-	env := timeEnv{
-		operators: j.flow.graph, positions: j.flow.sources.positions, clock: j.clock,
-		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
-	}
-	if !hasFixedTime(j.plan, j.transient) {
-		of := timeSourceEnv{
-			topics: j.topics, docs: j.store.docs, clock: j.clock, writers: j.writers,
-			cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
-		}
-		env.sources = of.open(j.plan.Sources)
-	}
-	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
-	if saved.Now != nil {
-		now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
-	}
-	j.time = timeKeeper{Now: now, env: env}
-	j.flow.graph.SetNow(now)
-	err := j.time.follow(ctx)
-	if saved.Rows.In == 0 {
-		j.time.settle()
-	}
-	return err
-}
-
 // ask moves the time to where all sources are complete, and returns the estimate of their clocks; MinTime if a source
 // has not answered.
 func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {

@@ -3,11 +3,14 @@ package engine
 import (
 	"cmp"
 	"context"
+	"fmt"
 
+	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // open claims the query, and brings the operators and the readers to its checkpoint.
@@ -50,7 +53,7 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.stateLog.resume(state.uncommitted)
-	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.keyed.migrates(ctx) {
+	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !k.migrates(ctx) {
 		j.flow.graph.BeginRelease03()
 	}
 	if err := j.flow.graph.Open(); err != nil {
@@ -97,6 +100,59 @@ func (j *Job) build(ctx context.Context) error {
 	j.watermarks.reset()
 	j.changes.pending = true
 	return nil
+}
+
+// beginRounds is called when the transactions of earlier jobs have all been applied or refused.
+func (j *Job) beginRounds() error {
+	if !j.followsCuts {
+		return nil
+	}
+	saved := &j.store.saved
+	p, err := j.topics.Partition(output.Results.Topic(j.store.id), 0)
+	if err != nil {
+		return fmt.Errorf("look at the results: %w", err)
+	}
+	j.rounds = newRounds(roundsEnv{
+		results:  func() int { return j.epoch.results.Count },
+		draining: func() bool { return j.drainer.active },
+		held:     j.changes.held,
+		clock:    func() dataflow.Time { return min(j.time.limit(), j.catchUp.cuts.clockOfAll(j.plan.Sources)) },
+		tables:   j.tables,
+	}, saved, p.Next)
+	if j.plan.StopOnError { // a row that only a part of a transaction has must not stop the query
+		j.flow.gathers = 0
+	}
+	return j.catchUp.follow(newCuts(j.topics, j.store.docs, j.flow.sources.readers, saved))
+}
+
+// resumeTime gives the operators the time of the checkpoint, or the first one.
+func (j *Job) resumeTime(ctx context.Context) error {
+	if !j.flow.graph.Timed() {
+		return nil
+	}
+	saved := &j.store.saved
+	env := timeEnv{
+		operators: j.flow.graph, positions: j.flow.sources.positions, clock: j.clock,
+		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
+	}
+	if !hasFixedTime(j.plan, j.transient) {
+		of := timeSourceEnv{
+			topics: j.topics, docs: j.store.docs, clock: j.clock, writers: j.writers,
+			cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
+		}
+		env.sources = of.open(j.plan.Sources)
+	}
+	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
+	if saved.Now != nil {
+		now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
+	}
+	j.time = timeKeeper{Now: now, env: env}
+	j.flow.graph.SetNow(now)
+	err := j.time.follow(ctx)
+	if saved.Rows.In == 0 {
+		j.time.settle()
+	}
+	return err
 }
 
 // partitionsOf returns the partitions that the operators are made for.

@@ -49,13 +49,6 @@ func (r *readers) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpo
 		(last.Advanced == nil || *last.Advanced < int64(advanced))
 }
 
-// noticeReaders adapts the job to its first reader.
-func (j *Job) noticeReaders() {
-	if j.readers.notice() {
-		j.idle.stateful, j.upstream = true, j.following.newUpstream(j.flow.sources, &j.store.saved)
-	}
-}
-
 // usualStampBytes is roughly what a stamp adds to the record of a row.
 const usualStampBytes = 12
 
@@ -82,11 +75,4 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 		s.key = output.AppendStamp(s.key[:route], b, int(row), results.Count == 0)
 		results.Add(s.key, b.Values[row])
 	}
-}
-
-// owesEmitted reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
-// so do the age of a result that follows cuts and a SELECT that waits for the view.
-func (j *Job) owesEmitted() bool {
-	needed := j.readers.exist || j.catchUp.cuts != nil || !j.options.FixedEpochs
-	return needed && (j.store.saved.Draining || !j.changes.held() && j.store.saved.HoldsChanges())
 }

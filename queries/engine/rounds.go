@@ -1,13 +1,9 @@
 package engine
 
 import (
-	"context"
-	"fmt"
-
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/results/output"
 )
 
 // A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. These may take several
@@ -79,47 +75,3 @@ func (r *rounds) commit(next *checkpoint.Checkpoint) {
 	next.Whole, next.WholeMs, next.WholeTables = new(r.whole), r.clockMs, r.tables
 	r.first += log.Offset(r.env.results())
 }
-
-// beginRounds is called when the transactions of earlier jobs have all been applied or refused.
-func (j *Job) beginRounds() error {
-	if !j.followsCuts {
-		return nil
-	}
-	saved := &j.store.saved
-	p, err := j.topics.Partition(output.Results.Topic(j.store.id), 0)
-	if err != nil {
-		return fmt.Errorf("look at the results: %w", err)
-	}
-	j.rounds = newRounds(roundsEnv{
-		results:  func() int { return j.epoch.results.Count },
-		draining: func() bool { return j.drainer.active },
-		held:     j.changes.held,
-		clock:    func() dataflow.Time { return min(j.time.limit(), j.catchUp.cuts.clockOfAll(j.plan.Sources)) },
-		tables:   j.tables,
-	}, saved, p.Next)
-	if j.plan.StopOnError { // a row that only a part of a transaction has must not stop the query
-		j.flow.gathers = 0
-	}
-	return j.catchUp.follow(newCuts(j.topics, j.store.docs, j.flow.sources.readers, saved))
-}
-
-// followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when a
-// table has become whole.
-func (j *Job) followCuts(ctx context.Context) error {
-	if j.rounds == nil {
-		return nil
-	}
-	if began, err := j.catchUp.takeNewerCuts(); err != nil {
-		return err
-	} else if began && j.epoch.empty() {
-		j.pace.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
-	}
-	reached, err := j.catchUp.update()
-	if err != nil || !reached {
-		return err
-	}
-	return j.flush(ctx)
-}
-
-// owesWhole reports whether a round has ended after the last epoch.
-func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.latest()) }

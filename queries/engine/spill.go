@@ -63,24 +63,6 @@ func (k *keyedState) isCramped() bool {
 	return u.Memory+cached > k.allowance
 }
 
-// fitState evicts keyed state if it takes more memory than it may. The epoch ends if it has changed the state.
-func (j *Job) fitState(ctx context.Context) error {
-	if j.recomputation.active || !j.keyed.isCramped() { // nothing can be committed during a recomputation
-		return nil
-	}
-	k := &j.keyed
-	k.cramped = true
-	if j.keyed.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
-		if err := j.commits.commitState(ctx); err != nil {
-			return err
-		}
-	}
-	if err := j.commits.finish(0); err != nil {
-		return err
-	}
-	return k.evict(ctx)
-}
-
 // evict frees a part of the memory. All changes must be durable in the keyed log.
 func (k *keyedState) evict(ctx context.Context) error {
 	if err := k.copy.Advance(ctx, k.logs.keyedEnd); err != nil {

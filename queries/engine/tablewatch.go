@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -149,21 +147,4 @@ func (w *tableWatch) load(t *watchedTable) (newer bool, err error) {
 	}
 	t.shard, t.version, t.stored, t.present = p.Shard, doc.Version, stored, sourcetable.Describe(t.topic.Name, &stored)
 	return true, nil
-}
-
-// awaitTables is called with the result of a run, which has released its state. If a change of a table is the cause, it
-// returns only when ctx ends or the tables fit again.
-func (j *Job) awaitTables(ctx context.Context, cause error) error {
-	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
-		return cause
-	}
-	for ctx.Err() == nil && errors.Is(j.watch.check(), ErrTablesChanged) && j.watch.change != "" {
-		cause = ErrTablesChanged
-		j.status.reportChange(j.watch.change)
-		select {
-		case <-ctx.Done():
-		case <-j.clock.After(tableCheck):
-		}
-	}
-	return cause
 }

@@ -9,22 +9,23 @@ import (
 	"leat/queries/plan"
 )
 
+// The parts of a job are its fields, so a pointer to one stays valid when Job.build fills it again. What Job.build
+// replaces instead, such as the graph and the readers, is reached through the flow or through a function.
+
 // NewJob makes a job. It does nothing before Run.
 func NewJob(c Config) *Job {
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
 		c.Upgraded = nil
 	}
 	j := &Job{
-		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock,
-		feeds: c.Feeds, options: c.Options,
+		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
+		options: c.Options, tables: c.Tables, transient: c.Transient, after04: c.After04,
 		followsCuts: !c.Transient && slices.ContainsFunc(c.Plan.Sources, func(s plan.Source) bool { return s.Cuts }),
 		account:     stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
 		},
-		writers: c.Writers, transient: c.Transient,
-		tables: c.Tables, after04: c.After04,
 		deferral: deferral{stopped: func() error { return nil }},
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
@@ -33,16 +34,30 @@ func NewJob(c Config) *Job {
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}
-	j.connect(c)
+	j.connectProcessing(&c)
+	j.connectState(&c)
+	j.connectEpochs(&c)
 	return j
 }
 
-// connect gives each part of the job its environment. The parts are fields of the job, so pointers to them stay valid
-// when Job.build fills them again.
-func (j *Job) connect(c Config) {
+// connectProcessing connects the parts that read the sources and drive the operators.
+func (j *Job) connectProcessing(c *Config) {
 	j.flow = flow{
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: &j.account,
 	}
+	j.following = following{plan: c.Plan, writers: c.Writers, readers: &j.readers, topics: c.Topics, clock: c.Clock}
+	j.watermarks.watermarksEnv = watermarksEnv{
+		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
+		ceiling: j.recomputation.watermarkCeiling, drainer: &j.drainer,
+	}
+	j.drainer.drainEnv = drainEnv{
+		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, limits: &j.limits, deferral: &j.deferral, pace: &j.pace,
+		commits: &j.commits, recomputation: &j.recomputation, pause: j.pause,
+	}
+}
+
+// connectState connects the parts that save, limit and restore the state.
+func (j *Job) connectState(c *Config) {
 	j.keyed.keyedEnv = keyedEnv{
 		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
 		draining: func() bool { return j.drainer.active },
@@ -51,40 +66,24 @@ func (j *Job) connect(c Config) {
 		flow: &j.flow, store: &j.store, keyed: &j.keyed, upgraded: c.Upgraded, transient: c.Transient,
 	}
 	j.limits.limitsEnv = limitsEnv{flow: &j.flow, keyed: &j.keyed, saved: &j.store.saved, transient: c.Transient}
-	j.claimer.claimEnv = claimEnv{
-		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.following.guide,
-		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
-	}
 	j.deferral.deferralEnv = deferralEnv{
 		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.commits.latest, changedBytes: j.changedBytes,
 		origin: c.Origin, transient: c.Transient,
 	}
-	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
-	j.warnings.flow = &j.flow
-	j.connectCommits()
-	j.watermarks.watermarksEnv = watermarksEnv{
-		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
-		ceiling: j.recomputation.watermarkCeiling, drainer: &j.drainer,
+	j.claimer.claimEnv = claimEnv{
+		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.following.guide,
+		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
 		flow: &j.flow, epoch: &j.epoch, deferral: &j.deferral, commits: &j.commits, warnings: &j.warnings,
 		advance: j.watermarks.advanceAll, readNext: j.readNext, report: j.status.report,
 	}
-	j.status.statusEnv = statusEnv{
-		send: c.Report, plan: c.Plan, idle: &j.idle, rows: &j.epoch.rows, saved: &j.store.saved,
-		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
-		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
-		cutWait: func() activity.CutWait { return j.catchUp.cuts.wait() },
-	}
-	j.drainer.drainEnv = drainEnv{
-		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, limits: &j.limits, deferral: &j.deferral, pace: &j.pace,
-		commits: &j.commits, recomputation: &j.recomputation, pause: j.pause,
-	}
-	j.following = following{plan: c.Plan, writers: c.Writers, readers: &j.readers, topics: c.Topics, clock: c.Clock}
 }
 
-// connectCommits is the part of connect for the end of an epoch.
-func (j *Job) connectCommits() {
+// connectEpochs connects the parts that end epochs and report them.
+func (j *Job) connectEpochs(c *Config) {
+	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
+	j.warnings.flow = &j.flow
 	j.commits.commitEnv = commitEnv{
 		store: &j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
 		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.stateLog.snapshot,
@@ -96,5 +95,11 @@ func (j *Job) connectCommits() {
 	j.quiet.quietEnv = quietEnv{
 		commits: &j.commits, epoch: &j.epoch, saved: &j.store.saved, clock: j.clock, interval: j.quietInterval,
 		mustCommit: j.mustCommit, stateBytes: j.limits.stateBytes, describe: j.nextCheckpoint,
+	}
+	j.status.statusEnv = statusEnv{
+		send: c.Report, plan: c.Plan, idle: &j.idle, rows: &j.epoch.rows, saved: &j.store.saved,
+		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
+		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
+		cutWait: func() activity.CutWait { return j.catchUp.cuts.wait() },
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"sync"
 
 	"leat/dataflow"
 	"leat/internal/fault"
@@ -43,40 +42,6 @@ type share struct {
 // wait less for each other, fewer make the watermark move more often. It is one batch while other
 // sources wait for their turn: the further a source gets ahead of them, the more windows are open.
 const batchesPerStep = 4
-
-// shareOf divides a step among n sources. The epoch must have room for the rejected rows of all
-// batches that are processed at the same time, so more sources mean smaller batches.
-func (j *Job) shareOf(n int) share {
-	s := share{alone: n == 1}
-	s.batch.rows, s.batch.bytes = max(1, j.options.BatchRows/n), max(1, j.options.BatchBytes/n)
-	s.rows = max(1, min(batchesPerStep*j.options.BatchRows, (j.options.EpochRows-j.epoch.read)/n))
-	if j.schedule.waiting {
-		s.rows = 1
-	}
-	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
-	s.rows = min(s.rows, s.wide)
-	return s
-}
-
-// runWorkers processes the sources concurrently. It returns when all are done, with the error of
-// the first source that has one.
-func (j *Job) runWorkers(ctx context.Context, sources []int) error {
-	for len(j.workers) < len(sources) {
-		j.workers = append(j.workers, &worker{flow: &j.flow, output: j.flow.newOutputBuffer(j.flow.graph)})
-	}
-	share := j.shareOf(len(sources))
-	var others sync.WaitGroup
-	for i, source := range sources {
-		w := j.workers[i]
-		w.source, w.share, w.output.atOnce = source, share, len(sources)
-		if i > 0 {
-			others.Go(func() { w.run(ctx) })
-		}
-	}
-	j.workers[0].run(ctx)
-	others.Wait()
-	return failureOf(j.workers[:len(sources)])
-}
 
 // failureOf returns the error of the first worker that has one of its own. The caller decides by it whether the job can
 // be retried, so an error that only follows from that of another worker must not hide it.

@@ -1,0 +1,219 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+)
+
+// pick chooses the sources of the next step. Above a soft limit on the state that watermarks
+// release, only sources at the watermark of the query are read.
+//
+// A query that has results without a watermark does not wait for a partition that has nothing to read, as long as its
+// state is far enough from its limits.
+func (j *Job) pick() ([]int, error) {
+	large, most := j.flow.isLarge(), j.parallel
+	if len(j.aheads.active) > 0 {
+		most = 1
+	}
+	sources, err := j.schedule.pick(most, large)
+	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.limits.hasRoom() {
+		return j.schedule.pick(most, false)
+	}
+	return sources, err
+}
+
+// emitsEarly reports whether rows lead to results before the watermark has passed them: the query emits changes, and
+// its rows do not wait in a join or another step.
+func (j *Job) emitsEarly() bool {
+	return j.plan.EmitsEarly() && j.epoch.rows.Waiting == 0
+}
+
+// step processes some batches of each source, and then the watermark that all sources have reached.
+func (j *Job) step(ctx context.Context, sources []int) error {
+	before := j.epoch.rows.In
+	if err := j.process(ctx, sources); err != nil {
+		return err
+	}
+	j.watermarks.gathered.add(j.epoch.rows.In - before)
+	if err := j.watermarks.advanceIfDue(ctx); err != nil {
+		return err
+	}
+	if err := j.passEager(ctx); err != nil {
+		return err
+	}
+	if err := j.limits.check(); err != nil {
+		return err
+	}
+	caughtUp, err := j.catchUp.update()
+	if err != nil {
+		return err
+	}
+	if caughtUp || j.pace.isDue() {
+		if err := j.flush(ctx); err != nil {
+			return err
+		}
+	}
+	return j.keyed.fill()
+}
+
+// process passes some batches of each source to the operators, and adds their output to the epoch.
+func (j *Job) process(ctx context.Context, sources []int) error {
+	j.aheads.start()
+	if len(j.aheads.active) > 0 {
+		sources = sources[:1]
+	}
+	if err := j.runWorkers(ctx, sources); err != nil {
+		return cmp.Or(j.saveBeforeLoss(ctx, sources), err)
+	}
+	return j.takeAll(ctx, sources)
+}
+
+// readNext processes some batches of one source, and leaves the watermark and the end of the epoch to the caller. It
+// returns false if there is nothing to read.
+func (j *Job) readNext(ctx context.Context) (more bool, err error) {
+	sources, err := j.schedule.pick(1, false)
+	if more = len(sources) > 0; more && err == nil {
+		err = j.process(ctx, sources)
+	}
+	if err != nil {
+		return more, err
+	}
+	return more, j.limits.check()
+}
+
+// shareOf divides a step among n sources. The epoch must have room for the rejected rows of all
+// batches that are processed at the same time, so more sources mean smaller batches.
+func (j *Job) shareOf(n int) share {
+	s := share{alone: n == 1}
+	s.batch.rows, s.batch.bytes = max(1, j.options.BatchRows/n), max(1, j.options.BatchBytes/n)
+	s.rows = max(1, min(batchesPerStep*j.options.BatchRows, (j.options.EpochRows-j.epoch.read)/n))
+	if j.schedule.waiting {
+		s.rows = 1
+	}
+	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
+	s.rows = min(s.rows, s.wide)
+	return s
+}
+
+// runWorkers processes the sources concurrently. It returns when all are done, with the error of
+// the first source that has one.
+func (j *Job) runWorkers(ctx context.Context, sources []int) error {
+	for len(j.workers) < len(sources) {
+		j.workers = append(j.workers, &worker{flow: &j.flow, output: j.flow.newOutputBuffer(j.flow.graph)})
+	}
+	share := j.shareOf(len(sources))
+	var others sync.WaitGroup
+	for i, source := range sources {
+		w := j.workers[i]
+		w.source, w.share, w.output.atOnce = source, share, len(sources)
+		if i > 0 {
+			others.Go(func() { w.run(ctx) })
+		}
+	}
+	j.workers[0].run(ctx)
+	others.Wait()
+	return failureOf(j.workers[:len(sources)])
+}
+
+// takeAll adds the output of the workers of a step to the epoch.
+func (j *Job) takeAll(ctx context.Context, sources []int) error {
+	for i, source := range sources {
+		if err := j.take(ctx, source, &j.workers[i].output); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take adds the output of a source to the epoch. Without state, sources may end up in different
+// epochs; with state, all sources of a step are in the same epoch, which has room for them.
+func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
+	if !j.flow.stateful && !j.epoch.empty() && j.epoch.bytes()+o.bytes() > maxEpochBytes {
+		if err := j.commits.commit(ctx, false); err != nil {
+			return err
+		}
+	}
+	j.changes.pending = j.changes.pending || o.rows.Used > 0
+	j.recomputation.takeOutput(o)
+	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
+		j.epoch.counted = true
+	}
+	j.flow.sources.cover(source)
+	ended, err := j.flow.sources.endReadAgain(source)
+	j.changes.pending = ended || j.changes.pending
+	return err
+}
+
+// saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
+// operators are intact, and the records that a recomputation would need are gone too. So it commits what the workers
+// have done, together with the state.
+func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
+	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
+	if !j.deferral.isActive() || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+		return nil
+	}
+	if err := j.takeAll(ctx, sources); err != nil {
+		return err
+	}
+	if err := j.commits.commitState(ctx); err != nil {
+		return err
+	}
+	return j.commits.finish(0)
+}
+
+// passEager passes on the rows of streams that are read as tables, unless the next flush will.
+func (j *Job) passEager(ctx context.Context) error {
+	if j.flow.eager == nil || j.changes.due() {
+		return nil
+	}
+	return j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+		return j.flow.graph.Relieve(sink, j.flow.eager...)
+	})
+}
+
+// flush commits the epoch, together with the changes if they are due.
+func (j *Job) flush(ctx context.Context) error {
+	if j.watermarks.hasPostponed() {
+		if err := j.watermarks.advanceAll(ctx); err != nil {
+			return err
+		}
+	}
+	if err := j.time.follow(ctx); err != nil {
+		return err
+	}
+	if j.changes.due() {
+		err := j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+			if !j.plan.Tables {
+				// Skip rows that fail in a later operator. They become dead letters when their window closes, if they still fail
+				// then.
+				sink = withoutDead{sink}
+			}
+			return j.flow.graph.Changes(sink)
+		})
+		if err != nil {
+			return err
+		}
+		j.changes.pending, j.changes.last = false, j.clock.Now()
+		j.catchUp.noteEmitted()
+		j.time.settle()
+		j.rounds.end()
+	} else if !j.catchUp.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
+		if err := j.drainer.drain(ctx, j.flow.passEarly); err != nil {
+			return err
+		}
+	}
+	if j.epoch.empty() && !j.owesWhole() {
+		return nil
+	}
+	err := j.quiet.endEpoch(ctx)
+	// An epoch with idle markers is not pending, and may close windows.
+	if len(j.store.pending) > 0 && !j.changes.held() {
+		j.status.settled.expect(j.store.latest().Epoch)
+	}
+	return err
+}

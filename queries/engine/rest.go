@@ -1,0 +1,139 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/queries/engine/activity"
+)
+
+// rest is called when there is nothing to read. It commits new idle markers, or a watermark or the size of a state that
+// has changed without any output, as when keys expire. Otherwise it waits.
+func (j *Job) rest(ctx context.Context) error {
+	j.flow.crew.SetHurry(false)
+	if err := j.store.finish(); err != nil {
+		return err
+	}
+	j.deferral.noteSaves()
+	if due, err := j.time.await(ctx); err == nil && due && j.changes.due() {
+		return j.flush(ctx)
+	} else if err != nil {
+		return err
+	}
+	markers, err := j.newMarkers(ctx)
+	switch {
+	case err != nil:
+		return err
+	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
+		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
+		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
+		j.catchUp.endedAfter(&j.store.saved):
+		return j.commits.commit(ctx, false)
+	case j.quiet.owesCommit():
+		return j.quiet.endEpoch(ctx)
+	case j.keyed.canFill():
+		j.status.report(activity.Resting)
+		return j.keyed.fill()
+	}
+	return j.wait(ctx)
+}
+
+// owesEmitted reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
+// so do the age of a result that follows cuts and a SELECT that waits for the view.
+func (j *Job) owesEmitted() bool {
+	needed := j.readers.exist || j.catchUp.cuts != nil || !j.options.FixedEpochs
+	return needed && (j.store.saved.Draining || !j.changes.held() && j.store.saved.HoldsChanges())
+}
+
+// owesWhole reports whether a round has ended after the last epoch.
+func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.latest()) }
+
+// wait blocks until there is something new to read, a partition may have become idle, changes are
+// due, a source topic is gone or ctx ends.
+func (j *Job) wait(ctx context.Context) error {
+	if err := j.limits.check(); err != nil { // windows may have closed since the last step
+		return err
+	}
+	if err := j.store.checkTopics(j.plan); err != nil {
+		return err
+	}
+	news, outdated, err := j.catchUp.cutChanges()
+	if err != nil || outdated {
+		return err
+	}
+	var cutTimer <-chan time.Time
+	if news != nil {
+		cutTimer = j.clock.After(cutCheck)
+	}
+	if news, err = j.appendGrown(news); err != nil {
+		return err
+	}
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	var all sync.WaitGroup
+	for _, changed := range news {
+		all.Go(func() {
+			select {
+			case <-changed:
+				stop()
+			case <-waiting.Done():
+			}
+		})
+	}
+	j.aheads.shrink()
+	j.store.chunks.spare = nil
+	j.epoch.shrink()
+	j.status.report(activity.Resting)
+	defer j.status.report(activity.Working)
+	select {
+	case <-waiting.Done():
+	case <-cutTimer:
+		stop()
+	case <-j.idle.timer():
+		stop()
+	case <-j.upstream.timer():
+		stop()
+	case <-j.readers.first:
+		stop()
+	case <-j.changes.timer():
+		stop()
+	case <-j.time.timer():
+		stop()
+	case <-j.quiet.timer():
+		stop()
+	case <-j.growthTimer():
+		stop()
+	case <-j.account.budget.pressed():
+		stop()
+	}
+	all.Wait()
+	return ctx.Err()
+}
+
+// appendGrown appends a channel for each partition whose next record the job would read. It is closed when that record
+// is there.
+func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
+	list = slices.Grow(list, len(j.flow.sources.readers))
+	for _, r := range j.flow.sources.readers {
+		if r.finished() || r.heldBack || j.catchUp.holdsBack(r) {
+			continue
+		}
+		grown, err := j.topics.Wait(r.topic, r.partition, r.next)
+		if err != nil {
+			return nil, fmt.Errorf("wait for %s: %w", r, err)
+		}
+		list = append(list, grown)
+	}
+	return list, nil
+}
+
+// growthTimer fires when it is time to look for new partitions while there is nothing to read; nil for never.
+func (j *Job) growthTimer() <-chan time.Time {
+	if j.options.GrowthCheck == 0 {
+		return nil
+	}
+	return j.clock.After(j.options.GrowthCheck)
+}
