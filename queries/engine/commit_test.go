@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -10,6 +11,8 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -75,4 +78,161 @@ func TestShortestEpoch(t *testing.T) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
+}
+
+// heldLog applies no transaction before open is closed.
+type heldLog struct {
+	Documents
+	open chan struct{}
+}
+
+func (h heldLog) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
+	<-h.open
+	return h.Documents.Transact(ctx, t)
+}
+
+// newTestStore returns the store of a query "q1" whose logs are empty.
+func newTestStore(t *testing.T, b *fakebus.Bus) *store {
+	t.Helper()
+	s := &store{id: "q1", query: "q", shard: fakebus.DataShard, topics: b, docs: b, clock: bubbleClock{}}
+	if err := s.createLogs(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// commitRig has a committer without operators. The test sets what the job would answer.
+type commitRig struct {
+	committer
+	t       *testing.T
+	bus     *fakebus.Bus
+	markers []*checkpoint.IdleMarker
+	inputs  error
+	behind  bool
+	applied int // calls of applyMarkers
+}
+
+func withCommitter(t *testing.T, test func(r *commitRig)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		r := &commitRig{t: t, bus: fakebus.New()}
+		s, epoch := newTestStore(t, r.bus), &epochOutput{steps: newStepWork(1)}
+		r.commitEnv = commitEnv{
+			store: s, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
+			deferral: &deferral{deferralEnv: deferralEnv{
+				flow: &flow{options: new(Options{}.withDefaults(1))}, epoch: epoch, saved: &s.saved, latest: r.latest,
+				changedBytes: func() int64 { return 0 },
+			}},
+			prepare:      func(context.Context) ([]*checkpoint.IdleMarker, error) { return r.markers, nil },
+			checkInputs:  func() error { return r.inputs },
+			seal:         func([]*checkpoint.IdleMarker, bool) (checkpoint.Checkpoint, error) { return r.describe() },
+			snapshot:     func(context.Context, *checkpoint.Checkpoint) (bus.Txn, error) { return bus.Txn{}, nil },
+			applyMarkers: func() { r.applied++ },
+			isBehind:     func() bool { return r.behind },
+			help:         func(<-chan struct{}) {},
+			report:       func(activity.Phase) {},
+		}
+		test(r)
+	})
+}
+
+// describe returns the checkpoint after an epoch in which one more record has been read.
+func (r *commitRig) describe() (checkpoint.Checkpoint, error) {
+	next := *r.latest()
+	next.Epoch++
+	next.Rows.In++
+	return next, nil
+}
+
+func (r *commitRig) check(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Error(err)
+	}
+}
+
+// wantStored waits for the pending commits, and checks the stored checkpoint.
+func (r *commitRig) wantStored(epoch uint64, records int64) {
+	r.t.Helper()
+	r.check(r.finish(0))
+	saved, _, err := checkpoint.Load(r.bus, fakebus.DataShard, "q1")
+	if err != nil || saved.Epoch != epoch || saved.Rows.In != records {
+		r.t.Errorf("epoch %d with %d records is stored, want %d with %d; error %v", saved.Epoch, saved.Rows.In, epoch, records, err)
+	}
+}
+
+// TestWhatACommitWaitsFor counts the epochs that a job can end while none becomes durable.
+func TestWhatACommitWaitsFor(t *testing.T) {
+	t.Parallel()
+	const epochs = 6
+	for name, c := range map[string]struct {
+		mode                       commitMode
+		behind, markers, completed bool
+		ended                      int
+	}{
+		"a backlog":             {mode: commitMode{overlap: 3}, behind: true, ended: 4},
+		"no backlog":            {mode: commitMode{overlap: 3}, ended: 1},
+		"a backlog with state":  {mode: commitMode{overlap: 3, stateful: true}, behind: true, ended: 1},
+		"no overlap is allowed": {behind: true, ended: 1},
+		"idle markers":          {mode: commitMode{overlap: 3}, behind: true, markers: true},
+		"the last epoch":        {mode: commitMode{overlap: 3}, behind: true, completed: true},
+	} {
+		withCommitter(t, func(r *commitRig) {
+			held := heldLog{r.bus, make(chan struct{})}
+			r.store.docs, r.mode, r.behind = held, c.mode, c.behind
+			if c.markers {
+				r.markers = []*checkpoint.IdleMarker{{}}
+			}
+			var job sync.WaitGroup
+			ended := 0
+			job.Go(func() {
+				for ; ended < epochs; ended++ {
+					r.check(r.commit(r.t.Context(), c.completed))
+				}
+			})
+			synctest.Wait()
+			if ended != c.ended || r.applied > 0 {
+				r.t.Errorf("%s: %d epochs have ended, want %d; markers were applied %d times", name, ended, c.ended, r.applied)
+			}
+			close(held.open)
+			job.Wait()
+			r.wantStored(epochs, epochs)
+			if c.markers && r.applied != epochs {
+				r.t.Errorf("%s: markers were applied %d times", name, r.applied)
+			}
+		})
+	}
+}
+
+func TestChangedInputsEndNoEpoch(t *testing.T) {
+	t.Parallel()
+	withCommitter(t, func(r *commitRig) {
+		r.inputs = ErrTablesChanged
+		for _, err := range []error{r.commit(r.t.Context(), false), r.skip(r.describe)} {
+			if !errors.Is(err, ErrTablesChanged) {
+				r.t.Errorf("the epoch has ended with %v", err)
+			}
+		}
+		r.check(r.saveSkipped(r.t.Context()))
+		r.wantStored(0, 0)
+	})
+}
+
+func TestSkippedEpochsArePartOfTheNextCommit(t *testing.T) {
+	t.Parallel()
+	withCommitter(t, func(r *commitRig) {
+		r.check(r.skip(r.describe))
+		r.check(r.skip(r.describe))
+		r.wantStored(0, 0)
+		r.check(r.commit(r.t.Context(), false))
+		r.wantStored(1, 3)
+
+		stopped, stop := context.WithCancel(r.t.Context())
+		stop()
+		r.check(r.saveSkipped(stopped))
+		r.wantStored(1, 3)
+		r.check(r.skip(r.describe))
+		r.check(r.saveSkipped(stopped))
+		r.wantStored(2, 4)
+	})
 }
