@@ -20,9 +20,9 @@ import (
 //
 // Invariants:
 //
-//  1. A job reads no state and no record before its claim is durable.
+//  1. A job restores no state and processes no record before its claim is durable.
 //  2. All decisions on where to read are part of the claim: the start of a new query, new partitions, deleted records,
-//     and tables that are read again. So a later job cannot decide differently.
+//     and tables that are read again. So they are durable before any result depends on them.
 //  3. A query that has completed is not claimed, and its checkpoint is not written.
 
 // maxClaims is how often a job tries to claim its query.

@@ -16,8 +16,8 @@ import (
 //
 //  1. The output of an epoch, its changes of the state and its checkpoint become durable together, or not at all.
 //  2. The inputs are checked after the last record of the epoch has been read. If that fails, nothing is written.
-//  3. A commit that writes state begins only when all earlier ones are durable. Only commits without state overlap, and
-//     only during a backlog.
+//  3. A commit that writes state begins only when all earlier ones are durable. One without state need not wait for
+//     them during a backlog.
 //  4. Idle markers take effect only when they are durable. A bounded run ends only when its last epoch is.
 //  5. A skipped epoch gets no number. The next commit continues its checkpoint, and so includes it.
 

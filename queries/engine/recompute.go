@@ -178,10 +178,10 @@ func (r *recomputation) end() {
 	r.deferral.unsaved.Store(true)
 	switch d, end := r.target.Deferred, r.target.Rows.Out; {
 	case d.Incomplete:
-		r.warnings.notices = append(r.warnings.notices, fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
+		r.warnings.notice(fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
 			"lack what these records had added", RecomputedWarning, end))
 	case r.differs || r.missing() != 0 || r.checksum != d.Checksum:
-		r.warnings.notices = append(r.warnings.notices, fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
+		r.warnings.notice(fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
 	r.epoch.rows.Out += r.missing() // it is the end of the log of results

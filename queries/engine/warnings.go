@@ -33,6 +33,9 @@ type warnings struct {
 	notices []string // lasting warnings of the job itself
 }
 
+// notice adds a lasting warning to the next checkpoint.
+func (w *warnings) notice(text string) { w.notices = append(w.notices, text) }
+
 // record sets the warnings of the next checkpoint. last is that of the last commit that has been begun.
 func (w *warnings) record(next, last *checkpoint.Checkpoint) {
 	lasting, pending := w.flow.graph.Warnings()
