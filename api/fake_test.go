@@ -391,7 +391,7 @@ func (f *fakeQueries) Create(_ context.Context, body []byte) (name string, warni
 		return parsed.Name, nil, true, nil
 	}
 	f.queries[parsed.Name] = &fakeQuery{
-		spec: bytes.Clone(body), touched: queries.TouchedBy(body), changed: make(chan struct{}),
+		spec: bytes.Clone(body), touched: queries.TouchedBy(body, f.SinkKinds()), changed: make(chan struct{}),
 	}
 	return parsed.Name, nil, false, nil
 }

@@ -20,6 +20,8 @@ import (
 	"leat/api/transport"
 	"leat/codecs/registry"
 	"leat/internal/testenv"
+	"leat/queries/sink"
+	"leat/queries/sink/targets"
 )
 
 func TestMain(m *testing.M) {
@@ -254,3 +256,5 @@ func line(t *testing.T, r *bufio.Reader) string {
 	}
 	return strings.TrimSuffix(text, "\n")
 }
+
+func (*fakeQueries) SinkKinds() sink.Kinds { return targets.SinkKinds() }

@@ -12,14 +12,19 @@ import (
 	"leat/api/transport"
 	running "leat/queries"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/sink"
 	"leat/queries/source"
 )
 
 type schema = jsonschema.Schema
 
 // openAPI returns the OpenAPI 3.1 document, which describes every route.
-func openAPI() schema {
-	paths, types := schema{}, components()
+func openAPI(sinks sink.Kinds) schema {
+	paths := schema{}
+	types := jsonschema.Types{
+		Names: components(),
+		Given: map[reflect.Type]schema{reflect.TypeFor[running.SinkStatus](): running.SinkStatusSchema(sinks)},
+	}
 	for _, r := range routeTable(handlers{}) {
 		pattern := transport.Pattern(r.path)
 		item, ok := paths[pattern].(schema)
@@ -47,8 +52,8 @@ func openAPI() schema {
 }
 
 // components returns the types that the document names.
-func components() jsonschema.Types {
-	return jsonschema.Types{
+func components() map[reflect.Type]string {
+	return map[reflect.Type]string{
 		reflect.TypeFor[refusal]():                 "Error",
 		reflect.TypeFor[schemas.Refusal]():         "SchemaError",
 		reflect.TypeFor[schemas.Draft]():           "Draft",

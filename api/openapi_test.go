@@ -11,11 +11,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/getkin/kin-openapi/openapi3"
+
 	"leat/api/access"
 	"leat/api/schemas"
 	"leat/api/transport"
-
-	"github.com/getkin/kin-openapi/openapi3"
+	"leat/queries/sink/targets"
 )
 
 // contract is the document, closed: a member that a schema does not name is a
@@ -34,7 +35,7 @@ type contractRoute struct {
 
 // loadContract reads the document once.
 var loadContract = sync.OnceValue(func() (c contract) {
-	text, err := json.Marshal(openAPI())
+	text, err := json.Marshal(openAPI(targets.SinkKinds()))
 	if err != nil {
 		return contract{err: err}
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/sink"
 )
 
 // pageHandler answers the requests for pages about the API. Pages that list the routes are made on their first request,
@@ -20,11 +21,11 @@ type pageHandler struct {
 	document           func() ([]byte, error) // of OpenAPI
 }
 
-func newPageHandler() *pageHandler {
+func newPageHandler(sinks sink.Kinds) *pageHandler {
 	return &pageHandler{
 		homePage: sync.OnceValue(makeHome),
 		docsPage: sync.OnceValue(makeDocs),
-		document: sync.OnceValues(func() ([]byte, error) { return codecs.MarshalJSON(openAPI()) }),
+		document: sync.OnceValues(func() ([]byte, error) { return codecs.MarshalJSON(openAPI(sinks)) }),
 	}
 }
 

@@ -55,7 +55,7 @@ func New(c Config) (*transport.Server, error) {
 	shared := groups.New(c.Forwarding, spaces.Room)
 	dead := groups.NewDeadLetters(c.Forwarding)
 	table := routeTable(handlers{
-		pages:     newPageHandler(),
+		pages:     newPageHandler(c.Queries.SinkKinds()),
 		health:    &healthHandler{readiness: c.Readiness, server: server},
 		metrics:   &metricsHandler{registry: metrics, open: c.OpenMetrics},
 		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups, queries: c.Queries},
@@ -80,6 +80,13 @@ func New(c Config) (*transport.Server, error) {
 
 		transactions: &transactionHandler{node: n, transactions: c.Transactions, now: c.Clock},
 	})
+	server.Handle(servedRoutes(table, &c))
+	return server, nil
+}
+
+// servedRoutes returns the routes of the table and those of the console.
+func servedRoutes(table []route, c *Config) []transport.Route {
+	web := newConsoleHandler(c.Queries.SinkKinds())
 	routes := make([]transport.Route, len(table))
 	for i, r := range table {
 		if r.path == "/metrics" && c.OpenMetrics {
@@ -87,12 +94,10 @@ func New(c Config) (*transport.Server, error) {
 		}
 		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.call.handle}
 		if r.path == "/" {
-			routes[i].Browser = consolePage
+			routes[i].Browser = web.page
 		}
 	}
-	server.Handle(append(routes, transport.Route{Method: "GET", Path: "/console/:file", Scope: access.Public,
-		Handle: consoleFile}))
-	return server, nil
+	return append(routes, transport.Route{Method: "GET", Path: "/console/:file", Scope: access.Public, Handle: web.file})
 }
 
 // errorBody appends the body of an error response. Its form depends on the resource that the path belongs to.

@@ -18,6 +18,7 @@ import (
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/targets"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -27,6 +28,7 @@ func newExecutor(t testing.TB) *statements.Executor {
 	b := querytest.Bus(t, nil)
 	m := running.NewManager(running.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: querytest.Clock{},
+		SinkKinds: targets.SinkKinds(),
 	})
 	return statements.New(statements.Config{Queries: m, Log: b.SQL()})
 }

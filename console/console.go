@@ -10,9 +10,9 @@ import (
 	"io/fs"
 	"path"
 	"strings"
-	"sync"
 
 	"leat/examples"
+	"leat/queries/sink"
 )
 
 //go:embed dist
@@ -29,8 +29,9 @@ type File struct {
 const Page = "index.html"
 
 // Files returns all files by name: the built files, the list of functions, and the example data as NAME.ndjson.gz. The
-// names of the built files, except that of the page, change with their content. The map must not be modified.
-var Files = sync.OnceValues(func() (map[string]File, error) {
+// names of the built files, except that of the page, change with their content. Files compresses them, so a
+// server should keep the result. sinks are the kinds that the editor completes.
+func Files(sinks sink.Kinds) (map[string]File, error) {
 	files := make(map[string]File)
 	err := fs.WalkDir(built, "dist", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
@@ -52,7 +53,7 @@ var Files = sync.OnceValues(func() (map[string]File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the files of the console: %w", err)
 	}
-	list, err := functionList()
+	list, err := functionList(sinks)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +67,7 @@ var Files = sync.OnceValues(func() (map[string]File, error) {
 		files[topic.Name+".ndjson.gz"] = File{Type: "application/gzip", Body: topic.Lines}
 	}
 	return files, err
-})
+}
 
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8",

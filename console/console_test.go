@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leat/queries/sink/targets"
 )
 
 // The committed files of dist are built from the sources beside them: the build notes the
@@ -45,7 +47,7 @@ func TestBuiltFromTheseSources(t *testing.T) {
 // What the page needs before it shows something stays small, and all it names is there.
 func TestPage(t *testing.T) {
 	t.Parallel()
-	files, err := Files()
+	files, err := Files(targets.SinkKinds())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +83,7 @@ func TestCompletionsAreWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := Files()
+	files, err := Files(targets.SinkKinds())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func TestSQLCompletionsAreWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := functionList()
+	list, err := functionList(targets.SinkKinds())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"leat/operators/aggregates"
 	"leat/queries/expr/functions"
 	"leat/queries/plan"
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql/scalar"
 )
@@ -39,13 +40,13 @@ func membersOf(list []spec.Member) (all []member) {
 	return all
 }
 
-func functionList() ([]byte, error) {
+func functionList(sinks sink.Kinds) ([]byte, error) {
 	all := struct {
 		Functions  []call   `json:"functions"`
 		Aggregates []call   `json:"aggregates"`
 		Steps      []member `json:"steps"`
 		SQL        []call   `json:"sql"`
-	}{Steps: membersOf(plan.Members()), SQL: sqlForms()}
+	}{Steps: membersOf(plan.Members(sinks)), SQL: sqlForms()}
 	for _, f := range scalar.List() {
 		all.SQL = append(all.SQL, call{f.Name, f.Arguments, plainText(f.Doc)})
 	}

@@ -19,6 +19,7 @@ import (
 	_ "github.com/ncruces/go-sqlite3/driver"
 
 	"leat/queries/adhoc/filerun"
+	"leat/queries/sink/targets"
 )
 
 // stillClock stands still.
@@ -37,7 +38,7 @@ func TestQuestions(t *testing.T) {
 		t.Fatalf("%d cases: %v", len(cases), err)
 	}
 	for i := range cases {
-		r := cases[i].Run(t.Context(), stillClock{}, false)
+		r := cases[i].Run(t.Context(), stillClock{}, targets.SinkKinds(), false)
 		if r.Err != nil {
 			t.Errorf("%s: %v", r.Name, r.Err)
 		}

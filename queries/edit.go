@@ -38,13 +38,13 @@ func (m *Manager) Edit(
 			err = m.edit(ctx, q, &e, text)
 		}
 		if err == nil && !existing {
-			err = m.editReaders(ctx, t, catalogue.Parse(e))
+			err = m.editReaders(ctx, t, catalogue.Parse(e, m.config.SinkKinds))
 		}
 		if err != nil {
 			return true, err
 		}
 		e.Text = writtenText(body)
-		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e))
+		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e, m.config.SinkKinds))
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {

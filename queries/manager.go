@@ -20,20 +20,20 @@ import (
 	"leat/queries/results/retention"
 	"leat/queries/results/view"
 	"leat/queries/sink"
-	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
 	"leat/queries/sql/sqlcatalog"
 )
 
-// ManagerConfig has what a manager needs. Topics, Docs, Clock and Owner are required.
+// ManagerConfig has what a manager needs. Topics, Docs, SinkKinds, Clock and Owner are required.
 type ManagerConfig struct {
 	Topics Topics
 	Docs   Documents
 	Sinks  topic.Topics    // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
 	Values Values          // namespaces for lookups; nil if no query has one
-	targets.Outside
+	// SinkKinds are the kinds of sinks that specs may name, with their drivers.
+	SinkKinds sink.Kinds
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
 	// Leaders decides which queries run on this node; nil if all do.
@@ -83,12 +83,15 @@ func (c *ManagerConfig) node() supervisor.Node {
 
 // driver returns the driver with which this node writes to a target.
 func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
-	return targets.Node{Topics: topic.Driver{Topics: c.Sinks, Formats: c.Formats}, Outside: c.Outside}.Driver(to)
+	if to.Kind == topic.Kind.Selector() {
+		return topic.Driver{Topics: c.Sinks, Formats: c.Formats}
+	}
+	return c.SinkKinds.Driver(to)
 }
 
 func (c *ManagerConfig) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
-		Topics: c.Topics, Formats: c.Formats, Pins: pins, SchemasOf: schemasOf,
+		Topics: c.Topics, Formats: c.Formats, SinkKinds: c.SinkKinds, Pins: pins, SchemasOf: schemasOf,
 		Tables: catalogue.SourceTables{Topics: c.Topics, Docs: c.Docs, Fresh: ctx},
 	}
 }
@@ -115,7 +118,7 @@ func NewManager(c ManagerConfig) *Manager {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.Options.Logger = c.Logger
-	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats)}
+	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)}
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
 	m.logs, m.tables = semaphore.NewWeighted(1), m.newSQLCatalog()
 	m.Views = view.New(view.Config{
@@ -155,6 +158,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.runner.runs.Run(ctx, m.catalogue.Changed, "queries: the catalogue could not be followed", m.reconcile)
 	return nil
 }
+
+// SinkKinds returns the kinds of sinks that specs may name.
+func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
 
 // Jobs returns the shard of each version that has a job unless it is paused or has ended, by ID. If a query cannot be
 // read, it returns the others and an error.

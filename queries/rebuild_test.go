@@ -341,7 +341,7 @@ func TestRebuildWithRefusedRows(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`, `{"a":2}`})
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Webhooks, c.Sinks = allowed, b.Sinks() })
+		m := startManager(t, b, "one", withWebhooks(b, allowed))
 		var ends []string
 		retired := map[string]bool{} // by the ID of the sending version and of the one with the log
 		b.Watch(func(txn bus.Txn) {
@@ -397,7 +397,7 @@ func TestRestartDuringRebuild(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`, `{"a":2}`})
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Webhooks, c.Sinks = allowed, b.Sinks() })
+		m := startManager(t, b, "one", withWebhooks(b, allowed))
 		spec := `{"name":"q","source":{"topic":"in"},"select":{"a":"a"},"sink":{"webhook":"` + server.URL + `"}}`
 		m.create(spec)
 		time.Sleep(time.Minute)

@@ -18,6 +18,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/files"
 )
 
 // membersOf returns the JSON of each member of a row.
@@ -148,7 +149,7 @@ func TestIdentityOfRowsInFiles(t *testing.T) {
 		window + `{"tumbling":"1h"},"select":{"e":"window_end","n":"n"}`:                   "[e]",
 		window + `{"session":"1h"},"select":{"e":"window_end","n":"n"}`:                    "partial",
 	} {
-		id := querytest.Plan(t, querytest.Bus(t, nil), `{"name":"q",`+members+`,"sink":{"files":"lake"}}`).Sinks[0].Identity
+		id := querytest.Plan(t, querytest.Bus(t, nil), `{"name":"q",`+members+`,"sink":{"files":"lake"}}`, files.Kind).Sinks[0].Identity
 		got := fmt.Sprint(id.Paths)
 		if id.Partial {
 			got = "partial"

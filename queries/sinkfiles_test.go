@@ -21,6 +21,7 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sink/files"
+	"leat/queries/sink/targets"
 )
 
 // lake is the folder of the place "lake".
@@ -35,7 +36,7 @@ func (l lake) start(t *testing.T, b *fakebus.Bus, options ...func(*ManagerConfig
 		t.Fatal(err)
 	}
 	b.SetTime(time.Now().UnixMilli())
-	return startManager(t, b, "one", append(options, func(c *ManagerConfig) { c.Files = places })...)
+	return startManager(t, b, "one", append(options, func(c *ManagerConfig) { c.SinkKinds = targets.Outside{Files: places}.SinkKinds() })...)
 }
 
 // names returns the names of all files, also those beside the place.
@@ -230,7 +231,7 @@ func TestFileSinkMistakes(t *testing.T) {
 				t.Errorf("%s gives %v, want %s", sink, err, want)
 			}
 		}
-		if !querytest.Plan(t, m.bus, toFiles("}", "")).Needs04() {
+		if !querytest.Plan(t, m.bus, toFiles("}", ""), files.Kind).Needs04() {
 			t.Error("release 0.3 cannot write files")
 		}
 	})
@@ -438,7 +439,7 @@ func TestPlaceInHomeDirectory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Files = places })
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.SinkKinds = targets.Outside{Files: places}.SinkKinds() })
 		m.create(toFiles(`,"until":"end"}`, ""))
 		defer m.stop()
 		time.Sleep(10 * time.Minute)

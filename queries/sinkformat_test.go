@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/sink/targets"
 )
 
 const (
@@ -23,7 +24,7 @@ func TestSinkFormatSpecs(t *testing.T) {
 	registry := formatstest.New()
 	registry.Put("out-value", "AVRO", outAvro)
 	b := querytest.Bus(t, nil)
-	names := plan.Names{Topics: b, Formats: formats.New(registry)}
+	names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: targets.SinkKinds()}
 	for _, c := range []struct {
 		sink, pointer string
 		kind          fault.Kind

@@ -13,6 +13,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -36,7 +37,7 @@ func sinkSchemas(t *testing.T) (*fakebus.Bus, *formatstest.Registry, plan.Names)
 			t.Fatal(err)
 		}
 	}
-	return b, registry, plan.Names{Topics: b, Formats: formats.New(registry)}
+	return b, registry, plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: targets.SinkKinds()}
 }
 
 // made is the schema that a query's sink gets, without the white space.

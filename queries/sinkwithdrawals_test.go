@@ -53,7 +53,7 @@ func TestWithdrawalsOfAlerts(t *testing.T) {
 			}
 			synctest.Test(t, func(t *testing.T) {
 				b := querytest.Bus(t, []string{})
-				m := startManager(t, b, "one", func(c *ManagerConfig) { c.Webhooks, c.Sinks = allowed, b.Sinks() })
+				m := startManager(t, b, "one", withWebhooks(b, allowed))
 				defer m.stop()
 				m.create(alertTo(strings.Replace(c.sink, "URL", server.URL, 1)))
 				for _, heats := range [][]int{{1, 1, 1, 0}, {0, 0, 2, 1}, {0, 0, 2, 0}} {
@@ -99,8 +99,8 @@ func TestWithdrawalsBeside04(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{})
-		m := startManager(t, b, "one", func(c *ManagerConfig) {
-			c.Webhooks, c.Sinks, c.After04 = allowed, b.Sinks(), func(context.Context) bool { return false }
+		m := startManager(t, b, "one", withWebhooks(b, allowed), func(c *ManagerConfig) {
+			c.After04 = func(context.Context) bool { return false }
 		})
 		defer m.stop()
 		for _, target := range []string{`"topic":"out"`, `"webhook":"http://hooks.example"`} {

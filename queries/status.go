@@ -20,7 +20,6 @@ import (
 	"leat/queries/results"
 	"leat/queries/results/output"
 	"leat/queries/sink"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -143,15 +142,15 @@ type SinkProgress struct {
 	Error    string     `json:"error,omitempty"` // why the next rows cannot be written yet
 }
 
-// JSONSchema describes the JSON of a SinkStatus.
-func (SinkStatus) JSONSchema() map[string]any {
+// SinkStatusSchema describes the JSON of a SinkStatus, which has a member that is named after the kind.
+func SinkStatusSchema(kinds sink.Kinds) map[string]any {
 	text, number := map[string]any{"type": "string"}, map[string]any{"type": "integer"}
 	skip := map[string]any{"type": "object", "required": []any{"offset", "reason"},
 		"properties": map[string]any{"offset": number, "reason": text}}
 	members := map[string]any{"log": text, "written": number, "lag": number, "skipped": number, "last_skip": skip,
 		"error": text}
-	for i := range targets.Kinds {
-		members[targets.Kinds[i].Selector()] = text
+	for i := range kinds {
+		members[kinds[i].Selector()] = text
 	}
 	return map[string]any{"type": "object", "properties": members, "required": []any{"log", "written"}}
 }

@@ -14,6 +14,7 @@ import (
 	"leat/log"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/targets"
 	"leat/queries/sink/webhook"
 )
 
@@ -131,7 +132,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 		change(t, b, "c", `{"customer":"2"}`)
 		sinks := b.Sinks()
 		m := startManager(t, b, "one", func(c *ManagerConfig) {
-			c.Spaces, c.Sinks, c.Webhooks = &fakebus.Spaces{}, sinks, allowed
+			c.Spaces, c.Sinks, c.SinkKinds = &fakebus.Spaces{}, sinks, targets.Outside{Webhooks: allowed}.SinkKinds()
 		})
 		const join = `"join":{"on":[["customer","key()"]],"left":{"topic":"in","table":true},
 			"right":{"topic":"customers","table":true}},"select":{"id":"left.key()","city":"right.city"}`

@@ -6,6 +6,7 @@ import (
 
 	"leat/queries/catalogue"
 	"leat/queries/plan"
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
@@ -23,10 +24,15 @@ type Touched struct {
 
 // TouchedBy returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects that
 // are known only after schemas have been resolved.
-func TouchedBy(body []byte) Touched {
-	q, _ := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}}.Parse(body)
-	t := touchedBy(q)
-	t.Queries = q != nil && (q.Reads != nil || q.SQL != nil && q.Statement == nil)
+func TouchedBy(body []byte, kinds sink.Kinds) Touched {
+	names := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}, SinkKinds: kinds}
+	q, _ := names.Parse(body)
+	if q == nil {
+		return Touched{}
+	}
+	sinks, _ := names.SinksOf(q)
+	t := touchedBy(q, sinks)
+	t.Queries = q.Reads != nil || q.SQL != nil && q.Statement == nil
 	return t
 }
 
@@ -36,10 +42,7 @@ type anyQuery struct{}
 func (anyQuery) Writer(name, _ string) (*spec.Writer, error) { return &spec.Writer{Name: name}, nil }
 func (anyQuery) Names() []string                             { return nil }
 
-func touchedBy(q *plan.Query) (t Touched) {
-	if q == nil {
-		return t
-	}
+func touchedBy(q *plan.Query, sinks []sink.Sink) (t Touched) {
 	for _, s := range q.Topics() {
 		if s.Writer == nil {
 			t.add(s.Topic)
@@ -54,7 +57,6 @@ func touchedBy(q *plan.Query) (t Touched) {
 	if q.Statement != nil {
 		t.Topics = append(t.Topics, q.Statement.Tables.Declared()...)
 	}
-	sinks, _ := plan.SinksOf(q, plan.CurrentDialect, plan.BestKeys)
 	for i := range sinks {
 		t.add(sinks[i].Guarded(q.Name))
 	}
@@ -81,7 +83,7 @@ func touchedByVersion(v *catalogue.Query) (t Touched) {
 	if v.Parsed == nil {
 		return t
 	}
-	t = touchedBy(v.Parsed)
+	t = touchedBy(v.Parsed, v.Sinks)
 	for _, pin := range v.Formats { // ID/NUMBER/SUBJECT
 		if parts := strings.SplitN(pin, "/", 3); len(parts) == 3 {
 			t.Subjects = append(t.Subjects, parts[2])

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/targets"
 	"leat/queries/sink/webhook"
 )
 
@@ -52,7 +54,7 @@ func TestPatienceWithReceivers(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Webhooks, c.Sinks = allowed, b.Sinks() })
+		m := startManager(t, b, "one", withWebhooks(b, allowed))
 		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}}`)
 		pass := func(d time.Duration) {
 			time.Sleep(d)
@@ -102,7 +104,7 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			m := startManager(t, b, "node"+listed, func(c *ManagerConfig) { c.Webhooks, c.Sinks = allowed, b.Sinks() })
+			m := startManager(t, b, "node"+listed, withWebhooks(b, allowed))
 			if _, _, existing, err := m.Create(t.Context(), []byte(spec)); err != nil || existing != (listed == "") {
 				t.Errorf("with %q: %v, %v", listed, existing, err)
 			}
@@ -119,4 +121,11 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 			m.stop()
 		}
 	})
+}
+
+// withWebhooks is an option of startManager for sinks to topics and to some webhooks.
+func withWebhooks(b *fakebus.Bus, allowed *webhook.Receivers) func(*ManagerConfig) {
+	return func(c *ManagerConfig) {
+		c.Sinks, c.SinkKinds = b.Sinks(), targets.Outside{Webhooks: allowed}.SinkKinds()
+	}
 }

@@ -14,13 +14,18 @@ type Schema = map[string]any
 // Described is a type with a schema that does not follow from its Go type.
 type Described interface{ JSONSchema() Schema }
 
-// Types derives the schemas of types. Those among its keys are components: other schemas refer to them by these names.
-type Types map[reflect.Type]string
+// Types derives the schemas of types.
+type Types struct {
+	// Names has the types that are components: other schemas refer to them by these names.
+	Names map[reflect.Type]string
+	// Given has the schemas that a type cannot provide itself, because they depend on the configuration.
+	Given map[reflect.Type]Schema
+}
 
 // Components returns the schemas of all components, by name.
 func (t Types) Components() Schema {
 	all := make(Schema)
-	for of, name := range t {
+	for of, name := range t.Names {
 		all[name] = t.define(of)
 	}
 	return all
@@ -28,13 +33,16 @@ func (t Types) Components() Schema {
 
 // Of returns the schema of a type.
 func (t Types) Of(of reflect.Type) Schema {
-	if name, known := t[of]; known {
+	if name, known := t.Names[of]; known {
 		return Schema{"$ref": "#/components/schemas/" + name}
 	}
 	return t.define(of)
 }
 
 func (t Types) define(of reflect.Type) Schema {
+	if given, ok := t.Given[of]; ok {
+		return given
+	}
 	switch own := reflect.Zero(of).Interface().(type) {
 	case Described:
 		return own.JSONSchema()

@@ -19,6 +19,7 @@ import (
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/targets"
 )
 
 // node is a server over a log in memory.
@@ -57,6 +58,7 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	m := queries.NewManager(queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test", StateBytes: 64 << 20,
+		SinkKinds: targets.SinkKinds(),
 	})
 	n.Server = New(Config{
 		Executor: statements.New(statements.Config{

@@ -12,6 +12,7 @@ import (
 	"leat/codecs/registry"
 	"leat/internal/fault"
 	"leat/queries"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -129,9 +130,9 @@ func checkTouched(grants access.Grants, name string, t queries.Touched) error {
 }
 
 // checkSpec returns an error unless grants cover what a spec names itself.
-func checkSpec(grants access.Grants, spec []byte) error {
+func checkSpec(grants access.Grants, spec []byte, kinds sink.Kinds) error {
 	if grants.Limited(access.Query) {
-		if topic, foreign := foreignTo(grants, queries.TouchedBy(spec)); foreign {
+		if topic, foreign := foreignTo(grants, queries.TouchedBy(spec, kinds)); foreign {
 			return access.Forbidden(access.Query, topic)
 		}
 	}

@@ -352,7 +352,7 @@ func (h *Handler) readSpec(req *transport.Request) (written, plain []byte, err e
 	if written, plain, err = readSpecText(req); err != nil {
 		return nil, nil, err
 	}
-	if err := checkSpec(req.Grants, plain); err != nil {
+	if err := checkSpec(req.Grants, plain, h.queries.SinkKinds()); err != nil {
 		return nil, nil, err
 	}
 	h.node.Settle(req.Deadline(), bus.MetaShard)

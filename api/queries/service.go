@@ -10,6 +10,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/results"
 	"leat/queries/results/view"
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
@@ -35,6 +36,8 @@ type Service interface {
 	// Preview runs a spec over the last records of its source and stores nothing. When ctx ends, it returns the rows
 	// found so far.
 	Preview(ctx context.Context, body []byte, records, limit int) (queries.Preview, error)
+	// SinkKinds returns the kinds of sinks that specs may name.
+	SinkKinds() sink.Kinds
 	// Touched returns everything that a query reads and writes.
 	Touched(name string) (queries.Touched, error)
 	Get(ctx context.Context, name string) (queries.Status, error)

@@ -11,6 +11,7 @@ import (
 	"leat/api/transport"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/sink"
 )
 
 // sqlGuard implements statements.Guard with the grants of a token. It is safe for concurrent use.
@@ -97,7 +98,9 @@ func (g *sqlGuard) CheckTouched(name string, t queries.Touched) error {
 }
 
 // CheckSpec implements statements.Guard.
-func (g *sqlGuard) CheckSpec(spec []byte) error { return checkSpec(g.grants, spec) }
+func (g *sqlGuard) CheckSpec(spec []byte, kinds sink.Kinds) error {
+	return checkSpec(g.grants, spec, kinds)
+}
 
 // SchemaPrefixes implements statements.Guard.
 func (g *sqlGuard) SchemaPrefixes() []string {

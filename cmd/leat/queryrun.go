@@ -25,6 +25,7 @@ import (
 	"leat/queries/adhoc/filerun"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -192,7 +193,7 @@ func unusable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
 }
 
 func (r fileRun) config(s *session) (filerun.Config, error) {
-	c := filerun.Config{Partitions: r.partitions, Clock: server.WallClock{}, AdHoc: true}
+	c := filerun.Config{Partitions: r.partitions, Clock: server.WallClock{}, SinkKinds: targets.SinkKinds(), AdHoc: true}
 	c.Options.StateLimit = server.FileRunStateBytes()
 	if r.partitions < 1 || r.partitions > filerun.MaxPartitions {
 		return c, usage("--partitions has to be from 1 to %d", filerun.MaxPartitions)

@@ -52,6 +52,7 @@ type Catalogue struct {
 	docs    Documents
 	spaces  sink.Namespaces
 	formats plan.Formats
+	kinds   sink.Kinds
 
 	mu    sync.Mutex
 	known map[string]*Query // by the key of the document
@@ -61,9 +62,10 @@ type Catalogue struct {
 }
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
-func New(topics Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats) *Catalogue {
+// kinds are required if a query may have a sink.
+func New(topics Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats, kinds sink.Kinds) *Catalogue {
 	return &Catalogue{
-		topics: topics, docs: docs, spaces: spaces, formats: formats,
+		topics: topics, docs: docs, spaces: spaces, formats: formats, kinds: kinds,
 		known: map[string]*Query{}, turn: make(chan struct{}, 1),
 	}
 }
@@ -125,7 +127,7 @@ func (c *Catalogue) parsed(doc bus.Doc) (*Query, error) {
 	if q := c.known[doc.Key]; q != nil && q.Revision == doc.Version {
 		return q, nil
 	}
-	return decode(doc)
+	return decode(doc, c.kinds)
 }
 
 // Change changes the catalogue in one transaction. prepare is called with the current catalogue and adds to the

@@ -16,7 +16,7 @@ import (
 func TestStoredSpecsAreParsedOnce(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
-	c := New(b, b, nil, nil)
+	c := New(b, b, nil, nil, nil)
 	put := func(e Entry) {
 		txn := bus.Txn{Shard: bus.MetaShard}
 		if err := Put(&txn, e); err != nil {
@@ -69,7 +69,7 @@ func TestSimultaneousChangesTakeTurns(t *testing.T) {
 		docs := &slowDocuments{Documents: b}
 		var all sync.WaitGroup
 		for range nodes {
-			c := New(b, docs, nil, nil)
+			c := New(b, docs, nil, nil, nil)
 			for range each {
 				all.Go(func() {
 					err := c.Change(t.Context(), func(txn *bus.Txn, ids *IDs) (bool, error) {

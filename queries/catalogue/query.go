@@ -29,6 +29,7 @@ type Query struct {
 	Discarded []*Query
 	Role      Role
 
+	kinds     sink.Kinds            // for parsing other versions
 	withUnits atomic.Pointer[Query] // the result of Catalogue.withUnits; nil until it is needed
 }
 
@@ -49,12 +50,12 @@ type Sink struct {
 	To      sink.Sink
 }
 
-func decode(doc bus.Doc) (*Query, error) {
+func decode(doc bus.Doc, kinds sink.Kinds) (*Query, error) {
 	e, err := bus.DecodeDoc[Entry](doc)
 	if err != nil {
 		return nil, err
 	}
-	q := Parse(e)
+	q := Parse(e, kinds)
 	q.Revision = doc.Version
 	if e.Rebuild != nil {
 		q.Rebuild = q.WithVersion(*e.Rebuild, Building)
@@ -72,19 +73,22 @@ func decode(doc bus.Doc) (*Query, error) {
 func (q *Query) WithVersion(v Version, r Role) *Query {
 	other := Parse(Entry{
 		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, Crashes: q.Crashes, Version: v,
-	})
+	}, q.kinds)
 	other.Revision, other.Role = q.Revision, r
 	return other
 }
 
 // Parse returns the Query for the current version of an entry. If the spec is invalid, it sets Query.Unreadable.
-func Parse(e Entry) *Query {
-	q := &Query{Entry: e}
-	names := plan.Names{Zones: e.Zones, Others: e.Reads, Tables: e.Tables, SQLTables: e.SQL, Keys: e.KeyRule()}
+func Parse(e Entry, kinds sink.Kinds) *Query {
+	q := &Query{Entry: e, kinds: kinds}
+	names := plan.Names{
+		Zones: e.Zones, Others: e.Reads, Tables: e.Tables, SQLTables: e.SQL, Keys: e.KeyRule(), Dialect: e.Dialect(),
+		SinkKinds: kinds,
+	}
 	parsed, problems := names.Parse(e.Spec)
 	var sinks []sink.Sink
 	if len(problems) == 0 {
-		sinks, problems = plan.SinksOf(parsed, e.Dialect(), e.KeyRule())
+		sinks, problems = names.SinksOf(parsed)
 	}
 	if len(problems) > 0 {
 		q.Unreadable = problems.Fault()
@@ -160,7 +164,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.Existing, names.StrictSessions, names.Dialect = q.Columns, true, q.Sessions == 0, q.Dialect()
 	names.PresentRows, names.KeepsFilters, names.Beside03, names.Keys = c, !q.PushesFilters, q.Beside03, q.KeyRule()
-	names.StatefulNodes = q.StatefulNodes
+	names.StatefulNodes, names.SinkKinds = q.StatefulNodes, c.kinds
 	p, _, problems := names.CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"leat/queries/sink/targets"
 )
 
 // TestExamplesOfPages: every spec in docs/queries compiles.
@@ -14,7 +16,7 @@ func TestExamplesOfPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	examples, names := 0, Names{Topics: specTopics{}}
+	examples, names := 0, Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {

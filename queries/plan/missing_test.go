@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leat/queries/sink/targets"
 )
 
 // TestSpecsWithoutAMember compiles specs without each of their members, and with a value of another kind in its place:
@@ -43,7 +45,7 @@ func TestSpecsWithoutAMember(t *testing.T) {
 					t.Errorf("%s: %v", spec, r)
 				}
 			}()
-			Names{Topics: specTopics{}}.Compile(context.Background(), spec)
+			Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), spec)
 			tried++
 		}
 		eachMember(root, try)

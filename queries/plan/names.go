@@ -44,6 +44,8 @@ type Names struct {
 	StatefulNodes []StatefulNode
 	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
 	SchemasOf []string
+	// SinkKinds reads the member "sink". It is required for compiling a spec that may have one.
+	SinkKinds sink.Kinds
 	// Sinks checks the targets of new queries; nil: they are not checked.
 	Sinks SinkCheck
 	// Writers spares warnings about topics that queries write; nil: there are none.

@@ -2,7 +2,7 @@ package plan
 
 import (
 	"leat/codecs"
-	"leat/queries/sink/targets"
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )
@@ -40,4 +40,4 @@ func (n Names) parse(text []byte, bind lower.Binder) (*Query, spec.Problems) {
 }
 
 // Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps.
-func Members() []spec.Member { return append(lower.Members(), targets.Description()) }
+func Members(sinks sink.Kinds) []spec.Member { return append(lower.Members(), sinks.Description()) }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"leat/queries/sink/targets"
 )
 
 // tablesOfKeys replaces the short names of tables in a spec.
@@ -15,7 +17,7 @@ var tablesOfKeys = strings.NewReplacer(
 	"RECORDS", `{"topic":"orders","table":true}`)
 
 func problemsOfKey(t *testing.T, members string) string {
-	_, _, problems := Names{Topics: specTopics{}}.Compile(t.Context(), []byte(`{"name":"q",`+tablesOfKeys.Replace(members)+`}`))
+	_, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+tablesOfKeys.Replace(members)+`}`))
 	var texts []string
 	for _, p := range problems {
 		texts = append(texts, p.Message)

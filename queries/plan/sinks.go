@@ -14,18 +14,17 @@ import (
 	"leat/queries/plan/relation"
 	"leat/queries/results/output"
 	"leat/queries/sink"
-	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"
 	"leat/queries/spec"
 )
 
-// SinksOf returns the sinks of a query, and the problems with them.
-func SinksOf(q *Query, d Dialect, keys KeyRule) ([]sink.Sink, spec.Problems) {
+// SinksOf returns the sinks of a query, and the problems with them. It uses only SinkKinds, Dialect and Keys.
+func (n Names) SinksOf(q *Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
-	return sinksOf(q, d, keys, r), r.Problems()
+	return n.sinksOf(q, r), r.Problems()
 }
 
-func sinksOf(q *Query, d Dialect, keys KeyRule, r *spec.Reader) (sinks []sink.Sink) {
+func (n Names) sinksOf(q *Query, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
 	for _, s := range q.Topics() {
 		taken[s.Topic] = true
@@ -45,12 +44,12 @@ func sinksOf(q *Query, d Dialect, keys KeyRule, r *spec.Reader) (sinks []sink.Si
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
 			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
 		}
-		bindKey(q, d, keys, &s, r)
+		bindKey(q, n.Dialect, n.Keys, &s, r)
 		checkNeeds(&s, r)
 		sinks = append(sinks, s)
 	}
 	if q.Sink != nil {
-		if to, ok := targets.Read(r, q.Sink); ok {
+		if to, ok := n.SinkKinds.Read(r, q.Sink); ok {
 			add(output.Results, q.Sink, to)
 		}
 	}
@@ -157,7 +156,7 @@ type sinkBinder struct {
 
 // bindSinks resolves the sinks of the query. Missing topics are created later.
 func (b *sinkBinder) bindSinks() {
-	b.sinks = sinksOf(b.spec, b.Dialect, b.Keys, &spec.Reader{Reporter: b.Reporter})
+	b.sinks = b.sinksOf(b.spec, &spec.Reader{Reporter: b.Reporter})
 	for i := range b.sinks {
 		s := &b.sinks[i]
 		b.refuseOwned(s)

@@ -12,6 +12,9 @@ import (
 	"leat/log"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink"
+	"leat/queries/sink/kv"
+	"leat/queries/sink/topic"
 )
 
 // Clock always returns the same time. Its timers fire immediately.
@@ -54,10 +57,12 @@ func Append(t testing.TB, b *fakebus.Bus, p int32, records ...string) {
 	}
 }
 
-// Plan compiles a query over records that are JSON.
-func Plan(t testing.TB, topics plan.Topics, query string) *plan.Plan {
+// Plan compiles a query over records that are JSON. Its sink may be a topic, a namespace, or of one of the
+// further kinds.
+func Plan(t testing.TB, topics plan.Topics, query string, further ...sink.Kind) *plan.Plan {
 	t.Helper()
-	p, _, problems := plan.Names{Topics: topics}.Compile(t.Context(), []byte(query))
+	kinds := append(sink.Kinds{topic.Kind, kv.Kind}, further...)
+	p, _, problems := plan.Names{Topics: topics, SinkKinds: kinds}.Compile(t.Context(), []byte(query))
 	if len(problems) > 0 {
 		t.Fatalf("compile %s: %v", query, problems)
 	}

@@ -1,6 +1,8 @@
 package sink
 
 import (
+	"slices"
+
 	"leat/codecs"
 	"leat/queries/spec"
 )
@@ -15,6 +17,14 @@ type Kind struct {
 	Others []string
 	// Read reads the members and reports their problems.
 	Read func(r *spec.Reader, n *spec.Node) Target
+	// Driver writes to the targets. It is nil for topics, because their driver needs the log of the running node.
+	Driver Driver
+}
+
+// With returns a copy of the kind that has a driver.
+func (k Kind) With(d Driver) Kind {
+	k.Driver = d
+	return k
 }
 
 // Member describes a member of "sink".
@@ -31,6 +41,12 @@ type Member struct {
 
 // Selector returns the member that selects the kind.
 func (k *Kind) Selector() string { return k.Members[0].Name }
+
+// has reports whether a sink of the kind may have a member.
+func (k *Kind) has(name string) bool {
+	return slices.Contains(k.Others, name) ||
+		slices.ContainsFunc(k.Members, func(m Member) bool { return m.Name == name })
+}
 
 // ReadKeys reads "key": a path or, if most is above 1, a list of at most so many.
 func ReadKeys(r *spec.Reader, n *spec.Node, most int) (keys []spec.Field) {

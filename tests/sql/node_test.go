@@ -14,6 +14,7 @@ import (
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sink/targets"
 )
 
 type clock struct{}
@@ -44,7 +45,8 @@ func (n *node) start() {
 	logger := slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelError}))
 	n.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: clock{}, Owner: fmt.Sprint("start ", n.starts),
-		Logger: logger,
+		SinkKinds: targets.SinkKinds(),
+		Logger:    logger,
 	})
 	n.executor = statements.New(statements.Config{
 		Queries: n.manager, Log: n.bus.SQL(), Limits: statements.Limits{Wait: testenv.Patience / 2}, Logger: logger,

@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -120,10 +121,10 @@ type Result struct {
 
 // Run runs the case and compares the results with the expected ones. With update it writes the
 // expected files instead, and removes those of empty logs.
-func (c *Case) Run(ctx context.Context, clock engine.Clock, update bool) Result {
+func (c *Case) Run(ctx context.Context, clock engine.Clock, kinds sink.Kinds, update bool) Result {
 	r := Result{Name: c.Name, File: c.Spec}
 	var put [len(expectedEnds)][][]byte
-	r.Rows, r.Err = c.run(ctx, clock, &put, func(w spec.Warnings) { r.Warnings = w })
+	r.Rows, r.Err = c.run(ctx, clock, kinds, &put, func(w spec.Warnings) { r.Warnings = w })
 	for i := range expectedEnds {
 		if r.Err != nil {
 			break
@@ -143,13 +144,15 @@ func (c *Case) Run(ctx context.Context, clock engine.Clock, update bool) Result 
 }
 
 func (c *Case) run(
-	ctx context.Context, clock engine.Clock, put *[len(expectedEnds)][][]byte, warned func(spec.Warnings),
+	ctx context.Context, clock engine.Clock, kinds sink.Kinds, put *[len(expectedEnds)][][]byte,
+	warned func(spec.Warnings),
 ) (checkpoint.RowCounts, error) {
 	spec, err := readJSON(c.Spec)
 	if err != nil {
 		return checkpoint.RowCounts{}, err
 	}
-	tables := &inputTables{ctx: ctx, config: &Config{Spec: spec, Hints: c.Hints, Clock: clock}, find: c.inputFor}
+	config := &Config{Spec: spec, Hints: c.Hints, Clock: clock, SinkKinds: kinds}
+	tables := &inputTables{ctx: ctx, config: config, find: c.inputFor}
 	q, err := tables.parse()
 	tables.close()
 	if err != nil {
@@ -171,7 +174,7 @@ func (c *Case) run(
 	}
 	return Run(ctx, Config{
 		Spec: spec, Inputs: inputs, Namespaces: namespaces, Clock: clock, Options: engine.Options{FixedEpochs: true},
-		NowMs: now, Hints: c.Hints,
+		NowMs: now, Hints: c.Hints, SinkKinds: kinds,
 		Output: engine.Output{Results: into(0), Late: into(1), DeadLetters: into(2), Warned: warned},
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/queries/sink/targets"
 )
 
 // files writes files into a new directory.
@@ -31,7 +32,7 @@ func runCases(t *testing.T, update bool, inputs map[string]string, paths ...stri
 	}
 	results := map[string]Result{}
 	for i := range cases {
-		r := cases[i].Run(t.Context(), stillClock{}, update)
+		r := cases[i].Run(t.Context(), stillClock{}, targets.SinkKinds(), update)
 		results[r.Name] = r
 	}
 	return results
@@ -145,7 +146,7 @@ func TestFindCases(t *testing.T) {
 	if err != nil || len(cases) != 1 || cases[0].Name != "x" {
 		t.Errorf("%v, %v", cases, err)
 	}
-	if r := cases[0].Run(t.Context(), stillClock{}, false); fault.KindOf(r.Err) != fault.NotFound || !strings.Contains(r.Error, "x.input.ndjson") {
+	if r := cases[0].Run(t.Context(), stillClock{}, targets.SinkKinds(), false); fault.KindOf(r.Err) != fault.NotFound || !strings.Contains(r.Error, "x.input.ndjson") {
 		t.Errorf("without an input: %+v", r)
 	}
 }

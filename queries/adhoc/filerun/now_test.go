@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"leat/queries/engine"
+	"leat/queries/sink/targets"
 )
 
 // TestNowOfCases: where the value of now() comes from. It is the append time of the records too.
@@ -35,7 +36,7 @@ func TestNowOfCases(t *testing.T) {
 			t.Fatal(err)
 		}
 		cases[0].NowMs = c.flag
-		if r := cases[0].Run(t.Context(), stillClock{}, false); r.OK != (c.fails == "") || !strings.Contains(r.Error, c.fails) {
+		if r := cases[0].Run(t.Context(), stillClock{}, targets.SinkKinds(), false); r.OK != (c.fails == "") || !strings.Contains(r.Error, c.fails) {
 			t.Errorf("%s%s: %+v", c.want, c.fails, r)
 		}
 	}

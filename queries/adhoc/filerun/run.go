@@ -15,6 +15,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -50,6 +51,8 @@ type Config struct {
 	Clock   engine.Clock // affects how often output is delivered
 	Options engine.Options
 	Output  engine.Output
+	// SinkKinds is required if the spec may have a sink. The sink is checked, but not written to.
+	SinkKinds sink.Kinds
 	// Planned, if not nil, is called before the first row.
 	Planned func(*plan.Plan) error
 	// AdHoc accepts a spec whose state would grow without bound on a node. Options.StateLimit bounds it here.
@@ -118,7 +121,9 @@ func Run(ctx context.Context, c Config) (checkpoint.RowCounts, error) {
 	if err != nil {
 		return none, err
 	}
-	names := plan.Names{Topics: sources, Formats: tables.formats(), SQLTables: q.SQLPins(), Limited: c.AdHoc}
+	names := plan.Names{
+		Topics: sources, Formats: tables.formats(), SinkKinds: c.SinkKinds, SQLTables: q.SQLPins(), Limited: c.AdHoc,
+	}
 	plan, _, problems := names.Compile(ctx, c.Spec)
 	if len(problems) > 0 {
 		return none, problems.Fault()

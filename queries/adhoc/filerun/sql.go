@@ -108,7 +108,7 @@ func (t *inputTables) stage(r sqltable.Request) (*sqltable.Definition, error) {
 		}
 		samples[topic] = newFileTopic(f.topic, count(read, topic))
 	}
-	names := plan.Names{Topics: samples, Formats: t.formats(), Limited: t.config.AdHoc}
+	names := plan.Names{Topics: samples, Formats: t.formats(), SinkKinds: t.config.SinkKinds, Limited: t.config.AdHoc}
 	return names.StageTable(t.ctx, r, func(p *plan.Plan) ([][]byte, error) {
 		err := within(t.ctx, func() error {
 			err := t.opened.alignKeys(t.ctx, q.Query, t.formats())

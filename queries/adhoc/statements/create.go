@@ -146,7 +146,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 	if err := cmp.Or(e.Guard.Check(Read, ""), err); err != nil {
 		return err
 	}
-	if err := e.Guard.CheckSpec(body); err != nil {
+	if err := e.Guard.CheckSpec(body, e.queries.SinkKinds()); err != nil {
 		return err
 	}
 	if e.Settings.Style() != (sqltype.Style{}) { // the query runs with the default settings, and must mean the same

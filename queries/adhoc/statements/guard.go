@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/queries"
+	"leat/queries/sink"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -28,7 +29,7 @@ type Guard interface {
 	// CheckTouched is the check of queries.WithAccess.
 	CheckTouched(name string, t queries.Touched) error
 	// CheckSpec checks that the client may create a query.
-	CheckSpec(spec []byte) error
+	CheckSpec(spec []byte, kinds sink.Kinds) error
 	// SchemaPrefixes returns the prefixes for queries.WithSchemasOf; nil if the client may read all schemas.
 	SchemaPrefixes() []string
 }
@@ -72,5 +73,5 @@ type unguarded struct{}
 func (unguarded) Check(Right, string) error                  { return nil }
 func (unguarded) Allows(Right, string) bool                  { return true }
 func (unguarded) CheckTouched(string, queries.Touched) error { return nil }
-func (unguarded) CheckSpec([]byte) error                     { return nil }
+func (unguarded) CheckSpec([]byte, sink.Kinds) error         { return nil }
 func (unguarded) SchemaPrefixes() []string                   { return nil }

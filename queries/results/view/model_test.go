@@ -72,7 +72,7 @@ func newRig(t testing.TB, spec string, disk bool) *rig {
 	t.Helper()
 	r := &rig{TB: t, Bus: fakebus.New(), random: testenv.Rand(t), now: time.UnixMilli(1e12)}
 	e := catalogue.Entry{Name: "q", Version: catalogue.Version{ID: "1", Shard: fakebus.DataShard, Spec: []byte(spec)}}
-	r.query = catalogue.Parse(e)
+	r.query = catalogue.Parse(e, nil)
 	r.check(r.query.Unreadable)
 	txn := bus.Txn{Shard: bus.MetaShard}
 	r.check(catalogue.Put(&txn, e))
@@ -97,7 +97,7 @@ func (r *rig) start() {
 		r.tables.close()
 	}
 	r.Views = New(Config{
-		Node: supervisor.Node{Clock: r}, Catalogue: catalogue.New(r, r, nil, nil), Topics: r, Docs: r, Folder: r.folder,
+		Node: supervisor.Node{Clock: r}, Catalogue: catalogue.New(r, r, nil, nil, nil), Topics: r, Docs: r, Folder: r.folder,
 	})
 	r.largeBytes = 0
 }

@@ -12,6 +12,7 @@ import (
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	. "leat/queries/sink"
+	"leat/queries/sink/postgres"
 )
 
 var migrationTests = map[string]func(*testing.T, *schema){
@@ -47,7 +48,7 @@ func (r *rebuilds) rebuild(key string, types map[string]*codecs.Type, rows ...st
 	r.number++
 	id, end := fmt.Sprint("q", r.number), log.Offset(len(rows))
 	r.plan = querytest.Plan(r.t, r.bus, `{"name":"q","source":{"topic":"in","table":{"key":`+key+`}},`+
-		`"sink":{"postgres":"warehouse","table":"out","key":`+key+`}}`)
+		`"sink":{"postgres":"warehouse","table":"out","key":`+key+`}}`, postgres.Kind)
 	declare(types)(r.t, r.rig)
 	for _, of := range []output.Log{output.Results, output.Dead} {
 		if err := output.Open(r.t.Context(), r, of.Topic(id), fakebus.DataShard); err != nil {

@@ -45,7 +45,7 @@ func tablePump(b *fakebus.Bus, p *plan.Plan, d *postgres.Databases, done context
 func toTable(t *testing.T, d *postgres.Databases, query string, rows ...string) *fakebus.Bus {
 	t.Helper()
 	b := querytest.Bus(t, rows)
-	p := querytest.Plan(t, b, query)
+	p := querytest.Plan(t, b, query, postgres.Kind)
 	sinktest.RunQuery(t, b, p, engine.Options{EpochRows: 1, BatchRows: 1, FixedEpochs: true})
 	ctx, done := context.WithCancel(t.Context())
 	defer done()
@@ -69,7 +69,7 @@ func TestSemantics09Postgres(t *testing.T) {
 	}
 	b := querytest.Bus(t, rows)
 	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"},"select":{"a":"a","k":"k"},`+
-		`"sink":{"postgres":"warehouse","table":"events"}}`)
+		`"sink":{"postgres":"warehouse","table":"events"}}`, postgres.Kind)
 	sinktest.RunQuery(t, b, p, engine.Options{})
 	outcomes := []fakebus.Outcome{
 		fakebus.LostUnknown, fakebus.AppliedUnknown, fakebus.DelayedUnknown, fakebus.Refused,
@@ -196,7 +196,7 @@ func testTableOfAUser(t *testing.T, database *schema) {
 	}
 
 	b = querytest.Bus(t, rows)
-	p := querytest.Plan(t, b, query[:len(query)-1]+`,"on_error":"stop"}`)
+	p := querytest.Plan(t, b, query[:len(query)-1]+`,"on_error":"stop"}`, postgres.Kind)
 	sinktest.RunQuery(t, b, p, engine.Options{})
 	for range 2 {
 		err := tablePump(b, p, d, sinktest.Nothing).Run(t.Context())
@@ -239,7 +239,7 @@ func TestSilentPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := querytest.Bus(t, []string{`{"a":1}`})
-	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"},"select":{"a":"a"},"sink":{"postgres":"warehouse","table":"t"}}`)
+	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"},"select":{"a":"a"},"sink":{"postgres":"warehouse","table":"t"}}`, postgres.Kind)
 	sinktest.RunQuery(t, b, p, engine.Options{})
 	ctx, done := context.WithTimeout(t.Context(), 20*time.Second)
 	defer done()

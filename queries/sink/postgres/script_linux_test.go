@@ -129,7 +129,7 @@ type rig struct {
 func newRig(t *testing.T, s *schema, query string) *rig {
 	t.Helper()
 	r := &rig{schema: s, bus: querytest.Bus(t, nil)}
-	r.plan = querytest.Plan(t, r.bus, `{"name":"q",`+query+`}`)
+	r.plan = querytest.Plan(t, r.bus, `{"name":"q",`+query+`}`, postgres.Kind)
 	r.row = r.plan.Row
 	for _, of := range []output.Log{output.Results, output.Dead} {
 		if err := output.Open(t.Context(), r.bus, of.Topic("q1"), fakebus.DataShard); err != nil {

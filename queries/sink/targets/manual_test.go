@@ -12,16 +12,17 @@ import (
 
 var _ = flag.Bool("update", false, "write the manual")
 
-// TestManual compares the tables of members in the manual with Kinds; -update writes them anew.
+// TestManual compares the tables of members in the manual with the kinds of sinks; -update writes them anew.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	pages := map[string][]*sink.Kind{}
-	for i := range Kinds {
+	all := SinkKinds()
+	for i := range all {
 		name := "sinks.md"
-		if Kinds[i].Selector() == "files" {
+		if all[i].Selector() == "files" {
 			name = "out.md"
 		}
-		pages[name] = append(pages[name], &Kinds[i])
+		pages[name] = append(pages[name], &all[i])
 	}
 	for name, kinds := range pages {
 		checkPage(t, "../../../docs/queries/"+name, kinds)

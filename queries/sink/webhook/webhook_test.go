@@ -27,6 +27,7 @@ import (
 	. "leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/sink/sinktest"
+	"leat/queries/sink/targets"
 	"leat/queries/sink/webhook"
 )
 
@@ -124,7 +125,7 @@ func TestSemantics09Webhook(t *testing.T) {
 	b := querytest.Bus(t, rows)
 	query := `{"name":"q","source":{"topic":"in","until":"end"},"sink":{"webhook":"` + server.URL +
 		`/hook","batch":20,"headers":{"x-team":"blue"},"secret_env":"HOOK"}}`
-	sinktest.RunQuery(t, b, querytest.Plan(t, b, query), engine.Options{})
+	sinktest.RunQuery(t, b, querytest.Plan(t, b, query, webhook.Kind), engine.Options{})
 	outcomes := []fakebus.Outcome{
 		fakebus.LostUnknown, fakebus.AppliedUnknown, fakebus.DelayedUnknown, fakebus.Refused,
 		fakebus.KillBefore, fakebus.KillAfter, fakebus.KillDelayed,
@@ -135,7 +136,7 @@ func TestSemantics09Webhook(t *testing.T) {
 		}
 		return fakebus.Pass
 	})
-	sink := querytest.Plan(t, b, query).Sinks[0]
+	sink := querytest.Plan(t, b, query, webhook.Kind).Sinks[0]
 	allowed := webhook.ReceiversOf(t, server.Listener.Addr().String())
 	ctx, done := context.WithCancel(t.Context())
 	defer done()
@@ -214,8 +215,8 @@ func TestRetiredWebhook(t *testing.T) {
 	}))
 	defer server.Close()
 	query := `{"name":"q","source":{"topic":"in","until":"end"},"sink":{"webhook":"` + server.URL + `"}}`
-	sinktest.RunQuery(t, b, querytest.Plan(t, b, query), engine.Options{})
-	sink, allowed := querytest.Plan(t, b, query).Sinks[0], webhook.ReceiversOf(t, server.Listener.Addr().String())
+	sinktest.RunQuery(t, b, querytest.Plan(t, b, query, webhook.Kind), engine.Options{})
+	sink, allowed := querytest.Plan(t, b, query, webhook.Kind).Sinks[0], webhook.ReceiversOf(t, server.Listener.Addr().String())
 	for range 2 {
 		ctx, done := context.WithCancel(t.Context())
 		defer done()
@@ -256,8 +257,8 @@ func newOneByOne(t *testing.T) *oneByOne {
 	}))
 	t.Cleanup(server.Close)
 	query := `{"name":"q","source":{"topic":"in","until":"end"},"sink":{"batch":1,"webhook":"` + server.URL + `"}}`
-	sinktest.RunQuery(t, o.Bus, querytest.Plan(t, o.Bus, query), engine.Options{})
-	o.sink, o.allowed = querytest.Plan(t, o.Bus, query).Sinks[0], webhook.ReceiversOf(t, server.Listener.Addr().String())
+	sinktest.RunQuery(t, o.Bus, querytest.Plan(t, o.Bus, query, webhook.Kind), engine.Options{})
+	o.sink, o.allowed = querytest.Plan(t, o.Bus, query, webhook.Kind).Sinks[0], webhook.ReceiversOf(t, server.Listener.Addr().String())
 	return o
 }
 
@@ -330,9 +331,9 @@ func TestWebhookWaits(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	query := `{"name":"q","source":{"topic":"in","until":"end"},"sink":{"webhook":"` + server.URL + `","batch":2}}`
-	sinktest.RunQuery(t, b, querytest.Plan(t, b, query), engine.Options{})
+	sinktest.RunQuery(t, b, querytest.Plan(t, b, query, webhook.Kind), engine.Options{})
 	timer := make(chan time.Time)
-	c := sinktest.Config(b, querytest.Plan(t, b, query).Sinks[0], webhook.ReceiversOf(t, ""), sinktest.Nothing)
+	c := sinktest.Config(b, querytest.Plan(t, b, query, webhook.Kind).Sinks[0], webhook.ReceiversOf(t, ""), sinktest.Nothing)
 	c.Clock = manual{timer}
 	p := c.NewWriter()
 	if err := p.Open(t.Context()); err != nil {
@@ -377,7 +378,8 @@ func TestWebhooksOfNewQueries(t *testing.T) {
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"OTHER"`, "--webhook-env"},
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"LEAT_TOKENS"`, "--webhook-env"},
 	} {
-		_, _, problems := plan.Names{Topics: b, Sinks: newQueries{webhook.ReceiversOf(t, c.list)}}.Compile(t.Context(),
+		names := plan.Names{Topics: b, SinkKinds: targets.SinkKinds(), Sinks: newQueries{webhook.ReceiversOf(t, c.list)}}
+		_, _, problems := names.Compile(t.Context(),
 			[]byte(`{"name":"q","source":{"topic":"in"},"sink":{`+c.sink+`}}`))
 		if (len(problems) > 0) != (c.message != "") || !strings.Contains(problems.String(), c.message) {
 			t.Errorf("%s with %q: %v", c.sink, c.list, problems)
