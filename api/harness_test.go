@@ -19,9 +19,9 @@ import (
 	"leat/api/httperror"
 	"leat/api/transport"
 	"leat/codecs/registry"
+	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/queries/sink"
-	"leat/queries/sink/targets"
 )
 
 func TestMain(m *testing.M) {
@@ -257,4 +257,4 @@ func line(t *testing.T, r *bufio.Reader) string {
 	return strings.TrimSuffix(text, "\n")
 }
 
-func (*fakeQueries) SinkKinds() sink.Kinds { return targets.SinkKinds() }
+func (*fakeQueries) SinkKinds() sink.Kinds { return connectors.SinkKinds() }

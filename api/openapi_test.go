@@ -16,7 +16,7 @@ import (
 	"leat/api/access"
 	"leat/api/schemas"
 	"leat/api/transport"
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // contract is the document, closed: a member that a schema does not name is a
@@ -35,7 +35,7 @@ type contractRoute struct {
 
 // loadContract reads the document once.
 var loadContract = sync.OnceValue(func() (c contract) {
-	text, err := json.Marshal(openAPI(targets.SinkKinds()))
+	text, err := json.Marshal(openAPI(connectors.SinkKinds()))
 	if err != nil {
 		return contract{err: err}
 	}

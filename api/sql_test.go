@@ -13,12 +13,12 @@ import (
 
 	"leat/client"
 	"leat/codecs"
+	"leat/connectors"
 	"leat/internal/testenv"
 	running "leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -28,7 +28,7 @@ func newExecutor(t testing.TB) *statements.Executor {
 	b := querytest.Bus(t, nil)
 	m := running.NewManager(running.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: querytest.Clock{},
-		SinkKinds: targets.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(),
 	})
 	return statements.New(statements.Config{Queries: m, Log: b.SQL()})
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // The committed files of dist are built from the sources beside them: the build notes the
@@ -47,7 +47,7 @@ func TestBuiltFromTheseSources(t *testing.T) {
 // What the page needs before it shows something stays small, and all it names is there.
 func TestPage(t *testing.T) {
 	t.Parallel()
-	files, err := Files(targets.SinkKinds())
+	files, err := Files(connectors.SinkKinds())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestCompletionsAreWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := Files(targets.SinkKinds())
+	files, err := Files(connectors.SinkKinds())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestSQLCompletionsAreWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := functionList(targets.SinkKinds())
+	list, err := functionList(connectors.SinkKinds())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,11 +14,11 @@ import (
 	"leat/codecs/avrocodec"
 	"leat/codecs/formats"
 	"leat/codecs/protocodec"
+	"leat/connectors"
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 // encoders write rows in JSON as records of the two schemas of formats/.
@@ -150,7 +150,7 @@ func load(t *testing.T, b *fakebus.Bus, topic, name string, partitions int32, en
 // runOn runs a bounded spec and answers its rows.
 func runOn(t *testing.T, b *fakebus.Bus, spec []byte) []byte {
 	t.Helper()
-	plan, _, problems := plan.Names{Topics: b, Formats: formats.New(nil), SinkKinds: targets.SinkKinds()}.Compile(t.Context(), spec)
+	plan, _, problems := plan.Names{Topics: b, Formats: formats.New(nil), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), spec)
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"leat/codecs/avrocodec"
 	"leat/codecs/avrocodec/container"
+	"leat/connectors"
 	"leat/queries/adhoc/filerun"
-	"leat/queries/sink/targets"
 )
 
 const orders = "orders"
@@ -25,7 +25,7 @@ func TestOrders(t *testing.T) {
 		t.Fatalf("%d cases: %v", len(cases), err)
 	}
 	for i := range cases {
-		r := cases[i].Run(t.Context(), stillClock{}, targets.SinkKinds(), false)
+		r := cases[i].Run(t.Context(), stillClock{}, connectors.SinkKinds(), false)
 		if r.Err != nil || r.Rows.Out == 0 {
 			t.Errorf("%s: %d rows: %v", r.Name, r.Rows.Out, r.Err)
 		}

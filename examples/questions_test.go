@@ -18,8 +18,8 @@ import (
 
 	_ "github.com/ncruces/go-sqlite3/driver"
 
+	"leat/connectors"
 	"leat/queries/adhoc/filerun"
-	"leat/queries/sink/targets"
 )
 
 // stillClock stands still.
@@ -38,7 +38,7 @@ func TestQuestions(t *testing.T) {
 		t.Fatalf("%d cases: %v", len(cases), err)
 	}
 	for i := range cases {
-		r := cases[i].Run(t.Context(), stillClock{}, targets.SinkKinds(), false)
+		r := cases[i].Run(t.Context(), stillClock{}, connectors.SinkKinds(), false)
 		if r.Err != nil {
 			t.Errorf("%s: %v", r.Name, r.Err)
 		}

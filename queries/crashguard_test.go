@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 // fakeCrashLog is the CrashLog of one process.
@@ -72,7 +72,7 @@ type crashingCluster struct {
 // newCrashingCluster creates a query for each namespace, with the same name and its index.
 func newCrashingCluster(t *testing.T, nodes int, namespaces ...string) *crashingCluster {
 	c := &crashingCluster{t: t, bus: querytest.Bus(t, []string{`{"k":"a"}`}), logs: make([][]string, nodes)}
-	m := NewManager(ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: targets.SinkKinds(), Clock: bubbleClock{}, Owner: "creator"})
+	m := NewManager(ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: "creator"})
 	for i, name := range namespaces {
 		spec := fmt.Sprintf(`{"name":"q%d","source":{"topic":"in"},"lookup":{"kv":%q,"key":"k","as":"v","type":"left"}}`,
 			i, name)

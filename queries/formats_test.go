@@ -11,11 +11,11 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
 	"leat/queries/querytest"
-	"leat/queries/sink/targets"
 )
 
 // The versions of a schema; v1 to v2 adds a field and widens another, v3 drops one.
@@ -148,7 +148,7 @@ func TestPreviewFormats(t *testing.T) {
 	registry := formatstest.New()
 	v3 := registry.Put("in-value", "AVRO", eventV3)
 	b := querytest.Bus(t, []string{querytest.Avro(t, v3, eventV3, `{"t":1,"k":"a","v":1}`), querytest.Avro(t, 0, eventV3, `{"t":2,"k":"b","v":2}`)})
-	m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: formats.New(registry)})
+	m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: formats.New(registry)})
 	p, err := m.Preview(context.Background(), []byte(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"v * 2"}}`), 10, 10)
 	if err != nil {
 		t.Fatal(err)

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -34,7 +34,7 @@ func TestSpecAtLaggingNode(t *testing.T) {
 		"create": (*Manager).Create, "edit": (*Manager).Edit, "rebuild": (*Manager).Rebuild,
 	} {
 		b := &laggingBus{Bus: querytest.Bus(t, nil)}
-		m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Clock: querytest.Clock{}})
+		m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}})
 		if name != "create" {
 			if _, _, _, err := m.Create(t.Context(), []byte(text)); err != nil {
 				t.Fatal(err)

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 func (m *managed) must(call func(context.Context, string) error) {
@@ -158,7 +158,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 		b, s, on := startTwoNodes(t)
 		ctx, stop := context.WithCancel(t.Context())
 		one := NewManager(ManagerConfig{
-			Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Clock: bubbleClock{}, Owner: "one", Leaders: nodeLeadership{s, "one"},
+			Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: "one", Leaders: nodeLeadership{s, "one"},
 		})
 		two := on("two")
 		two.create(liveSpec)
@@ -193,7 +193,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 func TestLifecycleOfUnknownQueries(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
-	m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Clock: querytest.Clock{}, Owner: "one"})
+	m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one"})
 	for _, call := range []func(context.Context, string) error{m.Pause, m.Resume, m.Restart} {
 		if err := call(t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("got %v", err)

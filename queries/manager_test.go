@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -16,7 +17,6 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
-	"leat/queries/sink/targets"
 )
 
 type bubbleClock struct{}
@@ -34,7 +34,7 @@ type managed struct {
 
 func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*ManagerConfig)) *managed {
 	t.Helper()
-	c := ManagerConfig{Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Clock: bubbleClock{}, Owner: owner}
+	c := ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: owner}
 	for _, option := range options {
 		option(&c)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"leat/cluster"
 	"leat/cluster/membership"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -22,7 +23,6 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results"
 	"leat/queries/results/output"
-	"leat/queries/sink/targets"
 )
 
 // station is a node of a cluster in this process, with the queries that run there.
@@ -128,7 +128,7 @@ func (c *stations) open(config cluster.Config) *station {
 	s := &station{id: config.NodeID, node: node, own: own, rested: make(chan struct{}), ended: make(chan struct{})}
 	s.held = gate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), came: make(chan error, 1)}
 	s.manager = NewManager(ManagerConfig{
-		SinkKinds: targets.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(),
 		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: bubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: roomy{own.Storage},
 		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, HasReplica: own.Topics.HasReplica,
 	})

@@ -7,10 +7,10 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/querytest"
-	"leat/queries/sink/targets"
 )
 
 // TestMoneyIsExact: decimals of Avro are added, multiplied and written with all their
@@ -26,7 +26,7 @@ func TestMoneyIsExact(t *testing.T) {
 		records = append(records, querytest.Avro(t, 1, schema, fmt.Sprintf(`{"t":%d,"price":%s}`, i, price)))
 	}
 	b := querytest.Bus(t, records)
-	names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: targets.SinkKinds()}
+	names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
 	spec := `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"group_by":["price"],"window":{"tumbling":"1h"},` +
 		`"aggregate":{"s":"sum(price)","a":"avg(price)","top":"max(price)"},"having":"price != 0.2",` +
 		`"select":{"price":"price","thrice":"price * 3","s":"s","a":"a","tax":"round(s * 0.19, 2)","top":"top"},"sink":{"topic":"out.d","format":"avro"}}`
@@ -80,7 +80,7 @@ func TestMoneyInLines(t *testing.T) {
 		registry := formatstest.New()
 		registry.Put("in-value", "AVRO", schema)
 		b := querytest.Bus(t, records)
-		names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: targets.SinkKinds()}
+		names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
 		plan, _, problems := names.Compile(t.Context(), []byte(spec))
 		if len(problems) > 0 {
 			t.Errorf("%s: %v", c.rest, problems)

@@ -13,6 +13,7 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
@@ -20,12 +21,11 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
-	"leat/queries/sink/targets"
 )
 
 func previewManager(b *fakebus.Bus) *Manager {
 	known := formats.New(formatstest.New())
-	return NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: known})
+	return NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: known})
 }
 
 // TestPreview: what a bounded run over the last records gives, and nothing is left.
@@ -170,7 +170,7 @@ func TestPreviewLooksUp(t *testing.T) {
 	airports := &fakebus.Values{}
 	airports.Put("airports", "JFK", `{"name":"Kennedy"}`)
 	spec := []byte(`{"name":"q","source":{"topic":"in"},"lookup":{"kv":"airports","key":"o","as":"a","type":"left"},"select":{"n":"a.name"}}`)
-	m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: targets.SinkKinds(), Values: airports, Clock: querytest.Clock{}, Owner: "one"})
+	m := NewManager(ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Values: airports, Clock: querytest.Clock{}, Owner: "one"})
 	p, err := m.Preview(t.Context(), spec, 10, 10)
 	if err != nil {
 		t.Fatal(err)

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -202,7 +202,7 @@ func TestAccessToReaders(t *testing.T) {
 		if got, err := m.Touched("q"); err != nil || !slices.Equal(got.Topics, []string{"in"}) {
 			t.Errorf("the reader touches %+v, %v", got, err)
 		}
-		if got := TouchedBy([]byte(named("x", `"source":[{"query":"w"},{"topic":"a"}]`)), targets.SinkKinds()); !got.Queries || len(got.Topics) != 1 {
+		if got := TouchedBy([]byte(named("x", `"source":[{"query":"w"},{"topic":"a"}]`)), connectors.SinkKinds()); !got.Queries || len(got.Topics) != 1 {
 			t.Errorf("a spec touches %+v", got)
 		}
 		ctx := WithAccess(t.Context(), func(name string, of Touched) error {

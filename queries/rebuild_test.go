@@ -12,13 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors/sinks/webhook"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
-	"leat/queries/sink/webhook"
 )
 
 // rebuiltSpec counts only some of the rows that liveSpec counts, in longer windows.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/connectors/sinks/files"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/files"
 )
 
 // membersOf returns the JSON of each member of a row.

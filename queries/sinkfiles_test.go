@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"leat/codecs/parquetfile"
+	"leat/connectors"
+	"leat/connectors/sinks/files"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/files"
-	"leat/queries/sink/targets"
 )
 
 // lake is the folder of the place "lake".
@@ -36,7 +36,7 @@ func (l lake) start(t *testing.T, b *fakebus.Bus, options ...func(*ManagerConfig
 		t.Fatal(err)
 	}
 	b.SetTime(time.Now().UnixMilli())
-	return startManager(t, b, "one", append(options, func(c *ManagerConfig) { c.SinkKinds = targets.Outside{Files: places}.SinkKinds() })...)
+	return startManager(t, b, "one", append(options, func(c *ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })...)
 }
 
 // names returns the names of all files, also those beside the place.
@@ -439,7 +439,7 @@ func TestPlaceInHomeDirectory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.SinkKinds = targets.Outside{Files: places}.SinkKinds() })
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })
 		m.create(toFiles(`,"until":"end"}`, ""))
 		defer m.stop()
 		time.Sleep(10 * time.Minute)

@@ -8,10 +8,10 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/plan"
 	"leat/queries/querytest"
-	"leat/queries/sink/targets"
 )
 
 const (
@@ -24,7 +24,7 @@ func TestSinkFormatSpecs(t *testing.T) {
 	registry := formatstest.New()
 	registry.Put("out-value", "AVRO", outAvro)
 	b := querytest.Bus(t, nil)
-	names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: targets.SinkKinds()}
+	names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
 	for _, c := range []struct {
 		sink, pointer string
 		kind          fault.Kind

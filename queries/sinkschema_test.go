@@ -9,11 +9,11 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -37,7 +37,7 @@ func sinkSchemas(t *testing.T) (*fakebus.Bus, *formatstest.Registry, plan.Names)
 			t.Fatal(err)
 		}
 	}
-	return b, registry, plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: targets.SinkKinds()}
+	return b, registry, plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
 }
 
 // made is the schema that a query's sink gets, without the white space.

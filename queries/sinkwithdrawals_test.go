@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors/sinks/webhook"
 	"leat/queries/querytest"
-	"leat/queries/sink/webhook"
 )
 
 func alertTo(sink string) string {

@@ -13,10 +13,10 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/querytest"
-	"leat/queries/sink/targets"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
@@ -284,7 +284,7 @@ func TestAccessToTables(t *testing.T) {
 		if got := s.TableNames(ctx); !slices.Equal(got, []string{"in", "inner_view"}) {
 			t.Errorf("the tables are %v", got)
 		}
-		got := TouchedBy([]byte(sqlSpec("q", "TABLE s", `"with":{"s":{"source":{"topic":"a"}}},"sink":{"topic":"b"}`)), targets.SinkKinds())
+		got := TouchedBy([]byte(sqlSpec("q", "TABLE s", `"with":{"s":{"source":{"topic":"a"}}},"sink":{"topic":"b"}`)), connectors.SinkKinds())
 		if !slices.Equal(got.Topics, []string{"a", "b"}) {
 			t.Errorf("a statement over a stage touches %v", got)
 		}

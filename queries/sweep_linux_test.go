@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"leat/connectors"
+	"leat/connectors/sinks/postgres"
 	"leat/internal/testenv"
 	"leat/queries/querytest"
-	"leat/queries/sink/postgres"
-	"leat/queries/sink/targets"
 )
 
 // TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for Postgres, and those that only it has.
@@ -33,7 +33,7 @@ func TestTableEqualsTheView(t *testing.T) {
 			},
 			write: func(*swept) { database.Query(t, "insert into "+table+" values (99, 0)") },
 		}, func(what string, holds func() bool) { testenv.Eventually(t, what, holds) },
-			func(c *ManagerConfig) { c.SinkKinds = targets.Outside{Postgres: databases}.SinkKinds() }), table
+			func(c *ManagerConfig) { c.SinkKinds = connectors.Outside{Postgres: databases}.SinkKinds() }), table
 	}
 	for name, run := range sweepCases {
 		t.Run(name, func(t *testing.T) {

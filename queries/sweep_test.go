@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -18,7 +19,6 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
-	"leat/queries/sink/targets"
 )
 
 // keyedTarget is a kind of keyed sink, with the name "out".
@@ -254,7 +254,7 @@ var sweepCases = map[string]func(s *swept) int{
 		s.put(7, 70)
 		s.wantView(7, foreignRow)
 		s.stop()
-		idle := NewManager(ManagerConfig{Topics: restored, Docs: restored, SinkKinds: targets.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: bubbleClock{}})
+		idle := NewManager(ManagerConfig{Topics: restored, Docs: restored, SinkKinds: connectors.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: bubbleClock{}})
 		s.must(idle.Restart(s.t.Context(), "q"))
 		s.start(restored)
 		return 6

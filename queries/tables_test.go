@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors"
+	"leat/connectors/sinks/webhook"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
-	"leat/queries/sink/webhook"
 )
 
 // change appends a record of a table; an empty value deletes the row.
@@ -132,7 +132,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 		change(t, b, "c", `{"customer":"2"}`)
 		sinks := b.Sinks()
 		m := startManager(t, b, "one", func(c *ManagerConfig) {
-			c.Spaces, c.Sinks, c.SinkKinds = &fakebus.Spaces{}, sinks, targets.Outside{Webhooks: allowed}.SinkKinds()
+			c.Spaces, c.Sinks, c.SinkKinds = &fakebus.Spaces{}, sinks, connectors.Outside{Webhooks: allowed}.SinkKinds()
 		})
 		const join = `"join":{"on":[["customer","key()"]],"left":{"topic":"in","table":true},
 			"right":{"topic":"customers","table":true}},"select":{"id":"left.key()","city":"right.city"}`

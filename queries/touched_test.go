@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"leat/connectors"
 	"leat/queries/catalogue"
-	"leat/queries/sink/targets"
 )
 
 // TestTouched: whatever a spec reads or writes is found, in specs with mistakes too.
@@ -19,11 +19,11 @@ func TestTouched(t *testing.T) {
 		`{"name":"q","source":{"topic":"in"},"sink":{"files":"lake"}}`:                                                                                        {"in", "q"},
 		`[`: nil, `[]`: nil, `{}`: nil,
 	} {
-		if got := TouchedBy([]byte(spec), targets.SinkKinds()); !slices.Equal(got.Topics, want) {
+		if got := TouchedBy([]byte(spec), connectors.SinkKinds()); !slices.Equal(got.Topics, want) {
 			t.Errorf("%s: %q, want %q", spec, got.Topics, want)
 		}
 	}
-	q := catalogue.Parse(catalogue.Entry{Version: catalogue.Version{Spec: []byte(`{"name":"q","source":{"topic":"in"}}`), Formats: []string{"7/2/a/b-value", "json", ""}}}, targets.SinkKinds())
+	q := catalogue.Parse(catalogue.Entry{Version: catalogue.Version{Spec: []byte(`{"name":"q","source":{"topic":"in"}}`), Formats: []string{"7/2/a/b-value", "json", ""}}}, connectors.SinkKinds())
 	if got := touched(q); !slices.Equal(got.Subjects, []string{"a/b-value"}) {
 		t.Errorf("subjects %q", got.Subjects)
 	}

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors"
+	"leat/connectors/sinks/webhook"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
-	"leat/queries/sink/webhook"
 )
 
 // receiver is a server outside of the bubble whose answers a test sets.
@@ -126,6 +126,6 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 // withWebhooks is an option of startManager for sinks to topics and to some webhooks.
 func withWebhooks(b *fakebus.Bus, allowed *webhook.Receivers) func(*ManagerConfig) {
 	return func(c *ManagerConfig) {
-		c.Sinks, c.SinkKinds = b.Sinks(), targets.Outside{Webhooks: allowed}.SinkKinds()
+		c.Sinks, c.SinkKinds = b.Sinks(), connectors.Outside{Webhooks: allowed}.SinkKinds()
 	}
 }

@@ -14,12 +14,12 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 // node is a server over a log in memory.
@@ -58,7 +58,7 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	m := queries.NewManager(queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test", StateBytes: 64 << 20,
-		SinkKinds: targets.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(),
 	})
 	n.Server = New(Config{
 		Executor: statements.New(statements.Config{

@@ -20,12 +20,12 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
 	"leat/codecs"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries/adhoc/filerun"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -193,7 +193,9 @@ func unusable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
 }
 
 func (r fileRun) config(s *session) (filerun.Config, error) {
-	c := filerun.Config{Partitions: r.partitions, Clock: server.WallClock{}, SinkKinds: targets.SinkKinds(), AdHoc: true}
+	c := filerun.Config{
+		Partitions: r.partitions, Clock: server.WallClock{}, SinkKinds: connectors.SinkKinds(), AdHoc: true,
+	}
 	c.Options.StateLimit = server.FileRunStateBytes()
 	if r.partitions < 1 || r.partitions > filerun.MaxPartitions {
 		return c, usage("--partitions has to be from 1 to %d", filerun.MaxPartitions)

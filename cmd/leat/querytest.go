@@ -11,8 +11,8 @@ import (
 
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
+	"leat/connectors"
 	"leat/queries/adhoc/filerun"
-	"leat/queries/sink/targets"
 )
 
 func newQueryTest(s *session) *cobra.Command {
@@ -112,7 +112,7 @@ type caseReport struct {
 func runTestCases(ctx context.Context, s *session, cases []filerun.Case, update bool) error {
 	report := caseReport{Cases: []filerun.Result{}}
 	for i := range cases {
-		r := cases[i].Run(ctx, server.WallClock{}, targets.SinkKinds(), update)
+		r := cases[i].Run(ctx, server.WallClock{}, connectors.SinkKinds(), update)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

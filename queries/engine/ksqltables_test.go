@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
+	"leat/connectors"
 	"leat/log"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 // tableCase is a question about tables with the answer that ksqlDB gives in its query validation tests. Values are JSON
@@ -65,7 +65,7 @@ func (c *tableCase) run(t *testing.T, n int) (rows []string, err error) {
 			return nil, err
 		}
 	}
-	p, _, problems := plan.Names{Topics: b, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), c.Query)
+	p, _, problems := plan.Names{Topics: b, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), c.Query)
 	if len(problems) > 0 {
 		return nil, fmt.Errorf("%s: %v", c.Query, problems)
 	}

@@ -6,14 +6,14 @@ import (
 	"encoding/json"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // TestPlanGolden shows plans in their three forms.
 func TestPlanGolden(t *testing.T) {
 	t.Parallel()
 	golden(t, "testdata/plans.txt", func(input string) string {
-		plan, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), []byte(input))
+		plan, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), []byte(input))
 		if plan == nil {
 			return problems.String()
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -59,7 +59,7 @@ var expressionPlaces = func() map[string]string {
 
 func compileAt(t *testing.T, place, expression string) (spec.Warnings, spec.Problems) {
 	text := `{"name":"q",` + fmt.Sprintf(expressionPlaces[place], fmt.Sprintf("%q", expression)) + `}`
-	_, warnings, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(text))
+	_, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(text))
 	return warnings, problems
 }
 
@@ -118,7 +118,7 @@ func TestSinkKeysKeepDialect(t *testing.T) {
 	t.Parallel()
 	q, _ := Parse([]byte(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out","key":"initcap('a-b')"}}`), nil)
 	for dialect, want := range map[Dialect]string{CurrentDialect: `"A-b"`, Dialect03: `"A-B"`} {
-		if sinks, problems := (Names{SinkKinds: targets.SinkKinds(), Dialect: dialect}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
+		if sinks, problems := (Names{SinkKinds: connectors.SinkKinds(), Dialect: dialect}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
 			t.Errorf("dialect %d: %+v, %s", dialect, sinks, problems)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries/sink/targets"
 )
 
 // TestBindFormats: specs are checked against the schema when they are posted.
@@ -17,7 +17,7 @@ func TestBindFormats(t *testing.T) {
 	registry.Put("flights-value", "AVRO", `{"type":"record","name":"Flight","fields":[{"name":"origin","type":"string"},
 		{"name":"dep","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"delay","type":["null","int"]},{"name":"late","type":"boolean"},
 		{"name":"legs","type":{"type":"array","items":{"type":"record","name":"Leg","fields":[{"name":"miles","type":"double"}]}}}]}`)
-	names := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds(), Formats: formats.New(registry)}
+	names := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Formats: formats.New(registry)}
 	const group = `"group_by":["origin"],"window":{"tumbling":"1h"},"aggregate":`
 	for _, c := range []struct {
 		source, rest string
@@ -80,7 +80,7 @@ func TestKeysThatNeverMatch(t *testing.T) {
 		{`"double"`, `"bytes"`, "left.k is number and right.k is bytes: they are never equal, so no row matches another"},
 		{`"int"`, `"double"`, ""}, {`["string","int"]`, `"long"`, ""}, {`["null","string"]`, `"string"`, ""}, {`"int"`, ``, ""}, {``, ``, ""},
 	} {
-		plan, warnings, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds(), Formats: formats.New(formatstest.New())}.Compile(t.Context(), []byte(
+		plan, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Formats: formats.New(formatstest.New())}.Compile(t.Context(), []byte(
 			`{"name":"q","join":{"on":[["k","k"]],"window":{"within":"1ms"},"left":`+side("flights", c.left)+`,"right":`+side("weather", c.right)+`}}`))
 		if plan == nil {
 			t.Fatal(problems)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // repeated is n texts made by format of 0, 1, 2, …, joined by commas.
@@ -57,7 +57,7 @@ func TestSpecLimits(t *testing.T) {
 	} {
 		for _, n := range []int{c.limit, c.limit + 1} {
 			body := `{"name":"q","source":{"topic":"flights"}` + c.members(n) + "}"
-			plan, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), []byte(body))
+			plan, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), []byte(body))
 			switch {
 			case n == c.limit && plan == nil:
 				t.Errorf("%s: refused at the limit: %s", c.want, problems)
@@ -89,7 +89,7 @@ func TestTooManyFieldsPosition(t *testing.T) {
 		`"join":{"left":%s,"right":{"topic":"flights"},"on":[["more","a"]]` + window + `}`: "/join/on/0/0",
 	} {
 		body := `{"name":"q",` + fmt.Sprintf(members, source) + "}"
-		_, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(body))
+		_, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(body))
 		if len(problems) != 1 || problems[0].Pointer != want || !strings.Contains(problems[0].Message, "different fields") {
 			t.Errorf("%s: want a problem at %s, got %s", members, want, problems)
 		}

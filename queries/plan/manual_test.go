@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // TestExamplesOfPages: every spec in docs/queries compiles.
@@ -16,7 +16,7 @@ func TestExamplesOfPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	examples, names := 0, Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}
+	examples, names := 0, Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {

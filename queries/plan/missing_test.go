@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // TestSpecsWithoutAMember compiles specs without each of their members, and with a value of another kind in its place:
@@ -45,7 +45,7 @@ func TestSpecsWithoutAMember(t *testing.T) {
 					t.Errorf("%s: %v", spec, r)
 				}
 			}()
-			Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), spec)
+			Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), spec)
 			tried++
 		}
 		eachMember(root, try)

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/queries/plan/relation"
-	"leat/queries/sink/targets"
 )
 
 // TestRefusedNow: each misuse of now() has one problem, which says what works.
@@ -32,7 +32,7 @@ func TestRefusedNow(t *testing.T) {
 		{`"join":{"on":[["id","id"]],"left":{"topic":"in"},"right":{"topic":"in","table":{"ttl":"1d"},` + recent + `}}`,
 			"/join/right/filter", `its "ttl"`},
 	} {
-		_, _, problems := Names{Topics: topicIn(t), SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+c.members+`}`))
+		_, _, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+c.members+`}`))
 		if len(problems) != 1 || problems[0].Pointer != c.pointer || !strings.Contains(problems[0].Message, c.says) {
 			t.Errorf("%s:\n%swant %s: %s", c.members, problems, c.pointer, c.says)
 		}
@@ -52,7 +52,7 @@ func TestRowsAfterNow(t *testing.T) {
 		{`"filter":"t < Duration('1s')"`, false, true},
 		{`"filter":"now > duration and t != 'now()'","select":{"now":"duration"}`, false, false},
 	} {
-		p, _, problems := Names{Topics: topicIn(t), SinkKinds: targets.SinkKinds()}.Compile(t.Context(),
+		p, _, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(),
 			[]byte(`{"name":"q","source":{"topic":"in"},`+c.members+`}`))
 		if len(problems) > 0 {
 			t.Fatalf("%s: %s", c.members, problems)

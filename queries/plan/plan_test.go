@@ -10,14 +10,14 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries/sink/targets"
+	"leat/connectors"
 	"leat/queries/spec"
 )
 
 // TestPlanColumns holds that equal paths share a column, whoever asks for them.
 func TestPlanColumns(t *testing.T) {
 	t.Parallel()
-	plan, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), []byte(`{"name":"q","source":{"topic":"flights","event_time":"t"},
+	plan, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), []byte(`{"name":"q","source":{"topic":"flights","event_time":"t"},
 		"filter":"a.b > 1 and t != nil","group_by":["a[\"b\"]","c"],"window":{"tumbling":"1h"},"allowed_lateness":"1m",
 		"aggregate":{"n":"count()","s":"sum(a?.b + d)","m":"max(c)"},
 		"select":{"key":"a.b","n":"n","w":"window_end","first":"window_start","d":"m"}}`))
@@ -50,7 +50,7 @@ func TestPlanColumns(t *testing.T) {
 // FuzzParse holds for any text: no panic; either a plan or problems, every one of
 // which points into the text; the same answer again.
 func FuzzParse(f *testing.F) {
-	names := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds(), Formats: formats.New(formatstest.New())}
+	names := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Formats: formats.New(formatstest.New())}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		plan, _, problems := names.Compile(context.Background(), text)
 		if (plan == nil) != (len(problems) > 0) {
@@ -99,7 +99,7 @@ func TestStateNumbersOfSessions(t *testing.T) {
 		{`"group_by":["a"],"max_state_bytes":100000`, 3},
 		{`"group_by":[{"k":"a + 1"}],"max_state_bytes":100000`, 4},
 	} {
-		plan, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(),
+		plan, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(),
 			[]byte(`{"name":"q","source":{"topic":"flights","event_time":"t"},"aggregate":{"n":"count()"},`+c.rest+`}`))
 		if plan == nil {
 			t.Fatal(problems)

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/expr"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -69,7 +69,7 @@ func TestProblemsGolden(t *testing.T) {
 	t.Parallel()
 	kinds := map[fault.Kind]string{fault.Invalid: "400", fault.Unprocessable: "422", fault.NotFound: "404"}
 	golden(t, "testdata/problems.txt", func(input string) string {
-		plan, warnings, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), []byte(input))
+		plan, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), []byte(input))
 		f := problems.Fault()
 		if f == nil {
 			return "accepted: " + strings.Join(append([]string{plan.Name}, warnings...), "\n")
@@ -88,7 +88,7 @@ func TestProblemsFault(t *testing.T) {
 	if f := (spec.Problems)(nil).Fault(); f != nil {
 		t.Errorf("no problems amount to %v", f)
 	}
-	_, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(context.Background(), []byte("{\"name\":\"x\",\n \"source\":{\"topic\":\"no\"},\n \"fliter\":1}"))
+	_, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), []byte("{\"name\":\"x\",\n \"source\":{\"topic\":\"no\"},\n \"fliter\":1}"))
 	f := problems.Fault()
 	if f.Kind != fault.NotFound || f.Code != "unknown_topic" || f.Message != problems[0].Message {
 		t.Errorf("the fault is %v %s %q", f.Kind, f.Code, f.Message)

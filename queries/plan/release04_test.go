@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 const (
@@ -41,7 +41,7 @@ func TestFalseKeys(t *testing.T) {
 	} {
 		text := tablesOfKeys.Replace(`{"name":"q","with":{` + c.before + `"s":{` + c.stage + `}},"source":{"query":"s"}}`)
 		for rule, want := range map[KeyRule]string{BestKeys: c.exact, ExactKeys: c.exact, Keys04: c.of04} {
-			p, warnings, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds(), Keys: rule}.Compile(t.Context(), []byte(text))
+			p, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Keys: rule}.Compile(t.Context(), []byte(text))
 			if p == nil {
 				t.Fatalf("%s: %s", text, problems)
 			}
@@ -66,7 +66,7 @@ func TestSinksWithFalseKeys(t *testing.T) {
 		`"source":ORDERS,"lookup":{"kv":"x","key":"id","as":"other"}`:                                   "",
 	} {
 		text := tablesOfKeys.Replace(`{"name":"q",` + members + `,"sink":{"kv":"y","key":"id"}}`)
-		_, warnings, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(text))
+		_, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(text))
 		if got := strings.Join(warnings, "\n"); problems != nil || !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%s: problems %q, warnings %q", text, problems, got)
 		}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 func TestSinkPlanText(t *testing.T) {
@@ -110,7 +110,7 @@ func TestSinkSpecs(t *testing.T) {
 		{`"on_error":"stop"`, "", ""},
 		{`"on_error":"ignore"`, "/on_error", "topic"},
 	} {
-		_, _, problems := Names{Topics: b, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q","source":{"topic":"in"},`+c.members+`}`))
+		_, _, problems := Names{Topics: b, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q","source":{"topic":"in"},`+c.members+`}`))
 		switch {
 		case c.pointer == "" && len(problems) > 0:
 			t.Errorf("%s: %v", c.members, problems)
@@ -132,7 +132,7 @@ func busWithIn(t *testing.T, partitions int32) *fakebus.Bus {
 
 func planOf(t *testing.T, topics Topics, query string) *Plan {
 	t.Helper()
-	plan, _, problems := Names{Topics: topics, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(query))
+	plan, _, problems := Names{Topics: topics, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(query))
 	if plan == nil {
 		t.Fatal(problems)
 	}

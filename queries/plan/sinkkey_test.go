@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sink/targets"
+	"leat/connectors"
 )
 
 // tablesOfKeys replaces the short names of tables in a spec.
@@ -17,7 +17,7 @@ var tablesOfKeys = strings.NewReplacer(
 	"RECORDS", `{"topic":"orders","table":true}`)
 
 func problemsOfKey(t *testing.T, members string) string {
-	_, _, problems := Names{Topics: specTopics{}, SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+tablesOfKeys.Replace(members)+`}`))
+	_, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+tablesOfKeys.Replace(members)+`}`))
 	var texts []string
 	for _, p := range problems {
 		texts = append(texts, p.Message)

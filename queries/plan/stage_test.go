@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 // chainOf returns the members of a query with stages s0, s1 and so on. body is a stage that reads the previous one, %s.
@@ -63,7 +63,7 @@ func TestRefusedStages(t *testing.T) {
 		{`"with":{"a":{"source":{"topic":"in"},"filter":"t > now()"}},"join":{"left":{"query":"a"},` +
 			`"right":{"topic":"in","table":{"ttl":"1d"}},"on":[["id","id"]]}`, "/join/right", `"filter" after the join`},
 	} {
-		_, _, problems := Names{Topics: topicIn(t), SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+c.members+`}`))
+		_, _, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+c.members+`}`))
 		if len(problems) == 0 || problems[0].Pointer != c.pointer || !strings.Contains(problems[0].Message, c.says) {
 			t.Errorf("%.200s:\n%swant %s: %s", c.members, problems, c.pointer, c.says)
 		}
@@ -80,7 +80,7 @@ func TestLongChainsCompile(t *testing.T) {
 		`{"source":{"query":"%s"},"select":{"id":"id","x":"x + x"}}`,
 		`{` + join + `,"select":{"id":"left.id","x":"[left, right]"}}`,
 	} {
-		p, _, problems := Names{Topics: topicIn(t), SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+chainOf(64, first, body)+`}`))
+		p, _, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q",`+chainOf(64, first, body)+`}`))
 		if len(problems) > 0 {
 			t.Fatal(problems)
 		}
@@ -92,7 +92,7 @@ func TestLongChainsCompile(t *testing.T) {
 
 func TestPlanOfStages(t *testing.T) {
 	t.Parallel()
-	p, warnings, problems := Names{Topics: topicIn(t), SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q","with":{
+	p, warnings, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(`{"name":"q","with":{
 		"spent":{"source":{"topic":"in","table":true},"group_by":["customer"],"aggregate":{"total":"sum(amount)"}},
 		"idle":{"source":{"topic":"in"}}},
 		"join":{"left":{"topic":"in","table":true},"right":{"query":"spent"},"on":[["customer","customer"]]},
@@ -124,7 +124,7 @@ func TestSourcesApart(t *testing.T) {
 	} {
 		text := fmt.Sprintf(`{"name":"q","with":{"s":{%s}},"join":{"left":%s,"right":%s,"on":[["k","k"]]}}`, c.stage,
 			c.left, table)
-		p, _, problems := Names{Topics: topicIn(t), SinkKinds: targets.SinkKinds()}.Compile(t.Context(), []byte(text))
+		p, _, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(text))
 		if len(problems) > 0 {
 			t.Fatal(text, problems)
 		}

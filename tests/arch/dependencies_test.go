@@ -27,7 +27,7 @@ var doors = map[string]string{
 	"github.com/expr-lang/expr":         "queries/expr",
 	"github.com/sqlc-dev/oliphant":      "queries/sql",
 	"github.com/cockroachdb/pebble":     "queries/engine/localstore",
-	"github.com/jackc/pgx":              "api/postgres cmd/leat queries/sink/postgres connectors/sources/postgres tests/torture tests/bench tests/sql",
+	"github.com/jackc/pgx":              "api/postgres cmd/leat connectors/sinks/postgres connectors/sources/postgres tests/torture tests/bench tests/sql",
 	"github.com/jackc/pglogrepl":        "connectors/sources/postgres",
 	"github.com/parquet-go":             "codecs/parquetfile",
 	"github.com/minio":                  "internal/objectstore",

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"testing"
 
+	"leat/connectors"
 	"leat/log"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 // TestKeyOfEitherSide: a sink that knows the rows of a full join only by the key of either side has the join of the
@@ -56,7 +56,7 @@ func checkEitherKey(ctx context.Context, seed uint64) error {
 			return err
 		}
 	}
-	compiled, _, problems := plan.Names{Topics: e, SinkKinds: targets.SinkKinds()}.Compile(ctx, fmt.Appendf(nil, `{"name":"q","join":[
+	compiled, _, problems := plan.Names{Topics: e, SinkKinds: connectors.SinkKinds()}.Compile(ctx, fmt.Appendf(nil, `{"name":"q","join":[
 		{"type":%q,"on":[["key()","key()"]],
 		 "left":{"topic":"events","table":true},"right":{"topic":"others","table":true}},
 		{"type":%q,"on":[["left.key()","key()"]],"as":"third","right":{"topic":%q,"table":true}}],

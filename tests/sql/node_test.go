@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 )
 
 type clock struct{}
@@ -45,7 +45,7 @@ func (n *node) start() {
 	logger := slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelError}))
 	n.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: clock{}, Owner: fmt.Sprint("start ", n.starts),
-		SinkKinds: targets.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(),
 		Logger:    logger,
 	})
 	n.executor = statements.New(statements.Config{

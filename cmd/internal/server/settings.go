@@ -18,13 +18,13 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/codecs"
+	"leat/connectors"
+	"leat/connectors/sinks/files"
+	"leat/connectors/sinks/postgres"
+	"leat/connectors/sinks/webhook"
 	"leat/internal/objectstore"
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/sink/files"
-	"leat/queries/sink/postgres"
-	"leat/queries/sink/targets"
-	"leat/queries/sink/webhook"
 	"leat/queries/spec"
 )
 
@@ -59,7 +59,7 @@ type Settings struct {
 	Files string
 	// Postgres is the list of connections to Postgres that queries may name.
 	Postgres   string
-	outside    targets.Outside
+	outside    connectors.Outside
 	tokens     access.Tokens
 	CORSOrigin string // origins of web pages that may call the node, as configured
 	origins    []string

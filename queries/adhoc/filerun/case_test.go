@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries/sink/targets"
 )
 
 // files writes files into a new directory.
@@ -32,7 +32,7 @@ func runCases(t *testing.T, update bool, inputs map[string]string, paths ...stri
 	}
 	results := map[string]Result{}
 	for i := range cases {
-		r := cases[i].Run(t.Context(), stillClock{}, targets.SinkKinds(), update)
+		r := cases[i].Run(t.Context(), stillClock{}, connectors.SinkKinds(), update)
 		results[r.Name] = r
 	}
 	return results
@@ -146,7 +146,7 @@ func TestFindCases(t *testing.T) {
 	if err != nil || len(cases) != 1 || cases[0].Name != "x" {
 		t.Errorf("%v, %v", cases, err)
 	}
-	if r := cases[0].Run(t.Context(), stillClock{}, targets.SinkKinds(), false); fault.KindOf(r.Err) != fault.NotFound || !strings.Contains(r.Error, "x.input.ndjson") {
+	if r := cases[0].Run(t.Context(), stillClock{}, connectors.SinkKinds(), false); fault.KindOf(r.Err) != fault.NotFound || !strings.Contains(r.Error, "x.input.ndjson") {
 		t.Errorf("without an input: %+v", r)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/engine"
-	"leat/queries/sink/targets"
 )
 
 func namespace(name, lines string) Namespace {
@@ -73,13 +73,13 @@ func TestCasesShareNamespaces(t *testing.T) {
 	if err != nil || len(cases) != 2 {
 		t.Fatal(cases, err)
 	}
-	if r := cases[0].Run(t.Context(), stillClock{}, targets.SinkKinds(), false); r.OK || !strings.Contains(r.Error, `no content for namespace "names"`) {
+	if r := cases[0].Run(t.Context(), stillClock{}, connectors.SinkKinds(), false); r.OK || !strings.Contains(r.Error, `no content for namespace "names"`) {
 		t.Errorf("without content: %+v", r)
 	}
 	write("shared.ndjson", `{"key":"1","value":"shared"}`)
 	write("inputs.json", `{"in":"in.ndjson","kv:names":"shared.ndjson"}`)
 	for i := range cases {
-		if r := cases[i].Run(t.Context(), stillClock{}, targets.SinkKinds(), false); !r.OK {
+		if r := cases[i].Run(t.Context(), stillClock{}, connectors.SinkKinds(), false); !r.OK {
 			t.Errorf("%+v", r)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors"
 	"leat/queries/engine"
-	"leat/queries/sink/targets"
 )
 
 // TestNowOfCases: where the value of now() comes from. It is the append time of the records too.
@@ -36,7 +36,7 @@ func TestNowOfCases(t *testing.T) {
 			t.Fatal(err)
 		}
 		cases[0].NowMs = c.flag
-		if r := cases[0].Run(t.Context(), stillClock{}, targets.SinkKinds(), false); r.OK != (c.fails == "") || !strings.Contains(r.Error, c.fails) {
+		if r := cases[0].Run(t.Context(), stillClock{}, connectors.SinkKinds(), false); r.OK != (c.fails == "") || !strings.Contains(r.Error, c.fails) {
 			t.Errorf("%s%s: %+v", c.want, c.fails, r)
 		}
 	}

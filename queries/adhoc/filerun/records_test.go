@@ -11,8 +11,8 @@ import (
 	"leat/codecs/avrocodec"
 	"leat/codecs/avrocodec/container"
 	"leat/codecs/recordfile"
+	"leat/connectors"
 	"leat/queries/engine"
-	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -54,7 +54,7 @@ func fileRows(t *testing.T, spec string, file []byte, base64 bool) ([]string, er
 	t.Helper()
 	var rows []string
 	_, err := Run(t.Context(), Config{
-		Spec: []byte(spec), Clock: stillClock{}, Partitions: 2, SinkKinds: targets.SinkKinds(),
+		Spec: []byte(spec), Clock: stillClock{}, Partitions: 2, SinkKinds: connectors.SinkKinds(),
 		Inputs: []Input{{Base64: base64, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(file)), nil }}},
 		Output: engine.Output{Results: func(row []byte) error {
 			rows = append(rows, string(row))

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink/targets"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -77,7 +77,7 @@ func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*que
 	b := &watchedBus{Bus: over}
 	config := queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test",
-		SinkKinds:  targets.SinkKinds(),
+		SinkKinds:  connectors.SinkKinds(),
 		StateBytes: 256 << 20,
 	}
 	for _, f := range adjust {

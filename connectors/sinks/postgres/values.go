@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/queries/sink/internal/rawjson"
+	"leat/connectors/sinks/internal/rawjson"
 )
 
 // Rows are sent as JSON, and json_to_recordset reads each value with the input function of the column's type. So a

@@ -12,11 +12,11 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/parquetfile"
+	"leat/connectors/sinks/internal/rawjson"
 	"leat/log"
 	"leat/operators"
 	"leat/queries/results/output"
 	"leat/queries/sink"
-	"leat/queries/sink/internal/rawjson"
 )
 
 // Estimates of the memory of a batch, in bytes.

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/connectors/sinks/postgres"
 	"leat/log"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	. "leat/queries/sink"
-	"leat/queries/sink/postgres"
 )
 
 var migrationTests = map[string]func(*testing.T, *schema){

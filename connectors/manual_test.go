@@ -1,4 +1,4 @@
-package targets
+package connectors
 
 import (
 	"flag"
@@ -25,7 +25,7 @@ func TestManual(t *testing.T) {
 		pages[name] = append(pages[name], &all[i])
 	}
 	for name, kinds := range pages {
-		checkPage(t, "../../../docs/queries/"+name, kinds)
+		checkPage(t, "../docs/queries/"+name, kinds)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/codecs"
+	"leat/connectors/sinks/postgres"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -20,7 +21,6 @@ import (
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	. "leat/queries/sink"
-	"leat/queries/sink/postgres"
 )
 
 // TestPostgresTables runs all tests that can share a server, each in a schema of its own.

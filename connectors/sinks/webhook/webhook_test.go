@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors"
+	"leat/connectors/sinks/webhook"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -27,8 +29,6 @@ import (
 	. "leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/sink/sinktest"
-	"leat/queries/sink/targets"
-	"leat/queries/sink/webhook"
 )
 
 const testSecret = "s3cret"
@@ -378,7 +378,7 @@ func TestWebhooksOfNewQueries(t *testing.T) {
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"OTHER"`, "--webhook-env"},
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"LEAT_TOKENS"`, "--webhook-env"},
 	} {
-		names := plan.Names{Topics: b, SinkKinds: targets.SinkKinds(), Sinks: newQueries{webhook.ReceiversOf(t, c.list)}}
+		names := plan.Names{Topics: b, SinkKinds: connectors.SinkKinds(), Sinks: newQueries{webhook.ReceiversOf(t, c.list)}}
 		_, _, problems := names.Compile(t.Context(),
 			[]byte(`{"name":"q","source":{"topic":"in"},"sink":{`+c.sink+`}}`))
 		if (len(problems) > 0) != (c.message != "") || !strings.Contains(problems.String(), c.message) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"leat/connectors/sinks/internal/rawjson"
 	"leat/log"
-	"leat/queries/sink/internal/rawjson"
 )
 
 // alterTimeout is the time for a change of a table, which may rewrite all of its rows.

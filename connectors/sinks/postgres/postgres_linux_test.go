@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/connectors/sinks/postgres"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -20,7 +21,6 @@ import (
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	. "leat/queries/sink"
-	"leat/queries/sink/postgres"
 	"leat/queries/sink/sinktest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"leat/codecs/compression"
 	"leat/codecs/parquetfile"
 	"leat/codecs/recordfile"
-	"leat/queries/sink/internal/rawjson"
+	"leat/connectors/sinks/internal/rawjson"
 )
 
 // fileEncoder returns a function that writes the content of a file, and adds to the misfits of the progress. The

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/connectors/sinks/internal/rawjson"
 	"leat/log"
 	"leat/queries/results/output"
-	"leat/queries/sink/internal/rawjson"
 )
 
 const (

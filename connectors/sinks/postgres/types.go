@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/queries/sink/internal/rawjson"
+	"leat/connectors/sinks/internal/rawjson"
 )
 
 // The types of the columns that a sink makes, as format_type writes them. There are also arrays of them.

@@ -1,15 +1,15 @@
-// Package targets lists the kinds of targets that sinks write to.
-package targets
+// Package connectors lists the kinds of targets that sinks write to.
+package connectors
 
 import (
 	"cmp"
 
+	"leat/connectors/sinks/files"
+	"leat/connectors/sinks/postgres"
+	"leat/connectors/sinks/webhook"
 	"leat/queries/sink"
-	"leat/queries/sink/files"
 	"leat/queries/sink/kv"
-	"leat/queries/sink/postgres"
 	"leat/queries/sink/topic"
-	"leat/queries/sink/webhook"
 )
 
 // Outside has the systems outside of the cluster that the settings of a node allow. A field that is nil allows none.
