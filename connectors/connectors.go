@@ -1,4 +1,5 @@
-// Package connectors lists the kinds of targets that sinks write to.
+// Package connectors lists the kinds of sinks and of sources. The packages below it read and write other systems. They
+// implement the interfaces of queries/sink and queries/source, and the node's wiring passes them to the managers there.
 package connectors
 
 import (
@@ -7,15 +8,17 @@ import (
 	"leat/connectors/sinks/files"
 	"leat/connectors/sinks/postgres"
 	"leat/connectors/sinks/webhook"
+	pgsource "leat/connectors/sources/postgres"
 	"leat/queries/sink"
 	"leat/queries/sink/kv"
 	"leat/queries/sink/topic"
+	"leat/queries/source"
 )
 
 // Outside has the systems outside of the cluster that the settings of a node allow. A field that is nil allows none.
 type Outside struct {
 	Webhooks *webhook.Receivers
-	Postgres *postgres.Databases
+	Postgres *postgres.Databases // for sinks and sources
 	Files    *files.Places
 }
 
@@ -28,6 +31,13 @@ func (o Outside) SinkKinds() sink.Kinds {
 		webhook.Kind.With(cmp.Or(o.Webhooks, &webhook.Receivers{})),
 		postgres.Kind.With(o.Postgres),
 		files.Kind.With(o.Files),
+	}
+}
+
+// SourceKinds returns all kinds of sources, which read these systems. A kind has state, so a node calls this once.
+func (o Outside) SourceKinds() []source.Kind {
+	return []source.Kind{
+		pgsource.New(pgsource.Config{Connect: o.Postgres.Config, Names: o.Postgres.Names()}),
 	}
 }
 

@@ -38,6 +38,10 @@ var bans = []ban{
 		reason: "they declare the interfaces that they need, and the node's wiring supplies them",
 	},
 	{
+		in: "connectors", imports: "queries", except: "queries/sink queries/source queries/spec queries/results/output",
+		reason: "a connector implements the interfaces of sinks or sources, and does not depend on how queries run",
+	},
+	{
 		in: "api", imports: "dataflow operators",
 		reason: "it runs queries only through the packages in queries",
 	},
@@ -130,6 +134,8 @@ func TestImportRefusal(t *testing.T) {
 		{"queries/plan", "operators/top", true},
 		{"operators/top", "queries/plan", false},
 		{"queries", "connectors", false},
+		{"connectors/sinks/files", "queries/sink", true},
+		{"connectors/sinks/files", "queries/engine", false},
 		{"queries", "cluster", false},
 		{"cluster/fsm", "queries", false},
 		{"api/keys", "cluster/kv", true},
