@@ -99,7 +99,7 @@ func (u *runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 		return err
 	}
 	// A new job would make the record of this failure invalid, and the next resume needs it.
-	if failure, err := u.failureOf(q, saved.Generation); err != nil || failure.Deleted {
+	if failure, err := failureOf(u.Docs, q, saved.Generation); err != nil || failure.Deleted {
 		return err
 	}
 	p, err := u.catalogue.Compile(ctx, q)
@@ -139,7 +139,7 @@ func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPa
 			continue
 		}
 		commits := saved.Deferred != nil && m.isCommitting(v, &saved)
-		for at, records := range m.replaysOf(v, &saved) {
+		for at, records := range replaysOf(m.config.Topics, v, &saved) {
 			if !commits {
 				records.To = math.MaxInt64
 			}
@@ -151,15 +151,15 @@ func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPa
 
 // replaysOf returns the records that a version needs to compute its deferred state. A partition occurs once for each
 // source that reads it.
-func (m *Manager) replaysOf(
-	v *catalogue.Query, saved *checkpoint.Checkpoint,
+func replaysOf(
+	topics Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
 	return func(yield func(bus.TopicPartition, bus.OffsetRange) bool) {
 		if saved.Completed || saved.Deferred == nil {
 			return
 		}
 		for i, source := range v.Parsed.Topics() {
-			if topic, ok := m.config.Topics.Topic(source.Topic); !ok || topic.ID != saved.Sources[i].TopicID {
+			if topic, ok := topics.Topic(source.Topic); !ok || topic.ID != saved.Sources[i].TopicID {
 				continue
 			}
 			for partition, records := range saved.Replayed(i) {
@@ -191,22 +191,22 @@ func (m *Manager) addPossibleReplays(
 // this node knows.
 func (m *Manager) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)
-	failure, err := m.config.failureOf(v, saved.Generation)
+	failure, err := failureOf(m.config.Docs, v, saved.Generation)
 	return err == nil && failure.Error == "" && !v.Paused && at.After(m.progress.began) &&
 		m.config.Clock.Now().Sub(at) <= maxCommitGap
 }
 
 // replayWarning returns the warning for a failed or paused version whose state has not been saved; "" if it has been.
-func (m *Manager) replayWarning(v *catalogue.Query, saved *checkpoint.Checkpoint) string {
-	var topics []string
-	for at := range m.replaysOf(v, saved) {
-		topics = append(topics, at.Topic)
+func replayWarning(topics Topics, v *catalogue.Query, saved *checkpoint.Checkpoint) string {
+	var names []string
+	for at := range replaysOf(topics, v, saved) {
+		names = append(names, at.Topic)
 	}
-	if topics == nil {
+	if names == nil {
 		return ""
 	}
-	slices.Sort(topics)
+	slices.Sort(names)
 	return fmt.Sprintf("the query has not saved its state, and needs its last records to compute it again; no records "+
 		"of %s from there on are deleted or compacted until the query has continued, or is restarted or deleted",
-		spec.QuotedList(slices.Compact(topics)))
+		spec.QuotedList(slices.Compact(names)))
 }

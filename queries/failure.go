@@ -64,8 +64,8 @@ func (u *runner) generation(r *queryRun) (generation uint64, own bool) {
 func (c *ManagerConfig) ownerOf(id string) string { return fmt.Sprintf("%s/%s/", c.Owner, id) }
 
 // failureOf returns how a query has failed at this generation; the zero failureRecord if it has not.
-func (c *ManagerConfig) failureOf(q *catalogue.Query, generation uint64) (failureRecord, error) {
-	doc, err := c.Docs.Doc(q.Shard, failureKey(q.ID))
+func failureOf(docs Documents, q *catalogue.Query, generation uint64) (failureRecord, error) {
+	doc, err := docs.Doc(q.Shard, failureKey(q.ID))
 	if err != nil || doc.Version == 0 {
 		return failureRecord{}, err
 	}
@@ -93,6 +93,24 @@ func (m *Manager) lacksRecords(v *catalogue.Query) bool {
 	if err != nil {
 		return false
 	}
-	failure, _ := m.config.failureOf(v, saved.Generation) // after an error, hasFailed is false too
+	failure, _ := failureOf(m.config.Docs, v, saved.Generation) // after an error, hasFailed is false too
 	return failure.Deleted && failure.Resumes == v.Resumes
 }
+
+// whyFailed returns the error of a query that is known to have failed, and otherwise "". q may be nil.
+func whyFailed(docs Documents, q *catalogue.Query) string {
+	if q == nil {
+		return ""
+	}
+	saved, _, err := checkpoint.Load(docs, q.Shard, q.ID)
+	if err != nil {
+		return ""
+	}
+	if failure, _ := failureOf(docs, q, saved.Generation); failure.Resumes == q.Resumes {
+		return failure.Error
+	}
+	return ""
+}
+
+// hasStoredFailure reports whether a query is known to have failed. q may be nil.
+func hasStoredFailure(docs Documents, q *catalogue.Query) bool { return whyFailed(docs, q) != "" }

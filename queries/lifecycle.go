@@ -117,7 +117,7 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 // pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
 // nodes. The last three are nil if the query no longer compiles; its job reports that.
 func (m *Manager) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) (err error) {
-	if next.Reads, err = m.currentWriters(ctx, q); err != nil {
+	if next.Reads, err = currentWriters(ctx, m.catalogue, q); err != nil {
 		return err
 	}
 	names := m.config.names(ctx, nil, q.SchemasOf)

@@ -78,7 +78,7 @@ func (m *Manager) revise(
 	if err != nil || dependents == nil {
 		return err
 	}
-	w, _, err := m.describe(ctx, changed)
+	w, _, err := describe(ctx, m.catalogue, changed)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (m *Manager) revise(
 			var p *plan.Plan
 			next, err := m.withWidenedStages(ctx, next)
 			if err == nil {
-				w, p, err = m.describe(ctx, next)
+				w, p, err = describe(ctx, m.catalogue, next)
 			}
 			if err != nil {
 				if err = m.blame(ctx, v, err); err != nil {

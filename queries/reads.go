@@ -44,7 +44,7 @@ func (o others) Writer(name, reader string) (*spec.Writer, error) {
 		return nil, fault.New(fault.Invalid, spec.CodeInvalid, `queries cannot read each other in a cycle, and here %s reads `+
 			`%s: let one of them read a topic, or another query`, reader, strings.Join(chain, " reads "))
 	}
-	w, _, err := o.describe(o.ctx, q)
+	w, _, err := describe(o.ctx, o.catalogue, q)
 	if err != nil && !fault.Retryable(err) {
 		return nil, fault.New(fault.Invalid, spec.CodeInvalid, "query %q cannot be read, as it cannot run: %v", name, err)
 	}
@@ -77,12 +77,12 @@ func (e editedReads) Writer(name, reader string) (*spec.Writer, error) {
 }
 
 // describe returns the description of a version for its readers, and its plan.
-func (m *Manager) describe(ctx context.Context, v *catalogue.Query) (*spec.Writer, *plan.Plan, error) {
-	p, err := m.catalogue.Compile(ctx, v)
+func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (*spec.Writer, *plan.Plan, error) {
+	p, err := queries.Compile(ctx, v)
 	if err != nil {
 		return nil, nil, err
 	}
-	w, err := m.catalogue.AsWriter(ctx, v, p)
+	w, err := queries.AsWriter(ctx, v, p)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -116,7 +116,7 @@ func (m *Manager) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body
 		if q.Rebuild == nil {
 			continue
 		}
-		next, _, err := m.describe(ctx, q.Rebuild)
+		next, _, err := describe(ctx, m.catalogue, q.Rebuild)
 		if err != nil {
 			continue // it cannot run, so it will not replace the current version
 		}
@@ -170,14 +170,14 @@ func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
 
 // currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
 // result has its earlier description with its present ID.
-func (m *Manager) currentWriters(ctx context.Context, v *catalogue.Query) (spec.Pinned, error) {
+func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (spec.Pinned, error) {
 	list := slices.Clone(v.Reads)
 	for i := range list {
-		q, err := m.catalogue.Find(list[i].Name)
+		q, err := queries.Find(list[i].Name)
 		if err != nil {
 			return nil, err
 		}
-		switch w, _, err := m.describe(ctx, q); {
+		switch w, _, err := describe(ctx, queries, q); {
 		case fault.Retryable(err):
 			return nil, err
 		case err != nil:

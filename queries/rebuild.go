@@ -85,7 +85,7 @@ func (m *Manager) Rebuild(
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
-			losses = slices.Concat(m.losses().Warnings(q, built), m.retypedSince04(ctx, q, next), m.formerLabels(ctx, q, next))
+			losses = slices.Concat(m.losses().Warnings(q, built), retypedSince04(ctx, m.catalogue, q, next), m.formerLabels(ctx, q, next))
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
 			}

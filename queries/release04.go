@@ -114,11 +114,13 @@ func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 
 // retypedSince04 returns a warning for each member that has no type of times with the arithmetic of release 0.4, and
 // gets one by a rebuild. The readers of the results may not expect that from a spec in which the member is unchanged.
-func (m *Manager) retypedSince04(ctx context.Context, q *catalogue.Query, next *plan.Plan) (warnings spec.Warnings) {
+func retypedSince04(
+	ctx context.Context, queries *catalogue.Catalogue, q *catalogue.Query, next *plan.Plan,
+) (warnings spec.Warnings) {
 	if !corrects04(ctx, next, q) {
 		return nil
 	}
-	old, err := m.catalogue.Compile(ctx, q)
+	old, err := queries.Compile(ctx, q)
 	if err != nil {
 		return nil // the rebuild may be the remedy
 	}

@@ -30,7 +30,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), `edit q --rebuild" corrects that`+afterUpgrade) != warned {
 				t.Errorf("warnings %q, error %v", s.Warnings, err)
 			}
-			if w, _, err := m.describe(t.Context(), newest(q)); err != nil || w.Key[0].Name != key {
+			if w, _, err := describe(t.Context(), m.catalogue, newest(q)); err != nil || w.Key[0].Name != key {
 				t.Errorf("results %+v, want the key %s, error %v", w, key, err)
 			}
 		}

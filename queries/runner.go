@@ -156,7 +156,7 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		return err // the run had already ended before this process started; its source topic may have been deleted
 	}
 	r.found.Store(saved.Generation)
-	failure, err := u.failureOf(r.query, saved.Generation)
+	failure, err := failureOf(u.Docs, r.query, saved.Generation)
 	if err != nil {
 		return err
 	}

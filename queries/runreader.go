@@ -42,7 +42,7 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
 				return false, nil // it has adopted other columns, which its results do not have yet
 			}
-			if saved.Completed || q.Parsed == nil || q.Paused || u.hasFailed(q) {
+			if saved.Completed || q.Parsed == nil || q.Paused || hasStoredFailure(u.Docs, q) {
 				return saved.CatchUp == nil, nil
 			}
 			if backlog == nil {
@@ -156,14 +156,14 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 		switch {
 		case s.State == stateCompleted:
 		case w.ID != q.Reads[i].ID && s.Rebuild != nil && s.Rebuild.State == stateFailed:
-			cause := m.config.misfitCause(q.Name, w, s.Rebuild.Error)
+			cause := misfitCause(m.config.Topics, m.config.Docs, q.Name, w, s.Rebuild.Error)
 			s.Warnings = append(slices.Clip(s.Warnings), cause.Message+"; "+cause.Advice)
 		case w.ID != q.Reads[i].ID:
 			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +
 				"caught up, its results stay as they are"
 		case w.Paused:
 			text = `query %q, which it reads, is paused, so no new rows come: "leat query resume %[1]s" continues it`
-		case m.config.hasFailed(w):
+		case hasStoredFailure(m.config.Docs, w):
 			text = `query %q, which it reads, has failed, so no new rows come: "leat query show %[1]s" says why`
 		case s.State == stateRunning && s.Waiting == nil:
 			m.addSourceWait(s, w)
@@ -197,22 +197,4 @@ func (m *Manager) addSourceWait(s *Status, writer *catalogue.Query) {
 			}
 		}
 	}
-}
-
-// hasFailed reports whether a query is known to have failed.
-func (c *ManagerConfig) hasFailed(q *catalogue.Query) bool { return c.whyFailed(q) != "" }
-
-// whyFailed returns the error of a query that is known to have failed, and otherwise "". q may be nil.
-func (c *ManagerConfig) whyFailed(q *catalogue.Query) string {
-	if q == nil {
-		return ""
-	}
-	saved, _, err := checkpoint.Load(c.Docs, q.Shard, q.ID)
-	if err != nil {
-		return ""
-	}
-	if failure, _ := c.failureOf(q, saved.Generation); failure.Resumes == q.Resumes {
-		return failure.Error
-	}
-	return ""
 }

@@ -97,7 +97,7 @@ func (g *ages) of(q *catalogue.Query) *age {
 	}
 	a := &age{}
 	g.queries[q.ID] = a
-	held := g.config.heldInput(q)
+	held := heldInputOf(g.config.Topics, q)
 	if !held.isOld(g.now) && !g.config.mayFollowSource(q) {
 		return a
 	}
@@ -137,7 +137,7 @@ func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
-	if f, _ := g.config.failureOf(q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
+	if f, _ := failureOf(g.config.Docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(q.Name, engine.ExplainRelease03(f.Error))
 	}
 	report, _ := monitor.Published(g.config.Docs, q.Shard, q.ID, saved) // the status has the error
@@ -284,8 +284,8 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 			return 0, err
 		}
 		a.follows, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
-		if problem := g.config.whyFailed(in.query.Rebuild); problem != "" {
-			a.addCause(g.config.misfitCause(in.query.Name, writer, problem), "")
+		if problem := whyFailed(g.config.Docs, in.query.Rebuild); problem != "" {
+			a.addCause(misfitCause(g.config.Topics, g.config.Docs, in.query.Name, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
 		}

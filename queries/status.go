@@ -249,7 +249,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 		return s, err
 	}
 	if r == nil && !q.Paused {
-		failure, err := m.config.failureOf(q, saved.Generation)
+		failure, err := failureOf(m.config.Docs, q, saved.Generation)
 		if err != nil {
 			return s, err
 		}
@@ -263,7 +263,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if err := m.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
-	if text := m.replayWarning(q, &saved); text != "" && s.State != stateRunning {
+	if text := replayWarning(m.config.Topics, q, &saved); text != "" && s.State != stateRunning {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
 	for _, text := range q.KeyWarnings() {

@@ -59,7 +59,7 @@ func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed
 		if advice, err = m.followChange(ctx, q, v); advice == "" {
 			return true, err
 		}
-	} else if m.config.hasFailed(q.Rebuild) {
+	} else if hasStoredFailure(m.config.Docs, q.Rebuild) {
 		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
 			`"leat query edit %[1]s --rebuild"`, q.Name)
 	}
@@ -220,10 +220,10 @@ func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 }
 
 // misfitCause describes a reader that cannot be rebuilt for the new version of its writer.
-func (c *ManagerConfig) misfitCause(reader string, writer *catalogue.Query, problem string) monitor.Wait {
+func misfitCause(topics Topics, docs Documents, reader string, writer *catalogue.Query, problem string) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {
-		now, _ := catalogue.SourceTables{Topics: c.Topics, Docs: c.Docs}.SourceTable(writer.Tables[i].Topic)
+		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)
 		if now == nil { // the message does without
 			continue
 		}

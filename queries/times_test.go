@@ -311,7 +311,7 @@ func (s *sourceScene) storeAs04(text string) {
 	reads := slices.Clone(p.Reads())
 	for i := range reads {
 		if w, err := s.catalogue.Find(reads[i].Name); err == nil && reads[i].ExactKey != nil {
-			described, _, err := s.Manager.describe(s.t.Context(), w)
+			described, _, err := describe(s.t.Context(), s.catalogue, w)
 			s.check(err)
 			reads[i].Key, reads[i].ExactKey = described.Key, nil
 		}

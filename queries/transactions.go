@@ -56,7 +56,7 @@ func (m *Manager) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInpu
 			continue
 		}
 		seen[writer.Name], todo = true, append(todo, m.writersOf(writer)...)
-		theirs := m.config.heldInput(writer)
+		theirs := heldInputOf(m.config.Topics, writer)
 		in.add(theirs.topic, theirs.Hold)
 		if in.Hold == theirs.Hold {
 			in.query = writer.Name
@@ -99,14 +99,14 @@ func (in *heldInput) addTopic(topics Topics, name string) {
 	}
 }
 
-// heldInput returns the oldest transaction in the topics that a query follows without end.
-func (c *ManagerConfig) heldInput(q *catalogue.Query) (in heldInput) {
+// heldInputOf returns the oldest transaction in the topics that a query follows without end.
+func heldInputOf(topics Topics, q *catalogue.Query) (in heldInput) {
 	if q.Parsed == nil {
 		return in
 	}
 	for _, source := range q.Parsed.Topics() {
 		if !source.UntilEnd {
-			in.addTopic(c.Topics, source.Topic)
+			in.addTopic(topics, source.Topic)
 		}
 	}
 	return in
