@@ -70,7 +70,7 @@ func (m *Manager) widenedPins(ctx context.Context, v *catalogue.Version) (*sqlta
 
 // continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
 func (m *Manager) continuesWidened(ctx context.Context, p, old *plan.Plan) bool {
-	return p.ContinuesWidened(old) && !(p.KeepsIntegerSums() && m.config.beside05(ctx))
+	return p.ContinuesWidened(old) && !(p.KeepsIntegerSums() && m.releases.beside05(ctx))
 }
 
 // whyNotAdopted returns the reason in a refusal of adoptTables.

@@ -22,8 +22,14 @@ func logsOf(id string) []string {
 // cleanupTime limits how long cleaning up may delay other queries if a shard has no quorum.
 const cleanupTime = 5 * time.Second
 
-// cleanUp deletes what remains of deleted queries. wanted has the ids of existing queries.
-func (m *Manager) cleanUp(ctx context.Context, wanted map[string]bool) error {
+// cleanUp deletes what remains of deleted queries. list has the existing ones.
+func (m *Manager) cleanUp(ctx context.Context, list []*catalogue.Query) error {
+	wanted := map[string]bool{}
+	for _, q := range list {
+		for _, v := range q.WithDiscarded() {
+			wanted[v.ID] = true
+		}
+	}
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
 	left, failed := m.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)

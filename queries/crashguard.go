@@ -76,7 +76,10 @@ func describeCrashes(s *Status, q *catalogue.Query) {
 
 // crashGuard decides when the runs of a node start. It is safe for concurrent use.
 type crashGuard struct {
-	ManagerConfig
+	node      supervisor.Node
+	topics    Topics
+	owner     string   // ManagerConfig.owner
+	crashes   CrashLog // may be nil
 	catalogue *catalogue.Catalogue
 	cause     string
 	suspects  []string      // IDs of the versions that were listed when the previous process crashed
@@ -87,8 +90,11 @@ type crashGuard struct {
 	lastStart time.Time
 }
 
-func newCrashGuard(c ManagerConfig, queries *catalogue.Catalogue) *crashGuard {
-	g := &crashGuard{ManagerConfig: c, catalogue: queries, counted: make(chan struct{})}
+func newCrashGuard(c *ManagerConfig, queries *catalogue.Catalogue) *crashGuard {
+	g := &crashGuard{
+		node: c.node(), topics: c.Topics, owner: c.Owner, crashes: c.Crashes, catalogue: queries,
+		counted: make(chan struct{}),
+	}
 	if c.Crashes != nil {
 		g.cause, g.suspects = c.Crashes.Crash()
 	}
@@ -104,17 +110,17 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 		if err := g.catalogue.Change(ctx, g.blame); err != nil {
 			return err
 		}
-		return g.Topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
+		return g.topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
 	})
 	if !counted {
 		return
 	}
 	for _, q := range g.suspectedQueries() {
 		if c := q.Crashes; c != nil && c.Paused {
-			g.Logger.Error("queries: a query is paused because the node crashed repeatedly while it was catching up",
+			g.node.Logger.Error("queries: a query is paused because the node crashed repeatedly while it was catching up",
 				"query", q.Name, "crashes", c.Count, "cause", c.Cause)
 		} else if c != nil {
-			g.Logger.Warn("queries: the node crashed while a query was catching up",
+			g.node.Logger.Warn("queries: the node crashed while a query was catching up",
 				"query", q.Name, "crashes", c.Count, "cause", c.Cause)
 		}
 	}
@@ -123,12 +129,12 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 
 // retry calls try until it succeeds. It returns false if ctx ends first.
 func (g *crashGuard) retry(ctx context.Context, try func() error) bool {
-	return g.node().Retry(ctx, supervisor.Attempts{
+	return g.node.Retry(ctx, supervisor.Attempts{
 		Name: "counting crashes",
 		Try:  func() (bool, error) { return false, try() },
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			if backoff == supervisor.MaxBackoff { // earlier errors are usual while the cluster elects its leaders
-				g.Logger.Warn("queries: the count of crashes could not be stored, which is tried again", "err", err)
+				g.node.Logger.Warn("queries: the count of crashes could not be stored, which is tried again", "err", err)
 			}
 			return backoff
 		},
@@ -146,10 +152,10 @@ func (g *crashGuard) blame(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) 
 	suspected := g.suspectedQueries()
 	for _, q := range suspected {
 		before := q.Crashes
-		if q.Paused || before != nil && before.By == g.Owner {
+		if q.Paused || before != nil && before.By == g.owner {
 			continue
 		}
-		c := catalogue.Crashes{Count: 1, Cause: g.cause, By: g.Owner}
+		c := catalogue.Crashes{Count: 1, Cause: g.cause, By: g.owner}
 		if before != nil && q.Has(before.ID) {
 			c.Count += before.Count
 		}
@@ -171,7 +177,7 @@ func (g *crashGuard) blame(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) 
 // watch lets a run start, and keeps it in the list until it has caught up. From then on it clears the query's count of
 // crashes. It returns when the run is stopped. unlist has to be called after the run has ended.
 func (g *crashGuard) watch(r *queryRun) {
-	if g.Crashes == nil {
+	if g.crashes == nil {
 		close(r.admitted)
 		return
 	}
@@ -179,10 +185,10 @@ func (g *crashGuard) watch(r *queryRun) {
 		return
 	}
 	close(r.admitted)
-	began := g.Clock.Now()
+	began := g.node.Clock.Now()
 	for caughtUp := false; !caughtUp; {
-		caughtUp = r.monitor.HasCaughtUp() || g.Clock.Now().Sub(began) >= trustAfter
-		if !g.node().Sleep(r.Context(), settleTime) {
+		caughtUp = r.monitor.HasCaughtUp() || g.node.Clock.Now().Sub(began) >= trustAfter
+		if !g.node.Sleep(r.Context(), settleTime) {
 			return
 		}
 	}
@@ -220,11 +226,11 @@ func (g *crashGuard) admit(r *queryRun) bool {
 	if c.Last {
 		wait = settleTime
 	}
-	for ; g.node().Sleep(r.Context(), wait); wait = settleTime {
+	for ; g.node.Sleep(r.Context(), wait); wait = settleTime {
 		if g.list(id, turnTime<<min(c.Count-isolateAfter, 4)) {
 			return true
 		}
-		if !c.Last && !g.node().Sleep(r.Context(), settleTime) {
+		if !c.Last && !g.node.Sleep(r.Context(), settleTime) {
 			break
 		}
 	}
@@ -236,12 +242,12 @@ func (g *crashGuard) admit(r *queryRun) bool {
 func (g *crashGuard) list(id string, patience time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now := g.Clock.Now()
+	now := g.node.Clock.Now()
 	if patience > 0 && len(g.listed) > 0 && now.Sub(g.lastStart) < patience {
 		return false
 	}
 	g.listed, g.lastStart = append(g.listed, id), now
-	g.Crashes.Set(slices.Clone(g.listed))
+	g.crashes.Set(slices.Clone(g.listed))
 	return true
 }
 
@@ -251,7 +257,7 @@ func (g *crashGuard) unlist(r *queryRun) {
 	defer g.mu.Unlock()
 	if at := slices.Index(g.listed, r.query.ID); at >= 0 {
 		g.listed = slices.Delete(g.listed, at, at+1)
-		g.Crashes.Set(slices.Clone(g.listed))
+		g.crashes.Set(slices.Clone(g.listed))
 	}
 }
 

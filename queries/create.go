@@ -34,7 +34,7 @@ func (m *Manager) Create(
 	if err != nil {
 		return m.sentAgain(ctx, resendCreate, body, err)
 	}
-	beside03 := m.beside03(ctx)
+	beside03 := m.releases.beside03(ctx)
 	pushes := plan.PushesFilters() && !beside03
 	err = m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		there, err := m.catalogue.Find(plan.Name)

@@ -53,11 +53,11 @@ func (u *runner) saveDeferred(
 // saveAfterFailure saves the state of a version whose last job, the given attempt, has failed permanently.
 func (u *runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attempt int) {
 	save := func() (err error) {
-		defer u.node().Recover(fmt.Sprintf("saving the state of query %q", q.Name), &err)
+		defer u.node.Recover(fmt.Sprintf("saving the state of query %q", q.Name), &err)
 		return u.saveStopped(ctx, q, attempt+1)
 	}
 	if err := save(); err != nil && ctx.Err() == nil {
-		u.Logger.Warn("queries: the state of a failed query could not be saved", "query", q.Name, "err", err)
+		u.node.Logger.Warn("queries: the state of a failed query could not be saved", "query", q.Name, "err", err)
 	}
 }
 
@@ -65,7 +65,7 @@ func (u *runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attem
 func (u *runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 	save := func(ctx context.Context) {
 		attempt := 0
-		err := u.node().Retry(ctx, supervisor.Attempts{
+		err := u.node.Retry(ctx, supervisor.Attempts{
 			Name: fmt.Sprintf("saving the state of query %q", q.Name),
 			Try: func() (progressed bool, err error) {
 				attempt++
@@ -75,7 +75,7 @@ func (u *runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 			Failed:    func(_ error, backoff time.Duration) time.Duration { return backoff },
 		})
 		if err != nil && ctx.Err() == nil {
-			u.Logger.Warn("queries: the state of a paused query could not be saved", "query", q.Name, "err", err)
+			u.node.Logger.Warn("queries: the state of a paused query could not be saved", "query", q.Name, "err", err)
 		}
 	}
 	return supervisor.Task[struct{}]{
@@ -89,17 +89,17 @@ func (u *runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 
 // saveStopped makes one attempt to save the deferred state of a version that has no job.
 func (u *runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt int) error {
-	if err := u.Topics.Barrier(ctx, q.Shard); err != nil {
+	if err := u.topics.Barrier(ctx, q.Shard); err != nil {
 		return err
 	}
-	saved, _, err := checkpoint.Load(u.Docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(u.docs, q.Shard, q.ID)
 	// The query may be paused because it crashes the node, so an interrupted save is not begun again.
 	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
 		attempt == 1 && strings.HasSuffix(saved.Owner, saveOwner) {
 		return err
 	}
 	// A new job would make the record of this failure invalid, and the next resume needs it.
-	if failure, err := failureOf(u.Docs, q, saved.Generation); err != nil || failure.Deleted {
+	if failure, err := failureOf(u.docs, q, saved.Generation); err != nil || failure.Deleted {
 		return err
 	}
 	p, err := u.catalogue.Compile(ctx, q)

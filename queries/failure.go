@@ -38,14 +38,14 @@ func (u *runner) recordFailure(r *queryRun, err error) {
 			return
 		}
 		record := failureRecord{Generation: generation, Error: text, Deleted: deleted, Resumes: r.query.Resumes}
-		_, err := u.Docs.Transact(r.Context(),
+		_, err := u.docs.Transact(r.Context(),
 			bus.Txn{Shard: r.query.Shard, Puts: []bus.Doc{{Key: failureKey(r.query.ID), Value: bus.EncodeDoc(record)}}})
 		if err == nil || r.Context().Err() != nil {
 			return
 		}
-		u.Logger.Warn("queries: the other nodes do not know yet that a query has failed", "query", r.query.Name,
+		u.node.Logger.Warn("queries: the other nodes do not know yet that a query has failed", "query", r.query.Name,
 			"err", err)
-		u.node().Sleep(r.Context(), supervisor.MaxBackoff)
+		u.node.Sleep(r.Context(), supervisor.MaxBackoff)
 	}
 }
 
@@ -53,7 +53,7 @@ func (u *runner) recordFailure(r *queryRun, err error) {
 // the one that it found. own is false if another node has claimed a later one.
 func (u *runner) generation(r *queryRun) (generation uint64, own bool) {
 	found := r.found.Load()
-	saved, version, err := checkpoint.Load(u.Docs, r.query.Shard, r.query.ID)
+	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
 	if err != nil || version == 0 {
 		return found, true
 	}
@@ -61,7 +61,7 @@ func (u *runner) generation(r *queryRun) (generation uint64, own bool) {
 }
 
 // ownerOf returns the prefix of the owner names of all jobs of a query on this node.
-func (c *ManagerConfig) ownerOf(id string) string { return fmt.Sprintf("%s/%s/", c.Owner, id) }
+func (u *runner) ownerOf(id string) string { return fmt.Sprintf("%s/%s/", u.owner, id) }
 
 // failureOf returns how a query has failed at this generation; the zero failureRecord if it has not.
 func failureOf(docs Documents, q *catalogue.Query, generation uint64) (failureRecord, error) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 
 	"golang.org/x/sync/semaphore"
 
@@ -101,6 +100,7 @@ type Manager struct {
 	*view.Views // provides View, ViewInOrder, OpenView and FollowView
 
 	config    ManagerConfig
+	releases  releases
 	budget    *engine.Budget // nil if there is no common limit
 	catalogue *catalogue.Catalogue
 	tables    *sqlcatalog.Catalog
@@ -118,7 +118,8 @@ func NewManager(c ManagerConfig) *Manager {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.Options.Logger = c.Logger
-	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)}
+	m := &Manager{config: c, releases: c.releases()}
+	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
 	m.logs, m.tables = semaphore.NewWeighted(1), m.newSQLCatalog()
 	m.Views = view.New(view.Config{
@@ -128,8 +129,7 @@ func NewManager(c ManagerConfig) *Manager {
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
-	m.runner = newRunner(c, m.budget, m.catalogue)
-	m.runner.preview, m.runner.viewGrows = m.Preview, m.Views.Grows
+	m.runner = newRunner(&c, runnerEnv{driver: c.driver, preview: m.Preview, viewGrows: m.Grows}, m.budget, m.catalogue)
 	m.snapshots = m.newSnapshots()
 	m.history = &history{catalogue: m.catalogue, status: m.status, node: c.node()}
 	return m
@@ -180,27 +180,8 @@ func (m *Manager) Jobs() (map[string]uint64, error) {
 func (m *Manager) reconcile(ctx context.Context) error {
 	list, failed := m.catalogue.All()
 	m.viewAges.keep(list)
-	wanted := map[string]bool{}
-	var tasks []supervisor.Task[*queryRun]
-	var saves []supervisor.Task[struct{}]
-	for _, q := range list {
-		for _, v := range q.WithDiscarded() {
-			wanted[v.ID] = true
-		}
-		for _, v := range q.Jobs() {
-			if q.Paused {
-				saves = append(saves, m.runner.saveTask(v))
-			} else {
-				tasks = append(tasks, m.runner.task(v))
-			}
-		}
-	}
-	// A version has a run or a save, never both. So saves end before runs start, and start after runs have ended.
-	hasRun := func(t supervisor.Task[struct{}]) bool { return m.runner.runs.Find(t.ID) != nil }
-	m.runner.saves.Apply(ctx, slices.DeleteFunc(slices.Clone(saves), hasRun))
-	m.runner.runs.Apply(ctx, tasks)
-	m.runner.saves.Apply(ctx, saves)
-	if err := m.cleanUp(ctx, wanted); err != nil {
+	m.runner.apply(ctx, list)
+	if err := m.cleanUp(ctx, list); err != nil {
 		failed = err
 	}
 	return errors.Join(failed, m.cleanUpDiscarded(ctx, list))

@@ -52,25 +52,25 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		return
 	}
 	config := sink.Config{
-		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs,
-		Spaces: u.Spaces, Driver: u.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.Clock,
-		StopOnError: v.Parsed.StopOnError, Logger: u.Logger,
+		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.topics, Docs: u.docs,
+		Spaces: u.spaces, Driver: u.env.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
+		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger,
 		Query: sinkQuery{u, s}, Ended: r.ended,
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
 	u.addSweep(&config, r, v)
 	if to.Log == output.Results {
-		config.Rounds, config.Tables = rounds{u.Docs, v}, tablesOf(v)
+		config.Rounds, config.Tables = rounds{u.docs, v}, tablesOf(v)
 		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v) &&
-			!u.beside04(r.Context())
+			!u.releases.beside04(r.Context())
 	}
 	for _, s := range v.Parsed.Topics() {
 		config.Sources = append(config.Sources, s.Topic)
 	}
 	r.monitor.SinkWaits(to, nil)
 	defer r.monitor.SinkWorks(to)
-	err := u.node().Retry(r.Context(), supervisor.Attempts{
+	err := u.node.Retry(r.Context(), supervisor.Attempts{
 		Name: fmt.Sprintf("sink %s of query %q", to, v.Name),
 		Try: func() (progressed bool, err error) {
 			p := sink.New(config)
@@ -82,7 +82,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			if isTrouble(err, backoff) {
-				u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
+				u.node.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
 				r.monitor.SinkWaits(to, err)
 			}
 			return max(backoff, config.Patience.Wait)
@@ -91,7 +91,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 	if err == nil || r.Context().Err() != nil {
 		return
 	}
-	u.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
+	u.node.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
 	if v.Role != catalogue.Replaced {
 		r.end(stateFailed, err) // even if the job is completed
 		u.recordFailure(r, err)
@@ -118,10 +118,10 @@ func (u *runner) endOf(r *queryRun, s catalogue.Sink) (end log.Offset, ok bool) 
 		return math.MaxInt64, true
 	}
 	for {
-		changed := u.Docs.DocsChanged(s.Version.Shard)
-		saved, _, err := checkpoint.Load(u.Docs, s.Version.Shard, s.Version.ID)
+		changed := u.docs.DocsChanged(s.Version.Shard)
+		saved, _, err := checkpoint.Load(u.docs, s.Version.Shard, s.Version.ID)
 		if err != nil {
-			u.Logger.Debug("queries: the checkpoint of a replaced version could not be read", "query", r.query.Name, "err", err)
+			u.node.Logger.Debug("queries: the checkpoint of a replaced version could not be read", "query", r.query.Name, "err", err)
 		} else if saved.Ends != nil {
 			return saved.Ends[s.To.Log], true
 		}

@@ -46,7 +46,7 @@ func (m *Manager) Rebuild(
 		return m.sentAgain(ctx, resendRebuild, body, err)
 	}
 	name = next.Name
-	beside03 := m.beside03(ctx)
+	beside03 := m.releases.beside03(ctx)
 	pushes := next.PushesFilters() && !beside03
 	var losses spec.Warnings
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {

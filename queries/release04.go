@@ -14,13 +14,13 @@ import (
 )
 
 // beside04 reports whether the cluster may still have a node of release 0.4 or earlier.
-func (c *ManagerConfig) beside04(ctx context.Context) bool {
-	return c.After04 != nil && !c.After04(ctx)
+func (r releases) beside04(ctx context.Context) bool {
+	return r.after04 != nil && !r.after04(ctx)
 }
 
 // checkBeside04 returns an error if a node of release 0.4 may have to run a plan, and could not.
-func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
-	if lack := lackOf04(p); lack != "" && (p.HasSQL() && !p.ExactKeys || c.beside04(ctx)) {
+func (r releases) checkBeside04(ctx context.Context, p *plan.Plan) error {
+	if lack := lackOf04(p); lack != "" && (p.HasSQL() && !p.ExactKeys || r.beside04(ctx)) {
 		return errBeside04(lack)
 	}
 	return nil

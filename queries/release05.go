@@ -6,6 +6,6 @@ import "context"
 const planner05 = 1
 
 // beside05 reports whether the cluster may still have a node of release 0.5 or earlier.
-func (c *ManagerConfig) beside05(ctx context.Context) bool {
-	return c.After05 != nil && !c.After05(ctx)
+func (r releases) beside05(ctx context.Context) bool {
+	return r.after05 != nil && !r.after05(ctx)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"time"
 
@@ -19,20 +20,40 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
+	"leat/queries/sink"
 )
 
-// runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it.
+// runnerEnv is what a runner needs from the rest of the manager.
+type runnerEnv struct {
+	driver    func(to *sink.Target) sink.Driver
+	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error)
+	viewGrows func(id string) bool // view.Views.Grows
+}
+
+// runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it. It
+// alone starts and stops runs. Others may look one up with runs.Find.
 type runner struct {
-	ManagerConfig
-	budget    *engine.Budget // nil if there is no common limit
-	feeds     *feeds.Cache
-	guard     *crashGuard
+	env       runnerEnv
+	node      supervisor.Node
+	topics    Topics
+	docs      Documents
 	catalogue *catalogue.Catalogue
-	writers   *writers.Index
-	runs      *supervisor.Supervisor[*queryRun]
-	saves     *supervisor.Supervisor[struct{}]                                            // see saveTask
-	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error) // Manager.Preview
-	viewGrows func(id string) bool                                                        // view.Views.Grows
+	releases  releases
+
+	// These are the fields of ManagerConfig with the same names.
+	spaces   sink.Namespaces
+	values   Values
+	owner    string
+	results  bus.Retention
+	options  engine.Options
+	holdCopy func(id string) engine.Copy
+
+	budget  *engine.Budget // nil if there is no common limit
+	feeds   *feeds.Cache
+	guard   *crashGuard
+	writers *writers.Index
+	runs    *supervisor.Supervisor[*queryRun]
+	saves   *supervisor.Supervisor[struct{}] // see saveTask
 	// tablesChanged signals that a job has found a change of its tables, see followTables.
 	tablesChanged chan struct{}
 }
@@ -40,13 +61,35 @@ type runner struct {
 // feedBytes bounds the decoded records that are kept for queries which are behind others.
 const feedBytes = 64 << 20
 
-func newRunner(c ManagerConfig, budget *engine.Budget, queries *catalogue.Catalogue) *runner {
+func newRunner(c *ManagerConfig, env runnerEnv, budget *engine.Budget, queries *catalogue.Catalogue) *runner {
 	return &runner{
-		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
-		catalogue: queries, writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
-		runs: supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
+		env: env, node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: queries, releases: c.releases(),
+		spaces: c.Spaces, values: c.Values, owner: c.Owner, results: c.Results, options: c.Options, holdCopy: c.HoldCopy,
+		budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
+		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
+		runs:    supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
 		tablesChanged: make(chan struct{}, 1),
 	}
+}
+
+// apply starts and stops jobs so that each query in a list has one, if this node leads its shard.
+func (u *runner) apply(ctx context.Context, list []*catalogue.Query) {
+	var tasks []supervisor.Task[*queryRun]
+	var saves []supervisor.Task[struct{}]
+	for _, q := range list {
+		for _, v := range q.Jobs() {
+			if q.Paused {
+				saves = append(saves, u.saveTask(v))
+			} else {
+				tasks = append(tasks, u.task(v))
+			}
+		}
+	}
+	// A version has a run or a save, never both. So saves end before runs start, and start after runs have ended.
+	hasRun := func(t supervisor.Task[struct{}]) bool { return u.runs.Find(t.ID) != nil }
+	u.saves.Apply(ctx, slices.DeleteFunc(slices.Clone(saves), hasRun))
+	u.runs.Apply(ctx, tasks)
+	u.saves.Apply(ctx, saves)
 }
 
 // task describes the run of a version. A resume or an edit increments Resumes, so the run is then started again.
@@ -54,7 +97,7 @@ func (u *runner) task(q *catalogue.Query) supervisor.Task[*queryRun] {
 	return supervisor.Task[*queryRun]{
 		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
 		Start: func(g *supervisor.Group) *queryRun {
-			r := newQueryRun(g, q, u.Clock)
+			r := newQueryRun(g, q, u.node.Clock)
 			u.update(r, q)
 			r.Go(func(context.Context) { u.guard.watch(r) })
 			r.Go(func(context.Context) { u.supervise(r) })
@@ -87,8 +130,8 @@ const publishEvery = 2 * time.Second
 
 // publish shares the report of a run with the other nodes until the run is stopped.
 func (u *runner) publish(r *queryRun) {
-	p := monitor.Publisher{Docs: u.Docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
-	node := u.node()
+	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
+	node := u.node
 	node.Logger = node.Logger.With("query", r.query.Name)
 	node.Repeat(r.Context(), publishEvery, slog.LevelDebug, "queries: a report could not be stored", func() error {
 		r.monitor.CheckRecords(r.Context())
@@ -103,13 +146,13 @@ func (u *runner) supervise(r *queryRun) {
 		return
 	}
 	attempt := 0
-	err := u.node().Retry(r.Context(), supervisor.Attempts{
+	err := u.node.Retry(r.Context(), supervisor.Attempts{
 		Name: fmt.Sprintf("query %q", r.query.Name),
 		Try: func() (progressed bool, err error) {
-			began := u.Clock.Now()
+			began := u.node.Clock.Now()
 			attempt++
 			err = u.unlessOutdated(r, u.runJob(r, attempt))
-			return u.Clock.Now().Sub(began) > time.Minute, err
+			return u.node.Clock.Now().Sub(began) > time.Minute, err
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.overtaken(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
@@ -117,7 +160,7 @@ func (u *runner) supervise(r *queryRun) {
 				return 0
 			}
 			if isTrouble(err, backoff) {
-				u.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
+				u.node.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
 				r.monitor.JobFailed(err)
 			}
 			return backoff
@@ -132,7 +175,7 @@ func (u *runner) supervise(r *queryRun) {
 	case err == nil:
 		r.end(stateCompleted, nil)
 	default:
-		u.Logger.Error("queries: a query has failed", "query", r.query.Name, "err", err)
+		u.node.Logger.Error("queries: a query has failed", "query", r.query.Name, "err", err)
 		r.end(stateFailed, err)
 		u.recordFailure(r, err)
 	}
@@ -147,16 +190,16 @@ func isTrouble(err error, delay time.Duration) bool {
 // overtaken reports whether another node has claimed a query that should run here. This node claims it again, unless
 // the other node is now responsible; then the query is stopped here.
 func (u *runner) overtaken(err error) bool {
-	return u.Leaders != nil && bus.IsFenced(err)
+	return u.node.Leaders != nil && bus.IsFenced(err)
 }
 
 func (u *runner) runJob(r *queryRun, attempt int) error {
-	saved, _, err := checkpoint.Load(u.Docs, r.query.Shard, r.query.ID)
+	saved, _, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
 	if err != nil || saved.Completed {
 		return err // the run had already ended before this process started; its source topic may have been deleted
 	}
 	r.found.Store(saved.Generation)
-	failure, err := failureOf(u.Docs, r.query, saved.Generation)
+	failure, err := failureOf(u.docs, r.query, saved.Generation)
 	if err != nil {
 		return err
 	}
@@ -169,9 +212,9 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	if err != nil {
 		return err
 	}
-	r.monitor.WatchRecords(u.Topics, p)
+	r.monitor.WatchRecords(u.topics, p)
 	config := u.jobConfig(r.query, p, attempt)
-	config.Topics, config.Writers, config.Values = topics, writers, valuesUntil(r.Context(), u.Values)
+	config.Topics, config.Writers, config.Values = topics, writers, valuesUntil(r.Context(), u.values)
 	config.SkipDeleted = failure.Deleted && failure.Resumes < r.query.Resumes
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
 	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) { // the query has been edited
@@ -186,11 +229,11 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
-		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.Topics, Docs: u.Docs, Clock: u.Clock,
-		Options: u.Options, Upgraded: u.Upgraded, After04: u.After04, Budget: u.budget, Feeds: u.feeds,
+		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
+		Options: u.options, Upgraded: u.releases.upgraded, After04: u.releases.after04, Budget: u.budget, Feeds: u.feeds,
 	}
-	if u.HoldCopy != nil {
-		c.HoldCopy = func() engine.Copy { return u.HoldCopy(q.ID) }
+	if u.holdCopy != nil {
+		c.HoldCopy = func() engine.Copy { return u.holdCopy(q.ID) }
 	}
 	return c
 }

@@ -42,7 +42,7 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
 				return false, nil // it has adopted other columns, which its results do not have yet
 			}
-			if saved.Completed || q.Parsed == nil || q.Paused || hasStoredFailure(u.Docs, q) {
+			if saved.Completed || q.Parsed == nil || q.Paused || hasStoredFailure(u.docs, q) {
 				return saved.CatchUp == nil, nil
 			}
 			if backlog == nil {
@@ -74,8 +74,8 @@ func (u *runner) awaitWriter(
 		if err != nil || q.ID != w.ID {
 			return errOutdated(w.Name)
 		}
-		written := u.Docs.DocsChanged(q.Shard)
-		saved, version, err := checkpoint.Load(u.Docs, q.Shard, q.ID)
+		written := u.docs.DocsChanged(q.Shard)
+		saved, version, err := checkpoint.Load(u.docs, q.Shard, q.ID)
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (u *runner) awaitWriter(
 			return context.Cause(ctx)
 		case <-changed:
 		case <-written:
-		case <-u.Clock.After(time.Second): // this node may have no replica of the shard
+		case <-u.node.Clock.After(time.Second): // this node may have no replica of the shard
 		}
 	}
 }

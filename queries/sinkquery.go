@@ -24,7 +24,7 @@ func (f sinkQuery) Base() (log.Offset, error) {
 	if err != nil {
 		return 0, fault.New(fault.Unavailable, "not_ready", "look up the query: %v", err)
 	}
-	parts, err := results.PartsOf(f.runner.Docs, q, f.To.Log)
+	parts, err := results.PartsOf(f.runner.docs, q, f.To.Log)
 	if err != nil {
 		return 0, err
 	}
@@ -46,7 +46,7 @@ func (f sinkQuery) Earlier() (list []sink.Version) {
 			break
 		}
 		at := slices.IndexFunc(v.Sinks, func(to sink.Sink) bool { return to.Log == f.To.Log && to.String() == f.To.String() })
-		if at >= 0 && f.runner.node().HasLeader(v.Shard) {
+		if at >= 0 && f.runner.node.HasLeader(v.Shard) {
 			list = append(list, sink.Version{ID: v.ID, Shard: v.Shard, Sink: v.Sinks[at]})
 		}
 	}
@@ -68,11 +68,11 @@ const sampleTime = 10 * time.Second
 func (f sinkQuery) Sample(ctx context.Context) []json.RawMessage {
 	ctx, stop := context.WithTimeout(ctx, sampleTime)
 	defer stop()
-	preview, err := f.runner.preview(ctx, f.Version.Spec, MaxPreviewRecords, MaxPreviewRecords)
+	preview, err := f.runner.env.preview(ctx, f.Version.Spec, MaxPreviewRecords, MaxPreviewRecords)
 	if err != nil {
-		f.runner.Logger.Info("queries: files get their columns without a sample", "query", f.Version.Name, "err", err)
+		f.runner.node.Logger.Info("queries: files get their columns without a sample", "query", f.Version.Name, "err", err)
 	}
 	return preview.Rows
 }
 
-func (f sinkQuery) After04(ctx context.Context) bool { return !f.runner.beside04(ctx) }
+func (f sinkQuery) After04(ctx context.Context) bool { return !f.runner.releases.beside04(ctx) }

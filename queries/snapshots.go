@@ -38,4 +38,4 @@ func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local b
 	return a, false
 }
 
-func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return hasStoredFailure(j.runner.Docs, q) }
+func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return hasStoredFailure(j.runner.docs, q) }

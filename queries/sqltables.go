@@ -105,7 +105,7 @@ func (m *Manager) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *s
 
 // Declare stores a table or a view, see sqlcatalog.Catalog.Declare.
 func (m *Manager) Declare(ctx context.Context, d sqltable.Definition, replace bool) error {
-	if m.config.beside04(ctx) {
+	if m.releases.beside04(ctx) {
 		return errBeside04(lacksSQL)
 	}
 	return m.tables.Declare(ctx, m.presentNames(ctx), &d, replace)

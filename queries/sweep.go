@@ -23,10 +23,10 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 	config.Owner = v.KeyOwner()
 	if v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
-			Node: u.node(), Catalogue: u.catalogue, Topics: u.Topics, Docs: u.Docs, Query: r.query,
+			Node: u.node, Catalogue: u.catalogue, Topics: u.topics, Docs: u.docs, Query: r.query,
 			Settled: r.monitor.Settled,
 			HighestBefore: func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error) {
-				return engine.HighestBefore(ctx, u.Topics, valuesUntil(r.Context(), u.Values), p, partition, from)
+				return engine.HighestBefore(ctx, u.topics, valuesUntil(r.Context(), u.values), p, partition, from)
 			},
 		}
 	}

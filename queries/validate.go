@@ -20,10 +20,10 @@ import (
 func (m *Manager) newNames(ctx context.Context) plan.Names {
 	names := m.presentNames(ctx)
 	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
-	if m.config.beside04(ctx) {
+	if m.releases.beside04(ctx) {
 		names.Keys = plan.Keys04
 	}
-	if m.config.beside05(ctx) {
+	if m.releases.beside05(ctx) {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
 	}
 	return names
@@ -71,14 +71,14 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
 	}
-	if p.Needs04() && m.beside03(ctx) {
+	if p.Needs04() && m.releases.beside03(ctx) {
 		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", "release 0.3 cannot run this query, and not all "+
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
-	if err := m.config.checkBeside04(ctx, p); err != nil {
+	if err := m.releases.checkBeside04(ctx, p); err != nil {
 		return nil, nil, nil, err
 	}
-	if p.DropsLatest() && m.config.beside05(ctx) {
+	if p.DropsLatest() && m.releases.beside05(ctx) {
 		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", `release 0.5 has no "keep_latest", and not all `+
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
@@ -86,15 +86,10 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
 	}
-	if p.KeepsKeys04() && m.config.beside04(ctx) {
+	if p.KeepsKeys04() && m.releases.beside04(ctx) {
 		w = append(w, "a rebuild cannot correct the keys of release 0.4 yet"+afterUpgrade)
 	}
 	return p, compact.Bytes(), append(w, notice04(ctx, m.catalogue, p)...), nil
-}
-
-// beside03 reports whether the cluster may still have a node of release 0.3.
-func (m *Manager) beside03(ctx context.Context) bool {
-	return m.config.Upgraded != nil && !m.config.Upgraded(ctx)
 }
 
 // statefulNodes returns the list that a new version stores. With beside03 it has none, because the version then gets

@@ -12,10 +12,10 @@ const growingView = "the view keeps the last row of every key for ever"
 
 // viewWarning returns the warning for a version whose view keeps growing; "" if it does not, or is bounded.
 func (u *runner) viewWarning(q *catalogue.Query) string {
-	if q.Parsed == nil || !u.viewGrows(q.ID) {
+	if q.Parsed == nil || !u.env.viewGrows(q.ID) {
 		return ""
 	}
-	if keep := retention.Policy(q, u.Results); q.Parsed.DropLatest != nil && (keep.TTLMs > 0 || keep.MaxBytes > 0) {
+	if keep := retention.Policy(q, u.results); q.Parsed.DropLatest != nil && (keep.TTLMs > 0 || keep.MaxBytes > 0) {
 		return ""
 	}
 	return fmt.Sprintf(`%s, and many keys have had no row for a long time; to delete rows from the view and the results `+
