@@ -10,7 +10,6 @@ import (
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
 )
 
 // errOtherState refuses to adopt a change.
@@ -26,7 +25,7 @@ func (m *Manager) adoptTables(
 	next.Tables = old.AdoptedTables(present)
 	if v.SQL != nil {
 		var err error
-		if next.SQL, err = m.widenedPins(ctx, &next); err != nil {
+		if next.SQL, err = m.compiler.widenedPins(ctx, &next); err != nil {
 			return err
 		}
 	}
@@ -34,7 +33,7 @@ func (m *Manager) adoptTables(
 	if err != nil {
 		return err
 	}
-	if !m.continuesWidened(ctx, p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
+	if !m.compiler.continuesWidened(ctx, p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
 		return errOtherState
 	}
 	return m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
@@ -54,23 +53,6 @@ func (m *Manager) adoptTables(
 		}
 		return false, catalogue.Put(t, e)
 	})
-}
-
-// widenedPins returns the tables of a version's SQL with the types that follow from its Tables and Reads.
-func (m *Manager) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
-	names := m.config.names(ctx, v.Formats, v.SchemasOf)
-	names.Tables, names.Dialect, names.Keys, names.Others = v.Tables, v.Dialect(), v.KeyRule(), v.Reads
-	names.SQLTables = v.SQL.Renewed(m.tables.Resolver(ctx, names))
-	parsed, problems := names.Parse(v.Spec)
-	if len(problems) > 0 {
-		return nil, problems.Fault()
-	}
-	return v.SQL.Widened(parsed.SQLPins()), nil
-}
-
-// continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
-func (m *Manager) continuesWidened(ctx context.Context, p, old *plan.Plan) bool {
-	return p.ContinuesWidened(old) && !(p.KeepsIntegerSums() && m.releases.beside05(ctx))
 }
 
 // whyNotAdopted returns the reason in a refusal of adoptTables.

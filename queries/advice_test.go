@@ -328,7 +328,7 @@ func TestOnlyTheCauseIsReported(t *testing.T) {
 		}
 		wantOnly := func(text, cause string) {
 			t.Helper()
-			_, _, problems := m.newNames(t.Context()).Compile(t.Context(), []byte(text))
+			_, _, problems := m.compiler.newNames(t.Context()).Compile(t.Context(), []byte(text))
 			if len(problems) != 1 || !strings.Contains(problems[0].Message, cause) {
 				t.Errorf("%.300s has the problems\n%.1000swant only %q", text, problems, cause)
 			}

@@ -30,7 +30,7 @@ func errAnotherSpec(name string, differences []string) error {
 func (m *Manager) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	plan, text, warnings, err := m.compileLatest(ctx, body)
+	plan, text, warnings, err := m.compiler.compileLatest(ctx, body)
 	if err != nil {
 		return m.sentAgain(ctx, resendCreate, body, err)
 	}
@@ -48,7 +48,7 @@ func (m *Manager) Create(
 		if fault.KindOf(err) != fault.NotFound {
 			return true, err
 		}
-		plan, err := m.compileAgain(ctx, plan, body)
+		plan, err := m.compiler.compileAgain(ctx, plan, body)
 		if err != nil {
 			return true, err
 		}
@@ -56,7 +56,7 @@ func (m *Manager) Create(
 		if err != nil {
 			return true, err
 		}
-		seen, err := m.labelsSeen(ctx, plan)
+		seen, err := m.compiler.labelsSeen(ctx, plan)
 		if err != nil {
 			return true, err
 		}
@@ -114,4 +114,26 @@ func (m *Manager) Delete(ctx context.Context, name string) error {
 		m.catalogue.PutCleanup(t, q.WithDiscarded()...)
 		return false, nil
 	})
+}
+
+// Validate checks a spec like Create, and fails with an error of the same kind. The code is
+// always "invalid_query".
+func (m *Manager) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
+	p, warnings, problems := m.compiler.newNames(ctx).Compile(ctx, body)
+	if len(problems) > 0 {
+		f := *problems.Fault()
+		f.Code = spec.CodeInvalid
+		_, warnings, _, err := m.sentAgain(ctx, resendCreate, body, &f)
+		return warnings, err
+	}
+	return append(warnings, notice04(ctx, m.catalogue, p)...), nil
+}
+
+// statefulNodes returns the list that a new version stores. With beside03 it has none, because the version then gets
+// other columns and filters than its first plan has.
+func statefulNodes(p *plan.Plan, beside03 bool) []plan.StatefulNode {
+	if beside03 {
+		return nil
+	}
+	return p.StatefulNodes()
 }

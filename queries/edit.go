@@ -24,7 +24,7 @@ import (
 func (m *Manager) Edit(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	next, text, warnings, err := m.compileLatest(ctx, body)
+	next, text, warnings, err := m.compiler.compileLatest(ctx, body)
 	if err != nil {
 		return m.sentAgain(ctx, resendEdit, body, err)
 	}
@@ -108,12 +108,12 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 		return err
 	}
 	// The query continues to use the schemas that it was created with.
-	names := m.config.names(ctx, q.Formats, q.SchemasOf)
+	names := m.compiler.names(ctx, q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
-	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, others{m, ctx}}
+	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, m.compiler.others(ctx)}
 	names.KeepsFilters, names.Beside03, names.Keys = !q.PushesFilters, q.Beside03, q.KeyRule()
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
-	names.SQLTables = m.editedTables(ctx, names, q, text)
+	names.SQLTables = m.compiler.editedTables(ctx, names, q, text)
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()
@@ -126,10 +126,10 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 				"computes it anew",
 			strings.Join(bad, ", ")).With("differences", bad)
 	}
-	if err := m.checkRebuildsOfWriters(ctx, next, text); err != nil {
+	if err := m.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
-	if e.LabelsSeen, err = m.editedLabelsSeen(ctx, q, old, next); err != nil {
+	if e.LabelsSeen, err = m.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
 		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()

@@ -105,7 +105,7 @@ func (m *managed) previewText(spec string) (rows, warnings string) {
 	for _, letter := range p.DeadLetters {
 		texts = append(texts, string(letter))
 	}
-	_, found, _ := m.newNames(m.t.Context()).Compile(m.t.Context(), []byte(`{"name":"q",`+spec+`}`))
+	_, found, _ := m.compiler.newNames(m.t.Context()).Compile(m.t.Context(), []byte(`{"name":"q",`+spec+`}`))
 	return strings.Join(texts, " "), strings.Join(found, "\n")
 }
 
@@ -409,7 +409,7 @@ func TestWarningsAboutColumns(t *testing.T) {
 				heartbeats = nil
 			}
 			m := startManager(t, querytest.Bus(t, append([]string{c.record}, heartbeats...)), "one")
-			_, warnings, problems := m.newNames(t.Context()).Compile(t.Context(),
+			_, warnings, problems := m.compiler.newNames(t.Context()).Compile(t.Context(),
 				fmt.Appendf(nil, `{"name":"q",%s,"select":{"x":%q}}`, c.source, c.x))
 			if got := strings.Join(warnings, "\n"); problems != nil || !strings.Contains(got, c.want) || c.want == "" && got != "" {
 				t.Errorf("%s: got %q, %v, want %q", c.x, got, problems, c.want)

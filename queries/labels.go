@@ -9,8 +9,8 @@ import (
 )
 
 // labelsSeen returns catalogue.Version.LabelsSeen for a spec that the user sends now.
-func (m *Manager) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
-	present, err := p.PresentTables(m.config.names(ctx, nil, nil).Tables)
+func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
+	present, err := p.PresentTables(c.presentTables(ctx))
 	for _, t := range present {
 		if len(t.LabelChanges) == 0 {
 			continue
@@ -25,24 +25,24 @@ func (m *Manager) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Label
 
 // editedLabelsSeen returns catalogue.Version.LabelsSeen for an edit of version v, which has the plan old. An edit that
 // does not deal with a changed label leaves the query stopped.
-func (m *Manager) editedLabelsSeen(
+func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {
-	present, err := old.PresentTables(m.config.names(ctx, nil, nil).Tables)
+	present, err := old.PresentTables(c.presentTables(ctx))
 	if err != nil || slices.Equal(old.Strings(), next.Strings()) || old.LabelsKeptBy(next, present) != "" {
 		return v.LabelsSeen, err
 	}
-	return m.labelsSeen(ctx, next)
+	return c.labelsSeen(ctx, next)
 }
 
 // formerLabels returns a warning if version v names a label that has changed, and the plan that is to replace it has
 // not been adapted.
-func (m *Manager) formerLabels(ctx context.Context, v *catalogue.Query, next *plan.Plan) []string {
-	old, err := m.catalogue.Compile(ctx, v)
+func (c *compiler) formerLabels(ctx context.Context, v *catalogue.Query, next *plan.Plan) []string {
+	old, err := c.catalogue.Compile(ctx, v)
 	if err != nil {
 		return nil
 	}
-	present, _ := old.PresentTables(m.config.names(ctx, nil, nil).Tables) // after an error there is nothing to compare
+	present, _ := old.PresentTables(c.presentTables(ctx)) // after an error there is nothing to compare
 	if kept := old.LabelsKeptBy(next, present); kept != "" {
 		return []string{kept + ", but the spec has not been adapted to that"}
 	}

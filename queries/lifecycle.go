@@ -97,7 +97,7 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 		e := q.Entry
 		e.Discarded = m.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted = nil, nil, "", nil, true
-		if err := m.pinAgain(ctx, q, &e.Version); err != nil {
+		if err := m.compiler.pinAgain(ctx, q, &e.Version); err != nil {
 			return true, err
 		}
 		e.Release = q.Meaning()
@@ -112,35 +112,4 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 		m.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
 	})
-}
-
-// pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
-// nodes. The last three are nil if the query no longer compiles; its job reports that.
-func (m *Manager) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) (err error) {
-	if next.Reads, err = currentWriters(ctx, m.catalogue, q); err != nil {
-		return err
-	}
-	names := m.config.names(ctx, nil, q.SchemasOf)
-	names.Existing, names.Dialect, names.Keys, names.Others = true, q.Dialect(), q.KeyRule(), next.Reads
-	names.KeepsFilters, names.Beside03 = !next.PushesFilters, next.Beside03
-	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
-	names.SQLTables = q.SQL.Renewed(m.tables.Resolver(ctx, names))
-	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
-		next.Tables, next.SQL = q.Tables, q.SQL
-		for i := range next.Reads {
-			next.SQL = next.SQL.WithWriter(&next.Reads[i])
-		}
-	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
-		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
-	}
-	plan, _, problems := names.Compile(ctx, q.Spec)
-	switch refusal := problems.Fault(); {
-	case refusal == nil:
-		next.Zones, next.Tables, next.StatefulNodes = plan.Zones(), plan.SourceTables(), plan.StatefulNodes()
-		next.SQL = plan.SQLPins()
-		next.Formats, err = plan.Pins(ctx)
-	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
-		return refusal
-	}
-	return err
 }

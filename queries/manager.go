@@ -88,13 +88,6 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 	return c.SinkKinds.Driver(to)
 }
 
-func (c *ManagerConfig) names(ctx context.Context, pins, schemasOf []string) plan.Names {
-	return plan.Names{
-		Topics: c.Topics, Formats: c.Formats, SinkKinds: c.SinkKinds, Pins: pins, SchemasOf: schemasOf,
-		Tables: catalogue.SourceTables{Topics: c.Topics, Docs: c.Docs, Fresh: ctx},
-	}
-}
-
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 type Manager struct {
 	*view.Views // provides View, ViewInOrder, OpenView and FollowView
@@ -105,6 +98,7 @@ type Manager struct {
 	catalogue *catalogue.Catalogue
 	tables    *sqlcatalog.Catalog
 	runner    *runner
+	compiler  *compiler
 	history   *history
 	snapshots *snapshot.Reader
 	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
@@ -130,6 +124,10 @@ func NewManager(c ManagerConfig) *Manager {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
 	m.runner = newRunner(&c, runnerEnv{driver: c.driver, preview: m.Preview, viewGrows: m.Grows}, m.budget, m.catalogue)
+	m.compiler = &compiler{
+		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
+		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
+	}
 	m.snapshots = m.newSnapshots()
 	m.history = &history{catalogue: m.catalogue, status: m.status, node: c.node()}
 	return m

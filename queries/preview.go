@@ -51,7 +51,7 @@ type Preview struct {
 //
 // Errors are faults: those of the spec and those of the log.
 func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) (Preview, error) {
-	names := m.presentNames(ctx)
+	names := m.compiler.presentNames(ctx)
 	compiled, _, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return Preview{}, problems.Fault()

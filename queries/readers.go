@@ -91,7 +91,7 @@ func (m *Manager) revise(
 			}
 			var w *spec.Writer
 			var p *plan.Plan
-			next, err := m.withWidenedStages(ctx, next)
+			next, err := m.compiler.withWidenedStages(ctx, next)
 			if err == nil {
 				w, p, err = describe(ctx, m.catalogue, next)
 			}
@@ -110,19 +110,6 @@ func (m *Manager) revise(
 		}
 	}
 	return nil
-}
-
-// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it
-// names, and their types follow from the new descriptions too.
-func (m *Manager) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
-	if !q.SQL.HasStages() {
-		return q, nil
-	}
-	next := q.Version
-	if next.SQL, err = m.widenedPins(ctx, &next); err != nil {
-		return nil, err
-	}
-	return q.WithVersion(next, q.Role), nil
 }
 
 // blame returns the error for a reader that does not compile after a change, nil if it did not before either.
@@ -151,7 +138,7 @@ func (m *Manager) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue
 	var entries []catalogue.Entry
 	err := m.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
 		old, err := m.catalogue.Compile(ctx, v)
-		if err == nil && !p.ReadsAlike(old) && !m.continuesWidened(ctx, p, old) {
+		if err == nil && !p.ReadsAlike(old) && !m.compiler.continuesWidened(ctx, p, old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
 				"fit the new spec, because other members tell the rows apart: state=rebuild (leat query edit --rebuild) "+
 				"computes both anew", v.Name).With("readers", []string{v.Name})

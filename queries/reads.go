@@ -19,15 +19,16 @@ import (
 
 // others implements spec.Others with the queries of the catalogue.
 type others struct {
-	*Manager
-	ctx context.Context
+	topics    Topics
+	catalogue *catalogue.Catalogue
+	ctx       context.Context
 }
 
 // Writer implements spec.Others.
 func (o others) Writer(name, reader string) (*spec.Writer, error) {
 	q, err := o.catalogue.Find(name)
 	if fault.KindOf(err) == fault.NotFound { // it may just have been created through another node
-		if err = o.config.Topics.Barrier(o.ctx, bus.MetaShard); err == nil {
+		if err = o.topics.Barrier(o.ctx, bus.MetaShard); err == nil {
 			q, err = o.catalogue.Find(name)
 		}
 	}
@@ -93,46 +94,6 @@ func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Qu
 	return &w, p, nil
 }
 
-// compileAgain compiles a spec that reads other queries once more, as a part of a change of the catalogue. That change
-// then conflicts with any other that deletes or changes one of them. p is the plan from before the change.
-func (m *Manager) compileAgain(ctx context.Context, p *plan.Plan, body []byte) (*plan.Plan, error) {
-	if p.Reads() == nil {
-		return p, nil
-	}
-	p, _, _, err := m.compile(ctx, body)
-	if err != nil {
-		return nil, err
-	}
-	return p, m.checkRebuildsOfWriters(ctx, p, body)
-}
-
-// checkRebuildsOfWriters refuses a reader that will not fit a writer once the rebuild of that is complete.
-func (m *Manager) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body []byte) error {
-	for i, w := range p.Reads() {
-		q, err := m.catalogue.Find(w.Name)
-		if err != nil {
-			return err
-		}
-		if q.Rebuild == nil {
-			continue
-		}
-		next, _, err := describe(ctx, m.catalogue, q.Rebuild)
-		if err != nil {
-			continue // it cannot run, so it will not replace the current version
-		}
-		names := m.config.names(ctx, nil, schemasOf(ctx))
-		names.Others = spec.Pinned(slices.Replace(slices.Clone(p.Reads()), i, i+1, *next))
-		names.SQLTables = p.SQLPins().WithWriter(next)
-		if _, _, problems := names.Compile(ctx, body); len(problems) > 0 {
-			for k := range problems {
-				problems[k].Message += `; that holds for the new spec with which query "` + w.Name + `" is being rebuilt`
-			}
-			return problems.Fault()
-		}
-	}
-	return nil
-}
-
 // followWriters starts a rebuild of a query with the same spec if one of the queries that it reads has been rebuilt or
 // restarted. A rebuild that is under way begins again.
 func (m *Manager) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
@@ -156,7 +117,7 @@ func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
 		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, Sessions: v.Sessions,
 			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters, ExactKeys: v.ExactKeys,
 			LabelsSeen: v.LabelsSeen}
-		if err := m.pinAgain(ctx, v, &next); err != nil {
+		if err := m.compiler.pinAgain(ctx, v, &next); err != nil {
 			return true, err
 		}
 		e := now.Entry
@@ -166,25 +127,4 @@ func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
 		}
 		return false, catalogue.Put(t, e)
 	})
-}
-
-// currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
-// result has its earlier description with its present ID.
-func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (spec.Pinned, error) {
-	list := slices.Clone(v.Reads)
-	for i := range list {
-		q, err := queries.Find(list[i].Name)
-		if err != nil {
-			return nil, err
-		}
-		switch w, _, err := describe(ctx, queries, q); {
-		case fault.Retryable(err):
-			return nil, err
-		case err != nil:
-			list[i].ID = q.ID
-		default:
-			list[i] = *w
-		}
-	}
-	return list, nil
 }

@@ -41,7 +41,7 @@ import (
 func (m *Manager) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	next, text, warnings, err := m.compileLatest(ctx, body)
+	next, text, warnings, err := m.compiler.compileLatest(ctx, body)
 	if err != nil {
 		return m.sentAgain(ctx, resendRebuild, body, err)
 	}
@@ -66,7 +66,7 @@ func (m *Manager) Rebuild(
 		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) {
 			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
 		} else {
-			next, err := m.compileAgain(ctx, next, body)
+			next, err := m.compiler.compileAgain(ctx, next, body)
 			if err != nil {
 				return true, err
 			}
@@ -78,14 +78,14 @@ func (m *Manager) Rebuild(
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
 				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03), SQL: next.SQLPins()}
-			if e.Rebuild.LabelsSeen, err = m.labelsSeen(ctx, next); err != nil {
+			if e.Rebuild.LabelsSeen, err = m.compiler.labelsSeen(ctx, next); err != nil {
 				return true, err
 			}
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
-			losses = slices.Concat(m.losses().Warnings(q, built), retypedSince04(ctx, m.catalogue, q, next), m.formerLabels(ctx, q, next))
+			losses = slices.Concat(m.losses().Warnings(q, built), retypedSince04(ctx, m.catalogue, q, next), m.compiler.formerLabels(ctx, q, next))
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
 			}

@@ -120,7 +120,7 @@ func TestNewQueriesWithArithmetic04(t *testing.T) {
 			`"sink":{"kv":"out","key":"id"}`)))
 		want("the times in at + span", warnings, err)
 
-		s.releases.after04 = func(context.Context) bool { return false }
+		s.compiler.releases.after04 = func(context.Context) bool { return false }
 		text := named("q", `"source":`+timesTable+`,"aggregate":{"x":"max(span)"}`)
 		s.create(text)
 		_, warnings, _, err = s.Rebuild(t.Context(), []byte(text))

@@ -10,7 +10,6 @@ import (
 
 	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlcatalog"
 	"leat/queries/sql/sqlstate"
@@ -41,27 +40,9 @@ func (m *Manager) sampleOf(ctx context.Context, body []byte) (rows [][]byte, err
 	return rows, err
 }
 
-// presentNames returns the names with which a spec or a statement reads the present queries and tables.
-func (m *Manager) presentNames(ctx context.Context) plan.Names {
-	names := m.config.names(ctx, nil, schemasOf(ctx))
-	names.Others, names.PresentRows = others{m, ctx}, m.catalogue
-	names.SQLTables = m.tables.Resolver(ctx, names)
-	return names
-}
-
-// editedTables returns the tables for the new spec of a query that keeps its state.
-func (m *Manager) editedTables(
-	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
-) sqltable.Resolver {
-	if slices.ContainsFunc(spec.ChangedMembers(q.Spec, text), func(m string) bool { return m == "sql" || m == "with" }) {
-		return q.SQL.Extended(m.tables.Resolver(ctx, names))
-	}
-	return q.SQL
-}
-
 // Tables returns the catalog for one statement. once is sql.Options.Once.
 func (m *Manager) Tables(ctx context.Context, once bool) *sqltable.Catalog {
-	return sqltable.NewCatalog(m.presentNames(ctx).SQLTables, once)
+	return sqltable.NewCatalog(m.compiler.presentNames(ctx).SQLTables, once)
 }
 
 // TableNames returns the sorted names of the topics, queries and declarations.
@@ -100,7 +81,7 @@ func (m *Manager) StatementOf(ctx context.Context, query string) (s StoredStatem
 
 // CompileSQL returns the plan of a statement that has been bound to a result of Tables.
 func (m *Manager) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *sql.Query) (*plan.Plan, error) {
-	return m.presentNames(ctx).CompileSQL(ctx, tables, q)
+	return m.compiler.presentNames(ctx).CompileSQL(ctx, tables, q)
 }
 
 // Declare stores a table or a view, see sqlcatalog.Catalog.Declare.
@@ -108,7 +89,7 @@ func (m *Manager) Declare(ctx context.Context, d sqltable.Definition, replace bo
 	if m.releases.beside04(ctx) {
 		return errBeside04(lacksSQL)
 	}
-	return m.tables.Declare(ctx, m.presentNames(ctx), &d, replace)
+	return m.tables.Declare(ctx, m.compiler.presentNames(ctx), &d, replace)
 }
 
 // Declaration returns the declared table or view with a name, nil if there is none.

@@ -77,7 +77,7 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (advi
 	if err != nil {
 		return "", err
 	}
-	present, err := old.PresentTables(m.config.names(ctx, nil, nil).Tables)
+	present, err := old.PresentTables(m.compiler.presentTables(ctx))
 	if err != nil {
 		return "", err
 	}
@@ -117,7 +117,7 @@ func (m *Manager) followColumns(
 			return "", refusal
 		}
 	}
-	if obstacle, err = m.checkSpec(ctx, v, old); obstacle == "" && err == nil {
+	if obstacle, err = m.compiler.checkSpec(ctx, v, old); obstacle == "" && err == nil {
 		obstacle, err = m.rebuildForChange(ctx, q, change, dependents)
 	} else if change.Effect == tablechange.Converted {
 		mayAdopt = false
@@ -160,32 +160,6 @@ func isRefusal(err error) bool {
 	return f != nil && (f.Kind == fault.Invalid || f.Kind == fault.Unprocessable || f.Code == codeHasReaders)
 }
 
-// checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be
-// accepted for a new query, without a warning that it did not have before. old is the plan of the version.
-func (m *Manager) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
-	names := m.config.names(ctx, nil, v.SchemasOf)
-	names.Dialect, names.Keys, names.Others = v.Dialect(), v.KeyRule(), v.Reads
-	names.SQLTables = v.SQL.Renewed(m.tables.Resolver(ctx, names))
-	next, warnings, problems := names.Compile(ctx, v.Spec)
-	if len(problems) > 0 {
-		if refusal := problems.Fault(); fault.Retryable(refusal) {
-			return "", refusal
-		}
-		return fmt.Sprintf("its spec has a problem at %q: %s", problems[0].Pointer, problems[0].Message), nil
-	}
-	if text := next.LostKey(old); text != "" {
-		return text, nil
-	}
-	names.Tables, names.SQLTables = v.Tables, v.SQL
-	_, before, _ := names.Compile(ctx, v.Spec)
-	for _, w := range warnings {
-		if !slices.Contains(before, w) && w != next.MarkerWarning() {
-			return "its spec would get a warning: " + w, nil
-		}
-	}
-	return "", nil
-}
-
 // lossByRebuild returns the reason why a rebuild may not lead to the results that a version would have had, or "".
 func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	if v.Parsed == nil {
@@ -215,7 +189,7 @@ func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 	if err != nil {
 		return false
 	}
-	present, _ := p.PresentTables(m.config.names(ctx, nil, nil).Tables) // after an error there is nothing to compare with
+	present, _ := p.PresentTables(m.compiler.presentTables(ctx)) // after an error there is nothing to compare with
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped || p.TablesDiffer(next)
 }
 

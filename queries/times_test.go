@@ -276,7 +276,7 @@ func TestWarningsAboutTimes(t *testing.T) {
 			`date_trunc("day", day, "Europe/Berlin") + span > at`: "",
 		} {
 			text, _ := json.Marshal(filter)
-			_, warnings, problems := s.newNames(t.Context()).Compile(t.Context(),
+			_, warnings, problems := s.compiler.newNames(t.Context()).Compile(t.Context(),
 				[]byte(named("q", `"source":`+berlinTable+`,"filter":`+string(text))))
 			if got := strings.Join(warnings, "\n"); problems != nil || !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: warnings %q, problems %v, want %q", filter, got, problems, want)
@@ -290,7 +290,7 @@ func TestMistakesWithTimes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newTimesScene(t)
-		_, _, problems := s.newNames(t.Context()).Compile(t.Context(),
+		_, _, problems := s.compiler.newNames(t.Context()).Compile(t.Context(),
 			[]byte(named("q", `"source":`+timesTable+`,"select":{"x":"day + id * '1 day'"}`)))
 		if got := fmt.Sprint(problems); !strings.Contains(got, `n * duration("1d")`) {
 			t.Errorf("a product with a literal interval has the problems %s", got)
@@ -304,7 +304,7 @@ func TestMistakesWithTimes(t *testing.T) {
 // storeAs04 puts a query into the catalogue as release 0.4 does.
 func (s *sourceScene) storeAs04(text string) {
 	s.t.Helper()
-	p, _, problems := s.newNames(s.t.Context()).Compile(s.t.Context(), []byte(text))
+	p, _, problems := s.compiler.newNames(s.t.Context()).Compile(s.t.Context(), []byte(text))
 	if problems != nil {
 		s.t.Fatal(problems)
 	}

@@ -1,0 +1,123 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// This file compiles the spec of a stored version again, after its tables or the queries that it reads have changed.
+
+// pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
+// nodes. The last three are nil if the query no longer compiles; its job reports that.
+func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) (err error) {
+	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
+		return err
+	}
+	names := c.names(ctx, nil, q.SchemasOf)
+	names.Existing, names.Dialect, names.Keys, names.Others = true, q.Dialect(), q.KeyRule(), next.Reads
+	names.KeepsFilters, names.Beside03 = !next.PushesFilters, next.Beside03
+	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
+	names.SQLTables = q.SQL.Renewed(c.tables.Resolver(ctx, names))
+	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
+		next.Tables, next.SQL = q.Tables, q.SQL
+		for i := range next.Reads {
+			next.SQL = next.SQL.WithWriter(&next.Reads[i])
+		}
+	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
+		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
+	}
+	plan, _, problems := names.Compile(ctx, q.Spec)
+	switch refusal := problems.Fault(); {
+	case refusal == nil:
+		next.Zones, next.Tables, next.StatefulNodes = plan.Zones(), plan.SourceTables(), plan.StatefulNodes()
+		next.SQL = plan.SQLPins()
+		next.Formats, err = plan.Pins(ctx)
+	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
+		return refusal
+	}
+	return err
+}
+
+// currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
+// result has its earlier description with its present ID.
+func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (spec.Pinned, error) {
+	list := slices.Clone(v.Reads)
+	for i := range list {
+		q, err := queries.Find(list[i].Name)
+		if err != nil {
+			return nil, err
+		}
+		switch w, _, err := describe(ctx, queries, q); {
+		case fault.Retryable(err):
+			return nil, err
+		case err != nil:
+			list[i].ID = q.ID
+		default:
+			list[i] = *w
+		}
+	}
+	return list, nil
+}
+
+// widenedPins returns the tables of a version's SQL with the types that follow from its Tables and Reads.
+func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
+	names := c.names(ctx, v.Formats, v.SchemasOf)
+	names.Tables, names.Dialect, names.Keys, names.Others = v.Tables, v.Dialect(), v.KeyRule(), v.Reads
+	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
+	parsed, problems := names.Parse(v.Spec)
+	if len(problems) > 0 {
+		return nil, problems.Fault()
+	}
+	return v.SQL.Widened(parsed.SQLPins()), nil
+}
+
+// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it
+// names, and their types follow from the new descriptions too.
+func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
+	if !q.SQL.HasStages() {
+		return q, nil
+	}
+	next := q.Version
+	if next.SQL, err = c.widenedPins(ctx, &next); err != nil {
+		return nil, err
+	}
+	return q.WithVersion(next, q.Role), nil
+}
+
+// continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
+func (c *compiler) continuesWidened(ctx context.Context, p, old *plan.Plan) bool {
+	return p.ContinuesWidened(old) && !(p.KeepsIntegerSums() && c.releases.beside05(ctx))
+}
+
+// checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be
+// accepted for a new query, without a warning that it did not have before. old is the plan of the version.
+func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
+	names := c.names(ctx, nil, v.SchemasOf)
+	names.Dialect, names.Keys, names.Others = v.Dialect(), v.KeyRule(), v.Reads
+	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
+	next, warnings, problems := names.Compile(ctx, v.Spec)
+	if len(problems) > 0 {
+		if refusal := problems.Fault(); fault.Retryable(refusal) {
+			return "", refusal
+		}
+		return fmt.Sprintf("its spec has a problem at %q: %s", problems[0].Pointer, problems[0].Message), nil
+	}
+	if text := next.LostKey(old); text != "" {
+		return text, nil
+	}
+	names.Tables, names.SQLTables = v.Tables, v.SQL
+	_, before, _ := names.Compile(ctx, v.Spec)
+	for _, w := range warnings {
+		if !slices.Contains(before, w) && w != next.MarkerWarning() {
+			return "its spec would get a warning: " + w, nil
+		}
+	}
+	return "", nil
+}
