@@ -89,7 +89,7 @@ func TestDeferredStateFromOutside(t *testing.T) {
 			t.Fatal(err)
 		}
 		querytest.WantRows(t, "open windows", open.Rows)
-		m.progress.began = m.progress.began.Add(-time.Second) // as on a node that has seen the last commit
+		m.replayGuard.began = m.replayGuard.began.Add(-time.Second) // as on a node that has seen the last commit
 		if got := m.Replayed(t.Context(), []string{"in"})[bus.TopicPartition{Topic: "in"}]; len(got) != 1 || got[0].To != 35 {
 			t.Errorf("a query that seems to be running keeps %v", got)
 		}

@@ -76,12 +76,6 @@ func failureOf(docs Documents, q *catalogue.Query, generation uint64) (failureRe
 	return f, nil
 }
 
-// hasFailed reports whether the job of a version has failed. It is false if the status cannot be read.
-func (m *Manager) hasFailed(v *catalogue.Query) bool {
-	s, err := m.status(v, false)
-	return err == nil && s.State == stateFailed
-}
-
 // lacksRecords reports whether the job of a version has failed because records were deleted before it read them, and
 // has not been told to continue without them.
 func (m *Manager) lacksRecords(v *catalogue.Query) bool {

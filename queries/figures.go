@@ -13,27 +13,27 @@ import (
 
 // Plan returns the plan of a query, with the figures of the last epoch, in the format json, text or
 // mermaid. The format "types" gives the codecs.StoredType of its rows. It may wait for registered schemas.
-func (m *Manager) Plan(ctx context.Context, name, format string) ([]byte, error) {
-	q, err := m.catalogue.Find(name)
+func (sr *statusReader) Plan(ctx context.Context, name, format string) ([]byte, error) {
+	q, err := sr.catalogue.Find(name)
 	if err != nil {
 		return nil, err
 	}
 	if format == "types" {
-		row, err := m.catalogue.RowType(ctx, q)
+		row, err := sr.catalogue.RowType(ctx, q)
 		if err != nil {
 			return nil, err
 		}
 		return json.Marshal(row.Stored())
 	}
-	p, err := m.catalogue.Compile(ctx, q)
+	p, err := sr.catalogue.Compile(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	sinks, err := m.sinkStatus(q, nil)
+	sinks, err := sr.sinkStatus(q, nil)
 	if err != nil {
 		return nil, err
 	}
-	figures, err := m.figures(q, sinks)
+	figures, err := sr.figures(q, sinks)
 	if err != nil {
 		return nil, err
 	}
@@ -50,14 +50,13 @@ func (m *Manager) Plan(ctx context.Context, name, format string) ([]byte, error)
 }
 
 // figures returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
-func (m *Manager) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
-	c := &m.config
-	saved, _, err := m.latestCheckpoint(q)
+func (sr *statusReader) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
+	saved, _, err := sr.latestCheckpoint(q)
 	if err != nil {
 		return nil, err
 	}
 	list := map[string]plan.Figures{}
-	now := c.Clock.Now()
+	now := sr.node.Clock.Now()
 	for name, s := range saved.Steps {
 		list[name] = plan.Figures{
 			RowsIn: s.RowsIn, RowsOut: s.RowsOut, Busy: new(saved.BusyAt(now, name)), StateBytes: s.StateBytes,
@@ -75,7 +74,7 @@ func (m *Manager) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]pl
 		case output.Dead:
 			in = saved.Rows.DeadLettered + saved.Rows.FailedPanes
 		}
-		parts, err := results.PartsOf(c.Docs, q, s.Log)
+		parts, err := results.PartsOf(sr.docs, q, s.Log)
 		if err != nil {
 			return nil, err
 		}

@@ -41,12 +41,12 @@ type history struct {
 
 // History returns the samples of a query, oldest first; the last one has the current counters. A query that was created
 // in the last hour begins with zeros, so that a chart also shows the rows that it read before the first sample.
-func (m *Manager) History(name string) ([]Sample, error) {
-	q, err := m.catalogue.Find(name)
+func (h *history) History(name string) ([]Sample, error) {
+	q, err := h.catalogue.Find(name)
 	if err != nil {
 		return nil, err
 	}
-	last, err := m.history.sample(q)
+	last, err := h.sample(q)
 	if err != nil {
 		return nil, err
 	}
@@ -54,9 +54,9 @@ func (m *Manager) History(name string) ([]Sample, error) {
 	if last.TimeMs-q.CreatedMs < time.Hour.Milliseconds() {
 		samples = append(samples, Sample{TimeMs: q.CreatedMs})
 	}
-	m.history.mu.Lock()
-	defer m.history.mu.Unlock()
-	return append(append(samples, m.history.samples[q.ID]...), last), nil
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return append(append(samples, h.samples[q.ID]...), last), nil
 }
 
 func (h *history) sample(q *catalogue.Query) (Sample, error) {

@@ -90,7 +90,13 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 type Manager struct {
-	*view.Views // provides View, ViewInOrder, OpenView and FollowView
+	*view.Views
+	*directory
+	*ageReader
+	*statusReader
+	*resultReader
+	*replayGuard
+	*history
 
 	config    ManagerConfig
 	releases  releases
@@ -99,11 +105,8 @@ type Manager struct {
 	tables    *sqlcatalog.Catalog
 	runner    *runner
 	compiler  *compiler
-	history   *history
 	snapshots *snapshot.Reader
 	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
-	progress  progressReader
-	viewAges  viewAges
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -114,7 +117,6 @@ func NewManager(c ManagerConfig) *Manager {
 	c.Options.Logger = c.Logger
 	m := &Manager{config: c, releases: c.releases()}
 	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
-	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
 	m.logs, m.tables = semaphore.NewWeighted(1), m.newSQLCatalog()
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
@@ -128,8 +130,7 @@ func NewManager(c ManagerConfig) *Manager {
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
 	}
-	m.snapshots = m.newSnapshots()
-	m.history = &history{catalogue: m.catalogue, status: m.status, node: c.node()}
+	m.wireReading()
 	return m
 }
 
@@ -160,24 +161,11 @@ func (m *Manager) Run(ctx context.Context) error {
 // SinkKinds returns the kinds of sinks that specs may name.
 func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
 
-// Jobs returns the shard of each version that has a job unless it is paused or has ended, by ID. If a query cannot be
-// read, it returns the others and an error.
-func (m *Manager) Jobs() (map[string]uint64, error) {
-	list, err := m.catalogue.All()
-	shards := make(map[string]uint64, len(list))
-	for _, q := range list {
-		for _, v := range q.Jobs() {
-			shards[v.ID] = v.Shard
-		}
-	}
-	return shards, err
-}
-
 // reconcile starts and stops jobs so that each query has one, and then cleans up. A document that
 // cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {
 	list, failed := m.catalogue.All()
-	m.viewAges.keep(list)
+	m.ageReader.views.keep(list)
 	m.runner.apply(ctx, list)
 	if err := m.cleanUp(ctx, list); err != nil {
 		failed = err

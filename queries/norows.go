@@ -16,12 +16,12 @@ import (
 
 // WhyNoRows explains to a reader who is at the end of the results why there is no next row. It returns nil if the query
 // has completed with rows, or if its status cannot be read; the reader's other calls report that error.
-func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
-	q, err := m.catalogue.Find(name)
+func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
+	q, err := rr.catalogue.Find(name)
 	if err != nil {
 		return nil
 	}
-	s, err := m.status(q, true)
+	s, err := rr.env.status(q, true)
 	switch held := slices.IndexFunc(s.Waiting, monitor.Wait.HoldsResults); {
 	case err != nil, s.State == stateCompleted && s.Rows.Out > 0:
 		return nil
@@ -32,18 +32,18 @@ func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	case held >= 0:
 		return &s.Waiting[held]
 	}
-	compiled, err := m.planOf(ctx, q)
+	compiled, err := rr.planOf(ctx, q)
 	if err != nil {
 		return nil
 	}
 	p := &monitor.Progress{
 		Name: name, Plan: compiled, Completed: s.State == stateCompleted, Rows: s.Rows, CatchingUp: s.CatchingUp != nil,
-		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: m.config.Clock.Now(),
+		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: rr.clock.Now(),
 		ShowsOpen:    hasWindows(q) && s.StateBytes <= maxOpenBytes,
-		Transaction:  m.awaitedTransaction(q, &s).wait(),
-		FirstFailure: func() string { return m.firstFailure(q) },
+		Transaction:  rr.env.awaitedTransaction(q, &s).wait(),
+		FirstFailure: func() string { return rr.firstFailure(q) },
 		Writer: func(writer string) (monitor.Wait, bool) {
-			if w := m.WhyNoRows(ctx, writer); w != nil {
+			if w := rr.WhyNoRows(ctx, writer); w != nil {
 				return *w, true
 			}
 			return monitor.Wait{}, false
@@ -53,7 +53,7 @@ func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		p.DueMs = s.Now.DueMs
 	}
 	if s.Rows.Out == 0 {
-		gaps := plan.Names{Topics: m.config.Topics, Records: m.config.Topics}.TableGaps(ctx, compiled)
+		gaps := plan.Names{Topics: rr.topics, Records: rr.topics}.TableGaps(ctx, compiled)
 		if at := slices.IndexFunc(gaps, func(g sample.TableGap) bool { return g.DropsAll }); at >= 0 {
 			p.Gap = &gaps[at]
 		}
@@ -62,13 +62,13 @@ func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 }
 
 // planOf returns the plan of a query. It is compiled only if the query does not run on this node.
-func (m *Manager) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
-	if r := m.runner.runs.Find(q.ID); r != nil {
+func (rr *resultReader) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
+	if r := rr.env.findRun(q.ID); r != nil {
 		if p := r.monitor.Plan(); p != nil {
 			return p, nil
 		}
 	}
-	return m.catalogue.Compile(ctx, q)
+	return rr.catalogue.Compile(ctx, q)
 }
 
 // sourcePartitions assigns the partitions of a status, which are in the order of the plan, to their sources.
@@ -93,9 +93,9 @@ func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monito
 }
 
 // firstFailure returns the reason of the first dead letter of the present spec, or "" if it cannot be read.
-func (m *Manager) firstFailure(q *catalogue.Query) string {
+func (rr *resultReader) firstFailure(q *catalogue.Query) string {
 	var letter struct{ Reason string }
-	dead, err := results.ReadLog(m.config.Topics, output.Dead.Topic(q.ID), 0, 1)
+	dead, err := results.ReadLog(rr.topics, output.Dead.Topic(q.ID), 0, 1)
 	if err != nil || len(dead.Rows) == 0 || json.Unmarshal(dead.Rows[0], &letter) != nil {
 		return ""
 	}

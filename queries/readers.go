@@ -18,15 +18,6 @@ import (
 
 const codeHasReaders = "query_has_readers"
 
-// Readers returns the names of the queries that read a query.
-func (m *Manager) Readers(name string) (names []string, err error) {
-	readers, err := m.catalogue.Readers(name)
-	for _, q := range readers {
-		names = append(names, q.Name)
-	}
-	return names, err
-}
-
 // checkUnread returns an error if other queries read a query.
 func (m *Manager) checkUnread(name string) error {
 	names, err := m.Readers(name)

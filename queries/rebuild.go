@@ -211,11 +211,11 @@ func (m *Manager) retire(ctx context.Context, v *catalogue.Query, sending []*cat
 // A transaction that was open at the edit may withhold any number of older records, so it counts as a backlog. Later
 // ones do not, because a busy topic always has one.
 func (m *Manager) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
-	next, err := m.status(q.Rebuild, true)
+	next, err := m.statusReader.status(q.Rebuild, true)
 	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil {
 		return false, err
 	}
-	now, err := m.status(q, false)
+	now, err := m.statusReader.status(q, false)
 	if err != nil {
 		return false, err
 	}

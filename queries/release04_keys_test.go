@@ -26,7 +26,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := m.Manager.status(newest(q), false)
+			s, err := m.statusReader.status(newest(q), false)
 			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), `edit q --rebuild" corrects that`+afterUpgrade) != warned {
 				t.Errorf("warnings %q, error %v", s.Warnings, err)
 			}

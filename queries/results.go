@@ -6,40 +6,59 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/results"
 	"leat/queries/results/output"
 )
 
+// resultsEnv is what a resultReader needs from the rest of the manager.
+type resultsEnv struct {
+	findRun            func(id string) *queryRun // nil if the version does not run on this node
+	status             func(q *catalogue.Query, ages bool) (Status, error)
+	awaitedTransaction func(q *catalogue.Query, s *Status) heldInput
+}
+
+// resultReader reads the logs that queries write, and explains why one has no further rows. It is safe for concurrent
+// use.
+type resultReader struct {
+	env       resultsEnv
+	clock     engine.Clock
+	topics    Topics
+	docs      Documents
+	catalogue *catalogue.Catalogue
+}
+
 // Results returns rows of a query's result log.
-func (m *Manager) Results(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return m.rows(name, output.Results, offset, limit)
+func (rr *resultReader) Results(name string, offset log.Offset, limit int) (results.Rows, error) {
+	return rr.rows(name, output.Results, offset, limit)
 }
 
 // Late returns rows of a query's late log.
-func (m *Manager) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return m.rows(name, output.Late, offset, limit)
+func (rr *resultReader) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
+	return rr.rows(name, output.Late, offset, limit)
 }
 
 // DeadLetters returns rows of a query's dead-letter log.
-func (m *Manager) DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return m.rows(name, output.Dead, offset, limit)
+func (rr *resultReader) DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error) {
+	return rr.rows(name, output.Dead, offset, limit)
 }
 
-func (m *Manager) rows(name string, of output.Log, offset log.Offset, limit int) (results.Rows, error) {
-	q, err := m.catalogue.Find(name)
+func (rr *resultReader) rows(name string, of output.Log, offset log.Offset, limit int) (results.Rows, error) {
+	q, err := rr.catalogue.Find(name)
 	if err != nil {
 		return results.Rows{}, err
 	}
 	// Read the status first: a checkpoint becomes visible together with its rows.
-	s, err := m.status(q, false)
+	s, err := rr.env.status(q, false)
 	if err != nil {
 		return results.Rows{}, err
 	}
-	parts, err := results.PartsOf(m.config.Docs, q, of)
+	parts, err := results.PartsOf(rr.docs, q, of)
 	if err != nil {
 		return results.Rows{}, err
 	}
-	rows, err := results.Read(m.config.Topics, parts, offset, limit)
+	rows, err := results.Read(rr.topics, parts, offset, limit)
 	if err != nil {
 		return rows, err
 	}
@@ -54,7 +73,7 @@ func (m *Manager) rows(name string, of output.Log, offset log.Offset, limit int)
 	}
 	if s.State == stateCompleted {
 		last := parts.Last()
-		p, err := m.config.Topics.Partition(of.Topic(q.ID), 0)
+		p, err := rr.topics.Partition(of.Topic(q.ID), 0)
 		rows.Complete = last.Topic == of.Topic(q.ID) && (err != nil || rows.Next >= last.Base+p.Next)
 	}
 	return rows, nil
@@ -62,25 +81,25 @@ func (m *Manager) rows(name string, of output.Log, offset log.Offset, limit int)
 
 // WaitResults returns a channel that is closed when there may be a row at or after an offset, or
 // the query has ended. It may be closed earlier, so callers have to check again.
-func (m *Manager) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
-	q, err := m.catalogue.Find(name)
+func (rr *resultReader) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
+	q, err := rr.catalogue.Find(name)
 	if err != nil {
 		return nil, err
 	}
-	changed := m.config.Docs.DocsChanged(q.Shard)
-	parts, err := results.PartsOf(m.config.Docs, q, output.Results)
+	changed := rr.docs.DocsChanged(q.Shard)
+	parts, err := results.PartsOf(rr.docs, q, output.Results)
 	if err != nil {
 		return nil, err
 	}
 	last := parts.Last()
-	r := m.runner.runs.Find(q.ID)
-	p, err := m.config.Topics.Partition(output.Results.Topic(q.ID), 0)
+	r := rr.env.findRun(q.ID)
+	p, err := rr.topics.Partition(output.Results.Topic(q.ID), 0)
 	if r == nil || err != nil || r.Context().Err() != nil || last.Topic != output.Results.Topic(q.ID) {
 		return changed, nil // the query has not started yet, or is paused
 	}
 	// If the offset is beyond the end of the log, wake up at the next append.
 	next := max(0, min(after-last.Base, p.Next))
-	grown, err := m.config.Topics.Wait(output.Results.Topic(q.ID), 0, next)
+	grown, err := rr.topics.Wait(output.Results.Topic(q.ID), 0, next)
 	if err != nil {
 		return nil, fmt.Errorf("wait for results: %w", err)
 	}

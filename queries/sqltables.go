@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"leat/queries/catalogue"
@@ -118,21 +116,4 @@ func (m *Manager) Undeclare(ctx context.Context, name string) error {
 		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop table %s because other objects depend on it",
 			name).WithHint("Drop the queries that read it first.")
 	})
-}
-
-// QueriesNaming returns the queries whose SQL names a table, a view or a query, also through a view.
-func (m *Manager) QueriesNaming(name string) (names []string) {
-	is := func(d *sqltable.Definition) bool {
-		return d.Name == name && d.Kind != sqltable.Stage && d.Kind != sqltable.Namespace
-	}
-	has := func(v *catalogue.Query) bool {
-		return v.SQL != nil && slices.ContainsFunc(slices.Collect(maps.Values(v.SQL.Tables)), is)
-	}
-	all, _ := m.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
-	for _, q := range all {
-		if slices.ContainsFunc(q.Jobs(), has) {
-			names = append(names, q.Name)
-		}
-	}
-	return names
 }

@@ -11,6 +11,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/source"
@@ -67,25 +68,35 @@ func (a *age) stale(now time.Time) *monitor.Stale {
 	return s
 }
 
-// ages computes the ages of results at one moment. It reads each source and each query once.
-type ages struct {
-	config    *ManagerConfig
-	catalogue *catalogue.Catalogue
-	now       time.Time
-	queries   map[string]*age // by the ID of the version
-	sources   map[string]*source.Progress
+// ageReader tells how old the results of queries are. It is safe for concurrent use.
+type ageReader struct {
+	node           supervisor.Node
+	topics         Topics
+	docs           Documents
+	catalogue      *catalogue.Catalogue
+	sourceProgress func(name string) (source.Progress, error) // nil if no result is reported as stale
+	views          viewAges
 }
 
-func (m *Manager) newAges() *ages {
-	return &ages{config: &m.config, catalogue: m.catalogue, now: m.config.Clock.Now(), queries: map[string]*age{},
-		sources: map[string]*source.Progress{}}
+// ages computes the ages of results at one moment. It reads each source and each query once.
+type ages struct {
+	*ageReader
+	now     time.Time
+	queries map[string]*age // by the ID of the version
+	sources map[string]*source.Progress
+}
+
+func (ar *ageReader) newAges() *ages {
+	return &ages{
+		ageReader: ar, now: ar.node.Clock.Now(), queries: map[string]*age{}, sources: map[string]*source.Progress{},
+	}
 }
 
 // mayFollowSource reports whether a query reads a source, or another query, which may read one.
-func (c *ManagerConfig) mayFollowSource(q *catalogue.Query) bool {
-	return c.SourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
+func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
+	return ar.sourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
 		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
-			topic, _ := c.Topics.Topic(s.Topic)
+			topic, _ := ar.topics.Topic(s.Topic)
 			return topic.Owned
 		}))
 }
@@ -97,11 +108,11 @@ func (g *ages) of(q *catalogue.Query) *age {
 	}
 	a := &age{}
 	g.queries[q.ID] = a
-	held := heldInputOf(g.config.Topics, q)
-	if !held.isOld(g.now) && !g.config.mayFollowSource(q) {
+	held := heldInputOf(g.topics, q)
+	if !held.isOld(g.now) && !g.mayFollowSource(q) {
 		return a
 	}
-	saved, version, err := checkpoint.Load(g.config.Docs, q.Shard, q.ID)
+	saved, version, err := checkpoint.Load(g.docs, q.Shard, q.ID)
 	if err != nil || version == 0 || saved.Completed { // after an error, the view and the status fail too
 		return a
 	}
@@ -137,17 +148,17 @@ func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
-	if f, _ := failureOf(g.config.Docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
+	if f, _ := failureOf(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(q.Name, engine.ExplainRelease03(f.Error))
 	}
-	report, _ := monitor.Published(g.config.Docs, q.Shard, q.ID, saved) // the status has the error
+	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status has the error
 	if report.Held && len(report.Waits) > 0 {
 		return report.HeldCause()
 	}
 	if behind < monitor.StaleAfter+time.Duration(q.Parsed.ChangesEveryMs)*time.Millisecond {
 		return monitor.Wait{}
 	}
-	if !g.config.node().HasLeader(q.Shard) {
+	if !g.node.HasLeader(q.Shard) {
 		report.Waits = []monitor.Wait{monitor.LeaderWait(q.Shard)}
 	}
 	return report.BehindCause(q.Name)
@@ -185,7 +196,7 @@ func (g *ages) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	if in.Writer != nil {
 		return g.addWriter(a, in)
 	}
-	topic, exists := g.config.Topics.Topic(in.Topic)
+	topic, exists := g.topics.Topic(in.Topic)
 	if exists && topic.ID == in.read.TopicID {
 		if !topic.Owned {
 			return 0, nil
@@ -210,7 +221,7 @@ func (g *ages) source(name string) (*source.Progress, error) {
 	if p := g.sources[name]; p != nil {
 		return p, nil
 	}
-	p, err := g.config.SourceProgress(name)
+	p, err := g.sourceProgress(name)
 	if fault.KindOf(err) == fault.NotFound {
 		p, err = source.Progress{State: source.Deleting}, nil
 	}
@@ -238,7 +249,7 @@ func (g *ages) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, 
 	if at.Whole && in.applied() >= at.End {
 		return 0, nil
 	}
-	table, _, err := store.LoadTable(g.config.Docs, p.Shard, topic)
+	table, _, err := store.LoadTable(g.docs, p.Shard, topic)
 	if err != nil {
 		return 0, err
 	}
@@ -279,13 +290,13 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 		return 0, err
 	}
 	if writer.ID != in.Writer.ID { // the input ended when the entry of the writer got another version
-		entry, err := g.config.Docs.Doc(bus.MetaShard, catalogue.EntryPrefix+writer.Name)
+		entry, err := g.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+writer.Name)
 		if err != nil || len(in.Writer.Sources) == 0 {
 			return 0, err
 		}
 		a.follows, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
-		if problem := whyFailed(g.config.Docs, in.query.Rebuild); problem != "" {
-			a.addCause(misfitCause(g.config.Topics, g.config.Docs, in.query.Name, writer, problem), "")
+		if problem := whyFailed(g.docs, in.query.Rebuild); problem != "" {
+			a.addCause(misfitCause(g.topics, g.docs, in.query.Name, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
 		}
@@ -299,7 +310,7 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 	a.addCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
 	a.addCause(theirs.source, cmp.Or(theirs.query, writer.Name))
 	if in.followsCuts() {
-		whole, err := checkpoint.LoadWhole(g.config.Docs, writer.Shard, writer.ID)
+		whole, err := checkpoint.LoadWhole(g.docs, writer.Shard, writer.ID)
 		if whole == nil || in.applied() >= *whole {
 			return 0, err
 		}
@@ -313,7 +324,7 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 // firstUnapplied returns the record at in.applied(). ok is false if there is none, or if it cannot be read.
 func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
 	from := in.applied()
-	frames, err := g.config.Topics.Read(in.Topic, 0, from, 1, nil)
+	frames, err := g.topics.Read(in.Topic, 0, from, 1, nil)
 	if err != nil {
 		return first, false
 	}
@@ -323,8 +334,8 @@ func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
 }
 
 // addStale adds the age of a stale result to a status. A cause in a source is also a reason for the query to wait.
-func (m *Manager) addStale(s *Status, q *catalogue.Query) {
-	g := m.newAges()
+func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
+	g := ar.newAges()
 	a := g.of(q)
 	s.Stale = a.stale(g.now)
 	if s.State != stateRunning {

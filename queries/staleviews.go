@@ -36,16 +36,16 @@ type computedAge struct {
 
 // Stale says how old the result of a query is, and why. It returns nil if the result is fresh, or if there is no such
 // query. It is cheap enough to be called for every read of a view.
-func (m *Manager) Stale(name string) *monitor.Stale {
-	q, err := m.catalogue.Find(name)
+func (ar *ageReader) Stale(name string) *monitor.Stale {
+	q, err := ar.catalogue.Find(name)
 	if err != nil {
 		return nil
 	}
-	entry, ok := m.viewAges.byName.Load(name)
+	entry, ok := ar.views.byName.Load(name)
 	if !ok {
-		entry, _ = m.viewAges.byName.LoadOrStore(name, &viewAge{})
+		entry, _ = ar.views.byName.LoadOrStore(name, &viewAge{})
 	}
-	v, now := entry.(*viewAge), m.config.Clock.Now()
+	v, now := entry.(*viewAge), ar.node.Clock.Now()
 	last := v.last.Load()
 	switch {
 	case last == nil || last.revision != q.Revision:
@@ -61,12 +61,12 @@ func (m *Manager) Stale(name string) *monitor.Stale {
 	if newer := v.last.Load(); newer != last && newer.revision == q.Revision {
 		return newer.stale(now)
 	}
-	next, lasts := &computedAge{age: *m.newAges().of(q), revision: q.Revision}, freshAgeLasts
+	next, lasts := &computedAge{age: *ar.newAges().of(q), revision: q.Revision}, freshAgeLasts
 	if next.cause.Reason != "" {
 		lasts = staleAgeLasts
 	}
 	// A computation is slow while a shard elects a leader. Most calls have to be fast even then.
-	done := m.config.Clock.Now()
+	done := ar.node.Clock.Now()
 	next.expires = done.Add(max(lasts, 10*done.Sub(now)))
 	v.last.Store(next)
 	return next.stale(done)

@@ -15,6 +15,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
 	"leat/queries/plan/relation"
 	"leat/queries/results"
@@ -165,32 +166,54 @@ func (s SinkStatus) MarshalJSON() ([]byte, error) {
 		progress[1:]), nil
 }
 
+// statusEnv is what a statusReader needs from the rest of the manager.
+type statusEnv struct {
+	findRun      func(id string) *queryRun // nil if the version does not run on this node
+	readers      func(name string) ([]string, error)
+	addStale     func(s *Status, q *catalogue.Query)
+	sinksTo      func(topic string) ([]catalogue.Sink, error) // writers.Index.SinksTo
+	textWarnings func(q *catalogue.Query) []string            // sqlcatalog.Catalog.TextWarnings
+	describeCopy func(id string) CopyStatus                   // ManagerConfig.DescribeCopy; it may be nil
+}
+
+// statusReader makes the status of a query from its documents and logs, and from its run if that is on this node. It is
+// safe for concurrent use.
+type statusReader struct {
+	env       statusEnv
+	node      supervisor.Node
+	topics    Topics
+	docs      Documents
+	spaces    sink.Namespaces
+	catalogue *catalogue.Catalogue
+	progress  progressReader
+}
+
 // Get returns the status of a query; NotFound "unknown_query" if there is none.
-func (m *Manager) Get(ctx context.Context, name string) (Status, error) {
-	q, err := m.catalogue.Find(name)
+func (sr *statusReader) Get(ctx context.Context, name string) (Status, error) {
+	q, err := sr.catalogue.Find(name)
 	if err != nil {
 		return Status{}, err
 	}
-	return m.fullStatus(ctx, q)
+	return sr.fullStatus(ctx, q)
 }
 
 // fullStatus is like status, but also reads source records, for the age of the backlog and for warnings.
-func (m *Manager) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
+func (sr *statusReader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
 	for _, v := range q.Jobs() {
-		if r := m.runner.runs.Find(v.ID); r != nil {
+		if r := sr.env.findRun(v.ID); r != nil {
 			r.monitor.CheckRecords(ctx)
 		}
 	}
-	return m.status(q, true)
+	return sr.status(q, true)
 }
 
 // List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
 // waiting if one of its shards is unavailable, and otherwise as failed.
-func (m *Manager) List(ctx context.Context) []Status {
-	queries, _ := m.catalogue.All() // reconcile reports entries that cannot be decoded
+func (sr *statusReader) List(ctx context.Context) []Status {
+	queries, _ := sr.catalogue.All() // reconcile reports entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
-		s, err := m.fullStatus(ctx, q)
+		s, err := sr.fullStatus(ctx, q)
 		switch {
 		case fault.KindOf(err) == fault.Unavailable:
 			s.Error = err.Error()
@@ -211,7 +234,7 @@ func (m *Manager) List(ctx context.Context) []Status {
 
 // status returns the status of a query. LagMs and Stale are only set if ages is true, because they require reading
 // records.
-func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
+func (sr *statusReader) status(q *catalogue.Query, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
@@ -221,7 +244,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if q.Unreadable == nil {
 		s.Touched, s.SQL = touched(q), sqlStatus(q.Parsed)
 	}
-	r := m.runner.runs.Find(q.ID)
+	r := sr.env.findRun(q.ID)
 	if r != nil {
 		state, err := r.status()
 		s.State = state
@@ -232,24 +255,24 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if q.Paused {
 		s.State = statePaused
 	}
-	s.ResultsBytes = m.progress.logBytes(q, output.Results) + m.progress.logBytes(q, output.View)
-	s.LateBytes, s.DeadBytes = m.progress.logBytes(q, output.Late), m.progress.logBytes(q, output.Dead)
-	if m.config.DescribeCopy != nil {
-		s.StateCopy = m.config.DescribeCopy(q.ID)
+	s.ResultsBytes = sr.progress.logBytes(q, output.Results) + sr.progress.logBytes(q, output.View)
+	s.LateBytes, s.DeadBytes = sr.progress.logBytes(q, output.Late), sr.progress.logBytes(q, output.Dead)
+	if sr.env.describeCopy != nil {
+		s.StateCopy = sr.env.describeCopy(q.ID)
 	}
-	if err := m.addVersions(&s, q, ages); err != nil {
+	if err := sr.addVersions(&s, q, ages); err != nil {
 		return s, err
 	}
 	if q.Unreadable != nil {
 		s.State, s.Error = stateFailed, q.Unreadable.Error()
 		return s, nil
 	}
-	saved, version, err := m.latestCheckpoint(q)
+	saved, version, err := sr.latestCheckpoint(q)
 	if err != nil {
 		return s, err
 	}
 	if r == nil && !q.Paused {
-		failure, err := failureOf(m.config.Docs, q, saved.Generation)
+		failure, err := failureOf(sr.docs, q, saved.Generation)
 		if err != nil {
 			return s, err
 		}
@@ -258,56 +281,62 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 		}
 	}
 	if version > 0 {
-		m.progress.addCheckpoint(&s, q, &saved, ages)
+		sr.progress.addCheckpoint(&s, q, &saved, ages)
 	}
-	if err := m.addWaits(&s, q, r, &saved); err != nil {
+	if err := sr.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
-	if text := replayWarning(m.config.Topics, q, &saved); text != "" && s.State != stateRunning {
+	if text := replayWarning(sr.topics, q, &saved); text != "" && s.State != stateRunning {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
 	for _, text := range q.KeyWarnings() {
 		s.Warnings = append(slices.Clip(s.Warnings), text+afterUpgrade)
 	}
-	if text := m.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
+	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
-	err = m.addReads(&s, q)
+	err = sr.addReads(&s, q)
 	if ages && q.Role == catalogue.Current {
-		m.addStale(&s, q)
-		s.Warnings = append(slices.Clip(s.Warnings), m.tables.TextWarnings(q)...)
+		sr.env.addStale(&s, q)
+		s.Warnings = append(slices.Clip(s.Warnings), sr.env.textWarnings(q)...)
 	}
 	return s, err
 }
 
+// hasFailed reports whether the job of a version has failed. It is false if the status cannot be read.
+func (sr *statusReader) hasFailed(v *catalogue.Query) bool {
+	s, err := sr.status(v, false)
+	return err == nil && s.State == stateFailed
+}
+
 // latestCheckpoint is like checkpoint.Load, but includes the progress that a job on this node has not committed.
-func (m *Manager) latestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
-	c, version, err = checkpoint.Load(m.config.Docs, q.Shard, q.ID)
-	if r := m.runner.runs.Find(q.ID); r != nil && err == nil {
+func (sr *statusReader) latestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
+	c, version, err = checkpoint.Load(sr.docs, q.Shard, q.ID)
+	if r := sr.env.findRun(q.ID); r != nil && err == nil {
 		c = r.monitor.Latest(c)
 	}
 	return c, version, err
 }
 
 // addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.
-func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *checkpoint.Checkpoint) (err error) {
+func (sr *statusReader) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *checkpoint.Checkpoint) (err error) {
 	var now monitor.Report
 	switch {
 	case q.Paused || s.State == stateFailed:
 	case r != nil:
 		now = r.monitor.Report()
-	case s.State == stateRunning && !m.config.node().HasLeader(q.Shard):
+	case s.State == stateRunning && !sr.node.HasLeader(q.Shard):
 		now.Waits = []monitor.Wait{monitor.LeaderWait(q.Shard)}
 	default:
-		if now, err = monitor.Published(m.config.Docs, q.Shard, q.ID, saved); err != nil {
+		if now, err = monitor.Published(sr.docs, q.Shard, q.ID, saved); err != nil {
 			return err
 		}
-		if now.Waits == nil && !now.Restoring && s.State == stateRunning && m.progress.isStalled(s, saved) &&
-			!m.isJustClaimed(q) {
+		if now.Waits == nil && !now.Restoring && s.State == stateRunning && sr.progress.isStalled(s, saved) &&
+			!sr.isJustClaimed(q) {
 			now.Waits = []monitor.Wait{monitor.StalledWait(q.Name)}
 		}
 	}
-	if in := m.awaitedTransaction(q, s); in.isOld(m.config.Clock.Now()) {
+	if in := sr.awaitedTransaction(q, s); in.isOld(sr.node.Clock.Now()) {
 		now.Waits = monitor.WithTransaction(now.Waits, *in.wait())
 	}
 	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
@@ -322,7 +351,7 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *ch
 		}
 	}
 	describeCrashes(s, q)
-	s.Sinks, err = m.sinkStatus(q, now.Sinks)
+	s.Sinks, err = sr.sinkStatus(q, now.Sinks)
 	for i := range s.Sinks {
 		if s.Sinks[i].Skipped > 0 {
 			s.Warnings = append(s.Warnings, skipWarning(q.Name, &s.Sinks[i]))
@@ -334,14 +363,14 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *ch
 
 // isJustClaimed reports whether a job has recently written the checkpoint of a query, as it does before it restores the
 // state. Its report may not have been published yet.
-func (m *Manager) isJustClaimed(q *catalogue.Query) bool {
-	doc, err := m.config.Docs.Doc(q.Shard, checkpoint.Key(q.ID))
-	return err == nil && m.config.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
+func (sr *statusReader) isJustClaimed(q *catalogue.Query) bool {
+	doc, err := sr.docs.Doc(q.Shard, checkpoint.Key(q.ID))
+	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
 }
 
 // addVersions adds the status of a rebuild, and the offset at which the results of the current version begin.
-func (m *Manager) addVersions(s *Status, q *catalogue.Query, ages bool) error {
-	parts, err := results.PartsOf(m.config.Docs, q, output.Results)
+func (sr *statusReader) addVersions(s *Status, q *catalogue.Query, ages bool) error {
+	parts, err := results.PartsOf(sr.docs, q, output.Results)
 	if err != nil {
 		return err
 	}
@@ -353,21 +382,21 @@ func (m *Manager) addVersions(s *Status, q *catalogue.Query, ages bool) error {
 	if replacing == nil {
 		return nil
 	}
-	next, err := m.status(replacing, ages)
+	next, err := sr.status(replacing, ages)
 	s.Rebuild = &next
 	return err
 }
 
 // sinkStatus returns the status of the sinks that have started or have an error. The keys of errors are the results of
 // monitor.SinkKey.
-func (m *Manager) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
+func (sr *statusReader) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
 	var list []SinkStatus
 	for _, to := range q.Sinks {
-		parts, err := results.PartsOf(m.config.Docs, q, to.Log)
+		parts, err := results.PartsOf(sr.docs, q, to.Log)
 		if err != nil {
 			return nil, err
 		}
-		p, found, err := results.SinkProgress(m.config.Docs, m.config.Spaces, q, to, parts)
+		p, found, err := results.SinkProgress(sr.docs, sr.spaces, q, to, parts)
 		if err != nil {
 			return nil, err
 		}
@@ -378,7 +407,7 @@ func (m *Manager) sinkStatus(q *catalogue.Query, errors map[string]string) ([]Si
 			continue
 		}
 		last := parts.Last()
-		if own, err := m.config.Topics.Partition(last.Topic, 0); err == nil { // otherwise the log does not exist yet
+		if own, err := sr.topics.Partition(last.Topic, 0); err == nil { // otherwise the log does not exist yet
 			one.Lag = max(0, int64(last.Base+own.Next-p.Done))
 		}
 		list = append(list, one)

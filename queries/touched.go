@@ -92,16 +92,6 @@ func touchedByVersion(v *catalogue.Query) (t Touched) {
 	return t
 }
 
-// Touched returns what a query reads and writes, nothing if its spec can no longer be parsed. If there is no such
-// query, the error is NotFound "unknown_query".
-func (m *Manager) Touched(name string) (Touched, error) {
-	q, err := m.catalogue.Find(name)
-	if err != nil {
-		return Touched{}, err
-	}
-	return touched(q), nil
-}
-
 type schemaTopicsKey struct{}
 
 // WithSchemasOf returns a context in which specs may only use the registered schemas of topics with one of the

@@ -42,7 +42,7 @@ func (in heldInput) wait() *monitor.Wait {
 
 // awaitedTransaction returns the oldest transaction that a query waits for. That may also be one in the input of an
 // earlier query, whose results or sink it reads.
-func (m *Manager) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInput) {
+func (sr *statusReader) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInput) {
 	if s.State != stateRunning {
 		return in
 	}
@@ -50,13 +50,13 @@ func (m *Manager) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInpu
 		in.add(p.Topic, p.HeldBy)
 	}
 	seen := map[string]bool{q.Name: true}
-	for todo := m.writersOf(q); len(todo) > 0; todo = todo[1:] {
+	for todo := sr.writersOf(q); len(todo) > 0; todo = todo[1:] {
 		writer := todo[0]
 		if seen[writer.Name] || writer.Paused {
 			continue
 		}
-		seen[writer.Name], todo = true, append(todo, m.writersOf(writer)...)
-		theirs := heldInputOf(m.config.Topics, writer)
+		seen[writer.Name], todo = true, append(todo, sr.writersOf(writer)...)
+		theirs := heldInputOf(sr.topics, writer)
 		in.add(theirs.topic, theirs.Hold)
 		if in.Hold == theirs.Hold {
 			in.query = writer.Name
@@ -67,17 +67,17 @@ func (m *Manager) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInpu
 
 // writersOf returns the queries whose results or sinks a query follows without end. It omits those that cannot be read,
 // because their own status has that error.
-func (m *Manager) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
+func (sr *statusReader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	if q.Parsed == nil {
 		return nil
 	}
 	for _, source := range q.Parsed.Topics() {
 		if source.Writer != nil {
-			if writer, err := m.catalogue.Find(source.Writer.Name); err == nil {
+			if writer, err := sr.catalogue.Find(source.Writer.Name); err == nil {
 				list = append(list, writer)
 			}
 		} else if !source.UntilEnd {
-			sinks, _ := m.runner.writers.SinksTo(source.Topic)
+			sinks, _ := sr.env.sinksTo(source.Topic)
 			for _, s := range sinks {
 				list = append(list, s.Version)
 			}
