@@ -97,6 +97,8 @@ type Manager struct {
 	*resultReader
 	*replayGuard
 	*history
+	*previewer
+	*sqlTables
 
 	config    ManagerConfig
 	releases  releases
@@ -125,7 +127,10 @@ func NewManager(c ManagerConfig) *Manager {
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
-	m.runner = newRunner(&c, runnerEnv{driver: c.driver, preview: m.Preview, viewGrows: m.Grows}, m.budget, m.catalogue)
+	preview := func(ctx context.Context, body []byte, records, limit int) (Preview, error) {
+		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner
+	}
+	m.runner = newRunner(&c, runnerEnv{driver: c.driver, preview: preview, viewGrows: m.Grows}, m.budget, m.catalogue)
 	m.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,

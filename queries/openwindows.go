@@ -33,20 +33,20 @@ type OpenRows struct {
 //
 // Errors are faults: NotFound "unknown_query"; Unprocessable "not_grouped" for a query without windows, and
 // "state_too_large" if there is too much to copy; and those of the log.
-func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (OpenRows, error) {
-	q, err := m.catalogue.Readable(name)
+func (pv *previewer) OpenWindows(ctx context.Context, name string, limit int) (OpenRows, error) {
+	q, err := pv.catalogue.Readable(name)
 	if err != nil {
 		return OpenRows{}, err
 	}
 	if !hasWindows(q) {
 		return OpenRows{}, fault.New(fault.Unprocessable, "not_grouped", "query %q has no windows", name)
 	}
-	compiled, err := m.catalogue.Compile(ctx, q)
+	compiled, err := pv.catalogue.Compile(ctx, q)
 	if err != nil {
 		return OpenRows{}, err
 	}
 	for {
-		at, version, err := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
+		at, version, err := checkpoint.Load(pv.docs, q.Shard, q.ID)
 		if err != nil || version == 0 || at.Completed {
 			return OpenRows{Watermark: at.Advanced}, err
 		}
@@ -55,12 +55,12 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 			return OpenRows{}, fault.New(fault.Unprocessable, "state_too_large",
 				"query %q has %d bytes of state, too many to look into its open windows", name, at.StateBytes)
 		}
-		rows, err := m.closeAll(ctx, q, compiled, &at, limit)
+		rows, err := pv.closeAll(ctx, q, compiled, &at, limit)
 		if err == nil {
 			return OpenRows{Rows: rows.rows, Truncated: rows.full, Watermark: at.Advanced}, nil
 		}
 		// The state log may have been trimmed since then, because there is a new snapshot of the state.
-		newer, _, moved := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
+		newer, _, moved := checkpoint.Load(pv.docs, q.Shard, q.ID)
 		if ctx.Err() != nil || moved != nil || !newer.TrimmedSince(&at) {
 			return OpenRows{}, fmt.Errorf("open windows of query %q: %w", name, err)
 		}
@@ -82,7 +82,7 @@ func hasWindows(q *catalogue.Query) bool {
 var errEnoughRows = errors.New("enough rows")
 
 // closeAll continues from a checkpoint as if all sources ended there, and returns the rows.
-func (m *Manager) closeAll(
+func (pv *previewer) closeAll(
 	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *checkpoint.Checkpoint, limit int,
 ) (rows *previewRows, err error) {
 	ended := *at
@@ -95,15 +95,15 @@ func (m *Manager) closeAll(
 		}
 	}
 	rows = &previewRows{limit: limit}
-	copied := &stateCopy{Topics: m.config.Topics, results: output.Results.Topic(q.ID), rows: rows,
+	copied := &stateCopy{Topics: pv.topics, results: output.Results.Topic(q.ID), rows: rows,
 		doc: bus.Doc{Key: checkpoint.Key(q.ID), Value: bus.EncodeDoc(ended), Version: 1}}
-	defer m.config.node().Recover(fmt.Sprintf("query %q", q.Name), &err)
-	options := m.config.Options
+	defer pv.node.Recover(fmt.Sprintf("query %q", q.Name), &err)
+	options := pv.options
 	options.FixedEpochs = true
 	err = engine.NewJob(engine.Config{
 		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: untilEnd(compiled),
-		Topics: copied, Docs: copied, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock,
-		Options: options, Budget: m.budget, Transient: true,
+		Topics: copied, Docs: copied, Values: valuesUntil(ctx, pv.values), Clock: pv.node.Clock,
+		Options: options, Budget: pv.budget, Transient: true,
 	}).Run(ctx)
 	if errors.Is(err, errEnoughRows) {
 		err = nil

@@ -6,17 +6,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
+	"leat/queries/results/writers"
 	"leat/queries/source/store"
 	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
 )
 
 // The limits of a preview: the records it reads from all topics, and the rows it returns.
@@ -44,33 +49,54 @@ type Preview struct {
 	Mistakes spec.Warnings
 }
 
+// previewEnv is what a previewer needs from the rest of the manager.
+type previewEnv struct {
+	presentNames     func(ctx context.Context) plan.Names
+	awaitWriters     func(ctx context.Context, reads spec.Pinned) error
+	latestCheckpoint func(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error)
+}
+
+// previewer runs jobs that store nothing: over the last records of topics, or from a copy of the state of a query. It
+// is safe for concurrent use.
+type previewer struct {
+	env       previewEnv
+	node      supervisor.Node
+	topics    Topics
+	docs      Documents
+	values    Values
+	catalogue *catalogue.Catalogue
+	writers   *writers.Index
+	options   engine.Options
+	budget    *engine.Budget // shared with the jobs of queries; nil if there is no common limit
+}
+
 // Preview runs a spec over the last records of its topics, the same number from each topic and
 // partition, and then closes every window. "start" and "until" are ignored. records is at most
 // MaxPreviewRecords. It returns up to limit rows, or fewer if they take more than 4 MiB. Nothing
 // is stored, and it stops when ctx ends.
 //
 // Errors are faults: those of the spec and those of the log.
-func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) (Preview, error) {
-	names := m.compiler.presentNames(ctx)
+func (pv *previewer) Preview(ctx context.Context, body []byte, records, limit int) (Preview, error) {
+	names := pv.env.presentNames(ctx)
 	compiled, _, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return Preview{}, problems.Fault()
 	}
-	if err := m.runner.awaitWriters(ctx, compiled.Reads()); err != nil {
+	if err := pv.env.awaitWriters(ctx, compiled.Reads()); err != nil {
 		return Preview{}, fault.New(fault.Unavailable, "not_ready", "a query that the spec reads has not started: %v", err)
 	}
-	topics, _, err := m.runner.writers.Open(ctx, compiled, false)
+	topics, _, err := pv.writers.Open(ctx, compiled, false)
 	if err != nil {
 		return Preview{}, err
 	}
-	if err := m.config.Topics.Barrier(ctx, bus.MetaShard, compiled.Topics()...); err != nil {
+	if err := pv.topics.Barrier(ctx, bus.MetaShard, compiled.Topics()...); err != nil {
 		return Preview{}, fmt.Errorf("wait for the log to catch up: %w", err)
 	}
-	topics, copying, err := engine.AtCuts(compiled, topics, m.config.Docs)
+	topics, copying, err := engine.AtCuts(compiled, topics, pv.docs)
 	if err != nil {
 		return Preview{}, err
 	}
-	names.Records = m.config.Topics
+	names.Records = pv.topics
 	mistakes := slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
 	bounded := untilEnd(compiled)
 	var gaps []string
@@ -80,7 +106,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 		if err != nil {
 			return Preview{}, err
 		}
-		for _, text := range []string{gap, m.sourceGap(s, copying)} {
+		for _, text := range []string{gap, pv.sourceGap(s, copying)} {
 			if text != "" && !slices.Contains(gaps, text) {
 				gaps = append(gaps, text)
 			}
@@ -88,10 +114,10 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	}
 	kept := &previewRows{limit: limit}
 	late, dead := &previewRows{limit: maxPreviewFailures}, &previewRows{limit: maxPreviewFailures}
-	options := m.config.Options
+	options := pv.options
 	options.FixedEpochs, options.StateLimit = true, cmp.Or(options.StateLimit, maxPreviewState)
 	config := engine.Config{
-		Plan: bounded, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock, Options: options, Budget: m.budget,
+		Plan: bounded, Values: valuesUntil(ctx, pv.values), Clock: pv.node.Clock, Options: options, Budget: pv.budget,
 	}
 	last, err := engine.RunScratch(ctx, config, topics,
 		engine.Output{Results: kept.add, Late: late.add, DeadLetters: dead.add})
@@ -110,6 +136,17 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 		Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated, Gaps: gaps,
 		Mistakes: mistakes,
 	}, nil
+}
+
+// sampleOf returns rows of a spec, from which the types of their members are inferred.
+func (pv *previewer) sampleOf(ctx context.Context, body []byte) (rows [][]byte, err error) {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	preview, err := pv.Preview(ctx, body, MaxPreviewRecords, sqltable.SampleRows)
+	for _, row := range preview.Rows {
+		rows = append(rows, row)
+	}
+	return rows, err
 }
 
 // startAtLast makes a source begin at its last records. gap describes the earlier ones; it is "" if there are none.
@@ -140,21 +177,21 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap strin
 }
 
 // sourceGap says that a source does not have all of its rows yet; "" if it has. copying is from engine.AtCuts.
-func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
-	if slices.Contains(copying, s.Topic) || !s.Cuts && m.isIncomplete(s) {
+func (pv *previewer) sourceGap(s *plan.Source, copying []string) string {
+	if slices.Contains(copying, s.Topic) || !s.Cuts && pv.isIncomplete(s) {
 		return fmt.Sprintf(`topic %q does not have the whole table yet; "leat source list" shows how far its source is`,
 			s.Topic)
 	}
 	if s.Writer == nil {
 		var held heldInput
-		held.addTopic(m.config.Topics, s.Topic)
+		held.addTopic(pv.topics, s.Topic)
 		if held.Hold != nil {
 			return monitor.TransactionWait(s.Topic, held.Hold).Message
 		}
 		return ""
 	}
-	if q, err := m.catalogue.Find(s.Writer.Name); err == nil {
-		if saved, _, err := m.latestCheckpoint(q); err == nil && saved.CatchUp != nil {
+	if q, err := pv.catalogue.Find(s.Writer.Name); err == nil {
+		if saved, _, err := pv.env.latestCheckpoint(q); err == nil && saved.CatchUp != nil {
 			return fmt.Sprintf("query %q is still catching up, so its results are not complete", q.Name)
 		}
 	}
@@ -162,16 +199,16 @@ func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
 }
 
 // isIncomplete reports whether s reads the table of a source during a copy, or a column of it during a backfill.
-func (m *Manager) isIncomplete(s *plan.Source) bool {
-	topic, _ := m.config.Topics.Topic(s.Topic)
+func (pv *previewer) isIncomplete(s *plan.Source) bool {
+	topic, _ := pv.topics.Topic(s.Topic)
 	if !topic.Owned {
 		return false
 	}
-	at, err := m.config.Topics.Partition(topic.Name, 0)
+	at, err := pv.topics.Partition(topic.Name, 0)
 	if err != nil { // reading the records fails too
 		return false
 	}
-	cut, err := store.LoadCut(m.config.Docs, at.Shard, topic.Source())
+	cut, err := store.LoadCut(pv.docs, at.Shard, topic.Source())
 	part := cut.Topics[topic.ID]
 	return err == nil && (!part.Whole || s.ReadsAny(part.PendingColumns))
 }

@@ -1,5 +1,12 @@
 package queries
 
+import (
+	"context"
+
+	"leat/queries/catalogue"
+	"leat/queries/sql/sqlcatalog"
+)
+
 // wireReading creates the parts that answer questions about queries. The runner and the compiler have to exist.
 func (m *Manager) wireReading() {
 	c, findRun := &m.config, m.runner.runs.Find
@@ -23,4 +30,29 @@ func (m *Manager) wireReading() {
 	m.replayGuard = &replayGuard{clock: c.Clock, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, began: began}
 	m.history = &history{catalogue: m.catalogue, status: m.statusReader.status, node: node}
 	m.snapshots = m.newSnapshots()
+	m.previewer = &previewer{
+		env: previewEnv{
+			presentNames: m.compiler.presentNames, awaitWriters: m.runner.awaitWriters,
+			latestCheckpoint: m.statusReader.latestCheckpoint,
+		},
+		node: node, topics: c.Topics, docs: c.Docs, values: c.Values, catalogue: m.catalogue, writers: m.runner.writers,
+		options: c.Options, budget: m.budget,
+	}
+	m.sqlTables = &sqlTables{
+		env:    sqlTablesEnv{presentNames: m.compiler.presentNames, topicReaders: m.TopicReaders},
+		tables: m.tables, catalogue: m.catalogue, releases: c.releases(),
+	}
+}
+
+// newSQLCatalog returns the tables that SQL can name. It takes samples with the previewer, which need not exist yet.
+func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
+	c := &m.config
+	sample := func(ctx context.Context, body []byte) ([][]byte, error) { return m.previewer.sampleOf(ctx, body) }
+	return sqlcatalog.New(sqlcatalog.Config{
+		Topics: c.Topics, Docs: c.Docs, Queries: m.catalogue, Clock: c.Clock, Settings: c.Settings, Preview: sample,
+		Allow: func(ctx context.Context, name string) error {
+			return checkAccess(ctx, name, Touched{Topics: []string{name}, Table: true})
+		},
+		AllowQuery: func(ctx context.Context, q *catalogue.Query) error { return checkAccess(ctx, q.Name, touched(q)) },
+	})
 }
