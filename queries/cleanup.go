@@ -6,13 +6,28 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 )
+
+// cleaner deletes the logs and documents of deleted and discarded versions, in the shards that this node leads.
+type cleaner struct {
+	node       supervisor.Node
+	topics     Topics
+	docs       Documents
+	spaces     sink.Namespaces
+	catalogue  *catalogue.Catalogue
+	forgetView func(ctx context.Context, id string) bool // view.Views.Forget
+	// logs is held while logs are deleted. Retention shares it, see retention.Config.Logs.
+	logs *semaphore.Weighted
+}
 
 // logsOf returns the topics of all logs that a version may have.
 func logsOf(id string) []string {
@@ -23,7 +38,7 @@ func logsOf(id string) []string {
 const cleanupTime = 5 * time.Second
 
 // cleanUp deletes what remains of deleted queries. list has the existing ones.
-func (m *Manager) cleanUp(ctx context.Context, list []*catalogue.Query) error {
+func (cl *cleaner) cleanUp(ctx context.Context, list []*catalogue.Query) error {
 	wanted := map[string]bool{}
 	for _, q := range list {
 		for _, v := range q.WithDiscarded() {
@@ -32,12 +47,12 @@ func (m *Manager) cleanUp(ctx context.Context, list []*catalogue.Query) error {
 	}
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
-	left, failed := m.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
+	left, failed := cl.docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	for _, doc := range left {
 		if wanted[strings.TrimPrefix(doc.Key, catalogue.CleanupPrefix)] {
 			continue // deleted in the meantime; the next call of cleanUp handles it
 		}
-		if err := m.cleanUpOne(ctx, doc); err != nil {
+		if err := cl.cleanUpOne(ctx, doc); err != nil {
 			failed = err
 		}
 	}
@@ -46,12 +61,12 @@ func (m *Manager) cleanUp(ctx context.Context, list []*catalogue.Query) error {
 
 // cleanUpDiscarded deletes those logs of discarded versions that a sweep does not need, if this node ran them. Their
 // jobs must have been stopped.
-func (m *Manager) cleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
+func (cl *cleaner) cleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
 	var unused []string
 	for _, q := range list {
 		for _, v := range q.Discarded {
 			for _, of := range []output.Log{output.State, output.Keyed, output.Late, output.Dead} {
-				if _, exists := m.config.Topics.Topic(of.Topic(v.ID)); exists && m.config.node().Leads(v.Shard) {
+				if _, exists := cl.topics.Topic(of.Topic(v.ID)); exists && cl.node.Leads(v.Shard) {
 					unused = append(unused, of.Topic(v.ID))
 				}
 			}
@@ -62,17 +77,17 @@ func (m *Manager) cleanUpDiscarded(ctx context.Context, list []*catalogue.Query)
 	}
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
-	return m.deleteLogs(ctx, unused)
+	return cl.deleteLogs(ctx, unused)
 }
 
 // deleteLogs deletes those of the logs that exist.
-func (m *Manager) deleteLogs(ctx context.Context, topics []string) error {
-	if err := m.logs.Acquire(ctx, 1); err != nil {
+func (cl *cleaner) deleteLogs(ctx context.Context, topics []string) error {
+	if err := cl.logs.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("delete the log %q: %w", topics[0], err)
 	}
-	defer m.logs.Release(1)
+	defer cl.logs.Release(1)
 	for _, name := range topics {
-		err := m.config.Topics.DeleteTopic(ctx, name)
+		err := cl.topics.DeleteTopic(ctx, name)
 		if err != nil && fault.KindOf(err) != fault.NotFound {
 			return fmt.Errorf("delete the log %q: %w", name, err)
 		}
@@ -82,30 +97,30 @@ func (m *Manager) deleteLogs(ctx context.Context, topics []string) error {
 
 // cleanUpOne deletes what remains of a query, if this node leads its shard. Only the leader can be sure that the job
 // has stopped and will not create the logs again. It is safe to repeat after an error.
-func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
+func (cl *cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	left, err := bus.DecodeDoc[catalogue.Cleanup](doc)
 	if err != nil {
 		return err
 	}
-	m.Forget(ctx, left.ID)
-	if !m.config.node().Leads(left.Shard) {
+	cl.forgetView(ctx, left.ID)
+	if !cl.node.Leads(left.Shard) {
 		return nil
 	}
-	if err := m.deleteLogs(ctx, logsOf(left.ID)); err != nil {
+	if err := cl.deleteLogs(ctx, logsOf(left.ID)); err != nil {
 		return err
 	}
-	if err := topic.DeletePositions(ctx, m.config.Docs, left.Shard, left.ID); err != nil {
+	if err := topic.DeletePositions(ctx, cl.docs, left.Shard, left.ID); err != nil {
 		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: documentsOf(left.ID)}}
 	if left.KV != "" {
-		shard, prefix := m.config.Spaces.Space(left.KV) // with the prefix, it is refused while the namespace moves
+		shard, prefix := cl.spaces.Space(left.KV) // with the prefix, it is refused while the namespace moves
 		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
 	} else if left.KVShard != 0 {
 		txns = append(txns, bus.Txn{Shard: left.KVShard, Deletes: sink.Keys(left.ID)})
 	}
 	for _, t := range append(txns, bus.Txn{Shard: bus.MetaShard, Deletes: []string{doc.Key}}) {
-		if _, err := m.config.Docs.Transact(ctx, t); err != nil {
+		if _, err := cl.docs.Transact(ctx, t); err != nil {
 			return fmt.Errorf("clean up after query %s: %w", left.ID, err)
 		}
 	}

@@ -106,9 +106,9 @@ type Manager struct {
 	catalogue *catalogue.Catalogue
 	tables    *sqlcatalog.Catalog
 	runner    *runner
+	cleaner   *cleaner
 	compiler  *compiler
 	snapshots *snapshot.Reader
-	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -119,7 +119,7 @@ func NewManager(c ManagerConfig) *Manager {
 	c.Options.Logger = c.Logger
 	m := &Manager{config: c, releases: c.releases()}
 	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
-	m.logs, m.tables = semaphore.NewWeighted(1), m.newSQLCatalog()
+	m.tables = m.newSQLCatalog()
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
 		Folder: c.Stores, StateBytes: c.StateBytes,
@@ -134,6 +134,10 @@ func NewManager(c ManagerConfig) *Manager {
 	m.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
+	}
+	m.cleaner = &cleaner{
+		node: c.node(), topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue, forgetView: m.Forget,
+		logs: semaphore.NewWeighted(1),
 	}
 	m.wireReading()
 	return m
@@ -150,13 +154,13 @@ func (m *Manager) Run(ctx context.Context) error {
 	if c.Storage != nil {
 		background.Go(retention.New(retention.Config{
 			Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Storage: c.Storage,
-			Default: c.Results, Logs: m.logs, Views: m.Views,
+			Default: c.Results, Logs: m.cleaner.logs, Views: m.Views,
 		}).Run)
 	}
 	background.Go(m.RunViews)
 	background.Go(m.runRebuilds)
 	background.Go(m.history.run)
-	background.Go(m.runStrays)
+	background.Go(m.cleaner.runStrays)
 	background.Go(m.runner.guard.countCrash)
 	defer m.runner.saves.Apply(ctx, nil)
 	m.runner.runs.Run(ctx, m.catalogue.Changed, "queries: the catalogue could not be followed", m.reconcile)
@@ -172,8 +176,8 @@ func (m *Manager) reconcile(ctx context.Context) error {
 	list, failed := m.catalogue.All()
 	m.ageReader.views.keep(list)
 	m.runner.apply(ctx, list)
-	if err := m.cleanUp(ctx, list); err != nil {
+	if err := m.cleaner.cleanUp(ctx, list); err != nil {
 		failed = err
 	}
-	return errors.Join(failed, m.cleanUpDiscarded(ctx, list))
+	return errors.Join(failed, m.cleaner.cleanUpDiscarded(ctx, list))
 }

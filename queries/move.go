@@ -17,14 +17,17 @@ import (
 
 // Mover moves queries to another shard, where its leader runs them. A query runs in the old shard until its logs are
 // fenced there. What it writes after that without appending to a log is lost, and computed again in the new shard.
-type Mover struct{ manager *Manager }
+type Mover struct {
+	topics    Topics
+	catalogue *catalogue.Catalogue
+}
 
 // Mover returns the Mover of the queries.
-func (m *Manager) Mover() Mover { return Mover{m} }
+func (m *Manager) Mover() Mover { return Mover{topics: m.config.Topics, catalogue: m.catalogue} }
 
 // Logs returns the topics of the logs of each query, also those that do not exist yet.
 func (m Mover) Logs() (all [][]string) {
-	list, _ := m.manager.catalogue.All() // a query that cannot be decoded stays where it is
+	list, _ := m.catalogue.All() // a query that cannot be decoded stays where it is
 	for _, q := range list {
 		all = append(all, movedLogs(q))
 	}
@@ -70,10 +73,10 @@ func documentsOf(id string) []string {
 // meanwhile, runStrays finds what the move has created or copied since.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // never shrinks: a fenced log has to move
-	err := m.manager.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
 		gone := idsOf(moving.Topics)
-		list, unreadable := m.manager.catalogue.All()
+		list, unreadable := m.catalogue.All()
 		for _, q := range list {
 			e, moved := entryAfterMove(q, gone, to)
 			if slices.ContainsFunc(gone, q.Has) {
@@ -119,7 +122,7 @@ func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.En
 // otherwise create them there later.
 func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, e *catalogue.Entry) error {
 	for _, topic := range movedLogs(q) {
-		if err := output.Open(ctx, m.manager.config.Topics, topic, q.Shard); err != nil {
+		if err := output.Open(ctx, m.topics, topic, q.Shard); err != nil {
 			return err
 		}
 		t.Reassign.Topics = append(t.Reassign.Topics, topic)

@@ -23,19 +23,25 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 	}
 	return snapshot.NewReader(snapshot.Config{
 		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
-		Jobs: reportedJobs{m}, Clock: c.Clock, Options: c.Options, Budget: m.budget, Confirm: confirm,
-		SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
+		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.Stale}, Clock: c.Clock, Options: c.Options, Budget: m.budget,
+		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
 	})
 }
 
 // reportedJobs implements snapshot.Jobs.
-type reportedJobs struct{ *Manager }
+type reportedJobs struct {
+	docs    Documents
+	findRun func(id string) *queryRun
+	stale   func(name string) *monitor.Stale
+}
+
+func (j reportedJobs) Stale(name string) *monitor.Stale { return j.stale(name) }
 
 func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local bool) {
-	if r := j.runner.runs.Find(q.ID); r != nil {
+	if r := j.findRun(q.ID); r != nil {
 		return r.monitor.Activity(), true
 	}
 	return a, false
 }
 
-func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return hasStoredFailure(j.runner.docs, q) }
+func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return hasStoredFailure(j.docs, q) }

@@ -21,27 +21,27 @@ import (
 const strayEvery = 2 * time.Second
 
 // runStrays looks for strays in the shards that this node leads, until ctx ends.
-func (m *Manager) runStrays(ctx context.Context) {
-	m.config.node().Sleep(ctx, strayEvery)
-	m.config.node().Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
-		func() error { return m.scheduleStrays(ctx) })
+func (cl *cleaner) runStrays(ctx context.Context) {
+	cl.node.Sleep(ctx, strayEvery)
+	cl.node.Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
+		func() error { return cl.scheduleStrays(ctx) })
 }
 
 // scheduleStrays writes a cleanup record for each deleted version that has something in a shard that this node leads.
-func (m *Manager) scheduleStrays(ctx context.Context) error {
-	stored, err := m.versionsWithData()
+func (cl *cleaner) scheduleStrays(ctx context.Context) error {
+	stored, err := cl.versionsWithData()
 	if err != nil {
 		return err
 	}
-	if stored, err = m.onlyDeleted(stored); err != nil || len(stored) == 0 {
+	if stored, err = cl.onlyDeleted(stored); err != nil || len(stored) == 0 {
 		return err
 	}
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
 	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
 	// never used again. So if it is missing now, it was deleted.
-	return m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		gone, err := m.onlyDeleted(stored)
+	return cl.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		gone, err := cl.onlyDeleted(stored)
 		for _, left := range gone {
 			if ids.Issued(left.ID) {
 				t.Puts = append(t.Puts, left.Doc())
@@ -54,19 +54,19 @@ func (m *Manager) scheduleStrays(ctx context.Context) error {
 
 // versionsWithData returns the versions that have logs or documents in the shards that this node leads, each with one
 // of these shards.
-func (m *Manager) versionsWithData() (all []catalogue.Cleanup, err error) {
+func (cl *cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // by ID
-	for topic, shard := range m.config.Topics.InternalTopics() {
-		if _, id, _ := strings.Cut(topic, "/"); m.config.node().Leads(shard) && slices.Contains(logsOf(id), topic) {
+	for topic, shard := range cl.topics.InternalTopics() {
+		if _, id, _ := strings.Cut(topic, "/"); cl.node.Leads(shard) && slices.Contains(logsOf(id), topic) {
 			shards[id] = shard
 		}
 	}
-	for _, shard := range m.config.Docs.DataShards() {
-		if !m.config.node().Leads(shard) {
+	for _, shard := range cl.docs.DataShards() {
+		if !cl.node.Leads(shard) {
 			continue
 		}
 		for _, prefix := range []string{bus.ProgressPrefix, checkpoint.Key(""), failureKey(""), view.CopyKey("")} {
-			docs, err := m.config.Docs.Docs(shard, prefix)
+			docs, err := cl.docs.Docs(shard, prefix)
 			if err != nil {
 				return nil, err
 			}
@@ -84,12 +84,12 @@ func (m *Manager) versionsWithData() (all []catalogue.Cleanup, err error) {
 }
 
 // onlyDeleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
-func (m *Manager) onlyDeleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
-	list, err := m.catalogue.All()
+func (cl *cleaner) onlyDeleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
+	list, err := cl.catalogue.All()
 	if err != nil {
 		return nil, fmt.Errorf("a query that cannot be read may own the logs: %w", err)
 	}
-	pending, err := m.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
+	pending, err := cl.docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	if err != nil {
 		return nil, err
 	}
