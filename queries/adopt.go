@@ -48,7 +48,7 @@ func (m *Manager) adoptTables(
 		} else {
 			e.Version = next
 		}
-		if err := m.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
+		if err := m.readerGuard.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
 			return true, err
 		}
 		return false, catalogue.Put(t, e)

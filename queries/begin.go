@@ -16,15 +16,15 @@ const beginTime = 3 * time.Second
 // AwaitBegin waits until a query with "start": "latest" has stored where it begins, so that it reads every record that
 // is appended afterwards. Its job decides that when it starts, perhaps on another node. If that takes too long, the
 // result is a warning. AwaitBegin returns at once for other queries, and for those that are paused.
-func (m *Manager) AwaitBegin(ctx context.Context, name string) spec.Warnings {
-	q, err := m.catalogue.Find(name)
+func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings {
+	q, err := lc.catalogue.Find(name)
 	if err != nil || q.Paused {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, beginTime)
 	defer cancel()
 	for _, v := range q.Jobs() {
-		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), beginsAtEnd) && !m.begins(ctx, v) {
+		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), beginsAtEnd) && !lc.begins(ctx, v) {
 			return spec.Warnings{`the query has not begun yet, and "start": "latest" skips the records that are produced ` +
 				`until it has: wait until its status is "running"`}
 		}
@@ -35,10 +35,10 @@ func (m *Manager) AwaitBegin(ctx context.Context, name string) spec.Warnings {
 func beginsAtEnd(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
 
 // begins reports whether a version has a checkpoint before ctx ends.
-func (m *Manager) begins(ctx context.Context, v *catalogue.Query) bool {
+func (lc *lifecycle) begins(ctx context.Context, v *catalogue.Query) bool {
 	for {
-		changed := m.config.Docs.DocsChanged(v.Shard)
-		if _, version, _ := checkpoint.Load(m.config.Docs, v.Shard, v.ID); version != 0 {
+		changed := lc.docs.DocsChanged(v.Shard)
+		if _, version, _ := checkpoint.Load(lc.docs, v.Shard, v.ID); version != 0 {
 			return true
 		}
 		select {

@@ -11,10 +11,30 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/results/sweep"
+	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/spec"
 )
+
+// editor implements the calls that store or remove the spec of a query: see also edit.go, rebuild.go and resend.go. It
+// changes only the catalogue and creates the topics of sinks; the runner of each node follows the catalogue. It has no
+// state of its own, because catalogue.Catalogue.Change orders simultaneous changes.
+type editor struct {
+	clock       engine.Clock
+	topics      Topics
+	docs        Documents
+	sinks       topic.Topics // may be nil
+	kinds       sink.Kinds
+	catalogue   *catalogue.Catalogue
+	releases    releases
+	compiler    *compiler
+	readerGuard *readerGuard
+	losses      sweep.Losses
+	hasFailed   func(v *catalogue.Query) bool // statusReader.hasFailed
+}
 
 func errAnotherSpec(name string, differences []string) error {
 	return fault.New(fault.Conflict, "query_exists",
@@ -27,17 +47,17 @@ func errAnotherSpec(name string, differences []string) error {
 //
 // Errors are faults: those of the spec, Conflict "query_exists" if the name has another spec,
 // with pointers to the "differences", and those of the log.
-func (m *Manager) Create(
+func (ed *editor) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	plan, text, warnings, err := m.compiler.compileLatest(ctx, body)
+	plan, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return m.sentAgain(ctx, resendCreate, body, err)
+		return ed.sentAgain(ctx, resendCreate, body, err)
 	}
-	beside03 := m.releases.beside03(ctx)
+	beside03 := ed.releases.beside03(ctx)
 	pushes := plan.PushesFilters() && !beside03
-	err = m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		there, err := m.catalogue.Find(plan.Name)
+	err = ed.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		there, err := ed.catalogue.Find(plan.Name)
 		if err == nil {
 			existing = true
 			if differences := spec.Differences(there.Spec, text); differences != nil {
@@ -48,7 +68,7 @@ func (m *Manager) Create(
 		if fault.KindOf(err) != fault.NotFound {
 			return true, err
 		}
-		plan, err := m.compiler.compileAgain(ctx, plan, body)
+		plan, err := ed.compiler.compileAgain(ctx, plan, body)
 		if err != nil {
 			return true, err
 		}
@@ -56,14 +76,14 @@ func (m *Manager) Create(
 		if err != nil {
 			return true, err
 		}
-		seen, err := m.compiler.labelsSeen(ctx, plan)
+		seen, err := ed.compiler.labelsSeen(ctx, plan)
 		if err != nil {
 			return true, err
 		}
 		id := ids.Next()
 		return false, catalogue.Put(t, catalogue.Entry{
-			Name: plan.Name, CreatedMs: m.config.Clock.Now().UnixMilli(),
-			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
+			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(),
+			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: ed.docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(), PushesFilters: pushes,
 				Beside03: beside03, ExactKeys: plan.ExactKeys, StatefulNodes: statefulNodes(plan, beside03), SQL: plan.SQLPins(),
@@ -74,14 +94,14 @@ func (m *Manager) Create(
 		return "", nil, false, fmt.Errorf("create query %q: %w", plan.Name, err)
 	}
 	if !existing {
-		m.config.openSinks(ctx, plan)
+		ed.openSinks(ctx, plan)
 	}
 	return plan.Name, warnings, existing, nil
 }
 
 // openSinks creates the topics that a query writes to, so that the next call can create a query that reads them. If
 // that fails or takes longer than a second, the sinks create them later.
-func (c *ManagerConfig) openSinks(ctx context.Context, p *plan.Plan) {
+func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
 	var sources []string
@@ -89,8 +109,8 @@ func (c *ManagerConfig) openSinks(ctx context.Context, p *plan.Plan) {
 		sources = append(sources, p.Sources[i].Topic)
 	}
 	for i := range p.Sinks {
-		if name := p.Sinks[i].Topic; name != "" && c.Sinks != nil {
-			_, _ = topic.Open(ctx, c.Topics, c.Sinks, name, sources)
+		if name := p.Sinks[i].Topic; name != "" && ed.sinks != nil {
+			_, _ = topic.Open(ctx, ed.topics, ed.sinks, name, sources)
 		}
 	}
 }
@@ -105,28 +125,28 @@ func writtenText(body []byte) string {
 
 // Delete removes a query from the catalogue. Its job is stopped and its logs are deleted
 // afterwards, even if this process ends before. The error is Conflict "query_has_readers" if other queries read it.
-func (m *Manager) Delete(ctx context.Context, name string) error {
-	return m.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
-		if err := m.checkUnread(name); err != nil {
+func (ed *editor) Delete(ctx context.Context, name string) error {
+	return ed.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if err := ed.readerGuard.checkUnread(name); err != nil {
 			return true, err
 		}
 		t.Deletes = []string{catalogue.EntryPrefix + name}
-		m.catalogue.PutCleanup(t, q.WithDiscarded()...)
+		ed.catalogue.PutCleanup(t, q.WithDiscarded()...)
 		return false, nil
 	})
 }
 
 // Validate checks a spec like Create, and fails with an error of the same kind. The code is
 // always "invalid_query".
-func (m *Manager) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
-	p, warnings, problems := m.compiler.newNames(ctx).Compile(ctx, body)
+func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
+	p, warnings, problems := ed.compiler.newNames(ctx).Compile(ctx, body)
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
-		_, warnings, _, err := m.sentAgain(ctx, resendCreate, body, &f)
+		_, warnings, _, err := ed.sentAgain(ctx, resendCreate, body, &f)
 		return warnings, err
 	}
-	return append(warnings, notice04(ctx, m.catalogue, p)...), nil
+	return append(warnings, notice04(ctx, ed.catalogue, p)...), nil
 }
 
 // statefulNodes returns the list that a new version stores. With beside03 it has none, because the version then gets

@@ -21,30 +21,30 @@ import (
 //
 // Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "state_incompatible"
 // if the state does not fit the new spec, with pointers to the "differences" at fault.
-func (m *Manager) Edit(
+func (ed *editor) Edit(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	next, text, warnings, err := m.compiler.compileLatest(ctx, body)
+	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return m.sentAgain(ctx, resendEdit, body, err)
+		return ed.sentAgain(ctx, resendEdit, body, err)
 	}
 	ended, added := false, []string(nil)
-	err = m.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+	err = ed.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
 		}
-		e, err := m.withoutRebuild(t, q)
+		e, err := ed.withoutRebuild(t, q)
 		if err == nil && !existing {
-			err = m.edit(ctx, q, &e, text)
+			err = ed.edit(ctx, q, &e, text)
 		}
 		if err == nil && !existing {
-			err = m.editReaders(ctx, t, catalogue.Parse(e, m.config.SinkKinds))
+			err = ed.readerGuard.editReaders(ctx, t, catalogue.Parse(e, ed.kinds))
 		}
 		if err != nil {
 			return true, err
 		}
 		e.Text = writtenText(body)
-		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e, m.config.SinkKinds))
+		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e, ed.kinds))
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
@@ -94,8 +94,8 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 
 // edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets, as
 // far as the state depends on them.
-func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
-	saved, _, err := checkpoint.Load(m.config.Docs, q.Shard, q.ID)
+func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
+	saved, _, err := checkpoint.Load(ed.docs, q.Shard, q.ID)
 	if err != nil {
 		return err
 	}
@@ -103,17 +103,17 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the query is completed and reads nothing more: state=rebuild (leat query edit --rebuild) runs the new spec")
 	}
-	old, err := m.catalogue.Compile(ctx, q)
+	old, err := ed.catalogue.Compile(ctx, q)
 	if err != nil {
 		return err
 	}
 	// The query continues to use the schemas that it was created with.
-	names := m.compiler.names(ctx, q.Formats, q.SchemasOf)
+	names := ed.compiler.names(ctx, q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
-	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, m.compiler.others(ctx)}
+	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, ed.compiler.others(ctx)}
 	names.KeepsFilters, names.Beside03, names.Keys = !q.PushesFilters, q.Beside03, q.KeyRule()
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
-	names.SQLTables = m.compiler.editedTables(ctx, names, q, text)
+	names.SQLTables = ed.compiler.editedTables(ctx, names, q, text)
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()
@@ -126,10 +126,10 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 				"computes it anew",
 			strings.Join(bad, ", ")).With("differences", bad)
 	}
-	if err := m.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
+	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
-	if e.LabelsSeen, err = m.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
+	if e.LabelsSeen, err = ed.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
 		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()

@@ -76,21 +76,6 @@ func failureOf(docs Documents, q *catalogue.Query, generation uint64) (failureRe
 	return f, nil
 }
 
-// lacksRecords reports whether the job of a version has failed because records were deleted before it read them, and
-// has not been told to continue without them.
-func (m *Manager) lacksRecords(v *catalogue.Query) bool {
-	if r := m.runner.runs.Find(v.ID); r != nil { // it may not have stored its failure yet
-		_, err := r.status()
-		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.query.Resumes == v.Resumes
-	}
-	saved, _, err := checkpoint.Load(m.config.Docs, v.Shard, v.ID)
-	if err != nil {
-		return false
-	}
-	failure, _ := failureOf(m.config.Docs, v, saved.Generation) // after an error, hasFailed is false too
-	return failure.Deleted && failure.Resumes == v.Resumes
-}
-
 // whyFailed returns the error of a query that is known to have failed, and otherwise "". q may be nil.
 func whyFailed(docs Documents, q *catalogue.Query) string {
 	if q == nil {

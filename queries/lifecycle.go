@@ -8,32 +8,51 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/results/sweep"
 	"leat/queries/spec"
 )
+
+// lifecycleEnv is what lifecycle needs from the rest of the manager.
+type lifecycleEnv struct {
+	findRun   func(id string) *queryRun // nil if the version does not run on this node
+	hasFailed func(v *catalogue.Query) bool
+	pinAgain  func(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error
+}
+
+// lifecycle implements the calls that pause, resume and restart a query without changing its spec. It changes only the
+// catalogue, and may wait until the runner has followed. It is safe for concurrent use.
+type lifecycle struct {
+	env       lifecycleEnv
+	topics    Topics
+	docs      Documents
+	catalogue *catalogue.Catalogue
+	losses    sweep.Losses
+}
 
 // Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
 // continues from its last epoch. When Pause returns without an error, the job on this node has
 // ended. Pausing a paused query has no effect.
 //
 // Errors are faults: NotFound "unknown_query" and those of the log.
-func (m *Manager) Pause(ctx context.Context, name string) error {
-	paused, err := m.setPaused(ctx, "pause", name, true)
+func (lc *lifecycle) Pause(ctx context.Context, name string) error {
+	paused, err := lc.setPaused(ctx, "pause", name, true)
 	if err != nil {
 		return err
 	}
 	for _, q := range paused.Jobs() {
-		if r := m.runner.runs.Find(q.ID); r != nil && err == nil {
-			err = m.waitPaused(ctx, name, r)
+		if r := lc.env.findRun(q.ID); r != nil && err == nil {
+			err = lc.waitPaused(ctx, name, r)
 		}
 	}
 	return err
 }
 
 // waitPaused waits until a run of a paused query has ended.
-func (m *Manager) waitPaused(ctx context.Context, name string, r *queryRun) error {
+func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *queryRun) error {
 	for {
-		changed := m.catalogue.Changed()
-		if q, err := m.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.query.ID) {
+		changed := lc.catalogue.Changed()
+		if q, err := lc.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.query.ID) {
 			return nil // somebody else has changed it since
 		}
 		select {
@@ -51,15 +70,15 @@ func (m *Manager) waitPaused(ctx context.Context, name string, r *queryRun) erro
 //
 // A query that has failed because records were deleted would continue without them. So it has to be paused first, and a
 // repeated request cannot lose rows.
-func (m *Manager) Resume(ctx context.Context, name string) error {
-	_, err := m.setPaused(ctx, "resume", name, false)
+func (lc *lifecycle) Resume(ctx context.Context, name string) error {
+	_, err := lc.setPaused(ctx, "resume", name, false)
 	return err
 }
 
 // ResumeWarnings returns a warning if Resume would leave a failed query as it is.
-func (m *Manager) ResumeWarnings(name string) spec.Warnings {
-	q, err := m.catalogue.Find(name)
-	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), m.lacksRecords) {
+func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
+	q, err := lc.catalogue.Find(name)
+	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), lc.lacksRecords) {
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
@@ -67,15 +86,32 @@ func (m *Manager) ResumeWarnings(name string) spec.Warnings {
 }
 
 // mayRetry reports whether a job of a query has failed, and none would skip records if it ran again.
-func (m *Manager) mayRetry(q *catalogue.Query) bool {
-	return slices.ContainsFunc(q.Jobs(), m.hasFailed) && !slices.ContainsFunc(q.Jobs(), m.lacksRecords)
+func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Jobs(), lc.env.hasFailed) && !slices.ContainsFunc(q.Jobs(), lc.lacksRecords)
+}
+
+// lacksRecords reports whether the job of a version has failed because records were deleted before it read them, and
+// has not been told to continue without them.
+func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
+	if r := lc.env.findRun(v.ID); r != nil { // it may not have stored its failure yet
+		_, err := r.status()
+		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.query.Resumes == v.Resumes
+	}
+	saved, _, err := checkpoint.Load(lc.docs, v.Shard, v.ID)
+	if err != nil {
+		return false
+	}
+	failure, _ := failureOf(lc.docs, v, saved.Generation) // after an error, hasFailed is false too
+	return failure.Deleted && failure.Resumes == v.Resumes
 }
 
 // setPaused pauses or resumes a query, and returns the query as it was before.
-func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool) (before *catalogue.Query, err error) {
-	err = m.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+func (lc *lifecycle) setPaused(
+	ctx context.Context, verb, name string, paused bool,
+) (before *catalogue.Query, err error) {
+	err = lc.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		before = q
-		if q.Paused == paused && (paused || !m.mayRetry(q)) {
+		if q.Paused == paused && (paused || !lc.mayRetry(q)) {
 			return true, nil
 		}
 		e := q.Entry
@@ -92,24 +128,38 @@ func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool)
 // Restart runs a query again from the start that its spec names, with empty state and results
 // that count from 0. Its previous logs are deleted as by Delete, after the sweep of its sink
 // if there is one. A rebuild begins again, too.
-func (m *Manager) Restart(ctx context.Context, name string) error {
-	return m.catalogue.Alter(ctx, "restart", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+func (lc *lifecycle) Restart(ctx context.Context, name string) error {
+	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		e := q.Entry
-		e.Discarded = m.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
+		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted = nil, nil, "", nil, true
-		if err := m.compiler.pinAgain(ctx, q, &e.Version); err != nil {
+		if err := lc.env.pinAgain(ctx, q, &e.Version); err != nil {
 			return true, err
 		}
 		e.Release = q.Meaning()
 		e.ID, e.StateNumbers, e.Columns, e.Paused, e.Sessions = ids.Next(), nil, nil, false, catalogue.CurrentSessions
 		if e.Rebuild == nil {
-			e.Shard = m.config.Docs.NewShard(e.ID)
+			e.Shard = lc.docs.NewShard(e.ID)
 			return false, catalogue.Put(t, e)
 		}
 		// All versions stay in one shard, and the later ones have the larger IDs.
 		next := *e.Rebuild
 		next.ID, e.Rebuild = ids.Next(), &next
-		m.catalogue.PutCleanup(t, q.Rebuild)
+		lc.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
-	})
+	}
+	return lc.catalogue.Alter(ctx, "restart", name, restart)
+}
+
+// RestartWarnings returns a warning for each sink that would lose keys for good if a query were restarted now. It
+// returns none if it cannot find the query; Restart reports why.
+func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
+	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
+		return nil
+	}
+	q, err := lc.catalogue.Find(name)
+	if err != nil {
+		return nil
+	}
+	return lc.losses.Warnings(q, q)
 }

@@ -91,6 +91,8 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 type Manager struct {
 	*view.Views
+	*editor
+	*lifecycle
 	*directory
 	*ageReader
 	*statusReader
@@ -100,15 +102,15 @@ type Manager struct {
 	*previewer
 	*sqlTables
 
-	config    ManagerConfig
-	releases  releases
-	budget    *engine.Budget // nil if there is no common limit
-	catalogue *catalogue.Catalogue
-	tables    *sqlcatalog.Catalog
-	runner    *runner
-	cleaner   *cleaner
-	compiler  *compiler
-	snapshots *snapshot.Reader
+	config      ManagerConfig
+	readerGuard *readerGuard
+	budget      *engine.Budget // nil if there is no common limit
+	catalogue   *catalogue.Catalogue
+	tables      *sqlcatalog.Catalog
+	runner      *runner
+	cleaner     *cleaner
+	compiler    *compiler
+	snapshots   *snapshot.Reader
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -117,7 +119,7 @@ func NewManager(c ManagerConfig) *Manager {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.Options.Logger = c.Logger
-	m := &Manager{config: c, releases: c.releases()}
+	m := &Manager{config: c}
 	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
 	m.tables = m.newSQLCatalog()
 	m.Views = view.New(view.Config{
@@ -140,6 +142,7 @@ func NewManager(c ManagerConfig) *Manager {
 		logs: semaphore.NewWeighted(1),
 	}
 	m.wireReading()
+	m.wireChanging()
 	return m
 }
 

@@ -13,14 +13,19 @@ import (
 	"leat/queries/spec"
 )
 
-// The functions in this file protect the readers of a query. They are called during a change of the catalogue, so a
-// reader that is created at the same time is either seen by them, or checked against the result of the change.
+// readerGuard protects the readers of a query. It is called during a change of the catalogue, so a reader that is
+// created at the same time is either seen by it, or checked against the result of the change. It has no state.
+type readerGuard struct {
+	catalogue *catalogue.Catalogue
+	compiler  *compiler
+	readers   func(name string) ([]string, error) // directory.Readers
+}
 
 const codeHasReaders = "query_has_readers"
 
 // checkUnread returns an error if other queries read a query.
-func (m *Manager) checkUnread(name string) error {
-	names, err := m.Readers(name)
+func (g *readerGuard) checkUnread(name string) error {
+	names, err := g.readers(name)
 	if err != nil || names == nil {
 		return err
 	}
@@ -62,14 +67,14 @@ func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bu
 // revise calls visit for each version with a job that is affected when a query gets a new description, directly or
 // through other queries. next is that version with the new descriptions of its writers, and p its plan. The error is
 // Conflict "query_has_readers" if the spec of a version no longer compiles.
-func (m *Manager) revise(
+func (g *readerGuard) revise(
 	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
 ) error {
-	dependents, err := m.catalogue.Dependents(changed.Name)
+	dependents, err := g.catalogue.Dependents(changed.Name)
 	if err != nil || dependents == nil {
 		return err
 	}
-	w, _, err := describe(ctx, m.catalogue, changed)
+	w, _, err := describe(ctx, g.catalogue, changed)
 	if err != nil {
 		return err
 	}
@@ -82,12 +87,12 @@ func (m *Manager) revise(
 			}
 			var w *spec.Writer
 			var p *plan.Plan
-			next, err := m.compiler.withWidenedStages(ctx, next)
+			next, err := g.compiler.withWidenedStages(ctx, next)
 			if err == nil {
-				w, p, err = describe(ctx, m.catalogue, next)
+				w, p, err = describe(ctx, g.catalogue, next)
 			}
 			if err != nil {
-				if err = m.blame(ctx, v, err); err != nil {
+				if err = g.blame(ctx, v, err); err != nil {
 					return err
 				}
 				continue
@@ -104,11 +109,11 @@ func (m *Manager) revise(
 }
 
 // blame returns the error for a reader that does not compile after a change, nil if it did not before either.
-func (m *Manager) blame(ctx context.Context, v *catalogue.Query, err error) error {
+func (g *readerGuard) blame(ctx context.Context, v *catalogue.Query, err error) error {
 	if fault.Retryable(err) {
 		return err
 	}
-	if _, before := m.catalogue.Compile(ctx, v); before != nil && !fault.Retryable(before) {
+	if _, before := g.catalogue.Compile(ctx, v); before != nil && !fault.Retryable(before) {
 		return nil
 	}
 	reason := err.Error()
@@ -120,22 +125,22 @@ func (m *Manager) blame(ctx context.Context, v *catalogue.Query, err error) erro
 }
 
 // checkReadersFit returns an error if the version that a rebuild makes would break a query that depends on it.
-func (m *Manager) checkReadersFit(ctx context.Context, next *catalogue.Query) error {
-	return m.revise(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
+func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query) error {
+	return g.revise(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
 }
 
 // editReaders gives the readers of an edited query its new description. They continue with their state.
-func (m *Manager) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
+func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
 	var entries []catalogue.Entry
-	err := m.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
-		old, err := m.catalogue.Compile(ctx, v)
-		if err == nil && !p.ReadsAlike(old) && !m.compiler.continuesWidened(ctx, p, old) {
+	err := g.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
+		old, err := g.catalogue.Compile(ctx, v)
+		if err == nil && !p.ReadsAlike(old) && !g.compiler.continuesWidened(ctx, p, old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
 				"fit the new spec, because other members tell the rows apart: state=rebuild (leat query edit --rebuild) "+
 				"computes both anew", v.Name).With("readers", []string{v.Name})
 		}
 		if len(entries) == 0 || entries[len(entries)-1].Name != v.Name {
-			q, err := m.catalogue.Find(v.Name)
+			q, err := g.catalogue.Find(v.Name)
 			if err != nil {
 				return err
 			}

@@ -13,6 +13,8 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
 	"leat/queries/results"
 	"leat/queries/results/output"
 	"leat/queries/sink"
@@ -38,35 +40,35 @@ import (
 //
 // Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
 // break a query that reads this one.
-func (m *Manager) Rebuild(
+func (ed *editor) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	next, text, warnings, err := m.compiler.compileLatest(ctx, body)
+	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return m.sentAgain(ctx, resendRebuild, body, err)
+		return ed.sentAgain(ctx, resendRebuild, body, err)
 	}
 	name = next.Name
-	beside03 := m.releases.beside03(ctx)
+	beside03 := ed.releases.beside03(ctx)
 	pushes := next.PushesFilters() && !beside03
 	var losses spec.Warnings
-	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+	err = ed.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
 		isNext := func(v *catalogue.Query) bool {
-			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v, next)
+			return spec.Differences(v.Spec, text) == nil && !ed.isOutdated(ctx, v, next)
 		}
-		building := m.rebuildOf(q)
+		building := ed.rebuildOf(q)
 		builds := building != nil && isNext(building) && !corrects04(ctx, next, building)
-		if existing = builds && !m.hasFailed(building); existing {
+		if existing = builds && !ed.hasFailed(building); existing {
 			return putText(t, q, body)
 		}
-		e, err := m.withoutRebuild(t, q)
+		e, err := ed.withoutRebuild(t, q)
 		if err != nil {
 			return true, err
 		}
 		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) {
 			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
 		} else {
-			next, err := m.compiler.compileAgain(ctx, next, body)
+			next, err := ed.compiler.compileAgain(ctx, next, body)
 			if err != nil {
 				return true, err
 			}
@@ -78,14 +80,15 @@ func (m *Manager) Rebuild(
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
 				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03), SQL: next.SQLPins()}
-			if e.Rebuild.LabelsSeen, err = m.compiler.labelsSeen(ctx, next); err != nil {
+			if e.Rebuild.LabelsSeen, err = ed.compiler.labelsSeen(ctx, next); err != nil {
 				return true, err
 			}
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
-			if err := m.checkReadersFit(ctx, built); err != nil {
+			if err := ed.readerGuard.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
-			losses = slices.Concat(m.losses().Warnings(q, built), retypedSince04(ctx, m.catalogue, q, next), m.compiler.formerLabels(ctx, q, next))
+			losses = slices.Concat(ed.losses.Warnings(q, built), retypedSince04(ctx, ed.catalogue, q, next),
+				ed.compiler.formerLabels(ctx, q, next))
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
 			}
@@ -106,10 +109,24 @@ const (
 // SaysNotRebuilt reports whether a warning of Rebuild says that no rebuild is in progress after the call.
 func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
 
+// isOutdated reports whether a rebuild would give a version other keys, types or labels, although its spec stays the
+// same. next is a new plan for that spec.
+func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan.Plan) bool {
+	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
+		return false
+	}
+	p, err := ed.catalogue.Compile(ctx, v)
+	if err != nil {
+		return false
+	}
+	present, _ := p.PresentTables(ed.compiler.presentTables(ctx)) // after an error there is nothing to compare with
+	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped || p.TablesDiffer(next)
+}
+
 // rebuildOf returns the version that the status of a query shows as its rebuild, or nil. That is the current version
 // from the moment at which it replaces the old one until the results continue with its rows.
-func (m *Manager) rebuildOf(q *catalogue.Query) *catalogue.Query {
-	parts, err := results.PartsOf(m.config.Docs, q, output.Results)
+func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
+	parts, err := results.PartsOf(ed.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
 		return q
 	}
@@ -117,15 +134,15 @@ func (m *Manager) rebuildOf(q *catalogue.Query) *catalogue.Query {
 }
 
 // withoutRebuild returns the entry of a query without its rebuild, which ends when the query gets another spec.
-func (m *Manager) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entry, error) {
-	if m.config.Sinks != nil && !m.config.Sinks.ContinuesSinks() {
+func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entry, error) {
+	if ed.sinks != nil && !ed.sinks.ContinuesSinks() {
 		return catalogue.Entry{}, fault.New(fault.Unavailable, "not_ready",
 			"a node of the cluster has not been reached since the start, or has a version that cannot edit queries")
 	}
 	e := q.Entry
 	e.Rebuild = nil
 	if q.Rebuild != nil {
-		m.catalogue.PutCleanup(t, q.Rebuild)
+		ed.catalogue.PutCleanup(t, q.Rebuild)
 	}
 	return e, nil
 }

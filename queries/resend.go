@@ -27,7 +27,7 @@ const (
 
 // sentAgain finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and the
 // reasons for the refusal become warnings. Otherwise it returns refusal.
-func (m *Manager) sentAgain(
+func (ed *editor) sentAgain(
 	ctx context.Context, call resend, body []byte, refusal error,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	text := usertext.PlainJSON(body)
@@ -37,8 +37,8 @@ func (m *Manager) sentAgain(
 	}
 	name = root.Member("name").Value.Str
 	var outcome string // the warning for resendRebuild if no rebuild is in progress afterwards
-	err = m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		q, err := m.catalogue.Find(name)
+	err = ed.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		q, err := ed.catalogue.Find(name)
 		existing, outcome = false, ""
 		if err != nil {
 			return true, nil
@@ -57,7 +57,7 @@ func (m *Manager) sentAgain(
 			return putText(t, q, body)
 		}
 		outcome = rebuildCancelled
-		e, err := m.withoutRebuild(t, q)
+		e, err := ed.withoutRebuild(t, q)
 		if err != nil {
 			return true, err
 		}

@@ -5,14 +5,12 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
-	"leat/queries/spec"
 )
 
 // addSweep prepares the sink of a version for sweeps, if the view of the version defines the keys of that sink.
@@ -36,21 +34,4 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 func (u *runner) awaitsSweep(earlier *catalogue.Query) bool {
 	q, err := u.catalogue.Find(earlier.Name)
 	return err == nil && q.AwaitsSweep(earlier.ID)
-}
-
-// RestartWarnings returns a warning for each sink that would lose keys for good if a query were restarted now. It
-// returns none if it cannot find the query; Restart reports why.
-func (m *Manager) RestartWarnings(ctx context.Context, name string) spec.Warnings {
-	if m.config.Topics.Barrier(ctx, bus.MetaShard) != nil {
-		return nil
-	}
-	q, err := m.catalogue.Find(name)
-	if err != nil {
-		return nil
-	}
-	return m.losses().Warnings(q, q)
-}
-
-func (m *Manager) losses() sweep.Losses {
-	return sweep.Losses{Catalogue: m.catalogue, Topics: m.config.Topics, Docs: m.config.Docs}
 }

@@ -179,20 +179,6 @@ func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	return ""
 }
 
-// isOutdated reports whether a rebuild would give a version other keys, types or labels, although its spec stays the
-// same. next is a new plan for that spec.
-func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query, next *plan.Plan) bool {
-	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
-		return false
-	}
-	p, err := m.catalogue.Compile(ctx, v)
-	if err != nil {
-		return false
-	}
-	present, _ := p.PresentTables(m.compiler.presentTables(ctx)) // after an error there is nothing to compare with
-	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped || p.TablesDiffer(next)
-}
-
 // misfitCause describes a reader that cannot be rebuilt for the new version of its writer.
 func misfitCause(topics Topics, docs Documents, reader string, writer *catalogue.Query, problem string) monitor.Wait {
 	var renames []string

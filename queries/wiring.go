@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/queries/catalogue"
+	"leat/queries/results/sweep"
 	"leat/queries/sql/sqlcatalog"
 )
 
@@ -41,6 +42,22 @@ func (m *Manager) wireReading() {
 	m.sqlTables = &sqlTables{
 		env:    sqlTablesEnv{presentNames: m.compiler.presentNames, topicReaders: m.TopicReaders},
 		tables: m.tables, catalogue: m.catalogue, releases: c.releases(),
+	}
+}
+
+// wireChanging creates the parts that change the catalogue. Those of wireReading have to exist.
+func (m *Manager) wireChanging() {
+	c, findRun := &m.config, m.runner.runs.Find
+	m.readerGuard = &readerGuard{catalogue: m.catalogue, compiler: m.compiler, readers: m.Readers}
+	losses := sweep.Losses{Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs}
+	m.editor = &editor{
+		clock: c.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: m.catalogue,
+		releases: c.releases(), compiler: m.compiler, readerGuard: m.readerGuard, losses: losses,
+		hasFailed: m.statusReader.hasFailed,
+	}
+	m.lifecycle = &lifecycle{
+		env:    lifecycleEnv{findRun: findRun, hasFailed: m.statusReader.hasFailed, pinAgain: m.compiler.pinAgain},
+		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, losses: losses,
 	}
 }
 
