@@ -17,7 +17,7 @@ var errOtherState = fault.New(fault.Unprocessable, codeIncompatible, "its state 
 
 // adoptTables lets the newest version of a query and its readers continue with their state after a change of its
 // tables. old is its plan. If they cannot, the error is one for which isRefusal holds.
-func (m *Manager) adoptTables(
+func (tf *tableFollower) adoptTables(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
 ) error {
 	v := newest(q)
@@ -25,19 +25,19 @@ func (m *Manager) adoptTables(
 	next.Tables = old.AdoptedTables(present)
 	if v.SQL != nil {
 		var err error
-		if next.SQL, err = m.compiler.widenedPins(ctx, &next); err != nil {
+		if next.SQL, err = tf.compiler.widenedPins(ctx, &next); err != nil {
 			return err
 		}
 	}
-	p, err := m.catalogue.Compile(ctx, q.WithVersion(next, v.Role))
+	p, err := tf.catalogue.Compile(ctx, q.WithVersion(next, v.Role))
 	if err != nil {
 		return err
 	}
-	if !m.compiler.continuesWidened(ctx, p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
+	if !tf.compiler.continuesWidened(ctx, p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
 		return errOtherState
 	}
-	return m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := m.catalogue.Find(q.Name)
+	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := tf.catalogue.Find(q.Name)
 		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
 			return true, nil
 		}
@@ -48,7 +48,7 @@ func (m *Manager) adoptTables(
 		} else {
 			e.Version = next
 		}
-		if err := m.readerGuard.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
+		if err := tf.env.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
 			return true, err
 		}
 		return false, catalogue.Put(t, e)

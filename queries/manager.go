@@ -102,15 +102,15 @@ type Manager struct {
 	*previewer
 	*sqlTables
 
-	config      ManagerConfig
-	readerGuard *readerGuard
-	budget      *engine.Budget // nil if there is no common limit
-	catalogue   *catalogue.Catalogue
-	tables      *sqlcatalog.Catalog
-	runner      *runner
-	cleaner     *cleaner
-	compiler    *compiler
-	snapshots   *snapshot.Reader
+	config    ManagerConfig
+	rebuilder *rebuilder
+	budget    *engine.Budget // nil if there is no common limit
+	catalogue *catalogue.Catalogue
+	tables    *sqlcatalog.Catalog
+	runner    *runner
+	cleaner   *cleaner
+	compiler  *compiler
+	snapshots *snapshot.Reader
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -161,7 +161,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		}).Run)
 	}
 	background.Go(m.RunViews)
-	background.Go(m.runRebuilds)
+	background.Go(m.rebuilder.runRebuilds)
 	background.Go(m.history.run)
 	background.Go(m.cleaner.runStrays)
 	background.Go(m.runner.guard.countCrash)

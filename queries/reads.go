@@ -94,37 +94,5 @@ func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Qu
 	return &w, p, nil
 }
 
-// followWriters starts a rebuild of a query with the same spec if one of the queries that it reads has been rebuilt or
-// restarted. A rebuild that is under way begins again.
-func (m *Manager) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
-	if writer, err := m.catalogue.Outdated(newest(q)); writer == "" {
-		return false, err
-	}
-	return true, m.rebuildAgain(ctx, q)
-}
-
 // newest returns the version that is being built, or else the current one.
 func newest(q *catalogue.Query) *catalogue.Query { return cmp.Or(q.Rebuild, q) }
-
-// rebuildAgain starts a rebuild with the newest spec of a query, and with its present writers and tables.
-func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
-	return m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		now, err := m.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
-			return true, nil
-		}
-		v := newest(now)
-		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, Sessions: v.Sessions,
-			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters, ExactKeys: v.ExactKeys,
-			LabelsSeen: v.LabelsSeen}
-		if err := m.compiler.pinAgain(ctx, v, &next); err != nil {
-			return true, err
-		}
-		e := now.Entry
-		e.Rebuild = &next
-		if now.Rebuild != nil {
-			m.catalogue.PutCleanup(t, now.Rebuild)
-		}
-		return false, catalogue.Put(t, e)
-	})
-}

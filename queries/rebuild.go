@@ -1,24 +1,17 @@
 package queries
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
 	"leat/queries/results"
 	"leat/queries/results/output"
-	"leat/queries/sink"
-	"leat/queries/sink/remote"
 	"leat/queries/spec"
 )
 
@@ -145,137 +138,4 @@ func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entr
 		ed.catalogue.PutCleanup(t, q.Rebuild)
 	}
 	return e, nil
-}
-
-// rebuildEvery is the interval between two checks whether a rebuild has caught up.
-const rebuildEvery = 250 * time.Millisecond
-
-// runRebuilds follows all rebuilds until ctx ends.
-func (m *Manager) runRebuilds(ctx context.Context) {
-	for ctx.Err() == nil {
-		changed, moved := m.catalogue.Changed(), m.config.node().LeadersChanged()
-		var again <-chan time.Time
-		list, _ := m.catalogue.All() // reconcile reports queries that cannot be read
-		for _, q := range list {
-			if !m.config.node().Leads(q.Shard) {
-				continue
-			}
-			done, err := m.advanceRebuild(ctx, q)
-			if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.Conflict {
-				m.config.Logger.Warn("queries: a rebuild is tried again", "query", q.Name, "err", err)
-			}
-			if !done || err != nil {
-				again = m.config.Clock.After(rebuildEvery)
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-moved:
-		case <-m.runner.tablesChanged:
-		case <-again:
-		}
-	}
-}
-
-// advanceRebuild performs the next step of a rebuild if its condition is met. done is true if there are no further
-// steps.
-func (m *Manager) advanceRebuild(ctx context.Context, q *catalogue.Query) (done bool, err error) {
-	ctx, stop := context.WithTimeout(ctx, cleanupTime)
-	defer stop()
-	for i, v := range q.Earlier {
-		saved, _, err := checkpoint.Load(m.config.Docs, v.Shard, v.ID)
-		if err == nil && saved.Ends == nil {
-			err = m.retire(ctx, v, q.Earlier[:i+1])
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	if started, err := m.followWriters(ctx, q); started || err != nil {
-		return false, err
-	}
-	if changed, err := m.followTables(ctx, q); changed || err != nil {
-		return false, err
-	}
-	if q.Rebuild == nil || q.Paused || m.heldBy(q.Rebuild) != nil {
-		return true, nil
-	}
-	ready, err := m.rebuildHasCaughtUp(q)
-	if err != nil || !ready {
-		return false, err
-	}
-	return false, m.replace(ctx, q)
-}
-
-// retire ends the logs of a replaced version. Its dead-letter log may also have results of earlier versions that sinks
-// have refused.
-func (m *Manager) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
-	for _, from := range sending {
-		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
-			continue
-		}
-		if err := remote.Retire(ctx, m.config.Docs, v.Shard, from.ID, v.ID); err != nil {
-			return err
-		}
-	}
-	return engine.Retire(ctx, m.config.Topics, m.config.Docs, v.Shard, v.ID)
-}
-
-// rebuildHasCaughtUp reports whether the new version is at most a second behind the topics that it reads, or at least
-// as far as the current version. A query over tables also has to have written its rows.
-//
-// A transaction that was open at the edit may withhold any number of older records, so it counts as a backlog. Later
-// ones do not, because a busy topic always has one.
-func (m *Manager) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
-	next, err := m.statusReader.status(q.Rebuild, true)
-	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil {
-		return false, err
-	}
-	now, err := m.statusReader.status(q, false)
-	if err != nil {
-		return false, err
-	}
-	entry, err := m.config.Docs.Doc(bus.MetaShard, catalogue.EntryPrefix+q.Name)
-	if err != nil {
-		return false, err
-	}
-	for _, p := range next.Partitions {
-		withheld := p.HeldBy != nil && p.HeldBy.StartedMs <= entry.UpdatedMs
-		read := slices.ContainsFunc(now.Partitions, func(other PartitionStatus) bool {
-			return other.Topic == p.Topic && other.Partition == p.Partition && other.Offset <= p.Offset
-		})
-		if !read && (withheld || p.Lag > 0 && p.LagMs > time.Second.Milliseconds()) {
-			return false, nil
-		}
-	}
-	return true, nil
-}
-
-// replace makes the new version the current one.
-func (m *Manager) replace(ctx context.Context, q *catalogue.Query) error {
-	err := m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := m.catalogue.Find(q.Name)
-		if fault.KindOf(err) == fault.NotFound {
-			return true, nil
-		}
-		if err != nil || now.Paused || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID {
-			return true, err
-		}
-		e := now.Entry
-		e.Run = cmp.Or(e.Run, e.ID)
-		old := e.Version
-		old.Text = "" // only the text of the current spec is ever shown
-		e.Earlier = append(slices.Clone(e.Earlier), old)
-		for i := range e.Earlier {
-			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)
-		}
-		e.Discarded = m.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
-		e.Version, e.Rebuild = *e.Rebuild, nil
-		return false, catalogue.Put(t, e)
-	})
-	if err != nil {
-		return fmt.Errorf("replace query %q by its new version: %w", q.Name, err)
-	}
-	return nil
 }

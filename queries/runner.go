@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/supervisor"
@@ -236,4 +237,20 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 		c.HoldCopy = func() engine.Copy { return u.holdCopy(q.ID) }
 	}
 	return c
+}
+
+// reporter returns engine.Config.Report for a job of a run.
+func (u *runner) reporter(r *queryRun) func(activity.Activity) {
+	change := ""
+	return func(a activity.Activity) {
+		r.monitor.JobIs(a)
+		if a.Cut.Change == change {
+			return
+		}
+		change = a.Cut.Change
+		select {
+		case u.tablesChanged <- struct{}{}:
+		default:
+		}
+	}
 }

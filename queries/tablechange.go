@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine/activity"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
@@ -28,43 +28,44 @@ import (
 //   - If the state fits the new type, the query continues with it, and only the further rows get that type.
 //   - The status says what the user has to edit.
 
-// reporter returns engine.Config.Report for a job of a run.
-func (u *runner) reporter(r *queryRun) func(activity.Activity) {
-	change := ""
-	return func(a activity.Activity) {
-		r.monitor.JobIs(a)
-		if a.Cut.Change == change {
-			return
-		}
-		change = a.Cut.Change
-		select {
-		case u.tablesChanged <- struct{}{}:
-		default:
-		}
-	}
+// tableFollowerEnv is what a tableFollower needs from the rest of the manager.
+type tableFollowerEnv struct {
+	findRun      func(id string) *queryRun // nil if the version does not run on this node
+	rebuildAgain func(ctx context.Context, q *catalogue.Query) error
+	editReaders  func(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error
+}
+
+// tableFollower takes the steps above for the jobs of this node. Only the goroutine of the rebuilder calls it, so this
+// node never adapts a query and advances its rebuild at the same time.
+type tableFollower struct {
+	env       tableFollowerEnv
+	logger    *slog.Logger
+	docs      Documents
+	catalogue *catalogue.Catalogue
+	compiler  *compiler
 }
 
 // heldBy returns the monitor of a version whose job waits on this node because of a change of its tables, or nil.
-func (m *Manager) heldBy(v *catalogue.Query) *monitor.Monitor {
-	if r := m.runner.runs.Find(v.ID); r != nil && r.monitor.TablesHaveChanged() {
+func (tf *tableFollower) heldBy(v *catalogue.Query) *monitor.Monitor {
+	if r := tf.env.findRun(v.ID); r != nil && r.monitor.TablesHaveChanged() {
 		return r.monitor
 	}
 	return nil
 }
 
 // followTables acts on a change of the tables of a query. changed is true if the catalogue may have another entry now.
-func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
+func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
-	if v := newest(q); m.heldBy(v) != nil {
-		if advice, err = m.followChange(ctx, q, v); advice == "" {
+	if v := newest(q); tf.heldBy(v) != nil {
+		if advice, err = tf.followChange(ctx, q, v); advice == "" {
 			return true, err
 		}
-	} else if hasStoredFailure(m.config.Docs, q.Rebuild) {
+	} else if hasStoredFailure(tf.docs, q.Rebuild) {
 		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
 			`"leat query edit %[1]s --rebuild"`, q.Name)
 	}
 	for _, v := range q.Jobs() {
-		if held := m.heldBy(v); held != nil {
+		if held := tf.heldBy(v); held != nil {
 			held.AdviseOnChange(advice)
 		}
 	}
@@ -72,12 +73,12 @@ func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed
 }
 
 // followChange makes version v of a query follow its tables, or returns what the user has to do.
-func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (advice string, err error) {
-	old, err := m.catalogue.Compile(ctx, v)
+func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query) (advice string, err error) {
+	old, err := tf.catalogue.Compile(ctx, v)
 	if err != nil {
 		return "", err
 	}
-	present, err := old.PresentTables(m.compiler.presentTables(ctx))
+	present, err := old.PresentTables(tf.compiler.presentTables(ctx))
 	if err != nil {
 		return "", err
 	}
@@ -90,7 +91,7 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (advi
 		return fmt.Sprintf(`it reads old records too, which keep their label, so name both labels in the spec with `+
 			`"leat query edit %s --rebuild"`, q.Name), nil
 	case change.Effect != tablechange.Relabeled:
-		if obstacle, err = m.followColumns(ctx, q, old, present, change); obstacle == "" {
+		if obstacle, err = tf.followColumns(ctx, q, old, present, change); obstacle == "" {
 			return "", err
 		}
 	}
@@ -100,11 +101,11 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (advi
 
 // followColumns makes the newest version of a query follow a change of columns or keys, or returns the reason why it
 // cannot. old is its plan.
-func (m *Manager) followColumns(
+func (tf *tableFollower) followColumns(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables, change tablechange.Change,
 ) (obstacle string, err error) {
 	v := newest(q)
-	dependents, err := m.catalogue.Dependents(q.Name)
+	dependents, err := tf.catalogue.Dependents(q.Name)
 	if err != nil {
 		return "", err
 	}
@@ -113,17 +114,17 @@ func (m *Manager) followColumns(
 		(change.Effect <= tablechange.Retyped || change.Effect == tablechange.Converted && old.IsStateless())
 	var refusal error
 	if mayAdopt && !change.Rewrites {
-		if refusal = m.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
+		if refusal = tf.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
 			return "", refusal
 		}
 	}
-	if obstacle, err = m.compiler.checkSpec(ctx, v, old); obstacle == "" && err == nil {
-		obstacle, err = m.rebuildForChange(ctx, q, change, dependents)
+	if obstacle, err = tf.compiler.checkSpec(ctx, v, old); obstacle == "" && err == nil {
+		obstacle, err = tf.rebuildForChange(ctx, q, change, dependents)
 	} else if change.Effect == tablechange.Converted {
 		mayAdopt = false
 	}
 	if obstacle != "" && mayAdopt && change.Rewrites {
-		if refusal = m.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
+		if refusal = tf.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
 			return "", refusal
 		}
 	}
@@ -134,7 +135,7 @@ func (m *Manager) followColumns(
 }
 
 // rebuildForChange rebuilds a query whose spec fits the present tables, or returns the reason why that may do harm.
-func (m *Manager) rebuildForChange(
+func (tf *tableFollower) rebuildForChange(
 	ctx context.Context, q *catalogue.Query, change tablechange.Change, dependents []*catalogue.Query,
 ) (obstacle string, err error) {
 	if change.Converts && dependents != nil {
@@ -145,11 +146,11 @@ func (m *Manager) rebuildForChange(
 			return fmt.Sprintf("query %q would have to be rebuilt, and %s", one.Name, loss), nil
 		}
 	}
-	if err = m.rebuildAgain(ctx, q); isRefusal(err) { // such as a schema that the topic of the sink does not accept
+	if err = tf.env.rebuildAgain(ctx, q); isRefusal(err) { // such as a schema that the topic of the sink does not accept
 		return err.Error(), nil
 	}
 	if err == nil {
-		m.config.Logger.Info("queries: a query is rebuilt", "query", q.Name, "reason", change.String())
+		tf.logger.Info("queries: a query is rebuilt", "query", q.Name, "reason", change.String())
 	}
 	return "", err
 }

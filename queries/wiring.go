@@ -48,16 +48,25 @@ func (m *Manager) wireReading() {
 // wireChanging creates the parts that change the catalogue. Those of wireReading have to exist.
 func (m *Manager) wireChanging() {
 	c, findRun := &m.config, m.runner.runs.Find
-	m.readerGuard = &readerGuard{catalogue: m.catalogue, compiler: m.compiler, readers: m.Readers}
+	readers := &readerGuard{catalogue: m.catalogue, compiler: m.compiler, readers: m.Readers}
 	losses := sweep.Losses{Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs}
 	m.editor = &editor{
 		clock: c.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: m.catalogue,
-		releases: c.releases(), compiler: m.compiler, readerGuard: m.readerGuard, losses: losses,
+		releases: c.releases(), compiler: m.compiler, readerGuard: readers, losses: losses,
 		hasFailed: m.statusReader.hasFailed,
 	}
 	m.lifecycle = &lifecycle{
 		env:    lifecycleEnv{findRun: findRun, hasFailed: m.statusReader.hasFailed, pinAgain: m.compiler.pinAgain},
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, losses: losses,
+	}
+	m.rebuilder = &rebuilder{node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: m.catalogue}
+	follower := &tableFollower{
+		env:    tableFollowerEnv{findRun: findRun, rebuildAgain: m.rebuilder.rebuildAgain, editReaders: readers.editReaders},
+		logger: c.Logger, docs: c.Docs, catalogue: m.catalogue, compiler: m.compiler,
+	}
+	m.rebuilder.env = rebuilderEnv{
+		status: m.statusReader.status, pinAgain: m.compiler.pinAgain, followTables: follower.followTables,
+		heldBy: follower.heldBy, tablesChanged: m.runner.tablesChanged,
 	}
 }
 
