@@ -7,8 +7,6 @@ import (
 	"errors"
 	"log/slog"
 
-	"golang.org/x/sync/semaphore"
-
 	"leat/log/bus"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
@@ -89,28 +87,41 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 }
 
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
+//
+// It consists of parts with one job each, which wiring.go connects. No part knows the manager. A part that needs
+// another one gets the functions that it calls, or the compiler and the readerGuard, which have no state.
+//
+// The parts share the catalogue, which orders all changes of queries. Other state has one owner:
+//
+//   - The runner owns the runs of this node. The lock of a queryRun guards its state and its waiters, and that of the
+//     crashGuard guards its list.
+//   - The history owns its samples, and the ageReader the last age of each view. Each has its own locks.
+//   - The cleaner owns the semaphore that is held while logs are deleted, and lends it to retention.
 type Manager struct {
-	*view.Views
-	*editor
-	*lifecycle
-	*directory
-	*ageReader
-	*statusReader
-	*resultReader
-	*replayGuard
-	*history
-	*previewer
-	*sqlTables
+	// These parts provide the exported methods.
+	*editor       // creates, edits, rebuilds and deletes queries
+	*lifecycle    // pauses, resumes and restarts them
+	*directory    // finds queries by what they read and write
+	*statusReader // makes the status, and the plan with its figures
+	*ageReader    // tells how old a result is
+	*history      // keeps samples of the counters
+	*resultReader // reads results, late rows and dead letters
+	*view.Views   // serves the latest row of each key
+	*previewer    // runs previews, and looks into open windows
+	*sqlTables    // finds and declares the tables of SQL
+	*replayGuard  // says which records must not be deleted yet
+
+	// These parts work in the background.
+	runner    *runner
+	rebuilder *rebuilder // also follows changes of tables, with a tableFollower
+	cleaner   *cleaner
 
 	config    ManagerConfig
-	rebuilder *rebuilder
-	budget    *engine.Budget // nil if there is no common limit
 	catalogue *catalogue.Catalogue
-	tables    *sqlcatalog.Catalog
-	runner    *runner
-	cleaner   *cleaner
 	compiler  *compiler
+	tables    *sqlcatalog.Catalog
 	snapshots *snapshot.Reader
+	budget    *engine.Budget // nil if there is no common limit
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -120,27 +131,7 @@ func NewManager(c ManagerConfig) *Manager {
 	}
 	c.Options.Logger = c.Logger
 	m := &Manager{config: c}
-	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
-	m.tables = m.newSQLCatalog()
-	m.Views = view.New(view.Config{
-		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
-		Folder: c.Stores, StateBytes: c.StateBytes,
-	})
-	if c.StateBytes > 0 {
-		m.budget = engine.NewBudget(c.StateBytes)
-	}
-	preview := func(ctx context.Context, body []byte, records, limit int) (Preview, error) {
-		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner
-	}
-	m.runner = newRunner(&c, runnerEnv{driver: c.driver, preview: preview, viewGrows: m.Grows}, m.budget, m.catalogue)
-	m.compiler = &compiler{
-		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
-		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
-	}
-	m.cleaner = &cleaner{
-		node: c.node(), topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue, forgetView: m.Forget,
-		logs: semaphore.NewWeighted(1),
-	}
+	m.wireRunning()
 	m.wireReading()
 	m.wireChanging()
 	return m

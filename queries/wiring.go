@@ -3,12 +3,42 @@ package queries
 import (
 	"context"
 
+	"golang.org/x/sync/semaphore"
+
 	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/results/sweep"
+	"leat/queries/results/view"
 	"leat/queries/sql/sqlcatalog"
 )
 
-// wireReading creates the parts that answer questions about queries. The runner and the compiler have to exist.
+// wireRunning creates the parts that run queries and clean up after them, and what the other parts share.
+func (m *Manager) wireRunning() {
+	c := &m.config
+	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
+	m.tables = m.newSQLCatalog()
+	m.Views = view.New(view.Config{
+		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
+		Folder: c.Stores, StateBytes: c.StateBytes,
+	})
+	if c.StateBytes > 0 {
+		m.budget = engine.NewBudget(c.StateBytes)
+	}
+	preview := func(ctx context.Context, body []byte, records, limit int) (Preview, error) {
+		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner
+	}
+	m.runner = newRunner(c, runnerEnv{driver: c.driver, preview: preview, viewGrows: m.Grows}, m.budget, m.catalogue)
+	m.compiler = &compiler{
+		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
+		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
+	}
+	m.cleaner = &cleaner{
+		node: c.node(), topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue, forgetView: m.Forget,
+		logs: semaphore.NewWeighted(1),
+	}
+}
+
+// wireReading creates the parts that answer questions about queries. Those of wireRunning have to exist.
 func (m *Manager) wireReading() {
 	c, findRun := &m.config, m.runner.runs.Find
 	node, began := c.node(), c.Clock.Now()
