@@ -48,7 +48,7 @@ type claimEnv struct {
 type claimer struct {
 	claimEnv
 	deletions []log.Offset // by source: Partition.Deletions; nil for streams
-	catchUp   catchUp      // with which the job begins
+	catchUp   catchUp      // the initial value of Job.catchUp
 }
 
 // run loads the checkpoint, or makes the first one, and claims the query unless it has completed. The store has that
@@ -151,8 +151,8 @@ func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
 	return nil
 }
 
-// skipDeletedSince moves a source partition of a saved epoch to its first offset. read is its offset in the checkpoint.
-// d may be nil.
+// skipDeletedSince moves a source partition of the saved epoch past deleted records, to the offset first. read is the
+// offset of that partition in the checkpoint. d may be nil.
 func skipDeletedSince(d *checkpoint.DeferredState, source, partition int, read, first log.Offset) {
 	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {
 		return

@@ -18,7 +18,7 @@ import (
 //  2. The inputs are checked after the last record of the epoch has been read. If that fails, nothing is written.
 //  3. A commit that writes state begins only when all earlier ones are durable. One without state need not wait for
 //     them during a backlog.
-//  4. Idle markers take effect only when they are durable. A bounded run ends only when its last epoch is.
+//  4. Idle markers take effect only when they are durable. A bounded run ends only when its last epoch is durable.
 //  5. A skipped epoch gets no number. The next commit continues its checkpoint, and so includes it.
 
 // lastCommitTime limits how long a job that is being stopped tries to commit the epochs that it has skipped.
@@ -54,7 +54,7 @@ type commitMode struct {
 type committer struct {
 	commitEnv
 	mode commitMode
-	// skipped is the checkpoint after the last epoch if that has not been committed, and otherwise nil. The value that it
+	// skipped is the checkpoint after the last epoch if that epoch was skipped, and otherwise nil. The value that it
 	// points to never changes, because other goroutines read it.
 	skipped *checkpoint.Checkpoint
 }
@@ -129,7 +129,7 @@ func (c *committer) commitState(ctx context.Context) error {
 	return c.commit(ctx, false)
 }
 
-// finish waits until at most so many commits are pending. It also takes note of the others that are durable.
+// finish waits until no more than most commits are pending. It also takes note of the others that are durable.
 func (c *committer) finish(most int) error {
 	for s := c.store; len(s.pending) > most || len(s.pending) > 0 && isClosed(s.pending[0].done); {
 		if err := s.finishOldest(); err != nil {

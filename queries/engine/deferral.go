@@ -114,7 +114,7 @@ func (d *deferral) applies() bool {
 	return (d.isActive() || size*deferShare >= int64(d.flow.options.EpochBytes)) && d.isAllowed()
 }
 
-// next returns Checkpoint.Deferred for the current epoch, which began at a time.
+// next returns Checkpoint.Deferred for the current epoch. began is the time at which that epoch began.
 func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 	last := d.latest()
 	state := checkpoint.DeferredState{

@@ -21,7 +21,7 @@ type ownedCopy struct {
 	confirmed        atomic.Uint64 // a version of the checkpoint that has this owner
 }
 
-// ownCopy returns the copy that the job with a store reads; nil if there is none.
+// ownCopy wraps c so that it can be read only while the owner of s owns the query. It returns nil if c is nil.
 func ownCopy(c Copy, s *store) Copy {
 	if c == nil {
 		return nil

@@ -10,9 +10,6 @@ import (
 	"leat/queries/plan"
 )
 
-// minHoldMs is the distance in event time from which a partition counts as being behind the others.
-const minHoldMs = int64(time.Minute / time.Millisecond)
-
 // The status tells the owner of a job what the job is doing, and what it waits for.
 //
 // Invariants:
@@ -20,6 +17,9 @@ const minHoldMs = int64(time.Minute / time.Millisecond)
 //  1. A report changes nothing that the job computes or stores.
 //  2. Up to the phase Restoring, a report does not look at readers or operators, because there may be none.
 //  3. A lull is reported only at rest, and never together with a hold.
+
+// minHoldMs is the distance in event time from which a partition counts as being behind the others.
+const minHoldMs = int64(time.Minute / time.Millisecond)
 
 // statusEnv is what the status needs from its job.
 type statusEnv struct {
