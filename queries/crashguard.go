@@ -78,7 +78,7 @@ func describeCrashes(s *Status, q *catalogue.Query) {
 type crashGuard struct {
 	node      supervisor.Node
 	topics    Topics
-	owner     string   // ManagerConfig.owner
+	owner     string   // ManagerConfig.Owner
 	crashes   CrashLog // may be nil
 	catalogue *catalogue.Catalogue
 	cause     string

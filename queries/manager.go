@@ -22,14 +22,15 @@ import (
 	"leat/queries/sql/sqlcatalog"
 )
 
-// ManagerConfig has what a manager needs. Topics, Docs, SinkKinds, Clock and Owner are required.
+// ManagerConfig has what a manager needs. Topics, Docs, Clock and Owner are required.
 type ManagerConfig struct {
 	Topics Topics
 	Docs   Documents
 	Sinks  topic.Topics    // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
 	Values Values          // namespaces for lookups; nil if no query has one
-	// SinkKinds are the kinds of sinks that specs may name, with their drivers.
+	// SinkKinds are the kinds of sinks that specs may name, with their drivers. They are required unless no spec
+	// has the member "sink", because reading that member without them panics.
 	SinkKinds sink.Kinds
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
@@ -88,8 +89,9 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 //
-// It consists of parts with one job each, which wiring.go connects. No part knows the manager. A part that needs
-// another one gets the functions that it calls, or the compiler and the readerGuard, which have no state.
+// It consists of parts with one job each, which wiring.go connects. No part has a reference to the manager. A part that
+// needs another one is given only the functions that it calls. The exceptions are the compiler and the readerGuard:
+// they have no state, so the parts that use them hold a pointer.
 //
 // The parts share the catalogue, which orders all changes of queries. Other state has one owner:
 //

@@ -22,7 +22,7 @@ import (
 //	replace   makes it the current one once it has caught up; the job of the old one is stopped
 //	Retire    records the ends of the old logs, after which the rows of the new version follow
 //
-// A keyed sink is swept after that, see package sweep.
+// The editor takes the first step, and the rebuilder the others. A keyed sink is swept after that, see package sweep.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. The spec may be the one that the query already has.

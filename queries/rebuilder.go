@@ -27,8 +27,9 @@ type rebuilderEnv struct {
 	tablesChanged <-chan struct{} // see runner.tablesChanged
 }
 
-// rebuilder takes the rebuilds in the shards that this node leads through the steps that rebuild.go lists. It also
-// starts one when a query that another reads has been rebuilt. Only the goroutine of runRebuilds uses it.
+// rebuilder advances the rebuilds in the shards that this node leads; rebuild.go lists their steps. When a query has
+// been rebuilt or restarted, it also starts a rebuild of each query that reads it. Only the goroutine of runRebuilds
+// uses it.
 type rebuilder struct {
 	env       rebuilderEnv
 	node      supervisor.Node

@@ -9,8 +9,9 @@ import (
 	"leat/queries/spec"
 )
 
-// Kinds lists the kinds of targets that the member "sink" of a query may name. A sink that names none is read as one of
-// the first kind. Package connectors has the list of the product, and whoever compiles a spec passes it in.
+// Kinds lists the kinds of targets that the member "sink" of a query may name. The first kind is the default: it reads
+// a sink in which no member selects a kind. Package connectors has the complete list, and whoever compiles a spec
+// passes it in.
 //
 // The methods panic if the list is empty. That is a mistake in the wiring, and must not look like a verdict on a spec:
 // a stored query would be reported as invalid, and the check of a token would miss the topic that a sink writes.

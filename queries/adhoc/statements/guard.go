@@ -28,7 +28,7 @@ type Guard interface {
 	Allows(right Right, name string) bool
 	// CheckTouched is the check of queries.WithAccess.
 	CheckTouched(name string, t queries.Touched) error
-	// CheckSpec checks that the client may create a query.
+	// CheckSpec checks that the client may create a query. kinds are needed to find what its sink writes.
 	CheckSpec(spec []byte, kinds sink.Kinds) error
 	// SchemaPrefixes returns the prefixes for queries.WithSchemasOf; nil if the client may read all schemas.
 	SchemaPrefixes() []string
