@@ -19,21 +19,14 @@ type Keyed interface {
 	// Restore applies an entry of the state log, where releases up to 0.3 have kept all state. Entries come in the order
 	// in which they were written. The operator puts what they mean in its spaces, at the latest in Open.
 	Restore(e StateEntry) error
-	// SnapshotRelease03 is like Stateful.Snapshot for the contents of the spaces, see keyed.Space.Changes. It writes them
-	// as release 0.3 does, and is used instead of the keyed log as long as a node of the cluster has that release. All
-	// entries are in memory then, and the first snapshot after a restore is a full one.
-	SnapshotRelease03(w *StateWriter)
 }
 
-// NoRelease03 is embedded in a Keyed operator that release 0.3 does not have. Queries that need it are created only
-// when no node has that release, so its state is never in the state log.
+// NoRelease03 is embedded in a Keyed operator that release 0.3 does not have, so that its state is never in the state
+// log.
 type NoRelease03 struct{}
 
 // Restore implements Keyed.
 func (NoRelease03) Restore(StateEntry) error { return errors.New("it has no entries in the state log") }
-
-// SnapshotRelease03 implements Keyed.
-func (NoRelease03) SnapshotRelease03(*StateWriter) {}
 
 // Opener is a Keyed operator that has something to do after its state has been restored, before it gets batches or
 // watermarks. The work must not grow with the state, except after calls of Restore. An operator without state has to
@@ -121,37 +114,6 @@ func (g *Graph) UnflushedOf(node int) (unflushed int64) {
 		_, unflushed = cache.Cached()
 	}
 	return unflushed
-}
-
-// SnapshotRelease03 writes the keyed state to the state log, see Keyed. It follows Snapshot. The error is that of
-// w.Ahead.
-func (g *Graph) SnapshotRelease03(w *StateWriter) error {
-	for _, n := range g.nodes {
-		if n.can.keyed != nil {
-			w.node = byte(n.number)
-			n.can.keyed.SnapshotRelease03(w)
-		}
-	}
-	return w.err
-}
-
-// BeginRelease03 tells the operators that their state will be written by SnapshotRelease03, before they get any rows.
-func (g *Graph) BeginRelease03() {
-	for _, n := range g.nodes {
-		if op, ok := n.op.(interface{ BeginRelease03() }); ok {
-			op.BeginRelease03()
-		}
-	}
-}
-
-// EndRelease03 tells the operators that SnapshotRelease03 will not be called again, so that they can free what they
-// have kept for it.
-func (g *Graph) EndRelease03() {
-	for _, n := range g.nodes {
-		if op, ok := n.op.(interface{ EndRelease03() }); ok {
-			op.EndRelease03()
-		}
-	}
 }
 
 // Worked is called by an operator that returns from OnWatermark or OnChanges with more to do although it has emitted

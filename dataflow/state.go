@@ -44,7 +44,6 @@ type StateEntry struct {
 // value with ChunkBytes set is ready to use. It is not safe for concurrent use.
 type StateWriter struct {
 	Full       bool // all entries are wanted, not only the changed ones
-	Upgraded   bool // no node has release 0.3, so entries may have formats that it cannot read
 	ChunkBytes int
 	Chunks     []log.Block
 	// Ahead, if set, is called with each full chunk instead of keeping it in Chunks. The chunk is valid only during the

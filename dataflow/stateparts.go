@@ -23,7 +23,7 @@ func (w *StateWriter) Parts(workers Workers, parts, rows int, write func(part in
 		return w.err
 	}
 	_ = workers.Each(parts, rows, func(part int) error { // errors are in w.err
-		own := StateWriter{Full: w.Full, Upgraded: w.Upgraded, ChunkBytes: min(w.ChunkBytes, partChunkBytes),
+		own := StateWriter{Full: w.Full, ChunkBytes: min(w.ChunkBytes, partChunkBytes),
 			Ahead: take, Memory: w.parts[part], node: w.node}
 		write(part, &own)
 		if len(own.Chunks) > 0 {

@@ -113,10 +113,6 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
 	}
-	if p.Needs04() && c.releases.beside03(ctx) {
-		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", "release 0.3 cannot run this query, and not all "+
-			"nodes are known to have a later one: finish the upgrade of the cluster first")
-	}
 	if err := c.releases.checkBeside04(ctx, p); err != nil {
 		return nil, nil, nil, err
 	}

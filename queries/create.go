@@ -29,7 +29,6 @@ type editor struct {
 	sinks       topic.Topics // may be nil
 	kinds       sink.Kinds
 	catalogue   *catalogue.Catalogue
-	releases    releases
 	compiler    *compiler
 	readerGuard *readerGuard
 	losses      sweep.Losses
@@ -54,8 +53,6 @@ func (ed *editor) Create(
 	if err != nil {
 		return ed.sentAgain(ctx, resendCreate, body, err)
 	}
-	beside03 := ed.releases.beside03(ctx)
-	pushes := plan.PushesFilters() && !beside03
 	err = ed.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		there, err := ed.catalogue.Find(plan.Name)
 		if err == nil {
@@ -85,9 +82,9 @@ func (ed *editor) Create(
 			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(),
 			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: ed.docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03, ExactKeys: plan.ExactKeys, StatefulNodes: statefulNodes(plan, beside03), SQL: plan.SQLPins(),
-				LabelsSeen: seen},
+				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(),
+				PushesFilters: plan.PushesFilters(), ExactKeys: plan.ExactKeys, StatefulNodes: plan.StatefulNodes(),
+				SQL: plan.SQLPins(), LabelsSeen: seen},
 		})
 	})
 	if err != nil {
@@ -147,13 +144,4 @@ func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 		return warnings, err
 	}
 	return append(warnings, notice04(ctx, ed.catalogue, p)...), nil
-}
-
-// statefulNodes returns the list that a new version stores. With beside03 it has none, because the version then gets
-// other columns and filters than its first plan has.
-func statefulNodes(p *plan.Plan, beside03 bool) []plan.StatefulNode {
-	if beside03 {
-		return nil
-	}
-	return p.StatefulNodes()
 }

@@ -33,15 +33,14 @@ func (ed *editor) Edit(
 		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
 		}
-		e, err := ed.withoutRebuild(t, q)
-		if err == nil && !existing {
-			err = ed.edit(ctx, q, &e, text)
-		}
-		if err == nil && !existing {
-			err = ed.readerGuard.editReaders(ctx, t, catalogue.Parse(e, ed.kinds))
-		}
-		if err != nil {
-			return true, err
+		e := ed.withoutRebuild(t, q)
+		if !existing {
+			if err := ed.edit(ctx, q, &e, text); err != nil {
+				return true, err
+			}
+			if err := ed.readerGuard.editReaders(ctx, t, catalogue.Parse(e, ed.kinds)); err != nil {
+				return true, err
+			}
 		}
 		e.Text = writtenText(body)
 		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e, ed.kinds))

@@ -57,8 +57,6 @@ type ManagerConfig struct {
 	DescribeCopy func(id string) CopyStatus
 	// Stores has the local store for large views. If it is nil, all views have to fit in memory.
 	Stores *localstore.Folder
-	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
-	Upgraded func(context.Context) bool
 	// After04 reports whether all nodes have a release after 0.4; nil = they have.
 	After04 func(context.Context) bool
 	// After05 is the same for release 0.5.

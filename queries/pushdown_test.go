@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
@@ -148,17 +148,29 @@ func (m *managed) outcome(name string) (list []string) {
 	return list
 }
 
-// TestPushedFiltersAndUpgrades: a node of release 0.3 would put all rows into the state of the join. So a query that
-// may run there pushes nothing, also after the upgrade, until it is rebuilt. A filter is never edited in place.
+// storeBeside03 stores the query "q" as releases 0.4 and 0.5 did while the cluster had a node of release 0.3.
+func (m *managed) storeBeside03(text string) {
+	m.t.Helper()
+	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		v := catalogue.Version{
+			ID: ids.Next(), Spec: []byte(text), Shard: m.bus.NewShard(""), Release: "0.4", Sessions: 1, Beside03: true,
+		}
+		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
+	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// TestPushedFiltersAndUpgrades: a query that was created beside a node of release 0.3 has all rows in the state of its
+// join. So it pushes nothing until it is rebuilt. A filter is never edited in place.
 func TestPushedFiltersAndUpgrades(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := tablesABC(t)
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Upgraded = func(context.Context) bool { return false } })
-		m.create(joinOfThree("q", "", "", "left.x == 1"))
-		m.stop()
-		m = startManager(t, b, "two")
+		m := startManager(t, b, "one")
 		defer m.stop()
+		m.storeBeside03(joinOfThree("q", "", "", "left.x == 1"))
 		if got := m.pushed("q"); got != "" {
 			t.Errorf("after the upgrade: %s", got)
 		}
@@ -176,23 +188,21 @@ func TestPushedFiltersAndUpgrades(t *testing.T) {
 	})
 }
 
-// TestTableCreatedDuringAnUpgrade: a node of release 0.3 has to be able to continue the query, so its rows have the
-// columns of that release. They keep them after the upgrade and in an edit.
+// TestTableCreatedDuringAnUpgrade: the rows of a query that was created beside a node of release 0.3 have the columns
+// of that release. They keep them after the upgrade and in an edit.
 func TestTableCreatedDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const spec = `{"name":%q,"source":{"topic":"a","table":{"key":"id"}},"aggregate":{"n":"count()"}%s}`
 		b := tablesABC(t)
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Upgraded = func(context.Context) bool { return false } })
-		m.create(fmt.Sprintf(spec, "during", ""))
-		m.stop()
-		m = startManager(t, b, "two")
+		m := startManager(t, b, "one")
 		defer m.stop()
+		m.storeBeside03(fmt.Sprintf(spec, "q", ""))
 		m.create(fmt.Sprintf(spec, "after", ""))
-		if _, _, _, err := m.Edit(t.Context(), fmt.Appendf(nil, spec, "during", `,"results":{"ttl":"1d"}`)); err != nil {
+		if _, _, _, err := m.Edit(t.Context(), fmt.Appendf(nil, spec, "q", `,"results":{"ttl":"1d"}`)); err != nil {
 			t.Fatal(err)
 		}
-		for name, want := range map[string]int{"during": 1, "after": 0} {
+		for name, want := range map[string]int{"q": 1, "after": 0} {
 			q, err := m.catalogue.Find(name)
 			if err != nil {
 				t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
@@ -41,8 +40,6 @@ func (ed *editor) Rebuild(
 		return ed.sentAgain(ctx, resendRebuild, body, err)
 	}
 	name = next.Name
-	beside03 := ed.releases.beside03(ctx)
-	pushes := next.PushesFilters() && !beside03
 	var losses spec.Warnings
 	err = ed.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
@@ -54,10 +51,7 @@ func (ed *editor) Rebuild(
 		if existing = builds && !ed.hasFailed(building); existing {
 			return putText(t, q, body)
 		}
-		e, err := ed.withoutRebuild(t, q)
-		if err != nil {
-			return true, err
-		}
+		e := ed.withoutRebuild(t, q)
 		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) {
 			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
 		} else {
@@ -71,8 +65,9 @@ func (ed *editor) Rebuild(
 			}
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03), SQL: next.SQLPins()}
+				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(),
+				PushesFilters: next.PushesFilters(), ExactKeys: next.ExactKeys, StatefulNodes: next.StatefulNodes(),
+				SQL: next.SQLPins()}
 			if e.Rebuild.LabelsSeen, err = ed.compiler.labelsSeen(ctx, next); err != nil {
 				return true, err
 			}
@@ -127,15 +122,11 @@ func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 }
 
 // withoutRebuild returns the entry of a query without its rebuild, which ends when the query gets another spec.
-func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entry, error) {
-	if ed.sinks != nil && !ed.sinks.ContinuesSinks() {
-		return catalogue.Entry{}, fault.New(fault.Unavailable, "not_ready",
-			"a node of the cluster has not been reached since the start, or has a version that cannot edit queries")
-	}
+func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
 	e := q.Entry
 	e.Rebuild = nil
 	if q.Rebuild != nil {
 		ed.catalogue.PutCleanup(t, q.Rebuild)
 	}
-	return e, nil
+	return e
 }

@@ -57,10 +57,7 @@ func (ed *editor) sentAgain(
 			return putText(t, q, body)
 		}
 		outcome = rebuildCancelled
-		e, err := ed.withoutRebuild(t, q)
-		if err != nil {
-			return true, err
-		}
+		e := ed.withoutRebuild(t, q)
 		e.Text = writtenText(body)
 		return false, catalogue.Put(t, e)
 	})

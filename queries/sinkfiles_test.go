@@ -231,9 +231,6 @@ func TestFileSinkMistakes(t *testing.T) {
 				t.Errorf("%s gives %v, want %s", sink, err, want)
 			}
 		}
-		if !querytest.Plan(t, m.bus, toFiles("}", ""), files.Kind).Needs04() {
-			t.Error("release 0.3 cannot write files")
-		}
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
@@ -149,7 +148,7 @@ func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind
 		return monitor.PausedCause(q.Name)
 	}
 	if f, _ := failureOf(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
-		return monitor.FailedCause(q.Name, engine.ExplainRelease03(f.Error))
+		return monitor.FailedCause(q.Name, f.Error)
 	}
 	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status has the error
 	if report.Held && len(report.Waits) > 0 {

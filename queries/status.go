@@ -13,7 +13,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
@@ -277,7 +276,7 @@ func (sr *statusReader) status(q *catalogue.Query, ages bool) (Status, error) {
 			return s, err
 		}
 		if failure.Error != "" {
-			s.State, s.Error = stateFailed, engine.ExplainRelease03(failure.Error)
+			s.State, s.Error = stateFailed, failure.Error
 		}
 	}
 	if version > 0 {

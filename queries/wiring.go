@@ -82,8 +82,7 @@ func (m *Manager) wireChanging() {
 	losses := sweep.Losses{Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs}
 	m.editor = &editor{
 		clock: c.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: m.catalogue,
-		releases: c.releases(), compiler: m.compiler, readerGuard: readers, losses: losses,
-		hasFailed: m.statusReader.hasFailed,
+		compiler: m.compiler, readerGuard: readers, losses: losses, hasFailed: m.statusReader.hasFailed,
 	}
 	m.lifecycle = &lifecycle{
 		env:    lifecycleEnv{findRun: findRun, hasFailed: m.statusReader.hasFailed, pinAgain: m.compiler.pinAgain},

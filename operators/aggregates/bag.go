@@ -49,11 +49,15 @@ type contents interface {
 // divisible contents can be apart.
 type divisible interface {
 	contents
+	restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool)
+}
+
+// valueWriter is implemented by all divisible contents except distincts, whose values are written in a uniquesBlock.
+type valueWriter interface {
 	// write calls put for each value that has changed since the last call, or for all. name starts that of each entry.
 	write(p *Groups, b *bag, all bool, name []byte, put func(name, value []byte))
 	// rewrite calls put for the values from a place on, and moves the place, until put returns false without taking one.
 	rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool)
-	restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool)
 }
 
 // The largest bags that releases up to 0.3 have written into the entry of their group.
@@ -180,15 +184,9 @@ func (b *bag) isLarge() bool {
 	return size > mediumBagBytes || b.changes > 0 && size > smallBagBytes+b.changes*valueEntryBytes
 }
 
-// forms says which of the forms of bags that release 0.3 cannot read may be written.
-type forms struct {
-	sketchBlocks bool // a sketch that is apart
-	lists        bool // uniques as they are in memory
-}
-
 // appendBag encodes a bag for the state log.
-func (a *accumulator) appendBag(dst []byte, b *bag, allowed forms) []byte {
-	if !b.apart && b.isLarge() && (b.sketch == nil || allowed.sketchBlocks) {
+func (a *accumulator) appendBag(dst []byte, b *bag) []byte {
+	if !b.apart && b.isLarge() {
 		_, b.apart = a.bag.(divisible)
 	}
 	b.changes = 0
@@ -197,7 +195,7 @@ func (a *accumulator) appendBag(dst []byte, b *bag, allowed forms) []byte {
 		return append(dst, bagLost)
 	case b.apart:
 		return append(dst, bagApart)
-	case b.uniques != nil && allowed.lists:
+	case b.uniques != nil:
 		return appendSized(append(dst, bagListed), b.uniques.list)
 	}
 	return a.bag.append(append(dst, bagWhole), b)

@@ -190,16 +190,6 @@ func (items) store(a *accumulator, s *set, b *bag) {
 	s.bytes += uint64(len(b.list))
 }
 
-// eachItem calls visit with the number and the bytes of each item in a member of a set.
-func eachItem(member, value []byte, visit func(number uint64, item []byte)) {
-	number := binary.BigEndian.Uint64(member)
-	for r := readerOf(value); len(r.Src) > 0 && !r.Bad; number++ {
-		before := r.Src
-		r.item()
-		visit(number, before[:len(before)-len(r.Src)])
-	}
-}
-
 func (items) load(a *accumulator, s *set, b *bag) {
 	for _, list := range a.sets.members.Scan(a.sets.key(s, 0), nil) {
 		b.list = append(headroom.Grow(b.list, len(list)), list...)

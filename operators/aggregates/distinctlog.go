@@ -17,7 +17,7 @@ import (
 //
 // Numbers in the value are uvarints. Blocks can be applied in any order, and more than once.
 //
-// Release 0.3 can read neither, so while a node has it, uniques are written as tallies in which each count is 1.
+// Releases up to 0.3 have stored uniques as tallies, and so have 0.4 and 0.5 beside them. That form is only read.
 //
 // The entry of a Stored group has the flag bagListed and the list too, until the values move to a set.
 
@@ -88,7 +88,7 @@ func (k *uniquesBlock) write(bag int, u *uniques, all bool, put func(name, value
 	}
 }
 
-// rewrite is like divisible.rewrite.
+// rewrite is like valueWriter.rewrite.
 func (k *uniquesBlock) rewrite(bag int, u *uniques, at *place, put func(name, value []byte) bool) (done bool) {
 	for at.bytes < len(u.list) {
 		piece := u.piece(at.bytes)
@@ -174,50 +174,11 @@ func (a *accumulator) restoreKey(key []byte, b *bag) (ok bool) {
 
 // The remaining methods are for the form of tallies.
 
-func (distincts) append(dst []byte, b *bag) []byte {
-	u := b.uniques
-	if u == nil {
-		return append(dst, 0)
-	}
-	dst = binary.AppendUvarint(dst, uint64(u.n))
-	var buffer []byte
-	for at := 0; at < len(u.list); {
-		var x unique
-		x, at = u.at(at)
-		dst = append(entry.AppendSized(dst, x.canonical(&buffer)), 1)
-	}
-	return dst
-}
+// append is only called for a bag without values, which is stored as an empty tally.
+func (distincts) append(dst []byte, _ *bag) []byte { return append(dst, 0) }
 
 func (distincts) restore(a *accumulator, r *reader, b *bag) {
 	r.tally(func(key []byte, _ uint64) bool { return a.restoreKey(key, b) })
-}
-
-func (d distincts) write(p *Groups, b *bag, all bool, name []byte, put func(name, value []byte)) {
-	if b.uniques == nil {
-		return // it was restored without values
-	}
-	var at place
-	if !all {
-		at.bytes = b.uniques.saved
-	}
-	d.rewrite(p, b, &at, name, func(name, value []byte) bool {
-		put(name, value)
-		return true
-	})
-	b.uniques.saved = at.bytes
-}
-
-func (distincts) rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool) {
-	once, prefix := []byte{1}, len(name)
-	for u := b.uniques; u != nil && at.bytes < len(u.list); {
-		x, next := u.at(at.bytes)
-		if name = append(name[:prefix], x.canonical(&p.scratch)...); !put(name, once) {
-			return false
-		}
-		at.bytes = next
-	}
-	return true
 }
 
 func (distincts) restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool) {

@@ -26,7 +26,6 @@ type List struct {
 	operandColumns int  // width of Prepared.own
 
 	distinct bool         // an aggregate has uniques
-	forms    forms        // see WriteFor
 	dequeuer dequeuer     // reused by AddRows
 	block    uniquesBlock // reused by Values
 	overlap  *overlap     // see Overlap

@@ -126,12 +126,6 @@ func (s *sets) key(of *set, side uint64) []byte {
 // of their keys, because neighbours share the blocks that have to be read for them.
 func (s *sets) onDisk() bool { return !s.members.Part(s.owner).InMemory() }
 
-// parseSetKey is the reverse of sets.key.
-func parseSetKey(key []byte) (id, side uint64) {
-	n := numberOf(key[1:])
-	return n/2<<8 | uint64(key[0]), n % 2
-}
-
 // number encodes a value, which is valid until the next call.
 func (s *sets) number(n uint64) []byte {
 	s.value = binary.AppendUvarint(s.value[:0], n)

@@ -15,17 +15,14 @@ import (
 // a word for Bool, Int, Uint and Float, or length and text for the others; kind Missing stands alone. An Int or Float
 // that keeps its notation has the byte 11 in front, length and text behind.
 
-// WriteFor says whether release 0.3 has to be able to read what Append encodes from now on, as it has at first.
-func (l *List) WriteFor(release03 bool) { l.forms = forms{sketchBlocks: !release03, lists: !release03} }
-
 // Append encodes the partial results of a slot.
 func (l *List) Append(dst []byte, p *Groups, slot uint32) []byte {
-	if l.forms.lists && l.distinct {
+	if l.distinct {
 		l.separateUniques(p, slot)
 	}
 	for i := range l.all {
 		if a := &l.all[i]; a.bag != nil {
-			dst = a.appendBag(dst, p.bag(slot, a.bagAt), l.forms)
+			dst = a.appendBag(dst, p.bag(slot, a.bagAt))
 		} else {
 			dst = a.words.append(dst, p, a.of(p, slot))
 		}

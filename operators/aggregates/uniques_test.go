@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -100,10 +102,14 @@ func TestUniquesAreRestored(t *testing.T) {
 					}
 					list.Add(p, 0, in)
 				}
-				list.WriteFor(round < upgrade)
-				log.snapshot(p, false)
-				if r.IntN(3) == 0 {
-					log.rewrite(p)
+				if round < upgrade {
+					log.putTallies(known)
+					p = log.restore(t)
+				} else {
+					log.snapshot(p, false)
+					if r.IntN(3) == 0 {
+						log.rewrite(p)
+					}
 				}
 				restored := log.restore(t)
 				for i := range known {
@@ -115,6 +121,27 @@ func TestUniquesAreRestored(t *testing.T) {
 				if r.IntN(2) == 0 {
 					p = restored
 				}
+			}
+		}
+	}
+}
+
+// putTallies replaces the log by one of release 0.3 with the given keys in its bags. Large bags are apart.
+func (s *groupLog) putTallies(bags [2]map[string]bool) {
+	s.group, s.names, s.values = nil, nil, map[string][]byte{}
+	for bag, keys := range bags {
+		apart := len(keys) > 100
+		if apart {
+			s.group = append(s.group, bagApart)
+		} else {
+			s.group = binary.AppendUvarint(append(s.group, bagWhole), uint64(len(keys)))
+		}
+		for _, key := range slices.Sorted(maps.Keys(keys)) {
+			if apart {
+				name := string([]byte{0, byte(bag)}) + key
+				s.names, s.values[name] = append(s.names, name), []byte{1}
+			} else {
+				s.group = append(appendSized(s.group, []byte(key)), 1)
 			}
 		}
 	}
@@ -140,7 +167,6 @@ func (s *groupLog) rewrite(p *Groups) {
 func TestUniquesAreWrittenOnce(t *testing.T) {
 	t.Parallel()
 	list, p := compileDistinct(t, 3)
-	list.WriteFor(false)
 	log := groupLog{list: list}
 	for round := range 20 {
 		for _, v := range numbers(10_000, 10_050+50*round) {
@@ -157,7 +183,6 @@ func TestUniquesAreWrittenOnce(t *testing.T) {
 func TestStoredUniques(t *testing.T) {
 	t.Parallel()
 	list, p := compileDistinct(t, 1)
-	list.WriteFor(false)
 	for _, v := range []codecs.Value{codecs.IntValue(0), codecs.FloatValue(-1), codecs.IntValue(300),
 		codecs.IntValue(maxListedInt), codecs.IntValue(math.MinInt64), codecs.StringValue("a")} {
 		list.Add(p, 0, Operands{{v: v}})

@@ -26,10 +26,10 @@ func (l *List) Values(p *Groups, slot uint32, full bool, put func(name, value []
 		}
 		b := p.bag(slot, a.bagAt)
 		all := full || !b.written
-		if b.uniques != nil && l.forms.lists {
+		if b.uniques != nil {
 			l.block.write(a.bagAt, b.uniques, all, put)
-		} else {
-			a.bag.(divisible).write(p, b, all, a.valueName(), put)
+		} else if values, ok := a.bag.(valueWriter); ok {
+			values.write(p, b, all, a.valueName(), put)
 		}
 		b.written, b.pending = true, 0
 	}
@@ -66,13 +66,14 @@ func (l *List) RewriteValues(p *Groups, slot uint32, from *Position, put func(na
 		if a.bag == nil || a.bagAt < from.bag {
 			continue
 		}
+		values, writes := a.bag.(valueWriter)
 		switch b := p.bag(slot, a.bagAt); {
 		case !b.apart:
-		case b.uniques != nil && l.forms.lists:
+		case b.uniques != nil:
 			if !l.block.rewrite(a.bagAt, b.uniques, &from.at, put) {
 				return false
 			}
-		case !a.bag.(divisible).rewrite(p, b, &from.at, a.valueName(), put):
+		case writes && !values.rewrite(p, b, &from.at, a.valueName(), put):
 			return false
 		}
 		*from = Position{bag: a.bagAt + 1}

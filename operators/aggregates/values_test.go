@@ -140,7 +140,6 @@ func TestWrittenBytesDoNotDependOnTheSize(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			list.WriteFor(false)
 			p, log := list.NewGroups(), groupLog{list: list}
 			p.Find(1, []byte("k"))
 			var written []int
@@ -158,25 +157,6 @@ func TestWrittenBytesDoNotDependOnTheSize(t *testing.T) {
 			if got, _ := list.Result(0, []Partial{log.restore(t).Partial(0, 0)}); got != want {
 				t.Errorf("%s of %d values: restored %.80v, want %.80v", f.Name, size, got, want)
 			}
-		}
-	}
-}
-
-// TestSketchesAreWholeForRelease03: that release cannot read the blocks of a sketch.
-func TestSketchesAreWholeForRelease03(t *testing.T) {
-	t.Parallel()
-	list, err := Compile([]Spec{callOf("approx_count_distinct", 0)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := list.NewGroups()
-	p.Find(1, []byte("k"))
-	for _, values := range [][]codecs.Value{numbers(0, 9000), numbers(9000, 9001)} {
-		for _, v := range values {
-			list.Add(p, 0, Operands{{v: v}})
-		}
-		if flag := list.Append(nil, p, 0)[0]; flag != bagWhole {
-			t.Errorf("the sketch has the flag %d", flag)
 		}
 	}
 }
@@ -250,5 +230,28 @@ func BenchmarkLargeGroup(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+// TestReadsWholeSketches: releases up to 0.3 have kept even the largest sketch in the entry of its group.
+func TestReadsWholeSketches(t *testing.T) {
+	t.Parallel()
+	list, err := Compile([]Spec{callOf("approx_count_distinct", 0)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := list.NewGroups()
+	p.Find(1, []byte("k"))
+	for _, v := range numbers(0, 9000) {
+		list.Add(p, 0, Operands{{v: v}})
+	}
+	log := groupLog{list: list, group: sketches{}.append([]byte{bagWhole}, p.bag(0, 0))}
+	want, _ := list.Result(0, []Partial{p.Partial(0, 0)})
+	for _, form := range []string{"whole", "in blocks"} {
+		restored := log.restore(t)
+		if got, _ := list.Result(0, []Partial{restored.Partial(0, 0)}); got != want {
+			t.Errorf("%s: the estimate is %v, want %v", form, got, want)
+		}
+		log.snapshot(restored, false)
 	}
 }

@@ -35,9 +35,8 @@ type Config struct {
 type Consolidator struct {
 	dataflow.NoRelease03
 	Config
-	queue     queue
-	retracts  bool // the queue may have a row that has been retracted
-	release03 bool // see BeginRelease03
+	queue    queue
+	retracts bool // the queue may have a row that has been retracted
 
 	keys    [][]byte   // by task: the keys of its part of the current batch
 	rows    []incoming // of the current batch, by index in Selected
@@ -73,18 +72,8 @@ func (n *Consolidator) Divide(w dataflow.Workers) (owners int) {
 	return 1
 }
 
-// BeginRelease03 makes the operator pass all batches on as they are. A node of release 0.3 may continue the query at
-// any time, and could not read changes that wait here.
-func (n *Consolidator) BeginRelease03() { n.release03 = true }
-
-// EndRelease03 undoes BeginRelease03.
-func (n *Consolidator) EndRelease03() { n.release03 = false }
-
 // Process implements dataflow.Operator.
 func (n *Consolidator) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	if n.release03 {
-		return out.Emit(b)
-	}
 	retracted := func(row int32) bool { return b.Retracted != nil && b.Retracted[row] }
 	n.retracts = n.retracts || slices.ContainsFunc(b.Selected, retracted)
 	if n.queue.isEmpty() && n.areFinal() {

@@ -64,7 +64,6 @@ type Aggregate struct {
 	ends     ends
 	chunk    chunk
 	restored *restored // nil unless Restore has been called, and Open has not
-	logged   logged03
 }
 
 // shared is what all owners of an Aggregate use.

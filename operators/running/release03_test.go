@@ -1,9 +1,10 @@
 package running
 
 import (
-	"bytes"
+	"compress/gzip"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -11,55 +12,86 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/internal/testenv"
-	"leat/operators/aggregates"
-	"leat/operators/internal/grouping"
-	"leat/operators/internal/operatortest"
+	"leat/dataflow/keyed/keyedtest"
 )
 
-// TestContinuesFromTheStateLog: the results are the same if the state is only kept as release 0.3 keeps it. That
-// release reads running groups as sessions, so groups with a time to live pass through those at each restart.
+// entriesOf decodes a state log with an entry on each line: its key and, unless it is a deletion, a space and its value.
+// Both are hexadecimal.
+func entriesOf(text string) (entries []dataflow.StateEntry) {
+	for line := range strings.Lines(text) {
+		key, value, live := strings.Cut(strings.TrimSpace(line), " ")
+		e := dataflow.StateEntry{Deleted: !live}
+		e.Key, _ = hex.DecodeString(key)
+		e.Value, _ = hex.DecodeString(value)
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+// restore03 replaces the operator by one that has read a state log, and converts its state.
+func (r *rig) restore03(log string) {
+	r.build()
+	for _, e := range entriesOf(log) {
+		r.must(r.a.Restore(e))
+	}
+	r.must(r.a.Open())
+	r.a.Flush()
+	r.disk = keyedtest.Disk{}
+	r.store.Snapshot(&r.disk, true)
+}
+
+func readFile(t testing.TB, name string) string {
+	text, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// TestContinuesFromTheStateLog: random runs have the same results if their state is replaced by what an operator had
+// stored for release 0.3 at that point, over several snapshots and restarts.
+//
+// The file has a paragraph for each run. Its first line has the kind of the run, its seed, the round before which the
+// log was recorded, and the functions. The logs cannot be made again, so the input of a seed has to stay the same.
 func TestContinuesFromTheStateLog(t *testing.T) {
 	t.Parallel()
-	for seed := range testenv.Seeds(t, 2*len(aggregates.Functions)) {
-		t.Run(fmt.Sprint("stream ", seed), func(t *testing.T) {
-			s := newStreamRun(t, seed)
-			s.release03 = true
-			if s.config.TTLMs > 0 {
-				s.relay = func(log []dataflow.StateEntry) []dataflow.StateEntry { return throughSessions(t, s.config, log) }
+	unzipped, err := gzip.NewReader(strings.NewReader(readFile(t, "release03-random.txt.gz")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(unzipped)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
+		head, log, _ := strings.Cut(paragraph, "\n")
+		t.Run(head, func(t *testing.T) {
+			var kind string
+			var seed uint64
+			var recorded int
+			if _, err := fmt.Sscan(head, &kind, &seed, &recorded); err != nil {
+				t.Fatal(err)
 			}
-			s.run()
+			fns, restored := strings.Fields(head)[3:], false
+			prepare := func(x *rig) {
+				x.onRound = func(round int) {
+					if round == recorded {
+						x.restore03(log)
+						restored = true
+					}
+				}
+			}
+			if kind == "table" {
+				runTable(t, seed, prepare, fns...)
+			} else {
+				s := newStreamRun(t, seed, fns...)
+				prepare(s.rig)
+				s.run()
+			}
+			if !restored {
+				t.Error("the run has ended before that round")
+			}
 		})
-	}
-	for seed := range testenv.Seeds(t, len(aggregates.Functions)) {
-		t.Run(fmt.Sprint("table ", seed), func(t *testing.T) { runTable(t, seed, func(x *rig) { x.release03 = true }) })
-	}
-}
-
-func throughSessions(t testing.TB, c Config, log []dataflow.StateEntry) (next []dataflow.StateEntry) {
-	reader := newSessions(t, c)
-	for _, e := range log {
-		if e.Key[0] == grouping.ShownEntry {
-			next = append(next, e)
-		} else if err := reader.Restore(e); err != nil {
-			t.Fatalf("%x: %v", e.Key, err)
-		}
-	}
-	return append(next, operatortest.Snapshot(t, reader, nil, true)...)
-}
-
-// TestStateLogGetsOnlyChangedValues: a rolling upgrade does not make a change of a large group expensive.
-func TestStateLogGetsOnlyChangedValues(t *testing.T) {
-	t.Parallel()
-	x := newRig(t, Config{Aggregates: calls("count_distinct", "percentile", "top_k", "collect")}, nil)
-	x.release03 = true
-	x.process(0, numbered(500, func(i int64) row { return row{x: codecs.IntValue(i)} }))
-	x.commit()
-	before := len(x.log)
-	x.process(0, []row{{x: codecs.IntValue(-1)}})
-	x.commit()
-	if len(x.log)-before > 7 {
-		t.Errorf("%d entries for one row", len(x.log)-before)
 	}
 }
 
@@ -92,19 +124,8 @@ func storedStep(c Config, step int64) (source int, rows []row, w dataflow.Time) 
 func TestReadsTheStateOfRelease03(t *testing.T) {
 	t.Parallel()
 	for name, c := range storedCases {
-		text, err := os.ReadFile("testdata/release03-" + name + ".txt")
-		if err != nil {
-			t.Fatal(err)
-		}
 		all, restored := newRig(t, c, nil), newRig(t, c, nil)
-		for line := range strings.Lines(string(text)) {
-			key, value, live := strings.Cut(strings.TrimSpace(line), " ")
-			e := dataflow.StateEntry{Deleted: !live}
-			e.Key, _ = hex.DecodeString(key)
-			e.Value, _ = hex.DecodeString(value)
-			restored.must(restored.a.Restore(e))
-		}
-		restored.must(restored.a.Open())
+		restored.restore03(readFile(t, "release03-"+name+".txt"))
 		for step := range int64(4) {
 			source, rows, w := storedStep(c, step)
 			if step == 2 {
@@ -130,12 +151,8 @@ func TestReadsTheStateOfRelease03(t *testing.T) {
 // FuzzRestore: an entry is refused, or is state that can be used.
 func FuzzRestore(f *testing.F) {
 	c := storedCases["ttl"]
-	x := newRig(f, c, nil)
-	x.release03 = true
-	x.process(0, []row{{x: codecs.IntValue(1)}})
-	x.commit()
-	for _, e := range x.log {
-		f.Add(bytes.Clone(e.Key), bytes.Clone(e.Value))
+	for _, e := range entriesOf(readFile(f, "release03-ttl.txt")) {
+		f.Add(e.Key, e.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if x := newRig(t, c, nil); x.a.Restore(dataflow.StateEntry{Key: key, Value: value}) == nil {

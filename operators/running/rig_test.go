@@ -134,19 +134,16 @@ func (r *results) view() map[int64]string {
 // rig drives an Aggregate as a job does. With rand, it commits, evicts and restarts at random between the calls.
 type rig struct {
 	testing.TB
-	config Config
-	rand   *rand.Rand
-	// release03 makes it write the state log instead of the disk. relay, if set, replaces that log at each restart.
-	release03 bool
-	relay     func([]dataflow.StateEntry) []dataflow.StateEntry
-	workers   int // of the next restart; with rand it is chosen at random
+	config  Config
+	rand    *rand.Rand
+	workers int // of the next restart; with rand it is chosen at random
+	// onRound, if set, is called before each round of a random run.
+	onRound func(round int)
 
-	a        *Aggregate
-	store    *keyed.Store
-	disk     keyedtest.Disk
-	log      []dataflow.StateEntry
-	needFull bool
-	out      results
+	a     *Aggregate
+	store *keyed.Store
+	disk  keyedtest.Disk
+	out   results
 }
 
 func newRig(t testing.TB, c Config, r *rand.Rand) *rig {
@@ -190,62 +187,33 @@ func (r *rig) build() {
 	r.store.Add(1, r.a.Spaces()...)
 }
 
-// inStateLog makes an Aggregate look like an operator whose state is in the state log.
-type inStateLog struct {
-	dataflow.Stateful
-	a *Aggregate
-}
-
-func (s inStateLog) Snapshot(w *dataflow.StateWriter) {
-	if !w.Full {
-		s.a.SnapshotRelease03(w)
-	}
-}
-
-func (s inStateLog) BeginRewrite() {}
-
-func (s inStateLog) Rewrite(w *dataflow.StateWriter) bool {
-	s.a.SnapshotRelease03(w)
-	return true
-}
-
 func (r *rig) commit() {
 	r.a.Flush()
-	if !r.release03 {
-		r.store.Snapshot(&r.disk, false)
-		return
-	}
-	r.log, r.needFull = operatortest.Snapshot(r, inStateLog{a: r.a}, r.log, r.needFull), false
-	r.store.ForgetChanges()
+	r.store.Snapshot(&r.disk, false)
 }
 
 func (r *rig) evict() {
 	r.commit()
-	if !r.release03 {
-		r.a.Release()
-		r.store.Evict(&r.disk, 0)
-	}
+	r.a.Release()
+	r.store.Evict(&r.disk, 0)
 }
 
 func (r *rig) restart(attach bool) {
 	r.commit()
 	sizes := r.store.Sizes()
 	r.build()
-	switch {
-	case r.release03:
-		if r.relay != nil {
-			r.log = r.relay(r.log)
-		}
-		for _, e := range r.log {
-			r.must(r.a.Restore(e))
-		}
-		r.needFull = true
-	case attach:
+	if attach {
 		r.store.Attach(&r.disk, sizes)
-	default:
+	} else {
 		r.must(r.disk.Restore(r.store))
 	}
 	r.must(r.a.Open())
+}
+
+func (r *rig) beginRound(round int) {
+	if r.onRound != nil {
+		r.onRound(round)
+	}
 }
 
 func (r *rig) disturb() {
@@ -319,7 +287,7 @@ func (r *rig) emitChanges() { r.drain(func() (bool, error) { return r.a.OnChange
 func (r *rig) finish() {
 	r.advance(dataflow.MaxTime)
 	r.commit()
-	if r.store.Usage().Bytes != 0 || !r.release03 && r.disk.Len() != 0 {
+	if r.store.Usage().Bytes != 0 || r.disk.Len() != 0 {
 		r.Fatalf("state is left: %v", r.store.Sizes())
 	}
 }

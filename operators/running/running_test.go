@@ -40,12 +40,16 @@ func newSessions(t testing.TB, c Config) *sessions.Aggregate {
 	return model
 }
 
-func newStreamRun(t testing.TB, seed uint64) *streamRun {
+// newStreamRun returns a random run. If fns are given, they take the place of its random functions.
+func newStreamRun(t testing.TB, seed uint64, fns ...string) *streamRun {
 	r := rand.New(rand.NewPCG(seed, 1))
 	c := Config{TTLMs: []int64{0, 3, 12, 40}[r.IntN(4)], Aggregates: calls(someFunctions(r, seed, false)...),
 		Partitions: testSources, Changes: r.IntN(3) > 0, Strict: r.IntN(5) == 0, Starts: true}
 	if r.IntN(2) == 0 {
 		c.Having = oddCount{}
+	}
+	if fns != nil {
+		c.Aggregates = calls(fns...)
 	}
 	s := &streamRun{rig: newRig(t, c, rand.New(rand.NewPCG(seed, 2))), input: r, model: newSessions(t, c)}
 	s.modelOut.width = s.out.width
@@ -64,7 +68,8 @@ func (s *streamRun) run() {
 	r := s.input
 	keys, values, delay, step := 1+r.Int64N(6)+s.moreKeys, []int{9, 80, 2000}[r.IntN(3)], dataflow.Time(r.IntN(50)), 1+r.IntN(4)
 	var highest [testSources]dataflow.Time
-	for range 25 {
+	for round := range 25 {
+		s.beginRound(round)
 		source, rows := r.IntN(testSources), make([]row, r.IntN(60))
 		for i := range rows {
 			w := highest[source] - delay
@@ -154,14 +159,19 @@ func TestGroupsAreSessions(t *testing.T) {
 }
 
 // runTable changes the rows of a table at random, and compares the results with those over the remaining rows.
-func runTable(t testing.TB, seed uint64, prepare func(*rig)) {
+// fns are as in newStreamRun.
+func runTable(t testing.TB, seed uint64, prepare func(*rig), fns ...string) {
 	r := rand.New(rand.NewPCG(seed, 3))
 	c := Config{Aggregates: calls(someFunctions(r, seed, true)...), Changes: true, Table: true}
+	if fns != nil {
+		c.Aggregates = calls(fns...)
+	}
 	x := newRig(t, c, rand.New(rand.NewPCG(seed, 4)))
 	prepare(x)
 	keys, values := 1+r.Int64N(3), []int{50, 300}[r.IntN(2)]
 	var table []row
 	for round := range 24 {
+		x.beginRound(round)
 		var rows []row
 		for range r.IntN(70) {
 			if shrinks := round%12 >= 6; len(table) == 0 || shrinks == (r.IntN(10) == 0) {

@@ -50,7 +50,6 @@ type Join struct {
 	pending keyed.Map // see state.go
 
 	restored map[string][]byte // entries of release 0.3 by key, until Open
-	written  *written          // nil unless snapshots are for release 0.3
 }
 
 // limits are the same for all joins, except in tests.

@@ -43,17 +43,10 @@ func observe(t *testing.T, seed uint64, workers ...int) []string {
 	}
 	r.workers, r.seen = workers, []string{}
 	r.start()
-	release03 := seed%3 == 1 && seed%2 == 0
 	r.unverified = seed%5 == 0
 	changeAtRandom(r, random, func() {
 		memory, unflushed := r.j.Cached()
 		r.note(memory, unflushed, r.store.Usage().Bytes, r.j.OnlyAdds())
-		if release03 {
-			// The numbers in the state log depend on the order of a space, so the rows do after a restore from it.
-			r.commit03()
-			r.note(len(r.log))
-			return
-		}
 		r.pauseAtRandom(random)
 		if random.IntN(4) > 0 {
 			return

@@ -2,6 +2,7 @@ package tablejoin
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -14,11 +15,83 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/internal/testenv"
+	"leat/operators/internal/entry"
 )
 
-// TestRollingUpgrade: the join goes on from any snapshot that it has written for release 0.3. At some point it moves
-// its state to the keyed log.
-func TestRollingUpgrade(t *testing.T) {
+// commit03 replaces r.log by the entries that release 0.3 had for the state of the join.
+func (r *rig) commit03() {
+	j := r.j
+	j.Flush()
+	r.store.ForgetChanges()
+	clear(r.log)
+	var c change
+	if j.at.begun {
+		c = j.queue.changes[0].change()
+	}
+	var next uint64
+	put := func(side int, key []byte, e stored) {
+		cells, _ := j.sides[side].cellsOf(key, &e, &j.arena)
+		for i := uint64(0); cells != nil && i < e.copies; i++ {
+			r.log[string(append(sequenceKey(rowEntry, next), byte(side)))] = append(entry.AppendSized(nil, key), cells...)
+			next++
+		}
+	}
+	for side := range j.sides {
+		for e := range j.sides[side].rows.Changes(true) {
+			if isPartner := j.at.begun && side != c.side && bytes.Equal(e.Key, c.key); !isPartner {
+				put(side, e.Key, readStored(e.Member, e.Value))
+			}
+		}
+	}
+	r.encodePending03()
+	if !j.at.begun {
+		return
+	}
+	// The partners of the first change are numbered in the order in which it passes them.
+	others, numbers := &j.sides[1-c.side], map[string]uint64{}
+	others.rows.scan(c.key, nil, func(e stored) bool {
+		passed := bytes.Compare(e.member, j.at.from) < 0
+		if passed {
+			put(1-c.side, c.key, e)
+		}
+		return passed
+	})
+	for p, more := (page{next: j.at.from}), true; more; more = p.next != nil {
+		others.read(&p, c.key, p.next, j.limits.page)
+		for _, e := range p.entries {
+			numbers[string(e.member)] = next
+			put(1-c.side, c.key, e)
+		}
+	}
+	if e := j.partner(&c); e != nil {
+		next = numbers[string(e.member)] + j.at.copy
+	}
+	r.log[string(binary.BigEndian.AppendUint64([]byte{progressEntry, 1}, next))] = []byte{}
+}
+
+// encodePending03 adds the joined rows to r.log, and the changes without the ids of their rows.
+func (r *rig) encodePending03() {
+	for e := range r.j.pending.Changes(true) {
+		switch e.Key[0] {
+		case joinedEntry:
+			r.log[string(e.Key)] = bytes.Clone(e.Value)
+		case changeEntry:
+			c, _ := readChange(e.Value)
+			value := []byte{byte(c.side)}
+			for _, data := range [...][]byte{c.old, c.new} {
+				if data != nil {
+					_, data = keyed.Cut(data)
+				}
+				value = entry.AppendSized(value, data)
+			}
+			r.log[string(e.Key)] = value
+		}
+	}
+}
+
+// TestContinuesFromTheStateLog: the join goes on from its state in the format of release 0.3, wherever it has stopped.
+// At some point it moves its state to the keyed log.
+func TestContinuesFromTheStateLog(t *testing.T) {
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 80) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -28,7 +101,6 @@ func TestRollingUpgrade(t *testing.T) {
 			changeAtRandom(r, random, func() {
 				switch pauses--; {
 				case pauses > 0 && random.IntN(2) == 0:
-					r.full = r.full || random.IntN(20) == 0
 					r.commit03()
 					if random.IntN(10) == 0 {
 						r.restore03()
@@ -36,7 +108,6 @@ func TestRollingUpgrade(t *testing.T) {
 				case pauses == 0:
 					r.j.Flush()
 					r.store.Snapshot(&r.disk, true)
-					r.j.EndRelease03()
 				case pauses < 0 && len(r.log) > 0 && r.disk.Len() > 0 && random.IntN(10) == 0:
 					r.restart(true)
 				}
@@ -45,8 +116,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// TestPassedPartnersStayPassed: snapshots in the middle of a change also write the partners whose counts of matches it
-// has changed. Those remain before the progress.
+// TestPassedPartnersStayPassed: in the middle of a change, the partners whose counts of matches it has changed are
+// before the progress.
 func TestPassedPartnersStayPassed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, configOf(true, false, nil), limits{batch: 1, page: 2, few: 1}, [2]bool{})
@@ -101,7 +172,7 @@ func halfJoined(t *testing.T) *rig {
 }
 
 // TestStateOfRelease03: testdata/release03.txt has the entries that release 0.3 wrote in the situation of halfJoined.
-// The join writes the same ones, apart from the numbers in their keys, and goes on from them.
+// commit03 makes the same ones, apart from the numbers in their keys, and the join goes on from them.
 func TestStateOfRelease03(t *testing.T) {
 	t.Parallel()
 	file, err := os.Open("testdata/release03.txt")

@@ -93,7 +93,6 @@ type rig struct {
 	store *keyed.Store
 	disk  countingDisk
 	log   map[string][]byte // the state log of release 0.3
-	full  bool              // its next snapshot
 
 	room  int // for output rows
 	rows  map[string]int
@@ -240,32 +239,6 @@ func (r *rig) restart(onDisk bool) {
 	}
 }
 
-// commit03 commits to the state log.
-func (r *rig) commit03() {
-	w := dataflow.StateWriter{ChunkBytes: 1 << 20, Full: r.full}
-	if r.full {
-		clear(r.log)
-	}
-	r.j.Flush()
-	r.j.SnapshotRelease03(&w)
-	r.store.ForgetChanges()
-	r.full = false
-	seen := map[string]bool{}
-	for _, block := range w.Chunks {
-		cursor := block.Records(0, 0)
-		for e, ok := cursor.Next(); ok; e, ok = cursor.Next() {
-			key := string(e.Key[2:])
-			if _, has := r.log[key]; seen[key] || !has && e.Value[0] == 0 {
-				r.t.Fatalf("%q is written twice, or deleted although it does not exist", key)
-			}
-			seen[key], r.log[key] = true, e.Value[1:]
-			if e.Value[0] == 0 {
-				delete(r.log, key)
-			}
-		}
-	}
-}
-
 // restore03 continues with another Join that has read the state log.
 func (r *rig) restore03() {
 	r.start()
@@ -273,7 +246,6 @@ func (r *rig) restore03() {
 		r.check(r.j.Restore(dataflow.StateEntry{Key: []byte(key), Value: value}))
 	}
 	r.check(r.j.Open())
-	r.full = true
 }
 
 // verify compares the output with the result of plain loops.

@@ -39,7 +39,7 @@ func (s stale) bytes() int64 { return 24 + int64(len(s.key)) }
 const maxWalks = 16
 
 // beginPurge is called when further rows may be truncated.
-func (t *Table) beginPurge() { t.purging, t.written.truncations = purge{}, false }
+func (t *Table) beginPurge() { t.purging = purge{} }
 
 // purges reports whether the table may have truncated rows that it has not deleted yet.
 func (t *Table) purges() bool {

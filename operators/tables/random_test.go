@@ -14,7 +14,6 @@ import (
 	"leat/dataflow"
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/operators/internal/entry"
 	"leat/operators/internal/statetest"
 )
 
@@ -54,6 +53,7 @@ func newFollower(t *testing.T, key, partitions int, random *rand.Rand) *follower
 	f := &follower{t: t, random: random, rows: map[string]string{}, reached: dataflow.MinTime}
 	f.decoder, _ = rows(paths)
 	f.rig = statetest.New(t, func() *Table { f.Table = New(c); return f.Table })
+	f.rig.Encode03 = encode03
 	return f
 }
 
@@ -273,40 +273,6 @@ func TestDisturbed(t *testing.T) {
 			if !slices.Equal(f.unknown, calm.unknown) || f.existing != uint64(len(f.rows)) {
 				t.Fatalf("seed %d, step %d: %d rows, warnings %q, want %q", seed, step, f.existing, f.unknown, calm.unknown)
 			}
-			if f.rig.Release03 {
-				f.checkAsRelease03()
-			}
 		}
-	}
-}
-
-// checkAsRelease03 reads the state log as release 0.3 does, when no change waits.
-func (f *follower) checkAsRelease03() {
-	f.rig.Commit(false)
-	rows := map[string]string{}
-	for _, record := range f.rig.Records() {
-		e := dataflow.StateEntry{Key: record.Key[2:], Value: record.Value[1:], Deleted: record.Value[0] == 0}
-		r := entry.Reader{Src: e.Value}
-		if len(e.Key) < 2 || e.Key[0] != 'r' {
-			f.t.Fatalf("entry %q", e.Key)
-		}
-		delete(rows, string(e.Key[1:]))
-		if e.Deleted {
-			continue
-		}
-		readPlace(&r)
-		text := textOf(valuesOf(r.Sized()))
-		if len(r.Src) > 0 && r.Byte() == 1 {
-			text = fmt.Sprint(text, " waits after ", r.Sized())
-		}
-		if r.Bad || len(r.Src) > 0 {
-			f.t.Fatalf("entry %q has the value %q", e.Key, e.Value)
-		}
-		if text != "" {
-			rows[string(e.Key[1:])] = text
-		}
-	}
-	if !maps.Equal(rows, f.rows) {
-		f.t.Fatalf("the state log has %q, want %q", rows, f.rows)
 	}
 }

@@ -3,7 +3,6 @@ package tables
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"slices"
 
 	"leat/codecs"
@@ -16,9 +15,9 @@ import (
 // time, partition, offset and cells, see state.go. If the change of the row has not been emitted, the byte 01 and the
 // text of the cells before follow.
 //
-// Release 0.3 knows nothing else, but it ignores the deletion of a row that does not exist. So the rest of the state is
-// written as such deletions, called notes here, and survives as long as the query moves between newer nodes. The key of
-// a note is notePrefix, a byte for its kind, the text of a name, and a value:
+// Release 0.3 knows nothing else, but it ignores the deletion of a row that does not exist. So beside that release, 0.4
+// and 0.5 have written the rest of the state as such deletions, which are called notes here. The key of a note is
+// notePrefix, a byte for its kind, the text of a name, and a value:
 //
 //	's'  the key of the row before the note   its sections
 //	't'  no name                              a truncation
@@ -38,111 +37,6 @@ const (
 	truncationNote = 't'
 	carryoverNote  = 'h'
 )
-
-// written03 is what SnapshotRelease03 has to know about its earlier calls.
-type written03 struct {
-	waiting     []waitingRow // the rows that it has written as waiting, in the order of their changes
-	truncations bool         // it has written the truncations, and the rows that they delete
-}
-
-type waitingRow struct {
-	key    []byte
-	change uint64
-}
-
-func groupOf(key []byte) byte { return byte(codecs.KeyHash(key) % dataflow.KeyGroups) }
-
-// SnapshotRelease03 implements dataflow.Keyed.
-func (t *Table) SnapshotRelease03(w *dataflow.StateWriter) {
-	if w.Full {
-		t.written = written03{}
-	}
-	known := t.snapshotChanges03(w)
-	for e := range t.rows.Changes(w.Full) {
-		var v version
-		if e.Deleted {
-			w.Delete(groupOf(e.Key), append([]byte{rowEntry}, e.Key...))
-			continue
-		}
-		v.read(e.Key, e.Value)
-		if v.change <= known {
-			t.writeRow03(w, &v)
-		}
-	}
-	if !t.written.truncations {
-		t.snapshotTruncations03(w)
-	}
-	for e := range t.carryovers.byName.Changes(w.Full) {
-		writeNote(w, carryoverNote, e.Key, e.Value)
-	}
-}
-
-// snapshotChanges03 writes the rows that no longer wait, and in their order those that have begun to. The changes of
-// the latter have higher numbers than known.
-func (t *Table) snapshotChanges03(w *dataflow.StateWriter) (known uint64) {
-	waiting := t.written.waiting
-	for ; len(waiting) > 0 && waiting[0].change <= t.changes.emitted; waiting = waiting[1:] {
-		if v, found := t.lookup(waiting[0].key); found && !t.waits(&v) {
-			t.writeRow03(w, &v)
-		}
-	}
-	known = t.changes.emitted
-	if len(waiting) > 0 {
-		known = waiting[len(waiting)-1].change
-	}
-	for number, c := range t.changes.after(known) {
-		if v, found := t.lookup(c.key); found {
-			t.writeRow03(w, &v)
-			waiting = append(waiting, waitingRow{c.key, number})
-		}
-	}
-	t.written.waiting = waiting
-	return known
-}
-
-func (t *Table) snapshotTruncations03(w *dataflow.StateWriter) {
-	t.written.truncations = true
-	if t.purges() && !w.Full {
-		for e := range t.rows.Changes(true) {
-			var v version
-			v.read(e.Key, e.Value)
-			if len(v.cells) > 0 && t.isTruncated(&v) {
-				t.writeRow03(w, &v)
-			}
-		}
-	}
-	for i := range t.truncations {
-		writeNote(w, truncationNote, nil, t.truncations[i].appendTo(nil))
-	}
-}
-
-// writeRow03 writes a row. Release 0.3 does not purge, so a truncated row is written as a deleted one that waits.
-func (t *Table) writeRow03(w *dataflow.StateWriter, v *version) {
-	before, waits := v.cells, t.waits(v)
-	if waits {
-		before = t.changes.before(v.change)
-	}
-	if len(v.cells) > 0 && t.isTruncated(v) {
-		v, waits = &version{key: v.key, place: v.place, alias: v.alias}, true
-	}
-	t.row = entry.AppendSized(appendPlace(t.row[:0], v.place), v.cells)
-	if waits {
-		t.row = entry.AppendSized(append(t.row, beforeSection), before)
-	}
-	t.key = append(append(t.key[:0], rowEntry), v.key...)
-	w.Put(groupOf(v.key), t.key, t.row)
-	if t.row = v.appendSections(t.row[:0]); len(t.row) > 0 {
-		// The note stays in the chunk of its row. A row that was applied again without it would lose its sections.
-		limit := w.ChunkBytes
-		w.ChunkBytes = math.MaxInt
-		writeNote(w, sectionsNote, v.key, t.row)
-		w.ChunkBytes = limit
-	}
-}
-
-func writeNote(w *dataflow.StateWriter, kind byte, name, value []byte) {
-	w.Delete(0, append(entry.AppendSized(append([]byte(notePrefix), kind), name), value...))
-}
 
 // Restore implements dataflow.Keyed.
 func (t *Table) Restore(e dataflow.StateEntry) error {
@@ -248,18 +142,6 @@ func (t *Table) isRow(cells []byte) bool {
 		r.Value()
 	}
 	return !r.Bad && (n == 0 || n == t.Width)
-}
-
-// SnapshotRelease03 implements dataflow.Keyed.
-func (l *Lookup) SnapshotRelease03(w *dataflow.StateWriter) {
-	for e := range l.found.Changes(w.Full) {
-		l.key = append(append(l.key[:0], lookupEntry), e.Key...)
-		if e.Deleted {
-			w.Delete(groupOf(e.Key), l.key)
-		} else {
-			w.Put(groupOf(e.Key), l.key, e.Value)
-		}
-	}
 }
 
 // Restore implements dataflow.Keyed.

@@ -66,7 +66,7 @@ func (t *Table) counts(expired *uint64) []*uint64 {
 
 // startOver is called when there are neither rows nor changes. It numbers the changes from 1 again, so that an emptied
 // table has no state.
-func (t *Table) startOver() { t.changes.emitted, t.changes.base, t.written.waiting = 0, 0, nil }
+func (t *Table) startOver() { t.changes.emitted, t.changes.base = 0, 0 }
 
 // Open implements dataflow.Opener.
 func (t *Table) Open() error {
@@ -128,7 +128,6 @@ func (t *Table) summarize(key string, value []byte) {
 
 // Release implements dataflow.Cacher.
 func (t *Table) Release() {
-	t.written = written03{}
 	if len(t.changes.recent) == 0 {
 		t.changes.recent, t.changes.keys = nil, nil
 	}

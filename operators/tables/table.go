@@ -59,7 +59,6 @@ type Table struct {
 	resumed  []resumed     // by partition
 	warnings warnings
 	unknown  warnings // see findUnknown
-	written  written03
 
 	workers dataflow.Workers
 	owners  []*owner // see plain.go; each is made when it is first needed

@@ -32,6 +32,7 @@ func newRun(t *testing.T, c Config) *run {
 	}
 	r := &run{t: t, next: 10, have: map[string]bool{}, room: -1}
 	r.rig = statetest.New(t, func() *Table { r.Table = New(c); return r.Table })
+	r.rig.Encode03 = encode03
 	return r
 }
 

@@ -1,7 +1,6 @@
 package top
 
 import (
-	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
 )
@@ -13,22 +12,6 @@ import (
 //
 // The flags are written and gone.
 const groupEntry = 'g'
-
-// SnapshotRelease03 implements dataflow.Keyed.
-func (t *Table) SnapshotRelease03(w *dataflow.StateWriter) {
-	var key, value []byte
-	for e := range t.groups.Changes(w.Full) {
-		key = append(append(key[:0], groupEntry), e.Key...)
-		number := byte(codecs.KeyHash(e.Key) % dataflow.KeyGroups)
-		if e.Deleted {
-			w.Delete(number, key)
-			continue
-		}
-		g := decodeGroup(e.Value)
-		value = append(append(value[:0], byte(g.flags)), g.cells...)
-		w.Put(number, key, value)
-	}
-}
 
 // Restore implements dataflow.Keyed. The next OnChanges emits the first groups of all rankings again.
 func (t *Table) Restore(e dataflow.StateEntry) error {

@@ -77,7 +77,7 @@ func TestTable(t *testing.T) {
 			}
 			return NewTable(config, byFirstColumn, fmt.Sprint(config))
 		})
-		rig.Release03 = random.IntN(2) == 0 && config.IsPlain()
+		rig.Release03, rig.Encode03 = random.IntN(2) == 0 && config.IsPlain(), encode03
 		out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
 		for round := range 31 {
 			for range random.IntN(20) {
@@ -233,6 +233,7 @@ func TestRanks(t *testing.T) {
 func TestTableOfRelease03(t *testing.T) {
 	t.Parallel()
 	rig := statetest.New(t, func() *Table { return NewTable(Config{By: by(1, false), N: 2, Keys: 1}, byFirstColumn, "") })
+	rig.Encode03 = encode03
 	rig.RestoreRelease03(
 		"0d6704bff0000000000000 0103030100000000000000030a00000000000000030000000000000000",
 		"9c6704c000000000000000 0101030200000000000000031400000000000000030000000000000000",
@@ -243,6 +244,19 @@ func TestTableOfRelease03(t *testing.T) {
 	drain(t, rig.Op, out)
 	if !maps.Equal(out.rows, map[int64]int64{2: 20, 3: 30}) {
 		t.Errorf("the first groups are %v", out.rows)
+	}
+}
+
+// encode03 is statetest.Rig.Encode03 for a Table.
+func encode03(t *Table, w *dataflow.StateWriter) {
+	for e := range t.groups.Changes(w.Full) {
+		number, key := byte(codecs.KeyHash(e.Key)), append([]byte{groupEntry}, e.Key...)
+		if e.Deleted {
+			w.Delete(number, key)
+		} else {
+			g := decodeGroup(e.Value)
+			w.Put(number, key, append([]byte{byte(g.flags)}, g.cells...))
+		}
 	}
 }
 

@@ -84,7 +84,7 @@ func (j *job) check(err error) {
 }
 
 func (j *job) commit(full bool) {
-	w := dataflow.StateWriter{ChunkBytes: 1 << 10, Full: full, Upgraded: true}
+	w := dataflow.StateWriter{ChunkBytes: 1 << 10, Full: full}
 	j.check(j.graph.Snapshot(&w))
 	if full {
 		j.state = nil

@@ -80,11 +80,11 @@ type Version struct {
 	// Release names the release whose meaning of specs the version keeps; see Dialect. Release 0.3 and older ones do not
 	// write it.
 	Release string `json:"release,omitempty"`
-	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is not set if a node
-	// of release 0.3 could run the version, because that would store all rows.
+	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is never set together
+	// with Beside03.
 	PushesFilters bool `json:"pushes_filters,omitempty"`
-	// Beside03 means that the version was created while a node of release 0.3 could run it. Its rows then have the
-	// columns that this release expects in the state.
+	// Beside03 means that the version was created by release 0.4 or 0.5 while a node of release 0.3 could run it. Its
+	// rows then have the columns that 0.3 had in the state.
 	Beside03 bool `json:"beside_03,omitempty"`
 	// ExactKeys is plan.Plan.ExactKeys. Release 0.4 and older ones do not write it, and it is not set while one of their
 	// nodes could run the version. Without it, the version has the keys and the arithmetic of release 0.4.

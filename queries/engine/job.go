@@ -50,8 +50,6 @@ type Config struct {
 	ReadOnce bool
 	// HoldCopy returns the local copy of the query's keyed log. If it is nil, all state has to fit in memory.
 	HoldCopy func() Copy
-	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
-	Upgraded func(context.Context) bool
 	// After04 reports whether all nodes have a release after 0.4; nil = they have. Otherwise commits do not overlap, and
 	// the state is not deferred. It is asked when the job begins.
 	After04 func(context.Context) bool
@@ -279,7 +277,6 @@ func (j *Job) fitState(ctx context.Context) error {
 		return nil
 	}
 	k := &j.keyed
-	k.cramped = true
 	if j.keyed.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
 		if err := j.commits.commitState(ctx); err != nil {
 			return err

@@ -16,17 +16,16 @@ import (
 // changed. When the log has become much longer than the state, each epoch also writes some of the other entries again.
 // Once all have been written, the log is trimmed to where that began. So the log is compacted without a pause.
 //
-// Release 0.3 has all state in the state log. As long as a node of the cluster has that release, the job writes the
-// keyed state there too, so that any node can continue the query. It migrates with the first commit after that.
+// Releases up to 0.3 have kept all state in the state log, and so have 0.4 and 0.5 beside them. A job that restores
+// such state migrates it to the keyed log with its first commit.
 
 // keyedEnv is what the keyed state needs from its job.
 type keyedEnv struct {
 	flow      *flow
 	logs      *store
-	holdCopy  func() Copy                // Config.HoldCopy
-	upgraded  func(context.Context) bool // Config.Upgraded
-	transient bool                       // Config.Transient
-	draining  func() bool                // more epochs follow at once
+	holdCopy  func() Copy // Config.HoldCopy
+	transient bool        // Config.Transient
+	draining  func() bool // more epochs follow at once
 }
 
 // keyedState writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
@@ -44,7 +43,6 @@ type keyedState struct {
 
 	allowance int64   // memory that it may take, see allow
 	ceiling   ceiling // lowers the allowance while the process is short of memory
-	cramped   bool    // it needs the disk, and therefore the keyed log
 
 	rewriting    bool
 	rewriteFrom  log.Offset // where the log will begin
@@ -90,8 +88,8 @@ func (k *keyedState) changedBytes() int64 {
 }
 
 // migrates reports whether the next commit has to move the keyed state to its own log.
-func (k *keyedState) migrates(ctx context.Context) bool {
-	return k.store != nil && !k.logged && !k.transient && (k.cramped || k.upgraded == nil || k.upgraded(ctx))
+func (k *keyedState) migrates() bool {
+	return k.store != nil && !k.logged && !k.transient
 }
 
 // snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
@@ -102,7 +100,6 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 		if err := k.logs.beginKeyedLog(ctx); err != nil {
 			return err
 		}
-		k.flow.graph.EndRelease03()
 		p.From = k.logs.keyedNext // after what earlier attempts have left
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
@@ -171,13 +168,13 @@ func (k *keyedState) measure(p *checkpoint.KeyedProgress) {
 
 // owesCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
 // rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
-func (k *keyedState) owesCommit(ctx context.Context) bool {
+func (k *keyedState) owesCommit() bool {
 	saved := k.logs.saved.Keyed
 	if k.store == nil || k.transient {
 		return false
 	}
 	if !k.logged {
-		return k.store.Usage().Bytes > 0 && k.migrates(ctx)
+		return k.store.Usage().Bytes > 0
 	}
 	now := *saved
 	k.measure(&now)

@@ -53,9 +53,6 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.stateLog.resume(state.uncommitted)
-	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !k.migrates(ctx) {
-		j.flow.graph.BeginRelease03()
-	}
 	if err := j.flow.graph.Open(); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (j *Job) rest(ctx context.Context) error {
 		return err
 	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
-		j.stateLog.rewriting, j.keyed.owesCommit(ctx), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
+		j.stateLog.rewriting, j.keyed.owesCommit(), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved):
 		return j.commits.commit(ctx, false)
 	case j.quiet.owesCommit():

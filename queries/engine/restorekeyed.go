@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -16,19 +15,6 @@ import (
 // keyedMark is the key of a record in each full snapshot of the state log, once the keyed state has its own log. It
 // names an operator that does not exist, so releases up to 0.3 refuse the query instead of running it without state.
 const keyedMark = "\xfe\x00"
-
-// refusedMark ends the error with which release 0.3 refuses keyedMark.
-const refusedMark = "the state log has an entry for node 254, which keeps no state"
-
-// ExplainRelease03 returns the text of a failure that another node has recorded. If a node of release 0.3 has refused
-// the keyed state, it returns the cause and the remedy instead, which that release does not know.
-func ExplainRelease03(failure string) string {
-	if !strings.HasSuffix(failure, refusedMark) {
-		return failure
-	}
-	return "the node that leads its shard has release 0.3 or earlier, which cannot read the converted state: " +
-		"upgrade that node, and the query continues by itself"
-}
 
 // errNoRoom ends the replay of a keyed log whose entries do not fit in memory.
 var errNoRoom = errors.New("the state does not fit in memory")

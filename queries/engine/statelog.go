@@ -18,7 +18,7 @@ import (
 //
 // A full snapshot is a rewrite within one epoch, which stops the query for as long as it takes. It is used only
 //   - if the state is so small that one epoch would rewrite it anyway,
-//   - while the log has to be readable by release 0.3, and when the keyed state leaves it, and
+//   - when the keyed state moves to its own log, and
 //   - after a start that has found the log far too long, because earlier jobs ended before their rewrites did.
 
 // Keys of the records that the job adds to the entries of an epoch, in the transaction of its checkpoint.
@@ -40,8 +40,7 @@ type stateLogEnv struct {
 	flow      *flow
 	store     *store
 	keyed     *keyedState
-	upgraded  func(context.Context) bool // Config.Upgraded
-	transient bool                       // Config.Transient
+	transient bool // Config.Transient
 }
 
 // stateLog writes the state of a job at the end of an epoch.
@@ -52,7 +51,6 @@ type stateLogEnv struct {
 //  2. The log is trimmed only in the transaction that completes a rewrite, and only up to where that began.
 type stateLog struct {
 	stateLogEnv
-	needsFull   bool  // the next snapshot has to be a full one
 	restored    bool  // there has been no snapshot since the restore
 	uncommitted int64 // bytes at the end of the log that belong to no epoch
 	// inflation is the size of the entries for each byte of memory, as the last rewrite has found it. It is above 1 if
@@ -75,8 +73,6 @@ type stateRewrite struct {
 // resume continues a log that has been restored. uncommitted is the size of the records after its last epoch.
 func (s *stateLog) resume(uncommitted int64) {
 	*s = stateLog{stateLogEnv: s.stateLogEnv, restored: true, uncommitted: uncommitted}
-	// See dataflow.Keyed.SnapshotRelease03.
-	s.needsFull = !s.keyed.logged && s.keyed.store != nil && s.store.stateNext > 0
 }
 
 // snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the
@@ -84,26 +80,18 @@ func (s *stateLog) resume(uncommitted int64) {
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.flow.options.StateChunkBytes, Memory: s.memory,
-		Upgraded: s.flow.stateful && (s.upgraded == nil || s.upgraded(ctx)),
-		Ahead:    func(chunk log.Block) error { return s.store.appendState(ctx, output.State, chunk) },
+		Ahead: func(chunk log.Block) error { return s.store.appendState(ctx, output.State, chunk) },
 	}
-	k, migrates := s.keyed, s.keyed.migrates(ctx)
-	together := k.store != nil && !k.logged && !migrates && !s.transient // the state log has the keyed state too
+	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.flow.graph.ResidentBytes(), s.flow.graph.ChangedBytes()
-	if together {
-		live, changed = next.StateBytes, changed+s.keyed.changedBytes()
-	}
 	var begins bool
 	if !s.transient { // otherwise the log is not kept
-		w.Full, begins = s.decide(s.flow.options, next.StateLogBytes, live, changed, together || !w.Upgraded)
+		w.Full, begins = s.decide(s.flow.options, next.StateLogBytes, live, changed)
 		w.Full = w.Full || migrates
 	}
-	if err = s.flow.graph.Snapshot(&w); err == nil && together {
-		err = s.flow.graph.SnapshotRelease03(&w)
-	}
-	switch {
+	switch err = s.flow.graph.Snapshot(&w); {
 	case err != nil || k.store == nil:
-	case together || s.transient:
+	case s.transient:
 		k.store.ForgetChanges()
 	default:
 		err = s.keyed.snapshot(ctx, next, &txn, migrates)
@@ -125,20 +113,14 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 
 // decide returns whether the next snapshot is a full one and, if not, whether a rewrite begins after it. live is the
 // size of the state, and changed that of its changes.
-func (s *stateLog) decide(o *Options, logBytes, live, changed int64, release03 bool) (full, begins bool) {
+func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begins bool) {
 	encoded := int64(s.inflation * float64(live))
 	longest := max(o.StateLogBytes, stateLogFactor*live, 2*encoded)
 	logBytes += s.uncommitted
-	due := s.rewriting || logBytes+changed > longest || o.RewriteBytes > 0 && !release03
-	switch {
-	case s.needsFull, s.restored && logBytes > longest+longest/2:
-		full = true
-	case release03:
-		full = due || s.uncommitted > 0
-	default:
-		full = due && max(live, encoded) <= rewriteQuota(o, changed)
-	}
-	s.needsFull, s.restored = false, false
+	due := s.rewriting || logBytes+changed > longest || o.RewriteBytes > 0
+	overgrown := s.restored && logBytes > longest+longest/2
+	full = overgrown || due && max(live, encoded) <= rewriteQuota(o, changed)
+	s.restored = false
 	return full, due && !s.rewriting
 }
 

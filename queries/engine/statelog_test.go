@@ -1,14 +1,11 @@
 package engine
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
-	"leat/dataflow"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
@@ -66,14 +63,7 @@ func watchStateLog(t testing.TB, b *fakebus.Bus) *stateLogWatch {
 			for r, ok := records.Next(); ok && a.Topic == topic; r, ok = records.Next() {
 				n := len(r.Key) + len(r.Value)
 				w.sizes, w.epoch, size = append(w.sizes, n), w.epoch+n, size+int64(n)
-				if string(r.Key) != epochBegin {
-					continue
-				}
-				begins = true
-				// Release 0.3 passes the record to its graph.
-				if err := dataflow.NewGraph().Restore(r.Key, r.Value); !strings.HasSuffix(fmt.Sprint(err), refusedMark) {
-					t.Errorf("release 0.3 would fail with %v", err)
-				}
+				begins = begins || string(r.Key) == epochBegin
 			}
 		}
 		w.largestLog = max(w.largestLog, size)
@@ -203,36 +193,4 @@ func TestStateLogOfShortJobs(t *testing.T) {
 	if w.largestLog > 8*w.largestState || w.rewrites > 0 {
 		t.Errorf("%d rewrites; %d bytes in the log for %d bytes of state", w.rewrites, w.largestLog, w.largestState)
 	}
-}
-
-// TestStateLogForRelease03: until all nodes are upgraded, the log has nothing that release 0.3 would refuse or misread.
-func TestStateLogForRelease03(t *testing.T) {
-	t.Parallel()
-	rows := cyclingRows(2000, 101)
-	b := querytest.Bus(t, rows[:]...)
-	trims := 0
-	b.Interfere(func(call int, txn bus.Txn) fakebus.Outcome {
-		trims += len(txn.Trims)
-		for _, a := range txn.Appends {
-			records := a.Block.Records(0, 0)
-			for r, ok := records.Next(); ok; r, ok = records.Next() {
-				if string(r.Key) == epochBegin {
-					t.Errorf("transaction %d has a record that release 0.3 does not know", call)
-				}
-			}
-		}
-		if call%300 == 299 {
-			return fakebus.KillBefore
-		}
-		return fakebus.Pass
-	})
-	spec := residentSpec(0, `"group_by":["k"],"window":{"session":"1h"},"aggregate":{"n":"count()"}`)
-	config := trialConfig(b, querytest.Plan(t, b, spec), Options{BatchRows: 8, EpochRows: 8, Workers: 1,
-		StateChunkBytes: 100, StateLogBytes: 1, FixedEpochs: true})
-	config.Upgraded = func(context.Context) bool { return false }
-	got, err := RunTrial(t.Context(), config, wasKilled)
-	if err != nil || trims == 0 || got.Runs < 2 {
-		t.Fatalf("%v after %d trims and %d jobs", err, trims, got.Runs)
-	}
-	compareTrials(t, got, runTrial(t, querytest.Bus(t, rows[:]...), spec, Options{}))
 }

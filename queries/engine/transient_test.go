@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -52,17 +51,16 @@ func TestNoTransientRows(t *testing.T) {
 	}
 }
 
-// TestJoinBesideRelease03: the operator that removes transient rows is not among the numbers that an edit stores, and
-// holds no rows while release 0.3 has to be able to continue the query.
-func TestJoinBesideRelease03(t *testing.T) {
+// TestStateNumbersOfJoin: the operator that removes transient rows is not among the numbers that an edit stores.
+func TestStateNumbersOfJoin(t *testing.T) {
 	t.Parallel()
 	b := idRows(t)
 	config := trialConfig(b, querytest.Plan(t, b, `{"name":"q",`+successors("full")+`}`), Options{})
-	config.StateNumbers, config.Upgraded = []int{4, 7, 8}, func(context.Context) bool { return false }
+	config.StateNumbers = []int{4, 7, 8}
 	if numbers, err := config.Plan.StateNumbers(); err != nil || !slices.Equal(numbers, config.StateNumbers) {
 		t.Errorf("the state has the numbers %v; %v", numbers, err)
 	}
-	if got, err := RunTrial(t.Context(), config, nil); err != nil || len(got.Results) <= 1501 {
-		t.Errorf("%d rows, so the changes of the join have not passed as they came; %v", len(got.Results), err)
+	if got, err := RunTrial(t.Context(), config, nil); err != nil || len(got.Results) != 1501 {
+		t.Errorf("%d rows, want 1501; %v", len(got.Results), err)
 	}
 }

@@ -14,9 +14,6 @@ import (
 
 // NewJob makes a job. It does nothing before Run.
 func NewJob(c Config) *Job {
-	if c.Plan.Needs04() { // it was created after the last node had been upgraded
-		c.Upgraded = nil
-	}
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
 		options: c.Options, tables: c.Tables, transient: c.Transient, after04: c.After04,
@@ -59,11 +56,11 @@ func (j *Job) connectProcessing(c *Config) {
 // connectState connects the parts that save, limit and restore the state.
 func (j *Job) connectState(c *Config) {
 	j.keyed.keyedEnv = keyedEnv{
-		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
+		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient,
 		draining: func() bool { return j.drainer.active },
 	}
 	j.stateLog.stateLogEnv = stateLogEnv{
-		flow: &j.flow, store: &j.store, keyed: &j.keyed, upgraded: c.Upgraded, transient: c.Transient,
+		flow: &j.flow, store: &j.store, keyed: &j.keyed, transient: c.Transient,
 	}
 	j.limits.limitsEnv = limitsEnv{flow: &j.flow, keyed: &j.keyed, saved: &j.store.saved, transient: c.Transient}
 	j.deferral.deferralEnv = deferralEnv{

@@ -25,8 +25,8 @@ func TestExpressionsInFilterLists(t *testing.T) {
 			if len(problems) != 1 || problems[0].Pointer != c.problem {
 				t.Errorf("%s: problems %v, want one at %q", c.members, problems, c.problem)
 			}
-		case !strings.Contains(p.String(), c.plan) || !p.Needs04():
-			t.Errorf("%s: needs 0.4: %t, plan\n%s\nwant %s", c.members, p.Needs04(), p, c.plan)
+		case !strings.Contains(p.String(), c.plan):
+			t.Errorf("%s: plan\n%s\nwant %s", c.members, p, c.plan)
 		}
 	}
 }

@@ -66,7 +66,7 @@ type Names struct {
 	Keys KeyRule
 	// KeepsFilters is set for a stored query whose joins have all rows of their tables; see Plan.PushesFilters.
 	KeepsFilters bool
-	// Beside03 is set for a stored query whose state a node of release 0.3 may have to continue, or has written.
+	// Beside03 is set for a stored query whose state a node of release 0.3 may have written.
 	Beside03 bool
 	// StrictSessions makes each row late that is older than its watermark, even within an open session. Release 0.2
 	// does so, and its queries keep this rule: their results must not depend on the version of the node that runs them.

@@ -39,27 +39,26 @@ func TestRefusedNow(t *testing.T) {
 	}
 }
 
-// TestRowsAfterNow: a query has a view only if its rows can leave, and needs release 0.4 only if it calls a new function.
+// TestRowsAfterNow: a query has a view only if its rows can leave.
 func TestRowsAfterNow(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		members    string
-		view, is04 bool
+		members string
+		view    bool
 	}{
-		{`"filter":"t > now() - 1000"`, true, true},
-		{`"filter":"t < now() - 1000","sink":{"kv":"out","key":"id"}`, false, true},
-		{`"filter":"t < now() - 1000","aggregate":{"n":"count()"}`, true, true},
-		{`"filter":"t < Duration('1s')"`, false, true},
-		{`"filter":"now > duration and t != 'now()'","select":{"now":"duration"}`, false, false},
+		{`"filter":"t > now() - 1000"`, true},
+		{`"filter":"t < now() - 1000","sink":{"kv":"out","key":"id"}`, false},
+		{`"filter":"t < now() - 1000","aggregate":{"n":"count()"}`, true},
+		{`"filter":"t < Duration('1s')"`, false},
+		{`"filter":"now > duration and t != 'now()'","select":{"now":"duration"}`, false},
 	} {
 		p, _, problems := Names{Topics: topicIn(t), SinkKinds: connectors.SinkKinds()}.Compile(t.Context(),
 			[]byte(`{"name":"q","source":{"topic":"in"},`+c.members+`}`))
 		if len(problems) > 0 {
 			t.Fatalf("%s: %s", c.members, problems)
 		}
-		if rows := p.query.Rows; rows.HasView() != c.view || (rows.Changes == relation.Retract) != c.view ||
-			p.Needs04() != c.is04 {
-			t.Errorf("%s: view %v, changes %v, needs 0.4 %v", c.members, rows.HasView(), rows.Changes, p.Needs04())
+		if rows := p.query.Rows; rows.HasView() != c.view || (rows.Changes == relation.Retract) != c.view {
+			t.Errorf("%s: view %v, changes %v", c.members, rows.HasView(), rows.Changes)
 		}
 	}
 }

@@ -64,11 +64,6 @@ func (p *Plan) Topics() []string {
 	return names
 }
 
-// Needs04 reports whether release 0.3 cannot run the query.
-func (p *Plan) Needs04() bool {
-	return p.query.Needs04 || slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Needs04 })
-}
-
 // Zones are the rules of the time zones that the query names: see Names.
 func (p *Plan) Zones() codecs.ZoneRules { return p.zones }
 

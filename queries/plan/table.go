@@ -26,7 +26,7 @@ type table struct {
 	computed []computed // columns of keys and compared
 }
 
-// layOutTable lays out a relation.Scan of a table. as03 says that release 0.3 may read the state, or has written it.
+// layOutTable lays out a relation.Scan of a table. as03 says that the state has the columns of release 0.3.
 func (s *source) layOutTable(as03 bool) {
 	t := &table{number: s.number, key: s.read.Key}
 	if s.from.Writer != nil {
@@ -43,7 +43,7 @@ func (s *source) layOutTable(as03 bool) {
 		t.compared = append(t.compared, column)
 	}
 	if as03 && !s.from.Debezium && len(t.key) == 1 && t.key[0].IsField() {
-		// Nothing reads this column, but release 0.3 writes it to the state, and cannot restore rows without it.
+		// Nothing reads this column, but the stored rows have it.
 		s.parse(lower.RecordKey)
 	}
 	if s.from.Debezium {

@@ -33,8 +33,7 @@ type Target struct {
 	// MaxName is the number of bytes to which the name of a column is cut; 0 without Columns.
 	MaxName int
 	// Needs has the texts in the spec that have to name members of the output row.
-	Needs   []*spec.Node
-	Needs04 bool // release 0.3 does not know the kind
+	Needs []*spec.Node
 	// NeedsAfter04 means that release 0.4 does not know one of its members.
 	NeedsAfter04 bool
 	// Settings are further members for the JSON of a plan, and Manner says the same in its text, like ", for 5s".

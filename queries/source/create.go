@@ -158,10 +158,6 @@ func isLasting(err error) bool {
 // database is not asked about tables that the source follows already, so that a table can be removed whatever has
 // happened to the others.
 func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*checked, error) {
-	if m.config.Upgraded != nil && !m.config.Upgraded(ctx) {
-		return nil, fault.New(fault.Unavailable, "not_ready",
-			"Sources need release 0.4 or later on all nodes. A node has an older one, or has not been reached since the start")
-	}
 	if err := m.checkBeside04(ctx, &s, old); err != nil {
 		return nil, err
 	}

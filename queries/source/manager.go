@@ -50,8 +50,6 @@ type Config struct {
 	Kinds    []Kind
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
 	Readers func(topics []string) ([]string, error)
-	// Upgraded reports whether all nodes have a release after 0.3; nil = they have.
-	Upgraded func(context.Context) bool
 	// After04 is the same for release 0.4.
 	After04        func(context.Context) bool
 	MaxRecordBytes int

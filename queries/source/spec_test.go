@@ -1,7 +1,6 @@
 package source_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -65,14 +64,5 @@ func TestProblemsOfSpecs(t *testing.T) {
 			}
 		}
 		r.hasTopics("shop.taken")
-	})
-}
-
-func TestSourcesWaitForTheUpgradeOfAllNodes(t *testing.T) {
-	simulate(t, func(r *rig) {
-		n := r.start(func(c *source.Config) { c.Upgraded = func(context.Context) bool { return false } })
-		_, err := n.Create(r.Context(), n.spec(`"orders"`))
-		r.refused(err, "not_ready", "release 0.4")
-		r.isEmpty()
 	})
 }

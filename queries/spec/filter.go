@@ -101,7 +101,6 @@ func (p *conditionReader) one(n *Node, depth int) (c Condition, ok bool) {
 		return c, false
 	}
 	if n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) != "" {
-		p.needs04 = true
 		return Condition{Expr: n.Value.Str, At: n}, true
 	}
 	if n.Kind != codecs.Object || len(n.Children) == 0 {

@@ -218,7 +218,6 @@ func (p *parser) joinType(join *Node, j *Join) {
 	}
 	if slices.Contains(joinTypes, text) {
 		j.Type = relation.JoinType(text)
-		p.root.Needs04 = p.root.Needs04 || j.Type.Filters()
 		return
 	}
 	hint := suggest.DidYouMean(text, joinTypes)

@@ -145,11 +145,3 @@ func (n *Node) with(keeps func(member *Node) bool) *Node {
 	part.Children = slices.DeleteFunc(slices.Clone(n.Children), func(m *Node) bool { return !keeps(m) })
 	return &part
 }
-
-// callsTimeFunction reports whether an expression in a node calls now() or duration(), which release 0.3 lacks.
-func callsTimeFunction(n *Node) bool {
-	if n.Kind == codecs.String {
-		return expr.Calls(n.Value.Str, "now") || expr.Calls(n.Value.Str, "duration")
-	}
-	return slices.ContainsFunc(n.Children, callsTimeFunction)
-}

@@ -256,7 +256,6 @@ func (p *parser) shape() {
 		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it `+
 		`continues on disk`)
 	ranks := p.spec.Top != nil
-	p.root.Needs04 = p.root.Needs04 || at.groupBy != nil && at.aggregate == nil
 	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.overTables() || p.spec.readsUnknown()
 	switch null := at.root.written("window"); {
 	case !bounded && at.grouped() && null != nil:

@@ -11,7 +11,6 @@ import (
 type Reader struct {
 	*Reporter
 	warnings Warnings
-	needs04  bool // it has read something that release 0.3 cannot parse
 	// zones has the rules of the time zones read so far, and those from the creation of the query, by which further
 	// zones are read.
 	zones codecs.ZoneRules

@@ -23,7 +23,6 @@ func (s *Source) paths() (sum int) {
 
 // reference reads a source that names a stage.
 func (p *parser) reference(n *Node, s *Source) {
-	p.root.Needs04 = true
 	for _, m := range n.given() {
 		switch {
 		case m.Name == "topic":
@@ -84,7 +83,6 @@ func (p *parser) newestOf(s *Source, n *Node) {
 
 // union reads a list of sources.
 func (p *parser) union(n *Node) (s Source) {
-	p.root.Needs04 = true
 	s.At, s.Steps = n, map[string]any{}
 	if len(n.Children) == 0 || len(n.Children) > maxUnion {
 		p.Invalid(n, `a union is a list of 1 to %d sources, like [{"topic": "web"}, {"topic": "store"}]`, maxUnion)

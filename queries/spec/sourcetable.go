@@ -119,7 +119,7 @@ func (g *graph) describeTopic(s *Source) {
 		if s.Described == nil {
 			return
 		}
-		g.root.SourceTables, g.root.Needs04 = append(g.root.SourceTables, *s.Described), true
+		g.root.SourceTables = append(g.root.SourceTables, *s.Described)
 	}
 	given := []*Node{s.At.Member("schema"), s.At.Member("envelope"), s.At.Member("table").Member("envelope")}
 	if s.Format != codecs.FormatJSON {

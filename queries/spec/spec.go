@@ -44,7 +44,6 @@ type Query struct {
 	// SourceTables describes the topics of sources that the stages read. Only the whole query has them.
 	SourceTables PinnedTables
 	Implicit     bool // the stage is not in "with": it is an entry of a union, or a part of a stage that is split
-	Needs04      bool // release 0.3 cannot parse the spec
 	// PartOf is the member of "with" whose spec has the steps of this stage. It is "" for the query itself and its
 	// implicit stages.
 	PartOf string

@@ -58,9 +58,7 @@ func (g *graph) parseQuery() {
 	(&parser{graph: g, spec: g.root}).parse()
 	g.splitAtTop()
 	g.root.Stages = slices.Clip(g.stages)
-	g.root.Needs04 = g.root.Needs04 || callsTimeFunction(g.root.At)
 	g.checkUnused()
-	g.root.Needs04 = g.root.Needs04 || g.needs04
 	g.passLatenessBack()
 	g.findSharedTopics()
 	for _, stage := range g.root.Stages {
@@ -74,7 +72,6 @@ func (g *graph) readWith(n *Node) {
 	if n == nil {
 		return
 	}
-	g.root.Needs04 = true
 	switch {
 	case n.Kind != codecs.Object:
 		g.Invalid(n, `"with" is an object with a spec for each stage, like {"big": {"source": {"topic": "orders"}, `+

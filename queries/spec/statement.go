@@ -67,7 +67,7 @@ func (p *parser) parseStatement(n *Node) {
 		known = append(known, m.Name)
 	}
 	p.members(root, known, nil)
-	q.SQL, q.Needs04, p.at.root = n, true, root
+	q.SQL, p.at.root = n, root
 	p.name(root)
 	p.limits(root)
 	p.emit(root.Member("emit"))

@@ -69,7 +69,7 @@ func (p *parser) insertOnly(s Source) Source {
 		}
 	}
 	s = p.staged(s)
-	s.InsertOnly, s.Table, p.root.Needs04 = true, &Table{At: table}, true
+	s.InsertOnly, s.Table = true, &Table{At: table}
 	return s
 }
 

@@ -86,7 +86,7 @@ func (p *parser) top(n *Node) {
 func (p *parser) topBy(n *Node) {
 	list := []*Node{n}
 	if n.Kind == codecs.Array {
-		list, p.root.Needs04 = n.Children, true
+		list = n.Children
 		if len(list) == 0 || len(list) > MaxGroupBy {
 			p.Invalid(n, `"by" is a member of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
 			return
@@ -147,7 +147,6 @@ func (p *parser) rankedRows() {
 		return
 	}
 	w := s.Window
-	p.root.Needs04 = p.root.Needs04 || w == nil || !s.overTables() && (s.Changes || !w.Fixed())
 	emit := at.root.Member("emit")
 	switch {
 	case s.overTables(), w.Fixed(), at.grouped() && w == nil: // the last has been reported

@@ -19,7 +19,6 @@ const maxValues = 100_000
 
 // values reads a source of constants. They become an implicit stage, which the source reads.
 func (p *parser) values(n *Node, s *Source) {
-	p.root.Needs04 = true
 	for _, m := range n.given() {
 		if _, step := s.Steps[m.Name]; !step && m.Name != "values" && m.Name != "filter" && m.Name != "table" {
 			p.AddName(m, fault.Invalid, CodeInvalid, `%q has no meaning with "values", whose rows are in the spec`, m.Name)

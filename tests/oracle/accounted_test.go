@@ -52,7 +52,7 @@ func (e *caseRun) checkAccounted(killed bool) error {
 		return err
 	}
 	if built.Graph.Store() != nil && saved.Keyed == nil {
-		return nil // the format of release 0.3 has no indexes, and they are not rebuilt with the same size
+		return nil // no job has saved its state yet
 	}
 	for done := advanced == dataflow.MinTime; !done; {
 		if done, _, err = built.Graph.Advance(advanced, discard{}); err != nil {

@@ -89,7 +89,6 @@ func newGraphRun(g *Graph) *caseRun {
 	e := &caseRun{Bus: fakebus.New(), c: c, s: newSchedule(c), held: &fakebus.Values{}}
 	e.s.trouble, e.s.troubles = pick(e.s, 0, 0.1, 0.3, 0.6), pick(e.s, 1, 1, 2, 4)
 	e.s.stepwise = !e.startsComplete() && e.s.IntN(2) == 0 // otherwise a query often gets all records while it catches up
-	e.s.keyed.release03 = 0                                // such queries are refused during an upgrade
 	for key, value := range graphValues {
 		e.held.Put(graphNamespace, key, value)
 	}

@@ -22,7 +22,6 @@ type keyedSchedule struct {
 	copies    bool    // jobs have a local copy of the keyed log
 	following float64 // chance that the copy catches up with the log before a job opens a cursor
 	losing    float64 // chance that it is discarded at that moment
-	release03 int     // how often jobs are told that a node has release 0.3, before all are upgraded
 }
 
 // maxLosses is how often the copy of a running job is discarded at most. Each time costs a job.
@@ -30,7 +29,6 @@ const maxLosses = 5
 
 func (s *schedule) chooseKeyed(seed uint64) {
 	g := newGenerator(seed, 44, leaves{})
-	s.keyed.release03 = pick(g, 0, 0, 0, 4, 20, 80, 1<<30)
 	if s.keyed.copies = g.chance(0.7); s.keyed.copies {
 		s.keyed.following, s.keyed.losing = pick(g, 0, 0.1, 1), pick(g, 0, 0, 0.05)
 		s.options.KeyedMemory = pick[int64](g, 1, 1, 500, 3000, 0)
@@ -42,23 +40,12 @@ func (s *schedule) String() string { return fmt.Sprintf("%+v %+v", s.options, s.
 // keyedRun has the local copies of a run. Two nodes take turns in running the query, and a third one runs its rival.
 type keyedRun struct {
 	copies [3]*fakebus.Copy
-	asked  atomic.Int64 // calls of Config.Upgraded
 	losses atomic.Int64
-	// migrated is set if the keyed state was in the state log when a job learned that all nodes are upgraded.
-	migrated atomic.Bool
 }
 
 // configureKeyed sets what job number n does with keyed state. Rivals have negative numbers.
 func (e *caseRun) configureKeyed(c *engine.Config, n int) {
 	s, k := e.s.keyed, &e.keyed
-	c.Upgraded = func(context.Context) bool {
-		upgradedFor := k.asked.Add(1) - int64(s.release03)
-		if upgradedFor == 1 {
-			saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
-			k.migrated.Store(err == nil && saved.Keyed == nil && saved.StateBytes > 0)
-		}
-		return upgradedFor > 0
-	}
 	if !s.copies {
 		return
 	}
@@ -122,7 +109,7 @@ func (c *unsteadyCopy) NewCursor() (keyed.Cursor, error) {
 }
 
 // keyedEvents says what has happened to the keyed state of a run.
-type keyedEvents struct{ missed, trimmed, migrated, lost bool }
+type keyedEvents struct{ missed, trimmed, lost bool }
 
 func (e *caseRun) keyedEvents() (keyedEvents, error) {
 	saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
@@ -130,17 +117,16 @@ func (e *caseRun) keyedEvents() (keyedEvents, error) {
 		return keyedEvents{}, err
 	}
 	return keyedEvents{
-		missed: saved.Keyed.Misses > 0, trimmed: saved.Keyed.From > 0, migrated: e.keyed.migrated.Load(),
-		lost: e.keyed.losses.Load() > 0,
+		missed: saved.Keyed.Misses > 0, trimmed: saved.Keyed.From > 0, lost: e.keyed.losses.Load() > 0,
 	}, nil
 }
 
 // keyedTally counts the runs in which each of the keyedEvents has happened. It is safe for concurrent use.
-type keyedTally struct{ missed, trimmed, migrated, lost atomic.Uint64 }
+type keyedTally struct{ missed, trimmed, lost atomic.Uint64 }
 
 func (k *keyedTally) add(got keyedEvents) {
 	for count, happened := range map[*atomic.Uint64]bool{
-		&k.missed: got.missed, &k.trimmed: got.trimmed, &k.migrated: got.migrated, &k.lost: got.lost,
+		&k.missed: got.missed, &k.trimmed: got.trimmed, &k.lost: got.lost,
 	} {
 		if happened {
 			count.Add(1)
@@ -151,10 +137,10 @@ func (k *keyedTally) add(got keyedEvents) {
 // check fails if all is set and one of the events has never happened.
 func (k *keyedTally) check(t *testing.T, all bool) {
 	t.Helper()
-	missed, trimmed, migrated, lost := k.missed.Load(), k.trimmed.Load(), k.migrated.Load(), k.lost.Load()
-	t.Logf("keyed state was read from disk in %d cases, trimmed in %d, migrated in %d, and its copy was lost in %d",
-		missed, trimmed, migrated, lost)
-	if all && min(missed, trimmed, migrated, lost) == 0 {
+	missed, trimmed, lost := k.missed.Load(), k.trimmed.Load(), k.lost.Load()
+	t.Logf("keyed state was read from disk in %d cases, trimmed in %d, and its copy was lost in %d",
+		missed, trimmed, lost)
+	if all && min(missed, trimmed, lost) == 0 {
 		t.Error("that is too few")
 	}
 }

@@ -14,7 +14,7 @@ func (e *runningNode) wireSources(c Settings, logger *slog.Logger) {
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: WallClock{}, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
 		Kinds:   c.outside.SourceKinds(),
-		Readers: e.manager.TopicReaders, Upgraded: own.Topics.ReadsKeyedLogs, After04: own.Topics.After04,
+		Readers: e.manager.TopicReaders, After04: own.Topics.After04,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})
 }

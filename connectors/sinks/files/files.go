@@ -85,7 +85,7 @@ func readFiles(r *spec.Reader, n *spec.Node) sink.Target {
 		}
 	}
 	d.readLimits(r, n)
-	t := sink.Target{Kind: "files", Name: strings.TrimSuffix(d.place+"/"+d.path, "/"), Needs04: true, Options: d}
+	t := sink.Target{Kind: "files", Name: strings.TrimSuffix(d.place+"/"+d.path, "/"), Options: d}
 	t.InFiles, t.Parquet, t.Folder = true, d.format == formatParquet, d.path
 	t.Needs = d.readPartitionBy(r, n.Member("partition_by"))
 	t.Needs = append(t.Needs, d.readColumns(r, n.Member("columns"))...)

@@ -20,6 +20,7 @@ type Operator interface {
 	dataflow.Operator
 	dataflow.WatermarkHandler
 	dataflow.Stateful
+	dataflow.Keyed
 }
 
 // Row is a row that an operator got.
@@ -85,7 +86,7 @@ const MaxWithinMs = 60
 func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator) (rows []Row, out *Output) {
 	t.Helper()
 	rig, out := statetest.New(t, create), &Output{room: random.IntN(3)}
-	rig.Release03 = random.IntN(2) == 0
+	rig.Release03, rig.Encode03 = random.IntN(2) == 0, Encode03
 	advance := func(w dataflow.Time) {
 		for done := false; !done; rig.Disturb(random) {
 			var err error

@@ -17,7 +17,6 @@ type Encoder struct {
 // PutGroup appends the accumulators of a group to e.Value, and writes that under e.Key. The values of a large group do
 // not fit into this entry, so it writes one more entry for each of them that has changed.
 func (e *Encoder) PutGroup(w *dataflow.StateWriter, groups *aggregates.Groups, slot uint32) {
-	e.List.WriteFor(!w.Upgraded)
 	e.Value = e.List.Append(e.Value, groups, slot)
 	w.Put(groups.KeyGroup(slot), e.Key, e.Value)
 	if !groups.HasValues(slot) { // the function below would be allocated for each group

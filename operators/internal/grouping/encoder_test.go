@@ -17,7 +17,7 @@ func TestSmallGroupIsWrittenWithoutGarbage(t *testing.T) {
 	}
 	groups, key := list.NewGroups(), []byte("k")
 	slot := groups.Find(codecs.KeyHash(key), key)
-	e, w := grouping.Encoder{List: list, Key: key}, &dataflow.StateWriter{Upgraded: true, ChunkBytes: 1 << 20}
+	e, w := grouping.Encoder{List: list, Key: key}, &dataflow.StateWriter{ChunkBytes: 1 << 20}
 	write := func() {
 		e.Value = e.Value[:0]
 		e.PutGroup(w, groups, slot)

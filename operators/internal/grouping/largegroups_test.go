@@ -40,7 +40,8 @@ func TestLargeGroupsAreRestored(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log []dataflow.StateEntry
-		for _, batch := range []struct{ from, to, entries int }{{0, 900, 2}, {900, 12_000, 24_002}, {11_000, 12_003, 1_008}} {
+		// Besides the two groups, there is a block of distinct values, and an entry for each value of a large percentile.
+		for _, batch := range []struct{ from, to, entries int }{{0, 900, 3}, {900, 12_000, 12_003}, {11_000, 12_003, 1_006}} {
 			n := batch.to - batch.from + 1 // the last row is in another group
 			b := operatortest.Column(append(slices.Repeat([]codecs.Value{codecs.IntValue(1)}, n-1), codecs.IntValue(2))...)
 			b.Columns.Widen(2)

@@ -1,12 +1,7 @@
 package recent
 
 import (
-	"bytes"
-	"slices"
-
-	"leat/codecs"
 	"leat/dataflow"
-	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 )
 
@@ -33,15 +28,4 @@ func (k *Keys) RestoreKey(e dataflow.StateEntry) {
 	k.Get(key, t)
 	k.Put(key, t, e.Value[timeBytes:])
 	k.Commit()
-}
-
-// SnapshotRelease03 implements dataflow.Keyed.
-func (k *Keys) SnapshotRelease03(w *dataflow.StateWriter) {
-	changes := slices.DeleteFunc(slices.Collect(k.last.Changes(w.Full)), func(e keyed.Entry) bool { return e.Deleted })
-	slices.SortFunc(changes, func(a, b keyed.Entry) int { return bytes.Compare(a.Value[:timeBytes], b.Value[:timeBytes]) })
-	var key []byte
-	for _, e := range changes {
-		key = append(append(key[:0], keyEntry), e.Key...)
-		w.Put(byte(codecs.KeyHash(e.Key)%dataflow.KeyGroups), key, e.Value)
-	}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // RestoreRelease03 restarts the operator with records that release 0.3 has written to the state log. Each has the key
-// without the node, a space, and the value, both in hexadecimal. The test fails unless the operator writes the same
-// records in that format.
+// without the node, a space, and the value, both in hexadecimal. The test fails unless the restored state is
+// encoded as the same records again.
 func (r *Rig[O]) RestoreRelease03(records ...string) {
 	r.t.Helper()
 	var block log.Block
@@ -18,7 +18,7 @@ func (r *Rig[O]) RestoreRelease03(records ...string) {
 		var key, value []byte
 		_, err := fmt.Sscanf(text, "%x %x", &key, &value)
 		r.check(err)
-		block.Add(append([]byte{1}, key...), value)
+		block.Add(append([]byte{operatorNumber}, key...), value)
 	}
 	r.Release03, r.migrated, r.chunks = true, false, []log.Block{block}
 	r.Restart(false)

@@ -13,12 +13,18 @@ import (
 	"leat/log"
 )
 
+// operatorNumber is the number of the operator in the graph of a Rig.
+const operatorNumber = 1
+
 // Rig has an operator and the logs of its state.
 type Rig[O dataflow.Operator] struct {
 	Op O
 	// Release03 means that the state log has the keyed state too. Disturb clears it at some point.
 	Release03 bool
-	Disk      keyedtest.Disk
+	// Encode03 makes the entries that release 0.3 had for the keyed state: the changed ones, or all if w.Full. It is
+	// needed with Release03.
+	Encode03 func(op O, w *dataflow.StateWriter)
+	Disk     keyedtest.Disk
 
 	t        testing.TB
 	create   func() O
@@ -64,7 +70,7 @@ func (r *Rig[O]) Commit(full bool) []log.Block {
 	r.check(r.graph.Flush())
 	r.check(r.graph.Snapshot(&w))
 	if r.Release03 {
-		r.check(r.graph.SnapshotRelease03(&w))
+		r.Encode03(r.Op, &w)
 		r.graph.Store().ForgetChanges()
 	} else {
 		r.graph.Store().Snapshot(&r.Disk, migrates)
@@ -119,6 +125,7 @@ func (r *Rig[O]) Restart(onDisk bool) {
 	r.start()
 	for _, record := range r.Records() {
 		key, value := bytes.Clone(record.Key), bytes.Clone(record.Value)
+		key[0] = operatorNumber // the entries of Encode03 lack it
 		r.check(r.graph.Restore(key, value))
 		clear(key) // the operator must not keep them
 		clear(value)

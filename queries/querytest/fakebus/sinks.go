@@ -19,7 +19,6 @@ type Sinks struct {
 	seen  map[keyedAppend]seenAppend
 	judge func(call int) Outcome
 	calls int
-	old   bool
 }
 
 type keyedAppend struct {
@@ -36,23 +35,6 @@ type seenAppend struct {
 // Sinks returns a topic.Topics that writes to the bus and remembers the idempotency keys that it
 // has seen.
 func (b *Bus) Sinks() *Sinks { return &Sinks{bus: b, seen: map[keyedAppend]seenAppend{}} }
-
-// SetOld sets whether there are nodes of a version that appends under idempotency keys only.
-func (s *Sinks) SetOld(old bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.old = old
-}
-
-// ContinuesSinks implements topic.Topics.
-func (s *Sinks) ContinuesSinks() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.old
-}
-
-// CopiesRecords implements topic.Topics.
-func (s *Sinks) CopiesRecords(context.Context) bool { return s.ContinuesSinks() }
 
 // ForgetKeys forgets all idempotency keys, as if other producers had used enough new ones.
 func (s *Sinks) ForgetKeys() {

@@ -123,7 +123,7 @@ func (t *writer) addShards(ctx context.Context, of []place, next log.Offset) err
 		return nil
 	}
 	t.saved.Shards = all
-	err := t.save(ctx, next, next)
+	err := t.save(ctx, next)
 	if err != nil {
 		t.saved.Shards = before
 	}
@@ -173,7 +173,7 @@ func (t *writer) appendOnce(ctx context.Context, end log.Offset) error {
 	if t.at = end; t.at-t.saved.From < sink.MaxUnsaved {
 		return nil
 	}
-	return t.save(ctx, end, end)
+	return t.save(ctx, end)
 }
 
 // explainMissing handles a NotFound error: if a crash has interrupted the creation of the topic, it opens the missing

@@ -10,10 +10,9 @@ import (
 	"leat/queries/sink"
 )
 
-// Nodes of release 0.1 do not support positions. While a cluster has such a node, the rows from From to End of a
-// progress are a batch that is being appended, or has been, with an idempotency key derived from its range. The
-// range is recorded before the batch is appended, and the version of the document is a fence, so only one of several
-// pumps determines the next batch. A sink switches to positions between two batches, once all nodes support them.
+// Release 0.1 had no positions, and later releases up to 0.5 did without them while a member might have had 0.1. The
+// rows from From to End of such a progress are a batch that may have been appended, with an idempotency key derived
+// from its range. A sink that finds one completes that batch, and continues with positions.
 
 // repeat appends the recorded batch again.
 func (t *writer) repeat(ctx context.Context) error {

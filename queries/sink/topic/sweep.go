@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/results/output"
 	"leat/queries/sink"
@@ -75,9 +74,6 @@ func (t *writer) Sweep(ctx context.Context, s *sink.Sweep) (deleted int64, err e
 		saved, _, err := t.progressOf(v)
 		if err != nil || saved.TopicID != t.saved.TopicID { // it has written nothing to this topic
 			return err
-		}
-		if t.done == nil {
-			return fault.New(fault.Unavailable, "not_ready", "a node of the cluster has not been reached since the start")
 		}
 		t.emptyBlocks()
 		for _, r := range rows {

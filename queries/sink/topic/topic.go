@@ -64,10 +64,6 @@ type Topics interface {
 	// Append has no effect if it is repeated with the same idempotency key and block, unless the
 	// partition has forgotten the key.
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
-	// ContinuesSinks reports whether all nodes are known to continue sinks by their positions, see progress.
-	ContinuesSinks() bool
-	// CopiesRecords reports whether all nodes support bus.Copy.
-	CopiesRecords(ctx context.Context) bool
 	// KeyPartition returns the partition of a record with this key, which never changes.
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
 }
@@ -85,7 +81,7 @@ type Formats interface {
 // its own, the position, which is written in the same transaction as the records. So this document is written only from
 // time to time.
 //
-// Without Shards, the sink writes as release 0.1 does, and End has a meaning: see release01.go.
+// Shards is empty until the first write. Release 0.1 had no positions, and used End: see release01.go.
 type progress struct {
 	Topic   string     `json:"topic"`
 	TopicID uint64     `json:"topic_id"`
@@ -170,7 +166,7 @@ func (t *writer) Open(ctx context.Context) error {
 		if err := t.openPositions(ctx); err != nil || counted {
 			return err
 		}
-		return t.save(ctx, saved.From, saved.From)
+		return t.save(ctx, saved.From)
 	}
 	if saved.From == saved.End {
 		return nil
@@ -193,7 +189,7 @@ func (t *writer) present() (bus.Topic, error) {
 func (t *writer) replace(ctx context.Context, by bus.Topic, from log.Offset) error {
 	t.saved.TopicID, t.saved.Partitions, t.saved.Shards = by.ID, by.Partitions, nil
 	t.partitions, t.keyHash, t.positions, t.done, t.blocks = by.Partitions, by.KeyHash, nil, nil, nil
-	return t.save(ctx, from, from)
+	return t.save(ctx, from)
 }
 
 // openFormat creates the writer for the topic's records.
@@ -223,7 +219,7 @@ func (t *writer) begin(ctx context.Context) error {
 	}
 	t.saved = progress{Topic: topic.Name, TopicID: topic.ID, Partitions: topic.Partitions}
 	t.version, t.partitions, t.keyHash = 0, topic.Partitions, topic.KeyHash
-	return t.save(ctx, 0, 0)
+	return t.save(ctx, 0)
 }
 
 // Open finds or creates the topic of a sink, with as many partitions as the largest topic that the query reads.
@@ -256,13 +252,13 @@ func (t *writer) Next() log.Offset {
 	return t.saved.End
 }
 
-// followTopic switches to a topic that has replaced the deleted one, and to positions once all nodes support them.
+// followTopic switches to a topic that has replaced the deleted one, and opens the positions if there are none.
 func (t *writer) followTopic(ctx context.Context) error {
 	topic, err := t.present()
 	if err == nil && topic.ID != t.saved.TopicID {
 		err = t.replace(ctx, topic, t.Next())
 	}
-	if err == nil && len(t.saved.Shards) == 0 && t.Topics.ContinuesSinks() {
+	if err == nil && len(t.saved.Shards) == 0 {
 		err = t.changeOver(ctx)
 	}
 	return err
@@ -272,14 +268,11 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if err := t.followTopic(ctx); err != nil {
 		return err
 	}
-	from, rows, bytes := t.Next(), log.Offset(sink.BatchRows), sink.BatchBytes
-	if len(t.saved.Shards) > 0 {
-		rows, bytes = 2*rows, 2*bytes
-		if t.copies = t.encoder == nil && t.hasNear() && t.Topics.CopiesRecords(ctx); t.copies {
-			rows, bytes = copiedRows, copiedBytes
-			to = t.gather(ctx, to)
-			t.busy = true
-		}
+	from, rows, bytes := t.Next(), log.Offset(2*sink.BatchRows), 2*sink.BatchBytes
+	if t.copies = t.encoder == nil && t.hasNear(); t.copies {
+		rows, bytes = copiedRows, copiedBytes
+		to = t.gather(ctx, to)
+		t.busy = true
 	}
 	end, err := t.collect(from, min(to, from+rows), bytes)
 	if err != nil {
@@ -288,13 +281,7 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if end == from {
 		return sink.ErrShort(t.LogTopic(), end, to)
 	}
-	if len(t.saved.Shards) > 0 {
-		return t.appendOnce(ctx, end)
-	}
-	if err := t.save(ctx, from, end); err != nil {
-		return err
-	}
-	return t.append(ctx)
+	return t.appendOnce(ctx, end)
 }
 
 // Rest records that all rows have been appended.
@@ -303,17 +290,14 @@ func (t *writer) Rest(ctx context.Context) error {
 	if t.saved.From == t.Next() {
 		return nil
 	}
-	return t.save(ctx, t.Next(), t.Next())
+	return t.save(ctx, t.Next())
 }
 
-// save records the range of the batch that is about to be appended, or, if from is end, the start of the next batch.
-func (t *writer) save(ctx context.Context, from, end log.Offset) error {
+// save records the start of the next batch. All rows that have been skipped are before it.
+func (t *writer) save(ctx context.Context, from log.Offset) error {
 	next := t.saved
-	next.From, next.End = from, end
-	next.Skipped, next.Skips = next.Skipped+next.Skips, t.skips
-	if len(next.Shards) > 0 { // the skipped rows are before From
-		next.Skipped, next.Skips = next.Skipped+next.Skips, 0
-	}
+	next.From, next.End = from, from
+	next.Skipped, next.Skips = next.Skipped+next.Skips+t.skips, 0
 	if t.lastSkip != nil {
 		next.LastSkip = t.lastSkip
 	}

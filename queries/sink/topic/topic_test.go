@@ -1,7 +1,6 @@
 package topic_test
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -143,19 +142,32 @@ func TestSinkOutlivesItsKeys(t *testing.T) {
 	spec := `{"name":"q","source":{"topic":"in","until":"end"},"sink":{"topic":"out"}}`
 	sinktest.RunQuery(t, b, querytest.Plan(t, b, spec), engine.Options{})
 	sinks := b.Sinks()
-	sinks.SetOld(true)
 	to := querytest.Plan(t, b, spec).Sinks[0]
 	appends, transactions := 0, 0
-	sinks.Interfere(func(int) fakebus.Outcome { // the third batch has been appended, and nobody knows
-		if appends++; appends == 3 {
-			return fakebus.KillAfter
-		}
+	sinks.Interfere(func(int) fakebus.Outcome {
+		appends++
 		return fakebus.Pass
 	})
-	if err := New(sinktest.Config(b, to, topic.Driver{Topics: sinks}, sinktest.Nothing)).Run(t.Context()); !errors.Is(err, fakebus.ErrKilled) {
+	// Release 0.1 has appended three batches, and has recorded only the range of the last one.
+	out, err := sinks.CreateTopic(t.Context(), "out", 1)
+	if err != nil {
 		t.Fatal(err)
 	}
-	sinks.SetOld(false)
+	for from := 0; from < 3000; from += 1000 {
+		a := bus.Append{Topic: "out", IdempotencyKey: fmt.Sprintf("$results/q1/%d-%d", from, from+1000)}
+		for _, row := range rows[from : from+1000] {
+			a.Block.Add(nil, []byte(row))
+		}
+		if _, err := sinks.Append(t.Context(), a); err != nil {
+			t.Fatal(err)
+		}
+	}
+	progress := bus.Doc{
+		Key: ProgressKey("q1", to.Log), Value: fmt.Appendf(nil, `{"topic":"out","topic_id":%d,"from":2000,"end":3000}`, out.ID),
+	}
+	if _, err := b.Transact(t.Context(), bus.Txn{Shard: fakebus.DataShard, Puts: []bus.Doc{progress}}); err != nil {
+		t.Fatal(err)
+	}
 	b.Interfere(func(int, bus.Txn) fakebus.Outcome {
 		if transactions++; transactions == 1 { // records that the batch of the old version is done
 			return fakebus.Pass
