@@ -262,8 +262,6 @@ func (f *fakeTopics) CommitFenced(ctx context.Context, g bus.GroupOffset, offset
 	return f.CommitGroup(ctx, g, offset)
 }
 
-func (f *fakeTopics) CanFence(context.Context) error { return nil }
-
 func (f *fakeTopics) ResetGroup(_ context.Context, g bus.GroupOffset, offset log.Offset, _ *bus.Fence) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

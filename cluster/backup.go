@@ -46,9 +46,6 @@ type backupRun struct {
 //
 // Errors: Conflict "unknown_backup"; Unavailable "no_quorum".
 func (a *Admin) Backup(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error) {
-	if err := a.peers.checkBackup(); err != nil {
-		return 0, nil, err
-	}
 	b := &backupRun{Admin: a}
 	b.life, b.fail = context.WithCancelCause(ctx)
 	a.backups.own.Add(1)

@@ -307,15 +307,3 @@ func TestBackupYields(t *testing.T) {
 		})
 	}
 }
-
-// TestBackupBesideAnOldNode: a node of release 0.1 cannot take part in a backup. It is refused at once, and clients
-// do not wait for attempts that fail.
-func TestBackupBesideAnOldNode(t *testing.T) {
-	t.Parallel()
-	old := &remote{Replica: membership.Replica{ID: "b", ReplicaID: 2}}
-	old.status.Store(&Status{})
-	a := &Admin{peers: &peers{}}
-	a.peers.current.Store(&members{others: map[uint64]*remote{2: old}})
-	_, _, err := a.Backup(t.Context(), "")
-	kind(t, err, fault.Unavailable, "not_ready")
-}

@@ -25,7 +25,7 @@ func (c *commands) recorded(kind proposal.Kind) bool {
 }
 
 // everywhere returns nil if all nodes of the cluster are known to support a kind of command. Call it before proposing
-// any kind that release 0.1 lacks, because the state of a node that cannot apply a command would diverge.
+// any kind that release 0.4 lacks, because the state of a node that cannot apply a command would diverge.
 func (c *commands) everywhere(ctx context.Context, kind proposal.Kind) error {
 	if len(c.follow.peers.members().others) == 0 || c.recorded(kind) {
 		return nil
@@ -52,13 +52,21 @@ func (c *commands) lowest() proposal.Kind {
 	return lowest
 }
 
-// readRecords returns nil if all nodes of the cluster can read the form that the records of an append have.
-func (c *commands) readRecords(ctx context.Context, a *bus.Append) error {
-	switch {
-	case a.Packed != nil:
-		return c.everywhere(ctx, proposal.KindPackedBatches)
-	case a.Block.Headers:
-		return c.everywhere(ctx, proposal.KindAppendHeaded)
+// recordEarly writes the first document of a cluster if all members have reported their commands. A member may be down
+// by the time that one of the newer commands is needed.
+func (c *commands) recordEarly(ctx context.Context) error {
+	if c.lowest() < proposal.LastKindOf04 {
+		return nil
 	}
-	return nil
+	return c.everywhere(ctx, proposal.LastKindOf04)
+}
+
+// producer converts the producer of an append. It fails for a transactional one unless all nodes support that.
+func (c *commands) producer(ctx context.Context, p *bus.Producer) (*proposal.Producer, error) {
+	encoded := &proposal.Producer{ID: p.ID, Epoch: p.Epoch, Sequence: p.Sequence, Resumes: p.Resumes}
+	if !p.Transactional {
+		return encoded, nil
+	}
+	encoded.Transactional = true
+	return encoded, c.everywhere(ctx, proposal.KindTxnProduce)
 }

@@ -15,15 +15,11 @@ import (
 // maxMetadataBytes is how much metadata of committed offsets a shard keeps. It is all in memory.
 const maxMetadataBytes = 256 << 20
 
-// SetCommit is like ResetGroup, and also stores the other fields of a commit. If one of them is set, it fails with
-// Unavailable "not_ready" while a node of the cluster may run a version that does not support them.
+// SetCommit is like ResetGroup, and also stores the other fields of a commit.
 func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus.Commit, fence *bus.Fence) error {
 	note := &state.Note{Metadata: commit.Metadata, Negative: commit.Negative}
 	if *note == (state.Note{}) {
 		return c.ResetGroup(ctx, g, commit.Offset, fence)
-	}
-	if err := c.commands.everywhere(ctx, proposal.KindNotedReset); err != nil {
-		return err
 	}
 	if err := c.admitMetadata(ctx, g, note.Metadata); err != nil {
 		return err
@@ -107,12 +103,8 @@ func (c *Consumers) readCommit(
 	return a, err
 }
 
-// DeleteCommit removes the committed offset of a group in one partition, if there is one. It fails with Unavailable
-// "not_ready" while a node of the cluster may run a version that does not support it.
+// DeleteCommit removes the committed offset of a group in one partition, if there is one.
 func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
-	if err := c.commands.everywhere(ctx, proposal.KindDeleteCommit); err != nil {
-		return err
-	}
 	_, err := bus.RetryMoving(ctx, func() (none struct{}, err error) {
 		topic, s, err := c.shards.locate(g.Topic, g.Partition)
 		if err != nil {

@@ -168,9 +168,6 @@ func (s *Storage) alignCompaction(
 		through := min(shard.store.Visibility(id, p).Stable, cut)
 		return proposeCompaction(ctx, s.documents.router, shard, id, through, c.Deletions)
 	}
-	if err := s.commands.everywhere(ctx, proposal.KindEndCompaction); err != nil {
-		return err
-	}
 	return proposeEndOfCompaction(ctx, s.documents.router, shard, id)
 }
 
@@ -201,9 +198,6 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 
 // endCompaction ends the compaction of the partitions of a topic, so that they accept records without a key.
 func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
-	if s.commands.everywhere(ctx, proposal.KindEndCompaction) != nil {
-		return nil // the settings already keep all records, and alignCompaction does the rest after the upgrade
-	}
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
 		if err := proposeEndOfCompaction(ctx, s.commands.follow, s.shards.of(shard), id); err != nil {

@@ -15,7 +15,6 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/host"
 	"leat/cluster/membership"
-	"leat/cluster/proposal"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -61,9 +60,7 @@ func (v view) Member(id uint64) control.Member {
 		return control.Member{}
 	}
 	if status := other.status.Load(); status != nil {
-		m := reachableMember(status.Disk, status.Short, status.Backups)
-		m.Release02 = status.Settled == nil
-		return m
+		return reachableMember(status.Disk, status.Short, status.Backups)
 	}
 	since, after := other.silent.Load(), n.config.ReplaceAfter
 	return control.Member{Lost: after > 0 && since != nil && time.Since(*since) > after}
@@ -180,8 +177,4 @@ func (s memberStore) Write(ctx context.Context, l *membership.List, version uint
 		Puts: []bus.Doc{{Key: membership.DocumentKey, Value: value}},
 	}, false)
 	return err
-}
-
-func (s memberStore) CanGrow(ctx context.Context) error {
-	return s.commands.everywhere(ctx, proposal.KindSwitch)
 }

@@ -179,7 +179,7 @@ func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (b
 	}
 	return backup.NewRemote(b.life, backup.Holder{
 		Node: node, ID: made.ID, Index: made.Index, LogTimeMs: made.LogTimeMs, SizeBytes: made.SizeBytes,
-		Renews: made.Renews, Call: call,
+		Call: call,
 	}, b.fail), nil
 }
 

@@ -38,30 +38,18 @@ func (c *Consumers) CommitGroup(ctx context.Context, g bus.GroupOffset, offset l
 func (c *Consumers) CommitFenced(
 	ctx context.Context, g bus.GroupOffset, offset log.Offset, fence bus.Fence,
 ) (log.Offset, error) {
-	if err := c.CanFence(ctx); err != nil {
-		return 0, err
-	}
 	return c.setGroup(ctx, g, len(fence.Key), func(dst []byte, id state.GroupID) []byte {
 		return proposal.EncodeFencedCommit(dst, proposal.Fence{Key: fence.Key, Version: fence.Version}, id, offset)
 	})
 }
 
-// CanFence returns nil if CommitFenced can be used, else Unavailable "not_ready": a node of the cluster may run a
-// version that does not support it.
-func (c *Consumers) CanFence(ctx context.Context) error {
-	return c.commands.everywhere(ctx, proposal.KindFencedCommit)
-}
-
 // ResetGroup sets a group's committed offset, forward or back; -1 is before the first record. If fence is not nil, it
 // fails with Conflict "fenced" unless the document named there, in the partition's shard, has the given version.
 func (c *Consumers) ResetGroup(ctx context.Context, g bus.GroupOffset, offset log.Offset, fence *bus.Fence) error {
-	kind, size, condition := proposal.KindResetGroup, 0, (*proposal.Fence)(nil)
+	size, condition := 0, (*proposal.Fence)(nil)
 	if fence != nil {
-		kind, size = proposal.KindFencedReset, len(fence.Key)
+		size = len(fence.Key)
 		condition = &proposal.Fence{Key: fence.Key, Version: fence.Version}
-	}
-	if err := c.commands.everywhere(ctx, kind); err != nil {
-		return err
 	}
 	_, err := c.setGroup(ctx, g, size, func(dst []byte, id state.GroupID) []byte {
 		return proposal.EncodeResetGroup(dst, condition, id, offset)
@@ -71,9 +59,6 @@ func (c *Consumers) ResetGroup(ctx context.Context, g bus.GroupOffset, offset lo
 
 // DeleteGroup removes the committed offsets of a group in all partitions of a topic. known is false if there were none.
 func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known bool, err error) {
-	if err := c.commands.everywhere(ctx, proposal.KindDeleteGroup); err != nil {
-		return false, err
-	}
 	return bus.RetryMoving(ctx, func() (bool, error) {
 		found, err := c.shards.latestTopic(ctx, topic)
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -62,47 +61,4 @@ func TestGroupsGoBack(t *testing.T) {
 	if got, err := r.CommitGroup(within(t, 60*time.Second), group("first", 1), 0); err != nil || got != 0 {
 		t.Errorf("a commit after the reset: %d, %v", got, err)
 	}
-}
-
-// TestNewCommandsWait: a command that an older version does not know is not proposed before every node has said that it
-// does. After that a node may be away.
-func TestNewCommandsWait(t *testing.T) {
-	t.Parallel()
-	g := startGroup(t, 3)
-	ctx := within(t, 60*time.Second)
-	through := g.nodes[0].Forwarding()
-	if _, err := through.CreateTopic(ctx, "orders", 2); err != nil {
-		t.Fatal(err)
-	}
-	place := bus.GroupOffset{Group: "g", Topic: "orders", Partition: 1}
-	if _, err := through.CommitGroup(ctx, place, 5); err != nil {
-		t.Fatal(err)
-	}
-	other := anyOther(g.nodes[0])
-	testenv.Eventually(t, "the other node says what it knows", func() bool { return other.commands.Load() > 0 })
-	knows := other.commands.Swap(0)
-	// Until the next poll this is as with a node of release 0.1. The poll may come at once.
-	if err := through.ResetGroup(ctx, place, 1, nil); err != nil {
-		kind(t, err, fault.Unavailable, "not_ready")
-	}
-	other.commands.Store(knows)
-	if err := through.ResetGroup(ctx, place, 1, nil); err != nil {
-		t.Fatal(err)
-	}
-	for i, n := range g.nodes {
-		testenv.Eventually(t, "every node has the reset", func() bool { got, ok := n.committed(place); return ok && got == 1 })
-		if i > 0 {
-			anyOther(n).commands.Store(0)
-			if err := n.Forwarding().ResetGroup(ctx, place, log.Offset(1), nil); err != nil {
-				t.Errorf("node %d asks again what is known: %v", i, err)
-			}
-		}
-	}
-}
-
-func anyOther(n *running) *remote {
-	for _, other := range n.peers.members().others {
-		return other
-	}
-	return nil
 }

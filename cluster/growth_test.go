@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -95,9 +94,6 @@ func TestAddedShards(t *testing.T) {
 	file := alone.backUp(t)
 	must(t, alone.stop())
 	g := startGroup(t, 3, func(c *Config) { c.Restore = file })
-	testenv.Eventually(t, "the nodes know each other", func() bool {
-		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r.Consumers.CanFence(ctx) != nil })
-	})
 	g.stop(2)
 	few := g.nodes[0].shards.all()
 	g.addShards(3)
@@ -188,20 +184,4 @@ func TestShardThatIsNotOpen(t *testing.T) {
 	}
 	_, err = Open(t.Context(), Config{Dir: t.TempDir(), Restore: r.backUp(t)})
 	kind(t, err, fault.Invalid, "invalid_backup")
-}
-
-// TestSinksContinueWhileAMemberIsAwaited: a member that has been added but not started does not keep queries from being
-// edited.
-func TestSinksContinueWhileAMemberIsAwaited(t *testing.T) {
-	t.Parallel()
-	g := startGroup(t, 3)
-	r := g.nodes[0]
-	testenv.Eventually(t, "the nodes know each other", func() bool { return r.CopiesRecords(t.Context()) })
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) {
-		return n.AddMember(ctx, bus.Member{ID: "d", RaftAddress: listenOn(t, "127.0.0.1:0").Addr().String()}, 0)
-	})
-	testenv.Eventually(t, "the node knows the member", func() bool { return len(r.Members()) == 4 })
-	if !r.ContinuesSinks() {
-		t.Error("the node waits for the member")
-	}
 }

@@ -156,7 +156,7 @@ func TestMovedPartitions(t *testing.T) {
 	k := &known{g: startGroup(t, 3, func(c *Config) { c.Restore = file })}
 	r := k.g.nodes[0]
 	testenv.Eventually(t, "the nodes know each other", func() bool {
-		return r.CanFence(t.Context()) == nil && r.Admin.commands.everywhere(t.Context(), proposal.LastKind) == nil
+		return r.Admin.commands.everywhere(t.Context(), proposal.LastKind) == nil
 	})
 	k.topic, _ = r.Topic("moving")
 	k.begin()

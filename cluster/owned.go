@@ -18,13 +18,8 @@ import (
 // topics, the new one is in their shard, and otherwise in the given one. If the source has the topic already, that is
 // not an error.
 //
-// The error is Conflict "topic_exists" if a topic that is not owned has the name, and Unavailable while the cluster may
-// have nodes of release 0.3.
+// The error is Conflict "topic_exists" if a topic that is not owned has the name.
 func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bus.Topic, error) {
-	if t.commands.everywhere(ctx, proposal.KindOwnedTopics) != nil {
-		return bus.Topic{}, fault.New(fault.Unavailable, "not_ready",
-			"Sources need release 0.4 or later on all nodes. A node has an older one, or has not been reached since the start")
-	}
 	if t.shards.topic(name) == nil {
 		if err := t.checkPartitions(ctx, 1); err != nil {
 			return bus.Topic{}, err

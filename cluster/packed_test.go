@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -66,9 +65,6 @@ func TestPackedBatches(t *testing.T) {
 
 	g := startGroup(t, 3, func(c *Config) { c.Restore, c.Unpacker = file, unpacker })
 	r := g.nodes[0]
-	testenv.Eventually(t, "the nodes know each other", func() bool {
-		return r.CanFence(ctx) == nil && r.KeepsPacked(ctx, "moving", 0)
-	})
 	if n := unpacks.Load(); n > 0 {
 		t.Errorf("%d batches were unpacked without a reader", n)
 	}
@@ -96,26 +92,17 @@ func TestPackedBatches(t *testing.T) {
 	}
 }
 
-// TestPackedBatchesAreRefused by a compacted partition if keys are missing, and by a cluster with an older node.
+// TestPackedBatchesAreRefused by a compacted partition if keys are missing.
 func TestPackedBatchesAreRefused(t *testing.T) {
 	t.Parallel()
 	ctx, r := within(t, testenv.Patience), start(t, Config{Dir: t.TempDir()})
 	topic, err := r.CreateTopic(ctx, "t", 1)
 	must(t, err)
 	a := bus.Append{Topic: "t", Packed: packedOf("a", "b")}
-	kept := []bool{r.KeepsPacked(ctx, "t", 0)}
-
-	old := &remote{}
-	old.commands.Store(uint32(proposal.KindPackedBatches - 1))
-	mixed, others := *r.Topics, &peers{}
-	others.current.Store(&members{others: map[uint64]*remote{2: old}})
-	mixed.commands = &commands{shards: r.shards, follow: &router{peers: others}}
-	kept = append(kept, mixed.KeepsPacked(ctx, "t", 0))
-	_, err = mixed.Append(ctx, a)
-	kind(t, err, fault.Unavailable, "not_ready")
+	kept := []bool{r.KeepsPacked("t", 0)}
 
 	must(t, proposeCompaction(ctx, r.Topics.router, r.shards.of(firstDataShard), state.PartitionID{Topic: topic.ID}, 0, 0))
-	if kept = append(kept, r.KeepsPacked(ctx, "t", 0)); !slices.Equal(kept, []bool{true, false, false}) {
+	if kept = append(kept, r.KeepsPacked("t", 0)); !slices.Equal(kept, []bool{true, false}) {
 		t.Errorf("batches are kept: %v", kept)
 	}
 	_, err = r.Append(ctx, a)

@@ -15,6 +15,7 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
+	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -77,6 +78,7 @@ func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail 
 		return err
 	}
 	p.network.LimitIntake(p.intake)
+	p.network.VetOlderNodes(p.vet)
 	p.network.OnDroppedProposal(func(shard, client uint64) { p.shards.of(shard).sessions.noteDropped(client) })
 	if !isNew {
 		return nil
@@ -186,10 +188,8 @@ func (p *peers) poll(ctx context.Context, other *remote, polled func()) {
 
 // ask asks a node for its status.
 func (p *peers) ask(ctx context.Context, other *remote) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*pollEvery)
-	defer cancel()
-	var status Status
-	if err := p.network.Call(ctx, other.ID, "Stand", 0, &status); err != nil {
+	status, err := p.fetchStatus(ctx, other)
+	if err != nil {
 		for _, s := range p.shards.all() {
 			s.hearOfLeader(other.ReplicaID, 0, 0)
 		}
@@ -202,10 +202,6 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	}
 	other.silent.Store(nil)
 	p.admission.NoteApplied(other.ReplicaID, status.Applied)
-	if status.ContinuesSinks {
-		other.continuesSinks.Store(true)
-	}
-	other.commands.Store(max(other.commands.Load(), uint32(status.Commands)))
 	other.replicas.Store(int32(status.Replicas))
 	status.own, status.asked = p.shards.applied(), p.config.Clock()
 	for _, s := range p.shards.all() {
@@ -215,10 +211,25 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		}
 		s.hearOfLeader(other.ReplicaID, leader.Member, leader.Term)
 	}
-	if other.status.Swap(&status) == nil {
+	if other.status.Swap(status) == nil {
 		p.config.Logger.Info("a node is reachable", "node", other.ID)
 	}
 	return nil
+}
+
+// fetchStatus returns the status of a node, and notes its commands. It fails if the node's release is too old.
+func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*pollEvery)
+	defer cancel()
+	status := new(Status)
+	if err := p.network.Call(ctx, other.ID, "Stand", 0, status); err != nil {
+		return nil, err
+	}
+	if err := p.checkRelease(other, proposal.Kind(status.Commands)); err != nil {
+		return nil, err
+	}
+	other.commands.Store(max(other.commands.Load(), uint32(status.Commands)))
+	return status, nil
 }
 
 // leaderStatus returns the last status of a shard's leader. It is nil if there is no leader, or if it is this node.
@@ -248,9 +259,7 @@ func (p *peers) hasCaughtUp(replica uint64, s *shard) bool {
 	}
 	applied, keeps := status.Applied[s.id]
 	wanted, _ := p.members().ReplicaIn(replica, s.id)
-	if status.Numbers != nil {
-		keeps = keeps && status.Numbers[s.id] == wanted // it may still have a replica that was removed
-	}
+	keeps = keeps && status.Numbers[s.id] == wanted // it may still have a replica that was removed
 	return keeps && applied+maxLag >= status.own[s.id]
 }
 

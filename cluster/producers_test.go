@@ -23,9 +23,6 @@ func TestProducerThroughFollower(t *testing.T) {
 	}
 	at, _ := g.nodes[0].Forwarding().Locate("t", 0)
 	topics := g.nodes[g.follower(at.Shard)].Forwarding().Topics
-	testenv.Succeeds(t, "all nodes know the command", func() error {
-		return topics.commands.everywhere(ctx, proposal.KindResumable)
-	})
 	if _, err := topics.AwaitPartition(ctx, "t", 0); err != nil {
 		t.Fatal(err)
 	}

@@ -50,9 +50,6 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 		return nil, fault.New(fault.Exhausted, "quota_exceeded",
 			"Work queues have handed out %d records of this shard, which is the limit", maxLeases)
 	}
-	if err := c.commands.everywhere(ctx, proposal.KindLease); err != nil {
-		return nil, err
-	}
 	r, err := c.router.add(ctx, s, len(g.Group)+64, lease.Encode)
 	if err != nil {
 		return nil, fmt.Errorf("lease records of %s/%d: %w", g.Topic, g.Partition, err)
@@ -78,9 +75,6 @@ func (c *Consumers) EndLeases(ctx context.Context, g bus.GroupOffset, s bus.Sett
 func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {
 	topic, shard, err := c.shards.locate(g.Topic, g.Partition)
 	if err != nil {
-		return 0, err
-	}
-	if err := c.commands.everywhere(ctx, proposal.KindSettle); err != nil {
 		return 0, err
 	}
 	settle := proposal.Settle{ID: groupID(topic, g), Outcome: proposal.Outcome(s.Outcome), DelayMs: s.DelayMs}

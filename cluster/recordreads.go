@@ -131,10 +131,7 @@ func (t *Topics) UncommittedAtTimestamp(ctx context.Context, topic string, p int
 func (t *Topics) searchTimestamp(
 	ctx context.Context, topic string, p int32, ms int64, i reads.Isolation,
 ) (log.Timestamped, error) {
-	_, s, err := t.shards.locate(topic, p)
-	if err == nil && !s.contents.IsCurrent() { // the leader has to know this read, which is as new as that command
-		err = t.commands.everywhere(ctx, proposal.KindResumable)
-	}
+	_, _, err := t.shards.locate(topic, p)
 	for err == nil && ctx.Err() == nil {
 		var found log.Timestamped
 		found, _, err = readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {

@@ -42,9 +42,6 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}
 	c := proposal.Append{Partition: state.PartitionID{Topic: topic.ID, Partition: partition}, Block: a.Block}
 	c.Packed = a.Packed
-	if err := t.commands.readRecords(ctx, &a); err != nil {
-		return bus.Appended{}, err
-	}
 	if a.IdempotencyKey != "" {
 		c.Keyed, c.Key, c.Body = true, state.HashKey(a.IdempotencyKey), state.BodyHash(a.Block.WithoutHeaders().Bytes)
 	}
@@ -152,20 +149,15 @@ func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.Pr
 // Lone reports whether this node runs without a cluster, so that it receives every append.
 func (t *Topics) Lone() bool { return t.router.peers.network == nil }
 
-// CopiesRecords reports whether all members support bus.Copy.
-func (t *Topics) CopiesRecords(ctx context.Context) bool {
-	return t.commands.everywhere(ctx, proposal.KindCopy) == nil
-}
-
-// KeepsPacked reports whether an append to a partition should be a packed batch. All members have to support that, and
-// the partition must not be compacted, because compaction would unpack the batch again.
-func (t *Topics) KeepsPacked(ctx context.Context, topic string, partition int32) bool {
+// KeepsPacked reports whether an append to a partition should be a packed batch. The partition must not be compacted,
+// because compaction would unpack the batch again.
+func (t *Topics) KeepsPacked(topic string, partition int32) bool {
 	found, s, err := t.shards.locate(topic, partition)
 	if err != nil {
 		return false
 	}
 	c, _, _, _ := s.store.Compaction(state.PartitionID{Topic: found.ID, Partition: partition})
-	return !c.Active() && t.commands.everywhere(ctx, proposal.KindPackedBatches) == nil
+	return !c.Active()
 }
 
 // finishCreation opens the partitions of a topic after one of them was found not to be open. Either a crash has

@@ -41,7 +41,7 @@ type Command struct {
 	Body      []byte // encoded
 	Adds      bool
 	TimeoutMs int64
-	Keyed     *Keyed // nil if the command has no idempotency key; nodes of release 0.2 do not send it
+	Keyed     *Keyed // nil if the command has no idempotency key
 	Ticket    Ticket
 }
 
@@ -204,7 +204,7 @@ func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 type CutMade struct {
 	ID, Index            uint64
 	LogTimeMs, SizeBytes int64
-	Renews               bool // see backup.Holder
+	Renews               bool // always true; without it, releases 0.4 and 0.5 do not renew the lease of the cut
 	Refusal              Refusal
 }
 

@@ -14,8 +14,7 @@ import (
 )
 
 // namedSuffix follows the key of a topic's retention policy in the key of the document with its bus.NamedSettings, as
-// in "retention/7/named". That is a document of its own because nodes of release 0.3 rewrite a policy without the
-// members that they do not know. Every change writes the policy too, so the version of the policy covers both.
+// in "retention/7/named". Every change writes the policy too, so the version of the policy covers both.
 const namedSuffix = "/named"
 
 // ChangeSettings changes the settings of a topic. With a partition, or with the topic "*" for all topics, it changes a
@@ -69,9 +68,6 @@ func (s *Storage) tryChange(
 	if t != nil && t.Owned && changed.Retention.Cleanup != old.Retention.Cleanup {
 		return bus.OwnedError(t.Name, bus.AlwaysCompacted)
 	}
-	if err := s.checkCleanup(ctx, changed.Retention.Cleanup); err != nil {
-		return err
-	}
 	// A full disk admits the change, because a shorter retention is how space is freed.
 	txn := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: key, Version: version}, Frees: true}
 	docs := settingsDocs(changed)
@@ -96,17 +92,6 @@ func (s *Storage) tryChange(
 		return s.beginCompaction(ctx, t, 0)
 	case t != nil && was && !is:
 		return s.endCompaction(ctx, t)
-	}
-	return nil
-}
-
-// checkCleanup returns an error if a node of the cluster would misread a policy and delete records that it keeps.
-func (s *Storage) checkCleanup(ctx context.Context, cleanup bus.Cleanup) error {
-	switch {
-	case cleanup.Compacts():
-		return s.commands.everywhere(ctx, proposal.KindCompact)
-	case cleanup == bus.CleanupNone:
-		return s.commands.everywhere(ctx, proposal.KindEndCompaction)
 	}
 	return nil
 }
@@ -180,9 +165,6 @@ func (t *Topics) CreateTopicWith(
 ) (bus.Topic, error) {
 	if t.shards.topic(name) != nil {
 		return bus.Topic{}, errTopicExists(name)
-	}
-	if t.commands.everywhere(ctx, proposal.KindCreateWithDocs) != nil {
-		return t.createInTwoSteps(ctx, name, partitions, hash, settings)
 	}
 	if err := t.checkPartitions(ctx, int(partitions)); err != nil {
 		return bus.Topic{}, err

@@ -216,7 +216,7 @@ func (s *shard) confirmOnce(ctx context.Context) error {
 	if s.isBehind() {
 		if err := s.contents.Confirm(ctx); err == nil || s.contents.IsLacking() {
 			return err
-		} // a leader of release 0.2 or earlier cannot confirm it
+		}
 	}
 	err := s.reads.Wait(ctx)
 	if err == nil {

@@ -115,6 +115,10 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
+	releases, err := n.peers.surveyReleases(ctx) // before the first change to existing data
+	if err != nil {
+		return err
+	}
 	if err := id.CheckRaftLog(settings); err != nil {
 		return err
 	}
@@ -126,6 +130,9 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 		n.shards.add(s)
+	}
+	if err := releases.checkUnknown(n.Topics.commands); err != nil {
+		return err
 	}
 	if err := n.dropDamagedFlags(); err != nil {
 		return err

@@ -16,26 +16,24 @@ type Status struct {
 	WallMs  int64 // wall clock, in ms since the Unix epoch
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards whose leader it is
 	Lack    int64 // bytes that should be freed on the disk, 0 = none
-	// ContinuesSinks is true if the node uses the stored positions of query sinks to continue them. Nodes of version
-	// release 0.1 do not.
+	// ContinuesSinks is always true. Without it, releases 0.4 and 0.5 take the node for one of release 0.1.
 	ContinuesSinks bool
 	Disk           bus.Disk
 	Commands       uint8    // highest kind of command that the node supports; 0 for nodes of release 0.1
 	Damaged        []uint64 // shards with damaged records
 	Services       map[string]string
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
-	// replicas of the shard match. Nodes of release 0.2 do not report them.
+	// replicas of the shard match.
 	Leads, Settled map[uint64]uint64
-	Replicas       int               // Config.Replicas
-	Numbers        map[uint64]uint64 // the numbers of the node's replicas in raft, by shard
-	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
-	Arriving       bus.Arriving      // what is moving to the new shard that the node leads
-	// Nodes of release 0.3 and earlier do not report the following.
-	Follows   map[uint64]Leader   // the leaders of the shards that the node keeps and does not lead
-	Led       map[uint64]LedShard // the shards whose leader the node is
-	Obstacles []bus.Obstacle
-	Refusing  bool // the node takes no more entries or snapshots for lack of disk space, see intake
-	Backups   int  // see backups.inProgress
+	Replicas       int                 // Config.Replicas
+	Numbers        map[uint64]uint64   // the numbers of the node's replicas in raft, by shard
+	Sizes          map[uint64]int64    // in bytes, of the shards whose leader the node is
+	Arriving       bus.Arriving        // what is moving to the new shard that the node leads
+	Follows        map[uint64]Leader   // the leaders of the shards that the node keeps and does not lead
+	Led            map[uint64]LedShard // the shards whose leader the node is
+	Obstacles      []bus.Obstacle
+	Refusing       bool // the node takes no more entries or snapshots for lack of disk space, see intake
+	Backups        int  // see backups.inProgress
 	// ProposesID is true if the node has a membership.Identity.PublicID. Nodes of release 0.4 and earlier have none.
 	ProposesID bool
 

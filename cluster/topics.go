@@ -121,11 +121,6 @@ func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32)
 func (t *Topics) CreateHashedTopic(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
-	if hash != bus.XXHash { // other hash functions came with compaction, in release 0.3
-		if err := t.commands.everywhere(ctx, proposal.KindCompact); err != nil {
-			return bus.Topic{}, err
-		}
-	}
 	topic, err := t.createOpen(ctx, name, partitions, hash)
 	if err == nil && topic.KeyHash != hash {
 		err = fault.New(fault.Conflict, "topic_exists", "Topic %q exists with the hash function %s, not %s",
@@ -151,17 +146,10 @@ func (t *Topics) createOpen(
 
 // newTopic returns the entry in the table for a topic that a user creates.
 func (t *Topics) newTopic(ctx context.Context, name string, partitions int32, hash bus.KeyHash) (state.Topic, error) {
-	const packed = proposal.KindPackedBatches
-	added := state.Topic{
-		Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash),
-		Packs: t.commands.recorded(packed) || t.commands.lowest() >= packed,
+	if err := t.commands.recordEarly(ctx); err != nil {
+		return state.Topic{}, fmt.Errorf("create topic %q: %w", name, err)
 	}
-	if added.Packs {
-		if err := t.commands.everywhere(ctx, packed); err != nil {
-			return added, fmt.Errorf("create topic %q: %w", name, err)
-		}
-	}
-	return added, nil
+	return state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash), Packs: true}, nil
 }
 
 // placement distributes the partitions of a topic over the data shards.
@@ -194,9 +182,6 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	}
 	if err := t.checkPartitions(ctx, max(int(partitions)-len(topic.Shards), 0)); err != nil {
 		return bus.Topic{}, err
-	}
-	if err := t.commands.everywhere(ctx, proposal.KindGrowTopic); err != nil {
-		return fail(err)
 	}
 	shards, before := t.placement(name, partitions), len(topic.Shards)
 	if before < len(shards) {

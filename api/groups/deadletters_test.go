@@ -32,7 +32,6 @@ func (f *fakeLetters) Confirm(context.Context, uint64) error                   {
 func (f *fakeLetters) Settle(context.Context, uint64)                          {}
 func (f *fakeLetters) DocsPage(uint64, string, string, int) ([]bus.Doc, error) { return nil, nil }
 func (f *fakeLetters) Shards() []bus.Shard                                     { return nil }
-func (f *fakeLetters) CanFence(context.Context) error                          { return nil }
 func (f *fakeLetters) KeyPartition(key []byte, _ bus.KeyHash, partitions int32) int32 {
 	return int32(key[0]) % partitions
 }

@@ -50,8 +50,6 @@ type Node interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 	DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// CanFence returns nil if CommitFenced can be used, else Unavailable "not_ready".
-	CanFence(ctx context.Context) error
 	// CommitFenced moves the committed offset of a group forward: it fails with Conflict "fenced" unless the document
 	// named by fence, in the partition's shard, has the given version.
 	CommitFenced(ctx context.Context, g bus.GroupOffset, offset log.Offset, fence bus.Fence) (log.Offset, error)
@@ -123,9 +121,6 @@ func (g *Groups) Join(ctx context.Context, m *Member) (Assignment, error) {
 }
 
 func (g *Groups) tryJoin(ctx context.Context, m *Member) (Assignment, error) {
-	if err := g.node.CanFence(ctx); err != nil {
-		return Assignment{}, err
-	}
 	home, err := g.home(ctx, m.Topic)
 	if err != nil {
 		return Assignment{}, err

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"hash/crc32"
 	"runtime"
@@ -117,4 +116,4 @@ func TestLargeAcceptedBatches(t *testing.T) {
 // decodingNode is a node that stores no packed batches.
 type decodingNode struct{ Node }
 
-func (decodingNode) KeepsPacked(context.Context, string, int32) bool { return false }
+func (decodingNode) KeepsPacked(string, int32) bool { return false }

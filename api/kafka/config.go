@@ -37,7 +37,7 @@ type Topics interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	// KeepsPacked reports whether a batch for a partition may be appended as bus.Append.Packed.
-	KeepsPacked(ctx context.Context, topic string, p int32) bool
+	KeepsPacked(topic string, p int32) bool
 	// ReadPacked is like Read, but such batches stay as they were appended.
 	ReadPacked(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)

@@ -19,7 +19,6 @@ type trouble struct {
 	growing    bool   // only writes that need disk space fail
 	shard      uint64 // the only shard that is affected, 0 = all
 	leaderless bool
-	oldNodes   bool // the cluster has a node of release 0.3
 }
 
 // troubledNode is a node whose calls for groups can be made to fail.
@@ -49,10 +48,7 @@ func (n *troubledNode) failure(shard uint64, grows bool) error {
 	return nil
 }
 
-func (n *troubledNode) failureAt(g bus.GroupOffset, grows, newCommand bool) error {
-	if newCommand && n.trouble.Load().oldNodes {
-		return fault.New(fault.Unavailable, "not_ready", "a node is too old")
-	}
+func (n *troubledNode) failureAt(g bus.GroupOffset, grows bool) error {
 	at, _ := n.Locate(g.Topic, g.Partition)
 	return n.failure(at.Shard, grows)
 }
@@ -95,14 +91,14 @@ func (n *troubledNode) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, 
 }
 
 func (n *troubledNode) SetCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, fence *bus.Fence) error {
-	if err := n.failureAt(g, true, c != bus.Commit{Offset: c.Offset}); err != nil {
+	if err := n.failureAt(g, true); err != nil {
 		return err
 	}
 	return n.Node.SetCommit(ctx, g, c, fence)
 }
 
 func (n *troubledNode) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
-	if err := n.failureAt(g, false, true); err != nil {
+	if err := n.failureAt(g, false); err != nil {
 		return err
 	}
 	return n.Node.DeleteCommit(ctx, g)
@@ -110,7 +106,7 @@ func (n *troubledNode) DeleteCommit(ctx context.Context, g bus.GroupOffset) erro
 
 func (n *troubledNode) Commits(ctx context.Context, places []bus.GroupOffset) ([]*bus.Commit, []bool, error) {
 	for _, g := range places {
-		if err := n.failureAt(g, false, false); err != nil {
+		if err := n.failureAt(g, false); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -216,27 +212,4 @@ func TestGroupBesideALostShard(t *testing.T) {
 	c.wants("the lost partition", commitOf(m, lost), kerr.CoordinatorNotAvailable.Code)
 	n.trouble.Store(&trouble{})
 	c.wants("the shard is back", commitOf(m, lost))
-}
-
-// TestOffsetsDuringAnUpgrade: what release 0.3 could do still works while the cluster has such a node.
-func TestOffsetsDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	_, n, c := newTroubledRig(t)
-	n.trouble.Store(&trouble{oldNodes: true})
-	offset := func() int64 {
-		return c.must(example(kmsg.OffsetFetch, 7, "t", "g")).(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset
-	}
-	commit := commitOf(&kmsg.HeartbeatRequest{Group: "g", Generation: -1}, 0)
-	commit.Topics[0].Partitions[0].Metadata = new("text")
-	c.wants("with metadata", commit)
-	remove := example(kmsg.OffsetDelete, 0, "t", "g").(*kmsg.OffsetDeleteRequest)
-	c.wants("one partition", remove, kerr.CoordinatorNotAvailable.Code)
-	if offset() != 1 {
-		t.Errorf("the offset is %d, want 1", offset())
-	}
-	remove.Topics[0].Partitions = []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}, {Partition: 1}}
-	c.wants("all partitions", remove)
-	if offset() != -1 {
-		t.Errorf("the offset is %d after its deletion", offset())
-	}
 }

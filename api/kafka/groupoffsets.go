@@ -18,8 +18,7 @@ import (
 
 // Offsets has the methods of a node for the committed offsets of groups, and for the documents about groups.
 type Offsets interface {
-	// SetCommit sets a group's offset, forward or back. With more than an offset it fails with "not_ready" during an
-	// upgrade from release 0.3, and so does DeleteCommit.
+	// SetCommit sets a group's offset, forward or back.
 	SetCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, fence *bus.Fence) error
 	// Commits returns the latest commit at each place, nil where there is none. pending says for each place whether an
 	// open transaction has stored an offset there.
@@ -118,18 +117,11 @@ func (r groupCall) fenceOf(ctx context.Context, g bus.GroupOffset, generation in
 
 // tryCommit stores a commit on the condition that its generation, unless that is negative, is still the group's.
 func (r groupCall) tryCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, generation int32, again bool) error {
-	node := r.server.config.Node
 	fence, err := r.fenceOf(ctx, g, generation, again)
 	if err != nil {
 		return err
 	}
-	err = node.SetCommit(ctx, g, c, fence)
-	if isNotReady(err) && c.Metadata != "" { // consumers must be able to commit during an upgrade
-		r.server.groupStore.warn("the metadata of a commit is dropped until all nodes are upgraded", "group", g.Group)
-		c.Metadata = ""
-		err = node.SetCommit(ctx, g, c, fence)
-	}
-	return err
+	return r.server.config.Node.SetCommit(ctx, g, c, fence)
 }
 
 // shardOf returns the shard of a partition that users can reach. It only waits if this node does not know it.
@@ -353,7 +345,7 @@ func (r groupCall) deleteOffsets(q *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDelet
 			g, out := bus.GroupOffset{Group: q.Group, Topic: asked.Topic, Partition: p.Partition}, &topic.Partitions[i]
 			out.Partition, out.ErrorCode = p.Partition, code
 			if code == 0 {
-				deletions.Go(func() { out.ErrorCode = groupCode(r.deleteOffset(ctx, g, asked.Partitions)) })
+				deletions.Go(func() { out.ErrorCode = groupCode(r.deleteOffset(ctx, g)) })
 			}
 		}
 		answer.Topics = append(answer.Topics, topic)
@@ -379,25 +371,10 @@ func subscribes(members []coordinator.MemberState, topic string) bool {
 	})
 }
 
-// deleteOffset deletes the offset of one partition. asked has all partitions of the topic that the request names: until
-// all nodes are upgraded from release 0.3, offsets can only be deleted in a whole topic.
-func (r groupCall) deleteOffset(
-	ctx context.Context, g bus.GroupOffset, asked []kmsg.OffsetDeleteRequestTopicPartition,
-) error {
-	node := r.server.config.Node
+// deleteOffset deletes the offset of one partition.
+func (r groupCall) deleteOffset(ctx context.Context, g bus.GroupOffset) error {
 	if _, err := r.shardOf(ctx, g.Topic, g.Partition); err != nil {
 		return err
 	}
-	err := node.DeleteCommit(ctx, g)
-	if !isNotReady(err) {
-		return err
-	}
-	t, _ := node.Topic(g.Topic)
-	for p := range t.Partitions {
-		if !slices.ContainsFunc(asked, func(a kmsg.OffsetDeleteRequestTopicPartition) bool { return a.Partition == p }) {
-			return err
-		}
-	}
-	_, err = node.DeleteGroup(ctx, g.Topic, g.Group)
-	return err
+	return r.server.config.Node.DeleteCommit(ctx, g)
 }

@@ -156,7 +156,7 @@ func (r *call) store(ctx context.Context, b *pending, producer *bus.Producer) er
 	if err != nil {
 		return err
 	}
-	rules.packed = r.server.config.Node.KeepsPacked(ctx, b.topic, b.partition)
+	rules.packed = r.server.config.Node.KeepsPacked(b.topic, b.partition)
 	var block log.Block
 	batch, err := r.acceptBatch(ctx, &block, b.records, rules)
 	defer r.requestMemory.Give(batch.HeldBytes)

@@ -49,13 +49,10 @@ type Consumers interface {
 	// CommitGroup moves the committed offset of a group forward, never back, and returns it.
 	CommitGroup(ctx context.Context, g bus.GroupOffset, offset log.Offset) (committed log.Offset, err error)
 	// CommitFenced is like CommitGroup, but fails with Conflict "fenced" unless the document named by fence, in the
-	// partition's shard, has the given version. CanFence returns Unavailable "not_ready" while CommitFenced cannot be
-	// used.
+	// partition's shard, has the given version.
 	CommitFenced(ctx context.Context, g bus.GroupOffset, offset log.Offset, fence bus.Fence) (log.Offset, error)
-	CanFence(ctx context.Context) error
 	// ResetGroup sets the committed offset of a group, forward or back; -1 is before the first record. DeleteGroup
-	// removes the group's offsets in all partitions; known is false if there were none. Both fail with Unavailable
-	// "not_ready" while a node of the cluster may run a version that does not support them. A fence is optional, see
+	// removes the group's offsets in all partitions; known is false if there were none. A fence is optional, see
 	// CommitFenced.
 	ResetGroup(ctx context.Context, g bus.GroupOffset, offset log.Offset, fence *bus.Fence) error
 	DeleteGroup(ctx context.Context, topic, group string) (known bool, err error)

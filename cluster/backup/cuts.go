@@ -40,8 +40,7 @@ type Request struct {
 	Renew   bool  // only renew the lease
 	SkipMs  int64 // exclude the records before this log time; 0 = none
 	Records bool  // the piece belongs to the second half of the stream
-	// Piece is the number of the piece, from 1 on. The last piece can be requested again if its reply was lost. Nodes of
-	// release 0.3 send 0, which means the next one.
+	// Piece is the number of the piece, from 1 on. The last piece can be requested again if its reply was lost.
 	Piece uint64
 }
 
@@ -113,7 +112,7 @@ func (c *Cuts) Serve(r Request) (reply Reply, err error) {
 	case r.SkipMs != 0 && cut.pieces == 0:
 		err = cut.Skip(r.SkipMs)
 		reply.SizeBytes = cut.SizeBytes()
-	case r.SkipMs == 0 && (r.Piece == 0 || r.Piece == cut.pieces+1):
+	case r.SkipMs == 0 && r.Piece == cut.pieces+1:
 		reply.Piece, err = cut.next(r.Records)
 	case r.SkipMs == 0 && r.Piece == cut.pieces:
 		reply.Piece = cut.last

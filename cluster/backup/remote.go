@@ -30,9 +30,6 @@ type Holder struct {
 	ID, Index uint64
 	LogTimeMs int64
 	SizeBytes int64
-	// Renews is false for a node of release 0.3, which does not know Request.Renew and Request.Piece. It keeps the cut
-	// for one lease after the last read, and requests to it cannot be repeated.
-	Renews bool
 	// Call sends a request to the node. It returns when ctx ends.
 	Call func(ctx context.Context, r Request) (Reply, error)
 }
@@ -53,16 +50,14 @@ type Remote struct {
 func NewRemote(ctx context.Context, h Holder, lost func(error)) *Remote {
 	r := &Remote{holder: h}
 	r.life, r.end = context.WithCancelCause(ctx)
-	if h.Renews {
-		r.renewing.Go(func() {
-			err := r.renew()
-			if r.life.Err() == nil {
-				err = fmt.Errorf("keep the snapshot on node %q: %w", h.Node, err)
-				r.end(err)
-				lost(err)
-			}
-		})
-	}
+	r.renewing.Go(func() {
+		err := r.renew()
+		if r.life.Err() == nil {
+			err = fmt.Errorf("keep the snapshot on node %q: %w", h.Node, err)
+			r.end(err)
+			lost(err)
+		}
+	})
 	return r
 }
 
@@ -96,12 +91,7 @@ func (r *Remote) repeat(ctx context.Context, request Request) (Reply, error) {
 // call sends a request. It has no time limit while the node answers the renewals, however slow its disk is.
 func (r *Remote) call(request Request) (Reply, error) {
 	request.ID = r.holder.ID
-	if r.holder.Renews {
-		return r.repeat(r.life, request)
-	}
-	ctx, cancel := context.WithTimeout(r.life, lease)
-	defer cancel()
-	return r.holder.Call(ctx, request)
+	return r.repeat(r.life, request)
 }
 
 // Index implements Cut.

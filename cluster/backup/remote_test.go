@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"sync/atomic"
@@ -60,14 +59,11 @@ type link struct {
 	received  bytes.Buffer
 }
 
-func newLink(t *testing.T, renews bool) *link {
+func newLink(t *testing.T) *link {
 	l := &link{cut: newBytesCut(), lost: make(chan error, 1)}
 	call := func(_ context.Context, r Request) (Reply, error) {
 		if l.down.Load() {
 			return Reply{}, ErrUnanswered
-		}
-		if !renews {
-			r.Piece, r.Renew = 0, false
 		}
 		reply, err := l.cuts.Serve(r)
 		if !r.Renew && !r.Release && l.loseReply {
@@ -79,7 +75,7 @@ func newLink(t *testing.T, renews bool) *link {
 	}
 	var ctx context.Context
 	ctx, l.cancel = context.WithCancel(t.Context())
-	l.remote = NewRemote(ctx, Holder{ID: l.cuts.Add(l.cut), Renews: renews, Call: call}, func(err error) { l.lost <- err })
+	l.remote = NewRemote(ctx, Holder{ID: l.cuts.Add(l.cut), Call: call}, func(err error) { l.lost <- err })
 	return l
 }
 
@@ -115,7 +111,7 @@ func TestRemoteCutLasts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLink(t, true)
+				l := newLink(t)
 				hinder(l)
 				err := l.read()
 				l.remote.Release()
@@ -143,7 +139,7 @@ func TestAbandonedCut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLink(t, true)
+				l := newLink(t)
 				defer l.remote.Release()
 				if _, err := l.remote.call(Request{Piece: 1}); err != nil {
 					t.Fatal(err)
@@ -159,24 +155,4 @@ func TestAbandonedCut(t *testing.T) {
 			})
 		})
 	}
-}
-
-// TestCutOnAnOldNode: a node of release 0.3 answers every request with the next piece. So nothing is renewed or repeated,
-// which would leave a gap in the backup.
-func TestCutOnAnOldNode(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		l := newLink(t, false)
-		l.pause = lease / 2
-		if err := l.read(); err != nil || l.received.Len() != len(l.cut.state)+len(l.cut.records) {
-			t.Errorf("%d bytes, %v", l.received.Len(), err)
-		}
-		l.remote.Release()
-		l = newLink(t, false)
-		l.loseReply = true
-		if err := l.remote.SaveState(l); !errors.Is(err, ErrUnanswered) {
-			t.Errorf("after a lost reply: %v", err)
-		}
-		l.remote.Release()
-	})
 }

@@ -63,8 +63,6 @@ type Store interface {
 	Read(ctx context.Context) (list membership.List, version uint64, err error)
 	// Write replaces the list. The error is a Conflict if the stored list no longer has the given version.
 	Write(ctx context.Context, list *membership.List, version uint64) error
-	// CanGrow returns an error unless all nodes are known to support added and placed shards. Releases before 0.3 do not.
-	CanGrow(ctx context.Context) error
 }
 
 // List is a version of the member list. The list of a View is shared, and must be cloned before it is changed.
@@ -91,7 +89,6 @@ type Member struct {
 	Tight     bool  // it has no disk space to spare
 	RoomBytes int64 // how much it can store before it is full
 	InBackup  bool  // a backup would fail if the node stopped now
-	Release02 bool  // it runs release 0.2 or earlier, and does not report Replica.Settled
 }
 
 // Replica is the state of a shard on one member. It is the zero value if the member is not reachable.

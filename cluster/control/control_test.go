@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/membership"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -185,15 +184,10 @@ func TestGrow(t *testing.T) {
 	})
 }
 
-// TestAddShards: shards are only added if all nodes support that, and are filled one at a time.
+// TestAddShards: the added shards are filled one at a time.
 func TestAddShards(t *testing.T) {
 	simulate(t, 1, []int{0, 0, 0}, func(w *world) {
 		n := w.operator()
-		w.fails["CanGrow"] = errInjected
-		if _, err := n.r.AddShards(t.Context(), n); err == nil || len(w.groups) != 2 {
-			t.Errorf("%d shards, %v", len(w.groups), err)
-		}
-		clear(w.fails)
 		if shards, err := n.r.AddShards(t.Context(), n); shards != 3 || err != nil {
 			t.Errorf("%d data shards, %v", shards, err)
 		}
@@ -270,16 +264,6 @@ func TestLoopsEnd(t *testing.T) {
 			cancel()
 		}
 		w.wantObstacle(taskCleanUp + ": " + errInjected.Error())
-	})
-}
-
-// TestLeaderOfRelease02: a change is completed although the leader of a data shard does not report its progress.
-func TestLeaderOfRelease02(t *testing.T) {
-	simulate(t, 1, three, func(w *world) {
-		w.groups[membership.FirstDataShard].leader, w.nodes[2].state.Release02 = 2, true
-		w.must(w.remove("c"))
-		w.run()
-		w.wantMembers("a b")
 	})
 }
 

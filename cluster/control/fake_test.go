@@ -260,9 +260,7 @@ func (n *node) Replica(member, shard uint64) Replica {
 	if other.empty {
 		r.Applied = 0
 	}
-	if !other.state.Release02 {
-		r.Settled = other.r.Settled(shard)
-	}
+	r.Settled = other.r.Settled(shard)
 	return r
 }
 
@@ -328,8 +326,6 @@ func (n *node) Write(_ context.Context, list *membership.List, version uint64) e
 	n.list, n.version = list.Clone(), version+1
 	return nil
 }
-
-func (n *node) CanGrow(context.Context) error { return n.fails["CanGrow"] }
 
 func (n *node) Fill(ctx context.Context, shard uint64, done func(context.Context) error) error {
 	if err := n.change("Fill", shard, n.r.Self, func(*group) {}); err != nil {

@@ -40,11 +40,7 @@ func (r *reconfigurer) finish(ctx context.Context, m List) error {
 	}
 	isLeaving := func(m *membership.Member) bool { return m.State == membership.Leaving }
 	if joined && next.Changing(isLeaving) == nil {
-		if err := r.store.CanGrow(ctx); err != nil {
-			r.Logger.Warn("a member has joined, but no shard is added for it", "error", err)
-		} else {
-			r.grow(List{List: &next, Copies: m.Copies})
-		}
+		r.grow(List{List: &next, Copies: m.Copies})
 	}
 	return r.write(ctx, &next, m.Version)
 }

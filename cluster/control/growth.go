@@ -17,12 +17,8 @@ const openPoll = 10 * time.Millisecond
 // AddShards adds data shards until there is one for each node with the highest priority, so that each of them can lead
 // one. It waits until the new shards are open, and returns the number of data shards. Fill moves data to them later.
 //
-// Errors: Conflict "membership_changing"; Unavailable "not_ready" if a node runs an older release or has not been
-// reached; those of the store.
+// Errors: Conflict "membership_changing"; those of the store.
 func (c *Controller) AddShards(ctx context.Context, store Store) (dataShards int, err error) {
-	if err := store.CanGrow(ctx); err != nil {
-		return 0, err
-	}
 	l, err := c.changeList(ctx, store, func(l List) (changed bool, err error) {
 		if other := l.blocksAdding(); other != nil {
 			return false, errChanging(other)

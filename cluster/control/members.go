@@ -47,9 +47,7 @@ func (c *Controller) AddMember(
 		}
 		limit, size := maxMembers, len(l.Members)
 		replica = l.Add(nodeOf(&m))
-		if store.CanGrow(ctx) == nil {
-			c.beginPlacing(l) // so that the new member gets its share instead of everything
-		}
+		c.beginPlacing(l) // so that the new member gets its share instead of everything
 		if l.Placements == nil {
 			limit = membership.MaxVoters // because every member keeps every shard
 		}

@@ -281,8 +281,5 @@ func (r *reconfigurer) isSettled(ctx context.Context, m List, shard uint64) bool
 		return false
 	}
 	settled := func() bool { return r.View.Replica(leader, shard).Settled >= m.Version }
-	if settled() || r.View.Poll(ctx, leader) && settled() { // the last poll may be too old
-		return true
-	}
-	return r.View.Member(leader).Release02 && r.isSettledInRaft(ctx, m, shard)
+	return settled() || r.View.Poll(ctx, leader) && settled() // the last poll may be too old
 }

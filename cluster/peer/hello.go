@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -54,6 +55,8 @@ type Hello struct {
 	Incarnation string `json:"incarnation"`
 	// URL is where clients reach the node, "" if it serves none.
 	URL string `json:"url,omitempty"`
+	// After05 is set by all releases after 0.5. The hellos of earlier releases do not differ from each other.
+	After05 bool `json:"after_05,omitempty"`
 }
 
 // welcome is the answer to a hello: the identity of the node, or why it refuses.
@@ -107,4 +110,26 @@ func (h *Hello) check(self *Hello) error {
 		return fault.New(fault.Conflict, "other_node", "node %q meant to reach %q and reached %q: check the addresses of the list of nodes", h.Node, h.To, self.Node)
 	}
 	return nil
+}
+
+// CodeOldRelease is the code of the fault for a node whose release is too old to work beside this one.
+const CodeOldRelease = "old_release"
+
+// IsOldRelease reports whether an error has the code CodeOldRelease.
+func IsOldRelease(err error) bool {
+	f := fault.As(err)
+	return f != nil && f.Code == CodeOldRelease
+}
+
+// VetOlderNodes sets a function that decides about each connection with a node of release 0.5 or earlier, except for
+// probes and for the calls of this node. So vet may call that node. If its error is IsOldRelease, the node is told the
+// reason. VetOlderNodes has to be called before Start.
+func (n *Network) VetOlderNodes(vet func(context.Context, Hello) error) { n.vet = vet }
+
+// checkRelease returns an error if the other side of a connection is a node that vet does not accept.
+func (n *Network) checkRelease(other *Hello) error {
+	if other.After05 || n.vet == nil {
+		return nil
+	}
+	return n.vet(n.life, *other)
 }

@@ -48,8 +48,9 @@ type Network struct {
 	guard      guard
 	logger     *slog.Logger
 	complaints complaints
-	intake     Intake                     // nil = everything is accepted
-	dropped    func(shard, client uint64) // see OnDroppedProposal
+	intake     Intake                             // nil = everything is accepted
+	dropped    func(shard, client uint64)         // see OnDroppedProposal
+	vet        func(context.Context, Hello) error // see VetOlderNodes
 
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler
@@ -81,7 +82,7 @@ var (
 // claims to be. Close ends it.
 func New(self Hello, shards uint64, members Members, listener net.Listener, service any, credentials *Credentials,
 	logger *slog.Logger) (*Network, error) {
-	self.Version = helloVersion
+	self.Version, self.After05 = helloVersion, true
 	n := &Network{
 		self: self, shards: shards, members: members, listener: listener, logger: logger,
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
@@ -199,6 +200,7 @@ type tracked struct {
 	net.Conn
 	network *Network
 	tcp     net.Conn // under Conn
+	other   Hello    // of the other side
 }
 
 // Close closes the connection.
@@ -234,6 +236,15 @@ func (n *Network) Probe(ctx context.Context, node string, ends map[uint64]uint64
 	return conn.Close()
 }
 
+// Identify returns the hello with which a node answers a probe.
+func (n *Network) Identify(ctx context.Context, node string) (*Hello, error) {
+	conn, err := n.dial(ctx, node, kindProbe)
+	if err != nil {
+		return nil, err
+	}
+	return &conn.other, conn.Close()
+}
+
 // dial connects to a member and exchanges hellos.
 func (n *Network) dial(ctx context.Context, node, kind string) (*tracked, error) {
 	hello := n.self
@@ -258,19 +269,23 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 		return nil, fault.New(fault.Unavailable, "shutting_down", "the node is shutting down")
 	}
 	conn, err := n.guard.secureDial(ctx, tcp, node)
+	var answer welcome
 	if err == nil {
-		err = n.introduce(conn, tcp, hello)
+		err = n.introduce(conn, tcp, hello, &answer)
+	}
+	if err == nil && (hello.Kind == kindRaft || hello.Kind == kindSnapshot) {
+		err = n.checkRelease(&answer.Hello)
 	}
 	if err != nil {
 		n.untrack(tcp)
 		n.complaints.log("another node was not connected to", err, "node", node, "address", address)
 		return nil, fmt.Errorf("connect to node %q at %s: %w", node, address, err)
 	}
-	return &tracked{Conn: conn, network: n, tcp: tcp}, nil
+	return &tracked{Conn: conn, network: n, tcp: tcp, other: answer.Hello}, nil
 }
 
 // introduce sends the hello and reads the answer. tcp is the connection under conn.
-func (n *Network) introduce(conn, tcp net.Conn, hello *Hello) error {
+func (n *Network) introduce(conn, tcp net.Conn, hello *Hello, answer *welcome) error {
 	node := hello.To
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
@@ -278,8 +293,7 @@ func (n *Network) introduce(conn, tcp net.Conn, hello *Hello) error {
 	if err := writeHello(conn, hello); err != nil {
 		return err
 	}
-	var answer welcome
-	if err := readHello(conn, &answer); err != nil {
+	if err := readHello(conn, answer); err != nil {
 		return err
 	}
 	if answer.Code != "" {
@@ -323,6 +337,11 @@ func (n *Network) take(tcp net.Conn, server callServer) error {
 	// Greet can tell a removed member that it was removed; the check of its certificate cannot.
 	if f := fault.As(err); err == nil || f != nil && f.Code == "not_a_member" {
 		err = errors.Join(n.members.Greet(hello, err != nil || hello.Kind == kindProbe), err)
+	}
+	if err == nil && hello.Kind != kindProbe {
+		if err = n.checkRelease(&hello); err != nil && !IsOldRelease(err) {
+			return err // the node has not told its release yet, and will connect again
+		}
 	}
 	answer := welcome{Hello: n.self}
 	if f := fault.As(err); f != nil {

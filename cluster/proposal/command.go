@@ -26,7 +26,7 @@ const (
 	KindTick    Kind = 8 // no body: only advances log time to that of the proposal
 	KindCompare Kind = 9 // no body: replicas compute a digest of their state
 
-	// Nodes of release 0.1 do not support these commands. They are only proposed once all nodes support them.
+	// Release 0.2 added these.
 	KindFencedCommit Kind = 10 // document, version, then as KindCommit: refused if the document has another version
 	KindResetGroup   Kind = 11 // topic, partition, group, offset + 1
 	KindDeleteGroup  Kind = 12 // topic, group
@@ -38,7 +38,7 @@ const (
 	// of that partition between the two offsets.
 	KindCopy Kind = 17
 
-	// Nodes of release 0.2 do not support these.
+	// Release 0.3 added these.
 	KindProduce     Kind = 18 // producer, epoch, first sequence, then as KindAppend: refused unless it continues them
 	KindFencedReset Kind = 19 // document, version, then as KindResetGroup: refused if the document has another version
 
@@ -57,7 +57,7 @@ const (
 	KindImportDocs Kind = 28 // slot, attempt, then operations on the state, see state.SlotDocs
 	KindSwitch     Kind = 29 // as KindReassign, then as KindTxn: the topic table changes only with the transaction
 
-	// Nodes of release 0.3 do not support these.
+	// Release 0.4 added these.
 	KindNotedReset   Kind = 30 // fenced u8 [, document, version], then as KindResetGroup, then metadata, -negative
 	KindDeleteCommit Kind = 31 // topic, partition, group
 
@@ -73,6 +73,11 @@ const (
 	KindOwnedTopics Kind = 36
 	// KindPackedBatches is never proposed. A node that supports it accepts blocks with packed batches, see log.Packed.
 	KindPackedBatches Kind = 37
+
+	// LastKindOf04 is the highest kind of command of release 0.4, the oldest that a member may have. Higher kinds are only
+	// proposed once all members are known to support them.
+	LastKindOf04 = KindPackedBatches
+
 	// KindAfter04 is never proposed. A node that supports it has a release after 0.4.
 	KindAfter04 Kind = 38
 	// KindFollowing has a document and the SHA-256 of a value, and continues as KindTxn. It is refused if the document has
@@ -128,7 +133,7 @@ type Producer struct {
 	Epoch    int16
 	Sequence int32 // of the first record
 	Resumes  bool  // see bus.Producer
-	// Legacy encodes the command as KindProduce, for nodes that have no KindResumable. Resumes is ignored then, and the
+	// Legacy stands for KindProduce, which releases up to 0.5 may have proposed. Resumes is ignored then, and the
 	// partition remembers at most state.Producers producers.
 	Legacy bool
 	// Transactional encodes the command as KindTxnProduce. It does not go with Legacy.
