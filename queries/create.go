@@ -78,14 +78,13 @@ func (ed *editor) Create(
 			return true, err
 		}
 		id := ids.Next()
-		return false, catalogue.Put(t, catalogue.Entry{
-			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(),
-			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: ed.docs.NewShard(id),
-				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(),
-				PushesFilters: plan.PushesFilters(), ExactKeys: plan.ExactKeys, StatefulNodes: plan.StatefulNodes(),
-				SQL: plan.SQLPins(), LabelsSeen: seen},
-		})
+		v := catalogue.Version{
+			ID: id, Spec: text, Text: writtenText(body), Shard: ed.docs.NewShard(id), Formats: pins, Zones: plan.Zones(),
+			SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(),
+			StatefulNodes: plan.StatefulNodes(), SQL: plan.SQLPins(), LabelsSeen: seen,
+		}
+		v.SetSemantics(plan)
+		return false, catalogue.Put(t, catalogue.Entry{Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(), Version: v})
 	})
 	if err != nil {
 		return "", nil, false, fmt.Errorf("create query %q: %w", plan.Name, err)

@@ -108,9 +108,8 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	}
 	// The query continues to use the schemas that it was created with.
 	names := ed.compiler.names(ctx, q.Formats, q.SchemasOf)
-	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
-	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, ed.compiler.others(ctx)}
-	names.KeepsFilters, names.Beside03, names.Keys = !q.PushesFilters, q.Beside03, q.KeyRule()
+	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
+	names.Others = editedReads{q.Reads, ed.compiler.others(ctx)}
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
 	names.SQLTables = ed.compiler.editedTables(ctx, names, q, text)
 	next, _, problems := names.Compile(ctx, text)

@@ -300,7 +300,7 @@ func TestTypesOfRelease03(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
 	for _, dialect := range []plan.Dialect{plan.Dialect03, plan.Dialect02} {
-		p, _, problems := plan.Names{Topics: b, Dialect: dialect}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
+		p, _, problems := plan.Names{Topics: b, Semantics: plan.Semantics{Dialect: dialect}}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
 		if p == nil {
 			t.Fatal(problems)
 		}

@@ -136,8 +136,8 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 		if err := lc.env.pinAgain(ctx, q, &e.Version); err != nil {
 			return true, err
 		}
-		e.Release = q.Meaning()
-		e.ID, e.StateNumbers, e.Columns, e.Paused, e.Sessions = ids.Next(), nil, nil, false, catalogue.CurrentSessions
+		e.RestartSemantics()
+		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
 		if e.Rebuild == nil {
 			e.Shard = lc.docs.NewShard(e.ID)
 			return false, catalogue.Put(t, e)

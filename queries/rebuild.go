@@ -64,10 +64,9 @@ func (ed *editor) Rebuild(
 				return true, err
 			}
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
-				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(),
-				PushesFilters: next.PushesFilters(), ExactKeys: next.ExactKeys, StatefulNodes: next.StatefulNodes(),
-				SQL: next.SQLPins()}
+				Formats: pins, Zones: next.Zones(), SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(),
+				StatefulNodes: next.StatefulNodes(), SQL: next.SQLPins()}
+			e.Rebuild.SetSemantics(next)
 			if e.Rebuild.LabelsSeen, err = ed.compiler.labelsSeen(ctx, next); err != nil {
 				return true, err
 			}

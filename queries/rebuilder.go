@@ -188,9 +188,9 @@ func (rb *rebuilder) rebuildAgain(ctx context.Context, q *catalogue.Query) error
 			return true, nil
 		}
 		v := newest(now)
-		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, Sessions: v.Sessions,
-			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters, ExactKeys: v.ExactKeys,
+		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, SchemasOf: v.SchemasOf,
 			LabelsSeen: v.LabelsSeen}
+		next.InheritSemantics(&v.Version)
 		if err := rb.env.pinAgain(ctx, v, &next); err != nil {
 			return true, err
 		}

@@ -21,8 +21,7 @@ func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catal
 		return err
 	}
 	names := c.names(ctx, nil, q.SchemasOf)
-	names.Existing, names.Dialect, names.Keys, names.Others = true, q.Dialect(), q.KeyRule(), next.Reads
-	names.KeepsFilters, names.Beside03 = !next.PushesFilters, next.Beside03
+	names.Existing, names.Semantics, names.Others = true, next.Semantics(), next.Reads
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
 	names.SQLTables = q.SQL.Renewed(c.tables.Resolver(ctx, names))
 	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
@@ -69,7 +68,7 @@ func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalo
 // widenedPins returns the tables of a version's SQL with the types that follow from its Tables and Reads.
 func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
 	names := c.names(ctx, v.Formats, v.SchemasOf)
-	names.Tables, names.Dialect, names.Keys, names.Others = v.Tables, v.Dialect(), v.KeyRule(), v.Reads
+	names.Tables, names.Semantics, names.Others = v.Tables, v.Semantics(), v.Reads
 	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
 	parsed, problems := names.Parse(v.Spec)
 	if len(problems) > 0 {
@@ -100,7 +99,7 @@ func (c *compiler) continuesWidened(ctx context.Context, p, old *plan.Plan) bool
 // accepted for a new query, without a warning that it did not have before. old is the plan of the version.
 func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
 	names := c.names(ctx, nil, v.SchemasOf)
-	names.Dialect, names.Keys, names.Others = v.Dialect(), v.KeyRule(), v.Reads
+	names.Semantics, names.Others = v.Semantics(), v.Reads
 	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
 	next, warnings, problems := names.Compile(ctx, v.Spec)
 	if len(problems) > 0 {

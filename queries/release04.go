@@ -77,7 +77,7 @@ func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (
 			continue
 		}
 		seen[w.Name], pending = true, append(pending, v.Reads...)
-		if v.ExactKeys {
+		if !v.Semantics().As04() {
 			continue
 		}
 		// A description with ExactKey corrects the mistake, or else the reader has it among its own key warnings.
@@ -103,7 +103,7 @@ func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (
 // has. next is a new plan for its spec.
 func dependsOn04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	hasFalseKey := func(w spec.Writer) bool { return w.ExactKey != nil }
-	return !v.ExactKeys && (v.KeyWarnings() != nil || slices.ContainsFunc(next.Reads(), hasFalseKey) ||
+	return v.Semantics().As04() && (v.KeyWarnings() != nil || slices.ContainsFunc(next.Reads(), hasFalseKey) ||
 		next.DiffersFrom04(ctx) != plan.Difference04{})
 }
 

@@ -77,7 +77,7 @@ type Version struct {
 	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
 	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
 	Sessions int `json:"sessions,omitempty"`
-	// Release names the release whose meaning of specs the version keeps; see Dialect. Release 0.3 and older ones do not
+	// Release names the release whose meaning of specs the version keeps; see Semantics. Release 0.3 and older ones do not
 	// write it.
 	Release string `json:"release,omitempty"`
 	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is never set together

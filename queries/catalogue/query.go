@@ -82,8 +82,7 @@ func (q *Query) WithVersion(v Version, r Role) *Query {
 func Parse(e Entry, kinds sink.Kinds) *Query {
 	q := &Query{Entry: e, kinds: kinds}
 	names := plan.Names{
-		Zones: e.Zones, Others: e.Reads, Tables: e.Tables, SQLTables: e.SQL, Keys: e.KeyRule(), Dialect: e.Dialect(),
-		SinkKinds: kinds,
+		Zones: e.Zones, Others: e.Reads, Tables: e.Tables, SQLTables: e.SQL, Semantics: e.Semantics(), SinkKinds: kinds,
 	}
 	parsed, problems := names.Parse(e.Spec)
 	var sinks []sink.Sink
@@ -99,7 +98,7 @@ func Parse(e Entry, kinds sink.Kinds) *Query {
 		if at := len(parsed.Topics()); q.Sinks[i].Format.Name != "" && at < len(e.Formats) {
 			q.Sinks[i].Format.Pin = e.Formats[at]
 		}
-		if q.Sinks[i].Topic != "" && e.Dialect() != plan.CurrentDialect { // up to release 0.3, a null key is left out
+		if q.Sinks[i].Topic != "" && names.As03() { // up to release 0.3, a null key is left out
 			q.Sinks[i].AllKeys = false
 		}
 	}
@@ -128,7 +127,7 @@ func (q *Query) Has(id string) bool {
 	return slices.ContainsFunc(q.Versions(), func(v *Query) bool { return v.ID == id })
 }
 
-// Compile makes the plan of a stored version, with the formats and the dialect that it was stored with.
+// Compile makes the plan of a stored version, with the formats and the semantics that it was stored with.
 func (c *Catalogue) Compile(ctx context.Context, q *Query) (*plan.Plan, error) {
 	return c.compile(ctx, q, plan.Names{})
 }
@@ -162,9 +161,8 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 		return nil, q.Unreadable
 	}
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
-	names.Columns, names.Existing, names.StrictSessions, names.Dialect = q.Columns, true, q.Sessions == 0, q.Dialect()
-	names.PresentRows, names.KeepsFilters, names.Beside03, names.Keys = c, !q.PushesFilters, q.Beside03, q.KeyRule()
-	names.StatefulNodes, names.SinkKinds = q.StatefulNodes, c.kinds
+	names.Columns, names.StatefulNodes, names.PresentRows = q.Columns, q.StatefulNodes, c
+	names.Existing, names.Semantics, names.SinkKinds = true, q.Semantics(), c.kinds
 	p, _, problems := names.CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()

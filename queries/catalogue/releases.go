@@ -12,9 +12,27 @@ const (
 // CurrentSessions is the rule for sessions of new versions.
 const CurrentSessions = 1
 
-// Meaning returns the release whose meaning of specs the version keeps. Releases 0.1 to 0.3 did not write Release, so
+// Semantics derives the behaviour of a version from its members Release, Sessions, ExactKeys, PushesFilters and
+// Beside03. Only this file reads and sets them.
+func (v *Version) Semantics() plan.Semantics {
+	s := plan.Semantics{
+		Keys: plan.Keys04, KeepsFilters: !v.PushesFilters, Beside03: v.Beside03, StrictSessions: v.Sessions == 0,
+	}
+	if v.ExactKeys {
+		s.Keys = plan.ExactKeys
+	}
+	switch v.release() {
+	case Release02:
+		s.Dialect = plan.Dialect02
+	case Release03:
+		s.Dialect = plan.Dialect03
+	}
+	return s
+}
+
+// release returns the release whose meaning of specs the version keeps. Releases 0.1 to 0.3 did not write Release, so
 // for their versions it is inferred.
-func (v *Version) Meaning() string {
+func (v *Version) release() string {
 	switch {
 	case v.Release != "":
 		return v.Release
@@ -24,28 +42,23 @@ func (v *Version) Meaning() string {
 	return Release03
 }
 
-// Dialect returns the dialect of the spec. An edit and a restart keep it; a rebuild gives the new spec the current one.
-func (v *Version) Dialect() plan.Dialect {
-	switch v.Meaning() {
-	case Release02:
-		return plan.Dialect02
-	case Release03:
-		return plan.Dialect03
-	}
-	return plan.CurrentDialect
+// SetSemantics gives a version the semantics of a plan that has been made for a new query or a rebuild.
+func (v *Version) SetSemantics(p *plan.Plan) {
+	v.Release, v.Sessions, v.ExactKeys, v.PushesFilters = CurrentRelease, CurrentSessions, p.ExactKeys, p.PushesFilters()
 }
 
-// KeyRule returns the rule for the keys of the spec. Like the dialect, it changes only with a rebuild.
-func (v *Version) KeyRule() plan.KeyRule {
-	if v.ExactKeys {
-		return plan.ExactKeys
-	}
-	return plan.Keys04
+// InheritSemantics gives a version the semantics of the one whose results it computes again. Its state is new, so it
+// needs no columns for release 0.3.
+func (v *Version) InheritSemantics(old *Version) {
+	v.Release, v.Sessions, v.ExactKeys, v.PushesFilters = old.Release, old.Sessions, old.ExactKeys, old.PushesFilters
 }
+
+// RestartSemantics gives a version that is restarted the current rule for sessions. It keeps the rest of its semantics.
+func (v *Version) RestartSemantics() { v.Release, v.Sessions = v.release(), CurrentSessions }
 
 // KeyWarnings returns a warning for each false key that the version runs with, see plan.KeyRule.
 func (q *Query) KeyWarnings() []string {
-	if q.ExactKeys || q.Parsed == nil {
+	if !q.Semantics().As04() || q.Parsed == nil {
 		return nil
 	}
 	return q.Parsed.KeyWarnings()

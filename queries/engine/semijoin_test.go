@@ -82,7 +82,8 @@ func TestHotKeyOfASemiJoin(t *testing.T) {
 	}
 	for keys, isLinear := range map[plan.KeyRule]bool{plan.ExactKeys: true, plan.Keys04: false} {
 		topics, written := querytest.Bus(t, rows), 0
-		p, _, problems := plan.Names{Topics: topics, Keys: keys}.Compile(t.Context(), []byte(semiSources.Replace(query)))
+		names := plan.Names{Topics: topics, Semantics: plan.Semantics{Keys: keys}}
+		p, _, problems := names.Compile(t.Context(), []byte(semiSources.Replace(query)))
 		if len(problems) > 0 {
 			t.Fatal(problems)
 		}

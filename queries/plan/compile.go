@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
@@ -73,7 +72,8 @@ func (n Names) bind(ctx context.Context, q *Query) *sinkBinder {
 // withTypes returns the query with the types of its topics.
 func (c *catalog) withTypes() *Query {
 	c.zones, c.topics, c.described = maps.Clone(c.parsed.Zones), c.parsed.Topics(), map[int]*topicSource{}
-	settings := expr.Settings{Rules: c.zones, Release: c.Dialect.release(), Arithmetic04: c.Keys == Keys04}
+	settings := c.Semantics.settings()
+	settings.Rules = c.zones
 	return c.parsed.WithTypes(lower.Options{Settings: settings, Catalog: c, Existing: c.Existing}, c.Reporter)
 }
 
@@ -82,7 +82,7 @@ func (n Names) rewrite(q *Query) []*relation.Node {
 	stages := q.Tree()
 	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed. The planner of
 	// SQL pushes filters itself.
-	if !n.KeepsFilters && q.SQL == nil && q.Reads == nil && n.Dialect == CurrentDialect {
+	if !n.KeepsFilters && q.SQL == nil && q.Reads == nil && !n.As03() {
 		stages = relation.PushFilters(stages)
 	}
 	return relation.ShareScans(stages)

@@ -15,7 +15,7 @@ import (
 // meaning that it had in release 0.3.
 func (c *catalog) envelopeOptions(s *spec.Source) *debezium.Options {
 	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
-	if s.Envelope == "" || knownTo03 && c.Dialect != CurrentDialect {
+	if s.Envelope == "" || knownTo03 && c.As03() {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}

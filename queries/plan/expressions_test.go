@@ -118,7 +118,7 @@ func TestSinkKeysKeepDialect(t *testing.T) {
 	t.Parallel()
 	q, _ := Parse([]byte(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out","key":"initcap('a-b')"}}`), nil)
 	for dialect, want := range map[Dialect]string{CurrentDialect: `"A-b"`, Dialect03: `"A-B"`} {
-		if sinks, problems := (Names{SinkKinds: connectors.SinkKinds(), Dialect: dialect}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
+		if sinks, problems := (Names{SinkKinds: connectors.SinkKinds(), Semantics: Semantics{Dialect: dialect}}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
 			t.Errorf("dialect %d: %+v, %s", dialect, sinks, problems)
 		}
 	}

@@ -37,7 +37,7 @@ func TestFieldOfAddedMemberAsKey(t *testing.T) {
 	const lag = `{"name":"q","source":{"topic":"orders"},"lag":{"by":"a","within":"1h","values":{"p":"b"}},`
 	for _, step := range []string{`"group_by":["p.c"],"window":{"tumbling":"1h"}}`, `"distinct":{"by":"p.c","within":"1h"},"select":{"a":"a"}}`} {
 		for rule, want := range map[KeyRule]string{ExactKeys: "a b lag p computed p.c", Keys04: "a b lag p"} {
-			p, warnings, problems := Names{Topics: specTopics{}, Keys: rule}.Compile(t.Context(), []byte(lag+step))
+			p, warnings, problems := Names{Topics: specTopics{}, Semantics: Semantics{Keys: rule}}.Compile(t.Context(), []byte(lag+step))
 			if p == nil {
 				t.Fatalf("%s: %s", step, problems)
 			}

@@ -111,7 +111,7 @@ func TestKeysOfOtherQueries(t *testing.T) {
 		{total, fullJoin, "right.(present)", ""},
 		{total, `"join":{"type":"full",` + sides + `}`, "", ""},
 	} {
-		names := Names{Topics: specTopics{}, Keys: Keys04}
+		names := Names{Topics: specTopics{}, Semantics: Semantics{Keys: Keys04}}
 		writer, _, problems := names.Compile(t.Context(), []byte(tablesOfKeys.Replace(`{"name":"w",`+c.writer+`}`)))
 		if writer == nil {
 			t.Fatalf("%s: %s", c.writer, problems)

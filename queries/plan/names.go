@@ -60,17 +60,8 @@ type Names struct {
 	SQLTables sqltable.Resolver
 	// Limited is spec.Environment.Limited.
 	Limited bool
-	// Dialect is that of the stored query.
-	Dialect Dialect
-	// Keys is the rule by which the stored query finds its keys.
-	Keys KeyRule
-	// KeepsFilters is set for a stored query whose joins have all rows of their tables; see Plan.PushesFilters.
-	KeepsFilters bool
-	// Beside03 is set for a stored query whose state a node of release 0.3 may have written.
-	Beside03 bool
-	// StrictSessions makes each row late that is older than its watermark, even within an open session. Release 0.2
-	// does so, and its queries keep this rule: their results must not depend on the version of the node that runs them.
-	StrictSessions bool
+	// Semantics is that of the stored query.
+	Semantics
 	// Existing is for a stored query. An older release may have accepted what is now refused, such as a filter that never
 	// holds.
 	Existing bool

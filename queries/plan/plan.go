@@ -87,7 +87,7 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 	p := &Plan{
 		Name: last.Name, Window: last.Window, Row: last.rows.RowType(), Sinks: sinks, stages: stages,
 		Changes: last.rows.IsTable(), ChangesEveryMs: last.EveryMs, Tables: last.rows.OverTables(),
-		ExactKeys: last.names.Keys != Keys04,
+		ExactKeys: !last.names.As04(),
 	}
 	markAwaited(stages)
 	waits, sinkDigits := slices.ContainsFunc(stages, (*stage).waits), p.SinkDigits()

@@ -41,7 +41,7 @@ func TestFalseKeys(t *testing.T) {
 	} {
 		text := tablesOfKeys.Replace(`{"name":"q","with":{` + c.before + `"s":{` + c.stage + `}},"source":{"query":"s"}}`)
 		for rule, want := range map[KeyRule]string{BestKeys: c.exact, ExactKeys: c.exact, Keys04: c.of04} {
-			p, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Keys: rule}.Compile(t.Context(), []byte(text))
+			p, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Semantics: Semantics{Keys: rule}}.Compile(t.Context(), []byte(text))
 			if p == nil {
 				t.Fatalf("%s: %s", text, problems)
 			}

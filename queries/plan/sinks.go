@@ -18,7 +18,7 @@ import (
 	"leat/queries/spec"
 )
 
-// SinksOf returns the sinks of a query, and the problems with them. It uses only SinkKinds, Dialect and Keys.
+// SinksOf returns the sinks of a query, and the problems with them. It uses only SinkKinds and Semantics.
 func (n Names) SinksOf(q *Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
 	return n.sinksOf(q, r), r.Problems()
@@ -44,7 +44,7 @@ func (n Names) sinksOf(q *Query, r *spec.Reader) (sinks []sink.Sink) {
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
 			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
 		}
-		bindKey(q, n.Dialect, n.Keys, &s, r)
+		bindKey(q, n.Semantics, &s, r)
 		checkNeeds(&s, r)
 		sinks = append(sinks, s)
 	}
@@ -72,9 +72,8 @@ func checkNeeds(s *sink.Sink, r *spec.Reader) {
 }
 
 // bindKey resolves the key of the rows.
-func bindKey(q *Query, d Dialect, keys KeyRule, s *sink.Sink, r *spec.Reader) {
-	settings := expr.Settings{Release: d.release(), Arithmetic04: keys == Keys04}
-	row := &OutputScope{Fields: expr.Fields{Settings: settings}, Members: s.Members}
+func bindKey(q *Query, semantics Semantics, s *sink.Sink, r *spec.Reader) {
+	row := &OutputScope{Fields: expr.Fields{Settings: semantics.settings()}, Members: s.Members}
 	topics := q.Topics()
 	if len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone

@@ -91,7 +91,7 @@ func (s *source) layOutKeyAndFilter(names *Names) {
 			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
 		}
 	case s.read.OverTables():
-		s.layOutTable(names.Dialect != CurrentDialect || names.Beside03)
+		s.layOutTable(names.As03() || names.Beside03)
 	}
 	for _, n := range slices.Backward(rest) {
 		s.steps = append(s.steps, filterSteps(n, s.columns, s.number)...)
@@ -229,7 +229,7 @@ func (s *source) buildTimes(b *building, partitions int) {
 	}
 	c := operators.EventTimeConfig{
 		Column: from.EventTime, Instants: from.Instants, DelayMs: from.WatermarkDelay(), MaxAheadMs: from.MaxAhead,
-		Partitions: b.total, CapsAhead: b.stage.names.Dialect != CurrentDialect,
+		Partitions: b.total, CapsAhead: b.stage.names.As03(),
 	}
 	times := operators.NewEventTime(c)
 	b.Times = append(b.Times, slices.Repeat([]*operators.EventTime{times}, partitions)...)

@@ -75,7 +75,7 @@ func checkTable(ctx context.Context, c *TableCase, keyed *keyedTally) (withdrawn
 			return false, err
 		}
 	}
-	compiled, _, problems := plan.Names{Topics: e, Dialect: dialectFor(c)}.Compile(ctx, c.JSON())
+	compiled, _, problems := plan.Names{Topics: e, Semantics: plan.Semantics{Dialect: dialectFor(c)}}.Compile(ctx, c.JSON())
 	if err := problems.Fault(); err != nil {
 		return false, fmt.Errorf("%w: %w", errRefused, err)
 	}

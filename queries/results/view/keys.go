@@ -62,7 +62,7 @@ func (v *Views) withIntervalKeys(ctx context.Context, q *catalogue.Query, texts 
 	keys := [][]string{texts}
 	for i, text := range texts {
 		written := keyValues(text)[0]
-		if !q.ExactKeys || written.Kind != codecs.String {
+		if q.Semantics().As04() || written.Kind != codecs.String {
 			continue
 		}
 		notations := temporal.Notations(written)

@@ -1,0 +1,63 @@
+package plan
+
+import "leat/queries/expr"
+
+// Semantics selects the behaviour of a query where releases differ. A stored query keeps the semantics with which it
+// was created, so that an upgrade changes neither its results nor the meaning of its state. The zero value is for new
+// queries.
+type Semantics struct {
+	Dialect Dialect
+	Keys    KeyRule
+	// KeepsFilters means that the joins have all rows of their tables; see Plan.PushesFilters.
+	KeepsFilters bool
+	// Beside03 means that a node of release 0.3 may have written the state, whatever the dialect is.
+	Beside03 bool
+	// StrictSessions makes each row late that is older than its watermark, even within an open session. Releases 0.1 and
+	// 0.2 did so.
+	StrictSessions bool
+}
+
+// As03 reports whether the spec has the meaning that it had in release 0.3 or an earlier one.
+func (s Semantics) As03() bool { return s.Dialect != CurrentDialect }
+
+// As04 reports whether the query has the keys and the arithmetic of release 0.4.
+func (s Semantics) As04() bool { return s.Keys == Keys04 }
+
+// settings returns the settings that select the same behaviour in expressions.
+func (s Semantics) settings() expr.Settings {
+	return expr.Settings{Release: s.Dialect.release(), Arithmetic04: s.As04()}
+}
+
+// Dialect selects the meaning of the members and expressions of a spec.
+type Dialect int
+
+// The dialects, newest first. The zero value is that of new queries.
+const (
+	CurrentDialect Dialect = iota
+	Dialect03              // of queries that release 0.3 stored
+	Dialect02              // of queries that releases 0.1 and 0.2 stored
+)
+
+// release returns the release whose meaning expressions have.
+func (d Dialect) release() expr.Release {
+	switch d {
+	case Dialect02:
+		return expr.Release02
+	case Dialect03:
+		return expr.Release03
+	}
+	return expr.CurrentRelease
+}
+
+// KeyRule says whether a plan may have the false keys of release 0.4, see package lower. One that may also has the
+// arithmetic of that release, see expr.Settings.As04, so one flag of a stored query stands for both.
+type KeyRule int
+
+// The rules for keys.
+const (
+	// BestKeys is for new queries. It is ExactKeys, unless the spec is valid only with Keys04. For example, the key of its
+	// sink may be a false key that happens to be unique.
+	BestKeys  KeyRule = iota
+	ExactKeys         // no false keys
+	Keys04            // the keys of release 0.4
+)
