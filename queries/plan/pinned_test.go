@@ -102,23 +102,7 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n%s\nstate numbers %v\nwarnings %q\n", p, built.Graph, built.Graph.StateNumbers(), warnings)
-	for _, s := range p.stages {
-		var identity []int
-		var fixed []bool
-		if s.groups == nil {
-			identity = s.layout.all(s.key)
-		}
-		if results, is := s.steps[len(s.steps)-1].(*outputRows); is {
-			fixed = results.fixed
-		}
-		fmt.Fprintf(&b, "stage %s: stores %q, identity %v, retractions have %v\n", s.Name, s.stored(), identity, fixed)
-	}
-	last, w := p.query, p.AsWriter()
-	fmt.Fprintf(&b, "results: key %v, members %q, table %t, partitioned %t, one row %t\nview %t", w.Key, w.Members, w.Table,
-		w.Partitioned, w.OneRow, last.Rows.HasView())
-	for _, f := range last.Identity() {
-		fmt.Fprintf(&b, " %q", f.Name)
-	}
+	describeRows(&b, p)
 	for i := range p.Sinks {
 		s := &p.Sinks[i]
 		fmt.Fprintf(&b, "\nsink: all keys %t, unique %t, changes %t, retracts %t, follows %t", s.AllKeys, s.Unique, s.Changes,
@@ -128,6 +112,27 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 		}
 	}
 	return b.String()
+}
+
+// describeRows writes the columns that each stage stores, and the keys of the results.
+func describeRows(b *strings.Builder, p *Plan) {
+	for _, s := range p.stages {
+		var identity []int
+		var fixed []bool
+		if s.groups == nil {
+			identity = s.layout.all(s.key)
+		}
+		if results, is := s.steps[len(s.steps)-1].(*outputRows); is {
+			fixed = results.fixed
+		}
+		fmt.Fprintf(b, "stage %s: stores %q, identity %v, retractions have %v\n", s.Name, s.stored(), identity, fixed)
+	}
+	last, w := p.query, p.AsWriter()
+	fmt.Fprintf(b, "results: key %v, members %q, table %t, partitioned %t, one row %t\nview %t", w.Key, w.Members, w.Table,
+		w.Partitioned, w.OneRow, last.Rows.HasView())
+	for _, f := range last.Identity() {
+		fmt.Fprintf(b, " %q", f.Name)
+	}
 }
 
 // everyTopic has a topic of each name.
