@@ -3,6 +3,7 @@
 package sql
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"leat/queries/plan/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/pgcatalog"
+	"leat/queries/sql/rules"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -20,12 +22,8 @@ import (
 	"leat/queries/sql/staging"
 )
 
-// PlannerVersion is stored with a query, whose state fits only the plan that it was created with. A change that gives a
-// statement other operators with state needs a new version, and must not apply to the queries of earlier ones.
-//
-//   - Version 1 is that of release 0.5. It takes every integer time for milliseconds.
-//   - Version 2 applies Column.Unit. The catalog does not set it for earlier versions.
-const PlannerVersion = 2
+// PlannerVersion is the newest version of the planner. Package rules says what each version does.
+const PlannerVersion = rules.Newest
 
 // Name is the name of a table as the parser has folded it. Schema is "" if it is absent or "public".
 type Name struct{ Schema, Table string }
@@ -47,6 +45,7 @@ type (
 // Options say how a SELECT is bound.
 type Options struct {
 	Catalog Catalog
+	Planner rules.Version      // that of a stored query; 0 for PlannerVersion
 	System  *pgcatalog.Catalog // nil refuses pg_catalog and its functions
 	Params  []*scalar.Expr     // constants for $1, $2 and so on
 	// Once means that the statement is answered a single time, with Now as the value of now(). Otherwise it runs
@@ -104,8 +103,8 @@ type Order struct {
 	Descending, NullsFirst bool
 }
 
-// Bind resolves the names in a SELECT, and plans it. The same statement and tables always give the same plan. Errors
-// are those of the catalog, or a *sqlstate.Error.
+// Bind resolves the names in a SELECT, and plans it. The same statement, tables and version always give the same
+// plan. Errors are those of the catalog, or a *sqlstate.Error.
 func Bind(s *Select, o Options) (_ *Query, err error) {
 	defer logical.Recover(&err)
 	q := &Query{Limit: -1, listed: s.node.ValuesLists != nil, statement: s.node, options: o}
@@ -156,6 +155,7 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 
 func (q *Query) newBinder() *binder {
 	o := q.options
+	q.planner.Version = cmp.Or(o.Planner, PlannerVersion)
 	b := &binder{Planner: &q.planner, Options: o, statement: q.statement, bound: q, views: map[*Table]*named{}, nowAt: -1}
 	if style := o.Settings.Style(); style != (sqltype.Style{}) {
 		b.Session = &scalar.Session{Style: style, Literals: o.Literals}

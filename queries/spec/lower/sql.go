@@ -17,11 +17,11 @@ import (
 type Statement struct {
 	*sql.Query
 	Tables *sqltable.Catalog
-	// Outdated means that the query keeps the plan of an earlier sql.PlannerVersion, and that the newest has another.
+	// Outdated means that the query keeps a plan that ignores the units of times, and that these would change it.
 	Outdated bool
 
-	newest  *sql.Query // by the newest version; nil if that has the same tables, or refuses the statement
-	sources []sql.Use  // by spec.Query.Sources
+	withUnits *sql.Query // bound to Tables.WithUnits; nil if there are no such tables, or they refuse the statement
+	sources   []sql.Use  // by spec.Query.Sources
 }
 
 // Binder binds the member "sql". It returns nil after it has reported a problem.
@@ -34,7 +34,7 @@ func BindTo(tables sqltable.Resolver) Binder {
 		bound := &Statement{Tables: sqltable.CatalogOf(s, tables)}
 		parsed, err := sql.ParseSelect(s.SQL)
 		if err == nil && s.Found() == before {
-			bound.Query, err = sql.Bind(parsed, sql.Options{Catalog: bound.Tables})
+			bound.Query, err = sql.Bind(parsed, sql.Options{Catalog: bound.Tables, Planner: bound.Tables.Planner()})
 		}
 		if err == nil && bound.Query != nil && len(bound.Columns) == 0 { // such as SELECT * over a topic without records
 			err = sqlstate.Errorf(sqlstate.UndefinedColumn, "the rows of the query would have no columns")
@@ -45,9 +45,9 @@ func BindTo(tables sqltable.Resolver) Binder {
 		if s.Found() > before {
 			return nil
 		}
-		if tables := bound.Tables.Newest(); tables != nil {
-			bound.newest, err = sql.Bind(parsed, sql.Options{Catalog: tables})
-			bound.Outdated = err != nil || !bound.SamePlan(bound.newest)
+		if tables := bound.Tables.WithUnits(); tables != nil {
+			bound.withUnits, err = sql.Bind(parsed, sql.Options{Catalog: tables, Planner: tables.Planner()})
+			bound.Outdated = err != nil || !bound.SamePlan(bound.withUnits)
 		}
 		return bound
 	}
@@ -55,7 +55,7 @@ func BindTo(tables sqltable.Resolver) Binder {
 
 // NewestUnits is like Units, but also knows the units that the planner of a stored query ignores.
 func (bound *Statement) NewestUnits() []codecs.TimeUnit {
-	return cmp.Or(bound.newest, bound.Query).Units()
+	return cmp.Or(bound.withUnits, bound.Query).Units()
 }
 
 // PlannerWarning says that the statement has an outdated plan, and what to do. It is "" for other queries.

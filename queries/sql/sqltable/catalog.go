@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/spec"
 	"leat/queries/sql"
+	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -61,6 +62,9 @@ func NewCatalog(r Resolver, once bool) *Catalog {
 	return &Catalog{resolver: r, once: once, planner: plannerOf(r), entries: map[string]*entry{}}
 }
 
+// Planner returns the version of the planner with which the statement has to be bound.
+func (c *Catalog) Planner() rules.Version { return rules.Version(c.planner) }
+
 // Table implements sql.Catalog.
 func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	name := NameOf(n)
@@ -91,7 +95,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		served.Topic, served.Changes, e.whole = ViewPrefix+w.Name, false, &served
 	}
 	e.table = e.whole.table(c.once)
-	if c.planner >= unitsPlanner {
+	if c.Planner().AppliesUnits() {
 		e.whole.addUnits(e.table)
 	}
 	for _, other := range c.entries {

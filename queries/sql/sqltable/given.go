@@ -9,7 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/spec"
-	"leat/queries/sql"
+	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -42,14 +42,14 @@ func CatalogOf(s *spec.Statement, r Resolver) *Catalog {
 	return c
 }
 
-// Newest returns a catalog with the tables that c has looked up, for the newest version of the planner. It returns nil
-// if that version would see the same tables. c has to be a result of CatalogOf.
-func (c *Catalog) Newest() *Catalog {
+// WithUnits returns a catalog with the tables that c has looked up, for the first version of the planner that applies
+// units. It returns nil if that version would see the same tables. c has to be a result of CatalogOf.
+func (c *Catalog) WithUnits() *Catalog {
 	for _, e := range c.entries {
-		if c.planner < unitsPlanner && e.whole.hasUnits() {
-			newest := NewCatalog(ForPlanner(c.Pins(), sql.PlannerVersion), false)
-			newest.spec, newest.given = c.spec, c.given
-			return newest
+		if !c.Planner().AppliesUnits() && e.whole.hasUnits() {
+			other := NewCatalog(ForPlanner(c.Pins(), rules.Units), false)
+			other.spec, other.given = c.spec, c.given
+			return other
 		}
 	}
 	return nil

@@ -3,13 +3,11 @@ package sqltable
 import (
 	"leat/codecs"
 	"leat/queries/sql"
+	"leat/queries/sql/rules"
 )
 
-// unitsPlanner is the first sql.PlannerVersion that knows the units of integer times.
-const unitsPlanner = 2
-
 // IgnoresUnits reports whether the planner of a query takes every integer time for milliseconds.
-func (p *Pins) IgnoresUnits() bool { return p.Planner < unitsPlanner }
+func (p *Pins) IgnoresUnits() bool { return !rules.Version(p.Planner).AppliesUnits() }
 
 // unitOf returns the stated unit of an integer column that counts the time since 1970.
 func (d *Definition) unitOf(c *Column) codecs.TimeUnit {

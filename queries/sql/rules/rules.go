@@ -1,0 +1,20 @@
+// Package rules says which rules each version of the SQL planner applies.
+//
+// A stored view is planned again from its text at each start, and its state fits only the plan that it was created
+// with. So the view stores the version of the planner, and keeps it until a user rebuilds the view. Each change that
+// gives some statement another plan is a rule: it gets a method in this file, and applies only from a new version on.
+// TestPinnedStatements in package plan fails if the plans of an existing version change.
+package rules
+
+// Version is a version of the planner. Version 1 is that of release 0.5.
+type Version int
+
+// Newest is the version for new views, and for statements that run once.
+const Newest = 2
+
+// Units is the first version with AppliesUnits.
+const Units = 2
+
+// AppliesUnits reports whether integer times have the unit that their table declares. Otherwise they all count
+// milliseconds.
+func (v Version) AppliesUnits() bool { return v >= Units }
