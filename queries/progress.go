@@ -131,7 +131,7 @@ func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Che
 	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
 	lowest, active := dataflow.MaxTime, dataflow.MaxTime
 	var buf []byte
-	for i := range saved.Sources {
+	for i := range min(len(sources), len(saved.Sources)) { // they differ if the state does not fit the plan
 		topic := sources[i].Topic
 		described, _ := r.topics.Topic(topic)
 		for number, p := range saved.Sources[i].Partitions {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -148,7 +149,31 @@ func (s *store) checkTopics(p *plan.Plan) error {
 		}
 		return errNoTopic(name)
 	}
+	if err := s.checkSourceOrder(p); err != nil {
+		return p.Misfit(err)
+	}
 	return s.checkReplaced(p)
+}
+
+// checkSourceOrder returns an error if the checkpoint was made for a plan with other sources, or with the same ones in
+// another order. A topic that is created again gets an ID that no topic had before, so it is not taken for that.
+func (s *store) checkSourceOrder(p *plan.Plan) error {
+	saved := s.saved.Sources
+	if len(saved) > 0 && len(saved) != len(p.Sources) {
+		return fmt.Errorf("the state is that of %d sources, and the plan has %d", len(saved), len(p.Sources))
+	}
+	var ids []uint64
+	names := p.Topics()
+	for _, name := range names {
+		topic, _ := s.topics.Topic(name)
+		ids = append(ids, topic.ID)
+	}
+	for i := range saved {
+		if at := slices.Index(ids, saved[i].TopicID); at >= 0 && ids[i] != saved[i].TopicID {
+			return fmt.Errorf("source %d is topic %q in the state, and %q in the plan", i+1, names[at], names[i])
+		}
+	}
+	return nil
 }
 
 func errDeletedMeanwhile(topic string) error {

@@ -98,7 +98,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 		b.Graph.NumberConsecutively()
 	}
 	if err := p.numberState(b.Graph, b.stateful); err != nil {
-		return Pipeline{}, errOtherState(p.Name, err)
+		return Pipeline{}, p.Misfit(err)
 	}
 	return b.Pipeline, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 
@@ -24,11 +25,18 @@ type StatefulNode struct {
 	Columns []string `json:"columns,omitempty"`
 	// Filters are the conditions that have been pushed below a join. Its state lacks the rows that fail them.
 	Filters []string `json:"filters,omitempty"`
+	// Join is the type of a join in SQL, where the planner chooses it. Release 0.5 did not store it.
+	Join relation.JoinType `json:"join,omitempty"`
 }
 
 // fits reports whether an operator can continue with the state of another one.
 func (n StatefulNode) fits(other StatefulNode) bool {
-	return n.ID == other.ID && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
+	return n.sameStep(other) && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
+}
+
+// sameStep is like fits, and ignores the columns and the filters.
+func (n StatefulNode) sameStep(other StatefulNode) bool {
+	return n.ID == other.ID && (n.Join == other.Join || n.Join == "" || other.Join == "")
 }
 
 // statefulNode describes the operators with state that a step may have, except for their numbers.
@@ -67,6 +75,9 @@ func (b *building) noteState(of step) {
 	added := len(b.Graph.StateNumbers()) - len(b.stateful)
 	for i := range added {
 		n := b.stage.statefulNode(of)
+		if j, is := of.(*joinStep); is && b.plan.HasSQL() {
+			n.Join = j.Type
+		}
 		if i > 0 {
 			n.ID += fmt.Sprint("#", i+1)
 		}
@@ -78,24 +89,24 @@ func (b *building) noteState(of step) {
 func (p *Plan) numberState(g *dataflow.Graph, nodes []StatefulNode) error {
 	numbers, stored := g.StateNumbers(), p.stored
 	if stored != nil && len(stored) != len(nodes) {
-		return fmt.Errorf("it has the state of %d operators, and the plan has %d", len(stored), len(nodes))
+		return fmt.Errorf("the state is that of %d operators, and the plan has %d", len(stored), len(nodes))
 	}
 	for i := range nodes {
 		fits := func(other StatefulNode) bool { return p.fitsState(nodes[i], other) }
 		if at := slices.IndexFunc(stored, fits); at >= 0 {
 			numbers[i] = stored[at].Number
 		} else if stored != nil {
-			return fmt.Errorf("it has no state for step %q with the columns %q", nodes[i].ID, nodes[i].Columns)
+			return fmt.Errorf("the state has no step like %q, with the columns %q", nodes[i].ID, nodes[i].Columns)
 		}
 		nodes[i].Number = numbers[i]
 	}
 	return g.NumberState(numbers)
 }
 
-// errOtherState returns the error for a query whose stored list does not fit its plan.
-func errOtherState(query string, cause error) error {
-	return fault.New(fault.Conflict, "state_incompatible",
-		`query %q cannot continue, because %w: "leat query restart %[1]s" computes its state again`, query, cause)
+// Misfit returns the error for a query whose stored state does not fit the plan. cause says what the state has.
+func (p *Plan) Misfit(cause error) error {
+	return fault.New(fault.Conflict, "state_incompatible", `query %q cannot continue, because its stored state does not `+
+		`fit its plan (%w): "leat query edit %[1]s --rebuild" computes the state again from the sources`, p.Name, cause)
 }
 
 // statefulNodes returns the operators with state, in the order of the graph.

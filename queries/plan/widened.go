@@ -49,7 +49,7 @@ func (p *Plan) fitsState(a, b StatefulNode) bool {
 	sameName := func(a, b string) bool {
 		return sumName.ReplaceAllString(a, "sum") == sumName.ReplaceAllString(b, "sum")
 	}
-	return a.fits(b) || p.HasSQL() && a.ID == b.ID && slices.EqualFunc(a.Columns, b.Columns, sameName) &&
+	return a.fits(b) || p.HasSQL() && a.sameStep(b) && slices.EqualFunc(a.Columns, b.Columns, sameName) &&
 		slices.EqualFunc(a.Filters, b.Filters, sameName)
 }
 

@@ -27,6 +27,9 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 	if err != nil {
 		return 0, err
 	}
+	if len(saved.Sources) > len(earlier.Parsed.Topics()) { // its state did not fit its plan
+		return math.MaxInt64, nil
+	}
 	sources := plan.SourcesOf(q.Parsed)
 	var p *plan.Plan
 	missed := dataflow.MinTime // the highest event time that a record may have which q has not read
