@@ -54,6 +54,7 @@ type level struct {
 type clause struct {
 	name                      string
 	aggregates, windows, sets bool
+	guard                     *guard // of the expression that is being bound; nil if it is evaluated for all rows
 }
 
 // result is a SELECT that has been bound. Its outputs are expressions over rows, and literals still lack a type.

@@ -58,7 +58,7 @@ func (l *level) anyExpr(n *ast.Node) *scalar.Expr {
 	case *ast.Node_CaseExpr:
 		return l.choice(node.CaseExpr)
 	case *ast.Node_CoalesceExpr:
-		return placeOf(n).call("coalesce", l.exprs(node.CoalesceExpr.Args)...)
+		return l.coalesce(node.CoalesceExpr, placeOf(n))
 	case *ast.Node_MinMaxExpr:
 		name, _ := nameOf(n)
 		return placeOf(n).call(name, l.exprs(node.MinMaxExpr.Args)...)
@@ -171,8 +171,15 @@ func (p place) boolean(e *scalar.Expr, construct string) *scalar.Expr {
 func (l *level) logic(b *ast.BoolExpr) *scalar.Expr {
 	var operands []*scalar.Expr
 	construct := strings.TrimSuffix(b.Boolop.String(), "_EXPR")
+	undecided := isNotTrue
+	if b.Boolop == ast.BoolExprType_AND_EXPR {
+		undecided = isNotFalse
+	}
+	defer l.setGuard(l.clause.guard)
 	for _, n := range b.Args {
-		operands = append(operands, l.condition(n, construct))
+		operand := l.condition(n, construct)
+		operands = append(operands, operand)
+		l.setGuard(l.clause.guard.and(operand, undecided))
 	}
 	switch b.Boolop {
 	case ast.BoolExprType_AND_EXPR:
@@ -215,6 +222,7 @@ func (l *level) choice(c *ast.CaseExpr) *scalar.Expr {
 	if c.Arg != nil {
 		subject = typed(l.expr(c.Arg))
 	}
+	defer l.setGuard(l.clause.guard)
 	for _, n := range c.Args {
 		when := n.GetCaseWhen()
 		if subject == nil {
@@ -222,7 +230,10 @@ func (l *level) choice(c *ast.CaseExpr) *scalar.Expr {
 		} else {
 			tests = append(tests, place(when.Location).call("=", subject, l.expr(when.Expr)))
 		}
+		reached, test := l.clause.guard, tests[len(tests)-1]
+		l.setGuard(reached.and(test, isTrue))
 		results = append(results, l.expr(when.Result))
+		l.setGuard(reached.and(test, isNotTrue))
 	}
 	if c.Defresult != nil {
 		otherwise = l.expr(c.Defresult)
@@ -231,6 +242,17 @@ func (l *level) choice(c *ast.CaseExpr) *scalar.Expr {
 		place(c.Location).unsupported("a set-returning function in CASE", "Move it to FROM.")
 	}
 	return place(c.Location).check(scalar.Case(tests, results, otherwise))
+}
+
+func (l *level) coalesce(c *ast.CoalesceExpr, at place) *scalar.Expr {
+	var args []*scalar.Expr
+	defer l.setGuard(l.clause.guard)
+	for _, n := range c.Args {
+		arg := l.expr(n)
+		args = append(args, arg)
+		l.setGuard(l.clause.guard.and(arg, scalar.IsNull))
+	}
+	return at.call("coalesce", args...)
 }
 
 func (l *level) subscripts(a *ast.A_Indirection) *scalar.Expr {

@@ -88,12 +88,20 @@ func (l *level) aggregate(name string, f *ast.FuncCall) *scalar.Expr {
 }
 
 func (l *level) aggregateCall(name string, f *ast.FuncCall) scalar.AggregateCall {
+	var filter *guard
+	if f.AggFilter != nil {
+		filter = &guard{test: isTrue}
+	}
+	defer l.setGuard(l.clause.guard)
+	l.setGuard(filter)
 	call := scalar.AggregateCall{
 		Name: name, Args: l.exprs(f.Args), Order: l.sortKeys(f.AggOrder, l.expr),
 		Star: f.AggStar, Distinct: f.AggDistinct, WithinGroup: f.AggWithinGroup,
 	}
 	if f.AggFilter != nil {
+		l.setGuard(nil)
 		call.Filter = l.condition(f.AggFilter, "FILTER")
+		filter.value = call.Filter
 	}
 	return call
 }

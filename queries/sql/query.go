@@ -82,7 +82,7 @@ type Query struct {
 
 	planner logical.Planner
 	root    *logical.Node // a Project with a column for each member of the rows
-	timed   *logical.Node // root after UseEventTime, without Early
+	timed   *logical.Node // root after chooseOperators, without Early
 	listed  bool          // the statement is VALUES
 	staging staging.Statement
 	// statement and options are the arguments of Bind.
@@ -124,7 +124,7 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 	if b.systemTables > 0 && o.Describe == nil {
 		q.root = b.Materialize(q.root)
 	}
-	timed, warnings := b.UseEventTime(q.root, logical.Timing{Continuous: !o.Once})
+	timed, warnings := chooseOperators(b.Planner, q.root, logical.Timing{Continuous: !o.Once})
 	q.timed, q.Warnings = timed, append(q.Warnings, warnings...)
 	q.staging = staging.Statement{Once: o.Once, NowAt: b.nowAt}
 	if !o.Once && s.node.SortClause != nil && s.node.LimitCount == nil && s.node.LimitOffset == nil &&
@@ -151,6 +151,15 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 			"Use CREATE VIEW, or store the rows in a table.")
 	}
 	return q, nil
+}
+
+// chooseOperators applies the last passes to an optimized tree. They depend on how it is run.
+func chooseOperators(p *logical.Planner, root *logical.Node, t logical.Timing) (_ *logical.Node, warnings []string) {
+	root, warnings = p.UseEventTime(root, t)
+	if t.Continuous && p.Version.RanksComparisons() {
+		root = p.RankComparisons(root)
+	}
+	return root, warnings
 }
 
 func (q *Query) newBinder() *binder {
@@ -211,7 +220,7 @@ func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err
 	defer logical.Recover(&err)
 	planner, root := q.planner, q.timed
 	if o.Early {
-		root, _ = planner.UseEventTime(q.root, logical.Timing{Continuous: !q.staging.Once, Early: true})
+		root, _ = chooseOperators(&planner, q.root, logical.Timing{Continuous: !q.staging.Once, Early: true})
 	}
 	stages, read = staging.Stages(&planner, root, q.staging, o)
 	return stages, read, nil

@@ -112,6 +112,8 @@ func (b *binder) rowsOf(c setCall) result {
 // setFunction binds a set-returning function in a select list.
 func (l *level) setFunction(name string, f *ast.FuncCall) *scalar.Expr {
 	first := len(l.sets)
+	defer l.setGuard(l.clause.guard)
+	l.setGuard(nil) // the function is called for all rows, before the expression around it
 	c := setCall{name: name, args: l.exprs(f.Args), at: place(f.Location), whole: true}
 	refuse := func(where string) {
 		c.at.unsupported(name+"() in "+where, fmt.Sprintf("Move it to FROM, as in FROM t, %s(…) AS x.", name))

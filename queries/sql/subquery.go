@@ -24,6 +24,8 @@ func (l *level) conditions(n *ast.Node) (c conditions) {
 		return c
 	}
 	if and := n.GetBoolExpr(); and.GetBoolop() == ast.BoolExprType_AND_EXPR {
+		defer l.setGuard(l.clause.guard)
+		l.setGuard(&guard{}) // filter applies the other operands first
 		for _, operand := range and.Args {
 			own := l.conditions(operand)
 			c.plain, c.steps = append(c.plain, own.plain...), append(c.steps, own.steps...)
@@ -111,13 +113,14 @@ func (l *level) correlated(r result) *logical.Node {
 func (l *level) subquery(link *ast.SubLink) *scalar.Expr {
 	r, at := l.query(link.Subselect.GetSelectStmt(), l), place(link.Location)
 	if link.SubLinkType == ast.SubLinkType_EXISTS_SUBLINK || link.Testexpr != nil {
-		test := l.search(link, &r)
+		test, g := l.search(link, &r), l.clause.guard
 		found := l.later("subquery", test.Type, func() (value *scalar.Expr) {
 			subquery, test := l.correlated(r), l.resolve(test)
+			needed := l.resolveGuard(g, subquery, test)
 			if link.Testexpr == nil {
-				l.rows, value = l.Exists(l.rows, subquery)
+				l.rows, value = l.Exists(l.rows, subquery, needed)
 			} else {
-				l.rows, value = l.Any(l.rows, subquery, test)
+				l.rows, value = l.Any(l.rows, subquery, test, needed)
 			}
 			return value
 		})
@@ -144,9 +147,10 @@ func (l *level) subquery(link *ast.SubLink) *scalar.Expr {
 
 // onlyValue returns a column of the only row of a subquery.
 func (l *level) onlyValue(r result, column int) *scalar.Expr {
-	value := typed(r.fields[column].value)
+	value, g := typed(r.fields[column].value), l.clause.guard
 	return l.later(r.fields[column].name, value.Type, func() *scalar.Expr {
-		l.rows, value = l.Scalar(l.rows, l.correlated(r), value)
+		needed := l.resolveGuard(g, r.rows, value)
+		l.rows, value = l.Scalar(l.rows, l.correlated(r), value, needed)
 		return value
 	})
 }

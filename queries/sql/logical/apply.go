@@ -30,7 +30,7 @@ func (p *Planner) Join(t relation.JoinType, left, right *Node, conditions ...*sc
 	if right.Free.Meets(left.Has) {
 		lifted, more := p.lift(right, left.Has)
 		if lifted == nil {
-			left, lifted, more = p.overDomain(left, right)
+			left, lifted, more = p.overDomain(left, right, nil)
 		}
 		right, conditions = lifted, slices.Concat(more, conditions)
 	}

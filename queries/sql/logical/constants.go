@@ -51,8 +51,7 @@ func (p *Planner) withoutEmptyInputs(n *Node) *Node {
 	case join.Type == relation.Anti:
 		return n.Inputs[0]
 	case join.Type == relation.Left:
-		null := func(c *scalar.Expr) Output { return Output{c, scalar.Null(c.Type)} }
-		return p.Extend(n.Inputs[0], each(n.Inputs[1].Columns, null)...)
+		return p.withNulls(n.Inputs[0], n.Inputs[1].Columns)
 	}
 	return p.New(Values{Columns: n.Columns})
 }

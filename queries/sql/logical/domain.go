@@ -12,10 +12,11 @@ import (
 // at once: each of its rows is tagged with the values that it belongs to.
 type domain struct {
 	*Planner
-	outer  []*scalar.Expr
-	ids    Set   // of outer
-	values *Node // has the tag of each outer column
-	shared map[*Node]tagged
+	outer   []*scalar.Expr
+	ids     Set   // of outer
+	values  *Node // has the tag of each outer column
+	shared  map[*Node]tagged
+	guarded bool // the subquery must not fail for other values
 }
 
 // tagged are rows with a tag for each outer column.
@@ -24,14 +25,15 @@ type tagged struct {
 	tags []*scalar.Expr
 }
 
-// overDomain returns two inputs without correlation, and the conditions on which they have to be joined.
-func (p *Planner) overDomain(left, right *Node) (_, _ *Node, conditions []*scalar.Expr) {
-	d := &domain{Planner: p, shared: map[*Node]tagged{}}
+// overDomain returns two inputs without correlation, and the conditions on which they have to be joined. needed is
+// Guard.Needed, and restricts the domain to the left rows that pass it.
+func (p *Planner) overDomain(left, right *Node, needed *scalar.Expr) (_, _ *Node, conditions []*scalar.Expr) {
+	d := &domain{Planner: p, shared: map[*Node]tagged{}, guarded: needed != nil}
 	d.outer, _ = divide(left.Columns, within(right.Free))
 	d.ids = Reads(d.outer...)
 	tags := each(d.outer, tagOf)
 	left = p.New(Share{}, left)
-	d.values = p.New(Share{}, p.New(Aggregate{Keys: each(tags, p.Output)}, left))
+	d.values = p.New(Share{}, p.New(Aggregate{Keys: each(tags, p.Output)}, p.Filter(left, scalar.And(needed))))
 	t := d.tag(right)
 	return left, t.rows, sameTags(tags, t.tags)
 }
@@ -86,9 +88,15 @@ func (d *domain) tag(n *Node) tagged {
 		})...), tags}
 	}
 	in := d.tag(n.Inputs[0])
+	if d.guarded && Is[Project](n) && n.Inputs[0].Free.Meets(d.ids) && appliesPartial(n.Op) {
+		in.rows = d.New(Share{Fence: true}, in.rows) // a filter on an output would otherwise compute it for the whole table
+	}
 	op := partitioned(d.reading(n.Op, in.tags), Pass(in.tags))
 	if project, is := op.(Project); is {
 		op = Project{append(project.Outputs, Pass(in.tags)...)}
+	}
+	if filter, is := op.(Filter); is && d.guarded {
+		return tagged{d.filterAfterDomain(in.rows, filter.Conditions, Reads(in.tags...)), in.tags}
 	}
 	rows := d.New(op, in.rows)
 	if a, _ := n.Op.(Aggregate); a.Total {
@@ -103,7 +111,7 @@ func (d *domain) tagShared(n *Node) tagged {
 	t, done := d.shared[n]
 	if !done {
 		t = d.tag(n.Inputs[0])
-		t.rows = d.New(Share{}, t.rows)
+		t.rows = d.New(n.Op, t.rows)
 		d.shared[n] = t
 	}
 	tags := each(t.tags, d.Output)

@@ -28,7 +28,10 @@ func (o *optimizer) orderJoins(n *Node, conditions []*scalar.Expr) *Node {
 
 	// A join in event time depends on which rows its left side has, so these keep the order of the statement.
 	written := slices.ContainsFunc(g.inputs, (*Node).IsProbed) || o.continuous && g.hasEventTimes()
-	var best []*Node
+	var bounds, best []*Node
+	if o.continuous && o.Version.RanksComparisons() {
+		bounds = g.takeBounds()
+	}
 	var least float64
 	for first := range min(len(g.inputs), maxStarts) {
 		if g.inputs[first].IsProbed() || written && best != nil {
@@ -42,7 +45,7 @@ func (o *optimizer) orderJoins(n *Node, conditions []*scalar.Expr) *Node {
 		best = g.inputs
 	}
 	rows := best[0]
-	for _, in := range best[1:] {
+	for _, in := range slices.Concat(best[1:], bounds) {
 		var own []*scalar.Expr
 		own, g.conditions = divide(g.conditions, within(rows.Has.with(in.Has)))
 		// The join of a single SELECT stores only its right side.

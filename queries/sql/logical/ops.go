@@ -60,7 +60,10 @@ func (n *Node) IsUnit() bool {
 }
 
 // Share passes on the rows of its input, which are computed once for all of its readers.
-type Share struct{}
+type Share struct {
+	// Fence keeps the node even if it has only one reader, so that no filter is pushed below it.
+	Fence bool
+}
 
 func (Share) columns(in []*Node) []*scalar.Expr { return in[0].Columns }
 func (s Share) rewrite(mapping) Op              { return s }

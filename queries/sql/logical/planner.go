@@ -138,6 +138,11 @@ func (p *Planner) Extend(in *Node, outputs ...Output) *Node {
 	return p.New(Project{append(Pass(kept), outputs...)}, in)
 }
 
+// withNulls adds columns that are null in all rows.
+func (p *Planner) withNulls(in *Node, columns []*scalar.Expr) *Node {
+	return p.Extend(in, each(columns, func(c *scalar.Expr) Output { return Output{c, scalar.Null(c.Type)} })...)
+}
+
 // Repeat repeats each row, and returns the column with the number of the copy, from 1.
 func (p *Planner) Repeat(in *Node, count *scalar.Expr) (rows *Node, ordinal *scalar.Expr) {
 	bigint := sqltype.Of(sqltype.Int8)

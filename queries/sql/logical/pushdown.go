@@ -20,7 +20,7 @@ func (p *Planner) Optimize(root *Node, continuous bool) *Node {
 		if a, _ := n.Op.(Aggregate); a.Total {
 			return p.joinTotal(p.Unit(), n)
 		}
-		if Is[Share](n) && readers[old] == 1 {
+		if share, is := n.Op.(Share); is && !share.Fence && readers[old] == 1 {
 			return n.Inputs[0]
 		}
 		return n

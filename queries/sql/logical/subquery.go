@@ -8,53 +8,55 @@ import (
 )
 
 // The functions in this file add what is needed for the value of a subquery to some rows. They return the new rows,
-// which are as many as before, and the value as an expression over them.
+// which are as many as before, and the value as an expression over them. The value may be used only for the rows that
+// pass the guard.
 
 // Scalar returns the value of an expression for the only row of a subquery, or null if that has no row. The value fails
 // if there are more, so an error arises only where it is used.
-func (p *Planner) Scalar(rows, subquery *Node, value *scalar.Expr) (*Node, *scalar.Expr) {
+func (p *Planner) Scalar(rows, subquery *Node, value *scalar.Expr, g Guard) (*Node, *scalar.Expr) {
 	if subquery.hasOneRow() {
-		return p.Join(relation.Inner, rows, subquery), value
+		return p.attach(rows, subquery, g), value
 	}
 	if subquery.uniqueBy(nil) {
 		if !NullWith(value, subquery.Has) {
 			subquery = p.Project(subquery, value)
 			value = subquery.Columns[0]
 		}
-		return p.Join(relation.Left, rows, subquery), value
+		return p.attach(rows, subquery, g), value
 	}
 	total := Aggregate{Total: true}
 	count, one := p.AddCall(&total.Calls, "count"), p.AddCall(&total.Calls, "any_value", value)
 	failure := sqlstate.Errorf(sqlstate.CardinalityViolation,
 		"more than one row returned by a subquery used as an expression")
-	return p.Join(relation.Inner, rows, p.New(total, subquery)),
+	return p.attach(rows, p.New(total, subquery), g),
 		When(call(">", count, scalar.Int(1)), scalar.Fail(failure, one.Type), one)
 }
 
 // Exists returns whether a subquery has a row.
-func (p *Planner) Exists(rows, subquery *Node) (*Node, *scalar.Expr) {
+func (p *Planner) Exists(rows, subquery *Node, g Guard) (*Node, *scalar.Expr) {
 	found := p.Project(p.New(Aggregate{}, subquery), scalar.Bool(true))
-	return p.Join(relation.Left, rows, found), scalar.Not(scalar.IsNull(found.Columns[0]))
+	return p.attach(rows, found, g), scalar.Not(scalar.IsNull(found.Columns[0]))
 }
 
 // Any returns true if a test is true for a row of a subquery, or else null if it is null for one, or else false.
-func (p *Planner) Any(rows, subquery *Node, test *scalar.Expr) (*Node, *scalar.Expr) {
+func (p *Planner) Any(rows, subquery *Node, test *scalar.Expr, g Guard) (*Node, *scalar.Expr) {
 	var found, unknown *scalar.Expr
 	total := Aggregate{Total: true}
 	x, y := operandsOf(test, subquery)
 	extreme, err := extremeFor(test, y)
 	switch {
 	case x != nil && test.Name == "=":
+		rows, subquery = p.gate(rows, subquery, g) // attach leaves shared rows as they are
 		values := p.New(Share{}, p.Project(subquery, y))
 		subquery, y = values, values.Columns[0]
-		rows, found = p.Exists(rows, p.Filter(values, call("=", x, y)))
+		rows, found = p.Exists(rows, p.Filter(values, call("=", x, y)), g)
 		unknown = p.hasUnknown(&total, x, y)
 	case extreme != nil && err == nil:
 		found, unknown = call(test.Name, x, p.AddAggregate(&total.Calls, extreme)), p.hasUnknown(&total, x, y)
 	default:
 		found, unknown = p.AddCall(&total.Calls, "bool_or", test), p.AddCall(&total.Calls, "bool_or", scalar.IsNull(test))
 	}
-	return p.Join(relation.Inner, rows, p.New(total, subquery)),
+	return p.attach(rows, p.New(total, subquery), g),
 		When(found, scalar.Bool(true), When(unknown, scalar.Null(sqltype.Of(sqltype.Bool)), scalar.Bool(false)))
 }
 

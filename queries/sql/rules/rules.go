@@ -10,7 +10,7 @@ package rules
 type Version int
 
 // Newest is the version for new views, and for statements that run once.
-const Newest = 2
+const Newest = 3
 
 // Units is the first version with AppliesUnits.
 const Units = 2
@@ -18,3 +18,11 @@ const Units = 2
 // AppliesUnits reports whether integer times have the unit that their table declares. Otherwise they all count
 // milliseconds.
 func (v Version) AppliesUnits() bool { return v >= Units }
+
+// GuardsSubqueries reports whether a subquery that can fail is computed only for the rows that reach it through CASE,
+// AND, OR, COALESCE and FILTER. See logical/guard.go.
+func (v Version) GuardsSubqueries() bool { return v >= 3 }
+
+// RanksComparisons reports whether a comparison with a single row, such as v > (SELECT avg(v) FROM t), becomes a semi
+// join. See logical/comparison.go.
+func (v Version) RanksComparisons() bool { return v >= 3 }
