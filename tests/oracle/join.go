@@ -396,6 +396,13 @@ func (c *Case) right(p int) *Join {
 	return nil
 }
 
+// isTombstone reports whether a record is the JSON value null in the table of a join. That is a deletion, not a record
+// that cannot be decoded. It deletes nothing here, because the records of these cases have no key that names a row.
+func (c *Case) isTombstone(p int, record []byte) bool {
+	j := c.right(p)
+	return j != nil && j.Table && string(record) == "null"
+}
+
 // partitionOf is the reverse of place.
 func (c *Case) partitionOf(topic string, partition int) int {
 	if c.Topics != nil {

@@ -191,7 +191,7 @@ func (e *evaluation) partition(p int, log []Record, from int, marks []Mark) (w i
 		counts.In++
 		dead := e.rejects(p, offset, stored)
 		record, ok := parseRecord(r.Value)
-		if len(r.stored()) == 0 {
+		if len(stored) == 0 || e.c.isTombstone(p, stored) {
 			counts.Filtered++
 			continue
 		}
