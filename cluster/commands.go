@@ -52,8 +52,8 @@ func (c *commands) lowest() proposal.Kind {
 	return lowest
 }
 
-// recordEarly writes the first document of a cluster if all members have reported their commands. A member may be down
-// by the time that one of the newer commands is needed.
+// recordEarly writes the document commandsKey before a command needs it, because a member may be down by then. It does
+// nothing if the document already covers release 0.4, or if a member has not reported its commands yet.
 func (c *commands) recordEarly(ctx context.Context) error {
 	if c.lowest() < proposal.LastKindOf04 {
 		return nil
