@@ -111,15 +111,24 @@ func (p *peers) collectHellos(ctx context.Context) map[uint64]peer.Hello {
 	return hellos
 }
 
-// checkUnknown returns an error if the cluster has a node of release 0.4 or 0.5, and a member that it has never seen
-// with one of these releases. A node that has no metadata yet cannot tell.
-func (s releaseSurvey) checkUnknown(known *commands) error {
-	isEmpty := known.shards.meta().store.Applied() == 0
-	if s.older == "" || s.unknown == "" || isEmpty || known.recorded(proposal.LastKindOf04) {
+// mayHaveRelease03 reports whether the metadata leaves open that a member has release 0.3 or earlier. It is false for a
+// node that has no metadata yet, so that such a node can join.
+func (a *Admin) mayHaveRelease03() bool {
+	if a.shards.meta().store.Applied() == 0 || a.commands.recorded(proposal.LastKindOf04) {
+		return false
+	}
+	id, ok := a.PublicID() // only a cluster that began with release 0.5 or later has one of its own
+	return !ok || id == sharedID
+}
+
+// checkUnknown returns an error if one member runs release 0.4 or 0.5, and another one does not answer and may still
+// have 0.3 or earlier.
+func (s releaseSurvey) checkUnknown(a *Admin) error {
+	if s.older == "" || s.unknown == "" || !a.mayHaveRelease03() {
 		return nil
 	}
 	return fault.New(fault.Conflict, peer.CodeOldRelease,
-		"node %q does not answer, and the cluster has no record that it was upgraded from release 0.3 or earlier. "+
+		"node %q does not answer, and the cluster has no record that it has release 0.4 or later. "+
 			"That is unsafe while node %q runs release 0.4 or 0.5: start node %[1]q with release 0.4 or later, "+
 			"or stop all nodes and then start them with the new release", s.unknown, s.older)
 }

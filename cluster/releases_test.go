@@ -125,11 +125,14 @@ func (g *group) refusedStart(t *testing.T, i int) string {
 	return err.Error()
 }
 
-// recordAs03 leaves the document of commands as a cluster of release 0.3 has it.
+// recordAs03 leaves the document of commands and the ID as a cluster of release 0.3 has them.
 func (g *group) recordAs03(t *testing.T) {
 	g.do(bus.MetaShard, func(n *running) error {
-		old := bus.Doc{Key: commandsKey, Value: []byte{byte(proposal.KindSwitch)}}
-		_, err := n.Transact(within(t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{old}})
+		old := []bus.Doc{
+			{Key: commandsKey, Value: []byte{byte(proposal.KindSwitch)}},
+			{Key: n.Admin.publicIDKey(), Value: []byte(sharedID)},
+		}
+		_, err := n.Transact(within(t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: old})
 		return err
 	})
 	for _, n := range g.nodes {
@@ -245,4 +248,24 @@ func TestStartBesideRelease05(t *testing.T) {
 			t.Errorf("the node says: %s", text)
 		}
 	}
+}
+
+// TestStartInClusterOfRelease05: a cluster that began with release 0.5 has no member of 0.3. So a node starts while a
+// member is down, even if the cluster has never recorded the commands of its members.
+func TestStartInClusterOfRelease05(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	first := g.nodes[0].Admin
+	testenv.Eventually(t, "the cluster has an ID", func() bool {
+		_, ok := first.PublicID()
+		return ok
+	})
+	if first.commands.recorded(proposal.LastKindOf04) {
+		t.Fatal("the commands are recorded")
+	}
+	g.stop(0)
+	g.stop(2)
+	g.downgrade(1, proposal.KindTxnProduce)
+	g.configs[0].RaftListener = listenOn(t, g.configs[0].Members[0].RaftAddress)
+	g.open(0)
 }

@@ -131,7 +131,7 @@ func (n *Node) open(ctx context.Context) error {
 		}
 		n.shards.add(s)
 	}
-	if err := releases.checkUnknown(n.Topics.commands); err != nil {
+	if err := releases.checkUnknown(n.Admin); err != nil {
 		return err
 	}
 	if err := n.dropDamagedFlags(); err != nil {
