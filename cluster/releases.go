@@ -65,6 +65,9 @@ type releaseSurvey struct {
 // surveyReleases asks the other members for their releases. It returns an error if one has a release before 0.4, or if
 // ctx has ended.
 func (p *peers) surveyReleases(ctx context.Context) (survey releaseSurvey, err error) {
+	if p.network == nil {
+		return survey, nil
+	}
 	hellos := p.collectHellos(ctx)
 	for replica, other := range p.members().others {
 		hello, answered := hellos[replica]
