@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/kafka/coordinator"
-	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -136,12 +135,6 @@ func (r *call) shardOf(ctx context.Context, topic string, partition int32) (uint
 	}
 	p, err := r.partition(ctx, topic, partition)
 	return p.Shard, err
-}
-
-// isNotReady reports whether a command was refused because another node may be too old for it.
-func isNotReady(err error) bool {
-	f := fault.As(err)
-	return f != nil && f.Code == "not_ready"
 }
 
 // storedCommit is the result of Offsets.Commits for one place.

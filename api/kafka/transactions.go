@@ -98,6 +98,12 @@ func transactionCode(err error, knowsFenced bool) int16 {
 	return kerr.CoordinatorNotAvailable.Code
 }
 
+// isNotReady reports whether a command was refused because another node may be too old for it.
+func isNotReady(err error) bool {
+	f := fault.As(err)
+	return f != nil && f.Code == "not_ready"
+}
+
 // producerCode is transactionCode for a call of a producer. The responses have no room for a message, so the node logs
 // the reasons that the code does not reveal, such as a limit or an upgrade in progress.
 func (r *call) producerCode(id string, err error, knowsFenced bool) int16 {
