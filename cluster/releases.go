@@ -43,7 +43,8 @@ func oldRelease(highest proposal.Kind) string {
 	return "0.3"
 }
 
-// vet returns nil if a node of release 0.5 or earlier is known to have at least 0.4. Only its status tells that.
+// vet returns nil if a node whose hello lacks After05 has release 0.4 or 0.5. The hello does not tell these from older
+// releases, so vet asks the node for its status unless it has done so before.
 func (p *peers) vet(ctx context.Context, hello peer.Hello) error {
 	other := p.members().others[hello.Replica]
 	if other == nil {

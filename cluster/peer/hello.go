@@ -121,9 +121,9 @@ func IsOldRelease(err error) bool {
 	return f != nil && f.Code == CodeOldRelease
 }
 
-// VetOlderNodes sets a function that decides about each connection with a node of release 0.5 or earlier, except for
-// probes and for the calls of this node. So vet may call that node. If its error is IsOldRelease, the node is told the
-// reason. VetOlderNodes has to be called before Start.
+// VetOlderNodes sets a function that accepts or refuses each connection with a node of release 0.5 or earlier. Probes
+// and outgoing calls are not vetted, so the function may call that node. If it returns an error with CodeOldRelease,
+// the node is told the reason. VetOlderNodes has to be called before Start.
 func (n *Network) VetOlderNodes(vet func(context.Context, Hello) error) { n.vet = vet }
 
 // checkRelease returns an error if the other side of a connection is a node that vet does not accept.

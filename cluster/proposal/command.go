@@ -133,7 +133,7 @@ type Producer struct {
 	Epoch    int16
 	Sequence int32 // of the first record
 	Resumes  bool  // see bus.Producer
-	// Legacy stands for KindProduce, which releases up to 0.5 may have proposed. Resumes is ignored then, and the
+	// Legacy is set for KindProduce, which only releases up to 0.5 propose. Resumes is ignored then, and the
 	// partition remembers at most state.Producers producers.
 	Legacy bool
 	// Transactional encodes the command as KindTxnProduce. It does not go with Legacy.

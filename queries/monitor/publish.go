@@ -13,8 +13,8 @@ import (
 // empty, and passes the report to the other nodes.
 type reportRecord struct {
 	Report
-	// The record is valid while the checkpoint has this generation, or an owner with this prefix. So it becomes invalid
-	// if a node of release 0.3 or older takes over the query, although such a node does not delete it.
+	// The record is valid while the checkpoint has this generation, or an owner with this prefix. Otherwise another run
+	// has taken over the query without deleting the record, as release 0.3 and older ones did.
 	Generation uint64 `json:"generation"`
 	Owner      string `json:"owner"`
 }

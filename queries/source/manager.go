@@ -50,7 +50,7 @@ type Config struct {
 	Kinds    []Kind
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
 	Readers func(topics []string) ([]string, error)
-	// After04 is the same for release 0.4.
+	// After04 reports whether all nodes have a release after 0.4; nil = they have.
 	After04        func(context.Context) bool
 	MaxRecordBytes int
 	// MeasureEvery is the interval between measurements, and between searches for new tables; 0 means 3 seconds.
