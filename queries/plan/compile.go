@@ -13,8 +13,11 @@ import (
 
 // Compile compiles the text of a query to a plan, or returns all of its problems.
 func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, spec.Problems) {
-	q, problems := n.Parse(body)
+	q, problems := n.parse(body, lower.BindTo(n.SQLTables))
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
+	if fallback, ok := n.fallbackFor(q); ok && p == nil {
+		return fallback.Compile(ctx, body)
+	}
 	if p != nil || q == nil || n.Keys != BestKeys || q.SQL != nil || q.KeyWarnings() == nil {
 		return p, warnings, problems
 	}

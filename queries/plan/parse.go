@@ -18,7 +18,11 @@ func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 // Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables,
 // SQLTables, Limited and Semantics. The query is nil only if the text is SQL or not a JSON object.
 func (n Names) Parse(text []byte) (*Query, spec.Problems) {
-	return n.parse(text, lower.BindTo(n.SQLTables))
+	q, problems := n.parse(text, lower.BindTo(n.SQLTables))
+	if fallback, ok := n.fallbackFor(q); ok && len(problems) > 0 {
+		return fallback.Parse(text)
+	}
+	return q, problems
 }
 
 func (n Names) parse(text []byte, bind lower.Binder) (*Query, spec.Problems) {

@@ -24,10 +24,20 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 		return &lower.Statement{Query: bound, Tables: tables}
 	})
 	p, _, problems := n.compileParsed(ctx, q, problems)
-	if len(problems) > 0 {
-		return nil, sqltable.ErrorOf(problems.Fault())
+	if len(problems) == 0 {
+		return p, nil
 	}
-	return p, nil
+	if fallback := bound.Fallback(); fallback != nil {
+		return n.CompileSQL(ctx, tables, fallback)
+	}
+	return nil, sqltable.ErrorOf(problems.Fault())
+}
+
+// fallbackFor returns the names with which a refused statement is planned again, see sqltable.Fallback. ok is false if
+// there is no other plan to try. q may be nil.
+func (n Names) fallbackFor(q *Query) (_ Names, ok bool) {
+	n.SQLTables = sqltable.Fallback(n.SQLTables)
+	return n, q != nil && q.SQL != nil && n.SQLTables != nil
 }
 
 // SQLPins returns the tables that the member "sql" names, nil if the spec has no such member. With them as

@@ -45,7 +45,7 @@ type (
 // Options say how a SELECT is bound.
 type Options struct {
 	Catalog Catalog
-	Planner rules.Version      // that of a stored query; 0 for PlannerVersion
+	Planner rules.Version      // that of a stored query; 0 for PlannerVersion, or else rules.Fallback
 	System  *pgcatalog.Catalog // nil refuses pg_catalog and its functions
 	Params  []*scalar.Expr     // constants for $1, $2 and so on
 	// Once means that the statement is answered a single time, with Now as the value of now(). Otherwise it runs
@@ -105,7 +105,29 @@ type Order struct {
 
 // Bind resolves the names in a SELECT, and plans it. The same statement, tables and version always give the same
 // plan. Errors are those of the catalog, or a *sqlstate.Error.
-func Bind(s *Select, o Options) (_ *Query, err error) {
+func Bind(s *Select, o Options) (*Query, error) {
+	q, err := bindVersion(s, o)
+	if e := sqlstate.As(err); e != nil && e.Code == sqlstate.StatementTooComplex && o.Planner == 0 {
+		o.Planner = rules.Fallback
+		return bindVersion(s, o)
+	}
+	return q, err
+}
+
+// Fallback binds the statement again with rules.Fallback. It returns nil if the version of the planner is fixed, or if
+// that version refuses the statement.
+func (q *Query) Fallback() *Query {
+	o := q.options
+	if o.Planner != 0 {
+		return nil
+	}
+	o.Planner = rules.Fallback
+	other, _ := bindVersion(&Select{node: q.statement}, o)
+	return other
+}
+
+// bindVersion is like Bind, but tries only one version of the planner.
+func bindVersion(s *Select, o Options) (_ *Query, err error) {
 	defer logical.Recover(&err)
 	q := &Query{Limit: -1, listed: s.node.ValuesLists != nil, statement: s.node, options: o}
 	b := q.newBinder()

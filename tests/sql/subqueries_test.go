@@ -141,6 +141,29 @@ func TestGuardedSubqueries(t *testing.T) {
 	})
 }
 
+// TestManySubqueries has statements that are within the limit for steps only without guards and semi joins.
+func TestManySubqueries(t *testing.T) {
+	t.Parallel()
+	var columns, conditions []string
+	for i := range 45 {
+		const column = "CASE WHEN ok THEN (SELECT sum(%d / id) FROM items WHERE o = t.id) END AS c%[1]d"
+		columns = append(columns, fmt.Sprintf(column, i))
+	}
+	for i := range 260 {
+		conditions = append(conditions, fmt.Sprintf("n + %d <> low", i))
+	}
+	follow(t, []string{
+		"SELECT id, " + strings.Join(columns, ", ") + " FROM orders t",
+		"SELECT id FROM orders, (SELECT min(q) AS low FROM items) s WHERE " + strings.Join(conditions, " AND "),
+	}, []string{guardedTables, "UPDATE orders SET ok = NOT ok; DELETE FROM items WHERE q = 0"}, wantNoDeadLetters)
+}
+
+func wantNoDeadLetters(leat *node, view, statement string) {
+	if letter := leat.deadLetters(view); letter != "" {
+		leat.t.Errorf("%s\nhas the dead letter %.500s", statement, letter)
+	}
+}
+
 // TestSubqueriesThatHaveToFail has errors that a guard or a semi join must not hide.
 func TestSubqueriesThatHaveToFail(t *testing.T) {
 	t.Parallel()
@@ -211,11 +234,7 @@ func TestComparisonsWithASubquery(t *testing.T) {
 		"INSERT INTO u VALUES (4, 0, 2); UPDATE t SET v = 3 WHERE id < 3; DELETE FROM t WHERE id = 4",
 		"DELETE FROM u WHERE id < 4; INSERT INTO t VALUES (20, NULL, 2)",
 		"DELETE FROM u",
-	}, func(leat *node, view, statement string) {
-		if letter := leat.deadLetters(view); letter != "" {
-			leat.t.Errorf("%s\nhas the dead letter %s", statement, letter)
-		}
-	})
+	}, wantNoDeadLetters)
 }
 
 // TestWorkOfComparisons counts the rows that the steps of a view emit for inserts that move its bound past a few of

@@ -17,6 +17,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
 )
 
 // Input is a file with the records of a topic, in any format that package recordfile reads. If reading
@@ -122,7 +123,8 @@ func Run(ctx context.Context, c Config) (checkpoint.RowCounts, error) {
 		return none, err
 	}
 	names := plan.Names{
-		Topics: sources, Formats: tables.formats(), SinkKinds: c.SinkKinds, SQLTables: q.SQLPins(), Limited: c.AdHoc,
+		Topics: sources, Formats: tables.formats(), SinkKinds: c.SinkKinds, Limited: c.AdHoc,
+		SQLTables: sqltable.ResolverFunc(q.SQLPins().Resolve), // the tables are fixed, but not the version of the planner
 	}
 	plan, _, problems := names.Compile(ctx, c.Spec)
 	if len(problems) > 0 {

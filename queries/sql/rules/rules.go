@@ -12,6 +12,10 @@ type Version int
 // Newest is the version for new views, and for statements that run once.
 const Newest = 3
 
+// Fallback is the version for a statement that Newest refuses. The later rules add operators, which must not take a
+// statement over a limit.
+const Fallback = 2
+
 // Units is the first version with AppliesUnits.
 const Units = 2
 

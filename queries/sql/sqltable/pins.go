@@ -8,6 +8,7 @@ import (
 
 	"leat/queries/spec"
 	"leat/queries/sql"
+	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -64,6 +65,16 @@ type planned struct {
 
 // ForPlanner returns the tables of a resolver for statements that get the plans of a sql.PlannerVersion.
 func ForPlanner(r Resolver, version int) Resolver { return planned{r, version} }
+
+// Fallback returns the tables of a resolver for statements that get the plans of rules.Fallback. It returns nil if the
+// resolver is nil or fixes the version of the planner, as that of a stored query does.
+func Fallback(r Resolver) Resolver {
+	switch r.(type) {
+	case nil, *Pins, planned:
+		return nil
+	}
+	return ForPlanner(r, rules.Fallback)
+}
 
 // plannerOf returns the version of the planner for the statements that name the tables of a resolver.
 func plannerOf(r Resolver) int {
