@@ -141,6 +141,26 @@ func TestGuardedSubqueries(t *testing.T) {
 	})
 }
 
+// TestGuardsWithLongValues has subqueries that read an outer value which is too long for the key of a group.
+func TestGuardsWithLongValues(t *testing.T) {
+	t.Parallel()
+	var statements []string
+	for _, condition := range []string{
+		"o = (body->>'order')::int", "o = length(note) / 100000", "o = notes.id AND note <> ''",
+	} {
+		statements = append(statements,
+			"SELECT id, CASE WHEN ok THEN (SELECT sum(10 / q) FROM items WHERE "+condition+") END AS v FROM notes")
+	}
+	follow(t, append(statements,
+		"SELECT id, CASE WHEN ok THEN (SELECT 10 / id FROM items WHERE id = notes.id AND code < note) END AS v FROM notes",
+	), []string{
+		guardedTables + `; CREATE TABLE notes (id int PRIMARY KEY, ok bool, note text, body jsonb);
+			INSERT INTO notes VALUES (1, true, repeat('x', 100000), jsonb_build_object('order', 1, 's', repeat('x', 100000))),
+				(2, false, repeat('x', 200000), '{"order": "none"}')`,
+		`UPDATE notes SET body = '{"order": 2}' WHERE id = 2; INSERT INTO items VALUES (4, 1, 1, '')`,
+	}, wantNoDeadLetters)
+}
+
 // TestManySubqueries has statements that are within the limit for steps only without guards and semi joins.
 func TestManySubqueries(t *testing.T) {
 	t.Parallel()

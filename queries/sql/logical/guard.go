@@ -5,6 +5,7 @@ import (
 
 	"leat/queries/plan/relation"
 	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
 )
 
 // A subquery is joined to all rows, even if CASE uses its value only for some. To keep it from failing for the others,
@@ -52,12 +53,69 @@ func (p *Planner) attach(rows, subquery *Node, g Guard) *Node {
 		return p.Join(relation.Left, rows, subquery)
 	}
 	lifted, conditions := p.lift(subquery, rows.Has)
-	if lifted == nil || failsForOwnRows(subquery, rows.Has) && g.mayRestrict(subquery) {
+	overDomain := lifted == nil
+	if !overDomain && failsForOwnRows(subquery, rows.Has) && g.mayRestrict(subquery) {
+		var values []*scalar.Expr
+		if values, overDomain = ofLongColumns(conditions, rows.Has, lifted.Has); overDomain {
+			rows, subquery = p.computeOutside(rows, subquery, values, g)
+		}
+	}
+	if overDomain {
 		rows, lifted, conditions = p.overDomain(rows, subquery, g.Needed)
 	} else {
 		conditions = each(conditions, func(c *scalar.Expr) *scalar.Expr { return g.protectCondition(c, lifted.Has) })
 	}
 	return p.New(Join{Type: relation.Left, Conditions: conditions}, rows, lifted)
+}
+
+// ofLongColumns returns the parts of the conditions of a join that are computed from outer columns whose values may be
+// long, such as payload->>'id'. The key of a domain has a size limit, so it should have these parts and not the
+// columns. ok is false if a condition needs such a column itself, and is not an equality.
+func ofLongColumns(conditions []*scalar.Expr, outer, inner Set) (values []*scalar.Expr, ok bool) {
+	for _, value := range conditions {
+		e, isKey := EqualityOf(value, inner)
+		if isKey {
+			value = e.Sides[0]
+		}
+		switch {
+		case columnOf(value) != 0 || !readsLongColumn(value, outer):
+		case within(outer)(value) && (isKey || !value.CanFail()):
+			values = append(values, value)
+		default:
+			return nil, false
+		}
+	}
+	return values, true
+}
+
+// readsLongColumn reports whether an expression reads one of some columns whose type allows values of any length.
+func readsLongColumn(e *scalar.Expr, columns Set) (found bool) {
+	e.Walk(func(part *scalar.Expr) {
+		t := part.Type
+		isLong := t.Array || t.IsText() || t.Is(sqltype.JSONB) || t.Is(sqltype.Bytea)
+		found = found || isLong && part.Op == scalar.OpColumn && columns.Contains(part.Column)
+	})
+	return found
+}
+
+// computeOutside adds some values to the outer rows, and lets a subquery read these columns instead of computing them.
+func (p *Planner) computeOutside(rows, subquery *Node, values []*scalar.Expr, g Guard) (_, _ *Node) {
+	if values == nil {
+		return rows, subquery
+	}
+	outputs := each(values, func(value *scalar.Expr) Output { return p.Output(g.protect(value)) })
+	columnFor := func(part *scalar.Expr) *scalar.Expr {
+		if i := slices.IndexFunc(values, part.Equal); i >= 0 {
+			return outputs[i].Column
+		}
+		return nil
+	}
+	return p.Extend(rows, outputs...), p.transform(subquery, func(_, n *Node) *Node {
+		if !reads(n.Op).Meets(rows.Has) || !n.Free.Meets(rows.Has) {
+			return n
+		}
+		return p.New(n.Op.rewrite(func(e *scalar.Expr) *scalar.Expr { return e.Replace(columnFor) }), n.Inputs...)
+	})
 }
 
 // protect returns an expression that is evaluated only for the rows that need it.

@@ -100,3 +100,6 @@ SELECT id, coalesce(b, (SELECT sum(10 / b) FROM events WHERE events.a = t.a)) FR
 SELECT id FROM t WHERE ok AND 1 < (SELECT count(*) FROM u WHERE u.a = t.a AND u.s::int > 0)
 SELECT id FROM t WHERE a = 0 OR 10 / a IN (SELECT a FROM u)
 SELECT id, CASE WHEN k <> 0 THEN (SELECT value FROM kv.names WHERE key = (10 / k)::text) END AS name FROM clicks
+SELECT id, CASE WHEN ok THEN (SELECT sum(10 / a) FROM u WHERE u.id = length(t.s) AND t.s <> '') END AS v FROM t
+SELECT id, CASE WHEN ok THEN (SELECT 10 / a FROM u WHERE u.id = t.id AND u.s < t.s) END AS v FROM t
+SELECT v FROM (SELECT id, CASE WHEN ok THEN (SELECT sum(10 / b) FROM pairs WHERE a = t.id) END AS v FROM t) q WHERE id = 6
