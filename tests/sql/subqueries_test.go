@@ -92,6 +92,9 @@ func TestGuardedSubqueries(t *testing.T) {
 		"SELECT id, CASE WHEN (SELECT min(q * n) FROM items WHERE o = orders.id) > 0 THEN $ END AS v FROM orders",
 		"SELECT id, (SELECT CASE WHEN ok THEN $ END) AS v FROM orders",
 		"SELECT * FROM (SELECT n, CASE WHEN 10 / n > 20 THEN 1 WHEN ok THEN $ END AS v FROM orders) q WHERE n > 0",
+		"SELECT * FROM (SELECT id, CASE WHEN ok THEN $ END AS v, n = 0 OR $ > 2 AS w FROM orders) q WHERE id = 1",
+		"SELECT * FROM (SELECT id, CASE WHEN ok THEN $ END AS v FROM orders) q WHERE id > 1 AND v > 0",
+		"WITH q AS (SELECT id, CASE WHEN ok THEN $ END AS v FROM orders) SELECT a.v, b.id FROM q a, q b WHERE a.id = 1",
 	} {
 		for _, subquery := range []string{extras, "(SELECT sum(10 / q) FROM items WHERE o = orders.id)"} {
 			statements = append(statements, strings.ReplaceAll(form, "$", subquery))
@@ -126,6 +129,7 @@ func TestGuardedSubqueries(t *testing.T) {
 		"SELECT id, CASE WHEN ok THEN (SELECT sum(10 / q) FROM items WHERE o = 1) END AS v FROM orders",
 		"SELECT id, id < 9 OR id IN (SELECT code::int FROM items) AS v FROM orders",
 		"SELECT id, CASE WHEN id > 9 THEN (SELECT max(q) FROM items HAVING 10 / count(*) > 1) END AS v FROM orders",
+		"SELECT * FROM (SELECT id, n = 0 OR n IN (SELECT 10 / q FROM items WHERE o = 1) AS v FROM orders) q WHERE id < 3",
 		"SELECT CASE WHEN (SELECT min(q) FROM items) > 0 THEN (SELECT sum(10 / q) FROM items) END AS v",
 	)
 	follow(t, statements, []string{

@@ -32,7 +32,7 @@ func (p *Planner) overDomain(left, right *Node, needed *scalar.Expr) (_, _ *Node
 	d.outer, _ = divide(left.Columns, within(right.Free))
 	d.ids = Reads(d.outer...)
 	tags := each(d.outer, tagOf)
-	left = p.New(Share{}, left)
+	left = p.New(Share{Outer: d.guarded}, left)
 	d.values = p.New(Share{}, p.New(Aggregate{Keys: each(tags, p.Output)}, p.Filter(left, scalar.And(needed))))
 	t := d.tag(right)
 	return left, t.rows, sameTags(tags, t.tags)

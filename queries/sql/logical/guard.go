@@ -212,7 +212,7 @@ func (p *Planner) gate(rows, subquery *Node, g Guard) (_, _ *Node) {
 	if len(subquery.Free) == 0 && (!g.Once || g.Needed.Op == scalar.OpConstant) {
 		return rows, subquery
 	}
-	rows = p.New(Share{}, rows)
+	rows = p.New(Share{Outer: true}, rows)
 	needed := p.New(Share{}, p.New(Aggregate{}, p.Filter(rows, g.Needed)))
 	return rows, p.ifAny(subquery, needed)
 }

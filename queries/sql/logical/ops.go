@@ -63,6 +63,9 @@ func (n *Node) IsUnit() bool {
 type Share struct {
 	// Fence keeps the node even if it has only one reader, so that no filter is pushed below it.
 	Fence bool
+	// Outer marks the left input of the join to a guarded subquery. The right input reads these rows only to learn for
+	// which of them it is needed, so a filter on the left input may apply to both.
+	Outer bool
 }
 
 func (Share) columns(in []*Node) []*scalar.Expr { return in[0].Columns }

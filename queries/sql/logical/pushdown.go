@@ -126,6 +126,9 @@ func partitionColumns(partition []*scalar.Expr) []Output {
 func hasWindows(n *Node) bool { return Is[Windows](n) || Is[Filter](n) && hasWindows(n.Inputs[0]) }
 
 func (o *optimizer) pushIntoJoin(op Join, left, right *Node, conditions []*scalar.Expr) *Node {
+	if share, _ := left.Op.(Share); share.Outer && op.Type == relation.Left {
+		left, right, conditions = o.filterOuterRows(op, left, right, conditions)
+	}
 	// A condition that rejects the nulls of a side drops the rows that an outer join adds for it.
 	if op.Type == relation.Full && anyRejectsNulls(conditions, right.Has) {
 		left, right = right, left
@@ -154,6 +157,31 @@ func (o *optimizer) pushIntoJoin(op Join, left, right *Node, conditions []*scala
 		ofRight = slices.Concat(transferred(op.Conditions, ofLeft, right.Has), ofRight)
 	}
 	return o.Filter(o.New(op, o.push(left, ofLeft), o.push(right, ofRight)), conditions...)
+}
+
+// filterOuterRows moves conditions into the left input of a join, which is a Share with Outer. It returns the new
+// inputs and the remaining conditions.
+func (o *optimizer) filterOuterRows(
+	op Join, left, right *Node, conditions []*scalar.Expr,
+) (_, _ *Node, remaining []*scalar.Expr) {
+	own, conditions := movable(conditions, within(left.Has))
+	if own == nil {
+		return left, right, conditions
+	}
+	filtered := o.New(left.Op, o.Filter(left.Inputs[0], own...))
+	right = o.transform(right, func(old, n *Node) *Node {
+		if old == left {
+			return filtered
+		}
+		return n
+	})
+	var equalities []*scalar.Expr // a column that equals a constant is not null
+	for _, c := range op.Conditions {
+		if e, is := EqualityOf(c, right.Has); is {
+			equalities = append(equalities, Equality{Sides: e.Sides}.condition())
+		}
+	}
+	return filtered, o.Filter(right, transferred(equalities, own, right.Has)...), conditions
 }
 
 // reduceEarly moves a semi join with few right rows below the inner joins of its left side, to the one input that it
