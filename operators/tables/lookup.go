@@ -22,6 +22,7 @@ type Lookup struct {
 	operators.LookupConfig
 	identity []int // columns that tell the rows of the tables apart
 	unnested bool  // several rows may have one identity
+	width    int   // the most columns that a batch can have
 
 	found keyed.Map
 
@@ -42,9 +43,10 @@ type found struct {
 //	       00 if the row has no key to look up, otherwise 01 and the text of the key
 //	value  number of rows uvarint | cells
 
-// NewLookup returns a Lookup without rows. identity are the columns that tell the rows of the tables apart.
-func NewLookup(c operators.LookupConfig, identity []int, unnested bool) *Lookup {
-	return &Lookup{LookupConfig: c, identity: identity, unnested: unnested, batch: map[string]*found{}}
+// NewLookup returns a Lookup without rows. identity are the columns that tell the rows of the tables apart. width is
+// the number of columns of the rows, including those that later operators fill.
+func NewLookup(c operators.LookupConfig, identity []int, unnested bool, width int) *Lookup {
+	return &Lookup{LookupConfig: c, identity: identity, unnested: unnested, width: width, batch: map[string]*found{}}
 }
 
 // Spaces implements dataflow.Keyed.
@@ -100,8 +102,9 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	for _, c := range l.identity {
 		key = codecs.AppendKey(key, b.Columns.Cols[c].Value(row))
 	}
+	hashAt := len(key)
 	if l.unnested {
-		key = binary.BigEndian.AppendUint64(key, l.hashCells(b, row))
+		key = binary.BigEndian.AppendUint64(key, l.hashCells(b, row, len(b.Columns.Cols)))
 	}
 	from := len(key) + 1
 	key, ok, err := l.AppendKey(append(key, 0), b, row)
@@ -115,7 +118,10 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	l.batchBytes += len(key)
 	f := l.inBatch(key)
 	if b.Retracted[row] {
-		if f.rows == 0 {
+		if f.rows == 0 && l.unnested {
+			f = l.inOtherWidth(key, hashAt, b, row)
+		}
+		if f == nil || f.rows == 0 {
 			return false, nil // the row was dropped when it was added
 		}
 		f.rows--
@@ -144,15 +150,40 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	return true, nil
 }
 
-// hashCells returns a hash of the cells that a row comes with.
-func (l *Lookup) hashCells(b *dataflow.Batch, row int) uint64 {
+// inOtherWidth returns the entry of a row that was added in a batch with more or fewer columns; nil if there is none.
+// A batch may end before the columns that later operators fill, or have them as missing cells, and the stored hash
+// covers these cells too. It overwrites the hash, which is at key[hashAt:].
+func (l *Lookup) inOtherWidth(key []byte, hashAt int, b *dataflow.Batch, row int) *found {
+	for width := max(l.width, len(b.Columns.Cols)); width > 0; width-- {
+		binary.BigEndian.PutUint64(key[hashAt:], l.hashCells(b, row, width))
+		l.batchBytes += len(key)
+		if f := l.inBatch(key); f.rows > 0 {
+			return f
+		}
+		if cellAt(b, row, width-1).Kind != codecs.Missing || slices.Contains(l.Columns, width-1) {
+			break // every batch with this row has that column
+		}
+	}
+	return nil
+}
+
+// hashCells returns a hash of the cells that a row would come with in a batch of so many columns.
+func (l *Lookup) hashCells(b *dataflow.Batch, row, width int) uint64 {
 	l.data = l.data[:0]
-	for c := range b.Columns.Cols {
+	for c := range width {
 		if !slices.Contains(l.Columns, c) {
-			l.data = entry.AppendValue(l.data, b.Columns.Cols[c].Value(row))
+			l.data = entry.AppendValue(l.data, cellAt(b, row, c))
 		}
 	}
 	return codecs.KeyHash(l.data)
+}
+
+// cellAt returns a cell of a batch, which is missing if the batch does not have its column.
+func cellAt(b *dataflow.Batch, row, column int) codecs.Value {
+	if column >= len(b.Columns.Cols) {
+		return codecs.Value{}
+	}
+	return b.Columns.Cols[column].Value(row)
 }
 
 func (l *Lookup) fill(b *dataflow.Batch, row int, cells []byte) {

@@ -43,7 +43,7 @@ func retractWhatWasAdded(t *testing.T, how statetest.Origin) {
 	var l *Lookup
 	k := statetest.New(t, func() *Lookup {
 		c := operators.LookupConfig{Key: dataflow.Column(0), Inner: true, Columns: []int{1}, Tables: []operators.LookupTable{table}}
-		l = NewLookup(c, []int{0}, false)
+		l = NewLookup(c, []int{0}, false, 2)
 		return l
 	})
 	k.Release03, k.Encode03 = how == statetest.FromRelease03, encodeLookup03
@@ -82,6 +82,32 @@ func retractWhatWasAdded(t *testing.T, how statetest.Origin) {
 	}
 }
 
+// TestLookupRetractsInAnyWidth: a filter with now() emits the rows that have waited with all columns, also the empty
+// ones that later operators fill. It passes on other rows without those.
+func TestLookupRetractsInAnyWidth(t *testing.T) {
+	t.Parallel()
+	const width = 4
+	for _, widths := range [][2]int{{2, 2}, {2, 4}, {4, 2}, {3, 4}, {4, 3}} {
+		tables := []operators.LookupTable{&oneValue{"found"}}
+		l := NewLookup(operators.LookupConfig{Key: dataflow.Column(0), Columns: []int{1}, Tables: tables}, []int{0}, true, width)
+		passes := func(width int, retracted bool) bool {
+			b := operatortest.Column(codecs.IntValue(1))
+			b.Columns.Widen(width)
+			b.Retracted = []bool{retracted}
+			if err := l.Process(0, b, &operatortest.Collector{}); err != nil {
+				t.Fatal(err)
+			}
+			return len(b.Selected) == 1
+		}
+		added := passes(widths[0], false)
+		retracted := passes(widths[1], true)
+		again := passes(widths[1], true)
+		if !added || !retracted || again {
+			t.Errorf("widths %v: added = %v, retracted = %v, retracted again = %v", widths, added, retracted, again)
+		}
+	}
+}
+
 // brokenStore is a LookupTable that cannot be read.
 type brokenStore struct {
 	oneValue
@@ -99,7 +125,7 @@ func TestLookupFailsIfTheStoreCannotBeRead(t *testing.T) {
 	c := operators.LookupConfig{Key: dataflow.Column(0), Columns: []int{1}, Tables: []operators.LookupTable{store}}
 	b := operatortest.Column(codecs.IntValue(1), codecs.IntValue(2))
 	b.Retracted = make([]bool, b.Rows)
-	err := NewLookup(c, []int{0}, false).Process(0, b, out)
+	err := NewLookup(c, []int{0}, false, 2).Process(0, b, out)
 	if !errors.Is(err, operators.ErrLookupFailed) || store.reads != 1 || len(out.Reasons) > 0 {
 		t.Errorf("error %v after %d reads, with the dead letters %q", err, store.reads, out.Reasons)
 	}

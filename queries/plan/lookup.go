@@ -42,7 +42,8 @@ func (p *lookup) build(b *building) error {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}
-	b.add("lookup", p.title(), tables.NewLookup(c, b.layout.all(p.identity), b.stage.unnests))
+	width := len(b.stage.ungroupedColumns())
+	b.add("lookup", p.title(), tables.NewLookup(c, b.layout.all(p.identity), b.stage.unnests, width))
 	b.Endless = append(b.Endless, b.last)
 	return nil
 }
