@@ -116,11 +116,7 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		return fmt.Errorf("unnest: %w", err)
 	}
 	total, given, empty, whole := s.count(u, b, ends)
-	most := maxWholeBytes
-	if b.Source < 0 { // the row before a change and the one after it come together
-		most *= 2
-	}
-	if total > b.MaxRows || whole > most {
+	if rows, bytes := limitsOf(b); total > rows || whole > bytes {
 		return dataflow.ErrManyRows
 	}
 	s.fill(u, b, ends, total)
@@ -138,6 +134,15 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	return nil
 }
 
+// limitsOf returns the most rows that may be made of a batch, and the most bytes of their whole records. After an
+// exchange they are twice those of a record, because the row before a change and the one after it come together.
+func limitsOf(b *dataflow.Batch) (rows, bytes int) {
+	if b.Source < 0 {
+		return max(b.MaxRows, 2*MaxElements), 2 * maxWholeBytes
+	}
+	return b.MaxRows, maxWholeBytes
+}
+
 // mostCellBytes returns an upper bound of the memory for the decoded elements of arrays whose text has the given size.
 func (u *Unnest) mostCellBytes(size int) int {
 	return size / len("0,") * (1 + len(u.Columns)) * dataflow.CellBytes
@@ -146,6 +151,7 @@ func (u *Unnest) mostCellBytes(size int) int {
 // countFirst counts the elements before they are decoded. It removes the arrays with too many, and returns
 // dataflow.ErrManyRows if the others do not fit in a batch.
 func (s *unnested) countFirst(u *Unnest, b *dataflow.Batch) error {
+	most, _ := limitsOf(b)
 	kept, total := 0, 0
 	for k, array := range s.arrays {
 		n, err := u.Elements[b.Source+1].Len(array)
@@ -156,7 +162,7 @@ func (s *unnested) countFirst(u *Unnest, b *dataflow.Batch) error {
 			s.dead = append(s.dead, tooManyElements(int(s.records[k]), n))
 			continue
 		}
-		if total += n; total > b.MaxRows {
+		if total += n; total > most {
 			return dataflow.ErrManyRows
 		}
 		s.arrays[kept], s.records[kept] = array, s.records[k]

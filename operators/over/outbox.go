@@ -97,7 +97,7 @@ func (o *outbox) emit(out dataflow.Emitter) (sent int, err error) {
 
 func (o *outbox) fill(rows []outgoing) {
 	b := &o.batch
-	b.Source, b.Rows, b.Names, b.Indivisible, b.MaxRows = -1, len(rows), o.names, len(rows) == 1, 2*operators.MaxElements
+	b.Source, b.Rows, b.Names, b.Indivisible = -1, len(rows), o.names, len(rows) == 1
 	b.Selected, b.Times, b.Watermarks, b.Retracted, o.dead = b.Selected[:0], b.Times[:0], b.Watermarks[:0], nil, nil
 	b.Columns.Reset(len(rows), len(o.names))
 	if o.ofTable { // joins of tables expect the marks even if all rows are new

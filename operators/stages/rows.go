@@ -10,9 +10,8 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// exchanged sets the limits of a batch of rows after an exchange, and returns it.
+// exchanged marks a batch of rows after an exchange as indivisible if it has only one row, and returns it.
 func exchanged(b *dataflow.Batch) *dataflow.Batch {
-	b.MaxRows = 2 * operators.MaxElements // the rows before and after a change fit together
 	b.Indivisible = b.Indivisible || len(b.Selected) == 1
 	return b
 }

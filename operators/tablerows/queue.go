@@ -9,7 +9,6 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
-	"leat/operators"
 	"leat/operators/internal/entry"
 )
 
@@ -206,7 +205,7 @@ func (q *queue) fill(chunk []byte, limit int) cursor {
 			at.run, at.emitted, at.element = uint64(len(chunk)-len(in.Src)), 0, 0
 		}
 	}
-	o.Source, o.Names, o.MaxRows, o.Indivisible = -1, q.Names, operators.MaxElements, row == 1
+	o.Source, o.Names, o.Indivisible = -1, q.Names, row == 1
 	o.Rows, o.Columns.Rows = row, row
 	o.Selected, o.Retracted, o.Times = o.Selected[:row], o.Retracted[:row], codecs.Resize(o.Times, row)
 	return at

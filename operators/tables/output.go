@@ -6,7 +6,6 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
-	"leat/operators"
 )
 
 // output is the batch that a Table offers. It has the same changes for any number of workers.
@@ -35,7 +34,7 @@ func (t *Table) fill(limit int) error {
 	if err := t.findResults(limit); err != nil {
 		return err
 	}
-	b.Source, b.Names, b.MaxRows = -1, t.Names, 2*operators.MaxElements // also a single change fits
+	b.Source, b.Names = -1, t.Names
 	n, rows := 0, 0
 	for size := 0; n < len(o.offered) && size < enoughBytes; n++ {
 		before, r := len(o.offered[n].before), &o.results[n]

@@ -299,7 +299,7 @@ func (f *Filter) fill(q *queue, limit int) {
 	for _, e := range f.list {
 		rows += e.count
 	}
-	o.Source, o.Names, o.MaxRows = -1, f.Names, operators.MaxElements
+	o.Source, o.Names = -1, f.Names
 	o.Columns.Reset(min(rows, limit), len(f.Names))
 	o.Selected, o.Retracted, o.Times = o.Selected[:0], o.Retracted[:0], o.Times[:0]
 	for i := range f.list {
