@@ -135,6 +135,7 @@ func TestAnUnreadableBlobOnlyCostsTheStore(t *testing.T) {
 					break
 				}
 			}
+			synctest.Wait() // the compaction sets the error first, and then deletes the files
 			if !fault.Retryable(w.Err()) || w.folder.Has("s") {
 				t.Errorf("the store has the error %v; its files exist: %v", w.Err(), w.folder.Has("s"))
 			}
