@@ -111,7 +111,7 @@ func TestSubscriptionsAfterAChange(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			got := []string{open.next(t), n.follow(offset).next(t), n.follow("").next(t)}
 			if c.change == "replace" { // the open cursor may have found no view at all
-				got[0] = strings.Replace(got[0], `there is no query "v"`, "ended", 1)
+				got[0] = strings.Replace(got[0], `SQLSTATE 42704: there is no query "v"`, "ended", 1)
 			}
 			if want := []string{c.open, c.resumed, c.fresh}; fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Errorf("%s to %s: open, resumed and new subscriptions are %q, want %q", c.change, changed, got, want)
