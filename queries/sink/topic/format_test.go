@@ -18,7 +18,6 @@ import (
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sink"
 	. "leat/queries/sink"
 	"leat/queries/sink/sinktest"
 	"leat/queries/sink/topic"
@@ -76,7 +75,7 @@ func TestSinkFormats(t *testing.T) {
 				}
 			}
 			b := querytest.Bus(t, rows)
-			names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: sink.Kinds{topic.Kind}}
+			names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: Kinds{topic.Kind}}
 			plan, _, problems := names.Compile(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},"select":{"k":"k","w":"w"},"sink":{"topic":"out","key":"k","format":"`+name+`"}}`))
 			if len(problems) > 0 {
 				t.Fatal(problems)
