@@ -170,3 +170,26 @@ func TestChangesOfSessionsWithOneKey(t *testing.T) {
 		m.stop()
 	})
 }
+
+// TestChangesAfterARejectedRecord: a record that is a dead letter in one stage changes a group in another. The row of
+// that group does not wait for the next record.
+func TestChangesAfterARejectedRecord(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"t":1,"k":"a","v":1}`})
+		m := startManager(t, b, "one")
+		defer m.stop()
+		m.create(named("q", `"with":{"s":{"source":{"topic":"in","event_time":"t"},"select":{"k":"k","less":"v - 1"}}},`+
+			`"source":[{"query":"s"},{"topic":"in","event_time":"t"}],"group_by":["k"],"window":{"tumbling":"1h"},`+
+			`"aggregate":{"n":"count()"},"select":{"k":"k","n":"n"},"emit":"changes"`))
+		if got := strings.Join(m.tableOf("q"), ""); got != `{"k":"a","n":2}` {
+			t.Fatalf("after the first record: %s", got)
+		}
+		if err := b.Append("in", 0, []byte(`{"t":2,"k":"a","v":"text"}`)); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(m.tableOf("q"), ""); got != `{"k":"a","n":3}` {
+			t.Errorf("after the rejected record: %s", got)
+		}
+	})
+}

@@ -126,6 +126,10 @@ func (o *outputBuffer) countRecordsOnce() {
 	c.In = c.Used + c.Late + c.DeadLettered
 }
 
+// mayHaveUsedRows reports whether the operations that have ended may have changed a group. With branches, a record that
+// one stage has rejected does not count as used, although another stage may have used it.
+func (o *outputBuffer) mayHaveUsedRows() bool { return o.rows.Used > 0 || o.branches && o.rows.In > 0 }
+
 // Savepoint implements dataflow.Undoer.
 func (o *outputBuffer) Savepoint() (undo func()) {
 	pending, rejects, bytes, passed := o.pending, len(o.rejects), o.rejectBytes, slices.Clone(o.passed)

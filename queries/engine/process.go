@@ -138,7 +138,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 			return err
 		}
 	}
-	j.changes.pending = j.changes.pending || o.rows.Used > 0
+	j.changes.pending = j.changes.pending || o.mayHaveUsedRows()
 	j.recomputation.takeOutput(o)
 	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
 		j.epoch.counted = true
