@@ -28,6 +28,7 @@ func TestReadersOfGroupsByPaths(t *testing.T) {
 		{"union", `"with":{"g":{` + groups + `},"h":{` + groups + `,"having":"n > 9"}},` +
 			`"source":[{"query":"g"},{"query":"h"}]`, "a.b"},
 		{"reader", `"source":{"query":"groups"}`, "a.b"},
+		{"side", stage + `"join":{"left":{"query":"g"},"right":{"query":"g"},"on":[["a.b.c","a.b.c"]]}`, "right.a.b"},
 		{"join", `"with":{"g":{` + joined + `}},"source":{"query":"g"}`, "left.a.b"},
 	}
 	synctest.Test(t, func(t *testing.T) {

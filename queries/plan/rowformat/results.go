@@ -113,7 +113,29 @@ func (f *resultFormat) stored(path codecs.Path) codecs.Path {
 			return codecs.NewPath(append([]codecs.Step{{Member: text}}, steps[n:]...)...)
 		}
 	}
+	// A join has the rows of its sides as objects, so such a member can also be further inside.
+	if !f.row.Leads(path) {
+		if inner := codecs.NewPath(joinDottedNames(f.row, steps)...); f.row.Leads(inner) {
+			return inner
+		}
+	}
 	return path
+}
+
+// joinDottedNames returns the steps of a path into objects of a type. Where an object has no member a, but one with the
+// name "a.b", one step to that member replaces the steps a and b.
+func joinDottedNames(t *codecs.Type, steps []codecs.Step) []codecs.Step {
+	for n := 1; n <= len(steps); n++ {
+		name := steps[0].Member
+		if n > 1 {
+			name = codecs.NewPath(steps[:n]...).String()
+		}
+		i := slices.IndexFunc(t.Fields, func(field codecs.TypeField) bool { return field.Name == name })
+		if i >= 0 && !steps[0].IsIndex {
+			return append([]codecs.Step{{Member: name}}, joinDottedNames(t.Fields[i].Type, steps[n:])...)
+		}
+	}
+	return steps
 }
 
 // Decoder implements codecs.Format.
