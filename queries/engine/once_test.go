@@ -62,6 +62,24 @@ func TestOnceComputesNoTransientRows(t *testing.T) {
 	}
 }
 
+// The group of a ends with two rows, begins again, and then has too few.
+func TestOnceWithdrawsAGroupThatBeginsAgain(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, []string{
+		`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":3,"k":"b"}`, `{"t":4,"k":"b"}`, `{"t":50,"k":"c"}`, `{"t":99,"k":"a"}`,
+	})
+	const groups = `"source":{"topic":"in","event_time":"t"},"group_by":["k"],"ttl":10,"aggregate":{"n":"count()"},` +
+		`"having":"n >= 2","emit":"changes"`
+	p := planOnce(t, b, `"with":{"s":{`+groups+`}},"source":{"query":"s"},"select":{"k":"k"}`)
+	for _, batchRows := range []int{1, 100} {
+		rows, err := runOnce(t.Context(), b, p, Options{BatchRows: batchRows})
+		if err != nil {
+			t.Error(err)
+		}
+		querytest.WantRows(t, "the groups", rows, `{"k":"b"}`)
+	}
+}
+
 func TestOnceStoresNoPairs(t *testing.T) {
 	t.Parallel()
 	b, small := querytest.Bus(t, eachNumber(`{"v":%d}`, 300)), Options{StateLimit: 300 << 10}

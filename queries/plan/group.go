@@ -183,7 +183,7 @@ func (g *groupedRows) operator(
 	case w.Running:
 		return running.New(running.Config{
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
+			Partitions: b.behind, Changes: b.emitsChanges() || b.replacesOnce(), Strict: b.stage.names.StrictSessions,
 			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
 			OnlyAdds: b.plan.once, Transient: b.plan.once,
 		})

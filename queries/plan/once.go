@@ -33,6 +33,12 @@ func (b *building) emitsKeysOnce() bool {
 	return b.plan.once && (n == nil || groups.Window.TTLMs == 0)
 }
 
+// replacesOnce reports whether a plan that runs once passes the groups of the current stage on as a table, although a
+// group may begin again. Its later row then has to withdraw the earlier one if it fails "having".
+func (b *building) replacesOnce() bool {
+	return b.plan.once && !b.emitsKeysOnce() && b.stage.rows.IsTable() && b.stage != b.plan.last()
+}
+
 // fitsOneWindow reports whether running groups can be computed as those of a window that has all rows. That is faster,
 // because the groups of a window are not encoded for a store, and are dropped together.
 func (g *groupedRows) fitsOneWindow(b *building) bool {
