@@ -219,6 +219,13 @@ func (s *staleScene) overHTTP(method, path, body string) staleWrite {
 	url := s.f.urls[s.frozen]
 	conn := s.connect(strings.TrimPrefix(url, "http://"))
 	in := bufio.NewReader(conn)
+	// The node closes a connection that sends no request for nine seconds, and preparing the scene may take longer.
+	_, _ = io.WriteString(conn, "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	first, err := http.ReadResponse(in, nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	_ = first.Body.Close() // this reads the rest of it
 	send := func() error {
 		request, err := http.NewRequest(method, url+path, strings.NewReader(body))
 		if err != nil {
