@@ -119,9 +119,10 @@ SEEDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\
 seeds: ## the tests of make test in the packages that have random ones, with fresh seeds
 	$(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m -skip $(LONG_FAULTS) $(SEEDED_PACKAGES)
 
+# With the race detector, the tests of clusters compute rather than wait. So no more packages run at once than usual.
 .PHONY: race
 race: ## the tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -vet=off $(PACKAGES_AT_ONCE) -timeout 3h $(SLOW_PACKAGES) ./...
+	CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 3h $(SLOW_PACKAGES) ./...
 
 # The tests of faults wait for much of their time, in which the oracle computes. It is the first part of their pipeline, so
 # that an interrupt ends it too.
