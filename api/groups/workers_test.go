@@ -60,10 +60,13 @@ func (f *fakeQueue) add(n int) {
 	f.arrived = make(chan struct{})
 }
 
-func (f *fakeQueue) lease() {
+func (f *fakeQueue) lease() { f.locked(func() { f.leasable-- }) }
+
+// locked calls a function that uses the fields, which a timer of the workers may read at any time.
+func (f *fakeQueue) locked(use func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.leasable--
+	use()
 }
 
 // TestWorkersCalled: a record calls one worker, the one that has waited longest, however many wait.
@@ -102,21 +105,23 @@ func TestWorkersCalled(t *testing.T) {
 		node.lease()
 		next.Finish()
 
-		node.looks = 0
+		node.locked(func() { node.looks = 0 })
 		time.Sleep(10 * time.Second)
-		if node.looks > 25 {
-			t.Errorf("%d workers looked at the queue %d times in 10 s", len(waiting), node.looks)
-		}
-		node.dueMs = 20
+		node.locked(func() {
+			if node.looks > 25 {
+				t.Errorf("%d workers looked at the queue %d times in 10 s", len(waiting), node.looks)
+			}
+			node.dueMs = 20
+		})
 		all.Returned("t", "g")
 		synctest.Wait()
-		node.leasable, node.dueMs = 1, 0 // the lease ends
+		node.locked(func() { node.leasable, node.dueMs = 1, 0 }) // the lease ends
 		time.Sleep(20 * time.Millisecond)
 		next = called(1)[0]
 		node.lease()
 		next.Finish()
 
-		node.deleted = true
+		node.locked(func() { node.deleted = true })
 		all.Returned("t", "g")
 		for _, w := range called(len(waiting)) {
 			w.Finish()
