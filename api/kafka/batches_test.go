@@ -85,7 +85,8 @@ func TestLargeRefusedBatches(t *testing.T) {
 		if !slices.Equal(codes, slices.Repeat([]int16{c.want.Code}, producers)) {
 			t.Errorf("%s: the error codes are %v", name, codes)
 		}
-		if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > (producers+largeBatches)*limit {
+		allocated := int(after.TotalAlloc - before.TotalAlloc)
+		if testenv.CountsAllocations && allocated > (producers+largeBatches)*limit {
 			t.Errorf("%s: %d MiB were allocated", name, allocated>>20)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/internal/testenv"
 )
 
 // Hostile is an invalid record that is designed to make a decoder use too much time, memory or stack. It is smaller
@@ -56,7 +57,7 @@ func RunHostile(t *testing.T, format string, decoder func(schema string, paths [
 				taken = min(taken, refuse(t, &h, decoder(h.Schema, Paths(t, texts...)), record))
 			}
 			const more = 4096 // for the reason and a row of cells
-			if taken > 2*uint64(len(record))+more {
+			if testenv.CountsAllocations && taken > 2*uint64(len(record))+more {
 				t.Errorf("%s: %s of %d bytes takes %d bytes for %q", format, h.Name, len(record), taken, texts)
 			}
 		}
