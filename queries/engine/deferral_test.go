@@ -297,6 +297,7 @@ func TestOvertakenByRetention(t *testing.T) {
 	}
 	o := deferring()
 	o.ReadBytes = 1
+	o.Workers = 1 // reading ahead could delete the records before the first commit, which would then not be deferred
 	config, deferred := trialConfig(b, querytest.Plan(t, b, windowsSpec), o), false
 	config.Topics = overtakingBus{b}
 	watchCheckpoints(b, func(c checkpoint.Checkpoint, _ int) { deferred = deferred || c.Deferred != nil })
@@ -304,6 +305,24 @@ func TestOvertakenByRetention(t *testing.T) {
 	if c := storedCheckpoint(t, b); fault.KindOf(err) != fault.OutOfRange || !deferred || c.Deferred != nil ||
 		c.Rows.In != 120 {
 		t.Errorf("%v after %+v", err, c)
+	}
+}
+
+// TestOvertakenAfterASave: the job also commits the records that it has read since it last saved its state, because it
+// cannot read them again.
+func TestOvertakenAfterASave(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, nil)
+	for row := range slices.Chunk(randomRows(rand.New(rand.NewPCG(5, 9)), 200), 10) {
+		querytest.Append(t, b, 0, row...)
+	}
+	o := deferring()
+	o.ReadBytes, o.EpochRows, o.EpochBytes = 1, 1000, 1<<20 // no epoch ends before the failure, so none is deferred
+	config := trialConfig(b, querytest.Plan(t, b, windowsSpec), o)
+	config.Topics = overtakingBus{b}
+	err := NewJob(config).Run(t.Context())
+	if c := storedCheckpoint(t, b); fault.KindOf(err) != fault.OutOfRange || c.Deferred != nil || c.Rows.In != 120 {
+		t.Errorf("%v after %d records, want 120", err, c.Rows.In)
 	}
 }
 

@@ -150,11 +150,11 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 }
 
 // saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
-// operators are intact, and the records that a recomputation would need are gone too. So it commits what the workers
-// have done, together with the state.
+// operators are intact, and the records since the last save are gone too. So it commits what the workers have done,
+// together with the state.
 func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
-	if !j.deferral.isActive() || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+	if !j.deferral.enabled || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
 		return nil
 	}
 	if err := j.takeAll(ctx, sources); err != nil {
