@@ -77,8 +77,12 @@ type previewer struct {
 //
 // Errors are faults: those of the spec and those of the log.
 func (pv *previewer) Preview(ctx context.Context, body []byte, records, limit int) (Preview, error) {
+	return pv.preview(ctx, spec.Text(body), records, limit)
+}
+
+func (pv *previewer) preview(ctx context.Context, draft spec.Draft, records, limit int) (Preview, error) {
 	names := pv.env.presentNames(ctx)
-	compiled, _, problems := names.Compile(ctx, body)
+	compiled, _, problems := names.CompileDraft(ctx, draft)
 	if len(problems) > 0 {
 		return Preview{}, problems.Fault()
 	}
@@ -138,11 +142,11 @@ func (pv *previewer) Preview(ctx context.Context, body []byte, records, limit in
 	}, nil
 }
 
-// sampleOf returns rows of a spec, from which the types of their members are inferred.
-func (pv *previewer) sampleOf(ctx context.Context, body []byte) (rows [][]byte, err error) {
+// sampleOf returns rows of a query, from which the types of their members are inferred.
+func (pv *previewer) sampleOf(ctx context.Context, draft spec.Draft) (rows [][]byte, err error) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
-	preview, err := pv.Preview(ctx, body, MaxPreviewRecords, sqltable.SampleRows)
+	preview, err := pv.preview(ctx, draft, MaxPreviewRecords, sqltable.SampleRows)
 	for _, row := range preview.Rows {
 		rows = append(rows, row)
 	}

@@ -9,6 +9,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/results/sweep"
 	"leat/queries/results/view"
+	"leat/queries/spec"
 	"leat/queries/sql/sqlcatalog"
 )
 
@@ -102,7 +103,7 @@ func (m *Manager) wireChanging() {
 // newSQLCatalog returns the tables that SQL can name. It takes samples with the previewer, which need not exist yet.
 func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
 	c := &m.config
-	sample := func(ctx context.Context, body []byte) ([][]byte, error) { return m.previewer.sampleOf(ctx, body) }
+	sample := func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.previewer.sampleOf(ctx, draft) }
 	return sqlcatalog.New(sqlcatalog.Config{
 		Topics: c.Topics, Docs: c.Docs, Queries: m.catalogue, Clock: c.Clock, Settings: c.Settings, Preview: sample,
 		Allow: func(ctx context.Context, name string) error {

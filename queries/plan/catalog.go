@@ -83,7 +83,7 @@ func (c *catalog) findTopic(s *topicSource) {
 		if c.parsed.At.Member("with").Member(s.Topic) != nil {
 			hint = fmt.Sprintf(`: the stage of that name is read with {"query": %q}`, s.Topic)
 		}
-		c.Add(s.spec.At.Member("topic"), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", s.Topic, hint)
+		c.Add(s.spec.TopicNode(), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", s.Topic, hint)
 		return
 	}
 	s.topic = topic

@@ -13,16 +13,21 @@ import (
 
 // Compile compiles the text of a query to a plan, or returns all of its problems.
 func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, spec.Problems) {
-	q, problems := n.parse(body, lower.BindTo(n.SQLTables))
+	return n.CompileDraft(ctx, spec.Text(body))
+}
+
+// CompileDraft is like Compile, for a query that may have no text.
+func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
+	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
 	if fallback, ok := n.fallbackFor(q); ok && p == nil {
-		return fallback.Compile(ctx, body)
+		return fallback.CompileDraft(ctx, draft)
 	}
 	if p != nil || q == nil || n.Keys != BestKeys || q.SQL != nil || q.KeyWarnings() == nil {
 		return p, warnings, problems
 	}
 	n.Keys = Keys04
-	if p, warnings, _ = n.Compile(ctx, body); p == nil {
+	if p, warnings, _ = n.CompileDraft(ctx, draft); p == nil {
 		return nil, nil, problems
 	}
 	return p, warnings, nil

@@ -73,7 +73,7 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 
 // noFormat reports why there is no format for a source.
 func (c *catalog) noFormat(s *spec.Source, err error) {
-	c.addFault(cmp.Or(s.At.Member("schema"), s.At.Member("format"), s.At.Member("topic")), err)
+	c.addFault(cmp.Or(s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
 }
 
 // addFault reports an error of Formats as a problem at a node.

@@ -17,17 +17,20 @@ func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 
 // Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables,
 // SQLTables, Limited and Semantics. The query is nil only if the text is SQL or not a JSON object.
-func (n Names) Parse(text []byte) (*Query, spec.Problems) {
-	q, problems := n.parse(text, lower.BindTo(n.SQLTables))
+func (n Names) Parse(text []byte) (*Query, spec.Problems) { return n.ParseDraft(spec.Text(text)) }
+
+// ParseDraft is like Parse, for a query that may have no text.
+func (n Names) ParseDraft(draft spec.Draft) (*Query, spec.Problems) {
+	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
 	if fallback, ok := n.fallbackFor(q); ok && len(problems) > 0 {
-		return fallback.Parse(text)
+		return fallback.ParseDraft(draft)
 	}
 	return q, problems
 }
 
-func (n Names) parse(text []byte, bind lower.Binder) (*Query, spec.Problems) {
+func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems) {
 	env := spec.Environment{Zones: n.Zones, Others: n.Others, Tables: n.Tables, Limited: n.Limited}
-	return lower.Parse(text, env, bind, n.As04())
+	return lower.Parse(draft, env, bind, n.As04())
 }
 
 // Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps.

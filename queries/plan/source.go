@@ -83,7 +83,7 @@ func sourceOf(s *spec.Source) Source {
 		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
 		described: s.Described, byPrimaryKey: hasPrimaryKey(s),
-		namesKey: s.Table != nil && s.Table.At.Member("key") != nil,
+		namesKey: s.Table != nil && s.Table.Key != nil,
 	}
 }
 

@@ -19,8 +19,7 @@ func (p *Plan) HasSQL() bool { return p.query != nil && p.query.SQL != nil }
 // CompileSQL returns the plan of a statement that has been bound to the tables of a catalog. Errors are faults, or have
 // a SQLSTATE.
 func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *sql.Query) (*Plan, error) {
-	q, problems := n.parse([]byte(`{"name":"statement","sql":""}`), func(s *spec.Statement) *lower.Statement {
-		s.Query().Name = "(statement)" // no query has this name, so any can be read
+	q, problems := n.parse(spec.OfStatement(), func(*spec.Statement) *lower.Statement {
 		return &lower.Statement{Query: bound, Tables: tables}
 	})
 	p, _, problems := n.compileParsed(ctx, q, problems)

@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -16,14 +15,9 @@ import (
 // The columns of a topic or a stage are found by compiling a query that only reads it. So formats, schemas and
 // envelopes mean for SQL what they mean in a spec.
 
-// ReaderOf returns a spec that passes on the rows of a table.
-func ReaderOf(r spec.Reading) []byte {
-	return fmt.Appendf(nil, `{"name":"table","source":%s}`, r.Source())
-}
-
-// compileReader compiles a spec that only reads the table with a name.
-func (n Names) compileReader(ctx context.Context, name string, text []byte) (*Plan, error) {
-	p, _, problems := n.Compile(ctx, text)
+// compileReader compiles a query that only reads the table with a name.
+func (n Names) compileReader(ctx context.Context, name string, reader spec.Draft) (*Plan, error) {
+	p, _, problems := n.CompileDraft(ctx, reader)
 	switch f := problems.Fault(); {
 	case f == nil:
 		return p, nil
@@ -37,7 +31,7 @@ func (n Names) compileReader(ctx context.Context, name string, text []byte) (*Pl
 // DescribeTopic gives the table of a topic the columns of its schema, or else those of some records. given has the
 // options with which it is read, and may be nil.
 func (n Names) DescribeTopic(ctx context.Context, d, given *sqltable.Definition, records func() [][]byte) error {
-	p, err := n.compileReader(ctx, d.Name, ReaderOf(spec.Reading{Topic: d.Topic, Options: given.FormatOptions()}))
+	p, err := n.compileReader(ctx, d.Name, spec.OfTable(spec.Reading{Topic: d.Topic, Options: given.FormatOptions()}))
 	if err != nil {
 		return err
 	}
@@ -55,11 +49,11 @@ func (n Names) DescribeTopic(ctx context.Context, d, given *sqltable.Definition,
 }
 
 // StageTable returns the table for a request of the kind sqltable.Stage. sample returns results of the plan of its
-// spec, and is called only if their types are not known.
+// draft, and is called only if their types are not known.
 func (n Names) StageTable(
 	ctx context.Context, r sqltable.Request, sample func(*Plan) ([][]byte, error),
 ) (*sqltable.Definition, error) {
-	p, err := n.compileReader(ctx, r.Name, r.Spec)
+	p, err := n.compileReader(ctx, r.Name, r.Draft)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +73,7 @@ func (n Names) StageTable(
 func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
 	n.Topics = assumedTopics{n.Topics}
 	for _, versioned := range []bool{false, true} { // a table with a key has event times only as a versioned one
-		p, err := n.compileReader(ctx, d.Name, ReaderOf(d.Reading(versioned)))
+		p, err := n.compileReader(ctx, d.Name, spec.OfTable(d.Reading(versioned)))
 		if err != nil {
 			return err
 		}

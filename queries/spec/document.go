@@ -19,7 +19,7 @@ const maxBytes = 1 << 20
 
 // document is a JSON text as a tree of nodes with their positions.
 type document struct {
-	text []byte
+	text []byte // nil if nobody has written the query, see Draft; the offsets of nodes then only order its problems
 	root *Node
 }
 
@@ -81,7 +81,7 @@ func (n *Node) Pointer() string {
 
 // position converts an offset to a line and a column in characters, both from 1.
 func (d *document) position(offset int) (line, column int) {
-	before := d.text[:offset]
+	before := d.text[:min(offset, len(d.text))]
 	lineStart := bytes.LastIndexByte(before, '\n') + 1
 	return bytes.Count(before, []byte{'\n'}) + 1, utf8.RuneCount(before[lineStart:]) + 1
 }
@@ -101,10 +101,7 @@ func readDocument(text []byte) (*document, *Reporter) {
 	doc := &document{text: text}
 	report := &Reporter{doc: doc}
 	if len(text) > maxBytes {
-		report.problems = Problems{{
-			Message: "the query spec is longer than " + strconv.Itoa(maxBytes) + " bytes",
-			Line:    1, Column: 1, Code: CodeInvalid, Kind: fault.Invalid,
-		}}
+		report.problems = tooLong()
 		return doc, report
 	}
 	if err := jsoncodec.Valid(text); err != nil {
@@ -123,6 +120,14 @@ func readDocument(text []byte) (*document, *Reporter) {
 	doc.root = &Node{}
 	r.value(doc.root)
 	return doc, report
+}
+
+// tooLong returns the problem with a text of more than maxBytes.
+func tooLong() Problems {
+	return Problems{{
+		Message: "the query spec is longer than " + strconv.Itoa(maxBytes) + " bytes",
+		Line:    1, Column: 1, Code: CodeInvalid, Kind: fault.Invalid,
+	}}
 }
 
 // ReadValue parses a JSON text. ok is false if it is not valid, or has a repeated member.

@@ -57,11 +57,16 @@ func Parse(text []byte, env Environment) (*Query, Problems) {
 		report.Invalid(doc.root, "a query spec is a JSON object, not %s", Article(doc.root.Kind))
 		return nil, report.problems
 	}
+	return build(report, env, (*parser).parse)
+}
+
+// build makes the query at the root of the document of report. fill gives it its sources and steps.
+func build(report *Reporter, env Environment, fill func(*parser)) (*Query, Problems) {
 	rules := codecs.ZoneRules{}
 	maps.Copy(rules, env.Zones)
-	q := &Query{doc: doc, At: doc.root, Zones: rules, Limited: env.Limited}
+	q := &Query{doc: report.doc, At: report.doc.root, Zones: rules, Limited: env.Limited}
 	g := &graph{Reader: &Reader{Reporter: report, zones: rules}, env: env, root: q}
-	g.parseQuery()
+	g.parseQuery(fill)
 	for _, stage := range q.AllStages() {
 		stage.Flawed = g.found > 0
 	}

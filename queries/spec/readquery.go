@@ -9,8 +9,9 @@ import (
 	"leat/internal/suggest"
 )
 
-// otherQuery returns the implicit stage that reads the results of another query; nil after a problem.
-func (g *graph) otherQuery(reference *Node, name string) *Query {
+// otherQuery returns the implicit stage that reads the results of another query; nil after a problem. reference
+// is the place in a source that names the query.
+func (g *graph) otherQuery(source, reference *Node, name string) *Query {
 	if name == g.root.Name {
 		g.Invalid(reference, `a query cannot read its own results: to take another step, move the first ones to a stage `+
 			`in "with", and read that`)
@@ -36,7 +37,7 @@ func (g *graph) otherQuery(reference *Node, name string) *Query {
 	if !slices.Contains(g.root.Reads.Names(), name) {
 		g.root.Reads = append(g.root.Reads, *w)
 	}
-	q := g.stageOf(w, reference)
+	q := g.stageOf(w, source, reference)
 	g.stages = append(g.stages, q)
 	return q
 }
@@ -66,8 +67,8 @@ func similar(name string, known []string) string {
 }
 
 // stageOf returns a stage whose rows are those of a writer. If they are a stream, it has one partition.
-func (g *graph) stageOf(w *Writer, reference *Node) *Query {
-	source := Source{Topic: w.Topic(), Writer: w, At: reference.Parent}
+func (g *graph) stageOf(w *Writer, at, reference *Node) *Query {
+	source := Source{Topic: w.Topic(), Writer: w, At: at}
 	if w.Zone != "" {
 		source.Instants.Zone, _ = g.zones.Zone(w.Zone) // the writer has been created with it
 	}

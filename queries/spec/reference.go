@@ -23,6 +23,16 @@ func (s *Source) paths() (sum int) {
 
 // reference reads a source that names a stage.
 func (p *parser) reference(n *Node, s *Source) {
+	p.refuseTopicMembers(n)
+	var from *Query
+	if name, ok := p.Text(n.Member("query")); ok {
+		from = p.stage(n.Member("query"), name)
+	}
+	s.readStage(from)
+}
+
+// refuseTopicMembers reports the members that a source cannot have if it reads a stage.
+func (p *parser) refuseTopicMembers(n *Node) {
 	for _, m := range n.given() {
 		switch {
 		case m.Name == "topic":
@@ -33,17 +43,17 @@ func (p *parser) reference(n *Node, s *Source) {
 				`times: write it in the source that reads the topic`, m.Name)
 		}
 	}
-	var from *Query
-	if name, ok := p.Text(n.Member("query")); ok {
-		from = p.stage(n.Member("query"), name)
-	}
+}
+
+// readStage makes a source read a stage, which is nil after a problem.
+func (s *Source) readStage(from *Query) {
 	s.unknown = from == nil || from.readsUnknown()
 	if from == nil {
 		return
 	}
 	s.From = []*Query{from}
 	if from.Changes {
-		s.Table = &Table{At: n}
+		s.Table = &Table{At: s.At}
 	}
 }
 

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 
 	"leat/codecs"
@@ -41,7 +42,7 @@ func (p *parser) source(n *Node) (s Source) {
 	return p.rolling(p.insertOnly(s))
 }
 
-// topic reads the members of a source that say which records are read, and how.
+// topic reads a source that names a topic.
 func (p *parser) topic(n *Node, s *Source) {
 	if topic := n.Member("topic"); topic == nil {
 		p.Invalid(n, `member "topic" is missing in "source"`)
@@ -53,6 +54,14 @@ func (p *parser) topic(n *Node, s *Source) {
 	} else {
 		s.Topic = text
 	}
+	p.topicMembers(n, s)
+}
+
+// TopicNode returns the node at which problems with the topic of a source are reported.
+func (s *Source) TopicNode() *Node { return cmp.Or(s.At.Member("topic"), s.At) }
+
+// topicMembers reads the members of a source that say which records of its topic are read, and how.
+func (p *parser) topicMembers(n *Node, s *Source) {
 	if m := n.Member("start"); m != nil {
 		s.Start = startReader{p.Reader}.start(m)
 	}

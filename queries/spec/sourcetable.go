@@ -114,7 +114,7 @@ func (g *graph) describeTopic(s *Source) {
 	if s.Described, _ = g.root.SourceTables.SourceTable(s.Topic); s.Described == nil {
 		var err error
 		if s.Described, err = g.env.Tables.SourceTable(s.Topic); err != nil {
-			g.addError(s.At.Member("topic"), err)
+			g.addError(s.TopicNode(), err)
 		}
 		if s.Described == nil {
 			return

@@ -51,11 +51,11 @@ func (q *Query) Topics() []*Source {
 	return append(shared, others...)
 }
 
-// parseQuery parses the whole query.
-func (g *graph) parseQuery() {
+// parseQuery parses the whole query. fill reads the members of its last stage.
+func (g *graph) parseQuery(fill func(*parser)) {
 	g.parsed, g.read, g.names = map[string]*Query{}, map[string]*Query{}, map[string]bool{}
 	g.readWith(g.root.At.Member("with"))
-	(&parser{graph: g, spec: g.root}).parse()
+	fill(&parser{graph: g, spec: g.root})
 	g.splitAtTop()
 	g.root.Stages = slices.Clip(g.stages)
 	g.checkUnused()
@@ -132,7 +132,7 @@ func (g *graph) unknownStage(reference *Node, name string) *Query {
 		return nil // the problem has been reported
 	}
 	if g.read[name] == nil {
-		g.read[name] = g.otherQuery(reference, name)
+		g.read[name] = g.otherQuery(reference.Parent, reference, name)
 	}
 	return g.read[name]
 }

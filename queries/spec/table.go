@@ -12,6 +12,8 @@ type Table struct {
 // overTables reports whether the first source is read as a table. That decides which members the query may have.
 func (q *Query) overTables() bool { return len(q.Sources) > 0 && q.Sources[0].Table != nil }
 
+const keyForm = `"key" is a path, an expression or a list of 1 to %d of them`
+
 // table reads true or {"key", "envelope"}.
 func (p *parser) table(n *Node) *Table {
 	const form = `"table" is true, or an object like {"key": "id"}`
@@ -36,7 +38,7 @@ func (p *parser) table(n *Node) *Table {
 	list := []*Node{key}
 	if key.Kind == codecs.Array {
 		if list = key.Children; len(list) == 0 || len(list) > MaxGroupBy {
-			p.Invalid(key, `"key" is a path, an expression or a list of 1 to %d of them`, MaxGroupBy)
+			p.Invalid(key, keyForm, MaxGroupBy)
 			return t
 		}
 	}

@@ -66,9 +66,9 @@ const CodeInvalidInput = "invalid_input"
 // MaxPartitions bounds Config.Partitions.
 const MaxPartitions = 256
 
-// parse parses a spec as far as possible. Its problems are reported when it is compiled.
-func parse(text []byte) *plan.Query {
-	if q, _ := plan.Parse(text, nil); q != nil {
+// parse parses a query as far as possible. Its problems are reported when it is compiled.
+func parse(draft spec.Draft) *plan.Query {
+	if q, _ := (plan.Names{}).ParseDraft(draft); q != nil {
 		return q
 	}
 	return &plan.Query{Query: &spec.Query{}}

@@ -35,7 +35,7 @@ func (t *inputTables) parse() (*plan.Query, error) {
 	q, problems := plan.Names{SQLTables: t, Limited: t.config.AdHoc}.Parse(t.config.Spec)
 	switch {
 	case q == nil:
-		return parse(nil), nil
+		return parse(spec.Text(nil)), nil
 	case q.SQL != nil && len(problems) > 0 && t.failure == nil:
 		return q, problems.Fault()
 	}
@@ -81,7 +81,7 @@ func (t *inputTables) Resolve(r sqltable.Request) (*sqltable.Definition, error) 
 		return nil, err
 	}
 	reader := spec.Reading{Topic: input.Topic, Options: given.FormatOptions(), Table: given.Key != nil}
-	f, err := t.open(parse(plan.ReaderOf(reader)), input)
+	f, err := t.open(parse(spec.OfTable(reader)), input)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (t *inputTables) Resolve(r sqltable.Request) (*sqltable.Definition, error) 
 
 // stage returns the table of a member of "with". Unknown types are those of its rows for the first records.
 func (t *inputTables) stage(r sqltable.Request) (*sqltable.Definition, error) {
-	q, samples := parse(r.Spec), fileTopics{}
+	q, samples := parse(r.Draft), fileTopics{}
 	read := topicsOf(q)
 	for _, topic := range unique(read) {
 		input, err := t.find(topic)

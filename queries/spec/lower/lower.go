@@ -57,9 +57,9 @@ type Options struct {
 	Existing bool
 }
 
-// Parse parses the text of a query, and lowers it without types. It sets Steps, Rows and SQL of env. The query is
+// Parse makes the query of a draft, and lowers it without types. It sets Steps, Rows and SQL of env. The query is
 // nil only if the text is SQL or not a JSON object.
-func Parse(text []byte, env spec.Environment, bind Binder, as04 bool) (*Query, spec.Problems) {
+func Parse(draft spec.Draft, env spec.Environment, bind Binder, as04 bool) (*Query, spec.Problems) {
 	o := Options{Settings: expr.Settings{Arithmetic04: as04}}
 	env.Steps, env.Rows = readHere(), newLowering(o, nil)
 	if env.Others != nil && !as04 {
@@ -70,7 +70,7 @@ func Parse(text []byte, env spec.Environment, bind Binder, as04 bool) (*Query, s
 		l.bound = bind(s)
 		l.bound.addSources(s)
 	}
-	parsed, problems := spec.Parse(text, env)
+	parsed, problems := draft(env)
 	if parsed == nil {
 		return nil, problems
 	}

@@ -15,6 +15,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sink"
+	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
 
@@ -40,8 +41,8 @@ type Config struct {
 	// Allow and AllowQuery return an error unless the caller may read a topic, a namespace or a view, or else a query.
 	Allow      func(ctx context.Context, name string) error
 	AllowQuery func(context.Context, *catalogue.Query) error
-	// Preview returns rows that a spec makes of the newest records.
-	Preview func(ctx context.Context, spec []byte) ([][]byte, error)
+	// Preview returns rows that a query makes of the newest records.
+	Preview func(ctx context.Context, query spec.Draft) ([][]byte, error)
 }
 
 // Catalog has the tables of a node. It is safe for concurrent use.
@@ -72,7 +73,7 @@ var schemas = map[string]sqltable.Kind{"kv": sqltable.Namespace, "query": sqltab
 // Resolve implements sqltable.Resolver.
 func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
 	if r.Kind == sqltable.Stage {
-		return l.names.StageTable(l.ctx, r, func(*plan.Plan) ([][]byte, error) { return l.config.Preview(l.ctx, r.Spec) })
+		return l.names.StageTable(l.ctx, r, func(*plan.Plan) ([][]byte, error) { return l.config.Preview(l.ctx, r.Draft) })
 	}
 	if r.Given != nil && r.Given.Option("topic") != "" {
 		r.Name, r.Kind = r.Given.Option("topic"), sqltable.Topic

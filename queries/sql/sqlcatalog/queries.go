@@ -7,6 +7,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
+	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
 
@@ -30,7 +31,7 @@ func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Defini
 	if d.NeedsSample() {
 		rows := append(l.newest(output.View.Topic(w.ID)), l.newest(w.Topic())...)
 		if len(rows) == 0 { // it may be new, or wait for its first window
-			rows, _ = l.config.Preview(l.ctx, q.Spec) // without rows, the columns are jsonb
+			rows, _ = l.config.Preview(l.ctx, spec.Text(q.Spec)) // without rows, the columns are jsonb
 		}
 		d.Infer(rows)
 	}

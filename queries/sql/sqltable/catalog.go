@@ -25,8 +25,8 @@ type Request struct {
 	Reader string
 	// Given has what the member "tables" of the spec says about the table; nil if it says nothing.
 	Given *Definition
-	// Spec is a query whose results are the rows of a Stage.
-	Spec []byte
+	// Draft is a query whose results are the rows of a Stage.
+	Draft spec.Draft
 }
 
 // Resolver finds tables.
@@ -77,7 +77,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	if c.spec != nil {
 		r.Reader = c.spec.Query().Name
 		if stage, ok := Match(name, c.spec.StageNames()); ok {
-			r.Kind, r.Name, r.Spec = Stage, stage, c.spec.StageSpec(stage)
+			r.Kind, r.Name, r.Draft = Stage, stage, c.spec.OfStage(stage)
 		}
 	}
 	var err error
