@@ -70,7 +70,7 @@ func (pv *previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 // hasWindows reports whether the rows of a query are those of windows.
 func hasWindows(q *catalogue.Query) bool {
 	rows := q.Parsed.Tree()
-	if q.Parsed.SQL == nil || q.Parsed.Rows.IsTable() { // the planner of SQL may put stages after that of the windows
+	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() { // a planner may put stages after that of the windows
 		rows = rows[len(rows)-1:]
 	}
 	return slices.ContainsFunc(rows, func(n *relation.Node) bool {

@@ -9,7 +9,6 @@ import (
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -20,31 +19,10 @@ func (r releases) beside04(ctx context.Context) bool {
 
 // checkBeside04 returns an error if a node of release 0.4 may have to run a plan, and could not.
 func (r releases) checkBeside04(ctx context.Context, p *plan.Plan) error {
-	if lack := lackOf04(p); lack != "" && (p.HasSQL() && !p.ExactKeys || r.beside04(ctx)) {
+	if lack := p.Lack04(); lack != "" && (p.NeedsExactKeys && !p.ExactKeys || r.beside04(ctx)) {
 		return errBeside04(lack)
 	}
 	return nil
-}
-
-const lacksSQL = "cannot run SQL"
-
-// lackOf04 says why release 0.4 could not run a plan. It returns "" if it could.
-func lackOf04(p *plan.Plan) string {
-	switch {
-	case p.HasSQL():
-		return lacksSQL
-	case slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.NeedsAfter04 }):
-		return "cannot run this sink"
-	case p.NumbersRows():
-		return `cannot run "values", "insert_only" or this "unnest"`
-	case p.MemberAfter04() != "":
-		return fmt.Sprintf("has no %q", p.MemberAfter04())
-	case slices.ContainsFunc(p.SourceTables(), func(t spec.SourceTable) bool { return len(t.Key) == 0 }):
-		return "cannot read a table without a key"
-	case p.AggregateAfter04() != "":
-		return "has no " + p.AggregateAfter04() + "()"
-	}
-	return ""
 }
 
 func errBeside04(lack string) error {

@@ -75,7 +75,7 @@ func (st *sqlTables) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q
 // Declare stores a table or a view, see sqlcatalog.Catalog.Declare.
 func (st *sqlTables) Declare(ctx context.Context, d sqltable.Definition, replace bool) error {
 	if st.releases.beside04(ctx) {
-		return errBeside04(lacksSQL)
+		return errBeside04(plan.LacksSQL)
 	}
 	return st.tables.Declare(ctx, st.env.presentNames(ctx), &d, replace)
 }

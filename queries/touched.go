@@ -54,9 +54,7 @@ func touchedBy(q *plan.Query, sinks []sink.Sink) (t Touched) {
 	for _, name := range q.Namespaces {
 		t.add(name)
 	}
-	if q.Statement != nil {
-		t.Topics = append(t.Topics, q.Statement.Tables.Declared()...)
-	}
+	t.Topics = append(t.Topics, q.DeclaredTables...)
 	for i := range sinks {
 		t.add(sinks[i].Guarded(q.Name))
 	}

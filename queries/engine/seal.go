@@ -100,9 +100,9 @@ func (j *Job) mustCommit() bool {
 }
 
 // quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
-// the watermark from the checkpoint, and shortest for SQL, because a SELECT on another node waits for that checkpoint.
+// the watermark from the checkpoint, and shortest if a SELECT on another node is likely to wait for that checkpoint.
 func (j *Job) quietInterval() time.Duration {
-	if j.plan.HasSQL() {
+	if j.plan.ReadAfterWrite {
 		return j.options.QuietInterval / 20
 	}
 	if j.readers.useCheckpoints() {

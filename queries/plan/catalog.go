@@ -60,10 +60,10 @@ func (c *catalog) Describe(stage *spec.Query, source int, fields *expr.Fields) a
 	default:
 		c.findTopic(s)
 		c.format(s)
-		if from.Table != nil || stage.IsVersioned(source) {
+		if from.Table != nil || from.Versioned {
 			c.keyFormat(s)
 		}
-		c.envelope(s, stage == c.parsed.Query && from.Shared == "" && stage.SQL == nil)
+		c.envelope(s, stage == c.parsed.Query && from.Shared == "" && !s.convertsColumns())
 	}
 	if s.convertsColumns() {
 		s.typeColumns()

@@ -23,7 +23,7 @@ func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 	if fallback, ok := n.fallbackFor(q); ok && p == nil {
 		return fallback.CompileDraft(ctx, draft)
 	}
-	if p != nil || q == nil || n.Keys != BestKeys || q.SQL != nil || q.KeyWarnings() == nil {
+	if p != nil || q == nil || n.Keys != BestKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
 		return p, warnings, problems
 	}
 	n.Keys = Keys04
@@ -88,9 +88,8 @@ func (c *catalog) withTypes() *Query {
 // rewrite returns the stages of a query after the passes that apply to it.
 func (n Names) rewrite(q *Query) []*relation.Node {
 	stages := q.Tree()
-	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed. The planner of
-	// SQL pushes filters itself.
-	if !n.KeepsFilters && q.SQL == nil && q.Reads == nil && !n.As03() {
+	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
+	if !n.KeepsFilters && !q.Optimized && q.Reads == nil && !n.As03() {
 		stages = relation.PushFilters(stages)
 	}
 	return relation.ShareScans(stages)
@@ -102,9 +101,7 @@ func (p *Plan) describe(b *sinkBinder) {
 	p.query, p.zones, p.sinkRows = q, b.zones, b.sinkRows
 	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
 	p.Notices = slices.Clone(q.Warnings)
-	if q.Statement != nil {
-		p.Row = rowTypeOf(q)
-	}
+	p.Row, p.Traits = rowTypeOf(q), q.Traits
 	tree := q.Tree()
 	for _, stage := range q.All {
 		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first

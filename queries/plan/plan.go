@@ -12,6 +12,7 @@ import (
 	"leat/queries/plan/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
 // Plan is a query as the engine runs it: names are columns, expressions are compiled, and
@@ -39,6 +40,7 @@ type Plan struct {
 	Notices spec.Warnings
 	// ExactKeys is false if the plan was made with Keys04.
 	ExactKeys bool
+	lower.Traits
 
 	once    bool               // see Once
 	stages  []*stage           // each after those that it reads

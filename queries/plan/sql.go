@@ -13,9 +13,6 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// HasSQL reports whether the query is written in SQL.
-func (p *Plan) HasSQL() bool { return p.query != nil && p.query.SQL != nil }
-
 // CompileSQL returns the plan of a statement that has been bound to the tables of a catalog. Errors are faults, or have
 // a SQLSTATE.
 func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *sql.Query) (*Plan, error) {

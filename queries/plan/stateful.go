@@ -75,7 +75,7 @@ func (b *building) noteState(of step) {
 	added := len(b.Graph.StateNumbers()) - len(b.stateful)
 	for i := range added {
 		n := b.stage.statefulNode(of)
-		if j, is := of.(*joinStep); is && b.plan.HasSQL() {
+		if j, is := of.(*joinStep); is && b.plan.Optimized {
 			n.Join = j.Type
 		}
 		if i > 0 {

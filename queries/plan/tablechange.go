@@ -45,12 +45,7 @@ func (p *Plan) ConsiderLabels(seen LabelsSeen, upstream func(topic string, strea
 }
 
 // Strings returns the string constants of the query.
-func (p *Plan) Strings() []string {
-	if bound := p.query.Statement; bound != nil {
-		return append(p.query.Strings(), bound.Strings...)
-	}
-	return p.query.Strings()
-}
+func (p *Plan) Strings() []string { return p.query.Strings() }
 
 // PathsIn returns the fields of a topic that the query depends on, also through other queries if ConsiderLabels has
 // been called. With streams, it returns only those whose earlier values matter too.

@@ -50,7 +50,7 @@ func sourceWarnings(q *Query) (warnings spec.Warnings) {
 		member = "tables"
 	}
 	for i := range q.Sources {
-		if s := &q.Sources[i]; q.IsVersioned(i) && s.From == nil && !s.UntilEnd && s.IdleTimeout == 0 {
+		if s := &q.Sources[i]; s.Versioned && s.From == nil && !s.UntilEnd && s.IdleTimeout == 0 {
 			warnings = append(warnings, fmt.Sprintf(`a left row waits until topic %q has a later record; "idle_timeout" in `+
 				`%q limits the wait`, s.Topic, member))
 		}

@@ -13,8 +13,8 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// When a column gets a wider type, the same spec gets another plan. In SQL that plan may have other operators, because
-// the types choose the casts and the aggregates. If it does not, the query can continue with its state.
+// When a column gets a wider type, the same spec gets another plan. With lower.Traits.StaticTypes, that plan may have
+// other operators. If it does not, the query can continue with its state.
 
 // IsStateless reports whether each result follows from a single record.
 func (p *Plan) IsStateless() bool {
@@ -26,7 +26,7 @@ func (p *Plan) IsStateless() bool {
 // columns may have had narrower types.
 func (p *Plan) ContinuesWidened(old *Plan) bool {
 	hasSchema := slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Parquet || s.Format.Name != "" })
-	if hasSchema && p.HasSQL() && !tablechange.RowsAlike(old.Row, p.Row) {
+	if hasSchema && p.StaticTypes && !tablechange.RowsAlike(old.Row, p.Row) {
 		return false
 	}
 	if p.IsStateless() && old.IsStateless() {
@@ -38,7 +38,7 @@ func (p *Plan) ContinuesWidened(old *Plan) bool {
 		!slices.EqualFunc(old.Sources, p.Sources, readsSameRecords) {
 		return false
 	}
-	return !p.HasSQL() || slices.Equal(old.aggregateStates(), p.aggregateStates()) && p.retractsAlike(old)
+	return !p.StaticTypes || slices.Equal(old.aggregateStates(), p.aggregateStates()) && p.retractsAlike(old)
 }
 
 // sumName matches the names that SQL gives to the columns with sums. They begin with the name of the function.
@@ -49,7 +49,7 @@ func (p *Plan) fitsState(a, b StatefulNode) bool {
 	sameName := func(a, b string) bool {
 		return sumName.ReplaceAllString(a, "sum") == sumName.ReplaceAllString(b, "sum")
 	}
-	return a.fits(b) || p.HasSQL() && a.sameStep(b) && slices.EqualFunc(a.Columns, b.Columns, sameName) &&
+	return a.fits(b) || p.StaticTypes && a.sameStep(b) && slices.EqualFunc(a.Columns, b.Columns, sameName) &&
 		slices.EqualFunc(a.Filters, b.Filters, sameName)
 }
 

@@ -39,14 +39,14 @@ func (q *Query) combinesRows() bool {
 // tableAdvice returns how to read the topics of a stage as tables, "" if none of them is a stream of changes.
 func (q *Query) tableAdvice() string {
 	at := slices.IndexFunc(q.Sources, func(s Source) bool { return s.changeStream() != nil })
-	if at < 0 || q.IsVersioned(at) {
+	if at < 0 || q.Sources[at].Versioned {
 		return ""
 	}
 	advice := fmt.Sprintf(`without "table", topic %q has a row for each insert and each update, and none for a deletion: `+
 		`to work with the present rows of the table, `, q.Sources[at].changeStream().Topic)
 	hasEvents := false // a side cannot be a table
 	for i := range q.Sources {
-		hasEvents = hasEvents || q.Sources[i].changeStream() == nil && !q.IsVersioned(i)
+		hasEvents = hasEvents || q.Sources[i].changeStream() == nil && !q.Sources[i].Versioned
 	}
 	switch {
 	case hasEvents:

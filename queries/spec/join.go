@@ -154,6 +154,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 			`"window" without "emit": "changes", and join them with that window`)
 	case table != nil:
 		p.joinTable(n, table, j)
+		right.Versioned = j.Table
 	case m != nil:
 		p.joinWindow(m, j)
 	case n.Member("left").Member("table") == nil:

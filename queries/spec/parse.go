@@ -153,7 +153,9 @@ func (p *parser) parseSteps() {
 	p.having(p.at.having)
 	p.selects(p.at.selects)
 	p.top(root.Member("top"))
-	p.emit(root.Member("emit"))
+	if emit := root.Member("emit"); p.emit(emit) {
+		p.checkChanges(emit)
+	}
 	if s != p.root {
 		p.stageMembers()
 	}
@@ -312,11 +314,12 @@ func (p *parser) running(n *Node) {
 	}
 }
 
-func (p *parser) emit(n *Node) {
+// emit reads the member "emit", which may be nil, and reports whether it asks for changes.
+func (p *parser) emit(n *Node) bool {
 	s := p.spec
 	switch {
 	case n == nil, n.Kind == codecs.String && n.Value.Str == "final":
-		return
+		return false
 	case n.Kind == codecs.String && n.Value.Str == "changes":
 		s.Changes = true
 	case n.Kind == codecs.Object && n.Member("changes") != nil:
@@ -325,11 +328,15 @@ func (p *parser) emit(n *Node) {
 		p.members(n, []string{"changes"}, nil)
 	default:
 		p.Invalid(n, `"emit" is "final", "changes" or {"changes": {"every": "1s"}}`)
-		return
+		return false
 	}
-	at := &p.at
+	return true
+}
+
+// checkChanges reports a member "emit" that asks for changes if the steps of the stage make none.
+func (p *parser) checkChanges(n *Node) {
+	s, at := p.spec, &p.at
 	switch {
-	case s.SQL != nil:
 	case at.window == nil && s.Window == nil && at.grouped():
 		// reported by shape
 	case at.window == nil && s.Window == nil && !s.overTables() && s.Top == nil && !s.readsUnknown():

@@ -10,7 +10,7 @@ func (g *graph) findSharedTopics() {
 	var sources []*Source
 	for _, q := range g.root.AllStages() {
 		for i := range q.Sources {
-			if s := &q.Sources[i]; s.shareable() && !q.IsVersioned(i) {
+			if s := &q.Sources[i]; s.shareable() && !s.Versioned {
 				sources = append(sources, s)
 			}
 		}
@@ -53,16 +53,4 @@ func (s *Source) readsLike(other *Source) bool {
 		}
 	}
 	return d.pointers == nil
-}
-
-// IsVersioned reports whether a source is the table on the right side of a stream's join.
-func (q *Query) IsVersioned(source int) bool {
-	if q.SQL != nil {
-		return q.Sources[source].Versioned
-	}
-	j := q.Join
-	for ; j != nil && source > 1; source-- {
-		j = j.Next
-	}
-	return source == 1 && j != nil && j.Table
 }

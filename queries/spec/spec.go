@@ -92,10 +92,10 @@ type Source struct {
 
 	Table *Table // nil = a stream
 
-	// SQLName is the name by which the member "sql" reads the rows; "" if it does not. Versioned says that it does so
-	// with as_of.
-	SQLName   string
+	// Versioned means that the source is the table on the right side of a stream's join, as with as_of in SQL.
 	Versioned bool
+	// SQLName is the name by which the member "sql" reads the rows; "" if it does not.
+	SQLName string
 
 	At *Node // nil if this side of the join is missing
 

@@ -32,10 +32,10 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 	if p != nil {
 		w := p.AsWriter()
 		types = p.Row
-		if q.SQL != nil {
+		if w.Zone == time.UTC.String() {
 			row.Zone = time.UTC
-		} else if w.Zone != "" && len(p.Sources) > 0 { // all sources have this zone
-			row.Zone = cmp.Or(p.Sources[0].Instants.Zone, time.UTC)
+		} else if w.Zone != "" { // all sources name this zone
+			row.Zone = p.Sources[0].Instants.Zone
 		}
 		if w.Evolves {
 			row.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: cmp.Or(row.Zone, time.UTC)}

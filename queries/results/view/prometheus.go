@@ -114,7 +114,7 @@ func newScrape(q *plan.Query, name string) *scrape {
 		}
 		// A member that spells the key in another way remains a gauge, so that existing series keep their names.
 		for k, member := range slices.Backward(q.Outputs()) {
-			if q.Selects(k, part) && (q.SQL != nil || q.Select[k].Expr == part.Name) {
+			if q.Selects(k, part) && (q.Select == nil || q.Select[k].Expr == part.Name) {
 				label, s.isKey[member.Name] = member.Name, true
 			}
 		}

@@ -24,6 +24,9 @@ type Query struct {
 	All []*Query
 	// Statement is nil unless the query has "sql", and that could be bound.
 	Statement *Statement
+	// DeclaredTables are the sorted names of the results of CREATE TABLE and CREATE VIEW that the query names.
+	DeclaredTables []string
+	Traits
 
 	// The remaining fields are for warnings. They are complete only in a result of WithTypes.
 	Inputs   []*Input      // by source
@@ -36,6 +39,7 @@ type Query struct {
 	planned   []*relation.Node // the stages of Statement before Rows
 	read      []sql.Use        // its tables, in the order of these stages
 	unplanned error            // why it has no stages
+	constants []string         // its string constants
 
 	keyTooBig bool
 	mistakes04
@@ -78,7 +82,7 @@ func Parse(draft spec.Draft, env spec.Environment, bind Binder, as04 bool) (*Que
 	switch {
 	case q.unplanned != nil:
 		report.AddSQL(q.SQL, q.unplanned)
-	case q.SQL != nil && !q.Flawed:
+	case q.Statement != nil && !q.Flawed:
 		q.orderSources()
 	case as04:
 		q.findLostRows04()
@@ -117,6 +121,9 @@ func (q *Query) Tree() (stages []*relation.Node) {
 
 // Timed reports whether a filter of the query, of one of its stages or of a source uses now().
 func (q *Query) Timed() bool { return slices.ContainsFunc(q.Tree(), (*relation.Node).Timed) }
+
+// Strings returns the string constants of the query.
+func (q *Query) Strings() []string { return append(q.Query.Strings(), q.constants...) }
 
 // HasStages reports whether the query has more than one stage.
 func (q *Query) HasStages() bool { return len(q.Stages)+len(q.planned) > 0 }
@@ -228,10 +235,13 @@ func (l *lowering) stage(s *spec.Query) *Query {
 		b.source(i)
 	}
 	switch {
-	case s.SQL != nil && b.statement():
-		l.done[s] = b.stage
-		return b.stage
-	case s.SQL != nil, len(s.Sources) == 0: // that has been reported
+	case s.SQL != nil:
+		if b.statement() {
+			l.done[s] = b.stage
+			return b.stage
+		}
+		fallthrough
+	case len(s.Sources) == 0: // that has been reported
 		b.rows = relation.New(relation.NewScan(&expr.Fields{Settings: l.Settings}))
 	case s.Join != nil:
 		b.joins()

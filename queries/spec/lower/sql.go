@@ -82,7 +82,10 @@ func (bound *Statement) addSources(s *spec.Statement) {
 // statement makes the stages of the query's statement, whose sources have been lowered. It reports whether it could.
 func (b *binder) statement() bool {
 	q, bound := b.stage, b.bound
-	q.Statement = bound
+	q.Statement, q.Traits = bound, statementTraits()
+	if bound != nil {
+		q.DeclaredTables, q.constants = bound.Tables.Declared(), bound.Strings
+	}
 	if q.Flawed {
 		return false
 	}
