@@ -13,7 +13,6 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/plan"
-	"leat/queries/plan/relation"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -51,10 +50,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 	if q.Paused && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
 	}
-	rows := q.Parsed.Rows
-	combines := rows.Grouped || q.Parsed.HasStages() || relation.Has[relation.Join](rows) ||
-		relation.Has[relation.TopN](rows)
-	if combines && !saved.Completed {
+	if q.Parsed.MayCombineRows() && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}
 }

@@ -138,8 +138,7 @@ func (s *OutputScope) Field(path codecs.Path) (col int, t expr.Type, err error) 
 
 // followsPartitions reports whether each result row comes from one partition of the only source.
 func followsPartitions(q *Query) bool {
-	return !q.Rows.HasView() && !q.Rows.OverTables() && !q.HasStages() && !relation.Has[relation.Join](q.Rows) &&
-		!relation.Has[relation.TopN](q.Rows)
+	return !q.Rows.HasView() && !q.Rows.OverTables() && !q.MayCombineRows()
 }
 
 // sinkBinder checks the sinks of a query against its tree.

@@ -9,7 +9,7 @@ import (
 
 // Timed reports whether the query uses now().
 func (p *Plan) Timed() bool {
-	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.rows.Timed() })
+	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.rows.Facts().Timed })
 }
 
 // timedFilter is the step of a filter with now().

@@ -53,14 +53,3 @@ func (s *source) shape(b *building, number int, kept []int) tablerows.Shape {
 		Names: b.stage.Sources[s.number].columnTexts(width), Kept: b.layout.all(kept), Number: b.layout.at(number),
 	}
 }
-
-// NumbersRows reports whether the query has constants, a stream as a table, or an index of elements. Release 0.4 has
-// none of these.
-func (p *Plan) NumbersRows() bool {
-	numbers := func(from *source) bool {
-		unnest, _ := relation.Find[relation.Unnest](from.rows)
-		_, table := relation.Find[relation.AsTable](from.rows)
-		return from.values != nil || table != nil || unnest.Index != nil
-	}
-	return slices.ContainsFunc(p.stages, func(s *stage) bool { return slices.ContainsFunc(s.sources, numbers) })
-}

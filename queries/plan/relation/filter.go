@@ -1,7 +1,5 @@
 package relation
 
-import "slices"
-
 // Filter keeps the rows for which a condition holds.
 type Filter struct {
 	Condition Expr // without a tree, all rows pass
@@ -9,6 +7,8 @@ type Filter struct {
 	// the condition is null or fails, too.
 	Early bool
 }
+
+func (Filter) facts() Facts { return Facts{} }
 
 func (Filter) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties
@@ -28,13 +28,10 @@ type TemporalFilter struct {
 	Immutable bool
 }
 
-// Timed reports whether the stage of n has a TemporalFilter, in a source or after them.
-func (n *Node) Timed() bool {
-	return Is[TemporalFilter](n) || !n.beginsChain() && slices.ContainsFunc(n.Inputs, (*Node).Timed)
-}
-
 // RowNumber is the hidden column that tells the rows of a stream apart after a TemporalFilter.
 const RowNumber = "(number)"
+
+func (TemporalFilter) facts() Facts { return Facts{Timed: true} }
 
 func (f TemporalFilter) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties

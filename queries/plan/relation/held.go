@@ -12,6 +12,9 @@ type Held struct {
 // Distinct drops the rows that repeat an earlier one.
 type Distinct struct{ Held }
 
+// An earlier record can only cause a row to be dropped. It gives the row no values.
+func (Distinct) facts() Facts { return Facts{} }
+
 func (Distinct) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties
 	p.Order = p.Order.released()
@@ -24,6 +27,8 @@ type Lag struct {
 	Values []Output // over the previous row
 	As     []Column // for each of them
 }
+
+func (Lag) facts() Facts { return Facts{CrossesWindows: true} }
 
 func (l Lag) derive(inputs []*Node) Properties {
 	in := inputs[0]

@@ -64,6 +64,8 @@ const Present = "(present)"
 // IsPresent reports whether a column of a key is a Join.Present, under the name that any later node has given it.
 func (c *Column) IsPresent() bool { return c.Hidden && strings.Contains(c.Name, Present) }
 
+func (Join) facts() Facts { return Facts{Combines: true, CrossesWindows: true} }
+
 func (j Join) derive(inputs []*Node) Properties {
 	left, right := inputs[0], inputs[1]
 	p := Properties{Columns: left.Columns, Order: left.Order.released(), context: left.context}

@@ -17,6 +17,8 @@ type Alias struct {
 	Nullable bool
 }
 
+func (Alias) facts() Facts { return Facts{} }
+
 func (a Alias) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties
 	for _, columns := range []*[]Column{&p.Columns, &p.Key} {
@@ -36,6 +38,8 @@ type Labels struct {
 	// Add has synonyms, or the bounds of the windows of joins, see Properties.JoinBounds.
 	Add []Column
 }
+
+func (Labels) facts() Facts { return Facts{} }
 
 func (l Labels) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties

@@ -8,6 +8,8 @@ type Lookup struct {
 	Left bool // rows without a value pass too
 }
 
+func (Lookup) facts() Facts { return Facts{} }
+
 func (l Lookup) derive(inputs []*Node) Properties {
 	t := inputs[0].other
 	t.Changes = nil

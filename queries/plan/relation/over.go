@@ -125,6 +125,8 @@ func (c OverCall) FitsStream() bool {
 		(f.End.Kind <= CurrentRow || f.End.Kind == Following && f.Unit == FrameRange)
 }
 
+func (Over) facts() Facts { return Facts{CrossesWindows: true, Lack04: `has no "over"`} }
+
 func (o Over) derive(inputs []*Node) Properties {
 	in := inputs[0]
 	var columns []Column

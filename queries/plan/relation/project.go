@@ -14,6 +14,8 @@ type Project struct {
 	Outputs []Output
 }
 
+func (Project) facts() Facts { return Facts{} }
+
 func (pr Project) derive(inputs []*Node) Properties {
 	in := inputs[0]
 	p := in.Properties

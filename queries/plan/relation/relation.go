@@ -34,6 +34,8 @@ type Op interface {
 	// derive returns the properties of the output, except for Members and index. It must not modify the slices of the
 	// inputs.
 	derive(inputs []*Node) Properties
+	// facts describes the operation itself, whatever its inputs are.
+	facts() Facts
 }
 
 // New returns the node that applies an operation to its inputs.

@@ -27,6 +27,8 @@ type Scan struct {
 // NewScan returns a scan of records that have a new ID.
 func NewScan(fields *expr.Fields) Scan { return Scan{Record: newID(), Fields: fields} }
 
+func (Scan) facts() Facts { return Facts{} }
+
 func (s Scan) derive([]*Node) Properties {
 	p := Properties{
 		Columns: recordWith(s.Record, s.Fields, s.Members), Key: s.Key, NullableKey: s.NullableKey, OneRow: s.OneRow,
@@ -57,5 +59,7 @@ type Source struct {
 	// LatenessMs is how long later nodes wait for rows after the watermark has passed them.
 	LatenessMs int64
 }
+
+func (Source) facts() Facts { return Facts{} }
 
 func (Source) derive(inputs []*Node) Properties { return inputs[0].Properties }

@@ -23,6 +23,8 @@ type Stage struct {
 	EveryMs int64
 }
 
+func (Stage) facts() Facts { return Facts{} }
+
 func (Stage) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties
 	p.row = &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}

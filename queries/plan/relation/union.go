@@ -22,6 +22,8 @@ const UnionEntry = "(source)"
 // UnionKey returns the hidden column with a part of the key of each input, for tables with different keys.
 func UnionKey(part int) string { return fmt.Sprintf("(key %d)", part+1) }
 
+func (Union) facts() Facts { return Facts{} }
+
 func (u Union) derive(inputs []*Node) (p Properties) {
 	var members []string
 	known, seen := true, map[string]bool{}
@@ -80,6 +82,8 @@ func keyOfUnion(inputs []*Node) []Column {
 
 // Latest makes a table of a stream: it keeps the newest row of each key.
 type Latest struct{ Key []Column }
+
+func (Latest) facts() Facts { return Facts{Combines: true} }
 
 func (l Latest) derive(inputs []*Node) Properties {
 	return Properties{

@@ -18,6 +18,8 @@ type Values struct {
 	Settings expr.Settings    // for expressions that are parsed over the rows
 }
 
+func (Values) facts() Facts { return Facts{Lack04: cannotNumberRows} }
+
 func (v Values) derive([]*Node) Properties {
 	p := Properties{Order: Unordered, Consolidated: true, viewed: true}
 	p.settings, p.other = v.Settings, expr.Type{}.Unknown()
@@ -34,6 +36,8 @@ func (v Values) derive([]*Node) Properties {
 // AsTable reads the stream of a Union as a table whose rows never change. It keeps no rows, and does not wait for the
 // watermark, so no row is late.
 type AsTable struct{}
+
+func (AsTable) facts() Facts { return Facts{Lack04: cannotNumberRows} }
 
 func (AsTable) derive(inputs []*Node) Properties {
 	in := inputs[0]
@@ -57,6 +61,8 @@ type Expand struct {
 	// Element is null, and may be left out.
 	Element, Ordinal Column
 }
+
+func (Expand) facts() Facts { return Facts{Lack04: cannotNumberRows} }
 
 func (e Expand) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties

@@ -57,6 +57,8 @@ type Windows struct {
 	Bounds
 }
 
+func (Windows) facts() Facts { return Facts{} }
+
 func (w Windows) derive(inputs []*Node) Properties {
 	instants := inputs[0].instants()
 	instants.anyFields = true

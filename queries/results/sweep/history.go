@@ -12,7 +12,6 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
-	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
 
@@ -52,8 +51,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 				return 0, err
 			case start == 0 || progress.Highest == nil:
 				continue
-			case earlier.Parsed.HasStages(), relation.Has[relation.Join](earlier.Parsed.Rows),
-				relation.Has[relation.Lag](earlier.Parsed.Rows), relation.Has[relation.Over](earlier.Parsed.Rows):
+			case earlier.Parsed.HasStages(), earlier.Parsed.Rows.Facts().CrossesWindows:
 				return math.MaxInt64, nil // a record also affects later windows
 			case p == nil:
 				if p, err = s.Catalogue.Compile(ctx, earlier); err != nil {

@@ -120,7 +120,13 @@ func (q *Query) Tree() (stages []*relation.Node) {
 }
 
 // Timed reports whether a filter of the query, of one of its stages or of a source uses now().
-func (q *Query) Timed() bool { return slices.ContainsFunc(q.Tree(), (*relation.Node).Timed) }
+func (q *Query) Timed() bool {
+	return slices.ContainsFunc(q.Tree(), func(stage *relation.Node) bool { return stage.Facts().Timed })
+}
+
+// MayCombineRows reports whether the results may depend on rows from several partitions, see relation.Facts.Combines.
+// That is assumed for each query with stages.
+func (q *Query) MayCombineRows() bool { return q.HasStages() || q.Rows.Facts().Combines }
 
 // Strings returns the string constants of the query.
 func (q *Query) Strings() []string { return append(q.Query.Strings(), q.constants...) }
