@@ -107,35 +107,28 @@ func (f *resultFormat) stored(path codecs.Path) codecs.Path {
 			return codecs.NewPath(append([]codecs.Step{{Member: f.writer.Key[i].Name}}, steps[n:]...)...)
 		}
 	}
-	// Such a member is also in the rows that pass on those of a stage, and where it is no longer a part of the key.
-	for n := len(steps); n > 1 && !slices.Contains(f.writer.Members, steps[0].Member); n-- {
-		if text := codecs.NewPath(steps[:n]...).String(); slices.Contains(f.writer.Members, text) {
-			return codecs.NewPath(append([]codecs.Step{{Member: text}}, steps[n:]...)...)
-		}
-	}
-	// A join has the rows of its sides as objects, so such a member can also be further inside.
-	if !f.row.Leads(path) {
-		if inner := codecs.NewPath(joinDottedNames(f.row, steps)...); f.row.Leads(inner) {
-			return inner
-		}
-	}
-	return path
+	// Such a member is also in the rows that pass on those of a stage, and where it is no longer a part of the key. A join
+	// has the rows of its sides as objects, so it can be further inside too.
+	return codecs.NewPath(joinDottedNames(f.row, steps)...)
 }
 
 // joinDottedNames returns the steps of a path into objects of a type. Where an object has no member a, but one with the
-// name "a.b", one step to that member replaces the steps a and b.
+// name "a.b", one step to that member replaces the steps a and b. Of several such members, it takes the longest.
 func joinDottedNames(t *codecs.Type, steps []codecs.Step) []codecs.Step {
-	for n := 1; n <= len(steps); n++ {
-		name := steps[0].Member
-		if n > 1 {
-			name = codecs.NewPath(steps[:n]...).String()
-		}
-		i := slices.IndexFunc(t.Fields, func(field codecs.TypeField) bool { return field.Name == name })
-		if i >= 0 && !steps[0].IsIndex {
-			return append([]codecs.Step{{Member: name}}, joinDottedNames(t.Fields[i].Type, steps[n:])...)
-		}
+	if len(steps) < 2 {
+		return steps
 	}
-	return steps
+	find := func(name string) int {
+		return slices.IndexFunc(t.Fields, func(field codecs.TypeField) bool { return field.Name == name })
+	}
+	i, rest := find(steps[0].Member), steps[1:]
+	for n := len(steps); n > 1 && i < 0; n-- {
+		i, rest = find(codecs.NewPath(steps[:n]...).String()), steps[n:]
+	}
+	if i < 0 || steps[0].IsIndex {
+		return steps
+	}
+	return append([]codecs.Step{{Member: t.Fields[i].Name}}, joinDottedNames(t.Fields[i].Type, rest)...)
 }
 
 // Decoder implements codecs.Format.
