@@ -14,7 +14,7 @@ func TestFacts(t *testing.T) {
 	const (
 		stream   = `"source":{"topic":"orders"}`
 		numbered = `cannot run "values", "insert_only" or this "unnest"`
-		indexed  = `{"topic":"lines","table":{"key":"id"},"unnest":{"path":"parts","as":"part","index":"i"}}`
+		indexed  = `{"topic":"prices","table":{"key":"id"},"unnest":{"path":"parts","as":"part","index":"i"}}`
 	)
 	type facts = relation.Facts
 	for _, c := range []struct {
