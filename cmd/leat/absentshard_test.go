@@ -12,11 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // absentCluster is a cluster of four nodes with one data shard, so one node keeps no topic, key, group or query.
 type absentCluster struct {
-	leader   *child // of the data shard. It does not serve Kafka's protocol, so the others cannot refer clients to it.
+	leader   *nodetest.Node // of the data shard. It does not serve Kafka's protocol, so the others cannot refer clients to it.
 	follower *kafkaNode
 	absent   *kafkaNode
 }
@@ -25,27 +26,27 @@ func startAbsentCluster(t *testing.T) *absentCluster {
 	t.Helper()
 	port := testenv.Ports(t, 6)
 	nodes := fmt.Sprintf("a:127.0.0.1:%d:2,b:127.0.0.1:%d:1,c:127.0.0.1:%d:1", port, port+1, port+2)
-	founders := []*child{
+	founders := []*nodetest.Node{
 		launch(t, t.TempDir(), "--node-id", "a", "--nodes", nodes),
 		launch(t, t.TempDir(), "--node-id", "b", "--nodes", nodes, "--kafka-port", strconv.Itoa(port+4)),
 		launch(t, t.TempDir(), "--node-id", "c", "--nodes", nodes),
 	}
 	for _, n := range founders {
-		n.url = n.Ready(t)
+		n.URL = n.Ready(t)
 	}
 	c := &absentCluster{leader: founders[0], follower: &kafkaNode{founders[1], port + 4}}
 	change := func(path string, value map[string]any) {
 		testenv.Succeeds(t, "POST "+path, func() error {
-			_, err := dial(t, c.leader.url).post(t.Context(), path, value)
+			_, err := nodetest.Dial(t, c.leader.URL).Post(t.Context(), path, value)
 			return err
 		})
 	}
 	change("/cluster/members", map[string]any{"id": "d", "raft_address": fmt.Sprint("127.0.0.1:", port+3)})
-	c.absent = startKafka(t, t.TempDir(), port+5, "--node-id", "d", "--join", c.leader.url)
+	c.absent = startKafka(t, t.TempDir(), port+5, "--node-id", "d", "--join", c.leader.URL)
 	// With another leader for the metadata, a call that changes both shards needs two other nodes.
 	change("/cluster/transfer", map[string]any{"shard": 1, "to": "c"})
 	change("/cluster/transfer", map[string]any{"shard": 2, "to": "a"})
-	for url, role := range map[string]string{c.follower.url: "follower", c.absent.url: "none"} {
+	for url, role := range map[string]string{c.follower.URL: "follower", c.absent.URL: "none"} {
 		testenv.Succeeds(t, "the node has the role "+role, func() error { return hasRole(t, url, role) })
 	}
 	return c
@@ -53,8 +54,8 @@ func startAbsentCluster(t *testing.T) *absentCluster {
 
 // hasRole returns nil if a node has a role in the only data shard, and knows the final members and leaders.
 func hasRole(t *testing.T, url, role string) error {
-	c := dial(t, url)
-	members, err := c.get(t.Context(), "/cluster/members", nil)
+	c := nodetest.Dial(t, url)
+	members, err := c.Get(t.Context(), "/cluster/members", nil)
 	if err != nil || strings.Count(string(members), `"voting"`) != 4 {
 		return fmt.Errorf("%s, %w", members, err)
 	}
@@ -65,7 +66,7 @@ func hasRole(t *testing.T, url, role string) error {
 		}
 		Nodes []struct{ Reachable bool }
 	}
-	body, err := c.get(t.Context(), "/cluster", nil)
+	body, err := c.Get(t.Context(), "/cluster", nil)
 	if err == nil {
 		err = json.Unmarshal(body, &state)
 	}
@@ -82,10 +83,10 @@ func TestNodeWithoutTheShard(t *testing.T) {
 	t.Parallel()
 	c := startAbsentCluster(t)
 	t.Run("HTTP", func(t *testing.T) {
-		checkRoutesAreTried(t, c.absent.url)
-		want := tryRoutes(t, c.follower.url, nil)
-		compareRuns(t, "with redirects", tryRoutes(t, c.absent.url, nil), want)
-		compareRuns(t, "with forwarding", tryRoutes(t, c.absent.url, http.Header{"Leat-Forward": {"1"}}), want)
+		checkRoutesAreTried(t, c.absent.URL)
+		want := tryRoutes(t, c.follower.URL, nil)
+		compareRuns(t, "with redirects", tryRoutes(t, c.absent.URL, nil), want)
+		compareRuns(t, "with forwarding", tryRoutes(t, c.absent.URL, http.Header{"Leat-Forward": {"1"}}), want)
 	})
 	t.Run("Kafka", func(t *testing.T) {
 		want := tryKafkaCalls(t, c.follower)

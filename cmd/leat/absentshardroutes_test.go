@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // routeTrial is a request of TestNodeWithoutTheShard.
@@ -238,7 +239,7 @@ func deletionTrials() []routeTrial {
 func checkRoutesAreTried(t *testing.T, url string) {
 	t.Helper()
 	var document struct{ Paths map[string]map[string]any }
-	body, err := dial(t, url).get(t.Context(), "/openapi.json", nil)
+	body, err := nodetest.Dial(t, url).Get(t.Context(), "/openapi.json", nil)
 	if err == nil {
 		err = json.Unmarshal(body, &document)
 	}
@@ -269,7 +270,7 @@ func tryRoutes(t *testing.T, url string, header http.Header) (answers []notedAns
 		var body []byte
 		send := func() (err error) {
 			method, path, _ := strings.Cut(pathValues(cmp.Or(schema.ID.String(), "0")).Replace(trial.request), " ")
-			request, _ := http.NewRequestWithContext(deadline(t), method, url+path, strings.NewReader(trial.body))
+			request, _ := http.NewRequestWithContext(nodetest.Deadline(t), method, url+path, strings.NewReader(trial.body))
 			maps.Copy(request.Header, header)
 			body, err = trial.send(request)
 			return err

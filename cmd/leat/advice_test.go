@@ -39,7 +39,7 @@ func TestAdviceOnTimes(t *testing.T) {
 // TestWarningsOfFiles: every command that reads tables warns of a second reading, and takes the flag that it advises.
 func TestWarningsOfFiles(t *testing.T) {
 	t.Parallel()
-	env := map[string]string{"LEAT_SERVER": start(t, t.TempDir()).url}
+	env := map[string]string{"LEAT_SERVER": start(t, t.TempDir()).URL}
 	table, spec := write(t, "t.csv", "item;qty\nA;1.204\n"), write(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
 	for _, line := range [][]string{
 		{"produce", "t", "-f", table}, {"produce", "t", "-f", table, "-o", "json"}, {"query", "run", spec, "--input", table},

@@ -13,6 +13,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // desk is a node, and a folder for the files of commands.
@@ -22,7 +23,7 @@ type desk struct {
 }
 
 func newDesk(t *testing.T, flags ...string) desk {
-	return desk{t, start(t, t.TempDir(), flags...).url, t.TempDir()}
+	return desk{t, start(t, t.TempDir(), flags...).URL, t.TempDir()}
 }
 
 func (d desk) try(stdin string, args ...string) outcome {
@@ -42,7 +43,7 @@ func (d desk) do(stdin, command string, more ...string) outcome {
 // await waits until a query has written a number of rows.
 func (d desk) await(query string, rows int64) {
 	d.Helper()
-	queries := dial(d, d.url).Queries()
+	queries := nodetest.Dial(d, d.url).Queries()
 	testenv.Succeeds(d, "the rows of "+query, func() error {
 		q, err := queries.Get(d.Context(), query)
 		if err == nil && q.Rows.Out != rows {
@@ -155,9 +156,9 @@ func TestViewsExplainThemselves(t *testing.T) {
 	d.do(`{"name":"groups",`+counts+`,"group_by":["city"],"max_disk_bytes":"1GiB"}`, "query create -f -")
 	d.do(`{"name":"q",`+counts+`,"group_by":["city"],"window":{"tumbling":"1m"}}`, "query create -f -")
 	d.await("q", 1)
-	c := dial(t, d.url)
-	c.awaitRows(t, "total", 2)
-	c.awaitRows(t, "groups", 2)
+	c := nodetest.Dial(t, d.url)
+	c.AwaitRows(t, "total", 2)
+	c.AwaitRows(t, "groups", 2)
 	to := "--to " + filepath.Join(d.dir, "out.csv")
 	for _, command := range []string{"total", "total -o json", "groups", "groups -o json", "groups --key York", "total " + to} {
 		if got := d.try("", strings.Fields("query view "+command)...); !strings.Contains(got.out+got.err, "to the query with") {
@@ -199,7 +200,7 @@ func TestViewsExplainThemselves(t *testing.T) {
 		}
 	}
 	for _, call := range []string{"records", "search"} {
-		body, err := c.get(t.Context(), "/broker/topics/in/"+call, url.Values{"filter": {"city > 5"}})
+		body, err := c.Get(t.Context(), "/broker/topics/in/"+call, url.Values{"filter": {"city > 5"}})
 		if !strings.Contains(string(body), "the filter fails") {
 			t.Errorf("%s: %s, %v", call, body, err)
 		}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"leat/tests/nodetest"
 )
 
 // TestBenchCountsWhatItDid: what the load says was written is in the log, to the
@@ -11,9 +13,9 @@ import (
 func TestBenchCountsWhatItDid(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
-	c := dial(t, server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 2})
-	env := map[string]string{"LEAT_SERVER": server.url}
+	c := nodetest.Dial(t, server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 2})
+	env := map[string]string{"LEAT_SERVER": server.URL}
 	if got := leat(t.Context(), "", env, "bench", "consume", "t"); got.exit != exitFailure || !strings.Contains(got.err, "topic t has no records") {
 		t.Errorf("an empty topic: exit %d, %s", got.exit, got.err)
 	}

@@ -17,23 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/cmd/internal/server"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
-
-// makeFiles makes a CA and a certificate for a host, and says where they are.
-func makeFiles(t *testing.T, dir, host string) (ca, cert, key string) {
-	t.Helper()
-	files, err := server.IssueCertificates(dir, []server.ClusterNode{{ID: "web", Host: host}}, time.Now())
-	if err == nil {
-		err = server.WriteNewFiles(dir, files)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := func(name string) string { return filepath.Join(dir, name) }
-	return at("ca.crt"), at("node-web.crt"), at("node-web.key")
-}
 
 // replaceFile puts the contents of one file into the place of another in one step.
 func replaceFile(t *testing.T, path, from string) {
@@ -64,8 +50,8 @@ func serial(t *testing.T, address string) string {
 func TestServeTLS(t *testing.T) {
 	t.Parallel()
 	dir, next := t.TempDir(), t.TempDir()
-	ca, cert, key := makeFiles(t, dir, "127.0.0.1")
-	ca2, cert2, key2 := makeFiles(t, next, "127.0.0.1")
+	ca, cert, key := nodetest.TestBinary.Certificates(t, dir, "127.0.0.1")
+	ca2, cert2, key2 := nodetest.TestBinary.Certificates(t, next, "127.0.0.1")
 	both := filepath.Join(dir, "both.crt")
 	var cas []byte
 	for _, name := range []string{ca, ca2} {
@@ -79,14 +65,14 @@ func TestServeTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := start(t, t.TempDir(), "--tls-cert", cert, "--tls-key", key)
-	address, secure := strings.CutPrefix(server.url, "https://")
+	address, secure := strings.CutPrefix(server.URL, "https://")
 	if !secure {
-		t.Fatalf("ready at %s", server.url)
+		t.Fatalf("ready at %s", server.URL)
 	}
-	if got := leat(t.Context(), "", nil, "topic", "create", "tls", "--server", server.url, "--ca", ca, "--partitions", "1"); got.exit != exitOK {
+	if got := leat(t.Context(), "", nil, "topic", "create", "tls", "--server", server.URL, "--ca", ca, "--partitions", "1"); got.exit != exitOK {
 		t.Errorf("with the CA: %+v", got)
 	}
-	if got := leat(t.Context(), "", nil, "topic", "list", "--server", server.url); got.exit != exitUnavailable || !strings.Contains(got.err, "--ca") {
+	if got := leat(t.Context(), "", nil, "topic", "list", "--server", server.URL); got.exit != exitUnavailable || !strings.Contains(got.err, "--ca") {
 		t.Errorf("without the CA: %+v", got)
 	}
 	if got := leat(t.Context(), "", nil, "topic", "list", "--server", "http://"+address); got.exit != exitFailure || !strings.Contains(got.err, "https://") {
@@ -95,21 +81,21 @@ func TestServeTLS(t *testing.T) {
 	if got := leat(t.Context(), "", nil, "doctor", "--ready", "--port", address[strings.LastIndex(address, ":")+1:], "--tls-cert", cert, "--tls-key", key); got.exit != exitOK {
 		t.Errorf("doctor --ready: %+v", got)
 	}
-	load := underLoad(t, server.url, both)
+	load := underLoad(t, server.URL, both)
 	first := serial(t, address)
 	replaceFile(t, cert, cert2) // and its key is not there yet
-	testenv.Succeeds(t, "the log tells of half a change", func() error { return server.logged("the certificate was not reloaded") })
+	testenv.Succeeds(t, "the log tells of half a change", func() error { return server.Logged("the certificate was not reloaded") })
 	if serial(t, address) != first {
 		t.Error("half a change is served")
 	}
 	replaceFile(t, key, key2)
-	testenv.Succeeds(t, "the files are found to have changed", func() error { return server.logged("the certificate was reloaded") })
+	testenv.Succeeds(t, "the files are found to have changed", func() error { return server.Logged("the certificate was reloaded") })
 	second := serial(t, address)
 	if second == first {
 		t.Error("the old certificate is shown")
 	}
 	third := t.TempDir()
-	_, cert3, key3 := makeFiles(t, third, "127.0.0.1")
+	_, cert3, key3 := nodetest.TestBinary.Certificates(t, third, "127.0.0.1")
 	replaceFile(t, cert, cert3)
 	replaceFile(t, key, key3)
 	if err := server.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
@@ -122,14 +108,6 @@ func TestServeTLS(t *testing.T) {
 		return nil
 	})
 	load()
-}
-
-// logged is an error until a server has logged a text.
-func (c *child) logged(text string) error {
-	if logs := c.Logs.String(); !strings.Contains(logs, text) {
-		return errors.New(logs)
-	}
-	return nil
 }
 
 // underLoad has clients call a server on one connection each until the function that it
@@ -197,8 +175,8 @@ func produceOnce(conn net.Conn, answers *bufio.Reader, url string, n int) error 
 // that are none are told before anything is opened.
 func TestServeTLSRefused(t *testing.T) {
 	t.Parallel()
-	_, cert, key := makeFiles(t, t.TempDir(), "127.0.0.1")
-	_, other, _ := makeFiles(t, t.TempDir(), "127.0.0.1")
+	_, cert, key := nodetest.TestBinary.Certificates(t, t.TempDir(), "127.0.0.1")
+	_, other, _ := nodetest.TestBinary.Certificates(t, t.TempDir(), "127.0.0.1")
 	for _, c := range []struct {
 		args []string
 		why  string

@@ -13,6 +13,7 @@ import (
 	"leat/api"
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // memberCluster is a cluster of processes that commands are run against.
@@ -21,7 +22,7 @@ type memberCluster struct {
 	port  int // the first of two for each node: raft and HTTP
 	url   map[string]string
 	list  string // --nodes of the first three
-	nodes map[string]*child
+	nodes map[string]*nodetest.Node
 }
 
 // begin starts a node; what it returns waits until it is ready.
@@ -37,7 +38,7 @@ func (m *memberCluster) begin(t *testing.T, id string, args ...string) (wait fun
 func startMembers(t *testing.T) *memberCluster {
 	t.Helper()
 	m := &memberCluster{
-		workplace: &workplace{dir: t.TempDir()}, port: testenv.Ports(t, 8), url: make(map[string]string), nodes: make(map[string]*child),
+		workplace: &workplace{dir: t.TempDir()}, port: testenv.Ports(t, 8), url: make(map[string]string), nodes: make(map[string]*nodetest.Node),
 	}
 	var list []string
 	for i, id := range []string{"a", "b", "c", "d"} {
@@ -45,7 +46,7 @@ func startMembers(t *testing.T) *memberCluster {
 		list = append(list, fmt.Sprintf("%s:127.0.0.1:%d:1:%d", id, m.port+2*i, m.port+2*i+1))
 	}
 	m.list = strings.Join(list[:3], ",")
-	m.env = append(os.Environ(), execVariable+"=1", "LEAT_SERVER="+m.url["a"], "LEAT_TOKEN=", "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "HOME="+t.TempDir(),
+	m.env = append(os.Environ(), nodetest.ExecVariable+"=1", "LEAT_SERVER="+m.url["a"], "LEAT_TOKEN=", "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "HOME="+t.TempDir(),
 		"PATH="+tool(t)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	var waits []func()
 	for _, id := range []string{"a", "b", "c"} {
@@ -75,7 +76,7 @@ func (m *memberCluster) await(t *testing.T, want string) {
 	t.Helper()
 	testenv.Succeeds(t, "the members are "+want, func() error {
 		var all api.MemberList
-		body, err := dial(t, m.url["a"]).get(t.Context(), "/cluster/members", nil)
+		body, err := nodetest.Dial(t, m.url["a"]).Get(t.Context(), "/cluster/members", nil)
 		if err != nil || json.Unmarshal(body, &all) != nil {
 			return err
 		}
@@ -126,9 +127,9 @@ func TestMembersByCommand(t *testing.T) {
 func TestRejoinByCommand(t *testing.T) {
 	t.Parallel()
 	m := startMembers(t)
-	c := dial(t, m.url["a"])
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
-	c.mustPost(t, "/broker/topics/orders/produce?partition=0", "first")
+	c := nodetest.Dial(t, m.url["a"])
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
+	c.MustPost(t, "/broker/topics/orders/produce?partition=0", "first")
 	m.nodes["b"].Kill()
 	if err := os.RemoveAll(filepath.Join(m.dir, "b")); err != nil {
 		t.Fatal(err)
@@ -164,7 +165,7 @@ func TestRejoinByCommand(t *testing.T) {
 	})
 	m.begin(t, "b", "--nodes", m.list)()
 	m.await(t, "a/1 voting c/3 voting b/4 voting")
-	body, err := dial(t, m.url["b"]).Call(t.Context(), client.Request{Method: http.MethodGet, Path: "/broker/consume/orders/g/0"})
+	body, err := nodetest.Dial(t, m.url["b"]).Call(t.Context(), client.Request{Method: http.MethodGet, Path: "/broker/consume/orders/g/0"})
 	if err != nil || !strings.Contains(string(body), "first") {
 		t.Errorf("b has %s, %v", body, err)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leat/tests/nodetest"
 )
 
 // TestConfluentClient has Confluent's own client for JavaScript write and read records in
@@ -27,14 +29,14 @@ func TestConfluentClient(t *testing.T) {
 		t.Skipf("SKIPPED, Confluent's client has not been run: %v", err)
 	}
 	server := start(t, filepath.Join(dir, "data"))
-	node := exec.CommandContext(t.Context(), "node", "--no-deprecation", "client.js", server.url)
+	node := exec.CommandContext(t.Context(), "node", "--no-deprecation", "client.js", server.URL)
 	node.Dir = dir
 	if got, err := node.CombinedOutput(); err != nil || string(got) != "avro\njson\nprotobuf\n" {
 		t.Errorf("the client says %s, %v", got, err)
 	}
-	c := dial(t, server.url)
+	c := nodetest.Dial(t, server.URL)
 	for _, topic := range []string{"avro", "json", "protobuf"} {
-		got := string(c.mustPost(t, "/queries/preview", map[string]any{
+		got := string(c.MustPost(t, "/queries/preview", map[string]any{
 			"name": "q", "source": map[string]any{"topic": topic}, "filter": "cents > 300", "select": map[string]string{"sku": "sku", "cents": "cents"},
 		}))
 		if !strings.Contains(got, `"rows":[{"cents":400,"sku":"jam"}]`) {

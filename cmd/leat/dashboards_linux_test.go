@@ -16,11 +16,12 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // dashboardNode is a node with sales by city. Its token "reader" may read views and nothing else.
 type dashboardNode struct {
-	*caller
+	*nodetest.Client
 	url string
 }
 
@@ -29,7 +30,7 @@ func TestViewsForDashboards(t *testing.T) {
 	t.Parallel()
 	c := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=boss:reader@view:other@view=app."})
 	n := &dashboardNode{url: c.Ready(t)}
-	n.caller = dialAs(t, n.url, "boss")
+	n.Client = nodetest.DialAs(t, n.url, "boss")
 	for name, test := range map[string]func(*testing.T, string){
 		"calls": n.testCalls, "commands": n.testCommands, "follower": n.testFollower, "events": n.testEvents,
 		"prometheus": n.testPrometheus,
@@ -40,7 +41,7 @@ func TestViewsForDashboards(t *testing.T) {
 				t.Fatal(err)
 			}
 			n.put(t, name, `{"id":1,"city":"York","v":5}`, `{"id":2,"city":"=Bath \"Spa\"","v":7.5}`)
-			n.mustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":%[1]q,"table":{"key":"id"}},"group_by":["city"],
+			n.MustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":%[1]q,"table":{"key":"id"}},"group_by":["city"],
 				"aggregate":{"n":"count()","total":"sum(v)"}}`, name))
 			testenv.Eventually(t, "the view has its rows", func() bool {
 				found, err := n.Queries().View(t.Context(), name, nil, nil)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"leat/client"
+	"leat/tests/nodetest"
 )
 
 // sqlNode is a server on which commands have to succeed.
@@ -63,14 +64,14 @@ func TestFilesGetDeclaredTypes(t *testing.T) {
 	const columns = "(id int, answer text, lots varchar(9), price text, doc jsonb, day date, at timestamptz, note text)"
 	const want = `1|'TRUE'|'1,234'|'1.50'|1|2026-12-20|1797744600|''` + "\n" +
 		`2|'FALSE'|'2,500'|'1e3'||2026-12-21|1797831000|' '` + "\n" + "3|NULL|'NA'|'NULL'||||NULL\n"
-	n, dir := sqlNode{t, start(t, t.TempDir()).url}, t.TempDir()
+	n, dir := sqlNode{t, start(t, t.TempDir()).URL}, t.TempDir()
 	path := filepath.Join(dir, "in.csv")
 	if err := os.WriteFile(path, []byte(file), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	for name, load := range map[string]func(){
 		"copied": func() {
-			_, err := dial(t, n.url).Execute(t.Context(), client.Statement{SQL: "COPY copied FROM STDIN CSV HEADER", Data: file})
+			_, err := nodetest.Dial(t, n.url).Execute(t.Context(), client.Statement{SQL: "COPY copied FROM STDIN CSV HEADER", Data: file})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,20 +93,20 @@ func TestFilesGetDeclaredTypes(t *testing.T) {
 // TestEveryReadSaysThatRowsAreLeftOut reads a view with a dead letter, and a view of that view.
 func TestEveryReadSaysThatRowsAreLeftOut(t *testing.T) {
 	t.Parallel()
-	n := sqlNode{t, start(t, t.TempDir()).url}
+	n := sqlNode{t, start(t, t.TempDir()).URL}
 	n.sql(`CREATE TABLE pay (k text, amount int); INSERT INTO pay VALUES ('a', 10);
 		CREATE MATERIALIZED VIEW m AS SELECT k, sum(amount) AS total FROM pay GROUP BY k;
 		CREATE MATERIALIZED VIEW above AS SELECT k, max(total) AS total FROM m GROUP BY k; TABLE above`)
 	if got := n.request("GET", "/queries/above/view", ""); strings.Contains(got, "warnings") {
 		t.Errorf("a complete view: %s", got)
 	}
-	queries := dial(t, n.url).Queries()
+	queries := nodetest.Dial(t, n.url).Queries()
 	follower, err := queries.FollowView(t.Context(), "m", client.ViewOrder{}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer follower.Close()
-	following, stop := context.WithCancel(deadline(t))
+	following, stop := context.WithCancel(nodetest.Deadline(t))
 	defer stop()
 	results, err := queries.Follow(following, "m", 0, 0)
 	if err != nil {

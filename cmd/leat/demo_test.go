@@ -16,6 +16,7 @@ import (
 	"leat/client"
 	"leat/examples"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 var (
@@ -32,7 +33,7 @@ func startDemo(t *testing.T, args ...string) (*exec.Cmd, *bufio.Reader, *testenv
 		t.Fatal(err)
 	}
 	cmd := exec.Command(self, append([]string{"demo"}, args...)...)
-	cmd.Env = append(os.Environ(), execVariable+"=1", "TMPDIR="+t.TempDir())
+	cmd.Env = append(os.Environ(), nodetest.ExecVariable+"=1", "TMPDIR="+t.TempDir())
 	errs := &testenv.Tail{}
 	cmd.Stderr = errs
 	out, err := cmd.StdoutPipe()
@@ -174,7 +175,7 @@ func TestExampleSpecs(t *testing.T) {
 			t.Fatal(err)
 		}
 		lines := strings.Split(strings.TrimSuffix(string(want), "\n"), "\n")
-		if err := compareRows(spec.Name, lines, resultRows(t, dial(t, w.url), spec.Name, len(lines))); err != nil {
+		if err := compareRows(spec.Name, lines, resultRows(t, nodetest.Dial(t, w.url), spec.Name, len(lines))); err != nil {
 			t.Error(err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -252,7 +253,7 @@ func TestContainerFile(t *testing.T) {
 func TestRunsInAnEmptyRoot(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
-	if err := testenv.Build(filepath.Join(root, "leat")); err != nil {
+	if err := nodetest.Build(filepath.Join(root, "leat")); err != nil {
 		t.Fatal(err)
 	}
 	binary, err := elf.Open(filepath.Join(root, "leat"))

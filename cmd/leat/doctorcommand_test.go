@@ -19,7 +19,7 @@ func TestDoctorOfARunningNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	server := start(t, dir)
-	_, port, err := net.SplitHostPort(strings.TrimPrefix(server.url, "http://"))
+	_, port, err := net.SplitHostPort(strings.TrimPrefix(server.URL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestDoctorOfARunningNode(t *testing.T) {
 			}
 		}
 	}
-	if !strings.Contains(got.out, "answered by a leat") || !strings.Contains(got.out, server.url+" is ready") {
+	if !strings.Contains(got.out, "answered by a leat") || !strings.Contains(got.out, server.URL+" is ready") {
 		t.Errorf("it does not know the node: %s", got.out)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, ".leat-doctor*"))
@@ -55,7 +55,7 @@ func TestDoctorOfARunningNode(t *testing.T) {
 	if got := leat(t.Context(), "", env, "doctor", "--ready"); got.exit != exitUnavailable {
 		t.Errorf("exit %d after the end", got.exit)
 	}
-	if got := leat(t.Context(), "", nil, "doctor", "--data-dir", dir, "--server", server.url, "--port", "0"); got.exit != exitFailure {
+	if got := leat(t.Context(), "", nil, "doctor", "--data-dir", dir, "--server", server.URL, "--port", "0"); got.exit != exitFailure {
 		t.Errorf("exit %d with a server that is named and gone: %s", got.exit, got.out)
 	}
 }

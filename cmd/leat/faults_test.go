@@ -19,6 +19,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 const (
@@ -68,7 +69,7 @@ type faults struct {
 	dir     string
 	rand    *rand.Rand
 	history *history
-	server  *child
+	server  *nodetest.Node
 	clock   atomic.Int64 // steps of event time
 	serial  atomic.Int64
 	pending []*keyed         // of each keyed producer, what it has to bring to an end
@@ -85,10 +86,10 @@ type keyed struct {
 func (f *faults) start(t *testing.T) { f.server = start(t, f.dir) }
 
 func (f *faults) prepare(t *testing.T) {
-	c := dial(t, f.server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": faultPartitions})
-	c.mustStart(t, []byte(evenSpec))
-	c.mustStart(t, []byte(perKey))
+	c := nodetest.Dial(t, f.server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": faultPartitions})
+	c.MustStart(t, []byte(evenSpec))
+	c.MustStart(t, []byte(perKey))
 	f.pending = make([]*keyed, 2)
 }
 
@@ -109,8 +110,8 @@ func (f *faults) restart(t *testing.T) {
 func (f *faults) work(t *testing.T, round int) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	c := dial(t, f.server.url)
-	worker := func(run func(context.Context, *caller, *rand.Rand) error) {
+	c := nodetest.Dial(t, f.server.URL)
+	worker := func(run func(context.Context, *nodetest.Client, *rand.Rand) error) {
 		r := rand.New(rand.NewPCG(f.rand.Uint64(), f.rand.Uint64()))
 		wg.Go(func() {
 			for ctx.Err() == nil && run(ctx, c, r) == nil {
@@ -121,7 +122,7 @@ func (f *faults) work(t *testing.T, round int) {
 		worker(f.single)
 	}
 	for i := range f.pending {
-		worker(func(ctx context.Context, c *caller, r *rand.Rand) error { return f.repeat(ctx, c, r, i) })
+		worker(func(ctx context.Context, c *nodetest.Client, r *rand.Rand) error { return f.repeat(ctx, c, r, i) })
 	}
 	worker(f.lines)
 	worker(f.commit)
@@ -161,13 +162,13 @@ func (f *faults) value(r *rand.Rand) string {
 }
 
 // single produces one record, once.
-func (f *faults) single(ctx context.Context, c *caller, r *rand.Rand) error {
+func (f *faults) single(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	value, partition := f.value(r), r.IntN(faultPartitions)
 	f.history.send(value, false)
 	return f.produce(ctx, c, value, partition, "")
 }
 
-func (f *faults) produce(ctx context.Context, c *caller, value string, partition int, key string) error {
+func (f *faults) produce(ctx context.Context, c *nodetest.Client, value string, partition int, key string) error {
 	q := url.Values{"partition": {strconv.Itoa(partition)}}
 	if key != "" {
 		q.Set("idempotency_key", key)
@@ -188,7 +189,7 @@ func (f *faults) produce(ctx context.Context, c *caller, value string, partition
 
 // repeat produces one record with an idempotency key until it is acknowledged,
 // across as many kills as it takes, and sometimes once more.
-func (f *faults) repeat(ctx context.Context, c *caller, r *rand.Rand, i int) error {
+func (f *faults) repeat(ctx context.Context, c *nodetest.Client, r *rand.Rand, i int) error {
 	k := f.pending[i]
 	if k == nil {
 		value := f.value(r)
@@ -209,7 +210,7 @@ func (f *faults) repeat(ctx context.Context, c *caller, r *rand.Rand, i int) err
 }
 
 // lines produces a batch.
-func (f *faults) lines(ctx context.Context, c *caller, r *rand.Rand) error {
+func (f *faults) lines(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	partition := r.IntN(faultPartitions)
 	values := make([]string, 1+r.IntN(200))
 	for i := range values {
@@ -237,9 +238,9 @@ func (f *faults) lines(ctx context.Context, c *caller, r *rand.Rand) error {
 }
 
 // commit moves the group on, or tries to move it back.
-func (f *faults) commit(ctx context.Context, c *caller, r *rand.Rand) error {
+func (f *faults) commit(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	partition := r.IntN(faultPartitions)
-	body, err := c.post(ctx, "/broker/commit", map[string]any{
+	body, err := c.Post(ctx, "/broker/commit", map[string]any{
 		"topic": "events", "group": faultGroup, "partition": partition, "offset": r.Int64N(f.serial.Load() + 1),
 	})
 	if err != nil {
@@ -258,7 +259,7 @@ func (f *faults) commit(ctx context.Context, c *caller, r *rand.Rand) error {
 // readAll reads every partition whole.
 func (f *faults) readAll(t *testing.T) [][]string {
 	t.Helper()
-	c := dial(t, f.server.url)
+	c := nodetest.Dial(t, f.server.URL)
 	log := make([][]string, faultPartitions)
 	for p := range log {
 		var err error
@@ -272,9 +273,9 @@ func (f *faults) readAll(t *testing.T) [][]string {
 // checkCommits looks where the group stands: never before what was acknowledged.
 func (f *faults) checkCommits(t *testing.T) {
 	t.Helper()
-	c := dial(t, f.server.url)
+	c := nodetest.Dial(t, f.server.URL)
 	for p := range faultPartitions {
-		body, err := c.get(t.Context(), client.Path("broker", "consume", "events", faultGroup, strconv.Itoa(p)), url.Values{"limit": {"1"}})
+		body, err := c.Get(t.Context(), client.Path("broker", "consume", "events", faultGroup, strconv.Itoa(p)), url.Values{"limit": {"1"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -300,9 +301,9 @@ func (f *faults) checkQueries(t *testing.T) {
 	t.Helper()
 	log := f.readAll(t)
 	want := evaluate(log)
-	c := dial(t, f.server.url)
-	even := c.awaitRows(t, "even", want.evenRows.In)
-	keys := c.awaitRows(t, "per_key", want.keyRows.In)
+	c := nodetest.Dial(t, f.server.URL)
+	even := c.AwaitRows(t, "even", want.evenRows.In)
+	keys := c.AwaitRows(t, "per_key", want.keyRows.In)
 	got := resultRows(t, c, "even", len(want.even))
 	slices.Sort(got)
 	if err := compareRows("even", want.even, got); err != nil {
@@ -326,7 +327,7 @@ func (f *faults) checkQueries(t *testing.T) {
 }
 
 // resultRows reads all rows of a query, once there are at least that many.
-func resultRows(t *testing.T, c *caller, query string, atLeast int) []string {
+func resultRows(t *testing.T, c *nodetest.Client, query string, atLeast int) []string {
 	t.Helper()
 	var rows []string
 	testenv.Succeeds(t, "the rows of "+query, func() error {

@@ -13,6 +13,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // The sinks of the queries of the fault test: rows of even go to a topic, of per_key
@@ -25,7 +26,7 @@ const (
 
 // watch reads a key of the namespace. It may never show an older row than before, also
 // over a kill.
-func (f *faults) watch(ctx context.Context, c *caller, r *rand.Rand) error {
+func (f *faults) watch(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	key := "k" + strconv.Itoa(r.IntN(7))
 	row, err := readKey(ctx, c, key)
 	if failed := (*failure)(nil); errors.As(err, &failed) && failed.code == "not_found" && f.windows[key] == 0 {
@@ -51,13 +52,13 @@ func (f *faults) shows(key, row string) error {
 	return nil
 }
 
-func readKey(ctx context.Context, c *caller, key string) (row string, err error) {
+func readKey(ctx context.Context, c *nodetest.Client, key string) (row string, err error) {
 	found, err := c.KV(sinkSpace).Get(ctx, key)
 	return string(found.Value), err
 }
 
 // checkSinks compares what the sinks have written with the rows, and views with both.
-func (f *faults) checkSinks(t *testing.T, c *caller, want expected) {
+func (f *faults) checkSinks(t *testing.T, c *nodetest.Client, want expected) {
 	t.Helper()
 	for _, query := range []struct {
 		name string
@@ -96,7 +97,7 @@ func (f *faults) checkSinks(t *testing.T, c *caller, want expected) {
 		if err != nil || got != row || f.shows(key, got) != nil {
 			t.Errorf("key %s holds %s, %v, and should hold %s", key, got, err, row)
 		}
-		body, err := c.get(t.Context(), client.Path("queries", "per_key", "view"), url.Values{"key": {key}})
+		body, err := c.Get(t.Context(), client.Path("queries", "per_key", "view"), url.Values{"key": {key}})
 		var view struct{ Row json.RawMessage }
 		if err != nil || json.Unmarshal(body, &view) != nil || string(view.Row) != row {
 			t.Errorf("the view of %s is %s, %v, and should have the row %s", key, body, err, row)

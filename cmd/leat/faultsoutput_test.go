@@ -18,6 +18,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // outputQuery is a query whose output has to survive kills. Its rows, late rows and dead
@@ -97,15 +98,15 @@ func TestFaultsOutput(t *testing.T) {
 	seconds := variable(t, "LEAT_FAULT_SECONDS", 4)
 	f := &faults{dir: t.TempDir(), rand: testenv.Rand(t)}
 	f.start(t)
-	startOutput(t, dial(t, f.server.url))
+	startOutput(t, nodetest.Dial(t, f.server.URL))
 	kills := max(2, seconds*int(time.Second)/int(every))
 	for range kills {
 		f.feed(t, every)
 		f.restart(t)
 	}
-	killed := dial(t, f.server.url)
+	killed := nodetest.Dial(t, f.server.URL)
 	awaitOutput(t, killed)
-	calm := dial(t, start(t, t.TempDir()).url)
+	calm := nodetest.Dial(t, start(t, t.TempDir()).URL)
 	startOutput(t, calm)
 	for _, topic := range []string{"events", "marks"} {
 		copyTopic(t, killed, calm, topic)
@@ -133,11 +134,11 @@ func TestFaultsOutput(t *testing.T) {
 
 // settle waits until a query has put out the same number of rows on both servers: where it
 // has read all, some may have been on their way.
-func (q *outputQuery) settle(t *testing.T, killed, calm *caller) (got client.Query) {
+func (q *outputQuery) settle(t *testing.T, killed, calm *nodetest.Client) (got client.Query) {
 	t.Helper()
 	testenv.Succeeds(t, q.name+" counts the same", func() error {
 		var want client.Query
-		for c, into := range map[*caller]*client.Query{killed: &got, calm: &want} {
+		for c, into := range map[*nodetest.Client]*client.Query{killed: &got, calm: &want} {
 			var err error
 			if *into, err = c.Queries().Get(t.Context(), q.name); err != nil {
 				return err
@@ -165,10 +166,10 @@ func written(q *client.Query) (n int64) {
 	return n
 }
 
-func startOutput(t *testing.T, c *caller) {
+func startOutput(t *testing.T, c *nodetest.Client) {
 	t.Helper()
 	for _, topic := range []string{"events", "marks"} {
-		c.mustPost(t, "/broker/topics", map[string]any{"name": topic, "partitions": faultPartitions})
+		c.MustPost(t, "/broker/topics", map[string]any{"name": topic, "partitions": faultPartitions})
 	}
 	for k := range 6 { // k6 has no name, and k0 no rank
 		path := client.Path("kv", "names", fmt.Sprint("k", k))
@@ -178,7 +179,7 @@ func startOutput(t *testing.T, c *caller) {
 		}
 	}
 	for _, q := range outputQueries() {
-		c.mustStart(t, q.json())
+		c.MustStart(t, q.json())
 	}
 }
 
@@ -189,7 +190,7 @@ func (f *faults) feed(t *testing.T, long time.Duration) {
 	const least = 3
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c := dial(t, f.server.url)
+	c := nodetest.Dial(t, f.server.URL)
 	r := rand.New(rand.NewPCG(f.rand.Uint64(), 1))
 	var taken [2][faultPartitions]atomic.Int64
 	var feeder sync.WaitGroup
@@ -226,7 +227,7 @@ func (f *faults) feed(t *testing.T, long time.Duration) {
 	feeder.Wait()
 }
 
-func sendLines(ctx context.Context, c *caller, topic string, partition int, key string, lines []byte) error {
+func sendLines(ctx context.Context, c *nodetest.Client, topic string, partition int, key string, lines []byte) error {
 	q := url.Values{"partition": {strconv.Itoa(partition)}}
 	if key != "" {
 		q.Set("idempotency_key", key)
@@ -237,7 +238,7 @@ func sendLines(ctx context.Context, c *caller, topic string, partition int, key 
 
 // awaitOutput waits until all queries have worked on the whole log, and what they have
 // put out is in the topics. It gives up when nothing has moved for a while.
-func awaitOutput(t *testing.T, c *caller) {
+func awaitOutput(t *testing.T, c *nodetest.Client) {
 	t.Helper()
 	for _, q := range outputQueries() {
 		var now client.Query
@@ -264,7 +265,7 @@ func awaitOutput(t *testing.T, c *caller) {
 
 // copyTopic produces a topic of one server again on another one, in turn from each
 // partition.
-func copyTopic(t *testing.T, from, to *caller, topic string) {
+func copyTopic(t *testing.T, from, to *nodetest.Client, topic string) {
 	t.Helper()
 	var readers []*topicReader
 	for p := range faultPartitions {
@@ -292,12 +293,12 @@ func copyTopic(t *testing.T, from, to *caller, topic string) {
 
 // topicReader reads a partition record by record.
 type topicReader struct {
-	client *caller
+	client *nodetest.Client
 	from   client.Fetch
 	page   []client.Record
 }
 
-func newTopicReader(c *caller, topic string, partition int) *topicReader {
+func newTopicReader(c *nodetest.Client, topic string, partition int) *topicReader {
 	return &topicReader{client: c, from: client.Fetch{Topic: topic, Partition: partition, Offset: new(int64(0)), Limit: consumePage}}
 }
 
@@ -321,7 +322,7 @@ func (r *topicReader) next(t *testing.T) *client.Record {
 
 // sameTopic compares a topic of two servers: offsets, keys and values; or, mixed, the
 // values in any order: both sides of a join write to one partition.
-func sameTopic(t *testing.T, a, b *caller, topic string, mixed bool) {
+func sameTopic(t *testing.T, a, b *nodetest.Client, topic string, mixed bool) {
 	t.Helper()
 	for p := range faultPartitions {
 		x, y := newTopicReader(a, topic, p), newTopicReader(b, topic, p)
@@ -345,7 +346,7 @@ func sameTopic(t *testing.T, a, b *caller, topic string, mixed bool) {
 }
 
 // sameSpace compares a namespace of two servers, as soon as the last changes are in it.
-func sameSpace(t *testing.T, a, b *caller, namespace string) {
+func sameSpace(t *testing.T, a, b *nodetest.Client, namespace string) {
 	t.Helper()
 	testenv.Succeeds(t, "namespace "+namespace, func() error {
 		got, want := spaceOf(t, a, namespace), spaceOf(t, b, namespace)
@@ -361,7 +362,7 @@ func sameSpace(t *testing.T, a, b *caller, namespace string) {
 	})
 }
 
-func spaceOf(t *testing.T, c *caller, namespace string) map[string]string {
+func spaceOf(t *testing.T, c *nodetest.Client, namespace string) map[string]string {
 	t.Helper()
 	list, err := c.KV(namespace).List(t.Context(), client.KeyRange{})
 	if err != nil {

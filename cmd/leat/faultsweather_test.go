@@ -16,6 +16,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/examples"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // yearTopic is a year of example data on its way into a topic, in a format.
@@ -76,7 +77,7 @@ func yearTopics(t *testing.T) []*yearTopic {
 }
 
 // send produces the lines from one to another: line i to partition i modulo their number.
-func (y *yearTopic) send(t *testing.T, c *caller, from, to int) {
+func (y *yearTopic) send(t *testing.T, c *nodetest.Client, from, to int) {
 	t.Helper()
 	parts := make([]bytes.Buffer, y.partitions)
 	for i, line := range y.lines[from:to] {
@@ -102,9 +103,9 @@ func TestFaultsWeather(t *testing.T) {
 	db := yearTables(t, topics)
 	dir := t.TempDir()
 	server := start(t, dir)
-	c := dial(t, server.url)
+	c := nodetest.Dial(t, server.URL)
 	for _, y := range topics {
-		c.mustPost(t, "/broker/topics", map[string]any{"name": y.name, "partitions": y.partitions})
+		c.MustPost(t, "/broker/topics", map[string]any{"name": y.name, "partitions": y.partitions})
 	}
 	want := map[string][]string{}
 	for _, kind := range []string{"inner", "left", "right", "full"} {
@@ -113,7 +114,7 @@ func TestFaultsWeather(t *testing.T) {
 			{"within", `{"within":"30m"}`, "w.time BETWEEN f.dep - 1800000 AND f.dep + 1800000"},
 		} {
 			name := kind + "_" + w.name
-			c.mustStart(t, fmt.Appendf(nil, `{"name":%q,"join":{"type":%q,"on":[["origin","origin"]],"window":%s,
+			c.MustStart(t, fmt.Appendf(nil, `{"name":%q,"join":{"type":%q,"on":[["origin","origin"]],"window":%s,
 				"left":{%s,"event_time":"dep"},"right":{%s,"event_time":"time"}},
 				"select":{"origin":"left.origin ?? right.origin","flight":"left.flight","dep":"left.dep","time":"right.time","wind":"right.wind_dir"}}`,
 				name, kind, w.window, topics[0].source, topics[1].source))
@@ -130,7 +131,7 @@ func TestFaultsWeather(t *testing.T) {
 	again := func() {
 		server.Kill()
 		server = start(t, dir)
-		c = dial(t, server.url)
+		c = nodetest.Dial(t, server.URL)
 	}
 	send(0.5)
 	for name := range want {
@@ -147,12 +148,12 @@ func TestFaultsWeather(t *testing.T) {
 	again()
 	send(1)
 	for name, rows := range want {
-		c.sameYear(t, name, rows)
+		sameYear(t, c, name, rows)
 	}
 }
 
 // sameYear waits for the rows of a query, and compares them.
-func (c *caller) sameYear(t *testing.T, name string, rows []string) {
+func sameYear(t *testing.T, c *nodetest.Client, name string, rows []string) {
 	t.Helper()
 	var got []json.RawMessage
 	for last := int64(-1); len(got) < len(rows); last = int64(len(got)) {

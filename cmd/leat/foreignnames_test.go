@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // namingCall is a call whose answer names a view or a transaction with the prefix "pay", unless the token is limited.
@@ -22,7 +23,7 @@ type namingCall struct {
 
 // send returns the body of the answer, or of a stream up to its first heartbeat.
 func (c namingCall) send(t *testing.T, url, token string) string {
-	request, _ := http.NewRequestWithContext(deadline(t), c.method, url+c.path, strings.NewReader(c.body))
+	request, _ := http.NewRequestWithContext(nodetest.Deadline(t), c.method, url+c.path, strings.NewReader(c.body))
 	request.Header.Set("Authorization", "Bearer "+token)
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
@@ -71,8 +72,8 @@ func TestForeignNames(t *testing.T) {
 	t.Parallel()
 	port := testenv.Ports(t, 1)
 	launched := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=root:shop@admin=shop."}, "--kafka-port", strconv.Itoa(port))
-	launched.url = launched.Ready(t)
-	root := dialAs(t, launched.url, "root")
+	launched.URL = launched.Ready(t)
+	root := nodetest.DialAs(t, launched.URL, "root")
 	check := func(_ any, err error) {
 		t.Helper()
 		if err != nil {
@@ -88,12 +89,12 @@ func TestForeignNames(t *testing.T) {
 	producer := (&kafkaNode{launched, port}).client(t, kgo.TransactionalID("pay_writer"),
 		kgo.SASL(plain.Auth{User: "anybody", Pass: "root"}.AsMechanism()))
 	check(nil, producer.BeginTransaction())
-	check(nil, producer.ProduceSync(deadline(t), &kgo.Record{Topic: "shop.t", Value: []byte(`{"w":"b"}`)}).FirstErr())
+	check(nil, producer.ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "shop.t", Value: []byte(`{"w":"b"}`)}).FirstErr())
 	check(root.SQL(t.Context(), `INSERT INTO "shop.t" VALUES ('c')`))
 	testenv.Eventually(t, "the view has read what it can", func() bool {
-		return strings.Contains(namingCall{"GET", "/queries/counts/results?offset=1", "", ""}.send(t, launched.url, "root"), "pay_")
+		return strings.Contains(namingCall{"GET", "/queries/counts/results?offset=1", "", ""}.send(t, launched.URL, "root"), "pay_")
 	})
-	cascade := namingCall{"POST", "/sql", `DROP MATERIALIZED VIEW counts CASCADE`, ""}.send(t, launched.url, "shop")
+	cascade := namingCall{"POST", "/sql", `DROP MATERIALIZED VIEW counts CASCADE`, ""}.send(t, launched.URL, "shop")
 	if strings.Contains(cascade, "pay_") || !strings.Contains(cascade, "forbidden") {
 		t.Errorf("DROP with CASCADE gives %s", cascade)
 	}
@@ -102,7 +103,7 @@ func TestForeignNames(t *testing.T) {
 	for _, c := range namingCalls() {
 		for token, named := range map[string]bool{"root": true, "shop": false} {
 			compare := func() {
-				got := c.send(t, launched.url, token)
+				got := c.send(t, launched.URL, token)
 				if (strings.Contains(got, "pay_view") || strings.Contains(got, "pay_writer")) != named ||
 					!named && !strings.Contains(got, c.instead) {
 					t.Errorf("%s %s %s with the token %s gives %s", c.method, c.path, c.body, token, got)

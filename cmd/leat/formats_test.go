@@ -16,6 +16,7 @@ import (
 	"leat/codecs/avrocodec"
 	"leat/codecs/protocodec"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 const (
@@ -58,7 +59,7 @@ func delayInProtobuf(t *testing.T, id int, row string) []byte {
 }
 
 // refusedSpecs posts queries that the schema of the topic has no place for.
-func refusedSpecs(t *testing.T, c *caller) {
+func refusedSpecs(t *testing.T, c *nodetest.Client) {
 	t.Helper()
 	for spec, says := range map[string]string{
 		`{"name":"x","source":{"topic":"delays"},"filter":"dealy > 1"}`:  `no field \"dealy\" in the schema; did you mean \"delay\"?`,
@@ -78,7 +79,7 @@ func TestFormatsInQueries(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	server := start(t, dir)
-	c, schemas := dial(t, server.url), registryClient(t, server.url)
+	c, schemas := nodetest.Dial(t, server.URL), registryClient(t, server.URL)
 	register := func(subject string, s sr.Schema) int {
 		t.Helper()
 		created, err := schemas.CreateSchema(t.Context(), subject, s)
@@ -93,12 +94,12 @@ func TestFormatsInQueries(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "delays", "partitions": 1})
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "delays", "partitions": 1})
 	v1 := register("delays-value", sr.Schema{Schema: delaysV1})
 
 	refusedSpecs(t, c)
 	out := register("out-value", sr.Schema{Schema: outProto, Type: sr.TypeProtobuf})
-	c.mustStart(t, []byte(`{"name":"q","source":{"topic":"delays","event_time":"t"},"filter":"delay > 0","select":{"o":"origin","d":"delay * 2"},"sink":{"topic":"out","format":"protobuf"}}`))
+	c.MustStart(t, []byte(`{"name":"q","source":{"topic":"delays","event_time":"t"},"filter":"delay > 0","select":{"o":"origin","d":"delay * 2"},"sink":{"topic":"out","format":"protobuf"}}`))
 	produce(delayInAvro(t, v1, delaysV1, `{"t":1,"origin":"JFK","delay":1}`))
 	v2 := register("delays-value", sr.Schema{Schema: delaysV2})
 	produce(delayInAvro(t, v2, delaysV2, `{"t":2,"origin":"EWR","delay":5000000000}`))
@@ -107,22 +108,22 @@ func TestFormatsInQueries(t *testing.T) {
 	text := register("texts-value", sr.Schema{Schema: `{}`, Type: sr.TypeJSON})
 	produce(append(codecs.AppendConfluent(nil, uint32(text)), `{"t":4,"origin":"BOS","delay":4}`...))
 	produce(append(codecs.AppendConfluent(nil, 99), 2))
-	c.awaitRows(t, "q", 5)
+	c.AwaitRows(t, "q", 5)
 
 	server.Kill()
 	server = start(t, dir)
-	c = dial(t, server.url)
+	c = nodetest.Dial(t, server.URL)
 	produce(delayInAvro(t, v1, delaysV1, `{"t":5,"origin":"ORD","delay":6}`)[5:]) // bare, as the query's own schema
-	q := c.awaitRows(t, "q", 6)
+	q := c.AwaitRows(t, "q", 6)
 	if q.Rows.Dead != 1 {
 		t.Errorf("%d dead letters, want that of the unknown id", q.Rows.Dead)
 	}
-	rows := c.resultRows(t, "q")
+	rows := firstResults(t, c, "q")
 	want := `{"o":"JFK","d":2} {"o":"EWR","d":10000000000} {"o":"LGA","d":6} {"o":"BOS","d":8} {"o":"ORD","d":12}`
 	if got := strings.Join(rows, " "); got != want {
 		t.Errorf("rows\n%s, want\n%s", got, want)
 	}
-	c.awaitFramed(t, "out", len(rows), uint32(out))
+	awaitFramed(t, c, "out", len(rows), uint32(out))
 }
 
 // TestNestedEvolutionOverHTTP: the schema of a topic changes below the top under a running
@@ -140,8 +141,8 @@ func TestNestedEvolutionOverHTTP(t *testing.T) {
 	)
 	dir := t.TempDir()
 	server := start(t, dir)
-	c, schemas := dial(t, server.url), registryClient(t, server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "trips", "partitions": 1})
+	c, schemas := nodetest.Dial(t, server.URL), registryClient(t, server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "trips", "partitions": 1})
 	produce := func(schema, row string) {
 		t.Helper()
 		created, err := schemas.CreateSchema(t.Context(), "trips-value", sr.Schema{Schema: schema})
@@ -154,15 +155,15 @@ func TestNestedEvolutionOverHTTP(t *testing.T) {
 		}
 	}
 	produce(v1, `{"t":1,"leg":{"from":"JFK","miles":1,"gate":"A","class":"Y"}}`)
-	c.mustStart(t, []byte(`{"name":"q","source":{"topic":"trips"},"select":{"from":"leg.from","class":"leg.class"}}`))
-	c.mustStart(t, []byte(`{"name":"r","source":{"topic":"trips"},"select":{"from":"leg.from","miles":"leg.miles * 2","gate":"leg.gate"}}`))
-	c.awaitRows(t, "r", 1)
+	c.MustStart(t, []byte(`{"name":"q","source":{"topic":"trips"},"select":{"from":"leg.from","class":"leg.class"}}`))
+	c.MustStart(t, []byte(`{"name":"r","source":{"topic":"trips"},"select":{"from":"leg.from","miles":"leg.miles * 2","gate":"leg.gate"}}`))
+	c.AwaitRows(t, "r", 1)
 	produce(v2, `{"t":2,"leg":{"origin":"EWR","miles":5000000000,"class":"J"}}`)
-	c.awaitRows(t, "q", 2)
-	c.awaitRows(t, "r", 2)
+	c.AwaitRows(t, "q", 2)
+	c.AwaitRows(t, "r", 2)
 	server.Kill()
 	server = start(t, dir)
-	c = dial(t, server.url)
+	c = nodetest.Dial(t, server.URL)
 	for name, want := range map[string][]string{
 		"q": {`{"from":"JFK","class":"Y"} {"from":"EWR","class":"OTHER"}`},
 		"r": {
@@ -171,17 +172,17 @@ func TestNestedEvolutionOverHTTP(t *testing.T) {
 			`topic "trips": the schema with the id 2 is read as it is written where it does not fit the schema trips-value version 1: field "miles" of Leg: long cannot be read as int`,
 		},
 	} {
-		got := append([]string{strings.Join(c.resultRows(t, name), " ")}, c.awaitRows(t, name, 2).Warnings...)
+		got := append([]string{strings.Join(firstResults(t, c, name), " ")}, c.AwaitRows(t, name, 2).Warnings...)
 		if !slices.Equal(got, want) {
 			t.Errorf("query %s gives\n%s, want\n%s", name, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }
 
-// resultRows are the first results of a query.
-func (c *caller) resultRows(t *testing.T, name string) (rows []string) {
+// firstResults are the first results of a query.
+func firstResults(t *testing.T, c *nodetest.Client, name string) (rows []string) {
 	t.Helper()
-	body, err := c.get(t.Context(), "/queries/"+name+"/results", nil)
+	body, err := c.Get(t.Context(), "/queries/"+name+"/results", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,10 +197,10 @@ func (c *caller) resultRows(t *testing.T, name string) (rows []string) {
 }
 
 // values are the values of the records of partition 0 of a topic that a query picks.
-func (c *caller) values(t *testing.T, topic string, query url.Values) (values [][]byte, err error) {
+func values(t *testing.T, c *nodetest.Client, topic string, query url.Values) (values [][]byte, err error) {
 	t.Helper()
 	query.Set("encoding", "b64")
-	body, err := c.get(t.Context(), "/broker/consume/"+topic+"/g/0", query)
+	body, err := c.Get(t.Context(), "/broker/consume/"+topic+"/g/0", query)
 	if err != nil {
 		return nil, err
 	}
@@ -216,10 +217,10 @@ func (c *caller) values(t *testing.T, topic string, query url.Values) (values []
 }
 
 // awaitFramed waits until the topic has so many records, all behind the same id.
-func (c *caller) awaitFramed(t *testing.T, topic string, records int, id uint32) {
+func awaitFramed(t *testing.T, c *nodetest.Client, topic string, records int, id uint32) {
 	t.Helper()
 	testenv.Succeeds(t, "the sink has all rows", func() error {
-		values, err := c.values(t, topic, url.Values{})
+		values, err := values(t, c, topic, url.Values{})
 		if err != nil {
 			return err
 		}

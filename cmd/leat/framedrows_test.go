@@ -9,6 +9,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec"
 	"leat/codecs/codecstest"
+	"leat/tests/nodetest"
 )
 
 // A record with a fingerprint in front is read by the version of the subject that has it,
@@ -16,7 +17,7 @@ import (
 func TestRowsBehindFingerprints(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
-	registry, c := registryClient(t, server.url), dial(t, server.url)
+	registry, c := registryClient(t, server.URL), nodetest.Dial(t, server.URL)
 	for _, text := range []string{airportSchema, airportNoCity} {
 		if _, err := registry.CreateSchema(t.Context(), "airports-value", sr.Schema{Schema: text}); err != nil {
 			t.Fatal(err)

@@ -34,7 +34,7 @@ func commands(root *cobra.Command) []*cobra.Command {
 func TestExamplesOfHelpRun(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	w := workplaceOf(t, n.child)
+	w := workplaceOf(t, n.Node)
 	w.reset(t)
 	producer := converse(t, n.address()).transactor("billing-1") // for "leat transactions abort"
 	producer.must(producer.started().addGroup("billing"))
@@ -151,7 +151,7 @@ func signalTwice(t *testing.T) error {
 	t.Helper()
 	c := start(t, t.TempDir())
 	// A connection with half a request keeps the server draining.
-	hold := openRaw(t, c.url)
+	hold := openRaw(t, c.URL)
 	hold.send(t, "POST /broker/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n")
 	hold.expect(t, "HTTP/1.1 100")
 	for range 2 {
@@ -165,7 +165,7 @@ func signalTwice(t *testing.T) error {
 				return nil
 			default:
 			}
-			return refused(c.url)
+			return refused(c.URL)
 		})
 	}
 	select {

@@ -15,6 +15,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/codecstest"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // hostileTopic registers what hostile records are written with, and frames them.
@@ -70,12 +71,12 @@ func hostileTopic(t *testing.T, url string) (names []string, records [][]byte) {
 // are all there. What a decoder allocates for each is counted by codecstest.RunHostile.
 func TestHostileRecords(t *testing.T) {
 	t.Parallel()
-	server := startReleased(t, t.TempDir())
-	c := dial(t, server.url)
-	names, records := hostileTopic(t, server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "hostile", "partitions": 1})
-	c.mustStart(t, []byte(`{"name":"fields","source":{"topic":"hostile"},"select":{"k":"k","f":"f","first":"f[0]","in":"f.f.f"},"on_error":{"topic":"dead"}}`))
-	c.mustStart(t, []byte(`{"name":"whole","source":{"topic":"hostile"},"on_error":{"topic":"dead-whole"}}`))
+	server := nodetest.Released.Start(t, t.TempDir())
+	c := nodetest.Dial(t, server.URL)
+	names, records := hostileTopic(t, server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "hostile", "partitions": 1})
+	c.MustStart(t, []byte(`{"name":"fields","source":{"topic":"hostile"},"select":{"k":"k","f":"f","first":"f[0]","in":"f.f.f"},"on_error":{"topic":"dead"}}`))
+	c.MustStart(t, []byte(`{"name":"whole","source":{"topic":"hostile"},"on_error":{"topic":"dead-whole"}}`))
 	produce := func(record []byte) {
 		t.Helper()
 		if _, err := c.Call(t.Context(), client.Request{Method: http.MethodPost, Path: "/broker/topics/hostile/produce", Body: record}); err != nil {
@@ -83,24 +84,24 @@ func TestHostileRecords(t *testing.T) {
 		}
 	}
 	produce([]byte(`{"k":-1}`))
-	c.awaitRows(t, "fields", 1)
-	c.awaitRows(t, "whole", 1)
+	c.AwaitRows(t, "fields", 1)
+	c.AwaitRows(t, "whole", 1)
 	for i, record := range records {
 		produce(record)
-		c.awaitRows(t, "fields", int64(2*i+2))
-		q := c.awaitRows(t, "whole", int64(2*i+2))
+		c.AwaitRows(t, "fields", int64(2*i+2))
+		q := c.AwaitRows(t, "whole", int64(2*i+2))
 		if q.Rows.Dead != int64(i+1) {
 			t.Fatalf("%s: %d dead letters of %d", names[i], q.Rows.Dead, i+1)
 		}
 		produce(fmt.Appendf(nil, `{"k":%d}`, i))
-		c.awaitRows(t, "fields", int64(2*i+3))
-		c.awaitRows(t, "whole", int64(2*i+3))
+		c.AwaitRows(t, "fields", int64(2*i+3))
+		c.AwaitRows(t, "whole", int64(2*i+3))
 	}
 	for topic, query := range map[string]string{"dead": "fields", "dead-whole": "whole"} {
 		for i := range records {
 			checkDeadLetter(t, c, topic, i, names[i], records[i])
 		}
-		if q := c.awaitRows(t, query, int64(2*len(records)+1)); q.Rows.Dead != int64(len(records)) || q.State != "running" {
+		if q := c.AwaitRows(t, query, int64(2*len(records)+1)); q.Rows.Dead != int64(len(records)) || q.State != "running" {
 			t.Errorf("%s: %+v", query, q)
 		}
 	}
@@ -108,7 +109,7 @@ func TestHostileRecords(t *testing.T) {
 }
 
 // checkDeadLetter looks at the dead letter of a record, which is the i-th of its topic.
-func checkDeadLetter(t *testing.T, c *caller, topic string, i int, name string, record []byte) {
+func checkDeadLetter(t *testing.T, c *nodetest.Client, topic string, i int, name string, record []byte) {
 	t.Helper()
 	var letter struct {
 		Topic, Operator, Reason string
@@ -117,7 +118,7 @@ func checkDeadLetter(t *testing.T, c *caller, topic string, i int, name string, 
 		Value                   []byte `json:"value_b64"`
 	}
 	testenv.Succeeds(t, name+" is a dead letter", func() error {
-		values, err := c.values(t, topic, url.Values{"offset": {fmt.Sprint(i)}, "limit": {"1"}})
+		values, err := values(t, c, topic, url.Values{"offset": {fmt.Sprint(i)}, "limit": {"1"}})
 		if err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/codecstest"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // bait is a file and an address that nobody may open or call.
@@ -129,14 +130,14 @@ func schemaCalls(t *testing.T, s *codecstest.HostileSchema) map[string]struct {
 // open no file and call nobody.
 func TestHostileSchemas(t *testing.T) {
 	t.Parallel()
-	server := startReleased(t, t.TempDir())
-	c := dial(t, server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 1})
+	server := nodetest.Released.Start(t, t.TempDir())
+	c := nodetest.Dial(t, server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 1})
 	for subject, schema := range map[string]map[string]string{
 		"known-json": {"schema": `{"type":"object"}`, "schemaType": "JSON"}, "known-avro": {"schema": `"int"`}, "known": {"schema": `"int"`},
 		"known-protobuf": {"schema": `syntax = "proto3"; message M {}`, "schemaType": "PROTOBUF"},
 	} {
-		c.mustPost(t, "/subjects/"+subject+"/versions", schema)
+		c.MustPost(t, "/subjects/"+subject+"/versions", schema)
 	}
 	if _, err := c.Call(t.Context(), client.Request{Method: http.MethodPut, Path: "/config/hostile", Body: []byte(`{"compatibility":"NONE"}`)}); err != nil {
 		t.Fatal(err)
@@ -145,7 +146,7 @@ func TestHostileSchemas(t *testing.T) {
 	patient := &http.Client{Timeout: testenv.Patience}
 	for _, s := range codecstest.HostileSchemas(b.file, b.address) {
 		for path, call := range schemaCalls(t, &s) {
-			response, err := patient.Post(server.url+path, "application/json", bytes.NewReader(call.body))
+			response, err := patient.Post(server.URL+path, "application/json", bytes.NewReader(call.body))
 			if err != nil {
 				t.Fatalf("%s: %s, %s: %v (the file or the address is used: %v)", path, s.Format, s.Name, err, b.taken(t))
 			}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // sameRows reports whether two texts have the same rows in any order. A null is the same as a missing member, and the
@@ -37,10 +38,10 @@ func TestArchiveIsReadBack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	node := start(t, filepath.Join(dir, "data"), "--files", "lake="+dir)
-	c := dial(t, node.url)
+	c := nodetest.Dial(t, node.URL)
 	must := func(stdin string, args ...string) string {
 		t.Helper()
-		got := leat(t.Context(), stdin, map[string]string{"LEAT_SERVER": node.url}, args...)
+		got := leat(t.Context(), stdin, map[string]string{"LEAT_SERVER": node.URL}, args...)
 		if got.exit != exitOK {
 			t.Fatalf("%v: %+v", args, got)
 		}
@@ -64,7 +65,7 @@ func TestArchiveIsReadBack(t *testing.T) {
 	}
 	for name, format := range sinks {
 		for prefix, table := range map[string]string{"stream_": "", "table_": `,"table":{"key":"id"}`} {
-			c.mustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":"in"%s},"sink":{"files":"lake",%s,"every":"10ms",`+
+			c.MustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":"in"%s},"sink":{"files":"lake",%s,"every":"10ms",`+
 				`"partition_by":["city","year","zip"]}}`, prefix+name, table, format))
 		}
 	}

@@ -22,11 +22,12 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // kafkaNode is a node that serves Kafka's protocol.
 type kafkaNode struct {
-	*child
+	*nodetest.Node
 	port int
 }
 
@@ -51,16 +52,10 @@ func (n *kafkaNode) client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-func deadline(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 // poll reads until it has n records.
 func poll(t testing.TB, c *kgo.Client, n int) (records []*kgo.Record) {
 	t.Helper()
-	ctx := deadline(t)
+	ctx := nodetest.Deadline(t)
 	for len(records) < n {
 		fetched := c.PollFetches(ctx)
 		if err := fetched.Err(); err != nil {
@@ -75,7 +70,7 @@ func poll(t testing.TB, c *kgo.Client, n int) (records []*kgo.Record) {
 func TestKafkaRecords(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	sent := []*kgo.Record{
 		{Key: []byte("k"), Value: []byte(`{"a":1}`), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte{0xFF}}, {Key: "h"}}},
 		{Key: []byte("k"), Value: []byte{}}, {Key: []byte("k")}, {Value: []byte("no key"), Headers: []kgo.RecordHeader{}},
@@ -86,7 +81,7 @@ func TestKafkaRecords(t *testing.T) {
 	if _, err := http.CreateTopic(t.Context(), "orders", new(1)); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(deadline(t), sent...).FirstErr(); err != nil {
+	if err := n.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(nodetest.Deadline(t), sent...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := http.Produce(t.Context(), "orders", []byte("by HTTP"), client.ProduceOptions{}); err != nil {
@@ -103,7 +98,7 @@ func TestKafkaRecords(t *testing.T) {
 	if last := got[len(sent)]; string(last.Value) != "by HTTP" || time.Since(last.Timestamp).Abs() > time.Minute {
 		t.Errorf("the record by HTTP is %+v", last)
 	}
-	page, err := http.get(t.Context(), "/broker/consume/orders/g/0", nil)
+	page, err := http.Get(t.Context(), "/broker/consume/orders/g/0", nil)
 	want := `"timestamp_ms":1700000000000`
 	if err != nil || !strings.Contains(string(page), want) || !strings.Contains(string(page), `"headers_b64":[["aA==","/w=="],["aA==",null]]`) {
 		t.Errorf("over HTTP: %s, %v", page, err)
@@ -114,25 +109,25 @@ func TestKafkaRecords(t *testing.T) {
 func TestKafkaNames(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	if _, err := http.CreateTopic(t.Context(), "_schemas", new(1)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := http.Produce(t.Context(), "_schemas", []byte(`{"a":1}`), client.ProduceOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.client(t).ProduceSync(deadline(t), &kgo.Record{Topic: "__heartbeat", Value: []byte("{}")}).FirstErr(); err != nil {
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "__heartbeat", Value: []byte("{}")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := http.Commit(t.Context(), "__heartbeat", "_connect", 0, 0); err != nil {
 		t.Error(err)
 	}
-	http.mustStart(t, []byte(`{"name":"q","source":{"topic":"_schemas"},"select":{"a":"a"},"sink":{"topic":"_copy"}}`))
+	http.MustStart(t, []byte(`{"name":"q","source":{"topic":"_schemas"},"select":{"a":"a"},"sink":{"topic":"_copy"}}`))
 	if got := poll(t, n.client(t, kgo.ConsumeTopics("_copy")), 1); string(got[0].Value) != `{"a":1}` {
 		t.Errorf("the query writes %s", got[0].Value)
 	}
 	for _, name := range []string{"$view/1", "-x", ".x", "a b"} {
-		err := n.client(t).ProduceSync(deadline(t), &kgo.Record{Topic: name}).FirstErr()
+		err := n.client(t).ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: name}).FirstErr()
 		if !errors.Is(err, kerr.InvalidTopicException) {
 			t.Errorf("topic %q: %v", name, err)
 		}
@@ -143,7 +138,7 @@ func TestKafkaNames(t *testing.T) {
 func TestKafkaEventTimes(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	if _, err := http.CreateTopic(t.Context(), "visits", new(1)); err != nil {
 		t.Fatal(err)
 	}
@@ -151,13 +146,13 @@ func TestKafkaEventTimes(t *testing.T) {
 	for _, minute := range []int{0, 1, 59, 60, 61, 180} {
 		records = append(records, &kgo.Record{Topic: "visits", Value: []byte(`{"a":1}`), Timestamp: time.Unix(int64(minute)*60, 0)})
 	}
-	if err := n.client(t).ProduceSync(deadline(t), records...).FirstErr(); err != nil {
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	http.mustStart(t, []byte(`{"name":"hourly","source":{"topic":"visits","event_time":"produce_time"},
+	http.MustStart(t, []byte(`{"name":"hourly","source":{"topic":"visits","event_time":"produce_time"},
 		"window":{"tumbling":"1h"},"aggregate":{"visits":"count()"}}`))
-	http.awaitRows(t, "hourly", int64(len(records)))
-	rows, err := http.get(t.Context(), "/queries/hourly/results", nil)
+	http.AwaitRows(t, "hourly", int64(len(records)))
+	rows, err := http.Get(t.Context(), "/queries/hourly/results", nil)
 	if err != nil || strings.Count(string(rows), `"visits":3`) != 1 || strings.Count(string(rows), `"visits":2`) != 1 {
 		t.Errorf("%s, %v", rows, err)
 	}
@@ -170,9 +165,9 @@ func TestKafkaGroup(t *testing.T) {
 	n := startKafka(t, dir, 0)
 	producer := n.client(t)
 	for i := range 100 {
-		producer.Produce(deadline(t), &kgo.Record{Topic: "work", Key: []byte(strconv.Itoa(i)), Value: []byte("job")}, nil)
+		producer.Produce(nodetest.Deadline(t), &kgo.Record{Topic: "work", Key: []byte(strconv.Itoa(i)), Value: []byte("job")}, nil)
 	}
-	if err := producer.Flush(deadline(t)); err != nil {
+	if err := producer.Flush(nodetest.Deadline(t)); err != nil {
 		t.Fatal(err)
 	}
 	member := func() *kgo.Client {
@@ -180,7 +175,7 @@ func TestKafkaGroup(t *testing.T) {
 	}
 	first := member()
 	poll(t, first, 100)
-	if err := first.CommitUncommittedOffsets(deadline(t)); err != nil {
+	if err := first.CommitUncommittedOffsets(nodetest.Deadline(t)); err != nil {
 		t.Fatal(err)
 	}
 	second := member()
@@ -191,18 +186,18 @@ func TestKafkaGroup(t *testing.T) {
 		second.PollFetches(ctx)
 		return len(first.CommittedOffsets()["work"]) == 4 && len(second.CommittedOffsets()["work"]) == 4
 	})
-	groups, err := dial(t, n.url).get(t.Context(), "/broker/topics/work/groups", nil)
+	groups, err := nodetest.Dial(t, n.URL).Get(t.Context(), "/broker/topics/work/groups", nil)
 	if err != nil || strings.Count(string(groups), `"lag":0`) < 8 {
 		t.Errorf("over HTTP: %s, %v", groups, err)
 	}
 	second.Close()
 	n.Kill()
 	n = startKafka(t, dir, n.port)
-	if err := n.client(t).ProduceSync(deadline(t), &kgo.Record{Topic: "work", Value: []byte("after the restart")}).FirstErr(); err != nil {
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "work", Value: []byte("after the restart")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	var got []*kgo.Record
-	for ctx := deadline(t); len(got) == 0 && ctx.Err() == nil; { // a poll may first report that the node was away
+	for ctx := nodetest.Deadline(t); len(got) == 0 && ctx.Err() == nil; { // a poll may first report that the node was away
 		got = first.PollFetches(ctx).Records()
 	}
 	if len(got) != 1 || string(got[0].Value) != "after the restart" {
@@ -216,14 +211,14 @@ func TestKafkaGroupNames(t *testing.T) {
 	n := startKafka(t, t.TempDir(), 0)
 	for range 3 {
 		job := &kgo.Record{Topic: "work", Key: []byte("k"), Value: []byte("job")}
-		if err := n.client(t).ProduceSync(deadline(t), job).FirstErr(); err != nil {
+		if err := n.client(t).ProduceSync(nodetest.Deadline(t), job).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	const name = "../team 1/ä%2F"
 	group := func(want string, command string, args ...string) {
 		t.Helper()
-		args = append([]string{"group", command, name, "work", "--server", n.url}, args...)
+		args = append([]string{"group", command, name, "work", "--server", n.URL}, args...)
 		testenv.Succeeds(t, "leat group "+command, func() error { // the node soon knows that clients have left
 			if got := leat(t.Context(), "", nil, args...); !strings.Contains(got.out+got.err, want) {
 				return fmt.Errorf("%+v, want %s", got, want)
@@ -234,7 +229,7 @@ func TestKafkaGroupNames(t *testing.T) {
 	group("invalid_group", "reset") // nobody has used it
 	member := n.client(t, kgo.ConsumerGroup(name), kgo.ConsumeTopics("work"), kgo.DisableAutoCommit())
 	read := poll(t, member, 3)
-	if err := member.CommitRecords(deadline(t), read...); err != nil {
+	if err := member.CommitRecords(nodetest.Deadline(t), read...); err != nil {
 		t.Fatal(err)
 	}
 	member.Close()
@@ -247,7 +242,7 @@ func TestKafkaGroupNames(t *testing.T) {
 	}
 	again.Close()
 	group("deleted", "delete")
-	if groups, err := dial(t, n.url).Groups(t.Context(), "work"); err != nil || len(groups) != 0 {
+	if groups, err := nodetest.Dial(t, n.URL).Groups(t.Context(), "work"); err != nil || len(groups) != 0 {
 		t.Errorf("after it was deleted: %+v, %v", groups, err)
 	}
 }
@@ -256,7 +251,7 @@ func TestKafkaGroupNames(t *testing.T) {
 func TestKafkaGroupMembers(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	http, producer := dial(t, n.url), n.client(t)
+	http, producer := nodetest.Dial(t, n.URL), n.client(t)
 	for _, topic := range []string{"work", "rest"} {
 		if _, err := http.CreateTopic(t.Context(), topic, new(2)); err != nil {
 			t.Fatal(err)
@@ -264,11 +259,11 @@ func TestKafkaGroupMembers(t *testing.T) {
 	}
 	job := kgo.Record{Topic: "work", Key: []byte("k"), Value: []byte("job")}
 	other := job
-	if err := producer.ProduceSync(deadline(t), &job, &other).FirstErr(); err != nil {
+	if err := producer.ProduceSync(nodetest.Deadline(t), &job, &other).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	read := func() error {
-		_, err := http.get(t.Context(), "/broker/consume/work/team", url.Values{"member": {"a"}})
+		_, err := http.Get(t.Context(), "/broker/consume/work/team", url.Values{"member": {"a"}})
 		return err
 	}
 	if err := read(); err != nil {
@@ -278,7 +273,7 @@ func TestKafkaGroupMembers(t *testing.T) {
 		return n.client(t, kgo.ConsumerGroup("team"), kgo.ConsumeTopics("work"), kgo.DisableAutoCommit())
 	}
 	refused := member()
-	if err := refused.PollFetches(deadline(t)).Err(); !errors.Is(err, kerr.InconsistentGroupProtocol) {
+	if err := refused.PollFetches(nodetest.Deadline(t)).Err(); !errors.Is(err, kerr.InconsistentGroupProtocol) {
 		t.Errorf("a client of Kafka joins a group with a member over HTTP: %v", err)
 	}
 	refused.Close()
@@ -293,7 +288,7 @@ func TestKafkaGroupMembers(t *testing.T) {
 	}
 	id, _ := joined.GroupMetadata()
 	testenv.Succeeds(t, "the list has the member", func() error {
-		listed := leat(t.Context(), "", nil, "group", "list", "work", "--server", n.url)
+		listed := leat(t.Context(), "", nil, "group", "list", "work", "--server", n.URL)
 		if strings.Contains(listed.out, "team") && strings.Contains(listed.out, id) {
 			return nil
 		}
@@ -305,10 +300,10 @@ func TestKafkaGroupMembers(t *testing.T) {
 	if groups, err := http.Groups(t.Context(), "rest"); err != nil || len(groups) != 0 {
 		t.Errorf("the groups of another topic: %+v, %v", groups, err)
 	}
-	if err := joined.CommitRecords(deadline(t), &job); err != nil { // the first of two
+	if err := joined.CommitRecords(nodetest.Deadline(t), &job); err != nil { // the first of two
 		t.Error(err)
 	}
-	metrics, err := http.get(t.Context(), "/metrics", nil)
+	metrics, err := http.Get(t.Context(), "/metrics", nil)
 	if err != nil || !strings.Contains(string(metrics), `leat_group_lag{group="team",topic="work"} 1`) {
 		t.Errorf("the metrics have no lag of the group, %v", err)
 	}
@@ -322,14 +317,14 @@ func TestKafkaGroupWithoutClients(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := startKafka(t, dir, 0)
-	if err := n.client(t).ProduceSync(deadline(t), &kgo.Record{Topic: "work", Value: []byte("job")}).FirstErr(); err != nil {
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "work", Value: []byte("job")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	const session = 6 * time.Second
 	member := n.client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("work"), kgo.SessionTimeout(session))
 	poll(t, member, 1)
 	read := func() error {
-		_, err := dial(t, n.url).get(t.Context(), "/broker/consume/work/g", url.Values{"member": {"a"}})
+		_, err := nodetest.Dial(t, n.URL).Get(t.Context(), "/broker/consume/work/g", url.Values{"member": {"a"}})
 		return err
 	}
 	testenv.Succeeds(t, "the member is announced", func() error {
@@ -353,8 +348,8 @@ func TestKafkaGroupWithoutClients(t *testing.T) {
 func TestKafkaGroupRace(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	http := dial(t, n.url)
-	if err := n.client(t).ProduceSync(deadline(t), &kgo.Record{Topic: "work", Value: []byte("job")}).FirstErr(); err != nil {
+	http := nodetest.Dial(t, n.URL)
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "work", Value: []byte("job")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	var joined [2]atomic.Int32
@@ -364,11 +359,11 @@ func TestKafkaGroupRace(t *testing.T) {
 			name, overHTTP := "g"+strconv.Itoa(i), make(chan error)
 			go func() {
 				time.Sleep(time.Duration(5*i) * time.Millisecond)
-				_, err := http.get(t.Context(), "/broker/consume/work/"+name, url.Values{"member": {"a"}})
+				_, err := http.Get(t.Context(), "/broker/consume/work/"+name, url.Values{"member": {"a"}})
 				overHTTP <- err
 			}()
 			c := n.client(t, kgo.ConsumerGroup(name), kgo.ConsumeTopics("work"))
-			byKafka := c.PollFetches(deadline(t)).Err()
+			byKafka := c.PollFetches(nodetest.Deadline(t)).Err()
 			err := <-overHTTP
 			if err == nil && byKafka == nil {
 				t.Errorf("group %s has a member over each protocol", name)
@@ -390,7 +385,7 @@ func TestKafkaGroupRace(t *testing.T) {
 func TestKafkaGroupRaceOfThree(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	if _, err := http.CreateTopic(t.Context(), "work", new(1)); err != nil {
 		t.Fatal(err)
 	}
@@ -399,7 +394,7 @@ func TestKafkaGroupRaceOfThree(t *testing.T) {
 		r.Group, r.InstanceID, r.ProtocolType = group, &instance, "consumer"
 		r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 10_000, 1000
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-		answer, err := r.RequestWith(deadline(t), c)
+		answer, err := r.RequestWith(nodetest.Deadline(t), c)
 		if err != nil {
 			return err
 		}
@@ -416,7 +411,7 @@ func TestKafkaGroupRaceOfThree(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Duration(100*i) * time.Microsecond)
-		_, overHTTP := http.get(t.Context(), "/broker/consume/work/"+group, url.Values{"member": {"a"}})
+		_, overHTTP := http.Get(t.Context(), "/broker/consume/work/"+group, url.Values{"member": {"a"}})
 		joins.Wait()
 		if overHTTP == nil && (byKafka[0] == nil || byKafka[1] == nil) {
 			t.Errorf("group %s has members over both protocols: %v", group, byKafka)
@@ -431,22 +426,22 @@ func TestKafkaCommitAfterRestart(t *testing.T) {
 	dir := t.TempDir()
 	n := startKafka(t, dir, 0)
 	job := kgo.Record{Topic: "work", Value: []byte("job")}
-	if err := n.client(t).ProduceSync(deadline(t), &job).FirstErr(); err != nil {
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), &job).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	member := n.client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("work"), kgo.DisableAutoCommit(),
 		kgo.HeartbeatInterval(20*time.Second), kgo.SessionTimeout(time.Minute))
 	poll(t, member, 1)
 	testenv.Eventually(t, "the member is stored", func() bool {
-		groups, err := dial(t, n.url).Groups(t.Context(), "work")
+		groups, err := nodetest.Dial(t, n.URL).Groups(t.Context(), "work")
 		return err == nil && len(groups) == 1 && len(groups[0].Members) == 1
 	})
 	n.Kill()
 	n = startKafka(t, dir, n.port)
-	if err := member.CommitRecords(deadline(t), &job); err != nil {
+	if err := member.CommitRecords(nodetest.Deadline(t), &job); err != nil {
 		t.Errorf("a commit after the restart: %v", err)
 	}
-	groups, err := dial(t, n.url).Groups(t.Context(), "work")
+	groups, err := nodetest.Dial(t, n.URL).Groups(t.Context(), "work")
 	if err != nil || len(groups) != 1 || groups[0].Partitions[job.Partition].Committed == nil {
 		t.Errorf("the groups: %+v, %v", groups, err)
 	}
@@ -460,7 +455,7 @@ func TestKafkaIdempotence(t *testing.T) {
 	padding := strings.Repeat("x", 10_000)
 	dir := t.TempDir()
 	n := startKafka(t, dir, 0)
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	if _, err := http.CreateTopic(t.Context(), "counted", new(partitions)); err != nil {
 		t.Fatal(err)
 	}
@@ -478,7 +473,7 @@ func TestKafkaIdempotence(t *testing.T) {
 				}
 			})
 		}
-		if err := producer.Flush(deadline(t)); err != nil {
+		if err := producer.Flush(nodetest.Deadline(t)); err != nil {
 			failed <- err
 		}
 	}()
@@ -501,7 +496,7 @@ func TestKafkaIdempotence(t *testing.T) {
 			t.Fatalf("record %d of partition %d is %.8s, want %.8s", r.Offset, r.Partition, r.Value, want)
 		}
 	}
-	if p, err := dial(t, n.url).Topic(t.Context(), "counted"); err != nil || p.Partitions[0].Next != records/partitions {
+	if p, err := nodetest.Dial(t, n.URL).Topic(t.Context(), "counted"); err != nil || p.Partitions[0].Next != records/partitions {
 		t.Errorf("the topic ends at %+v, %v", p, err)
 	}
 }
@@ -512,7 +507,7 @@ func TestKafkaOrder(t *testing.T) {
 	t.Parallel()
 	const records, partitions = 2000, 2
 	n := startKafka(t, t.TempDir(), 0)
-	if _, err := dial(t, n.url).CreateTopic(t.Context(), "counted", new(partitions)); err != nil {
+	if _, err := nodetest.Dial(t, n.URL).CreateTopic(t.Context(), "counted", new(partitions)); err != nil {
 		t.Fatal(err)
 	}
 	producer := n.client(t, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5), kgo.ProducerLinger(0),
@@ -527,7 +522,7 @@ func TestKafkaOrder(t *testing.T) {
 			}
 		})
 	}
-	if err := producer.Flush(deadline(t)); err != nil {
+	if err := producer.Flush(nodetest.Deadline(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -541,13 +536,13 @@ func TestKafkaKeys(t *testing.T) {
 	for _, key := range sampleKeys() {
 		records = append(records, &kgo.Record{Topic: "visits", Key: []byte(key)})
 	}
-	if err := n.client(t).ProduceSync(deadline(t), records...).FirstErr(); err != nil {
+	if err := n.client(t).ProduceSync(nodetest.Deadline(t), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range records {
 		n.wantPartition(t, r.Topic, string(r.Key), int(r.Partition))
 	}
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	if _, err := http.CreateTopicWith(t.Context(), "visits", client.TopicOptions{KeyHash: "xxhash"}); err == nil {
 		t.Error("the hash function of a topic can be changed")
 	}
@@ -563,7 +558,7 @@ func sampleKeys() []string {
 // wantPartition appends a record over HTTP, and checks which partition its key chooses.
 func (n *kafkaNode) wantPartition(t *testing.T, topic, key string, want int) {
 	t.Helper()
-	done, err := dial(t, n.url).Produce(t.Context(), topic, []byte("v"), client.ProduceOptions{Key: []byte(key)})
+	done, err := nodetest.Dial(t, n.URL).Produce(t.Context(), topic, []byte("v"), client.ProduceOptions{Key: []byte(key)})
 	if err != nil || done.Partition != want {
 		t.Errorf("key %q goes to partition %d of topic %s, want %d; %v", key, done.Partition, topic, want, err)
 	}
@@ -574,23 +569,23 @@ func TestKafkaLogin(t *testing.T) {
 	t.Parallel()
 	port := testenv.Ports(t, 1)
 	launched := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=writer@produce:reader@consume"}, "--kafka-port", strconv.Itoa(port))
-	launched.url = launched.Ready(t)
+	launched.URL = launched.Ready(t)
 	n := &kafkaNode{launched, port}
 	as := func(token string, options ...kgo.Opt) *kgo.Client {
 		login := plain.Auth{User: "anybody", Pass: token}
 		return n.client(t, append(options, kgo.SASL(login.AsMechanism()), kgo.RetryTimeout(5*time.Second))...)
 	}
 	record := &kgo.Record{Topic: "t", Value: []byte("v")}
-	if err := as("writer").ProduceSync(deadline(t), record).FirstErr(); err != nil {
+	if err := as("writer").ProduceSync(nodetest.Deadline(t), record).FirstErr(); err != nil {
 		t.Error(err)
 	}
 	if got := poll(t, as("reader", kgo.ConsumeTopics("t")), 1); string(got[0].Value) != "v" {
 		t.Errorf("%+v", got[0])
 	}
-	if err := as("wrong").Ping(deadline(t)); err == nil || !strings.Contains(err.Error(), "SASL_AUTHENTICATION_FAILED") {
+	if err := as("wrong").Ping(nodetest.Deadline(t)); err == nil || !strings.Contains(err.Error(), "SASL_AUTHENTICATION_FAILED") {
 		t.Errorf("with a wrong token: %v", err)
 	}
-	err := as("reader").ProduceSync(deadline(t), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr()
+	err := as("reader").ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr()
 	if err == nil || !strings.Contains(err.Error(), "TOPIC_AUTHORIZATION_FAILED") {
 		t.Errorf("with a token that may only read: %v", err)
 	}
@@ -602,7 +597,7 @@ func TestKcat(t *testing.T) {
 	kcat := testenv.Tool(t, "kcat")
 	n := startKafka(t, t.TempDir(), 0)
 	run := func(in string, args ...string) string {
-		cmd := exec.CommandContext(deadline(t), kcat, append([]string{"-b", n.address(), "-q"}, args...)...)
+		cmd := exec.CommandContext(nodetest.Deadline(t), kcat, append([]string{"-b", n.address(), "-q"}, args...)...)
 		cmd.Stdin = strings.NewReader(in)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -624,7 +619,7 @@ func TestKcat(t *testing.T) {
 	if got := run("", "-C", "-t", "t", "-p", "0", "-o", "10", "-e", "-f", "%o "); got != "10 11 12 13 14 " {
 		t.Errorf("from the middle of a batch: %s", got)
 	}
-	if got := leat(t.Context(), "", nil, "topic", "create", "keys", "--key-hash", "crc32", "--server", n.url); got.err != "" {
+	if got := leat(t.Context(), "", nil, "topic", "create", "keys", "--key-hash", "crc32", "--server", n.URL); got.err != "" {
 		t.Fatal(got)
 	}
 	run(strings.Join(sampleKeys(), ":v\n")+":v", "-P", "-t", "keys", "-K:")

@@ -16,14 +16,15 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestKafkaCalls makes the calls that the tests of clients do not need.
 func TestKafkaCalls(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	c, ctx := n.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())), deadline(t)
-	if _, err := dial(t, n.url).CreateTopic(t.Context(), "t", new(1)); err != nil {
+	c, ctx := n.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())), nodetest.Deadline(t)
+	if _, err := nodetest.Dial(t, n.URL).CreateTopic(t.Context(), "t", new(1)); err != nil {
 		t.Fatal(err)
 	}
 	var records []*kgo.Record
@@ -69,7 +70,7 @@ func TestKafkaCalls(t *testing.T) {
 	if a, err := forget.RequestWith(ctx, c); err != nil || a.ErrorCode != 0 || a.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("OffsetDelete: %+v, %v", a, err)
 	}
-	if groups, err := dial(t, n.url).Groups(t.Context(), "t"); err != nil || len(groups) != 0 {
+	if groups, err := nodetest.Dial(t, n.URL).Groups(t.Context(), "t"); err != nil || len(groups) != 0 {
 		t.Errorf("after OffsetDelete: %+v, %v", groups, err)
 	}
 }
@@ -100,7 +101,7 @@ func TestKafkaStrangers(t *testing.T) {
 		}
 		_ = c.Close()
 	}
-	if err := n.client(t).Ping(deadline(t)); err != nil {
+	if err := n.client(t).Ping(nodetest.Deadline(t)); err != nil {
 		t.Error(err)
 	}
 }
@@ -109,10 +110,10 @@ func TestKafkaStrangers(t *testing.T) {
 func TestKafkaTLS(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), testenv.Ports(t, 1)
-	ca, cert, key := makeFiles(t, dir, "127.0.0.1")
+	ca, cert, key := nodetest.TestBinary.Certificates(t, dir, "127.0.0.1")
 	launched := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=secret"}, "--kafka-port", strconv.Itoa(port),
 		"--tls-cert", cert, "--tls-key", key)
-	launched.url = launched.Ready(t)
+	launched.URL = launched.Ready(t)
 	n := &kafkaNode{launched, port}
 	text, err := os.ReadFile(ca)
 	if err != nil {
@@ -122,10 +123,10 @@ func TestKafkaTLS(t *testing.T) {
 	trusted.AppendCertsFromPEM(text)
 	login := kgo.SASL(plain.Auth{User: "anybody", Pass: "secret"}.AsMechanism())
 	encrypted := n.client(t, login, kgo.DialTLSConfig(&tls.Config{RootCAs: trusted}))
-	if err := encrypted.ProduceSync(deadline(t), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
+	if err := encrypted.ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Error(err)
 	}
-	if err := n.client(t, login, kgo.RequestRetries(0)).Ping(deadline(t)); err == nil {
+	if err := n.client(t, login, kgo.RequestRetries(0)).Ping(nodetest.Deadline(t)); err == nil {
 		t.Error("a client without TLS is served")
 	}
 }

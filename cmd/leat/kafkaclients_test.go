@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // clientTime is the most that a client takes, downloads aside, on a machine that is five times slower than usual.
@@ -179,15 +180,15 @@ func TestKafkaClientConfluent(t *testing.T) {
 	programs := [][]string{{"python3", "kafka.py"}, {"node", "kafka.js"}}
 	for _, what := range []string{"write", "read"} {
 		for _, p := range programs {
-			got := c.run(t, "", "", p[0], p[1], what, c.address(), c.url)
+			got := c.run(t, "", "", p[0], p[1], what, c.address(), c.URL)
 			if what == "read" && got != want {
 				t.Errorf("%s reads\n%s\nwant\n%s", p[1], got, want)
 			}
 		}
 	}
-	http := dial(t, c.url)
+	http := nodetest.Dial(t, c.URL)
 	for _, topic := range []string{"avro", "protobuf"} {
-		got := string(http.mustPost(t, "/queries/preview", map[string]any{
+		got := string(http.MustPost(t, "/queries/preview", map[string]any{
 			"name": "q", "source": map[string]any{"topic": topic}, "select": map[string]string{"city": "city", "at": "at"},
 		}))
 		for _, city := range []string{"Node.js", "Python"} {
@@ -205,7 +206,7 @@ func TestKafkaClientFlink(t *testing.T) {
 	for i := range 100 {
 		visits = append(visits, &kgo.Record{Topic: "visits", Value: fmt.Appendf(nil, `{"city":"c%d","n":%d}`, i%3, i)})
 	}
-	if err := c.client(t).ProduceSync(deadline(t), visits...).FirstErr(); err != nil {
+	if err := c.client(t).ProduceSync(nodetest.Deadline(t), visits...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	broker := `'properties.bootstrap.servers' = '` + c.address() + `'`
@@ -238,7 +239,7 @@ func TestKafkaClientStreams(t *testing.T) {
 	}
 	counts := c.client(t, kgo.ConsumeTopics("counts"))
 	for round := 1; round <= 2; round++ {
-		if err := c.client(t).ProduceSync(deadline(t), words...).FirstErr(); err != nil {
+		if err := c.client(t).ProduceSync(nodetest.Deadline(t), words...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		cmd := exec.Command("java", append(jvm(256, "jars"), "Count.java", c.address(), t.TempDir())...)
@@ -259,7 +260,7 @@ func TestKafkaClientStreams(t *testing.T) {
 		// Without the commits in "words" and in the topic between the steps, words would be counted again.
 		testenv.Succeeds(t, "the words are committed", func() error {
 			var all struct{ Groups []struct{ Lag int64 } }
-			body, err := dial(t, c.url).get(t.Context(), "/broker/groups?search=count", nil)
+			body, err := nodetest.Dial(t, c.URL).Get(t.Context(), "/broker/groups?search=count", nil)
 			if err = errors.Join(err, json.Unmarshal(body, &all)); err != nil {
 				return err
 			}
@@ -331,14 +332,14 @@ func (c *kafkaClients) transactionsTool(t *testing.T) {
 	begin := func(id string) *kgo.Client {
 		producer := c.client(t, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute))
 		record := &kgo.Record{Topic: topic, Value: []byte(id)}
-		if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(deadline(t), record).FirstErr()); err != nil {
+		if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(nodetest.Deadline(t), record).FirstErr()); err != nil {
 			t.Fatal(err)
 		}
 		return producer
 	}
 	open := []*kgo.Client{begin("first"), begin("second")}
-	if err := errors.Join(begin("aborted").EndTransaction(deadline(t), kgo.TryAbort),
-		begin("committed").EndTransaction(deadline(t), kgo.TryCommit)); err != nil {
+	if err := errors.Join(begin("aborted").EndTransaction(nodetest.Deadline(t), kgo.TryAbort),
+		begin("committed").EndTransaction(nodetest.Deadline(t), kgo.TryCommit)); err != nil {
 		t.Fatal(err)
 	}
 	for _, step := range []struct{ args, want string }{
@@ -355,7 +356,7 @@ func (c *kafkaClients) transactionsTool(t *testing.T) {
 		}
 	}
 	for _, producer := range open {
-		if err := producer.EndTransaction(deadline(t), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {
+		if err := producer.EndTransaction(nodetest.Deadline(t), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {
 			t.Errorf("a commit after the tool has aborted the transaction: %v", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,7 +29,7 @@ func TestKafkaCompactedTopic(t *testing.T) {
 		{Name: "delete.retention.ms", Value: &atOnce},
 	}
 	create.Topics = []kmsg.CreateTopicsRequestTopic{topic}
-	created, err := create.RequestWith(deadline(t), c)
+	created, err := create.RequestWith(nodetest.Deadline(t), c)
 	if err != nil || created.Topics[0].ErrorCode != 0 {
 		t.Fatal(created, err)
 	}
@@ -39,7 +40,7 @@ func TestKafkaCompactedTopic(t *testing.T) {
 	if !found {
 		t.Errorf("the settings of the topic are %+v", created.Topics[0].Configs)
 	}
-	if err := c.ProduceSync(deadline(t), &kgo.Record{Topic: "offsets"}).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
+	if err := c.ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "offsets"}).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
 		t.Errorf("a record without a key: %v", err)
 	}
 	const keys, rounds = 10, 600
@@ -51,11 +52,11 @@ func TestKafkaCompactedTopic(t *testing.T) {
 				Topic: "offsets", Key: fmt.Append(nil, key), Value: fmt.Append(nil, round, long),
 			})
 		}
-		if err := c.ProduceSync(deadline(t), records...).FirstErr(); err != nil {
+		if err := c.ProduceSync(nodetest.Deadline(t), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	testenv.Eventually(t, "the partition is compacted", func() bool {
 		topic, err := http.Topic(t.Context(), "offsets")
 		return err == nil && topic.Partitions[0].Bytes < 100_000
@@ -74,7 +75,7 @@ func TestKafkaCompactedTopic(t *testing.T) {
 			t.Errorf("key %s has %.10q", key, value)
 		}
 	}
-	page, err := http.get(t.Context(), "/broker/consume/offsets/g/0", nil)
+	page, err := http.Get(t.Context(), "/broker/consume/offsets/g/0", nil)
 	if err != nil || !strings.Contains(string(page), fmt.Sprintf(`"count":%d`, read)) {
 		t.Errorf("over HTTP, without %d records: %.200s, %v", read, page, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestKafkaClientConnect follows a table of Postgres with Debezium, joins it in a query, and writes the table and the results
@@ -71,10 +72,10 @@ func TestKafkaClientConnect(t *testing.T) {
 	orders := []*kgo.Record{
 		{Topic: "orders", Value: []byte(`{"id":10,"customer":1}`)}, {Topic: "orders", Value: []byte(`{"id":11,"customer":2}`)},
 	}
-	if err := c.client(t).ProduceSync(deadline(t), orders...).FirstErr(); err != nil {
+	if err := c.client(t).ProduceSync(nodetest.Deadline(t), orders...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	dial(t, c.url).mustStart(t, []byte(`{"name":"cities","join":{"on":[["customer","payload.after.id"]],
+	nodetest.Dial(t, c.URL).MustStart(t, []byte(`{"name":"cities","join":{"on":[["customer","payload.after.id"]],
 		"left":{"topic":"orders","event_time":"produce_time","idle_timeout":"1s","idle_advance":true},
 		"right":{"topic":"shop.public.customers","event_time":"payload.source.ts_ms","idle_timeout":"1s","idle_advance":true,
 			"table":{"ttl":"365d"}}},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // copiedColumn is a column of the table that copyEveryType follows.
@@ -58,13 +59,13 @@ func copiedColumns() []copiedColumn {
 // which has the definition of the original.
 type tableCopy struct {
 	from, to *testenv.Postgres
-	node     *caller
+	node     *nodetest.Client
 	columns  []copiedColumn
 }
 
 // copyEveryType follows a table with a column of every common type into a second Postgres, which the node calls "copy".
 // After each change, both copies are equal to the original.
-func copyEveryType(t *testing.T, connect *worker, node *caller, from, to *testenv.Postgres) {
+func copyEveryType(t *testing.T, connect *worker, node *nodetest.Client, from, to *testenv.Postgres) {
 	c := &tableCopy{from: from, to: to, node: node, columns: copiedColumns()}
 	var declared, ordinary, extreme []string
 	for _, column := range c.columns {
@@ -88,7 +89,7 @@ func copyEveryType(t *testing.T, connect *worker, node *caller, from, to *testen
 		return err
 	})
 	for _, table := range []string{"created", "declared"} {
-		node.mustStart(t, []byte(`{"name":"`+table+`","source":{"topic":"wide.wide.things",
+		node.MustStart(t, []byte(`{"name":"`+table+`","source":{"topic":"wide.wide.things",
 			"table":{"envelope":"debezium","key":"id"}},"sink":{"postgres":"copy","table":"`+table+`","key":"id"}}`))
 	}
 	c.awaitEqual(t, "the snapshot")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestKafkaClientStreamsExactlyOnce starts Kafka Streams without its files each time. So it restores its counts from
@@ -145,7 +146,7 @@ type wordCount struct {
 
 func newWordCount(t *testing.T, n *kafkaNode, brokers, outputs []string) *wordCount {
 	for _, topic := range append([]string{"words"}, outputs...) {
-		if _, err := dial(t, n.url).CreateTopic(t.Context(), topic, new(wordPartitions)); err != nil {
+		if _, err := nodetest.Dial(t, n.URL).CreateTopic(t.Context(), topic, new(wordPartitions)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -178,7 +179,7 @@ func (w *wordCount) send() {
 		partition := int32((w.sent + i) % wordPartitions)
 		records = append(records, &kgo.Record{Topic: "words", Partition: partition, Value: []byte{word}})
 	}
-	if err := w.committed.ProduceSync(deadline(w.t), records...).FirstErr(); err != nil {
+	if err := w.committed.ProduceSync(nodetest.Deadline(w.t), records...).FirstErr(); err != nil {
 		w.t.Fatal(err)
 	}
 	w.sent++

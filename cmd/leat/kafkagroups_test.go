@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // startKafkaCluster starts three nodes that serve Kafka's protocol. The first one that runs is the preferred leader.
@@ -32,7 +33,7 @@ func startKafkaNodes(t *testing.T, priorities [3]int) (nodes []*kafkaNode) {
 			"--port", strconv.Itoa(port+3*i+1), "--kafka-port", strconv.Itoa(kafka)), kafka})
 	}
 	for _, n := range nodes {
-		n.url = n.Ready(t)
+		n.URL = n.Ready(t)
 	}
 	return nodes
 }
@@ -114,7 +115,7 @@ func TestKafkaGroupRestart(t *testing.T) {
 func TestKafkaGroupFailover(t *testing.T) {
 	t.Parallel()
 	nodes := startKafkaCluster(t)
-	if _, err := dial(t, nodes[0].url).CreateTopic(t.Context(), "t", new(2)); err != nil {
+	if _, err := nodetest.Dial(t, nodes[0].URL).CreateTopic(t.Context(), "t", new(2)); err != nil {
 		t.Fatal(err)
 	}
 	m := checkTakeOver(awaitCoordinator(t, nodes[0]), func() *conversation {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"leat/tests/nodetest"
 )
 
 // TestKafkaCompressedBatches produces batches with each codec and kills the node. Afterwards consumers get them with
@@ -17,7 +19,7 @@ func TestKafkaCompressedBatches(t *testing.T) {
 	const each = 500
 	dir := t.TempDir()
 	n := startKafka(t, dir, 0)
-	if _, err := dial(t, n.url).CreateTopic(t.Context(), "t", new(1)); err != nil {
+	if _, err := nodetest.Dial(t, n.URL).CreateTopic(t.Context(), "t", new(1)); err != nil {
 		t.Fatal(err)
 	}
 	value := func(offset int) string { return fmt.Sprintf(`{"n":%d,"text":"%0200d"}`, offset, 0) }
@@ -28,9 +30,9 @@ func TestKafkaCompressedBatches(t *testing.T) {
 		producer := n.client(t, kgo.ProducerBatchCompression(codec), kgo.ManualFlushing())
 		first := kgo.AbortingFirstErrPromise(producer)
 		for j := range each {
-			producer.Produce(deadline(t), &kgo.Record{Topic: "t", Value: []byte(value(i*each + j))}, first.Promise())
+			producer.Produce(nodetest.Deadline(t), &kgo.Record{Topic: "t", Value: []byte(value(i*each + j))}, first.Promise())
 		}
-		if err := producer.Flush(deadline(t)); err != nil || first.Err() != nil {
+		if err := producer.Flush(nodetest.Deadline(t)); err != nil || first.Err() != nil {
 			t.Fatal(err, first.Err())
 		}
 	}
@@ -46,14 +48,14 @@ func TestKafkaCompressedBatches(t *testing.T) {
 			t.Fatalf("record %d is %d with compression %d: %s", offset, r.Offset, r.Attrs.CompressionType(), r.Value)
 		}
 	}
-	http := dial(t, n.url)
+	http := nodetest.Dial(t, n.URL)
 	for offset := each - 1; offset < total-1; offset += each - 1 {
-		page, err := http.get(t.Context(), "/broker/consume/t/g/0", url.Values{"offset": {fmt.Sprint(offset)}, "limit": {"2"}})
+		page, err := http.Get(t.Context(), "/broker/consume/t/g/0", url.Values{"offset": {fmt.Sprint(offset)}, "limit": {"2"}})
 		if err != nil || strings.Count(string(page), "text") != 2 || !strings.Contains(string(page), strconv.Quote(value(offset+1))) {
 			t.Errorf("over HTTP from %d: %s, %v", offset, page, err)
 		}
 	}
-	http.mustStart(t, []byte(`{"name":"q","source":{"topic":"t"},"select":{"n":"n"},"sink":{"topic":"numbers"}}`))
+	http.MustStart(t, []byte(`{"name":"q","source":{"topic":"t"},"select":{"n":"n"},"sink":{"topic":"numbers"}}`))
 	numbers := make(map[string]bool)
 	for _, r := range poll(t, n.client(t, kgo.ConsumeTopics("numbers")), total) {
 		numbers[string(r.Value)] = true

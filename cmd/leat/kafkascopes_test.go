@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // twin is a call of Kafka's protocol about the topic shop.t, with the HTTP route that does the same.
@@ -77,20 +78,20 @@ func TestKafkaScopes(t *testing.T) {
 	}
 	port := testenv.Ports(t, 1)
 	launched := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=" + strings.Join(tokens, ":")}, "--kafka-port", strconv.Itoa(port))
-	launched.url = launched.Ready(t)
+	launched.URL = launched.Ready(t)
 	n := &kafkaNode{launched, port}
 	for i, scope := range scopes {
 		token := "token" + strconv.Itoa(i)
 		broker := n.client(t, kgo.SASL(plain.Auth{User: "anybody", Pass: token}.AsMechanism())).SeedBrokers()[0]
 		for _, c := range twins() {
-			request, _ := http.NewRequestWithContext(deadline(t), c.method, n.url+c.path, strings.NewReader(c.body))
+			request, _ := http.NewRequestWithContext(nodetest.Deadline(t), c.method, n.URL+c.path, strings.NewReader(c.body))
 			request.Header.Set("Authorization", "Bearer "+token)
 			response, err := http.DefaultClient.Do(request)
 			if err != nil {
 				t.Fatal(err)
 			}
 			_ = response.Body.Close()
-			answer, err := broker.Request(deadline(t), c.request)
+			answer, err := broker.Request(nodetest.Deadline(t), c.request)
 			if err != nil {
 				t.Fatal(err)
 			}

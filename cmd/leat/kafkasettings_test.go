@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestKafkaSettings runs the scenarios for settings without Apache Kafka, because they check their answers themselves.
@@ -30,10 +31,10 @@ func TestKafkaSettings(t *testing.T) {
 func TestKafkaSettingsAndHTTP(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	c, http := converse(t, n.address()), dial(t, n.url)
+	c, http := converse(t, n.address()), nodetest.Dial(t, n.URL)
 	const others = "segment.ms=5 delete.retention.ms=7 "
 	c.topic("t", 1, strings.Fields(others)...)
-	http.mustPost(t, "/broker/retention", map[string]any{"topic": "*", "ttl_ms": 1000})
+	http.MustPost(t, "/broker/retention", map[string]any{"topic": "*", "ttl_ms": 1000})
 	for _, step := range []struct {
 		change   any // over Kafka's protocol or the body for HTTP
 		own      string
@@ -53,12 +54,12 @@ func TestKafkaSettingsAndHTTP(t *testing.T) {
 			c.expect(change, c.alterSettings("t", change), "NONE")
 		case map[string]any:
 			change["topic"] = "t"
-			http.mustPost(t, "/broker/retention", change)
+			http.MustPost(t, "/broker/retention", change)
 		}
 		if got, want := c.ownSettings("t"), settingMap(others+step.own); !maps.Equal(got, want) {
 			t.Errorf("after %v the topic has %v, want %v", step.change, got, want)
 		}
-		if got, err := http.get(t.Context(), "/broker/topics/t", nil); !strings.Contains(string(got), step.overHTTP) {
+		if got, err := http.Get(t.Context(), "/broker/topics/t", nil); !strings.Contains(string(got), step.overHTTP) {
 			t.Errorf("after %v, HTTP shows %s, %v, want %s", step.change, got, err, step.overHTTP)
 		}
 	}
@@ -85,7 +86,7 @@ func TestKafkaSettingsAtOnce(t *testing.T) {
 		running.Go(func() { c.expect(pair, c.another().alterSettings("t", "SET "+pair), "NONE") })
 	}
 	running.Wait()
-	testenv.Succeeds(t, "the node warns", func() error { return n.logged("segment.bytes") })
+	testenv.Succeeds(t, "the node warns", func() error { return n.Logged("segment.bytes") })
 	n.Kill()
 	if got := converse(t, startKafka(t, dir, 0).address()).ownSettings("t"); !maps.Equal(got, want) {
 		t.Errorf("the topic has %v, want %v", got, want)
@@ -129,7 +130,7 @@ func TestKafkaSettingsInCluster(t *testing.T) {
 func TestKafkaInternalTopics(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	c, http := converse(t, n.address()), dial(t, n.url)
+	c, http := converse(t, n.address()), nodetest.Dial(t, n.URL)
 	for _, name := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"} {
 		for _, version := range []int16{1, 12} {
 			request := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}

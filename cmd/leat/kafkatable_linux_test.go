@@ -11,6 +11,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestKafkaClientTables follows tables of Postgres with Debezium. Its parts share one process of Connect.
@@ -18,7 +19,7 @@ func TestKafkaClientTables(t *testing.T) {
 	c := downloadKafkaClients(t, "kafka", maven("connect"))
 	database, second := testenv.StartPostgres(t, "wal_level=logical"), testenv.StartPostgres(t)
 	c.kafkaNode = startKafka(t, t.TempDir(), 0, "--postgres", "copy="+second.Address)
-	connect, node := c.connect(t), dial(t, c.url)
+	connect, node := c.connect(t), nodetest.Dial(t, c.URL)
 	t.Run("join", func(t *testing.T) { joinTables(t, connect, node, database) })
 	t.Run("copy", func(t *testing.T) { copyEveryType(t, connect, node, database, second) })
 }
@@ -39,7 +40,7 @@ func debeziumSettings(t *testing.T, database *testenv.Postgres, prefix string) m
 
 // joinTables joins two tables and sums their rows into keys. After updates, deletions, changed primary keys, changes that
 // come again and another snapshot, the keys have Postgres's own answer.
-func joinTables(t *testing.T, connect *worker, node *caller, database *testenv.Postgres) {
+func joinTables(t *testing.T, connect *worker, node *nodetest.Client, database *testenv.Postgres) {
 	database.Query(t, `create table customers (id int primary key, city text);
 		create table orders (id int primary key, customer int references customers on update cascade, status text, total numeric(10,2));
 		insert into customers values (1, 'Oslo'), (2, 'Rome'), (3, 'Bern');
@@ -52,7 +53,7 @@ func joinTables(t *testing.T, connect *worker, node *caller, database *testenv.P
 		_, err := node.Topic(t.Context(), "shop.public.orders")
 		return err
 	})
-	node.mustStart(t, []byte(`{"name":"open_value_by_city","join":{"on":[["customer","id"]],
+	node.MustStart(t, []byte(`{"name":"open_value_by_city","join":{"on":[["customer","id"]],
 		"left":{"topic":"shop.public.orders","table":{"envelope":"debezium"}},
 		"right":{"topic":"shop.public.customers","table":{"envelope":"debezium"}}},
 		"filter":"left.status == \"open\"","group_by":["right.city"],

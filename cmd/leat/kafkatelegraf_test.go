@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestKafkaTelegraf has Telegraf send metrics to a topic, and read them from there. "make clients" leaves it out, because
@@ -17,7 +18,7 @@ func TestKafkaTelegraf(t *testing.T) {
 	const install = "GOBIN=$PWD exec go install -tags custom,inputs.file,inputs.kafka_consumer,outputs.file,outputs.kafka," +
 		"parsers.influx,serializers.influx github.com/influxdata/telegraf/cmd/telegraf@v1.37.2"
 	c := newKafkaClients(t, "kafka", download{"telegraf", nil, []string{"sh", "-c", install}})
-	if _, err := dial(t, c.url).CreateTopic(t.Context(), "metrics", new(1)); err != nil {
+	if _, err := nodetest.Dial(t, c.URL).CreateTopic(t.Context(), "metrics", new(1)); err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(c.dir, "telegraf")

@@ -11,6 +11,7 @@ import (
 
 	"leat/cmd/internal/server"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -25,7 +26,7 @@ func packages(t *testing.T, mask, out string) string {
 	}
 	build := t.TempDir()
 	for _, file := range []string{"amd64/leat", "arm64/leat", "libraries.txt"} {
-		program := fmt.Sprintf("#!/bin/sh\n[ \"$1\" != --version ] || exec echo leat v1.2.0-rc.1\n%s=1 exec '%s' \"$@\"\n", execVariable, self)
+		program := fmt.Sprintf("#!/bin/sh\n[ \"$1\" != --version ] || exec echo leat v1.2.0-rc.1\n%s=1 exec '%s' \"$@\"\n", nodetest.ExecVariable, self)
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(build, file)), 0o755); err != nil {
 			t.Fatal(err)
 		}

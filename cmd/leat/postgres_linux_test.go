@@ -9,6 +9,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestPostgresSink: a node and Postgres crash in the middle of the work. Then each row is in its table once, and each key
@@ -18,11 +19,11 @@ func TestPostgresSink(t *testing.T) {
 	database, dir, r := testenv.StartPostgres(t), t.TempDir(), testenv.Rand(t)
 	setting := "--postgres=warehouse=" + database.Address
 	node := start(t, dir, setting)
-	c := dial(t, node.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "sales", "partitions": 3})
-	c.mustStart(t, []byte(`{"name":"all","source":{"topic":"sales"},"select":{"id":"int(id)","city":"city"},
+	c := nodetest.Dial(t, node.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "sales", "partitions": 3})
+	c.MustStart(t, []byte(`{"name":"all","source":{"topic":"sales"},"select":{"id":"int(id)","city":"city"},
 		"sink":{"postgres":"warehouse","table":"sales"}}`))
-	c.mustStart(t, []byte(`{"name":"by_city","source":{"topic":"sales"},"group_by":["city"],"aggregate":{"n":"count()","total":"sum(int(id))"},
+	c.MustStart(t, []byte(`{"name":"by_city","source":{"topic":"sales"},"group_by":["city"],"aggregate":{"n":"count()","total":"sum(int(id))"},
 		"ttl":"1d","emit":"changes","sink":{"postgres":"warehouse","table":"totals","key":"city"}}`))
 	const rounds, each = 6, 5000
 	sent := 0
@@ -39,7 +40,7 @@ func TestPostgresSink(t *testing.T) {
 		if round%2 == 0 {
 			node.Kill()
 			node = start(t, dir, setting)
-			c = dial(t, node.url)
+			c = nodetest.Dial(t, node.URL)
 		} else {
 			database.Crash(t)
 			time.Sleep(time.Duration(r.IntN(400)) * time.Millisecond)
@@ -64,7 +65,7 @@ func TestPostgresSink(t *testing.T) {
 	}
 	node.Kill()
 	node = start(t, dir, setting)
-	c = dial(t, node.url)
+	c = nodetest.Dial(t, node.URL)
 	testenv.Succeeds(t, "the rebuild is complete", func() error {
 		q, err := c.Queries().Get(t.Context(), "all")
 		if err == nil && (q.ResultsFrom != int64(sent) || len(q.Sinks) != 1 || q.Sinks[0].Written != int64(sent+sent/2)) {
@@ -79,7 +80,7 @@ func TestPostgresSink(t *testing.T) {
 }
 
 // awaitTable waits until a query has worked on that many records, and its table has all rows.
-func awaitTable(t *testing.T, c *caller, query string, records int64) {
+func awaitTable(t *testing.T, c *nodetest.Client, query string, records int64) {
 	t.Helper()
 	var last client.Query
 	testenv.Succeeds(t, "the sink of "+query+" has all rows", func() (err error) {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leat/tests/nodetest"
 )
 
 // TestQueryPages sends the data of docs/queries/data.md to a node, and then runs what the other pages there have: their
@@ -44,7 +46,7 @@ func TestQueryPages(t *testing.T) {
 			}
 		}
 		if page == data {
-			dial(t, w.url).awaitRows(t, byDay, 32735)
+			nodetest.Dial(t, w.url).AwaitRows(t, byDay, 32735)
 		}
 	}
 	if blocks["sh"] < 3 || blocks["console"] < 3 || blocks["json"] < 10 || blocks["jsonl"] < 5 {

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"leat/tests/nodetest"
 )
 
 // TestStepsThroughEveryNode: every node tells the same of the steps of a query, which go on counting when another node
@@ -13,9 +15,9 @@ import (
 func TestStepsThroughEveryNode(t *testing.T) {
 	t.Parallel()
 	m := startMembers(t)
-	first := dial(t, m.url["a"])
-	first.mustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
-	first.mustPost(t, "/queries", map[string]any{"name": "q", "source": map[string]any{"topic": "orders"}, "filter": "n > 1"})
+	first := nodetest.Dial(t, m.url["a"])
+	first.MustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
+	first.MustPost(t, "/queries", map[string]any{"name": "q", "source": map[string]any{"topic": "orders"}, "filter": "n > 1"})
 	rows := 0
 	for _, leader := range []string{"a", "b", "c"} {
 		for _, shard := range []string{"2", "3", "4"} {
@@ -27,7 +29,7 @@ func TestStepsThroughEveryNode(t *testing.T) {
 		send(t, http.DefaultClient, "POST", m.url[leader]+"/broker/topics/orders/produce-ndjson", strings.Repeat("{\"n\":1}\n{\"n\":2}\n", 50), true, false)
 		rows += 50
 		for _, id := range []string{"a", "b", "c"} {
-			queries := dial(t, m.url[id]).Queries()
+			queries := nodetest.Dial(t, m.url[id]).Queries()
 			results, err := queries.Follow(t.Context(), "q", 0, rows)
 			if err != nil {
 				t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // send makes a call of a node and returns the status and the body of the answer. A body of
@@ -48,7 +49,7 @@ func send(t *testing.T, client *http.Client, method, address, body string, chunk
 func (m *memberCluster) wantKeys(t *testing.T, id, namespace string, want ...string) {
 	t.Helper()
 	m.wantLatest(t, id, func() error {
-		body, err := dial(t, m.url[id]).get(t.Context(), "/kv/"+namespace, url.Values{"limit": {"1000"}})
+		body, err := nodetest.Dial(t, m.url[id]).Get(t.Context(), "/kv/"+namespace, url.Values{"limit": {"1000"}})
 		if err != nil {
 			return err
 		}
@@ -167,7 +168,7 @@ func TestStreamedWrites(t *testing.T) {
 // leaders returns what a node knows about the leader of each shard: its name, empty while there is none, and its term.
 func (m *memberCluster) leaders(t *testing.T, id string) string {
 	t.Helper()
-	body, err := dial(t, m.url[id]).get(t.Context(), "/cluster", nil)
+	body, err := nodetest.Dial(t, m.url[id]).Get(t.Context(), "/cluster", nil)
 	var cluster struct {
 		Shards []struct {
 			Leader string `json:"leader_id"`
@@ -207,8 +208,8 @@ func TestCommittedIsNotReadAgain(t *testing.T) {
 	t.Parallel()
 	m := startMembers(t)
 	ids := []string{"a", "b", "c"}
-	nodes := []*caller{dial(t, m.url["a"]), dial(t, m.url["b"]), dial(t, m.url["c"])}
-	nodes[0].mustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
+	nodes := []*nodetest.Client{nodetest.Dial(t, m.url["a"]), nodetest.Dial(t, m.url["b"]), nodetest.Dial(t, m.url["c"])}
+	nodes[0].MustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
 	const records = 300
 	send(t, http.DefaultClient, "POST", m.url["b"]+"/broker/topics/orders/produce-ndjson?partition=0", strings.Repeat("record\n", records), false, false)
 	type place struct {
@@ -219,7 +220,7 @@ func TestCommittedIsNotReadAgain(t *testing.T) {
 	read := func(i int, query url.Values) place {
 		t.Helper()
 		got := place{Committed: -1}
-		body, err := nodes[i%3].get(t.Context(), "/broker/consume/orders/g/0", query)
+		body, err := nodes[i%3].Get(t.Context(), "/broker/consume/orders/g/0", query)
 		if err == nil {
 			err = json.Unmarshal(body, &got)
 		}
@@ -233,7 +234,7 @@ func TestCommittedIsNotReadAgain(t *testing.T) {
 		if len(got.Messages) != 1 || got.Messages[0].Offset != want || got.Next != want+1 || got.Committed != want-1 {
 			t.Fatalf("after the commit of %d: %+v", want-1, got)
 		}
-		nodes[(want+1)%3].mustPost(t, "/broker/commit", map[string]any{"topic": "orders", "group": "g", "partition": 0, "offset": want})
+		nodes[(want+1)%3].MustPost(t, "/broker/commit", map[string]any{"topic": "orders", "group": "g", "partition": 0, "offset": want})
 		m.wantLatest(t, ids[(want+2)%3], func() error {
 			got := read(want+2, url.Values{"offset": {"0"}, "limit": {"1"}})
 			if got.Committed != want {
@@ -248,7 +249,7 @@ func TestCommittedIsNotReadAgain(t *testing.T) {
 			"/broker/topics/orders":        `"next_offset":300`,
 		} {
 			m.wantLatest(t, ids[i], func() error {
-				body, err := nodes[i].get(t.Context(), path, nil)
+				body, err := nodes[i].Get(t.Context(), path, nil)
 				if err == nil && !strings.Contains(string(body), want) {
 					err = fmt.Errorf("%s: %s", path, body)
 				}

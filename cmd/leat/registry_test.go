@@ -41,7 +41,7 @@ func TestRegistryClient(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	server := start(t, dir)
-	c := registryClient(t, server.url)
+	c := registryClient(t, server.URL)
 	ctx := t.Context()
 
 	airport, err := c.CreateSchema(ctx, "airport", sr.Schema{Schema: airportSchema})
@@ -101,7 +101,7 @@ func TestRegistryClient(t *testing.T) {
 
 	server.Kill()
 	server = start(t, dir)
-	c = registryClient(t, server.url)
+	c = registryClient(t, server.URL)
 	afterKill(t, c)
 }
 
@@ -145,7 +145,7 @@ func TestRegistryConcurrentClients(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
 	const clients, schemas = 8, 12
-	if r := registryClient(t, server.url).SetCompatibility(t.Context(), sr.SetCompatibility{Level: sr.CompatNone})[0]; r.Err != nil {
+	if r := registryClient(t, server.URL).SetCompatibility(t.Context(), sr.SetCompatibility{Level: sr.CompatNone})[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	got := make([][schemas]int, clients)
@@ -154,7 +154,7 @@ func TestRegistryConcurrentClients(t *testing.T) {
 		wait.Add(1)
 		go func() {
 			defer wait.Done()
-			c := registryClient(t, server.url)
+			c := registryClient(t, server.URL)
 			for j := range schemas {
 				n := (i + j) % schemas
 				s, err := c.CreateSchema(t.Context(), fmt.Sprintf("s%d-value", (i+j)%3), sr.Schema{Schema: fmt.Sprintf(`{"type":"fixed","name":"f%d","size":%d}`, n, n+1)})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 func writeText(t *testing.T, path, text string) {
@@ -28,9 +29,9 @@ func TestReloadOnHangup(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "leat.yaml")
 	writeText(t, file, "tokens:\n  - root\n  - old@query\n")
 	server := start(t, t.TempDir(), "--config", file)
-	root, old := dialAs(t, server.url, "root"), dialAs(t, server.url, "old")
-	root.mustPost(t, "/broker/topics", map[string]any{"name": "quiet", "partitions": 1})
-	root.mustStart(t, []byte(`{"name":"copy","source":{"topic":"quiet"}}`))
+	root, old := nodetest.DialAs(t, server.URL, "root"), nodetest.DialAs(t, server.URL, "old")
+	root.MustPost(t, "/broker/topics", map[string]any{"name": "quiet", "partitions": 1})
+	root.MustStart(t, []byte(`{"name":"copy","source":{"topic":"quiet"}}`))
 	follow := followUntilEnd(t, old)
 
 	hangup := func(text, logged string) {
@@ -50,7 +51,7 @@ func TestReloadOnHangup(t *testing.T) {
 		"tokens: [root, new@nope]\n": "unknown scope", "tokens: [root\n": "did not find", "tokens: []\n": "no tokens any more", "tokns: root\n": "did you mean",
 	} {
 		hangup(text, why)
-		if _, err := old.get(t.Context(), "/queries", nil); err != nil {
+		if _, err := old.Get(t.Context(), "/queries", nil); err != nil {
 			t.Fatalf("after a bad file: %v", err)
 		}
 	}
@@ -58,11 +59,11 @@ func TestReloadOnHangup(t *testing.T) {
 	if err := <-follow; err == nil || classify(err).code != "unauthorized" {
 		t.Errorf("the followed result ends with %v", err)
 	}
-	fresh := dialAs(t, server.url, "new")
-	if _, err := fresh.get(t.Context(), "/queries", nil); err != nil {
+	fresh := nodetest.DialAs(t, server.URL, "new")
+	if _, err := fresh.Get(t.Context(), "/queries", nil); err != nil {
 		t.Errorf("with the new token: %v", err)
 	}
-	if _, err := old.get(t.Context(), "/queries", nil); err == nil || classify(err).code != "unauthorized" {
+	if _, err := old.Get(t.Context(), "/queries", nil); err == nil || classify(err).code != "unauthorized" {
 		t.Errorf("with the revoked token: %v", err)
 	}
 	if logs := server.Logs.String(); strings.Contains(logs, "root") || strings.Contains(logs, "old@") {

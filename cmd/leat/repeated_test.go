@@ -89,7 +89,12 @@ func TestLists(t *testing.T) {
 		}
 		got := command.Flags().Lookup(strings.Trim(c.line[1], "-=")).Value.String()
 		if c.line[0] == "doctor" {
-			got = strings.Join(dial(t, got).Servers(), " ")
+			nodes, err := newClient(got, "", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = strings.Join(nodes.Servers(), " ")
+			nodes.Close()
 		}
 		if got != c.want {
 			t.Errorf("%q: %q", c.line, got)

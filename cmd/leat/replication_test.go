@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"leat/tests/nodetest"
 )
 
 // TestJoinedDirectory: a node that was added says what does not fit its directory, and
@@ -47,21 +49,21 @@ func TestWriteConcernOfTheEnvironment(t *testing.T) {
 		{[]string{"--write-concern", "2"}, "sealed"},
 	} {
 		server := start(t, t.TempDir(), append(c.args, "--node-id", "n1", "--nodes", "n1:127.0.0.1:7000:1", "--url", "http://leat.example:1109")...)
-		client := dial(t, server.url)
-		client.mustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 1})
+		client := nodetest.Dial(t, server.URL)
+		client.MustPost(t, "/broker/topics", map[string]any{"name": "t", "partitions": 1})
 		var done struct {
 			Mode    string
 			Durable bool
 		}
-		if err := json.Unmarshal(client.mustPost(t, "/broker/topics/t/produce", "x"), &done); err != nil ||
+		if err := json.Unmarshal(client.MustPost(t, "/broker/topics/t/produce", "x"), &done); err != nil ||
 			done.Mode != c.mode || done.Durable != (c.mode == "sealed") {
 			t.Errorf("%q: %+v, %v", c.args, done, err)
 		}
 		want := map[string]string{"sealed": "t/0 at offset 1\n", "rocket": "t/0, queued: not durable yet\n"}[c.mode]
-		if got := leat(t.Context(), "", nil, "produce", "t", "y", "--server", server.url); got.out != want {
+		if got := leat(t.Context(), "", nil, "produce", "t", "y", "--server", server.URL); got.out != want {
 			t.Errorf("%q: %q, not %q; %s", c.args, got.out, want, got.err)
 		}
-		body, err := client.get(t.Context(), "/metrics_ha", nil)
+		body, err := client.Get(t.Context(), "/metrics_ha", nil)
 		if err != nil || !strings.Contains(string(body), `"node_id":"n1"`) || !strings.Contains(string(body), `"leader_url":"http://leat.example:1109"`) {
 			t.Errorf("%s, %v", body, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/client"
+	"leat/tests/nodetest"
 )
 
 // TestForeignSchemas: a spec, and a record that names a schema by its id, tell nothing of a
@@ -21,14 +22,14 @@ func TestForeignSchemas(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := start(t, t.TempDir(), "--config", config)
-	root, app := dialAs(t, server.url, "root"), dialAs(t, server.url, "app")
-	root.mustPost(t, "/broker/topics", map[string]any{"name": "app.in", "partitions": 1})
+	root, app := nodetest.DialAs(t, server.URL, "root"), nodetest.DialAs(t, server.URL, "app")
+	root.MustPost(t, "/broker/topics", map[string]any{"name": "app.in", "partitions": 1})
 	var secret, own struct{ ID uint32 }
 	schema := func(field string) map[string]any {
 		return map[string]any{"schema": `{"type":"record","name":"R","fields":[{"name":"` + field + `","type":"string","default":"hidden"}]}`}
 	}
 	for subject, into := range map[string]*struct{ ID uint32 }{"payroll-value": &secret, "app.other-value": &own} {
-		if err := json.Unmarshal(root.mustPost(t, "/subjects/"+subject+"/versions", schema(subject[:3]+"_salary")), into); err != nil {
+		if err := json.Unmarshal(root.MustPost(t, "/subjects/"+subject+"/versions", schema(subject[:3]+"_salary")), into); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -38,7 +39,7 @@ func TestForeignSchemas(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	post := func(c *caller, path, spec string) string {
+	post := func(c *nodetest.Client, path, spec string) string {
 		body, err := c.Call(t.Context(), client.Request{Method: http.MethodPost, Path: path, Body: []byte(spec)})
 		if err != nil {
 			return err.Error()
@@ -52,10 +53,10 @@ func TestForeignSchemas(t *testing.T) {
 	if got := post(app, "/queries/preview", all); strings.Contains(got, "pay_salary") || !strings.Contains(got, "app_salary") || !strings.Contains(got, `"dead_lettered":2`) {
 		t.Errorf("a preview shows %s", got)
 	}
-	app.mustStart(t, []byte(`{"name":"q","source":{"topic":"app.in"}}`))
-	app.awaitRows(t, "q", 3)
+	app.MustStart(t, []byte(`{"name":"q","source":{"topic":"app.in"}}`))
+	app.AwaitRows(t, "q", 3)
 	for _, log := range []string{"results", "dead-letters"} {
-		if rows, err := root.get(t.Context(), "/queries/q/"+log, nil); err != nil || strings.Contains(string(rows), "pay_salary") {
+		if rows, err := root.Get(t.Context(), "/queries/q/"+log, nil); err != nil || strings.Contains(string(rows), "pay_salary") {
 			t.Errorf("%s show %s, %v", log, rows, err)
 		}
 	}
@@ -65,8 +66,8 @@ func TestForeignSchemas(t *testing.T) {
 	if foreign, absent := named("payroll-value"), named("nothing-value"); strings.ReplaceAll(foreign, "payroll", "nothing") != absent || !strings.Contains(absent, "there is no subject") {
 		t.Errorf("a schema that is there is answered with %s, one that is not with %s", foreign, absent)
 	}
-	root.mustStart(t, []byte(`{"name":"theirs","source":{"topic":"app.in","schema":"payroll-value"}}`))
-	if _, err := app.get(t.Context(), "/queries/theirs/plan", nil); err == nil || !strings.Contains(err.Error(), "forbidden") {
+	root.MustStart(t, []byte(`{"name":"theirs","source":{"topic":"app.in","schema":"payroll-value"}}`))
+	if _, err := app.Get(t.Context(), "/queries/theirs/plan", nil); err == nil || !strings.Contains(err.Error(), "forbidden") {
 		t.Errorf("a query with a foreign schema answers %v", err)
 	}
 }
@@ -79,14 +80,14 @@ func TestForeignQueries(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := start(t, t.TempDir(), "--config", config)
-	root, app := dialAs(t, server.url, "root"), dialAs(t, server.url, "app")
+	root, app := nodetest.DialAs(t, server.URL, "root"), nodetest.DialAs(t, server.URL, "app")
 	for name, topic := range map[string]string{"own": "app.in", "foreign": "payroll"} {
-		root.mustPost(t, "/broker/topics/"+topic+"/produce", map[string]any{"a": 1})
-		root.mustStart(t, []byte(`{"name":"`+name+`","source":{"topic":"`+topic+`"}}`))
-		root.mustStart(t, []byte(`{"name":"of_`+name+`","source":{"query":"`+name+`"}}`))
+		root.MustPost(t, "/broker/topics/"+topic+"/produce", map[string]any{"a": 1})
+		root.MustStart(t, []byte(`{"name":"`+name+`","source":{"topic":"`+topic+`"}}`))
+		root.MustStart(t, []byte(`{"name":"of_`+name+`","source":{"query":"`+name+`"}}`))
 	}
-	app.mustStart(t, []byte(`{"name":"q","source":{"query":"of_own"}}`))
-	app.awaitRows(t, "q", 1)
+	app.MustStart(t, []byte(`{"name":"q","source":{"query":"of_own"}}`))
+	app.AwaitRows(t, "q", 1)
 	for _, path := range []string{"/queries", "/queries/validate", "/queries/preview"} {
 		_, err := app.Call(t.Context(), client.Request{Method: http.MethodPost, Path: path,
 			Body: []byte(`{"name":"x","source":[{"topic":"app.in"},{"query":"of_foreign"}],"select":{"a":"a"}}`)})
@@ -94,7 +95,7 @@ func TestForeignQueries(t *testing.T) {
 			t.Errorf("%s answers %v", path, err)
 		}
 	}
-	if _, err := app.get(t.Context(), "/queries/of_foreign/results", nil); err == nil {
+	if _, err := app.Get(t.Context(), "/queries/of_foreign/results", nil); err == nil {
 		t.Error("the results of a reader of a foreign query can be read")
 	}
 	if _, err := root.Queries().Delete(t.Context(), "own"); err == nil || !strings.Contains(err.Error(), `read by "of_own"`) {

@@ -22,10 +22,10 @@ func TestFlagBeatsEnvironment(t *testing.T) {
 		args []string
 		exit int
 	}{
-		{server.url, nil, exitOK},
+		{server.URL, nil, exitOK},
 		{dead, nil, exitUnavailable},
-		{dead, []string{"--server", server.url}, exitOK},
-		{server.url, []string{"--server", dead}, exitUnavailable},
+		{dead, []string{"--server", server.URL}, exitOK},
+		{server.URL, []string{"--server", dead}, exitUnavailable},
 	} {
 		got := leat(t.Context(), "", map[string]string{"LEAT_SERVER": c.env}, append([]string{"topic", "list"}, c.args...)...)
 		if got.exit != c.exit {
@@ -50,7 +50,7 @@ func TestDevAndTokens(t *testing.T) {
 		{exitOK, []string{"produce", "fresh", "x", "--token", "dev"}},
 		{exitOK, []string{"consume", "fresh", "--token", "dev"}},
 	} {
-		if got := leat(t.Context(), "", map[string]string{"LEAT_SERVER": dev.url}, c.args...); got.exit != c.exit {
+		if got := leat(t.Context(), "", map[string]string{"LEAT_SERVER": dev.URL}, c.args...); got.exit != c.exit {
 			t.Errorf("%q: exit %d, %s", c.args, got.exit, got.err)
 		}
 	}

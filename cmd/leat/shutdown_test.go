@@ -22,6 +22,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // raw is a connection on which a test speaks HTTP by hand.
@@ -85,19 +86,19 @@ func TestShutdownAnswersWhatIsInFlight(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	server := start(t, dir)
-	c := dial(t, server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": 1})
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "quiet", "partitions": 1})
-	c.mustStart(t, []byte(`{"name":"copy","source":{"topic":"quiet"}}`))
+	c := nodetest.Dial(t, server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": 1})
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "quiet", "partitions": 1})
+	c.MustStart(t, []byte(`{"name":"copy","source":{"topic":"quiet"}}`))
 
-	load := startLoad(t, server.url)
+	load := startLoad(t, server.URL)
 	poll := make(chan error, 1)
 	go func() {
-		_, err := c.get(t.Context(), "/broker/consume/quiet/g/0", url.Values{"wait_ms": {"30000"}})
+		_, err := c.Get(t.Context(), "/broker/consume/quiet/g/0", url.Values{"wait_ms": {"30000"}})
 		poll <- err
 	}()
 	follow := followUntilEnd(t, c)
-	half := openRaw(t, server.url)
+	half := openRaw(t, server.URL)
 	half.send(t, "POST /broker/topics/events/produce HTTP/1.1\r\nHost: localhost\r\nContent-Length: 8\r\nExpect: 100-continue\r\n\r\n")
 	half.expect(t, "HTTP/1.1 100")
 	load.await(t, 200)
@@ -111,7 +112,7 @@ func TestShutdownAnswersWhatIsInFlight(t *testing.T) {
 		exit, took := server.Terminate(t)
 		ended <- end{exit, took}
 	}()
-	testenv.Succeeds(t, "the server stops to accept", func() error { return refused(server.url) })
+	testenv.Succeeds(t, "the server stops to accept", func() error { return refused(server.URL) })
 	half.send(t, "the rest")
 	response, err := http.ReadResponse(half.r, nil)
 	if err != nil {
@@ -139,8 +140,8 @@ func TestShutdownAnswersWhatIsInFlight(t *testing.T) {
 func TestShutdownDoesNotWaitForEver(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
-	c := dial(t, server.url)
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "big", "partitions": 1})
+	c := nodetest.Dial(t, server.URL)
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "big", "partitions": 1})
 	megabyte := []byte(strings.Repeat("x", 1<<20-100))
 	for range 16 {
 		_, err := c.Call(t.Context(), client.Request{Method: http.MethodPost, Path: "/broker/topics/big/produce", Body: megabyte})
@@ -148,10 +149,10 @@ func TestShutdownDoesNotWaitForEver(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	silent := openRaw(t, server.url)
+	silent := openRaw(t, server.URL)
 	silent.send(t, "POST /broker/topics/big/produce HTTP/1.1\r\nHost: localhost\r\nContent-Length: 8\r\nExpect: 100-continue\r\n\r\n")
 	silent.expect(t, "HTTP/1.1 100")
-	deaf := openRaw(t, server.url)
+	deaf := openRaw(t, server.URL)
 	deaf.send(t, "GET /broker/consume/big/g/0?limit=16 HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if line, err := deaf.r.ReadString('\n'); err != nil || !strings.HasPrefix(line, "HTTP/1.1 200") {
 		t.Fatalf("%q, %v", line, err)
@@ -165,7 +166,7 @@ func TestShutdownDoesNotWaitForEver(t *testing.T) {
 
 // followUntilEnd follows the results of query copy until the server ends the stream, with the error that it sends. It
 // returns once the stream has begun.
-func followUntilEnd(t *testing.T, c *caller) <-chan error {
+func followUntilEnd(t *testing.T, c *nodetest.Client) <-chan error {
 	t.Helper()
 	response, err := c.Open(t.Context(), client.Request{Method: http.MethodGet, Path: "/queries/copy/results",
 		Query: url.Values{"follow": {"1"}}})
@@ -196,7 +197,7 @@ func startLoad(t *testing.T, server string) *load {
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &load{cancel: cancel, values: make(map[int64]string)}
 	for worker := range 8 {
-		c := dial(t, server)
+		c := nodetest.Dial(t, server)
 		l.wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				value := fmt.Sprintf("w%d-%d", worker, n)
@@ -237,9 +238,9 @@ func (l *load) stop() map[int64]string {
 	return l.values
 }
 
-func checkAcknowledged(t *testing.T, server *child, acknowledged map[int64]string) {
+func checkAcknowledged(t *testing.T, server *nodetest.Node, acknowledged map[int64]string) {
 	t.Helper()
-	records, err := readPartition(t.Context(), dial(t, server.url), "events", 0)
+	records, err := readPartition(t.Context(), nodetest.Dial(t, server.URL), "events", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +252,7 @@ func checkAcknowledged(t *testing.T, server *child, acknowledged map[int64]strin
 }
 
 // readPartition reads a partition whole. It refuses offsets that are not dense.
-func readPartition(ctx context.Context, c *caller, topic string, partition int) ([]string, error) {
+func readPartition(ctx context.Context, c *nodetest.Client, topic string, partition int) ([]string, error) {
 	var records []string
 	for next := (client.Fetch{Topic: topic, Partition: partition, Offset: new(int64(0)), Limit: consumePage}); ; {
 		page, err := c.Fetch(ctx, next)
@@ -274,15 +275,15 @@ func readPartition(ctx context.Context, c *caller, topic string, partition int) 
 func TestHandOverBeforeTheEnd(t *testing.T) {
 	t.Parallel()
 	m := startMembers(t)
-	c := dial(t, m.url["a"])
-	c.mustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": 1})
+	c := nodetest.Dial(t, m.url["a"])
+	c.MustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": 1})
 	var topic struct {
 		Partitions []struct {
 			Leader string `json:"leader"`
 		} `json:"detail"`
 	}
 	testenv.Succeeds(t, "the partition has a leader", func() error {
-		body, err := c.get(t.Context(), "/broker/topics/events", nil)
+		body, err := c.Get(t.Context(), "/broker/topics/events", nil)
 		if err == nil {
 			err = json.Unmarshal(body, &topic)
 		}
@@ -300,7 +301,7 @@ func TestHandOverBeforeTheEnd(t *testing.T) {
 	for id := range m.nodes {
 		if id != leader {
 			testenv.Succeeds(t, "another node takes a write", func() error {
-				_, err := dial(t, m.url[id]).Call(t.Context(), client.Request{Method: http.MethodPost, Path: "/broker/topics/events/produce", Body: []byte("x")})
+				_, err := nodetest.Dial(t, m.url[id]).Call(t.Context(), client.Request{Method: http.MethodPost, Path: "/broker/topics/events/produce", Body: []byte("x")})
 				return err
 			})
 		}

@@ -9,10 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"leat/client"
+	"leat/tests/nodetest"
 )
 
 // putSpec puts a query in the place of the one of its name, if there is one.
-func (c *caller) putSpec(t *testing.T, name, spec string) error {
+func putSpec(t *testing.T, c *nodetest.Client, name, spec string) error {
 	t.Helper()
 	_, err := c.Call(t.Context(), client.Request{Method: http.MethodDelete, Path: "/queries/" + name})
 	if err != nil && !strings.Contains(err.Error(), "there is no query") {
@@ -32,9 +33,9 @@ func TestSinkSchemas(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			server := start(t, dir)
-			c := dial(t, server.url)
-			c.mustPost(t, "/broker/topics", map[string]any{"name": "delays", "partitions": 1})
-			c.mustPost(t, "/broker/topics", map[string]any{"name": "out", "partitions": 1})
+			c := nodetest.Dial(t, server.URL)
+			c.MustPost(t, "/broker/topics", map[string]any{"name": "delays", "partitions": 1})
+			c.MustPost(t, "/broker/topics", map[string]any{"name": "out", "partitions": 1})
 			produce := func(record string) {
 				t.Helper()
 				if _, err := c.Call(t.Context(), client.Request{Method: http.MethodPost, Path: "/broker/topics/delays/produce", Body: []byte(record)}); err != nil {
@@ -44,29 +45,29 @@ func TestSinkSchemas(t *testing.T) {
 			spec := func(selects string) string {
 				return fmt.Sprintf(`{"name":"q","source":{"topic":"delays"},"select":{%s},"sink":{"topic":"out","format":%q}}`, selects, format)
 			}
-			err := c.putSpec(t, "q", spec(`"origin":"origin"`))
+			err := putSpec(t, c, "q", spec(`"origin":"origin"`))
 			if says := fmt.Sprint(err); !strings.Contains(says, `member "origin": its type is not known`) {
 				t.Errorf("a type that is not known: %v", err)
 			}
-			if err := c.putSpec(t, "q", spec(`"origin":"string(origin)","late":"int(delay) > 15"`)); err != nil {
+			if err := putSpec(t, c, "q", spec(`"origin":"string(origin)","late":"int(delay) > 15"`)); err != nil {
 				t.Fatal(err)
 			}
-			c.mustStart(t, []byte(`{"name":"reader","source":{"topic":"out"},"filter":"late","select":{"o":"lower(origin)"}}`))
+			c.MustStart(t, []byte(`{"name":"reader","source":{"topic":"out"},"filter":"late","select":{"o":"lower(origin)"}}`))
 			produce(`{"origin":"JFK","delay":20}`)
 			produce(`{"origin":"EWR","delay":5}`)
-			c.awaitRows(t, "reader", 2)
+			c.AwaitRows(t, "reader", 2)
 
 			server.Kill()
 			server = start(t, dir)
-			c = dial(t, server.url)
-			schemas := registryClient(t, server.url)
+			c = nodetest.Dial(t, server.URL)
+			schemas := registryClient(t, server.URL)
 			produce(`{"origin":"LGA","delay":99}`)
-			c.awaitRows(t, "reader", 3)
-			if err := c.putSpec(t, "q", spec(`"late":"int(delay) > 15","minutes":"int(delay)","origin":"string(origin)"`)); err != nil {
+			c.AwaitRows(t, "reader", 3)
+			if err := putSpec(t, c, "q", spec(`"late":"int(delay) > 15","minutes":"int(delay)","origin":"string(origin)"`)); err != nil {
 				t.Fatal(err)
 			}
-			c.awaitRows(t, "reader", 6) // a query that is deleted starts anew
-			err = c.putSpec(t, "q", spec(`"late":"string(delay)","minutes":"int(delay)","origin":"string(origin)"`))
+			c.AwaitRows(t, "reader", 6) // a query that is deleted starts anew
+			err = putSpec(t, c, "q", spec(`"late":"string(delay)","minutes":"int(delay)","origin":"string(origin)"`))
 			if err == nil || classify(err).code != "incompatible_schema" || classify(err).exit != exitConflict {
 				t.Errorf("another type: %v", err)
 			}
@@ -77,7 +78,7 @@ func TestSinkSchemas(t *testing.T) {
 			if text := versions[1].Schema.Schema; format == "protobuf" && !strings.Contains(text, "optional int64 minutes = 3;") || versions[1].Type != map[string]sr.SchemaType{"avro": sr.TypeAvro, "protobuf": sr.TypeProtobuf}[format] {
 				t.Errorf("version 2: %s", text)
 			}
-			body, err := c.get(t.Context(), "/queries/reader/results", nil)
+			body, err := c.Get(t.Context(), "/queries/reader/results", nil)
 			if want := `"rows":[{"o":"jfk"},{"o":"lga"},{"o":"jfk"},{"o":"lga"}]`; err != nil || !strings.Contains(string(body), want) {
 				t.Errorf("%v: %s, want %s", err, body, want)
 			}

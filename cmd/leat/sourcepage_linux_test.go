@@ -11,6 +11,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestSourcePage runs the examples about the life of a source in docs/sources.md, and those in the help of leat source,
@@ -110,9 +111,9 @@ func (w *workplace) runSection(t *testing.T, page, heading string, database *tes
 }
 
 // checkStaleView pauses the source of the query "totals", and looks at everything that has to say so.
-func checkStaleView(t *testing.T, n *child, prints func(command, pattern string)) {
+func checkStaleView(t *testing.T, n *nodetest.Node, prints func(command, pattern string)) {
 	t.Helper()
-	queries := dial(t, n.url).Queries()
+	queries := nodetest.Dial(t, n.URL).Queries()
 	changes, err := queries.FollowView(t.Context(), "totals", client.ViewOrder{}, "")
 	if err != nil {
 		t.Fatal(err)

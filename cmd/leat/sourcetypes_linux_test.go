@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestSourceKeepsTypes copies a table through a source, a query and a Postgres sink. The copy has the same rows, from
@@ -21,9 +22,9 @@ func TestSourceKeepsTypes(t *testing.T) {
 		(%[1]d, '[x', 'NaN', null, '-Infinity', '0044-03-15 12:00 BC', '10000-01-01', 'infinity', '24:00', '0', null, '',
 			'"s"', '{}', null, null, null)`
 	database.Query(t, fmt.Sprintf(insert, 1))
-	c := dial(t, start(t, t.TempDir(), "--postgres=shop="+database.Address).url)
-	c.mustPost(t, "/sources", map[string]any{"name": "shop", "postgres": "shop", "tables": []string{"t"}})
-	c.mustStart(t, []byte(`{"name":"copy","source":{"topic":"shop.t","table":true},
+	c := nodetest.Dial(t, start(t, t.TempDir(), "--postgres=shop="+database.Address).URL)
+	c.MustPost(t, "/sources", map[string]any{"name": "shop", "postgres": "shop", "tables": []string{"t"}})
+	c.MustStart(t, []byte(`{"name":"copy","source":{"topic":"shop.t","table":true},
 		"sink":{"postgres":"shop","table":"copied","key":["a","k"]}}`))
 	awaitCopy := func() {
 		t.Helper()

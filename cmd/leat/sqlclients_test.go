@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // The clients of Postgres run with their default settings. What each program in testdata/sqlclients prints is compared
@@ -28,11 +29,11 @@ func startForSQLClient(t *testing.T) (url string, conn *pgx.Conn) {
 	url = "postgresql://127.0.0.1:" + port + "/postgres?user=postgres"
 	tables, err := os.ReadFile("testdata/sqlclients/tables.sql")
 	if err == nil {
-		conn, err = pgx.Connect(deadline(t), url)
+		conn, err = pgx.Connect(nodetest.Deadline(t), url)
 	}
 	if err == nil {
 		t.Cleanup(func() { _ = conn.Close(t.Context()) })
-		_, err = conn.Exec(deadline(t), string(tables))
+		_, err = conn.Exec(nodetest.Deadline(t), string(tables))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func TestSQLClientPsql(t *testing.T) {
 			}
 			return fmt.Errorf("it prints\n%s", watching.Logs)
 		})
-		if _, err := conn.Exec(deadline(t), `INSERT INTO orders VALUES ('south', $1, 2.5)`, 4+i); err != nil {
+		if _, err := conn.Exec(nodetest.Deadline(t), `INSERT INTO orders VALUES ('south', $1, 2.5)`, 4+i); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -96,7 +97,7 @@ func TestSQLClientNode(t *testing.T) {
 func TestSQLClientPgx(t *testing.T) {
 	t.Parallel()
 	_, conn := startForSQLClient(t)
-	ctx, day := deadline(t), time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)
+	ctx, day := nodetest.Deadline(t), time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)
 	err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		var batch pgx.Batch
 		batch.Queue(`INSERT INTO shop.visits VALUES ($1, $2, $3)`, "a", 1.5, day)

@@ -12,16 +12,17 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // askSQLPort returns the rows of the last statement of a script, or the error.
 func askSQLPort(t *testing.T, port int, options, script string) string {
-	c, err := pgconn.Connect(deadline(t), fmt.Sprintf("host=127.0.0.1 port=%d user=ann sslmode=disable %s", port, options))
+	c, err := pgconn.Connect(nodetest.Deadline(t), fmt.Sprintf("host=127.0.0.1 port=%d user=ann sslmode=disable %s", port, options))
 	if err != nil {
 		return err.Error()
 	}
 	defer c.Close(t.Context())
-	results, err := c.Exec(deadline(t), script).ReadAll()
+	results, err := c.Exec(nodetest.Deadline(t), script).ReadAll()
 	if err != nil {
 		return err.Error()
 	}
@@ -32,7 +33,7 @@ func askSQLPort(t *testing.T, port int, options, script string) string {
 func TestSQLPortWithTLS(t *testing.T) {
 	t.Parallel()
 	port := testenv.Ports(t, 1)
-	ca, cert, key := makeFiles(t, t.TempDir(), "127.0.0.1")
+	ca, cert, key := nodetest.TestBinary.Certificates(t, t.TempDir(), "127.0.0.1")
 	launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=secret:grafana@query"}, "--sql-port", strconv.Itoa(port),
 		"--tls-cert", cert, "--tls-key", key).Ready(t)
 	dashboard, err := os.ReadFile(filepath.Join(deploy, "grafana/dashboards/sql.json"))

@@ -15,6 +15,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // readScene is a node whose topic "t" has one partition, which transactional producers write. Each record has a word
@@ -22,7 +23,7 @@ import (
 type readScene struct {
 	*testing.T
 	node *kafkaNode
-	http *caller
+	http *nodetest.Client
 	kept []string // the words that readers have to show
 }
 
@@ -41,8 +42,8 @@ func (s *readScene) begin(id, word string, times int) func(kgo.TransactionEndTry
 	for i := range records {
 		records[i] = &kgo.Record{Topic: "t", Key: []byte(word), Value: fmt.Appendf(nil, `{"w":%q}`, word)}
 	}
-	s.check(nil, c.ProduceSync(deadline(s), records...).FirstErr())
-	return func(how kgo.TransactionEndTry) { s.check(nil, c.EndTransaction(deadline(s), how)) }
+	s.check(nil, c.ProduceSync(nodetest.Deadline(s), records...).FirstErr())
+	return func(how kgo.TransactionEndTry) { s.check(nil, c.EndTransaction(nodetest.Deadline(s), how)) }
 }
 
 // open sends a POST, or a GET if there is no body.
@@ -51,7 +52,7 @@ func (s *readScene) open(path, body string) io.ReadCloser {
 	if body == "" {
 		method = http.MethodGet
 	}
-	request, err := http.NewRequestWithContext(deadline(s), method, s.node.url+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(nodetest.Deadline(s), method, s.node.URL+path, strings.NewReader(body))
 	s.check(nil, err)
 	response, err := http.DefaultClient.Do(request)
 	s.check(nil, err)
@@ -67,18 +68,18 @@ func (s *readScene) call(path, body string) string {
 }
 
 func (s *readScene) cli(args ...string) string {
-	o := leat(deadline(s), "", map[string]string{"LEAT_SERVER": s.node.url}, args...)
+	o := leat(nodetest.Deadline(s), "", map[string]string{"LEAT_SERVER": s.node.URL}, args...)
 	return o.out + o.err
 }
 
 // wantNamed runs a command until it writes to standard error, where it has to name the transaction "pending".
 func (s *readScene) wantNamed(args ...string) {
-	ctx, cancel := context.WithCancel(deadline(s))
+	ctx, cancel := context.WithCancel(nodetest.Deadline(s))
 	notes, errs := io.Pipe()
 	go func() {
 		defer errs.Close()
 		run(ctx, &shell{out: io.Discard, err: errs, getenv: func(string) string { return "" }},
-			append(args, "--server", s.node.url))
+			append(args, "--server", s.node.URL))
 	}()
 	if line, _ := bufio.NewReader(notes).ReadString('\n'); !strings.Contains(line, `transaction "pending"`) {
 		s.Errorf("%v says %q", args, line)
@@ -141,7 +142,7 @@ func (s *readScene) readers() []transactionReader {
 		return func() string { return s.call(strings.ReplaceAll(path, "N", fmt.Sprint(len(s.kept))), body) }
 	}
 	s.check(s.http.SQL(s.Context(), "CREATE MATERIALIZED VIEW v AS SELECT w, count(*) AS n FROM t GROUP BY w"))
-	s.http.mustStart(s, []byte(`{"name":"q","source":{"topic":"t"},"sink":{"topic":"copy"}}`))
+	s.http.MustStart(s, []byte(`{"name":"q","source":{"topic":"t"},"sink":{"topic":"copy"}}`))
 	body := s.open("/broker/stream/t/0?offset=0", "")
 	s.Cleanup(func() { body.Close() })
 	stream, streamed := bufio.NewScanner(body), ""
@@ -215,7 +216,7 @@ func (s *readScene) want(readers []transactionReader, held bool) {
 func TestReadersOfTransactions(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
-	s := &readScene{T: t, node: n, http: dial(t, n.url), kept: []string{"kept1", "kept2"}}
+	s := &readScene{T: t, node: n, http: nodetest.Dial(t, n.URL), kept: []string{"kept1", "kept2"}}
 	s.check(s.http.CreateTopic(t.Context(), "t", new(1)))
 	s.check(s.http.SQL(t.Context(), "CREATE TABLE t (w text PRIMARY KEY)"))
 	s.begin("a", "aborted", 1)(kgo.TryAbort)

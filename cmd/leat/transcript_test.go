@@ -16,6 +16,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec/container"
 	"leat/examples"
+	"leat/tests/nodetest"
 )
 
 var update = flag.Bool("update", false, "rewrite the transcripts under testdata")
@@ -85,9 +86,9 @@ type workplace struct {
 
 func newWorkplace(t *testing.T) *workplace { return workplaceOf(t, start(t, t.TempDir())) }
 
-func workplaceOf(t *testing.T, server *child) *workplace {
-	w := &workplace{dir: t.TempDir(), url: server.url}
-	w.env = append(os.Environ(), execVariable+"=1", "GORACE=atexit_sleep_ms=0", "EDITOR=true", "VISUAL=", "LEAT_SERVER="+server.url, "LEAT_PORT=0", "LEAT_TOKEN=",
+func workplaceOf(t *testing.T, server *nodetest.Node) *workplace {
+	w := &workplace{dir: t.TempDir(), url: server.URL}
+	w.env = append(os.Environ(), nodetest.ExecVariable+"=1", "GORACE=atexit_sleep_ms=0", "EDITOR=true", "VISUAL=", "LEAT_SERVER="+server.URL, "LEAT_PORT=0", "LEAT_TOKEN=",
 		"LEAT_TOKENS=", "RF_BEARER_TOKENS=", "HOME="+t.TempDir(), "XDG_STATE_HOME=",
 		"PATH="+tool(t)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	specs, err := examples.Specs()
@@ -197,7 +198,7 @@ func (w *workplace) normal(text string) string {
 // example queries over it.
 func (w *workplace) reset(t *testing.T) {
 	t.Helper()
-	c := dial(t, w.url)
+	c := nodetest.Dial(t, w.url)
 	specs, err := examples.Specs()
 	if err != nil {
 		t.Fatal(err)
@@ -211,13 +212,13 @@ func (w *workplace) reset(t *testing.T) {
 	}
 	for _, topic := range topics {
 		w.remove(t, c, client.Path("broker", "topics", topic.Name))
-		c.mustPost(t, "/broker/topics", map[string]any{"name": topic.Name, "partitions": 1})
+		c.MustPost(t, "/broker/topics", map[string]any{"name": topic.Name, "partitions": 1})
 		if _, err := produceLines(t.Context(), c.Client, production{topic: topic.Name}, bytes.NewReader(topic.Lines)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, spec := range specs {
-		c.mustStart(t, spec.JSON)
+		c.MustStart(t, spec.JSON)
 	}
 	if _, err := c.Call(t.Context(), client.Request{Method: http.MethodPost, Path: client.Path("kv", "app", "theme"), Body: []byte("dark")}); err != nil {
 		t.Fatal(err)
@@ -226,11 +227,11 @@ func (w *workplace) reset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.mustPost(t, client.Path("subjects", "station-value", "versions"), map[string]string{"schema": string(avsc)})
-	c.awaitRows(t, byDay, 32735)
+	c.MustPost(t, client.Path("subjects", "station-value", "versions"), map[string]string{"schema": string(avsc)})
+	c.AwaitRows(t, byDay, 32735)
 }
 
-func (w *workplace) remove(t *testing.T, c *caller, path string) {
+func (w *workplace) remove(t *testing.T, c *nodetest.Client, path string) {
 	t.Helper()
 	_, err := c.Call(t.Context(), client.Request{Method: http.MethodDelete, Path: path})
 	if err != nil && classify(err).exit != exitNotFound {

@@ -11,6 +11,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 var (
@@ -60,14 +61,14 @@ type learner struct {
 	*workplace
 	test *testing.T // the node runs until this test ends
 	data string
-	node *child
+	node *nodetest.Node
 }
 
 // restart replaces the node by one that is started with a command of the page.
 func (l *learner) restart(command string) {
 	l.node.Kill()
 	l.node = start(l.test, l.data, strings.Fields(strings.TrimPrefix(command, "./leat serve"))...)
-	l.url = l.node.url
+	l.url = l.node.URL
 	l.env = append(l.env, "LEAT_SERVER="+l.url)
 }
 
@@ -132,7 +133,7 @@ func (l *learner) followPsql(t *testing.T, page string) {
 // needsNoHand waits until the console would list no query under "Needs a hand".
 func (w *workplace) needsNoHand(t *testing.T) {
 	t.Helper()
-	c := dial(t, w.url)
+	c := nodetest.Dial(t, w.url)
 	testenv.Succeeds(t, "no query needs a hand", func() error {
 		list, err := c.Queries().List(t.Context())
 		for _, q := range list.Queries {

@@ -8,6 +8,7 @@ import (
 
 	"leat/client"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestViewKnowsTypes: the view of a source's table filters and sorts as Postgres does.
@@ -19,9 +20,9 @@ func TestViewKnowsTypes(t *testing.T) {
 			(2, 12345678901234567890.12, 0.5, '2026-03-05 09:00Z', '2026-03-05T09:00:00Z'),
 			(3, 12345678901234567890.11, '-Infinity', '2026-03-05 09:00:00.25Z', 'NaN'),
 			(4, '-Infinity', 'Infinity', 'infinity', '-Infinity'), (5, null, -2, null, '1'), (6, -3, null, '-infinity', null)`)
-	c := dial(t, start(t, t.TempDir(), "--postgres=shop="+database.Address).url)
-	c.mustPost(t, "/sources", map[string]any{"name": "shop", "postgres": "shop", "tables": []string{"t"}})
-	c.mustStart(t, []byte(`{"name":"q","source":{"topic":"shop.t","table":true}}`))
+	c := nodetest.Dial(t, start(t, t.TempDir(), "--postgres=shop="+database.Address).URL)
+	c.MustPost(t, "/sources", map[string]any{"name": "shop", "postgres": "shop", "tables": []string{"t"}})
+	c.MustStart(t, []byte(`{"name":"q","source":{"topic":"shop.t","table":true}}`))
 	ids := func(order client.ViewOrder) (list []string) {
 		for order.Limit = 1; list == nil || order.After != ""; {
 			page, err := c.Queries().ViewInOrder(t.Context(), "q", order)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestBackups: a client writes numbered records to two topics, one after the other, while backups are made, each since
@@ -84,7 +85,7 @@ func killAll(f *fleet) {
 
 // backUp runs leat backup.
 func backUp(args ...string) error {
-	path, err := binary()
+	path, err := nodetest.Released.Path()
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"leat/internal/objectstore"
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestBackupsOnS3: three nodes make backups on a schedule, report an outage of the store, and keep only their own last
@@ -25,10 +26,7 @@ func TestBackupsOnS3(t *testing.T) {
 		t.Fatal(err)
 	}
 	backUpTo := func(args ...string) (string, error) {
-		path, err := binary()
-		if err != nil {
-			t.Fatal(err)
-		}
+		path := nodetest.Released.MustPath(t)
 		cmd := exec.Command(path, append([]string{"backup"}, args...)...)
 		cmd.Env = append(os.Environ(), s3.Environ()...)
 		out, err := cmd.CombinedOutput()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // damagedKinds are the kinds of files of a node, by what they match below its directory.
@@ -178,10 +179,7 @@ func (f *fleet) rejoin(t *testing.T, i int) {
 // replace has the directory of a node that is down become that of a new replica.
 func (f *fleet) replace(t *testing.T, i int) {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := nodetest.Released.MustPath(t)
 	testenv.Succeeds(t, fmt.Sprintf("node %d may rejoin", i), func() error {
 		cmd := exec.CommandContext(t.Context(), path, "cluster", "rejoin", "--node-id", fmt.Sprintf("n%d", i),
 			"--data-dir", filepath.Join(f.dir, fmt.Sprintf("n%d", i)), "--server", f.other(i))

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestOperationsManual runs the commands of docs/operations as they stand there, in one
@@ -21,7 +22,7 @@ import (
 func TestOperationsManual(t *testing.T) {
 	t.Parallel()
 	testenv.Tool(t, "curl")
-	path, err := binary()
+	path, err := nodetest.Released.Path()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 const (
@@ -78,10 +79,7 @@ func again(t *testing.T) (why string) {
 			return fmt.Sprintf("no %s on this machine, so no network to break: apt-get install -y iproute2 iptables mount", tool)
 		}
 	}
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := nodetest.Released.MustPath(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -9,35 +9,16 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
-// buildDir is where this process builds leat.
-func buildDir() string { return filepath.Join(os.TempDir(), "leat-torture-"+strconv.Itoa(os.Getpid())) }
-
-// binary builds leat, once for all tests, and says where it is. LEAT_BINARY names
-// one that is built already.
-var binary = sync.OnceValues(func() (string, error) {
-	if path := os.Getenv("LEAT_BINARY"); path != "" {
-		return path, nil
-	}
-	path := filepath.Join(buildDir(), "leat")
-	return path, testenv.Build(path)
-})
-
-func TestMain(m *testing.M) {
-	_ = os.Unsetenv("GOGC") // make test sets it for this process; the nodes that it starts run as they do for users
-	code := m.Run()
-	_ = os.RemoveAll(buildDir())
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { nodetest.Main(m) }
 
 // node is leat serve as a process.
 type node struct {
@@ -55,10 +36,7 @@ func launch(t *testing.T, dir string, args ...string) *node {
 // spawn is launch within a command that runs another one, with more in the environment.
 func spawn(t *testing.T, within, environment []string, dir string, args ...string) *node {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := nodetest.Released.MustPath(t)
 	words := append(slices.Clone(within), append([]string{path, "serve", "--port", "0", "--data-dir", dir}, args...)...)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = append(os.Environ(), "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "RF_HA_ENABLED=", "LEAT_HOST=", "LEAT_DEV=")

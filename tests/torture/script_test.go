@@ -16,15 +16,13 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // script prepares a script of deploy that starts nodes.
 func script(t *testing.T, base int, name, dir string, args ...string) *exec.Cmd {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := nodetest.Released.MustPath(t)
 	cmd := exec.Command("sh", append([]string{"../../deploy/" + name, path, dir}, args...)...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("LEAT_CLUSTER_PORT=%d", base), "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "RF_HA_ENABLED=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // upon which it ends its nodes

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestSecureCluster: three nodes take certificates of openssl, named by the variables of Ayder,
@@ -115,10 +116,7 @@ func checkSecure(t *testing.T, urls []string, roots *x509.CertPool) (redirects i
 // commandSecure has the command write to all partitions by way of one node.
 func commandSecure(t *testing.T, urls []string, ca string) {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := nodetest.Released.MustPath(t)
 	for p := range 3 {
 		cmd := exec.Command(path, "produce", "tls", "from the command", "--partition", fmt.Sprint(p), "--server", urls[0], "--ca", ca)
 		if out, err := cmd.CombinedOutput(); err != nil {

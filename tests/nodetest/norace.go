@@ -1,0 +1,6 @@
+//go:build linux && !race
+
+package nodetest
+
+// raceDetector says whether the tests were built with the race detector.
+const raceDetector = false
