@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -28,7 +29,8 @@ func buildDir() string { return filepath.Join(os.TempDir(), "leat-tests-"+strcon
 
 var releasedPath = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("LEAT_BINARY"); path != "" {
-		return path, nil
+		_, err := os.Stat(path) // go test records this file for its cache, see openSources
+		return path, err
 	}
 	path := filepath.Join(buildDir(), "leat")
 	return path, Build(path)
@@ -50,6 +52,35 @@ func build(path, cgo, race string) error {
 	cmd.Env = append(os.Environ(), cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build leat: %w\n%s", err, out)
+	}
+	return openSources()
+}
+
+// listSources is a template for go list. For each package of this module it prints the directory, the embedded files
+// and go.mod, each on a line.
+const listSources = `{{if and .Module .Module.Main}}{{.Dir}}
+{{range .EmbedFiles}}{{$.Dir}}/{{.}}
+{{end}}{{.Module.GoMod}}{{end}}`
+
+// openSources makes the cached result of the tests depend on the sources of the program.
+//
+// The cache of go test knows the test binary and the files that the test process has opened, but not those that a child
+// such as go build has read. So it would repeat an earlier pass after the program has changed. For a directory that was
+// opened, it compares the size and the time of each entry. Files are recorded only while the tests run, so a call from
+// TestMain would have no effect.
+func openSources() error {
+	cmd := exec.Command("go", "list", "-deps", "-f", listSources, mainPackage)
+	cmd.Stderr = os.Stderr
+	paths, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("list the sources of leat: %w", err)
+	}
+	for path := range strings.Lines(string(paths)) {
+		f, err := os.Open(strings.TrimSuffix(path, "\n"))
+		if err != nil {
+			return fmt.Errorf("open the sources of leat: %w", err)
+		}
+		_ = f.Close()
 	}
 	return nil
 }
