@@ -47,7 +47,7 @@ func startMembers(t *testing.T) *memberCluster {
 	}
 	m.list = strings.Join(list[:3], ",")
 	m.env = append(os.Environ(), nodetest.ExecVariable+"=1", "LEAT_SERVER="+m.url["a"], "LEAT_TOKEN=", "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "HOME="+t.TempDir(),
-		"PATH="+tool(t)+string(os.PathListSeparator)+os.Getenv("PATH"))
+		"PATH="+tool(t, nodetest.TestBinary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	var waits []func()
 	for _, id := range []string{"a", "b", "c"} {
 		waits = append(waits, m.begin(t, id, "--nodes", m.list))

@@ -25,15 +25,12 @@ var (
 	anyTook   = regexp.MustCompile(`took [0-9.]+m?s`)
 )
 
-// startDemo starts leat demo as a process of its own.
+// startDemo starts leat demo as a process of its own. It runs the program as it is released, because the race detector
+// makes the demonstration exceed demoTime.
 func startDemo(t *testing.T, args ...string) (*exec.Cmd, *bufio.Reader, *testenv.Tail) {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(self, append([]string{"demo"}, args...)...)
-	cmd.Env = append(os.Environ(), nodetest.ExecVariable+"=1", "TMPDIR="+t.TempDir())
+	cmd := exec.Command(nodetest.Released.MustPath(t), append([]string{"demo"}, args...)...)
+	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	errs := &testenv.Tail{}
 	cmd.Stderr = errs
 	out, err := cmd.StdoutPipe()

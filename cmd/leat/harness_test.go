@@ -55,15 +55,11 @@ func refusal(status int, body []byte) error {
 	return err
 }
 
-// tool makes a directory with a leat in it that is this test binary.
-func tool(t testing.TB) string {
+// tool makes a directory in which a program has the name leat.
+func tool(t testing.TB, program nodetest.Program) string {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
-	if err := os.Symlink(self, filepath.Join(dir, "leat")); err != nil {
+	if err := os.Symlink(program.MustPath(t), filepath.Join(dir, "leat")); err != nil {
 		t.Fatal(err)
 	}
 	return dir

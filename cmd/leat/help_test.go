@@ -8,12 +8,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 
 	"github.com/spf13/cobra"
 )
@@ -38,6 +40,9 @@ func TestExamplesOfHelpRun(t *testing.T) {
 	w.reset(t)
 	producer := converse(t, n.address()).transactor("billing-1") // for "leat transactions abort"
 	producer.must(producer.started().addGroup("billing"))
+	released := *w // for leat demo, which would exceed demoTime with the race detector
+	released.env = append(slices.Clone(w.env),
+		"PATH="+tool(t, nodetest.Released)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	for _, c := range commands(newRoot(&session{shell: osShell()})) {
 		lines := strings.Split(strings.TrimSpace(c.Example), "\n")
 		if lines[0] == "" {
@@ -49,8 +54,12 @@ func TestExamplesOfHelpRun(t *testing.T) {
 			if !strings.Contains(line, c.CommandPath()) {
 				t.Errorf("an example of %q is another command: %s", c.CommandPath(), line)
 			}
-			// TestMembersByCommand, TestRejoinByCommand and TestSourcePage run the others.
-			if c.Annotations[clusterAnnotation] == "" && c.Parent().Name() != "source" {
+			switch {
+			case c.Annotations[clusterAnnotation] != "" || c.Parent().Name() == "source":
+				// TestMembersByCommand, TestRejoinByCommand and TestSourcePage run these.
+			case c.Name() == "demo":
+				released.runExample(t, line)
+			default:
 				w.runExample(t, line)
 			}
 		}

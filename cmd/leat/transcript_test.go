@@ -90,7 +90,7 @@ func workplaceOf(t *testing.T, server *nodetest.Node) *workplace {
 	w := &workplace{dir: t.TempDir(), url: server.URL}
 	w.env = append(os.Environ(), nodetest.ExecVariable+"=1", "GORACE=atexit_sleep_ms=0", "EDITOR=true", "VISUAL=", "LEAT_SERVER="+server.URL, "LEAT_PORT=0", "LEAT_TOKEN=",
 		"LEAT_TOKENS=", "RF_BEARER_TOKENS=", "HOME="+t.TempDir(), "XDG_STATE_HOME=",
-		"PATH="+tool(t)+string(os.PathListSeparator)+os.Getenv("PATH"))
+		"PATH="+tool(t, nodetest.TestBinary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	specs, err := examples.Specs()
 	if err != nil {
 		t.Fatal(err)

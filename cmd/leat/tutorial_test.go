@@ -45,7 +45,7 @@ func readPage(t *testing.T, path string) string {
 // asClone gives the directory the program and the examples, as a clone of the repository has them after "make".
 func (w *workplace) asClone(t *testing.T) {
 	t.Helper()
-	for name, target := range map[string]string{"leat": filepath.Join(tool(t), "leat"), "examples": "../../examples"} {
+	for name, target := range map[string]string{"leat": filepath.Join(tool(t, nodetest.TestBinary), "leat"), "examples": "../../examples"} {
 		target, err := filepath.Abs(target)
 		if err == nil {
 			err = os.Symlink(target, filepath.Join(w.dir, name))
