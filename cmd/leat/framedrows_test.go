@@ -17,8 +17,12 @@ import (
 func TestRowsBehindFingerprints(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
-	registry, c := registryClient(t, server.URL), nodetest.Dial(t, server.URL)
-	for _, text := range []string{airportSchema, airportNoCity} {
+	c := nodetest.Dial(t, server.URL)
+	registry, err := sr.NewClient(sr.URLs(server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{codeOnly, optionalCity} {
 		if _, err := registry.CreateSchema(t.Context(), "airports-value", sr.Schema{Schema: text}); err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +37,7 @@ func TestRowsBehindFingerprints(t *testing.T) {
 		}
 		return append(codecstest.AppendSingleObject(nil, schema.Fingerprint()), value...)
 	}
-	named, err := rows.AvroFormat(airportCity)
+	named, err := rows.AvroFormat(requiredCity)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,13 +48,13 @@ func TestRowsBehindFingerprints(t *testing.T) {
 		bare              *rows.Format
 		record            []byte
 	}{
-		{what: "the newest", topic: "airports", record: framed(airportNoCity, "\x06JFK\x02\x04NY"), row: `{"code":"JFK","city":"NY"}`},
-		{what: "a deleted one", topic: "airports", record: framed(airportSchema, "\x06JFK"), row: `{"code":"JFK"}`},
-		{what: "the named one", topic: "airports", bare: named, record: framed(airportCity, "\x06JFK\x04NY"), row: `{"code":"JFK","city":"NY"}`},
+		{what: "the newest", topic: "airports", record: framed(optionalCity, "\x06JFK\x02\x04NY"), row: `{"code":"JFK","city":"NY"}`},
+		{what: "a deleted one", topic: "airports", record: framed(codeOnly, "\x06JFK"), row: `{"code":"JFK"}`},
+		{what: "the named one", topic: "airports", bare: named, record: framed(requiredCity, "\x06JFK\x04NY"), row: `{"code":"JFK","city":"NY"}`},
 		{what: "no frame", topic: "airports", record: []byte("\x06JFK\x00"), row: `{"code":"JFK","city":null}`},
 		{what: "one that is not there", topic: "airports", record: unknown, reason: `which "airports-value" does not have`},
 		{what: "no subject", topic: "others", record: unknown, reason: `which "others-value" does not have`},
-		{what: "cut off", topic: "airports", record: framed(airportSchema, "\x06J"), reason: "1 bytes are left"},
+		{what: "cut off", topic: "airports", record: framed(codeOnly, "\x06J"), reason: "1 bytes are left"},
 	} {
 		rows, err := rows.NewReader(t.Context(), c.Schemas(), tt.topic, tt.bare)
 		if err != nil {
@@ -65,4 +69,9 @@ func TestRowsBehindFingerprints(t *testing.T) {
 	}
 }
 
-const flightInline = `{"type":"record","name":"Flight","fields":[{"name":"origin","type":"string"}]}`
+const (
+	codeOnly     = `{"type":"record","name":"Airport","fields":[{"name":"code","type":"string"}]}`
+	requiredCity = `{"type":"record","name":"Airport","fields":[{"name":"code","type":"string"},{"name":"city","type":"string"}]}`
+	optionalCity = `{"type":"record","name":"Airport","fields":[{"name":"code","type":"string"},{"name":"city","type":["null","string"],"default":null}]}`
+	flightInline = `{"type":"record","name":"Flight","fields":[{"name":"origin","type":"string"}]}`
+)

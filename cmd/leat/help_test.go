@@ -35,12 +35,11 @@ func commands(root *cobra.Command) []*cobra.Command {
 // TestExamplesOfHelpRun runs every example of every help text as it stands there.
 func TestExamplesOfHelpRun(t *testing.T) {
 	t.Parallel()
-	n := startKafka(t, t.TempDir(), 0)
-	w := workplaceOf(t, n.Node)
+	n, connect := startWithKafka(t)
+	w := workplaceOf(t, n)
 	w.reset(t)
-	producer := converse(t, n.address()).transactor("billing-1") // for "leat transactions abort"
-	producer.must(producer.started().addGroup("billing"))
-	released := *w // for leat demo, which would exceed demoTime with the race detector
+	openTransaction(t, connect(), "billing-1", "billing") // for "leat transactions abort"
+	released := *w                                        // for leat demo, which would exceed demoTime with the race detector
 	released.env = append(slices.Clone(w.env),
 		"PATH="+tool(t, nodetest.Released)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	for _, c := range commands(newRoot(&session{shell: osShell()})) {

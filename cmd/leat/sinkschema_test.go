@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -68,7 +69,7 @@ func TestSinkSchemas(t *testing.T) {
 			}
 			c.AwaitRows(t, "reader", 6) // a query that is deleted starts anew
 			err = putSpec(t, c, "q", spec(`"late":"string(delay)","minutes":"int(delay)","origin":"string(origin)"`))
-			if err == nil || classify(err).code != "incompatible_schema" || classify(err).exit != exitConflict {
+			if refused, ok := errors.AsType[*client.Error](err); !ok || refused.Code != "incompatible_schema" || refused.Status != http.StatusConflict {
 				t.Errorf("another type: %v", err)
 			}
 			versions, err := schemas.Schemas(t.Context(), "out-value")

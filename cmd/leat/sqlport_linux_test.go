@@ -36,7 +36,7 @@ func TestSQLPortWithTLS(t *testing.T) {
 	ca, cert, key := nodetest.TestBinary.Certificates(t, t.TempDir(), "127.0.0.1")
 	launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=secret:grafana@query"}, "--sql-port", strconv.Itoa(port),
 		"--tls-cert", cert, "--tls-key", key).Ready(t)
-	dashboard, err := os.ReadFile(filepath.Join(deploy, "grafana/dashboards/sql.json"))
+	dashboard, err := os.ReadFile("../../deploy/grafana/dashboards/sql.json")
 	if err != nil {
 		t.Fatal(err)
 	}

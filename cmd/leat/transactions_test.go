@@ -2,24 +2,68 @@ package main
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
+
+// startWithKafka starts a node that serves Kafka's protocol. connect returns a new client of that protocol.
+func startWithKafka(t *testing.T) (n *nodetest.Node, connect func(...kgo.Opt) *kgo.Client) {
+	t.Helper()
+	port := strconv.Itoa(testenv.Ports(t, 1))
+	return start(t, t.TempDir(), "--kafka-port", port), func(options ...kgo.Opt) *kgo.Client {
+		t.Helper()
+		c, err := kgo.NewClient(append(options, kgo.SeedBrokers("127.0.0.1:"+port))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(c.Close)
+		return c
+	}
+}
+
+// openTransaction begins a transaction that has a group and no partitions, so that it stays open when topics are deleted.
+func openTransaction(t *testing.T, c *kgo.Client, id, group string) {
+	t.Helper()
+	begin := kmsg.NewPtrInitProducerIDRequest()
+	begin.TransactionalID, begin.TransactionTimeoutMillis = &id, int32((10 * time.Minute).Milliseconds())
+	testenv.Succeeds(t, "the transaction is open", func() error {
+		producer, err := begin.RequestWith(nodetest.Deadline(t), c)
+		if err != nil {
+			return err
+		}
+		if err := kerr.ErrorForCode(producer.ErrorCode); err != nil {
+			return err
+		}
+		add := kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: id, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, Group: group,
+		}
+		added, err := add.RequestWith(nodetest.Deadline(t), c)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(added.ErrorCode)
+	})
+}
 
 // TestOperatorAbortsATransaction finds the transaction that holds back a topic, and aborts it.
 func TestOperatorAbortsATransaction(t *testing.T) {
 	t.Parallel()
 	const id = "shop./../a b\x1b[2J"
-	n := startKafka(t, t.TempDir(), 0)
+	n, connect := startWithKafka(t)
 	http := nodetest.Dial(t, n.URL)
 	if _, err := http.CreateTopic(t.Context(), "orders", new(1)); err != nil {
 		t.Fatal(err)
 	}
-	producer := n.client(t, kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"))
+	producer := connect(kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"))
 	if err := producer.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -42,8 +86,12 @@ func TestOperatorAbortsATransaction(t *testing.T) {
 	}
 	run(exitNotFound, "nobody", "transactions", "abort", "nobody")
 	run(0, "is aborted", "transactions", "abort", id)
-	reader := n.client(t, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	if first := poll(t, reader, 1)[0]; string(first.Value) != `"later"` {
+	reader := connect(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	fetched := reader.PollFetches(nodetest.Deadline(t))
+	if err := fetched.Err(); err != nil || fetched.Empty() {
+		t.Fatalf("no record is read after the abort: %v", err)
+	}
+	if first := fetched.Records()[0]; string(first.Value) != `"later"` {
 		t.Errorf("the first record after the abort is %q", first.Value)
 	}
 	if producer.EndTransaction(nodetest.Deadline(t), kgo.TryCommit) == nil {
