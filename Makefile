@@ -58,7 +58,7 @@ SMALL_MACHINE = $(filter 1 2,$(shell nproc 2>/dev/null))
 PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 
 # These packages take longest, so they start first.
-SLOW_PACKAGES = ./cluster ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
+SLOW_PACKAGES = ./cluster ./tests/protocols ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
 
 # These tests of faults are long runs even with one round. make faults runs them in full, and make drills once.
 LONG_FAULT_NAMES = Test(BadMemory|Freezes|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)
@@ -158,11 +158,11 @@ migrations: ## MIGRATIONS=1000 random migrations under a source, on Postgres 14 
 
 .PHONY: clients
 clients: ## run each client of Postgres and each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
-	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run 'KafkaClient|SQLClient' -count=1 -timeout 15m -v
+	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'KafkaClient|SQLClient' -count=1 -timeout 15m -v
 
 .PHONY: kafka
 kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-go
-	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run 'Kafka|Kcat' -count=1 -timeout 20m -v
+	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'Kafka|Kcat' -count=1 -timeout 20m -v
 
 .PHONY: fuzz
 fuzz: seeds ## make seeds, CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL against Postgres, then every fuzz target for FUZZ=30s

@@ -12,8 +12,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// These tests cover what depends on time or on the size of a backlog. TestReadersOfTransactions in cmd/leat covers each
-// kind of reader on a real node.
+// These tests cover what depends on time or on the size of a backlog. TestReadersOfTransactions in tests/protocols
+// covers each kind of reader on a real node.
 
 // heldScene has a node, and the topic "in" with two partitions.
 type heldScene struct {

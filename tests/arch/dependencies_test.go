@@ -27,7 +27,7 @@ var doors = map[string]string{
 	"github.com/expr-lang/expr":         "queries/expr",
 	"github.com/sqlc-dev/oliphant":      "queries/sql",
 	"github.com/cockroachdb/pebble":     "queries/engine/localstore",
-	"github.com/jackc/pgx":              "api/postgres cmd/leat connectors/sinks/postgres connectors/sources/postgres tests/torture tests/bench tests/sql",
+	"github.com/jackc/pgx":              "api/postgres connectors/sinks/postgres connectors/sources/postgres tests/torture tests/bench tests/sql",
 	"github.com/jackc/pglogrepl":        "connectors/sources/postgres",
 	"github.com/parquet-go":             "codecs/parquetfile",
 	"github.com/minio":                  "internal/objectstore",
@@ -75,7 +75,7 @@ func TestOneDoorPerDependency(t *testing.T) {
 				}
 				inside := func(door string) bool { return s.pkg == door || strings.HasPrefix(s.pkg, door+"/") }
 				through := slices.ContainsFunc(strings.Fields(door), inside) || s.test && strings.Contains(door, "(tests)") ||
-					s.test && s.pkg == "cmd/leat" || // its tests are clients
+					s.test && within(s.pkg, "cmd/leat tests/protocols") || // these tests are clients
 					s.pkg == benchDoor && prefix == "github.com/gofiber/fiber"
 				if !through {
 					t.Errorf("%s: %s is imported by %s only", s.path, prefix, door)

@@ -28,7 +28,7 @@ func (s *sourceBench) startDebezium() (d *debezium, err error) {
 		return nil, err
 	}
 	jars := filepath.Join(s.data, "connect-jars")
-	if exec.CommandContext(s.ctx, "mvn", "-q", "-B", "-f", filepath.Join(root, "cmd/leat/testdata/kafka/connect"),
+	if exec.CommandContext(s.ctx, "mvn", "-q", "-B", "-f", filepath.Join(root, "tests/protocols/testdata/kafka/connect"),
 		"dependency:copy-dependencies", "-DoutputDirectory="+jars).Run() != nil {
 		return nil, s.ctx.Err()
 	}
