@@ -28,17 +28,6 @@ func (l Logical) String() string {
 	return "invalid"
 }
 
-// logicalWith returns the logical type of values that have either of two types.
-func (t *Type) logicalWith(other *Type) Logical {
-	switch {
-	case t.Logical == other.Logical || other.Kinds.Values() == 0:
-		return t.Logical
-	case t.Kinds.Values() == 0:
-		return other.Logical
-	}
-	return NoLogical
-}
-
 // ConnectType is the name and the parameters of a schema of Kafka Connect, such as "io.debezium.time.Date". The name
 // may also be that of a logical type of Avro.
 type ConnectType struct {

@@ -10,6 +10,9 @@ type Type struct {
 	// JSON has for a float that is not finite. Expressions allow for them, and derived schemas ignore them. See Possible.
 	ExtraKinds KindSet
 	Logical    Logical
+	// Declared is the type in SQL of the column that the values come from, such as "integer" or "character(4)". It is ""
+	// if there is no such column, for example because a spec has computed them. See sqltype.Declared.
+	Declared string
 	// Connect is set for the types of FormatSpec.Exact that have a name in Kafka Connect.
 	Connect *ConnectType
 	// Precision is the maximum number of digits of a Decimal, and Scale is how many of them are after the decimal
@@ -122,10 +125,21 @@ func (t *Type) Without(kinds KindSet) *Type {
 	return &less
 }
 
+// WithDeclared returns t with another declared type, or t itself if it already has that one.
+func (t *Type) WithDeclared(name string) *Type {
+	if t.Declared == name {
+		return t
+	}
+	other := *t
+	other.Declared = name
+	return &other
+}
+
 // Or returns the type of values that have either of two types. If both types have objects with different members, or
 // arrays of different objects or arrays, the result does not have the types of their contents.
 func (t *Type) Or(other *Type) *Type {
-	both := &Type{Kinds: t.Kinds | other.Kinds, Logical: t.logicalWith(other), Fractions: t.Fractions | other.Fractions}
+	both := &Type{Kinds: t.Kinds | other.Kinds, Fractions: t.Fractions | other.Fractions}
+	both.Logical, both.Declared = common(t, other, t.Logical, other.Logical), common(t, other, t.Declared, other.Declared)
 	if t.CellKinds|other.CellKinds != 0 {
 		both.CellKinds = t.Cells() | other.Cells()
 	}
@@ -148,6 +162,18 @@ func (t *Type) Or(other *Type) *Type {
 		both.Items = t.Items
 	case b:
 		both.Items = other.Items
+	}
+	return both
+}
+
+// common returns a property of the values of two types, given that x is the property of a and y that of b. It is the
+// zero value if they differ. A type that has only nulls does not count.
+func common[T comparable](a, b *Type, x, y T) (both T) {
+	switch {
+	case x == y || b.Kinds.Values() == 0:
+		return x
+	case a.Kinds.Values() == 0:
+		return y
 	}
 	return both
 }

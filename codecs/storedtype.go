@@ -1,8 +1,8 @@
 package codecs
 
 // StoredType is a Type in a form that can be written as JSON. It lists the type and then the types inside it, each of
-// them once, so that it also holds the cycles of recursive schemas. It lacks ExtraKinds, Width, Fractions, and what
-// only concerns the schema of a format, such as defaults.
+// them once, so that it also holds the cycles of recursive schemas. It lacks ExtraKinds, Declared, Width, Fractions,
+// and what only concerns the schema of a format, such as defaults.
 type StoredType []TypeNode
 
 // TypeNode is an element of a StoredType. Other types are given by their position in the list, from 1; 0 = none.

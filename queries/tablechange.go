@@ -205,7 +205,7 @@ func tablesOf(v *catalogue.Query) string {
 		if s.Table != nil && s.Described != nil {
 			shapes = append(shapes, s.Described.Key, s.Described.Row.Stored())
 		} else if s.Table != nil && s.Writer != nil && s.Writer.Sources != nil {
-			shapes = append(shapes, s.Writer.Key, s.Writer.Row)
+			shapes = append(shapes, s.Writer.Key, s.Writer.Row.Stored())
 		}
 	}
 	if shapes == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"leat/codecs"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -39,8 +40,10 @@ func TouchedBy(body []byte, kinds sink.Kinds) Touched {
 // anyQuery implements spec.Others with a query of each name, about which nothing is known.
 type anyQuery struct{}
 
-func (anyQuery) Writer(name, _ string) (*spec.Writer, error) { return &spec.Writer{Name: name}, nil }
-func (anyQuery) Names() []string                             { return nil }
+func (anyQuery) Writer(name, _ string) (*spec.Writer, error) {
+	return &spec.Writer{Name: name, Row: codecs.UnknownType()}, nil
+}
+func (anyQuery) Names() []string { return nil }
 
 func touchedBy(q *plan.Query, sinks []sink.Sink) (t Touched) {
 	for _, s := range q.Topics() {

@@ -168,6 +168,9 @@ func aScalar(kind codecs.Kind) func(Argument) *codecs.Type {
 // oneOfThem is the type of a result that is one of the values, or null.
 func oneOfThem(x Argument) *codecs.Type { return x.Type.With(codecs.Kinds(codecs.Null)) }
 
+// likeThem is like oneOfThem for a result that is computed, and so need not fit the declared type of the values.
+func likeThem(x Argument) *codecs.Type { return oneOfThem(x).WithDeclared("") }
+
 // anArray is the type of an array of values.
 func anArray(x Argument) *codecs.Type {
 	return arrayOf(x.Type.Without(codecs.Kinds(codecs.Null, codecs.Missing)))

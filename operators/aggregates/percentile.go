@@ -34,7 +34,7 @@ var approxPercentile = Function{
 		if x.Type.Kinds.Has(codecs.Decimal) {
 			return codecs.ScalarType(codecs.Kinds(codecs.Null, codecs.Int, codecs.Float))
 		}
-		return oneOfThem(x)
+		return likeThem(x)
 	},
 	Notice: func(x Argument, param int64) string { return noticeOfPercent("approx_percentile", x, param) },
 	bag: tallies{coarse: coarse, arranged: byRank, ranking: ranking{nearestRank,

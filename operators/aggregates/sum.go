@@ -13,7 +13,7 @@ import (
 
 var sum = Function{
 	Name: "sum", Doc: "the total",
-	Numbers: true, Intervals: true, InAnyOrder: true, Type: oneOfThem, words: sums{}, ofTables: tableSums{},
+	Numbers: true, Intervals: true, InAnyOrder: true, Type: likeThem, words: sums{}, ofTables: tableSums{},
 }
 
 var average = Function{

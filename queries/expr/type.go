@@ -198,7 +198,7 @@ func (e *Expr) reducedType(args []inferred) *codecs.Type {
 		}
 		wider := acc.Merged(e.body.infer(e.elementTypes(args)).of)
 		if (typePairs{}).same(wider, acc) {
-			return acc.With(empty)
+			return acc.With(empty).WithDeclared("")
 		}
 		if acc = wider; round > 1 && acc.Precision > 0 { // a product gains digits with each element
 			acc = &codecs.Type{Kinds: acc.Kinds}

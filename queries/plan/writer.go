@@ -24,7 +24,7 @@ func (p *Plan) AsWriter() spec.Writer {
 	rows, endless := s.rows, slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd })
 	w := spec.Writer{
 		Name: s.Name, Table: !s.hasFinalRows(), Partitioned: p.Partitioned(), OneRow: rows.OneRow, Grouped: rows.Grouped,
-		Windowed: rows.Windowed, WindowMs: s.fixedLength(), Members: rows.Members, Row: p.Row.Stored(),
+		Windowed: rows.Windowed, WindowMs: s.fixedLength(), Members: rows.Members, Row: spec.AsStored(p.Row),
 		Silent: !rows.IsTable() && !s.hasFinalRows() && endless, Sources: p.follows,
 	}
 	if w.Table || w.Grouped {
@@ -48,9 +48,8 @@ func (p *Plan) AsWriter() spec.Writer {
 		w.Zone = zones[0]
 	}
 	if bound := p.query.Statement; bound != nil { // its values have the notation of the tables of sources
-		w.Evolves, w.OfTables, w.Zone = true, true, "UTC"
+		w.HasSQL, w.Evolves, w.OfTables, w.Zone = true, true, true, "UTC"
 		for i, unit := range bound.NewestUnits() {
-			w.SQLTypes = append(w.SQLTypes, bound.Columns[i].Type)
 			addUnit(&w, bound.Columns[i].Member, unit.Name())
 		}
 	}

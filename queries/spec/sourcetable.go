@@ -17,9 +17,7 @@ type SourceTable struct {
 	Row   *codecs.Type
 	// NewNames has the present names of renamed columns by their former ones.
 	NewNames map[string]string
-	// Declared has the types of the columns as the database writes them, by their names. It is not stored.
-	Declared map[string]string
-	// SchemaVersion is the bus.TopicCut.SchemaVersion of the cuts that have these columns. It is not stored either.
+	// SchemaVersion is the bus.TopicCut.SchemaVersion of the cuts that have these columns. It is not stored.
 	SchemaVersion uint64
 	// LabelChanges has the changes of the enums in the columns, oldest first. It is not stored either.
 	LabelChanges []LabelChange
@@ -49,10 +47,10 @@ func (t *SourceTable) OtherNames(column string) (names []string) {
 
 // storedTable is the stored form of a SourceTable.
 type storedTable struct {
-	Topic string            `json:"topic"`
-	Name  string            `json:"name"`
-	Key   []string          `json:"key"`
-	Row   codecs.StoredType `json:"row"`
+	Topic string   `json:"topic"`
+	Name  string   `json:"name"`
+	Key   []string `json:"key"`
+	storedRow
 	// Widths has the codecs.Type.Width of the columns that have one, by their names.
 	Widths   map[string]int    `json:"padded,omitempty"`
 	NewNames map[string]string `json:"new_names,omitempty"`
@@ -61,7 +59,8 @@ type storedTable struct {
 // MarshalJSON implements json.Marshaler.
 func (t SourceTable) MarshalJSON() ([]byte, error) {
 	stored := storedTable{
-		Topic: t.Topic, Name: t.Name, Key: t.Key, Row: t.Row.Stored(), Widths: map[string]int{}, NewNames: t.NewNames,
+		Topic: t.Topic, Name: t.Name, Key: t.Key, storedRow: storeRow(t.Row), Widths: map[string]int{},
+		NewNames: t.NewNames,
 	}
 	for _, f := range t.Row.Fields {
 		if f.Type.Width > 0 {
@@ -78,7 +77,7 @@ func (t *SourceTable) UnmarshalJSON(text []byte) error {
 		return err
 	}
 	*t = SourceTable{
-		Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.Row.Type(), NewNames: stored.NewNames,
+		Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.rowType(), NewNames: stored.NewNames,
 	}
 	for i, f := range t.Row.Fields {
 		if width := stored.Widths[f.Name]; width > 0 {

@@ -1,8 +1,9 @@
 package spec
 
 import (
+	"encoding/json"
+
 	"leat/codecs"
-	"leat/queries/sql/sqltype"
 )
 
 // Writer describes the results of another query for a query that reads them. The catalogue stores it with the reader,
@@ -24,11 +25,12 @@ type Writer struct {
 	// the key of the records. It has the same parts as Key, with the right names.
 	ExactKey []KeyMember `json:"exact_key,omitempty"`
 	// WindowMs is the length of the windows, if the rows are final and all windows have the same length.
-	WindowMs int64             `json:"window_ms,omitempty"`
-	Members  []string          `json:"members,omitempty"` // of the rows; nil if they are whole records
-	Row      codecs.StoredType `json:"row"`
-	// SQLTypes has the type of each member if the query has "sql".
-	SQLTypes []sqltype.Type `json:"sql_types,omitempty"`
+	WindowMs int64    `json:"window_ms,omitempty"`
+	Members  []string `json:"members,omitempty"` // of the rows; nil if they are whole records
+	// Row is the type of the rows. It is a result of AsStored, so that a reader has the same plan after a restart.
+	Row *codecs.Type `json:"-"`
+	// HasSQL means that the query has "sql". Then each member of Row has a declared type.
+	HasSQL bool `json:"-"`
 	// EventTime is a member with the event time of the rows, if that is known. Release 0.4 does not write it.
 	EventTime string `json:"event_time,omitempty"`
 	// TimeUnits has the members that count the time since 1970 in a stated unit, with its name. If the event time is among
@@ -47,6 +49,43 @@ type Writer struct {
 	// Topics and Subjects are all that the writer reads and writes. Whoever may see the reader has to have access to them.
 	Topics   []string `json:"topics,omitempty"`
 	Subjects []string `json:"subjects,omitempty"`
+}
+
+// plainWriter is a Writer without its methods for JSON.
+type plainWriter Writer
+
+// storedWriter is the stored form of a Writer.
+type storedWriter struct {
+	plainWriter
+	storedRow
+	// SQLTypes has the declared types in the order of the members, if the query has "sql". Release 0.5 reads these.
+	SQLTypes []string `json:"sql_types,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (w Writer) MarshalJSON() ([]byte, error) {
+	stored := storedWriter{plainWriter: plainWriter(w), storedRow: storeRow(w.Row)}
+	if w.HasSQL {
+		stored.Declared = nil
+		for _, f := range w.Row.Fields {
+			stored.SQLTypes = append(stored.SQLTypes, f.Type.Declared)
+		}
+	}
+	return json.Marshal(stored)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (w *Writer) UnmarshalJSON(text []byte) error {
+	var stored storedWriter
+	if err := json.Unmarshal(text, &stored); err != nil {
+		return err
+	}
+	*w = Writer(stored.plainWriter)
+	w.Row, w.HasSQL = stored.rowType(), stored.SQLTypes != nil
+	for i := range min(len(stored.SQLTypes), len(w.Row.Fields)) {
+		w.Row.Fields[i].Type.Declared = stored.SQLTypes[i]
+	}
+	return nil
 }
 
 // Topic returns the internal topic with the results, see output.Log.Topic.

@@ -106,7 +106,7 @@ func (k *keptPlan) holds(ctx context.Context, e *execution) bool {
 		}
 	}
 	// The columns of a query with SQL depend on no sample. Only a topic with its name could take its place unnoticed.
-	if k.named && table.Kind == sqltable.Query && table.Writer.SQLTypes != nil {
+	if k.named && table.Kind == sqltable.Query && table.Writer.HasSQL {
 		k.guard, k.changed = e.Guard, e.queries.Snapshots().CatalogueChanged()
 	}
 	return k.catalog.HoldsIn(e.queries.Tables(ctx, true))

@@ -38,7 +38,8 @@ type resultFormat struct {
 // Results returns the format of the results of a query. rows may be nil. If present is set, rows is asked at once, and
 // not only when records are decoded.
 func Results(ctx context.Context, w *spec.Writer, rows PresentRows, present bool) codecs.Format {
-	f := &resultFormat{writer: w, row: w.Row.Type()}
+	// Each source has a copy, because the type of an expression depends on whether its operands share their types.
+	f := &resultFormat{writer: w, row: spec.AsStored(w.Row)}
 	if w.Evolves {
 		f.rows = rows
 	}

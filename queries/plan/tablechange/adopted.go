@@ -16,7 +16,7 @@ func Adopted(readings []Expected, now *spec.SourceTable) spec.SourceTable {
 	pinned := readings[0].Table
 	t := *pinned
 	now = withFormerNames(now, pinned)
-	t.Row, t.NewNames, t.Declared = copyOfRow(pinned.Row), now.NewNames, map[string]string{}
+	t.Row, t.NewNames = copyOfRow(pinned.Row), now.NewNames
 	if slices.ContainsFunc(readings, Expected.PassesRows) {
 		t.Row = copyOfRow(now.Row)
 	}
@@ -30,11 +30,10 @@ func Adopted(readings []Expected, now *spec.SourceTable) spec.SourceTable {
 		switch before, after := was[f.Name], is[present]; {
 		case before == nil || after == nil:
 		case alike(before, after) && before.Width == after.Width:
-			f.Type = withDigitsOfBoth(before, after)
+			f.Type = withDigitsOfBoth(before, after).WithDeclared(after.Declared)
 		default:
 			f.Type = after
 		}
-		t.Declared[f.Name] = now.Declared[present]
 	}
 	return t
 }

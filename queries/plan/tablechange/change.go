@@ -12,6 +12,7 @@ import (
 	"leat/queries/plan/rowformat"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltype"
 )
 
 // Effect says how much of a query a change of a table invalidates. A greater one includes the lesser ones.
@@ -100,10 +101,6 @@ func (c *Change) Compare(s Expected, now *spec.SourceTable) {
 	}
 	now = withFormerNames(now, s.Table)
 	was, is := columnTypes(s.Table), columnTypes(now)
-	var sqlNow *sqltable.Definition
-	if s.SQL != nil && now.Declared != nil {
-		sqlNow = sqltable.OfSource(now)
-	}
 	for _, path := range s.Paths {
 		if len(path.Steps()) == 0 {
 			continue
@@ -114,8 +111,8 @@ func (c *Change) Compare(s Expected, now *spec.SourceTable) {
 			c.compareNames(s.Table, now, name)
 		}
 		c.compareColumn(s, now, name, was[name], is[present], true)
-		if sqlNow != nil && was[name] != nil && is[present] != nil && extends(was[name], is[present]) {
-			c.compareSQLTypes(now, s.SQL.ColumnAt(path), sqlNow.ColumnAt(codecs.MemberPath(present)))
+		if s.SQL != nil && was[name] != nil && is[present] != nil && extends(was[name], is[present]) {
+			c.compareSQLTypes(now, s.SQL.ColumnAt(path), sqltype.Declared(is[present]))
 		}
 	}
 	if !s.PassesRows() {
@@ -141,18 +138,18 @@ func (c *Change) compareNames(pinned, now *spec.SourceTable, name string) {
 }
 
 // compareSQLTypes adds a change that may matter only to SQL, such as that from integer to bigint.
-func (c *Change) compareSQLTypes(now *spec.SourceTable, before, after *sqltable.Column) {
-	if before == nil || after == nil {
+func (c *Change) compareSQLTypes(now *spec.SourceTable, before *sqltable.Column, after sqltype.Type) {
+	if before == nil {
 		return
 	}
 	effect := Converted
-	if wider, ok := before.Type.Widened(after.Type); ok && wider == before.Type {
+	if wider, ok := before.Type.Widened(after); ok && wider == before.Type {
 		return
 	} else if ok {
 		effect = Widened
 	}
-	c.Rewrites = c.Rewrites || effect == Converted || !before.Type.WritesAlike(after.Type)
-	c.addType(effect, now, before.Name, before.Type.String(), after.Type.String())
+	c.Rewrites = c.Rewrites || effect == Converted || !before.Type.WritesAlike(after)
+	c.addType(effect, now, before.Name, before.Type.String(), after.String())
 }
 
 // compareColumn adds the change of one column. before or after is nil if the table lacks it. named means that the query
@@ -175,7 +172,7 @@ func (c *Change) compareColumn(s Expected, now *spec.SourceTable, name string, b
 		if named && gainsFraction(before, after) {
 			retyped = Widened
 		}
-		from, to := s.typeNames(now, name, before, after)
+		from, to := s.typeNames(name, before, after)
 		c.addType(retyped, now, name, from, to)
 	case s.SQL == nil && withDigitsOfBoth(before, after) != before: // readers in SQL would round to the former digits
 		c.addType(Widened, now, name, typeName(before), typeName(after))
@@ -183,12 +180,11 @@ func (c *Change) compareColumn(s Expected, now *spec.SourceTable, name string, b
 }
 
 // typeNames names the former and the present type of a column. For a statement, it uses the names of SQL.
-func (s Expected) typeNames(now *spec.SourceTable, column string, before, after *codecs.Type) (from, to string) {
-	if s.SQL != nil && now.Declared != nil {
-		was := s.SQL.ColumnAt(codecs.MemberPath(column))
-		is := sqltable.OfSource(now).ColumnAt(codecs.MemberPath(s.presentName(column, now)))
-		if was != nil && is != nil && was.Type != is.Type {
-			return was.Type.String(), is.Type.String()
+func (s Expected) typeNames(column string, before, after *codecs.Type) (from, to string) {
+	if s.SQL != nil {
+		was, is := s.SQL.ColumnAt(codecs.MemberPath(column)), sqltype.Declared(after)
+		if was != nil && was.Type != is {
+			return was.Type.String(), is.String()
 		}
 	}
 	return typeName(before), typeName(after)

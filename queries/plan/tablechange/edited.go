@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/plan/rowformat"
 	"leat/queries/spec"
+	"leat/queries/sql/sqltype"
 )
 
 // copyOfRow returns a copy of the type of rows whose list of columns may be changed.
@@ -16,7 +16,8 @@ func copyOfRow(row *codecs.Type) *codecs.Type {
 }
 
 // Edited implements spec.SourceTables for an edit. The query keeps the keys and the types that its state was
-// computed with, and learns the columns that have been added since.
+// computed with, and learns the columns that have been added since. It also learns the present declared type of a
+// column, if that has the same values.
 type Edited struct {
 	Pinned  spec.PinnedTables
 	Present spec.SourceTables
@@ -33,10 +34,13 @@ func (e Edited) SourceTable(topic string) (*spec.SourceTable, error) {
 		return pinned, nil
 	}
 	both := *pinned
-	both.Row, both.Declared = copyOfRow(pinned.Row), now.Declared
+	both.Row = copyOfRow(pinned.Row)
 	for _, f := range now.Row.Fields {
-		if rowformat.Column(both.Row, f.Name) == nil {
+		at := slices.IndexFunc(both.Row.Fields, func(old codecs.TypeField) bool { return old.Name == f.Name })
+		if at < 0 {
 			both.Row.Fields = append(both.Row.Fields, f)
+		} else if old := &both.Row.Fields[at]; sqltype.SameValues(old.Type, f.Type) {
+			old.Type = old.Type.WithDeclared(f.Type.Declared)
 		}
 	}
 	return &both, nil

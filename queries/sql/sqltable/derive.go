@@ -20,13 +20,7 @@ func OfNamespace(name string) *Definition {
 func OfSource(t *spec.SourceTable) *Definition {
 	d := &Definition{Name: t.Topic, Kind: Source, Topic: t.Topic, Key: t.Key, Changes: true, Described: t}
 	for _, f := range t.Row.Fields {
-		c := Column{Name: f.Name, Type: sqltype.FromCodec(f.Type), NotNull: slices.Contains(t.Key, f.Name)}
-		// The name of a domain or an enum is unknown here, or is that of a type with other values.
-		var declared sqltype.Type
-		if declared.UnmarshalText([]byte(t.Declared[f.Name])) == nil && !declared.IsOfCatalog() &&
-			sqltype.FromCodec(declared.Codec()).Plain() == c.Type.Plain() {
-			c.Type = declared
-		}
+		c := Column{Name: f.Name, Type: sqltype.Declared(f.Type), NotNull: slices.Contains(t.Key, f.Name)}
 		d.Columns = append(d.Columns, c)
 	}
 	d.dropUnknownKey()
@@ -34,11 +28,14 @@ func OfSource(t *spec.SourceTable) *Definition {
 }
 
 // OfResults returns the table with the rows of a Query or a Stage. Infer has to complete it if NeedsSample says so.
+//
+// The columns of a spec get the types that follow from their values, even if it only passes on a declared column. An
+// integer is thus a bigint, and a char(4) is a text. Clients and the plans of stored queries depend on that.
 func OfResults(kind Kind, w *spec.Writer) *Definition {
 	d := &Definition{Name: w.Name, Kind: kind, Changes: w.Table, TimeUnits: w.TimeUnits, Writer: w}
-	d.SetColumns(w.Row.Type())
-	for i := range min(len(w.SQLTypes), len(d.Columns)) {
-		d.Columns[i].Type, d.Columns[i].Inferred = w.SQLTypes[i], false
+	d.SetColumns(w.Row)
+	for i := 0; w.HasSQL && i < len(d.Columns); i++ {
+		d.Columns[i].Type, d.Columns[i].Inferred = sqltype.Declared(w.Row.Fields[i].Type), false
 	}
 	if !w.Table {
 		d.EventTime, d.CountedTime = w.EventTime, w.CountedTime

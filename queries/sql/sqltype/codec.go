@@ -42,7 +42,22 @@ func (t Type) Codec() *codecs.Type {
 	return c
 }
 
-// FromCodec returns the type for the values of a schema. It is jsonb if they are mixed or unknown. c may be nil.
+// Column is like Codec, and the result also has t as its declared type.
+func (t Type) Column() *codecs.Type { return t.Codec().WithDeclared(t.String()) }
+
+// Declared returns the declared type of c. If c has none, it returns the result of FromCodec.
+func Declared(c *codecs.Type) (t Type) {
+	if c.Declared == "" || t.UnmarshalText([]byte(c.Declared)) != nil {
+		return FromCodec(c)
+	}
+	return t
+}
+
+// SameValues reports whether FromCodec gives two types the same type, apart from its modifiers.
+func SameValues(a, b *codecs.Type) bool { return FromCodec(a).Plain() == FromCodec(b).Plain() }
+
+// FromCodec returns the type for the values of a schema, whatever type is declared for them: all integers are bigint,
+// for example. It is jsonb if they are mixed or unknown. c may be nil.
 func FromCodec(c *codecs.Type) Type {
 	if c == nil {
 		return Of(JSONB)

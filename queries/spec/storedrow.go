@@ -1,0 +1,33 @@
+package spec
+
+import "leat/codecs"
+
+// storedRow is the stored form of the type of the rows that a query reads.
+type storedRow struct {
+	Nodes codecs.StoredType `json:"row"`
+	// Declared has the codecs.Type.Declared of the members that have one, by their names. It is not a part of Nodes,
+	// because checkpoints have a hash of those, which must not change when a query learns its declared types.
+	Declared map[string]string `json:"declared,omitempty"`
+}
+
+// AsStored returns a copy of the type of rows that has only what a Writer stores.
+func AsStored(row *codecs.Type) *codecs.Type { return storeRow(row).rowType() }
+
+func storeRow(row *codecs.Type) storedRow {
+	stored := storedRow{Nodes: row.Stored(), Declared: map[string]string{}}
+	for _, f := range row.Fields {
+		if f.Type.Declared != "" {
+			stored.Declared[f.Name] = f.Type.Declared
+		}
+	}
+	return stored
+}
+
+// rowType reverses storeRow. Members that share a node have had the same declared type, so they can still share it.
+func (s storedRow) rowType() *codecs.Type {
+	row := s.Nodes.Type()
+	for _, f := range row.Fields {
+		f.Type.Declared = s.Declared[f.Name]
+	}
+	return row
+}
