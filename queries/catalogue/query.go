@@ -29,8 +29,9 @@ type Query struct {
 	Discarded []*Query
 	Role      Role
 
-	kinds     sink.Kinds            // for parsing other versions
-	withUnits atomic.Pointer[Query] // the result of Catalogue.withUnits; nil until it is needed
+	kinds     sink.Kinds                  // for parsing other versions
+	withUnits atomic.Pointer[Query]       // the result of Catalogue.withUnits; nil until it is needed
+	planned   atomic.Pointer[codecs.Type] // the result of Catalogue.PlannedRow; likewise
 }
 
 // Role is the relation of a version to its query.
@@ -130,6 +131,19 @@ func (q *Query) Has(id string) bool {
 // Compile makes the plan of a stored version, with the formats and the semantics that it was stored with.
 func (c *Catalogue) Compile(ctx context.Context, q *Query) (*plan.Plan, error) {
 	return c.compile(ctx, q, plan.Names{})
+}
+
+// PlannedRow returns the type of the results in the plan of a version. It compiles the version only once.
+func (c *Catalogue) PlannedRow(ctx context.Context, q *Query) (*codecs.Type, error) {
+	if row := q.planned.Load(); row != nil {
+		return row, nil
+	}
+	p, err := c.Compile(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	q.planned.Store(p.Row)
+	return p.Row, nil
 }
 
 // RowType returns the present type of the results of a version. It can differ from that in the plan, because the types

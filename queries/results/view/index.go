@@ -8,8 +8,9 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
-	"leat/codecs/temporal"
 	"leat/queries/results/output"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
 )
 
 // maxIndexes is the number of orders that a table maintains. Another one replaces that which was used longest ago.
@@ -103,16 +104,19 @@ func (t *table) index(changes []change, ix index, rows []record) []change {
 	jsoncodec.New(ix.paths()).Decode(texts, &columns) // only objects have values
 	var by []byte
 	keys := ix.keys()
+	for column, key := range keys {
+		if key.Type == (sqltype.Type{}) {
+			continue
+		}
+		cells, rank := &columns.Cols[column], scalar.CellRank(key.Type)
+		for i := range rows {
+			cells.Set(i, rank(cells.Value(i)))
+		}
+	}
 	for i, r := range rows {
 		key := t.prefix(ix.Space)
 		for column := range keys {
-			value := columns.Cols[column].Value(i)
-			if keys[column].Numeric {
-				value = exactNumber(value)
-			} else if of := keys[column].Time; of != codecs.NoLogical {
-				value = temporal.Type{Logical: of}.Rank(value)
-			}
-			by = codecs.AppendKey(by[:0], value)
+			by = codecs.AppendKey(by[:0], columns.Cols[column].Value(i))
 			key = appendPlace(key, by[:min(len(by), ix.valueBytes(column))], nil, keys[column].Descending)
 			if ix.Alone && column == 0 && string(by) != null {
 				break

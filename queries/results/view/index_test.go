@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"iter"
 	"strings"
@@ -64,6 +65,20 @@ func TestIndexIsWrittenInFewRuns(t *testing.T) {
 	r.check(err)
 	if !strings.HasPrefix(string(page.Rows[0]), `{"k":4999,`) || counted.runs != 3 || counted.batched > 4 {
 		t.Errorf("%d runs and %d entries in batches give %s", counted.runs, counted.batched, page.Rows)
+	}
+}
+
+// TestTypedIndexesOfRelease05AreNotUsed: their entries are not maintained in the order of their types.
+func TestTypedIndexesOfRelease05AreNotUsed(t *testing.T) {
+	t.Parallel()
+	for members, used := range map[string]bool{``: true, `,"Numeric":true`: false, `,"Time":6`: false} {
+		var h header
+		if err := json.Unmarshal([]byte(`{"Indexes":[{"Path":["v"],"Space":4`+members+`}]}`), &h); err != nil {
+			t.Fatal(err)
+		}
+		if ix := h.indexFor(ordering{sortKey: sortKey{Path: []string{"v"}}}); (ix != nil) != used {
+			t.Errorf("with the members %s, the index for plain values is %v", members, ix)
+		}
 	}
 }
 

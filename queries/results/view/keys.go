@@ -11,17 +11,23 @@ import (
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltype"
 )
 
 // maxAmbiguousKeys limits the parts of a key that can be read in two ways.
 const maxAmbiguousKeys = 8
 
-// groupKeys returns the canonical keys that the parts may stand for, in the order to look for
-// them.
-func groupKeys(texts []string) ([][]byte, error) {
+// maxNotations limits the keys that other notations of their parts add to a lookup.
+const maxNotations = 1 << 10
+
+// groupKeys returns the canonical keys that the parts may stand for, in the order to look for them. types has the type
+// of each part. If it is nil, only the notations in the texts are considered.
+func groupKeys(texts []string, types []*codecs.Type) ([][]byte, error) {
 	keys := [][]byte{nil}
 	ambiguous := 0
-	for _, text := range texts {
+	for i, text := range texts {
 		values := keyValues(text)
 		if len(values) > 1 {
 			if ambiguous++; ambiguous > maxAmbiguousKeys {
@@ -29,6 +35,9 @@ func groupKeys(texts []string) ([][]byte, error) {
 					`more than %d keys can be a string or another value: write strings in quotes, as "5"`,
 					maxAmbiguousKeys).With("parameter", "key")
 			}
+		}
+		if types != nil && len(keys) < maxNotations {
+			values = append(values, otherNotations(values[0], types[i])...)
 		}
 		longer := make([][]byte, 0, len(keys)*len(values))
 		for _, key := range keys {
@@ -43,9 +52,14 @@ func groupKeys(texts []string) ([][]byte, error) {
 
 // keyValues returns the values that a part of a key may stand for, the likeliest first. A string
 // in quotes is that string. Other JSON is its value or, if there is no such group, the text
-// itself. Everything else is text.
+// itself. Everything else is text. A number with more digits than a float is a decimal before it is rounded.
 func keyValues(text string) []codecs.Value {
 	written := codecs.StringValue(text)
+	if number, _ := codecs.ParseNumber(text); number.Kind == codecs.Float && sqltable.HasMoreDigitsThanFloat(number) {
+		if digits, ok := number.Digits(); ok && digits.Fits() {
+			return []codecs.Value{codecs.DecimalValue(digits), number.Plain(), written}
+		}
+	}
 	switch v, ok := spec.ReadValue(text); {
 	case !ok:
 		return []codecs.Value{written}
@@ -56,33 +70,57 @@ func keyValues(text string) []codecs.Value {
 	}
 }
 
-// withIntervalKeys returns the parts of a key as they are, and with the intervals in their other usual notations. So
-// the group "P1D" is also found as "PT24H".
-func (v *Views) withIntervalKeys(ctx context.Context, q *catalogue.Query, texts []string) ([][]string, error) {
-	keys := [][]string{texts}
-	for i, text := range texts {
-		written := keyValues(text)[0]
-		if q.Semantics().As04() || written.Kind != codecs.String {
-			continue
+// otherNotations returns the values that a key of a type may have in place of a written one. So "2026-03-05 09:30Z"
+// finds the group "2026-03-05T09:30:00.000000Z", and "PT24H" finds the group "P1D".
+func otherNotations(written codecs.Value, member *codecs.Type) (values []codecs.Value) {
+	if sortedAs(member) == (sqltype.Type{}) {
+		return nil
+	}
+	t := sqltype.Declared(member)
+	if t.Base != sqltype.Char {
+		t = t.Plain() // rounding would find the group of another value
+	}
+	v, err := scalar.DecodeCell(t, written)
+	if err != nil || written.Kind == codecs.String && v.IsNumber() && v.IsFinite() { // "5" in quotes is not a number
+		return nil
+	}
+	if codecs.Compare(v, written) != 0 {
+		values = append(values, v)
+	}
+	if t.Is(sqltype.Interval) {
+		for _, text := range temporal.Notations(v) {
+			values = append(values, codecs.StringValue(text))
 		}
-		notations := temporal.Notations(written)
-		if notations == nil {
-			continue
+	}
+	return values
+}
+
+// keyTypes returns the types of the parts of a query's keys.
+func (v *Views) keyTypes(ctx context.Context, q *catalogue.Query) (types []*codecs.Type, _ error) {
+	row, err := v.rowType(ctx, q)
+	for _, part := range q.Parsed.Identity() {
+		t := memberType(row, memberOf(q.Parsed, part))
+		if t.Anything() { // it may be a numeric, which SQL shows through an aggregate that keeps its scale
+			t = sqltype.Of(sqltype.Numeric).Codec()
 		}
-		row, err := v.tableType(ctx, q)
+		types = append(types, t)
+	}
+	return types, err
+}
+
+// groupsFor returns the canonical keys that a request may mean. types is as for groupKeys.
+func groupsFor(q *plan.Query, texts []string, types []*codecs.Type, window bool) (groups [][]byte, _ error) {
+	for _, whole := range withPresent(q.Identity(), texts) {
+		if err := viewable(q, len(whole), window); err != nil {
+			return nil, err
+		}
+		more, err := groupKeys(whole, types)
 		if err != nil {
 			return nil, err
 		}
-		if timeType(row, memberOf(q.Parsed, q.Parsed.Identity()[i])) != codecs.LogicalInterval {
-			continue
-		}
-		for _, key := range keys[:min(len(keys), 1<<maxAmbiguousKeys)] {
-			for _, other := range notations {
-				keys = append(keys, slices.Replace(slices.Clone(key), i, i+1, other))
-			}
-		}
+		groups = append(groups, more...)
 	}
-	return keys, nil
+	return groups, nil
 }
 
 // memberOf returns the path of the output member that has a column of the identity, nil if there is none.

@@ -14,11 +14,15 @@ import (
 // FuzzViewKeys: in quotes a text is that string and nothing else; without them it also
 // is, unless it is a string in quotes.
 func FuzzViewKeys(f *testing.F) {
-	for _, seed := range []string{"", "JFK", "5", "-0.0", "1e400", "null", `"a"`, `{"a":[1]}`, " true ", "\xff", `"\ud800"`} {
+	for _, seed := range []string{"", "JFK", "5", "-0.0", "1e400", "0.10000000000000000001",
+		"null", `"a"`, `{"a":[1]}`, " true ", "\xff", `"\ud800"`} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		keys, err := groupKeys([]string{text})
+		keys, err := groupKeys([]string{text}, nil)
+		if err == nil && len(keys) == 3 && keyValues(text)[0].Kind == codecs.Decimal { // the rest is as for a float
+			keys = keys[1:]
+		}
 		if err != nil || len(keys) < 1 || len(keys) > 2 {
 			t.Fatalf("%q: %d keys, %v", text, len(keys), err)
 		}
@@ -31,7 +35,7 @@ func FuzzViewKeys(f *testing.F) {
 		if !utf8.ValidString(text) {
 			return
 		}
-		exact, err := groupKeys([]string{string(quoted)})
+		exact, err := groupKeys([]string{string(quoted)}, nil)
 		if want := codecs.AppendKey(nil, codecs.StringValue(text)); err != nil || len(exact) != 1 || !bytes.Equal(exact[0], want) {
 			t.Fatalf("%q in quotes: %x, %v", text, exact, err)
 		} else if !bytes.Equal(keys[len(keys)-1], want) && !strings.Contains(text, `"`) {
@@ -42,7 +46,7 @@ func FuzzViewKeys(f *testing.F) {
 
 func TestTooManyAmbiguousKeys(t *testing.T) {
 	t.Parallel()
-	if _, err := groupKeys(slices.Repeat([]string{"1"}, maxAmbiguousKeys+1)); fault.KindOf(err) != fault.Invalid {
+	if _, err := groupKeys(slices.Repeat([]string{"1"}, maxAmbiguousKeys+1), nil); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("got %v", err)
 	}
 }

@@ -8,15 +8,17 @@ import (
 
 	"leat/codecs"
 	"leat/queries/plan"
+	"leat/queries/sql/sqltype"
 )
 
 // sortKey is a member by which rows are sorted.
 type sortKey struct {
 	Path       []string // leads to the value
 	Descending bool
-	Numeric    bool `json:",omitempty"` // see isNumeric
-	// Time is the type of the values if they are times from a table, whose texts may not sort by value.
-	Time codecs.Logical `json:",omitempty"`
+	Type       sqltype.Type `json:",omitzero"` // see sortedAs
+	// Release 0.5 has stored Numeric and Time in place of Type. An index that has one of them is no longer used.
+	Numeric bool           `json:",omitempty"`
+	Time    codecs.Logical `json:",omitempty"`
 }
 
 // ordering says how rows are sorted. Rows with equal values are sorted by group, so the zero value sorts them by group.
@@ -33,7 +35,7 @@ const (
 	maxSortBytes = 3 * maxKeyBytes
 )
 
-// parseOrdering reads Order.By. row is the type of the rows as from tableType.
+// parseOrdering reads Order.By. row is the type of the rows, and may be nil.
 func parseOrdering(q *plan.Query, row *codecs.Type, text string) (by ordering, err error) {
 	if text == "" || text == "-" {
 		return by, nil
@@ -88,7 +90,7 @@ func parseSortKey(text string, members []string, row *codecs.Type) (key sortKey,
 	if !slices.Contains(members, text) {
 		key.Path = strings.Split(text, ".")
 	}
-	key.Numeric, key.Time = isNumeric(row, key.Path), timeType(row, key.Path)
+	key.Type = sortedAs(memberType(row, key.Path))
 	return key, members == nil || slices.Contains(members, key.Path[0])
 }
 
@@ -96,7 +98,8 @@ func (o *ordering) keys() []sortKey { return append([]sortKey{o.sortKey}, o.Then
 
 func (o *ordering) equal(other *ordering) bool {
 	same := func(a, b sortKey) bool {
-		return a.Descending == b.Descending && a.Numeric == b.Numeric && a.Time == b.Time && slices.Equal(a.Path, b.Path)
+		return a.Descending == b.Descending && a.Type == b.Type && a.Numeric == b.Numeric && a.Time == b.Time &&
+			slices.Equal(a.Path, b.Path)
 	}
 	return o.Alone == other.Alone && same(o.sortKey, other.sortKey) && slices.EqualFunc(o.Then, other.Then, same)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
@@ -80,7 +81,7 @@ func (v *Views) OpenView(ctx context.Context, name string, order Order) (*Rows, 
 	case err != nil:
 		return nil, fmt.Errorf("view of query %q: %w", name, err)
 	}
-	rows.query, rows.row, rows.limit, rows.mark = q, want.row, order.Limit, v.markOf(q, rows.Offset)
+	rows.views, rows.query, rows.limit, rows.mark = v, q, order.Limit, v.markOf(q, rows.Offset)
 	return rows, nil
 }
 
@@ -99,10 +100,13 @@ func (v *Views) requestOf(
 		return nil, want, err
 	}
 	want.window = order.WindowStart
-	if want.row, err = v.tableType(ctx, q); err != nil {
-		return nil, want, err
+	var row *codecs.Type
+	if order.By != "" {
+		if row, err = v.rowType(ctx, q); err != nil {
+			return nil, want, err
+		}
 	}
-	if want.by, err = parseOrdering(q.Parsed, want.row, order.By); err != nil {
+	if want.by, err = parseOrdering(q.Parsed, row, order.By); err != nil {
 		return nil, want, err
 	}
 	if want.filter, err = v.newFilter(ctx, q, order.Filter); err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,8 +45,12 @@ func errTooLarge(format string, args ...any) error {
 //
 // The error is Unprocessable "view_too_large" if there are too many samples.
 func (rows *Rows) AppendPrometheus(ctx context.Context, dst []byte) ([]byte, error) {
+	types, err := rows.views.rowType(ctx, rows.query)
+	if err != nil {
+		return dst, err
+	}
 	s := newScrape(rows.query.Parsed, rows.query.Name)
-	s.types = rows.row
+	s.types = types
 	for r := range rows.selected(ctx) {
 		s.addRow(&r)
 		if s.series > maxSeries || s.bytes > maxScrapeBytes {
@@ -74,7 +79,7 @@ func (rows *Rows) AppendPrometheus(ctx context.Context, dst []byte) ([]byte, err
 // when all rows have been added.
 type scrape struct {
 	query  string
-	types  *codecs.Type    // see tableType
+	types  *codecs.Type    // of the rows; may be nil
 	labels []string        // by part of the key
 	isKey  map[string]bool // the members that repeat a part of the key, by their path with dots
 	gauges []*gauge
@@ -279,7 +284,8 @@ func (s *scrape) addMembers(path []string, object []byte) {
 		case first == '{' && len(path) < maxGaugeDepth:
 			s.addMembers(path, value)
 		case first == '"':
-			if number, ok := nonFinite(string(value[1 : len(value)-1])); ok && isNumeric(s.types, path) {
+			number, ok := nonFinite(string(value[1 : len(value)-1]))
+			if ok && sortedAs(memberType(s.types, path)).IsNumber() {
 				s.addSample(s.gauge(path), number)
 			}
 		case first == 'n' && s.pathBytes < maxScrapeBytes:
@@ -294,6 +300,19 @@ func (s *scrape) addMembers(path []string, object []byte) {
 			}
 		}
 	})
+}
+
+// nonFinite returns the number for which Postgres writes a text.
+func nonFinite(text string) (number float64, ok bool) {
+	switch text {
+	case "NaN":
+		return math.NaN(), true
+	case "Infinity":
+		return math.Inf(1), true
+	case "-Infinity":
+		return math.Inf(-1), true
+	}
+	return 0, false
 }
 
 // addSample adds a sample of the current row. If the row has the member twice, the last value counts.

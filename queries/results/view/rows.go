@@ -9,7 +9,6 @@ import (
 	"iter"
 	"math"
 
-	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/catalogue"
@@ -33,8 +32,8 @@ type Rows struct {
 	closed       int64
 
 	// These are set by OpenView.
+	views *Views
 	query *catalogue.Query
-	row   *codecs.Type // see tableType
 	limit int
 	mark  mark
 
@@ -153,7 +152,6 @@ type request struct {
 	from   []byte // the first key in the index, without its prefix
 	filter *filter
 	window *int64
-	row    *codecs.Type // see tableType
 	// anyEpoch accepts the epoch that the table has. Otherwise it has to reach the end of the logs.
 	anyEpoch bool
 	// purges makes the request delete the rows that have left the view. Only RunViews does that for large views, unless

@@ -110,24 +110,14 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	if err != nil {
 		return nil, err
 	}
-	var groups [][]byte
-	for _, whole := range withPresent(q.Parsed.Identity(), keys) {
-		if err := viewable(q.Parsed, len(whole), windowStart != nil); err != nil {
-			return nil, err
-		}
-		notations, err := v.withIntervalKeys(ctx, q, whole)
-		if err != nil {
-			return nil, err
-		}
-		for _, texts := range notations {
-			more, err := groupKeys(texts)
-			if err != nil {
-				return nil, err
-			}
-			groups = append(groups, more...)
-		}
+	groups, err := groupsFor(q.Parsed, keys, nil, windowStart != nil)
+	if err != nil {
+		return nil, err
 	}
 	row, empty, err := v.find(ctx, q, groups, windowStart)
+	if err == nil && row == nil && !q.Semantics().As04() { // release 0.4 groups times by their texts
+		row, err = v.findInOtherNotations(ctx, q, keys, windowStart, len(groups))
+	}
 	switch {
 	case err != nil && !hasNoLog(err):
 		return nil, fmt.Errorf("view of query %q: %w", name, err)
@@ -139,6 +129,23 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 		return nil, fault.New(fault.NotFound, "not_found", "query %q has no row for that key yet", name)
 	}
 	return output.Readable(row), nil
+}
+
+// findInOtherNotations is for a key that has no row as it is written. tried is the number of groups that View has
+// looked for.
+func (v *Views) findInOtherNotations(
+	ctx context.Context, q *catalogue.Query, keys []string, window *int64, tried int,
+) ([]byte, error) {
+	types, err := v.keyTypes(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := groupsFor(q.Parsed, keys, types, window != nil)
+	if err != nil || len(groups) == tried {
+		return nil, err
+	}
+	row, _, err := v.find(ctx, q, groups, window)
+	return row, err
 }
 
 // find returns the row of the first of the groups that has one, or nil. empty says that the view has no rows.

@@ -28,6 +28,14 @@ func Decode(e *Expr, stored *codecs.Type) *Expr {
 	return newCall(f, t, e)
 }
 
+// DecodeCell converts one cell to a value of a type.
+func DecodeCell(t sqltype.Type, cell codecs.Value) (codecs.Value, error) {
+	if cell.IsNull() {
+		return cell, nil
+	}
+	return decoderOf(t)(cell)
+}
+
 // declares reports whether a schema says that its cells stand for values of type t.
 func declares(stored *codecs.Type, t sqltype.Type) bool {
 	own := sqltype.FromCodec(stored)

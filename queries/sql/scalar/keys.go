@@ -107,6 +107,21 @@ func Rank(e *Expr) *Expr {
 	return standIn("rank of", e, rankOf(e.Type), sqltype.Of(sqltype.Text))
 }
 
+// CellRank returns the function that gives the cells of a type the ranks of their values, see Rank. It does not change
+// null, or a cell that is not a value of the type.
+func CellRank(t sqltype.Type) func(codecs.Value) codecs.Value {
+	rank := decoderOf(t).then(rankOf(t).orSame())
+	return func(cell codecs.Value) codecs.Value {
+		if cell.IsNull() || cell.IsNumber() && t.IsFloat() { // an integer among floats must not be rounded
+			return cell
+		}
+		if v, err := rank(cell); err == nil {
+			return v
+		}
+		return cell
+	}
+}
+
 // FromKey restores the scale of a numeric that an operator has rebuilt from its key.
 func FromKey(e *Expr) *Expr {
 	if !e.Type.Is(sqltype.Numeric) {

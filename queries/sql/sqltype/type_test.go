@@ -30,6 +30,18 @@ func TestSchemasKeepTypes(t *testing.T) {
 	}
 }
 
+func TestColumnsKeepTypes(t *testing.T) {
+	all := []Type{vectorOf(Int2), {Base: Char, Sized: true, Size: 4}, {Base: Numeric, Sized: true, Size: 5, Scale: -2}}
+	for base := Unknown; base <= Record; base++ {
+		all = append(all, Of(base), Of(base).ArrayOf())
+	}
+	for _, want := range all {
+		if got := Declared(want.Column()); got != want {
+			t.Errorf("%s becomes %s", want, got)
+		}
+	}
+}
+
 func TestTypesKeepTheirNumbers(t *testing.T) {
 	for name, want := range map[string][2]int64{
 		"bigint": {20, -1}, "numeric(5,-2)": {1700, 329730}, "character varying(7)[]": {1015, 11}, `"char"`: {18, -1},
