@@ -133,6 +133,7 @@ faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and
 	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) LEAT_SOURCE_KILLS=$(KILLS) LEAT_TRANSACTION_KILLS=$$((2 * $(ROUNDS))); \
 	run() { "$$@" -count=1 -timeout 3h -v || echo "make faults: failed"; }; \
 	{ LEAT_ORACLE_CASES=4000 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$'; \
+	  LEAT_ORACLE_CASES=4500 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Over|SQL)$$'; \
 	  LEAT_TRANSACTION_RUNS=20000 run $(IN_PAUSES) $(GO) test ./cluster/transactions -run Simulation; \
 	  LEAT_TPCH_SCALE=10 run $(IN_PAUSES) $(GO) test ./examples/tpch; \
 	  LEAT_ORACLE_CASES=$(CASES) run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^TestGraphs$$'; } >$$log.oracle 2>&1 | \

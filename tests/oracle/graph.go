@@ -15,7 +15,9 @@ type Graph struct {
 	Logs     [][]Record
 	// Rounds are the append times after which the topics are quiet until the query has read everything.
 	Rounds []int64
+	SQL    *Statement // nil = the query is written as a spec with steps
 
+	pardoned []string                // late rows that are evaluated as if they were in time; see lateText
 	outcomes map[int64]*GraphOutcome // by the end of a round, if the generator has needed them
 	parsed   map[string]value        // records by their text, because each round evaluates all of them again
 }
@@ -26,6 +28,7 @@ type Stage struct {
 	Query
 	Inputs  []*Input // the source, the entries of a union, or the sides of the joins
 	Union   bool
+	Overs   []*Over  // they follow "having", and precede "select"
 	Ranking *Ranking // nil = all rows
 	// Bare is set if all joins are semi or anti joins, and the steps name the fields of the left row without "left".
 	Bare bool
@@ -39,10 +42,11 @@ type Input struct {
 	Stage      *Stage
 	Where      *Expr
 	Unnest     *Unnest
-	OutOfOrder int64 // ms, of a topic that is a stream; its event time is the field t
-	Table      bool  // reads a topic, or the stream of a stage, as a table
-	Key        *Expr // of that table; nil = the key of the record, or the group and window
-	TTL        int64 // ms, if a join reads the stream as a table; the join writes it
+	OutOfOrder int64  // ms, of a topic that is a stream; its event time is the field t
+	Table      bool   // reads a topic, or the stream of a stage, as a table
+	Key        *Expr  // of that table; nil = the key of the record, or the group and window
+	TTL        int64  // ms, if a join reads the stream as a table; the join writes it
+	Declared   string // the name of the table in SQL; "" = one that follows from how the topic is read
 }
 
 // Ranking is "top".
@@ -112,9 +116,9 @@ func (s *Stage) grouped() bool { return len(s.GroupBy)+len(s.Aggregates) > 0 }
 func (s *Stage) shape() shape {
 	of := s.inputShape()
 	switch {
-	case s.overTable(), s.Changes, s.Window == endless, s.ranksAllRows():
+	case s.overTable(), s.Changes, s.Window == endless, s.ranksAllRows(), s.hasTableOver():
 		return changing
-	case s.Window > 0, s.waits():
+	case s.Window > 0, s.waits(), s.hasStreamOver():
 		return ordered
 	default:
 		return of
@@ -126,7 +130,7 @@ func (s *Stage) awaits(in *Input) bool {
 	if s.inputShape() == changing {
 		return in.Table && in.Stage != nil
 	}
-	return s.inputShape() == ordered || s.waits() || s.Window > 0 && s.Window != endless
+	return s.inputShape() == ordered || s.waits() || s.hasStreamOver() || s.Window > 0 && s.Window != endless
 }
 
 // ranksAllRows reports whether the stage has a "top" that is not one of each window.
@@ -139,6 +143,7 @@ func (s *Stage) members() (names []string) {
 		for _, m := range s.Select {
 			names = append(names, m.Name)
 		}
+		return names
 	case s.Window > 0:
 		for _, k := range s.GroupBy {
 			names = append(names, k.Text)
@@ -156,7 +161,10 @@ func (s *Stage) members() (names []string) {
 			names = append(names, s.added()...)
 		}
 	}
-	return names
+	if names == nil {
+		return nil
+	}
+	return append(names, s.overNames()...)
 }
 
 // joinedMembers returns the members of the rows after the joins.
@@ -215,6 +223,9 @@ func (g *Graph) stages() (list []*Stage) {
 
 // JSON returns the spec of the query. Half of the specs have each stage before those that it reads.
 func (g *Graph) JSON() []byte {
+	if g.SQL != nil {
+		return g.sqlJSON()
+	}
 	var with []string
 	for _, s := range g.stages() {
 		if s != g.Root {
@@ -255,7 +266,10 @@ func (g *Graph) stageJSON(s *Stage) string {
 	if s.Ranking != nil {
 		parts = append(parts, s.Ranking.json())
 	}
-	if s.ranksAllRows() && s.Ranking.Per != nil && !s.overTable() && s.Window != endless {
+	if s.Overs != nil {
+		parts = append(parts, oversJSON(s.Overs))
+	}
+	if (s.ranksAllRows() && s.Ranking.Per != nil || s.hasStreamOver()) && !s.overTable() && s.Window != endless {
 		parts = append(parts, `"max_state_bytes":1000000000`)
 	}
 	return strings.Join(parts, ", ")

@@ -23,6 +23,7 @@ const (
 	numberClass              // any numbers
 	timeClass                // integers near the append times
 	arrayClass               // arrays of numbers
+	otherClass               // anything else
 )
 
 // firstAppend is the append time of the first records. Event times are close to append times.
@@ -39,7 +40,8 @@ func (g *graphGenerator) graphRecord(table bool, appendMs int64, deletes float64
 			return r
 		}
 	}
-	members := []string{`"id":` + quote(id), fmt.Sprintf(`"t":%d`, appendMs+g.Int64N(5)-g.Int64N(1+g.jitter))}
+	t := floor(appendMs+g.Int64N(5)-g.Int64N(1+g.jitter), g.grain)
+	members := []string{`"id":` + quote(id), fmt.Sprintf(`"t":%d`, t)}
 	put := func(name, text string) {
 		switch {
 		case g.chance(g.nulls / 2):
@@ -143,7 +145,7 @@ func (g *graphGenerator) test(columns []column) *Expr {
 	switch n := g.IntN(6); {
 	case n == 0 && c.copied:
 		return &Expr{Op: "has", Path: c.Path, Text: c.Text}
-	case n <= 1, c.class == arrayClass:
+	case n <= 1, c.class == arrayClass, c.class == otherClass:
 		return op("notnil", c.Expr)
 	case c.class == textClass:
 		return op("!=", c.Expr, lit(ofText("k0")))
@@ -189,7 +191,7 @@ type namer struct {
 }
 
 var usualNames = [][]string{textClass: {"k"}, smallClass: {"g"}, idClass: {"id", "ref"}, numberClass: {"a", "b"},
-	timeClass: {"t"}, arrayClass: {"arr"}}
+	timeClass: {"t"}, arrayClass: {"arr"}, otherClass: nil}
 
 func (n *namer) has(name string) bool {
 	return slices.ContainsFunc(n.columns, func(c column) bool { return c.Text == name })

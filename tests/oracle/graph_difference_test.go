@@ -26,19 +26,34 @@ func graphDifference(g *Graph, want *GraphOutcome, got *observed) error {
 	if err := sameGraphDead(g, want, got); err != nil {
 		return err
 	}
+	if n := got.counts; n.In < want.In || n.In > want.In+want.Extra+n.Late+n.DeadLettered {
+		return fmt.Errorf("%d records with %d further elements are counted as %+v", want.In, want.Extra, n)
+	}
+	return areCountsConsistent(g, got)
+}
+
+// areCountsConsistent fails if the counters of a query do not fit each other or its logs.
+func areCountsConsistent(g *Graph, got *observed) error {
 	n := got.counts
 	switch {
 	case n.In != n.Used+n.Filtered+n.Late+n.DeadLettered || min(n.Used, n.Filtered, n.Waiting) < 0:
 		return fmt.Errorf("rows got lost: %+v", n)
-	case n.In < want.In || n.In > want.In+want.Extra+n.Late+n.DeadLettered:
-		return fmt.Errorf("%d records with %d further elements are counted as %+v", want.In, want.Extra, n)
-	case n.Out != int64(len(got.rows)) || n.Late != int64(len(late)) || n.DeadLettered+n.FailedPanes != int64(len(got.dead)):
-		return fmt.Errorf("%d rows, %d late rows and %d dead letters are counted as %+v", len(got.rows), len(late),
+	case n.Out != int64(len(got.rows)) || n.Late != int64(len(got.late)) ||
+		n.DeadLettered+n.FailedPanes != int64(len(got.dead)):
+		return fmt.Errorf("%d rows, %d late rows and %d dead letters are counted as %+v", len(got.rows), len(got.late),
 			len(got.dead), n)
-	case g.UntilEnd && (n.Waiting != 0 || got.stateBytes != 0 && g.Root.shape() != changing):
+	case g.UntilEnd && (n.Waiting != 0 || got.stateBytes != 0 && !slices.ContainsFunc(g.stages(), keepsState)):
 		return fmt.Errorf("%d rows wait at the end, and %d bytes of state are left", n.Waiting, got.stateBytes)
 	}
 	return nil
+}
+
+// keepsState reports whether a stage has state that no watermark releases. "over" forgets a partition of a stream only if
+// all of its frames reach back a fixed time.
+func keepsState(s *Stage) bool {
+	isEndless := func(c *OverCall) bool { return !c.hasFrame() || c.frame().Unit != "range" || c.frame().Start == nil }
+	return s.shape() == changing ||
+		slices.ContainsFunc(s.Overs, func(o *Over) bool { return slices.ContainsFunc(o.Calls, isEndless) })
 }
 
 func sameSet(what string, want, got []string) error {
@@ -132,6 +147,8 @@ func isRepeatable(l Letter) bool {
 	switch l.Operator {
 	case "aggregate", "select":
 		return !s.overTable()
+	case "over":
+		return !s.hasTableOver()
 	case "join":
 		for j := s.Join; j != nil; j = j.Next {
 			if j.filters() && j.Filter != nil {

@@ -86,6 +86,9 @@ func (g *Graph) Evaluate(appendMs int64) *GraphOutcome {
 	stages := g.stages()
 	for _, s := range stages {
 		e.allowLateness(s, s.Lateness)
+		if g.SQL != nil {
+			e.allowLateness(s, g.SQL.Lateness)
+		}
 	}
 	for _, s := range stages {
 		for _, in := range s.Inputs {
@@ -113,6 +116,9 @@ func (g *Graph) Evaluate(appendMs int64) *GraphOutcome {
 	return e.out
 }
 
+// lastOutcome returns the results after all records.
+func (g *Graph) lastOutcome() *GraphOutcome { return g.Evaluate(g.Rounds[len(g.Rounds)-1]) }
+
 // lowestBefore returns the lowest watermark of the topics whose rows lead to the stream of an input.
 func (e *graphEvaluation) lowestBefore(in *Input) int64 {
 	if in.Stage == nil {
@@ -128,7 +134,8 @@ func (e *graphEvaluation) lowestBefore(in *Input) int64 {
 // reading is the same for the inputs that read a topic in the same way, so that its records count once, and so do their
 // dead letters.
 func (e *graphEvaluation) reading(in *Input) string {
-	flat := !e.g.Root.Union && len(e.g.stages()) == 1 && !e.g.isTimed() && !e.g.Root.ranksAllRows()
+	flat := !e.g.Root.Union && len(e.g.stages()) == 1 && !e.g.isTimed() && !e.g.Root.ranksAllRows() &&
+		e.g.Root.Overs == nil
 	switch {
 	case flat, in.TTL > 0, in.Unnest != nil && !in.Table:
 		return fmt.Sprintf("%p", in)
@@ -212,6 +219,9 @@ func (e *graphEvaluation) timed(all []flowRow, delay int64) (rows []flowRow, wat
 			continue
 		}
 		r.t, r.watermark = t.i, watermark
+		if e.g.pardoned != nil && slices.Contains(e.g.pardoned, lateText(r.place, r.t, watermark)) {
+			r.watermark = unmoved
+		}
 		rows, watermark = append(rows, r), max(watermark, t.i-delay)
 	}
 	return rows, watermark

@@ -24,6 +24,11 @@ type graphGenerator struct {
 	topics  []*Input // the ways in which topics are read so far
 	unnests int      // sources that have been given "unnest"
 	names   int      // members that have been given a numbered name
+
+	records   []int // the numbers of records that a topic may have
+	keyCounts []int // the numbers of different keys that the records may have
+	grain     int64 // all event times are multiples of it
+	typed     bool  // the values of a field all have one type
 }
 
 // goal is something that few random graphs have by chance. Of any goalEvery consecutive seeds, one has each goal: its
@@ -33,6 +38,7 @@ type goal uint64
 const (
 	lateRows    goal = iota // some records are late
 	retractions             // the result is a table that has fewer rows after the last round than after the first
+	noGoal
 
 	goalEvery = 10 // the other remainders of a seed have no goal
 )
@@ -40,6 +46,7 @@ const (
 // GenerateGraph returns the graph of a seed. It has two to six stages, or a union.
 func GenerateGraph(seed uint64) *Graph {
 	g := &graphGenerator{generator: newGenerator(seed, 45, leaves{}), goal: goal(seed % goalEvery)}
+	g.records, g.keyCounts, g.grain = []int{3, 10, 10, 15, 20}, []int{2, 3, 5}, 1
 	for {
 		graph := g.query(seed)
 		if !g.goal.isPossible(graph) {
@@ -65,7 +72,7 @@ func (g goal) isPossible(graph *Graph) bool {
 
 // isReached reports whether a graph with logs has the goal, however its query is scheduled.
 func (g goal) isReached(graph *Graph) bool {
-	first, last := graph.Evaluate(graph.Rounds[0]), graph.Evaluate(graph.Rounds[len(graph.Rounds)-1])
+	first, last := graph.Evaluate(graph.Rounds[0]), graph.lastOutcome()
 	switch g {
 	case lateRows:
 		return len(last.Late) > 0
@@ -82,11 +89,16 @@ func (g *graphGenerator) query(seed uint64) *Graph {
 		g.left, g.stages, g.topics, g.unnests = 2+g.IntN(maxStages-1), nil, nil, 0
 		graph.Root = g.stage(g.chance(0.55))
 	}
+	g.chooseEnd(graph)
+	return graph
+}
+
+// chooseEnd decides whether a query is bounded, and lets running groups write their rows before the end.
+func (g *graphGenerator) chooseEnd(graph *Graph) {
 	if graph.Root.Window == endless && !graph.Root.overTable() {
 		graph.Root.Changes = true // only in a stage is that the default
 	}
 	graph.UntilEnd = g.chance(0.25) || graph.Root.shape() != changing && g.chance(0.35)
-	return graph
 }
 
 // stage returns a new stage whose rows are a table or a stream.
@@ -418,7 +430,10 @@ func (g *graphGenerator) lookUp(s *Stage, columns []column) []column {
 // fill writes the logs of the topics that a graph reads.
 func (g *graphGenerator) fill(graph *Graph) {
 	g.nulls, g.wrong, g.broken = pick(g, 0, 0.05, 0.15), pick(g, 0, 0, 0.1), pick(g, 0, 0, 0.05)
-	g.keys, g.jitter = pick(g, 2, 3, 5), pick[int64](g, 0, 4, 15)
+	g.keys, g.jitter = pick(g, g.keyCounts...), pick[int64](g, 0, 4, 15)
+	if g.typed {
+		g.wrong = 0
+	}
 	if g.goal == lateRows {
 		g.jitter = pick[int64](g, 15, 40)
 	}
@@ -428,7 +443,7 @@ func (g *graphGenerator) fill(graph *Graph) {
 			continue
 		}
 		logs := make([][]Record, pick(g, 1, 2, 2, 3))
-		n := pick(g, 3, 10, 10, 15, 20)
+		n := pick(g, g.records...)
 		for i := range n {
 			p, appendMs := g.IntN(len(logs)), firstAppend+int64(i*span/n/5*5)
 			deletes := 0.2

@@ -47,5 +47,8 @@ func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome) e
 			return fmt.Errorf("once: no final row fails, but there is the dead letter %s", text)
 		}
 	}
+	if g.SQL != nil {
+		return sameSet("row of a single run", byValue(want.Rows[0]), byValue(rows))
+	}
 	return sameSet("row of a single run", want.Rows[0], rows)
 }

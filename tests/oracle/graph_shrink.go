@@ -9,6 +9,7 @@ const graphShrinkTries = 1000
 func (g *Graph) Shrink(fails func() bool) {
 	g.outcomes = nil
 	s := &graphShrinker{fails: fails, progress: true}
+	s.keepsOutputs = g.SQL != nil && slices.ContainsFunc(g.stages(), (*Stage).hasStreamOver)
 	for s.progress && s.tries < graphShrinkTries {
 		s.progress = false
 		for _, stage := range g.stages() {
@@ -34,6 +35,9 @@ type graphShrinker struct {
 	fails    func() bool
 	tries    int
 	progress bool
+	// keepsOutputs is set for SQL with window functions. The planner drops those that nothing reads, and the
+	// oracle does not.
+	keepsOutputs bool
 }
 
 // simplify removes the steps of a stage that do not decide whether its rows are a stream or a table.
@@ -49,12 +53,20 @@ func (s *graphShrinker) simplify(stage *Stage) {
 	if stage.grouped() && (!stage.Session || stage.Window == endless) || stage.overTable() {
 		tryZero(s, &stage.Ranking)
 	}
-	tryWithout(s, &stage.Select, 1)
+	if !s.keepsOutputs {
+		tryWithout(s, &stage.Select, 1)
+	}
 	tryWithout(s, &stage.Aggregates, 1)
 	tryWithout(s, &stage.GroupBy, 1)
 	for j := stage.Join; j != nil; j = j.Next {
 		tryZero(s, &j.Filter)
 		tryZero(s, &j.Once)
+	}
+	tryWithout(s, &stage.Overs, 1)
+	for _, o := range stage.Overs {
+		tryWithout(s, &o.Calls, 1)
+		tryWithout(s, &o.Per, 0)
+		tryZero(s, &o.Filter)
 	}
 	if stage.Union {
 		tryWithout(s, &stage.Inputs, 1)

@@ -44,8 +44,11 @@ func (e *graphEvaluation) stage(s *Stage) flow {
 		f = at.groups(f)
 	case s.Window > 0:
 		f = at.firstOfWindows(f)
-	default:
+	case s.Overs == nil:
 		f.rows = at.output(f.rows)
+	}
+	if s.Overs != nil {
+		f = at.overs(f)
 	}
 	if s.ranksAllRows() {
 		f.rows = s.Ranking.first(inOrderOfTies(f.rows))
@@ -208,7 +211,10 @@ func (at steps) groups(f flow) flow {
 		if end > f.watermark && at.s.shape() != changing {
 			break
 		}
-		rows := at.output(at.having(at.window(end, all.windows[end])))
+		rows := at.having(at.window(end, all.windows[end]))
+		if at.s.Overs == nil {
+			rows = at.output(rows)
+		}
 		if at.s.Ranking != nil && !at.s.ranksAllRows() {
 			rows = at.s.Ranking.first(rows)
 		}

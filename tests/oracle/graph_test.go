@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,16 +25,47 @@ const defaultGraphs = defaultCases * 3 / 4
 // LEAT_SEED which one is the first.
 func TestGraphs(t *testing.T) {
 	t.Parallel()
+	graphTest{generate: GenerateGraph, usual: defaultGraphs, withdrawsEvery: 20}.run(t)
+}
+
+// graphTest compares the graphs of a generator with the oracle. A run with at least the usual number of graphs also
+// fails if they are too simple.
+type graphTest struct {
+	generate func(seed uint64) *Graph
+	usual    uint64
+	// withdrawsEvery is the greatest number of graphs that there may be to one whose query withdraws a row.
+	withdrawsEvery uint64
+	// parts names what a graph contains, and may be nil. Each name in want has to occur in some graph.
+	parts func(*Graph) []string
+	want  []string
+}
+
+func (test graphTest) run(t *testing.T) {
+	t.Helper()
 	debug.SetGCPercent(gcPercent)
 	var tally graphTally
-	cases := eachCase(t, defaultGraphs, func(seed uint64) error {
-		g := GenerateGraph(seed)
+	var seen sync.Map
+	cases := eachCase(t, test.usual, func(seed uint64) error {
+		g := test.generate(seed)
+		if test.parts != nil {
+			for _, part := range test.parts(g) {
+				seen.Store(part, true)
+			}
+		}
 		if err := checkGraph(t.Context(), g, &tally); err != nil {
-			return errors.New(explainGraph(t.Context(), g, err))
+			return errors.New(explainGraph(t.Context(), t.Name(), g, err))
 		}
 		return nil
 	})
-	tally.check(t, cases)
+	tally.check(t, cases, test)
+	if cases < test.usual || t.Failed() {
+		return
+	}
+	for _, part := range test.want {
+		if _, found := seen.Load(part); !found {
+			t.Errorf("no graph has %s", part)
+		}
+	}
 }
 
 // graphTally counts the graphs in which something has happened, to show that the generator reaches it.
@@ -54,19 +86,20 @@ func (g *graphTally) add(e *caseRun, want *GraphOutcome, got *observed) {
 	g.keyed.add(got.keyed)
 }
 
-func (g *graphTally) check(t *testing.T, cases uint64) {
+func (g *graphTally) check(t *testing.T, cases uint64, test graphTest) {
 	t.Helper()
 	rows, late, dead, withdrawn, restarted := g.rows.Load(), g.late.Load(), g.dead.Load(), g.withdrawn.Load(), g.restarted.Load()
 	spilled := g.keyed.missed.Load()
-	t.Logf("summary: of %d graphs, %d had rows, %d late rows, %d dead letters, %d withdrawals, %d restarts, %d state on disk",
-		cases, rows, late, dead, withdrawn, restarted, spilled)
-	if cases >= defaultGraphs && !t.Failed() && (rows < cases/2 || min(late, dead, withdrawn, restarted, spilled) < cases/20) {
+	t.Logf("summary: %s: of %d graphs, %d had rows, %d late rows, %d dead letters, %d withdrawals, %d restarts, "+
+		"%d state on disk", t.Name(), cases, rows, late, dead, withdrawn, restarted, spilled)
+	tooFew := rows < cases/2 || min(late, dead, restarted, spilled) < cases/20 || withdrawn < cases/test.withdrawsEvery
+	if cases >= test.usual && !t.Failed() && tooFew {
 		t.Error("that is too few")
 	}
 }
 
 // explainGraph shrinks a failing graph and prints it with the command that reruns it.
-func explainGraph(ctx context.Context, g *Graph, first error) string {
+func explainGraph(ctx context.Context, test string, g *Graph, first error) string {
 	last := first
 	g.Shrink(func() bool {
 		if errors.Is(last, context.DeadlineExceeded) { // each try would take as long
@@ -80,8 +113,8 @@ func explainGraph(ctx context.Context, g *Graph, first error) string {
 		return true
 	})
 	return fmt.Sprintf("seed %d: %.300v\n\nshrunk: %v\n%s%+v\n"+
-		"rerun with: LEAT_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^TestGraphs$' ./tests/oracle",
-		g.Seed, first, last, g, newGraphRun(g).s)
+		"rerun with: LEAT_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^%[6]s$' ./tests/oracle",
+		g.Seed, first, last, g, newGraphRun(g).s, test)
 }
 
 func newGraphRun(g *Graph) *caseRun {
@@ -136,14 +169,16 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 			return err
 		}
 		want := g.Evaluate(end)
-		if err = graphDifference(g, want, got); err == nil && e.startsComplete() && readsOnlyTables(e.plan) {
+		if g.SQL != nil {
+			err = sqlDifference(g, end, got)
+		} else {
+			err = errors.Join(graphDifference(g, want, got), areUniqueKeys(g, want))
+		}
+		if err == nil && e.startsComplete() && readsOnlyTables(e.plan) {
 			err = areNetChanges(got.keys[written:], n == 0)
 		}
 		written = len(got.keys)
 		if err != nil {
-			return fmt.Errorf("after round %d: %w", n, err)
-		}
-		if err := areUniqueKeys(g, want); err != nil {
 			return fmt.Errorf("after round %d: %w", n, err)
 		}
 		if n == len(g.Rounds)-1 {
