@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
@@ -11,12 +12,12 @@ import (
 
 // A node works beside nodes of release 0.4 and later. It proposes their commands and writes their formats without
 // asking, even while a member is down. Older releases skip the commands that they do not know, so their replicas would
-// diverge. Three rules keep them away:
+// diverge. Three rules guard against that:
 //
 //  1. A node exchanges no raft messages or snapshots with such a node, and answers none of its calls. See vet.
 //  2. A node that finds one at its start refuses to start, before it changes its data. See surveyReleases.
-//  3. Releases 0.4 and 0.5 lack rule 1, and would pass on what this node proposes. So a node does not start beside
-//     them while another member may still have an older release. See checkUnknown.
+//  3. Releases 0.4 and 0.5 lack rule 1, and would pass on what this node proposes. So a node that starts beside them
+//     warns if another member is down and may still have an older release. See warnOfUnknown.
 
 // checkRelease returns an error if a node whose highest command is the given one has a release before 0.4.
 func (p *peers) checkRelease(other *remote, highest proposal.Kind) (err error) {
@@ -125,14 +126,14 @@ func (a *Admin) mayHaveRelease03() bool {
 	return !ok || id == sharedID
 }
 
-// checkUnknown returns an error if one member runs release 0.4 or 0.5, and another one does not answer and may still
-// have 0.3 or earlier.
-func (s releaseSurvey) checkUnknown(a *Admin) error {
+// warnOfUnknown logs a warning if one member runs release 0.4 or 0.5, and another one does not answer and may still
+// have 0.3 or earlier. It does not stop the node: a cluster that began with 0.4 may have the same metadata, and has to
+// be upgradable while a member is down.
+func (s releaseSurvey) warnOfUnknown(a *Admin, logger *slog.Logger) {
 	if s.older == "" || s.unknown == "" || !a.mayHaveRelease03() {
-		return nil
+		return
 	}
-	return fault.New(fault.Conflict, peer.CodeOldRelease,
-		"node %q does not answer, and the cluster has no record that it has release 0.4 or later. "+
-			"That is unsafe while node %q runs release 0.4 or 0.5: start node %[1]q with release 0.4 or later, "+
-			"or stop all nodes and then start them with the new release", s.unknown, s.older)
+	logger.Warn("a member does not answer, and the cluster has no record that it has release 0.4 or later: "+
+		"do not start it with 0.3 or earlier, because nodes of 0.4 and 0.5 would accept it, and it would miss writes",
+		"member", s.unknown, "older_member", s.older)
 }

@@ -225,8 +225,21 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 	}
 }
 
-// TestStartBesideRelease05: a member that is down keeps a node from starting beside release 0.5 only if the cluster has
-// not recorded that all members had release 0.4 or later.
+// warnsBesideRelease05 starts node a while b has release 0.5 and c is down. It reports whether a warns that c may have
+// release 0.3.
+func (g *group) warnsBesideRelease05() bool {
+	g.stop(0)
+	g.stop(2)
+	g.downgrade(1, proposal.KindTxnProduce)
+	var log pad
+	log.of("a")(&g.configs[0])
+	g.configs[0].RaftListener = listenOn(g.t, g.configs[0].Members[0].RaftAddress)
+	g.open(0)
+	return log.has("do not start it with 0.3") && log.has("member=c older_member=b")
+}
+
+// TestStartBesideRelease05: a node starts beside release 0.5 while a member is down. It warns unless the cluster has
+// recorded that all members had release 0.4 or later.
 func TestStartBesideRelease05(t *testing.T) {
 	t.Parallel()
 	for _, recorded := range []bool{false, true} {
@@ -238,20 +251,14 @@ func TestStartBesideRelease05(t *testing.T) {
 				return known.recordEarly(t.Context()) == nil && known.recorded(proposal.LastKindOf04)
 			})
 		}
-		g.stop(0)
-		g.stop(2)
-		g.downgrade(1, proposal.KindTxnProduce)
-		if recorded {
-			g.configs[0].RaftListener = listenOn(t, g.configs[0].Members[0].RaftAddress)
-			g.open(0)
-		} else if text := g.refusedStart(t, 0); !strings.Contains(text, `start node "c" with release 0.4 or later`) {
-			t.Errorf("the node says: %s", text)
+		if warns := g.warnsBesideRelease05(); warns == recorded {
+			t.Errorf("the upgrade is recorded: %v, and the node warns: %v", recorded, warns)
 		}
 	}
 }
 
-// TestStartInClusterOfRelease05: a cluster that began with release 0.5 has no member of 0.3. So a node starts while a
-// member is down, even if the cluster has never recorded the commands of its members.
+// TestStartInClusterOfRelease05: a cluster that began with release 0.5 has no member of 0.3. So a node does not warn
+// of a member that is down, even if the cluster has never recorded the commands of its members.
 func TestStartInClusterOfRelease05(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
@@ -263,9 +270,7 @@ func TestStartInClusterOfRelease05(t *testing.T) {
 	if first.commands.recorded(proposal.LastKindOf04) {
 		t.Fatal("the commands are recorded")
 	}
-	g.stop(0)
-	g.stop(2)
-	g.downgrade(1, proposal.KindTxnProduce)
-	g.configs[0].RaftListener = listenOn(t, g.configs[0].Members[0].RaftAddress)
-	g.open(0)
+	if g.warnsBesideRelease05() {
+		t.Error("the node warns")
+	}
 }

@@ -131,9 +131,7 @@ func (n *Node) open(ctx context.Context) error {
 		}
 		n.shards.add(s)
 	}
-	if err := releases.checkUnknown(n.Admin); err != nil {
-		return err
-	}
+	releases.warnOfUnknown(n.Admin, n.config.Logger)
 	if err := n.dropDamagedFlags(); err != nil {
 		return err
 	}
