@@ -35,7 +35,8 @@ type Config struct {
 	Table bool
 	// OnlyAdds promises that no row of the Table is retracted. Aggregates such as max then keep less.
 	OnlyAdds bool
-	// Transient says that the state is never saved, so that groups may stay in the cache until it is full.
+	// Transient says that the state is never saved. So groups may stay in the cache until it is full, and their keys
+	// have no size limit.
 	Transient bool
 	// Starts is for callers of OldestStart. It must be the same whenever the state is used.
 	Starts bool
@@ -110,6 +111,7 @@ func New(c Config) (*Aggregate, error) {
 		},
 	}
 	a.Changes, a.Bounds, a.ordered, a.hasBags = a.emitsChanges, 0, a.root.HasOrdered(), a.root.HasSets()
+	a.LongKeys = c.Transient
 	a.starts.GroupByFirstByte()
 	if c.Starts && c.TTLMs > 0 {
 		a.oldest = newOldestStarts()

@@ -20,6 +20,7 @@ type Config struct {
 	Having          dataflow.Expr // condition on the grouped row; nil = every row is emitted
 	Partitions      int           // number of source partitions, 0 after an exchange
 	Changes         bool          // also emit the current rows of open windows, see OnChanges
+	Transient       bool          // the state is never saved, so group keys have no size limit
 }
 
 // Aggregate keeps a partial result per pane and group key, and emits the windows that the watermark has passed, in
@@ -92,7 +93,8 @@ func New(c Config) (*Aggregate, error) {
 		owners: make([]*owner, 1), segments: map[pane]*segment{}, roomy: oversized{},
 		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime},
 	}
-	if a.Changes = c.Changes; a.Changes && c.Having != nil {
+	a.Changes, a.LongKeys = c.Changes, c.Transient
+	if a.Changes && c.Having != nil {
 		a.Shown = grouping.NewShown()
 	}
 	if a.Changes && a.every == a.size {

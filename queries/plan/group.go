@@ -196,7 +196,7 @@ func (g *groupedRows) operator(
 	size, every := lengths(w)
 	return windows.New(windows.Config{
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
-		Having: having, Partitions: b.behind, Changes: b.emitsChanges(),
+		Having: having, Partitions: b.behind, Changes: b.emitsChanges(), Transient: b.plan.once,
 	})
 }
 

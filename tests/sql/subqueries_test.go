@@ -165,6 +165,44 @@ func TestGuardsWithLongValues(t *testing.T) {
 	}, wantNoDeadLetters)
 }
 
+// TestLongKeysInSingleSelects has values that are too long for a key of a continuous query. The plan of a guarded
+// subquery groups by such a value, although the statement does not.
+func TestLongKeysInSingleSelects(t *testing.T) {
+	t.Parallel()
+	const script = guardedTables + `;
+		CREATE TABLE notes (id int PRIMARY KEY, ok bool, note text);
+		CREATE TABLE posts (id int, ok bool, note text);
+		INSERT INTO notes VALUES (1, true, repeat('x', 100000)), (2, false, 'x'), (3, true, '7'),
+			(4, true, repeat('x', 100000)), (5, true, repeat('x', 100000) || 'y');
+		INSERT INTO posts SELECT * FROM notes`
+	postgres := connect(t, startPostgres(t))
+	postgres.must(script)
+	answers := map[string]answer{}
+	for _, table := range []string{"notes", "posts"} {
+		for _, text := range []string{
+			"SELECT id, CASE WHEN ok THEN (SELECT sum(10 / q) FROM items WHERE code = note) END AS v FROM " + table,
+			"SELECT id, CASE WHEN ok THEN (SELECT count(10 / q) FROM items WHERE code = note) END AS v FROM " + table,
+			"SELECT length(note), count(*), min(id) FROM " + table + " GROUP BY note",
+			"SELECT count(*) FROM (SELECT DISTINCT note FROM " + table + ") n",
+		} {
+			want, err := postgres.run(text)
+			if err != nil {
+				t.Fatalf("%s\nfails in Postgres: %v", text, err)
+			}
+			answers[text] = want
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		leat := startNode(t)
+		leat.must(script)
+		for text, want := range answers {
+			if v := leat.judge(text, want, false); v.outcome != right {
+				t.Errorf("%s\n%s", text, v.reason)
+			}
+		}
+	})
+}
+
 // TestManySubqueries has statements that are within the limit for steps only without guards and semi joins.
 func TestManySubqueries(t *testing.T) {
 	t.Parallel()

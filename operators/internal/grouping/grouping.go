@@ -32,6 +32,9 @@ type Grouper struct {
 	Bounds  int    // number of columns for the window: 2, or 0 for running groups
 	Shown   *Shown // rows that may have to be withdrawn; nil if the query never withdraws any
 
+	// LongKeys accepts keys above operators.MaxKeyBytes. The state of such an operator must not be saved.
+	LongKeys bool
+
 	Out  dataflow.Batch       // the chunk: grouped rows to emit
 	Dead []operators.Rejected // rows of Out that could not be computed
 
@@ -100,7 +103,7 @@ func (g *Grouper) EvaluateKey(in *Input, b *dataflow.Batch, row int) (reason str
 	for _, c := range g.keys {
 		in.Key = codecs.AppendKey(in.Key, b.Columns.Cols[c].Value(row))
 	}
-	if len(in.Key) > operators.MaxKeyBytes {
+	if len(in.Key) > operators.MaxKeyBytes && !g.LongKeys {
 		return fmt.Sprintf("the group key has %d bytes, more than %d", len(in.Key), operators.MaxKeyBytes)
 	}
 	return ""
