@@ -36,7 +36,7 @@ const (
 const (
 	helloTimeout = 2 * time.Second
 	writeTimeout = 10 * time.Second // to write a piece of a frame
-	endTimeout   = 10 * time.Second // for the answer at the end of a snapshot
+	endTimeout   = 10 * time.Second // for the answer at the end of an incomplete snapshot
 	acceptPause  = 100 * time.Millisecond
 	// userTimeout is how long sent data may remain unacknowledged, or the other side may take no more, before the
 	// connection is closed.
@@ -124,25 +124,43 @@ func readFrame(r io.Reader, buf []byte) (body []byte, err error) {
 // snapshotConn sends the chunks of a snapshot.
 type snapshotConn struct {
 	sender
-	failed bool
+	release func() bool // detaches the connection from the context that closes it
+	ended   bool        // nothing more can be sent
 }
 
 var _ raftio.ISnapshotConnection = (*snapshotConn)(nil)
 
-// SendChunk sends a chunk.
+// SendChunk sends a chunk. After the last one, it waits until the other side has processed them all.
+//
+// Raft begins a new snapshot if the follower has not answered within ten ticks after the last call has returned. The new
+// snapshot would replace this one at a receiver that is still reading, so that a slow receiver would never get any.
 func (c *snapshotConn) SendChunk(chunk pb.Chunk) error {
-	err := c.send(&chunk, chunk.Size())
-	c.failed = c.failed || err != nil
-	return err
+	if err := c.send(&chunk, chunk.Size()); err != nil {
+		c.ended = true
+		return err
+	}
+	if chunk.IsLastChunk() {
+		c.end(stallTimeout)
+	}
+	return nil
 }
 
-// Close waits until the other side has processed all chunks, unless one could not be sent, and closes the
-// connection.
-func (c *snapshotConn) Close() {
-	defer c.conn.Close()
-	var end [frameHeader]byte
-	if c.failed || c.write(end[:]) != nil || c.conn.SetReadDeadline(time.Now().Add(endTimeout)) != nil {
+// end sends the empty frame, and waits for the answer. A missing answer is no error: the receiver also closes the
+// connection if it has this snapshot already, and raft learns from the follower what it has.
+func (c *snapshotConn) end(timeout time.Duration) {
+	if c.ended {
 		return
 	}
-	_, _ = readFrame(c.conn, end[:])
+	c.ended = true
+	var empty [frameHeader]byte
+	if c.write(empty[:]) == nil && c.conn.SetReadDeadline(time.Now().Add(timeout)) == nil {
+		_, _ = readFrame(c.conn, empty[:])
+	}
+}
+
+// Close closes the connection. If the snapshot is incomplete, it first waits until the other side has dropped it.
+func (c *snapshotConn) Close() {
+	c.end(endTimeout)
+	c.release()
+	_ = c.conn.Close()
 }

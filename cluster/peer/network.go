@@ -214,14 +214,16 @@ func (n *Network) GetConnection(_ context.Context, node string) (raftio.IConnect
 	return newRaftConn(n, node), nil
 }
 
-// GetSnapshotConnection connects to a node for a snapshot.
+// GetSnapshotConnection connects to a node for a snapshot. Dragonboat cancels ctx when it shuts down, which closes the
+// connection, so that the shutdown does not wait for a receiver that has stalled.
 func (n *Network) GetSnapshotConnection(ctx context.Context, node string) (raftio.ISnapshotConnection, error) {
 	conn, err := n.dial(ctx, node, kindSnapshot)
 	if err != nil {
 		return nil, err
 	}
 	setUserTimeout(conn.tcp, stallTimeout)
-	return &snapshotConn{sender: sender{conn: conn, timeout: stallTimeout}}, nil
+	release := context.AfterFunc(ctx, func() { _ = conn.tcp.Close() })
+	return &snapshotConn{sender: sender{conn: conn, timeout: stallTimeout}, release: release}, nil
 }
 
 // Probe asks a node whether it would accept this one. ends has the last index of the raft log by shard, or is

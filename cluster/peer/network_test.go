@@ -238,7 +238,8 @@ func chunkOf(index, id uint64) pb.Chunk {
 	return c
 }
 
-// TestSnapshot: all chunks are taken by the time the connection is closed.
+// TestSnapshot: all chunks are taken by the time the last one has been sent. Raft would otherwise begin the next
+// snapshot while a slow receiver still reads this one.
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
 	a, b := open(t, "x", "a"), open(t, "x", "b")
@@ -247,6 +248,7 @@ func TestSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer c.Close()
 	for i := range uint64(2) {
 		chunk := chunkOf(7, i)
 		chunk.Data = append(chunk.Data, make([]byte, 1<<20-len(chunk.Data))...)
@@ -254,12 +256,51 @@ func TestSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.Close()
 	if len(b.chunks) != 2 {
 		t.Fatalf("%d chunks were taken", len(b.chunks))
 	}
 	if got := <-b.chunks; got.ShardID != 3 || got.ChunkId != 0 || len(got.Data) != 1<<20 {
 		t.Errorf("shard %d, chunk %d, %d bytes", got.ShardID, got.ChunkId, len(got.Data))
+	}
+}
+
+// TestSnapshotToAStalledReceiver: the wait for the receiver ends when raft shuts down.
+func TestSnapshotToAStalledReceiver(t *testing.T) {
+	t.Parallel()
+	a, b := open(t, "x", "a"), open(t, "x", "b")
+	a.knows("b", b)
+	for range cap(b.chunks) - 1 { // there is room for the first chunk only
+		b.chunks <- pb.Chunk{}
+	}
+	defer func() {
+		for len(b.chunks) > 0 {
+			<-b.chunks
+		}
+	}()
+	ctx, shutDown := context.WithCancel(t.Context())
+	defer shutDown()
+	c, err := a.GetSnapshotConnection(ctx, "b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = c.SendChunk(chunkOf(7, 0))
+		_ = c.SendChunk(chunkOf(7, 1))
+		c.Close()
+	}()
+	testenv.Eventually(t, "the first chunk is taken", func() bool { return len(b.chunks) == cap(b.chunks) })
+	select {
+	case <-ended:
+		t.Fatal("the sender has not waited for the receiver")
+	default:
+	}
+	shutDown()
+	select {
+	case <-ended:
+	case <-time.After(stallTimeout / 2):
+		t.Fatal("the sender still waits")
 	}
 }
 
