@@ -45,8 +45,8 @@ type Config struct {
 	Yields func() bool
 	// Report is called by the goroutine of the job at every change of its phase, and after each epoch. It must not block.
 	Report func(activity.Activity)
-	// ReadOnce is true if Topics may drop records once they have been read. Then other processors do not help the job,
-	// because it could not read again what they have read in vain.
+	// ReadOnce is true if Topics may drop records once they have been read. The job then does not read the first
+	// records of its topics to find out whether their beginning is missing.
 	ReadOnce bool
 	// HoldCopy returns the local copy of the query's keyed log. If it is nil, all state has to fit in memory.
 	HoldCopy func() Copy
