@@ -308,21 +308,31 @@ func TestOvertakenByRetention(t *testing.T) {
 	}
 }
 
-// TestOvertakenAfterASave: the job also commits the records that it has read since it last saved its state, because it
-// cannot read them again.
+// TestOvertakenAfterASave: a job also commits the records that it has read since it last saved its state, because it
+// cannot read them again. That does not depend on whether it may defer its state.
 func TestOvertakenAfterASave(t *testing.T) {
 	t.Parallel()
-	b := querytest.Bus(t, nil)
-	for row := range slices.Chunk(randomRows(rand.New(rand.NewPCG(5, 9)), 200), 10) {
-		querytest.Append(t, b, 0, row...)
-	}
-	o := deferring()
-	o.ReadBytes, o.EpochRows, o.EpochBytes = 1, 1000, 1<<20 // no epoch ends before the failure, so none is deferred
-	config := trialConfig(b, querytest.Plan(t, b, windowsSpec), o)
-	config.Topics = overtakingBus{b}
-	err := NewJob(config).Run(t.Context())
-	if c := storedCheckpoint(t, b); fault.KindOf(err) != fault.OutOfRange || c.Deferred != nil || c.Rows.In != 120 {
-		t.Errorf("%v after %d records, want 120", err, c.Rows.In)
+	for name, c := range map[string]struct {
+		spec         string
+		saveInterval time.Duration
+	}{
+		"may defer":     {windowsSpec, time.Hour},
+		"always saves":  {windowsSpec, 0},
+		"without state": {`{"name":"q","source":{"topic":"in"}}`, time.Hour},
+	} {
+		b := querytest.Bus(t, nil)
+		for row := range slices.Chunk(randomRows(rand.New(rand.NewPCG(5, 9)), 200), 10) {
+			querytest.Append(t, b, 0, row...)
+		}
+		o := deferring()
+		o.ReadBytes, o.EpochRows, o.EpochBytes = 1, 1000, 1<<20 // no epoch ends before the failure, so none is deferred
+		o.SaveInterval = c.saveInterval
+		config := trialConfig(b, querytest.Plan(t, b, c.spec), o)
+		config.Topics = overtakingBus{b}
+		err := NewJob(config).Run(t.Context())
+		if at := storedCheckpoint(t, b); fault.KindOf(err) != fault.OutOfRange || at.Deferred != nil || at.Rows.In != 120 {
+			t.Errorf("%s: %v after %d records, want 120", name, err, at.Rows.In)
+		}
 	}
 }
 

@@ -154,7 +154,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 // together with the state.
 func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
-	if !j.deferral.enabled || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+	if j.transient || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
 		return nil
 	}
 	if err := j.takeAll(ctx, sources); err != nil {
