@@ -229,6 +229,10 @@ func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, buffer
 		if !woken && time.Now().Before(renewal) {
 			continue
 		}
+		// ctx ends only some time after a disconnect. Meanwhile the member may have left, and must not join again.
+		if req.HungUp() {
+			return out, nil
+		}
 		if out, err = h.read(ctx, p, out, buffer); err != nil {
 			return out, err
 		}
