@@ -3,7 +3,6 @@ package protocols
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -203,11 +202,6 @@ func (s *readScene) want(readers []transactionReader, held bool) {
 			s.call("/queries/q", ""), s.call("/queries/v", ""), s.call("/broker/topics/t/groups", ""),
 			s.cli("group", "show", "group", "t", "-o", "json"), s.cli("topic", "describe", "t") + s.call("/broker/groups", ""),
 		} {
-			// Until the node notices that the interrupted consumer has disconnected, its last poll can bring its group back.
-			if strings.Contains(text, "followers") {
-				s.check(s.http.DeleteGroup(s.Context(), "t", "followers"))
-				return errors.New("the group followers is back")
-			}
 			if lag.MatchString(text) || strings.Contains(text, "pending") != held {
 				return fmt.Errorf("held: %t, but the status is %s", held, text)
 			}
