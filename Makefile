@@ -32,7 +32,7 @@ cluster: build ## run a cluster of N=3 nodes on this machine, its data in ./leat
 
 .PHONY: build
 build: ## build ./leat, a static binary; what make does without a target
-	$(GO) build -trimpath -o leat ./cmd/leat
+	$(GO) build -o leat ./cmd/leat
 	@mkdir -p bin && ln -sf ../leat bin/leat # the path of scripts written for release 0.1
 
 .PHONY: dist
@@ -60,12 +60,8 @@ PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 # These packages take longest, so they start first.
 SLOW_PACKAGES = ./cluster ./tests/protocols ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
 
-# These tests of faults are long runs even with one round. make faults runs them in full, and make drills once.
-LONG_FAULT_NAMES = Test(BadMemory|Freezes|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)
-LONG_FAULTS = '^$(LONG_FAULT_NAMES)$$'
-
-# make test skips those names in every package, so make drills has to run every package that has one of them.
-LONG_FAULT_PACKAGES = $(sort $(dir $(shell grep -rlwE --include='*_test.go' '^func $(LONG_FAULT_NAMES)' .)))
+# make test runs only a selection in these packages, see internal/testenv/slow.go. make drills runs all their tests.
+DRILLED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Slow|Count)\b' .)))
 
 # Most tests have a small heap, and would spend a third of their time on collecting garbage.
 FEWER_COLLECTIONS = -exec 'env GOGC=400'
@@ -73,19 +69,19 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # Compiling takes a third of the time of CI. It is quicker without DWARF, which only debuggers read, and with fewer garbage
 # collections in the compiler. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
-QUICK_BUILD = -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-test drills check clients seeds race: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
+build demo test drills check clients kafka seeds race: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 .PHONY: test
 test drills: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
-test: ## pass the tests, except the long runs
+test: ## the tests, without the slow ones
 	$(GO) list -export ./cmd/leat # compiles it; otherwise go test and the tests that build the program all do so at once
-	$(GO) test -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m -skip $(LONG_FAULTS) $(SLOW_PACKAGES) ./... # make check vets
+	$(GO) test -short -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(SLOW_PACKAGES) ./... # make check vets
 	console/e2e/run
 
 .PHONY: drills
-drills: ## one round of the tests of faults that are too long for make test
-	$(GO) test -vet=off $(FEWER_COLLECTIONS) -timeout 20m -run $(LONG_FAULTS) $(LONG_FAULT_PACKAGES)
+drills: ## all tests of the packages that have slow ones, with one round of each fault
+	$(GO) test -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m ./tests/torture ./cluster $(DRILLED_PACKAGES)
 
 ZONES ?= /usr/share/zoneinfo/tzdata.zi
 
@@ -116,8 +112,8 @@ faults migrations fuzz seeds: export LEAT_SEED ?= fresh
 SEEDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Seed|Rand)' .)))
 
 .PHONY: seeds
-seeds: ## the tests of make test in the packages that have random ones, with fresh seeds
-	$(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m -skip $(LONG_FAULTS) $(SEEDED_PACKAGES)
+seeds: ## all tests of the packages that have random ones, with fresh seeds
+	$(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m $(SEEDED_PACKAGES)
 
 # With the race detector, the tests of clusters compute rather than wait. So no more packages run at once than usual.
 .PHONY: race
