@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/operators/internal/operatortest"
 	"leat/operators/internal/statetest"
 )
 
 func TestStreamAgreesWithNaiveEvaluation(t *testing.T) {
-	eachCase(t, 60, func(random *rand.Rand) {
+	eachCase(t, testenv.Count(60, 100), func(random *rand.Rand) {
 		s := randomScenario(random, true)
 		rig := statetest.New(t, func() *Stream {
 			op := must(NewStream(s.config(false)))

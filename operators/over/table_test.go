@@ -117,7 +117,7 @@ func newTable(calls ...Call) *Table {
 }
 
 func TestTableAgreesWithNaiveEvaluation(t *testing.T) {
-	eachCase(t, 60, func(random *rand.Rand) {
+	eachCase(t, testenv.Count(60, 100), func(random *rand.Rand) {
 		s, ids, orders := randomScenario(random, false), pick(random, 6, 40, 90), pick(random, 3, 20, 200)
 		rig := statetest.New(t, func() *Table {
 			op := must(NewTable(s.config(true), []SortKey{s.order}, []int{colID}))
