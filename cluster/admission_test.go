@@ -115,6 +115,7 @@ func (g *group) writeLarge(partition int32) (refused bool) {
 // of them. Writes then go on until the cluster is full again, and no node fills its disk, not even one that gets
 // replicas back from a node that was full before it.
 func TestFullClusterGrows(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var disks []*smallDisk
 	g := startGroup(t, 3, func(c *Config) {
@@ -159,6 +160,7 @@ func TestFullClusterGrows(t *testing.T) {
 // disk, and catches up once it has space. That holds for snapshots, and for raft entries even if the node applies them
 // much later than it stores them.
 func TestCatchUpOnASmallDisk(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, raftLogBytes := range map[string]int64{"entries": 0, "snapshot": 1 << 20} {
 		t.Run(name, func(t *testing.T) {

@@ -64,6 +64,7 @@ func (g *group) awaitNoBackup() {
 // TestBackupsWhileMembersChange: backups that begin before a node joins or leaves are read after the replicas and
 // partitions have moved. Each has what the cluster had at its beginning.
 func TestBackupsWhileMembersChange(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const partitions = 8
 	g, dir := startGroup(t, 3), t.TempDir()

@@ -18,6 +18,7 @@ import (
 // TestFollowerBehindCompaction: a follower gets a snapshot when the others have dropped the entries that it lacks. It
 // then has the same records with their headers, topics, groups and documents, also after a restart.
 func TestFollowerBehindCompaction(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 256<<10, 20*time.Millisecond

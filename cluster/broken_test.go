@@ -73,6 +73,7 @@ func chunkTo(index, id uint64) pb.Chunk {
 // receives them keeps running, and so does the cluster. It cuts more snapshot streams than dragonboat keeps track of:
 // the next one is received all the same.
 func TestBrokenMember(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })

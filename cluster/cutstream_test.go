@@ -89,6 +89,7 @@ const (
 // receiver stops. The follower catches up all the same, and nothing is left of the attempt: no files, nothing that
 // keeps files, no goroutine.
 func TestSnapshotStreamCut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	// Goroutines have the labels of who starts them.
 	pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("trial", t.Name())))

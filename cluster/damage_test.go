@@ -292,6 +292,7 @@ func (g *damageTrial) kill() {
 // every way of the table. The node never starts without them: it refuses with the reason, or repairs what was never
 // acknowledged. The others keep running, and after a rejoin all have the same.
 func TestDamagedRaftLog(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := &damageTrial{}
 	for range 3 {

@@ -86,6 +86,7 @@ func (o *oldTopic) check(t *testing.T, g *group) {
 // TestAddedShards: a cluster that began with the backup of a lone node has one data shard. Others are added while a node
 // is down and clients write, and when a node joins. They survive restarts and backups.
 func TestAddedShards(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	alone := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)
@@ -134,6 +135,7 @@ func TestAddedShards(t *testing.T) {
 // TestRestoreContinuesFilling: a cluster is restored from a backup that was made before the added shards had their
 // share. They get it then, also the namespaces that were just being copied.
 func TestRestoreContinuesFilling(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	alone := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)

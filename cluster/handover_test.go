@@ -63,6 +63,7 @@ func (c counted) Read(p []byte) (int, error) {
 // TestBacklogCrossesOnce: what a node has missed is sent to it about once, while others write
 // on, and it tells meanwhile how much it lacks. On the slow link, raft repeats entries that are still in flight.
 func TestBacklogCrossesOnce(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	t.Run("fast link", func(t *testing.T) { backlogCrossesOnce(t, 60, 0) })
 	t.Run("slow link", func(t *testing.T) { backlogCrossesOnce(t, 12, 2_000_000) })

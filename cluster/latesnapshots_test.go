@@ -66,6 +66,7 @@ func (c *recordedConn) Read(b []byte) (int, error) {
 // TestLateSnapshot: a snapshot that comes when the follower has applied more than it holds
 // is ignored by raft. Its files are removed all the same.
 func TestLateSnapshot(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := &cutTrial{group: startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 1<<20, 20*time.Millisecond

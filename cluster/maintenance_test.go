@@ -167,6 +167,7 @@ func TestMaintenanceBeforeReady(t *testing.T) {
 // TestCompactionKeepsNeededEntries: the raft log keeps the entries that a slow node has not applied yet, and those after
 // a snapshot that is being sent. Otherwise the nodes would need another snapshot.
 func TestCompactionKeepsNeededEntries(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startLed(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
 	g.createTopic("orders", 1)

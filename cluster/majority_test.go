@@ -61,6 +61,7 @@ func (g *group) awaitObstacle(text string) {
 // TestCallsOutliveTheReplica: a call that looked up a shard before this node got a replica, or before it gave one up,
 // goes on with the shard as it is now.
 func TestCallsOutliveTheReplica(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startPlaced(t)
 	const id = firstDataShard
@@ -142,6 +143,7 @@ func TestStatusFromEveryNode(t *testing.T) {
 
 // TestShardWithoutMajority: a shard that has lost two of its three nodes stops nothing else.
 func TestShardWithoutMajority(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startPlaced(t)
 	g.createTopic("orders", 5)
@@ -231,6 +233,7 @@ func checkOthersWork(t *testing.T, g *group, r *running, lost uint64, inLost int
 // TestRejoinOfALostMajority: two nodes of a shard have lost their directories. That shard stays down, but both nodes
 // rejoin the cluster.
 func TestRejoinOfALostMajority(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startPlaced(t)
 	lost := g.voters(firstDataShard)[:2]

@@ -82,6 +82,7 @@ func (p *plug) through(to string) string {
 // TestPowerCutWhileShardsMove: a node loses power several times while it gets and gives up replicas. Each time it starts
 // with what a disk may have kept, and in the end it has its share, and every node has all records.
 func TestPowerCutWhileShardsMove(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	g := startGroup(t, 3)

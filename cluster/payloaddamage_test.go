@@ -119,6 +119,7 @@ func (g *payloadTrial) awaitRepair(i int) {
 // TestRepairPayloads damages a payload file in each way and at each moment, in a shard that has no snapshot. All nodes
 // keep running, and have all records.
 func TestRepairPayloads(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const often, never = 20 * time.Millisecond, time.Hour
 	type harm = func(node, record int)

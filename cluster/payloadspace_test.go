@@ -34,6 +34,7 @@ func payloadBytes(dir string) (n int64) {
 // TestDeletingFreesPayloads fills a payload file for each of many partitions, and deletes the records in each way. The
 // raft log still has the last append of each partition, which must not keep the earlier ones on any node's disk.
 func TestDeletingFreesPayloads(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const partitions, rounds, size, kept = 24, 7, 66 << 10, 100 // a compaction keeps the last hundred entries
 	for name, remove := range map[string]func(context.Context, services) error{

@@ -44,6 +44,7 @@ func (g *group) placed(shards int, members ...string) {
 // TestFiveReplicas: if one node asks for it, five of six members keep each shard, which then takes writes while two of
 // them are down.
 func TestFiveReplicas(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startGroup(t, 5, func(c *Config) {
 		c.DataShards = 5
@@ -68,6 +69,7 @@ func TestFiveReplicas(t *testing.T) {
 // TestPlacedShards: when there are more than three members, each data shard is kept by three of them. Every node still
 // answers about all.
 func TestPlacedShards(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startGroup(t, 3)
 	const partitions = 6
@@ -127,6 +129,7 @@ func TestPlacedShards(t *testing.T) {
 // TestNineMembers: nine nodes keep a third of the shards each and lead one. Seven of them vote in the metadata shard. If
 // one dies, others keep its shards; when it comes back, it gets its share again.
 func TestNineMembers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	after := func(c *Config) { c.ReplaceAfter = 2 * time.Second }
 	g := startGroup(t, 3, after)
@@ -167,6 +170,7 @@ func TestNineMembers(t *testing.T) {
 // TestFullMemberGivesUpShards: others take over the shards of a member whose disk is full. Once it has space, it gets its
 // share again.
 func TestFullMemberGivesUpShards(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g, disk := startGroup(t, 3), newTightDisk(60<<20)
 	g.createTopic("orders", 4)
@@ -202,6 +206,7 @@ func (g *group) editList(change func(*membership.List)) {
 
 // TestDeathDuringCopy: a member that dies while a shard is being copied to it can be removed, or is replaced.
 func TestDeathDuringCopy(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, replaceAfter := range map[string]time.Duration{"removed": 0, "replaced": 2 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -236,6 +241,7 @@ func TestDeathDuringCopy(t *testing.T) {
 // TestNewReplicaAfterAbsence: a member that was removed from a shard and added again while it was down replaces its old
 // replica.
 func TestNewReplicaAfterAbsence(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startGroup(t, 3)
 	absent := g.add("d")

@@ -176,6 +176,7 @@ func TestNoStartBesideRelease03(t *testing.T) {
 // TestMemberReturnsWithAnOlderRelease: a cluster of release 0.3 is stopped, and two of its nodes start with this one.
 // They need not wait for the third. When that returns, it takes part only if it has release 0.4 or later.
 func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for release, highest := range map[string]proposal.Kind{
 		"0.1": 0, "0.2": proposal.KindCopy, "0.3": proposal.KindSwitch, "0.4": proposal.LastKindOf04,

@@ -401,6 +401,7 @@ func TestTransactionsAreFencedAndWhole(t *testing.T) {
 
 // TestRaftLogIsCompacted: the raft log stays short, and a node whose log was compacted starts again.
 func TestRaftLogIsCompacted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := Config{Dir: t.TempDir(), RaftLogBytes: 1 << 20, CheckpointEvery: 10 * time.Millisecond}
 	r := start(t, c)

@@ -304,6 +304,7 @@ func TestDocumentsOfDeletedSources(t *testing.T) {
 // TestSourcesInAGrowingCluster: sources write while a node joins, so that they move and not every node keeps their
 // shard. No node shows a cut without its records, and an incremental backup has the same as the cluster.
 func TestSourcesInAGrowingCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	var sources []*fakeSource

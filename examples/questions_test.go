@@ -19,6 +19,7 @@ import (
 	_ "github.com/ncruces/go-sqlite3/driver"
 
 	"leat/connectors"
+	"leat/internal/testenv"
 	"leat/queries/adhoc/filerun"
 )
 
@@ -80,6 +81,7 @@ func TestQuestionsIndex(t *testing.T) {
 // TestQuestionsAgainstSQLite: what is expected is what SQLite says to the same
 // question, asked in SQL.
 func TestQuestionsAgainstSQLite(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	db := openTables(t)
 	files, err := filepath.Glob(filepath.Join(questions, "*.sql"))

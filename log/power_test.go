@@ -15,6 +15,7 @@ import (
 // those of the recovery from an earlier cut. What a SyncPoint vouched for has to
 // be there, and nothing that was not appended.
 func TestPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 9) {
 		for _, links := range []bool{false, true} {

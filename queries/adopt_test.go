@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
 
@@ -197,6 +198,7 @@ func eachWay(t *testing.T, name string, test func(t *testing.T, way string), way
 
 // TestWiderTypes: every kind of query goes on when a column gets a wider type, and has the new values in full.
 func TestWiderTypes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	text := func(declared string) store.Column { return store.Column{Type: store.Text, Declared: declared} }
 	integer := func(declared string) store.Column { return store.Column{Type: store.Int, Declared: declared} }
@@ -418,6 +420,7 @@ func relabel(labels ...string) func(*store.Table) {
 // TestRenamedLabels: a query that names a label stops when that changes. It continues when the change is undone, or
 // when it gets the new label.
 func TestRenamedLabels(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const paid = "SELECT id FROM shop.t WHERE "
 	ways := map[string]string{

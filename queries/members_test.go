@@ -391,6 +391,7 @@ func (c *stations) letGo(s, witness *station, held bus.Txn) {
 // is refused. Every window of every query, and of what is written to a topic, is there
 // once.
 func TestQueriesMoveWithTheMembers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := startStations(t, "a", "b", "c")
 	names := c.ask()

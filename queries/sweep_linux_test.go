@@ -15,6 +15,7 @@ import (
 
 // TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for Postgres, and those that only it has.
 func TestTableEqualsTheView(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	database := testenv.StartPostgres(t)
 	var tables atomic.Int32

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"leat/codecs/formatstest"
+	"leat/internal/testenv"
 )
 
 // sourceTable is a table of Postgres with a primary key, a unique column and a long value, and the changes that Debezium
@@ -104,6 +105,7 @@ func (s *sourceTable) view(column string) string {
 // TestRandomHistories: a table equals that of the database after any changes of its keys beside an unchanged value, in
 // whatever order the partitions are read, and also if the connector repeats the last changes.
 func TestRandomHistories(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var cases []tableCase
 	for _, seed := range []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 53, 61, 66, 139} {

@@ -196,6 +196,7 @@ func TestPlanOfFullDisks(t *testing.T) {
 
 // TestPlanOfManyNodes: nodes join and die in a cluster of 100 nodes with 3,000 shards.
 func TestPlanOfManyNodes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := start(t, 1, 3000, 100)
 	for id := uint64(101); id < 104; id++ {

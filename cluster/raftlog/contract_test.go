@@ -7,6 +7,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/internal/testenv"
 )
 
 // step is one call of the interface.
@@ -114,6 +116,7 @@ func contract() map[string][]step {
 // TestContract runs the same calls on every implementation and compares what
 // each of them says afterwards and after a restart with what tan says.
 func TestContract(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, steps := range contract() {
 		t.Run(name, func(t *testing.T) {

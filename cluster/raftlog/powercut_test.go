@@ -121,6 +121,7 @@ func powerCuts(t *testing.T, seed uint64, calls int, ignoreSyncs bool) (cuts int
 // TestPowerCut: whatever moment the power fails at and whatever of the unsynced
 // bytes and names survives, the log opens and has everything it acknowledged.
 func TestPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	seed := testenv.Seed(t)
 	for i := range uint64(8) {

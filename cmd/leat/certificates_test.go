@@ -48,6 +48,7 @@ func serial(t *testing.T, address string) string {
 // without, tells who speaks plain HTTP, and changes its certificate with its files or a
 // signal while calls go on, on the connections they have.
 func TestServeTLS(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir, next := t.TempDir(), t.TempDir()
 	ca, cert, key := nodetest.TestBinary.Certificates(t, dir, "127.0.0.1")

@@ -104,6 +104,7 @@ func (m *memberCluster) ended(t *testing.T, id, why string) {
 // TestMembersByCommand: the examples of the commands about members, on a cluster of
 // three: a node is added, is started with --join and again without, and removed.
 func TestMembersByCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	m := startMembers(t)
 	m.example(t, "leat cluster members add")
@@ -125,6 +126,7 @@ func TestMembersByCommand(t *testing.T) {
 // TestRejoinByCommand: a node that has lost its directory is refused and told how to
 // rejoin, does, and has the records.
 func TestRejoinByCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	m := startMembers(t)
 	c := nodetest.Dial(t, m.url["a"])

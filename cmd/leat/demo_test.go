@@ -83,6 +83,7 @@ func TestDemoOnce(t *testing.T) {
 
 // TestDemoCallsWork: what the demonstration says to try works as printed.
 func TestDemoCallsWork(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	kafkaPort := strconv.Itoa(testenv.Ports(t, 1))
 	cmd, out, errs := startDemo(t, "--port", "0", "--kafka-port", kafkaPort)

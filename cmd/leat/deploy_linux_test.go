@@ -251,6 +251,7 @@ func TestContainerFile(t *testing.T) {
 // TestRunsInAnEmptyRoot builds the binary as the image does, and runs it where there
 // is nothing but itself and its data, as an ordinary user.
 func TestRunsInAnEmptyRoot(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	root := t.TempDir()
 	if err := nodetest.Build(filepath.Join(root, "leat")); err != nil {

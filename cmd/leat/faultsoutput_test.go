@@ -93,6 +93,7 @@ func (q *outputQuery) partitions() int {
 // end is, record by record, and what is in the namespaces, key by key, what the same
 // queries write on a server that reads the same log and is left alone.
 func TestFaultsOutput(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const every = 2 * time.Second
 	seconds := variable(t, "LEAT_FAULT_SECONDS", 4)

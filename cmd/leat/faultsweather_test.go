@@ -98,6 +98,7 @@ func (y *yearTopic) send(t *testing.T, c *nodetest.Client, from, to int) {
 // the rows of every kind of join, in windows of an hour and within half an hour, are
 // SQLite's, in the same order.
 func TestFaultsWeather(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	topics := yearTopics(t)
 	db := yearTables(t, topics)

@@ -34,6 +34,7 @@ func commands(root *cobra.Command) []*cobra.Command {
 
 // TestExamplesOfHelpRun runs every example of every help text as it stands there.
 func TestExamplesOfHelpRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n, connect := startWithKafka(t)
 	w := workplaceOf(t, n)

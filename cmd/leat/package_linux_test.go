@@ -48,6 +48,7 @@ func packages(t *testing.T, mask, out string) string {
 // TestPackages: what is packed at another time, in another place and under another mask has the
 // same bytes, and the Debian package has what its unit and its scripts need.
 func TestPackages(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.Tool(t, "dpkg-deb")
 	testenv.Tool(t, "xz")

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
 
 // TestQueryPages sends the data of docs/queries/data.md to a node, and then runs what the other pages there have: their
 // commands, and every spec over the files of that data, with the first rows that stand below it.
 func TestQueryPages(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	pages, err := filepath.Glob(filepath.Join(manualPages, "queries", "*.md"))
 	if err != nil {

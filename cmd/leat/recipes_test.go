@@ -5,10 +5,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // TestRecipes runs the commands of all recipes on one node, and checks that the spec and the SQL show the same rows.
 func TestRecipes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	pages, err := filepath.Glob(filepath.Join(manualPages, "recipes", "[a-z]*.md"))
 	if err != nil || len(pages) < 7 {

@@ -73,6 +73,7 @@ func (m *memberCluster) wantKeys(t *testing.T, id, namespace string, want ...str
 // TestKeysThroughEveryNode: a key is the same one whichever node is asked to write, read or
 // delete it, also where that node sends the client to another.
 func TestKeysThroughEveryNode(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	m := startMembers(t)
 	written := map[string]string{ // as it stands in the path: the key
@@ -205,6 +206,7 @@ func (m *memberCluster) wantLatest(t *testing.T, id string, check func() error) 
 // TestCommittedIsNotReadAgain: a group whose calls go to all nodes in turn gets every record
 // once, and each answer agrees with the last commit and with itself.
 func TestCommittedIsNotReadAgain(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	m := startMembers(t)
 	ids := []string{"a", "b", "c"}

@@ -17,6 +17,7 @@ import (
 // TestSourcePage runs the examples about the life of a source in docs/sources.md, and those in the help of leat source,
 // against Postgres.
 func TestSourcePage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const password = "s3cret-of-the-shop"
 	page, err := os.ReadFile(filepath.Join(manualPages, "sources.md"))

@@ -16,6 +16,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec/container"
 	"leat/examples"
+	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
 
@@ -33,6 +34,7 @@ var (
 // compares what they print and how they end. After a change, look at what
 // "go test ./cmd/leat -run TestTranscripts -update" makes of the files.
 func TestTranscripts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

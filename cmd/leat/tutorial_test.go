@@ -74,6 +74,7 @@ func (l *learner) restart(command string) {
 
 // TestFirstHour follows README.md and then docs/tutorial.md on one node, and compares what the commands print.
 func TestFirstHour(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
 	node := start(t, data)

@@ -14,6 +14,7 @@ import (
 	"leat/codecs/formatstest"
 	"leat/codecs/protocodec"
 	"leat/internal/fault"
+	"leat/internal/testenv"
 )
 
 // version schemas of one field v and more, each readable as the ones before and after.
@@ -109,6 +110,7 @@ func want(t testing.TB, got []string, rows ...string) {
 // TestContract: records keep the contract of decoders whichever way they name their
 // schema, and all ways mixed.
 func TestContract(t *testing.T) {
+	testenv.Slow(t)
 	registry := formatstest.New()
 	id := registry.Put("orders-value", "AVRO", codecstest.RowsAvro)
 	other := registry.Put("orders-value", "AVRO", strings.Replace(codecstest.RowsAvro, `{"name":"id"`, `{"name":"extra","type":"long","default":5},{"name":"id"`, 1))

@@ -12,11 +12,13 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/codecs/protocodec"
+	"leat/internal/testenv"
 )
 
 // TestHostileRecords: what is in front of a record that is refused does not make it cost
 // more. It runs alone: it counts what the process allocates.
 func TestHostileRecords(t *testing.T) {
+	testenv.Slow(t)
 	registry := formatstest.New()
 	ids := map[string]int{}
 	for _, h := range codecstest.HostileRecords() {
@@ -51,6 +53,7 @@ func TestHostileRecords(t *testing.T) {
 // these share made anew for each of them, where nobody asks for it, and where somebody does
 // not for long. It runs alone: it counts what is kept.
 func TestManyMessages(t *testing.T) {
+	testenv.Slow(t)
 	const messages, fields = 2000, 2000
 	var schema strings.Builder
 	schema.WriteString(`syntax = "proto3"; message Shared {`)

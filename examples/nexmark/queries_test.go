@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/internal/testenv"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
@@ -164,6 +165,7 @@ func sideInput() *fakebus.Values {
 
 // TestAgainstSQL runs the queries, as specs and as statements, and compares with what their SQL says.
 func TestAgainstSQL(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newStream(t)
 	for _, c := range []struct {

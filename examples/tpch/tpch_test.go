@@ -33,6 +33,7 @@ const rounds = 5
 // is small and always the same, and the statements in SQL only follow the first two rounds. With LEAT_TPCH_SCALE the
 // data has that scale, and the seed that LEAT_SEED selects.
 func TestAgainstPostgres(t *testing.T) {
+	testenv.Slow(t)
 	views, err := os.ReadFile("questions.sql")
 	if err != nil {
 		t.Fatal(err)

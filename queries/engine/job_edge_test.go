@@ -28,6 +28,7 @@ const maxTxnBytes = 4 << 20
 // TestHugeWindowLeavesOverManyEpochs closes 200,000 groups at once, with kills in
 // the middle of it.
 func TestHugeWindowLeavesOverManyEpochs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const keys = 200_000
 	var logs [2][]string
@@ -434,6 +435,7 @@ func TestSemantics08And11Keys(t *testing.T) {
 // TestJoinedRowsFailOnce: joined rows that have no room and are offered again leave one
 // dead letter each, whichever operator refuses them.
 func TestJoinedRowsFailOnce(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const rows = 600
 	lines := make([]string, rows)

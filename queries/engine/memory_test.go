@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -79,6 +80,7 @@ func wantLittleMemory(t *testing.T, most int64, cases []memoryCase) {
 
 // TestLargeValuesTakeLittleMemory: large computed values give results or dead letters.
 func TestLargeValuesTakeLittleMemory(t *testing.T) {
+	testenv.Slow(t)
 	wide := numbered(160, `{"t":1,"id":#,"k":"k#","s":"0","w":1000000}`)
 	array := []string{`{"t":1,"id":1,"s":"0","w":1000000,"a":` + zeros(300) + `}`}
 	var members []string
@@ -120,6 +122,7 @@ func TestLargeValuesTakeLittleMemory(t *testing.T) {
 
 // TestStateLimitWithinABatch: a query fails at the limit of its state before it has processed the whole batch.
 func TestStateLimitWithinABatch(t *testing.T) {
+	testenv.Slow(t)
 	wide := numbered(300, `{"t":1,"id":#,"k":"k#","s":"0","w":1000000}`)
 	medium := numbered(4000, `{"t":1,"id":#,"k":"k0","s":"0","w":60000}`)
 	longArray := []string{`{"t":1,"id":1,"s":"` + strings.Repeat("x", 30_000) + `","a":` + zeros(10_000) + `}`}

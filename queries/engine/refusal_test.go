@@ -16,6 +16,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/activity"
 	"leat/queries/querytest"
@@ -87,6 +88,7 @@ var refusalParts = strings.NewReplacer(
 // Each query runs once for each of its operators, with a refuser after that operator, and once without any. All runs
 // must have the same rows, rejects, counts and size of the state.
 func TestEveryBatchIsRefusedOnce(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	refused, queries := map[string]bool{}, 0 // by the type of the operator
 	for name, members := range refusalQueries {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
@@ -92,6 +93,7 @@ func wasKilled(err error) bool { return errors.Is(err, fakebus.ErrKilled) }
 // TestRewriteIsSpreadOverEpochs: the state log stays within a multiple of the state, although no epoch writes more than
 // a small part of the state.
 func TestRewriteIsSpreadOverEpochs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const counts = `"aggregate":{"n":"count()"}`
 	for name, spec := range map[string]string{

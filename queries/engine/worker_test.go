@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -48,6 +49,7 @@ func (b pausing) Read(topic string, p int32, from log.Offset, maxBytes int, buf 
 // are read ahead. It is not parallel: GOMAXPROCS is of the
 // whole process.
 func TestSemantics05And07Cores(t *testing.T) {
+	testenv.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	const seed = 11
 	r := rand.New(rand.NewPCG(seed, seed))
@@ -97,6 +99,7 @@ func TestSemantics05And07Cores(t *testing.T) {
 // TestDeadLettersOfAllPartitionsHaveRoom: if every row of all partitions becomes a dead letter at
 // the same time, no transaction is too large, whatever the sizes of the records.
 func TestDeadLettersOfAllPartitionsHaveRoom(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, size := range map[string]int{"small": 20, "medium": 3000, "huge": 1<<20 - 200} {
 		t.Run(name, func(t *testing.T) {

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"leat/connectors"
+	"leat/internal/testenv"
 )
 
 // TestSpecsWithoutAMember compiles specs without each of their members, and with a value of another kind in its place:
 // whatever is missing is a problem or has a default.
 func TestSpecsWithoutAMember(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	specs := []string{`{"name":"q","source":{"topic":"flights"},"lookup":{"kv":"towns","key":"town","as":"town"}}`}
 	for _, file := range []string{"plans", "problems"} {

@@ -13,6 +13,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/queries/engine"
@@ -219,6 +220,7 @@ func (e *caseRun) catchUp(t *testing.T) int64 {
 // TestStateOfATableOfConstantSize: while the rows of a table are replaced by others of the same size, the state does not
 // grow. When all rows have been deleted, nothing is left of it.
 func TestStateOfATableOfConstantSize(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const table = `"source":{"topic":"events","table":true},`
 	specs := map[string]string{

@@ -27,6 +27,9 @@ const versionsEvery = 8
 // defaultCases is enough for the tests to reach every situation that they count. "make faults" and "make fuzz" run more.
 const defaultCases = 200
 
+// usualCases returns the number of cases for the two slowest tests. "make drills" runs defaultCases.
+func usualCases() uint64 { return uint64(testenv.Count(30, defaultCases)) }
+
 // TestOracle holds the engine against the oracle, each case in JSON, again in mixed
 // formats with schemas that change from record to record, and some once more with records
 // that are written with other versions of the query's schema. LEAT_ORACLE_CASES says over how many
@@ -38,7 +41,7 @@ func TestOracle(t *testing.T) {
 	var passedOver, tooLate, retracted atomic.Uint64
 	var keyed keyedTally
 	var recomputed recomputedTally
-	cases := eachCase(t, defaultCases, func(seed uint64) error {
+	cases := eachCase(t, usualCases(), func(seed uint64) error {
 		c := Generate(seed)
 		with, got, err := checkBoth(t.Context(), c)
 		if got != nil {

@@ -19,6 +19,7 @@ func TestGenerateRepeats(t *testing.T) {
 
 // TestGenerateReaches: the cases reach every fate a row can have.
 func TestGenerateReaches(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	reached := map[string]int{}
 	note := func(what string, really bool) {
@@ -63,6 +64,11 @@ func TestGenerateReaches(t *testing.T) {
 		note("logs are trimmed", c.Trimmed != [2 * maxPartitions]int{})
 		note("begins "+c.Query.Start.Kind, true)
 	}
+	checkReached(t, reached)
+}
+
+// checkReached fails the test for each function and each situation that no case has reached.
+func checkReached(t *testing.T, reached map[string]int) {
 	for _, f := range scalars {
 		if reached[f.name+" is called"] == 0 {
 			t.Errorf("no case in which %s is called", f.name)

@@ -10,6 +10,7 @@ import (
 
 // TestInFormatsReaches: the records of the cases are in all forms, and mean the same.
 func TestInFormatsReaches(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	reached := map[string]int{}
 	most := 0
@@ -58,6 +59,7 @@ func TestInFormatsReaches(t *testing.T) {
 
 // TestInVersionsReaches: records are written in all the ways in which schemas differ.
 func TestInVersionsReaches(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	reached := map[string]int{}
 	for seed := range testenv.Seeds(t, 100) {

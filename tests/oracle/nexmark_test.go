@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/examples/nexmark"
+	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
@@ -248,6 +249,7 @@ func nexmarkEvents(of nexmark.Kind, rate int64, starts ...int64) (logs [][]Recor
 
 // TestNexmark runs the specs of the Nexmark benchmark, with jobs that die on the way.
 func TestNexmark(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	specs, err := nexmark.Specs()
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	_ "github.com/ncruces/go-sqlite3/driver"
 
 	"leat/cluster"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
@@ -223,6 +224,7 @@ func deal(t *testing.T, lines [][]byte, n int, put func(p int32, b log.Block) er
 // TestFlightsAgainstSQLite asks about a year of flights over one partition, over four,
 // and over four of a real node.
 func TestFlightsAgainstSQLite(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	table := newFlightTable(t)
 	t.Run("one partition", func(t *testing.T) { table.onBus(t, 1) })

@@ -8,6 +8,7 @@ import (
 	"leat/codecs/avrocodec"
 	"leat/codecs/formats"
 	"leat/codecs/protocodec"
+	"leat/internal/testenv"
 )
 
 // rowFormat is a way to write rows, given as JSON, and the members of a source
@@ -110,6 +111,7 @@ func (f rowFormat) lines(t *testing.T, rows [][]byte) (records [][]byte) {
 // TestFlightsInFormats asks the same of the year of flights as Avro and as Protobuf, over
 // 1, 4 and 7 partitions: SQLite's answer row for row.
 func TestFlightsInFormats(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	table := newFlightTable(t)
 	for _, format := range flightFormats(t) {

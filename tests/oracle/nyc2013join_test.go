@@ -160,6 +160,7 @@ func (j weatherJoin) answer(t *testing.T, db *sql.DB) (rows []joinedLine) {
 // numbers of partitions, batches of random sizes and jobs that are killed: in JSON, and
 // the flights as Avro with the weather as Protobuf.
 func TestWeatherAgainstSQLite(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	db, err := sql.Open("sqlite3", ":memory:")
 	if err != nil {

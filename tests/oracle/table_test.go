@@ -21,7 +21,7 @@ func TestTables(t *testing.T) {
 	t.Parallel()
 	var refused, withdrawn atomic.Uint64
 	var keyed keyedTally
-	cases := eachCase(t, defaultCases, func(seed uint64) error {
+	cases := eachCase(t, usualCases(), func(seed uint64) error {
 		c := GenerateTable(seed)
 		gone, err := checkTable(t.Context(), c, &keyed)
 		if errors.Is(err, errRefused) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"leat/connectors"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
@@ -17,6 +18,7 @@ import (
 // TestKeyOfEitherSide: a sink that knows the rows of a full join only by the key of either side has the join of the
 // tables as they stand, also if a third table is joined before or after it.
 func TestKeyOfEitherSide(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachCase(t, 60, func(seed uint64) error {
 		if err := checkEitherKey(t.Context(), seed); err != nil {

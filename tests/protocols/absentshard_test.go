@@ -80,6 +80,7 @@ func hasRole(t *testing.T, url, role string) error {
 // TestNodeWithoutTheShard makes every call of both protocols at a node that keeps the data and at one that does not,
 // and compares the answers. The calls end with the deletion of what they have created, so all runs use the same names.
 func TestNodeWithoutTheShard(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := startAbsentCluster(t)
 	t.Run("HTTP", func(t *testing.T) {

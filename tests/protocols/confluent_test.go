@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
 
@@ -16,6 +17,7 @@ import (
 // all three formats, and a query over what it wrote. It needs node and npm; npm installs
 // what testdata/confluent/package-lock.json names.
 func TestConfluentClient(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	client := npm(".")
 	client.needTools(t)

@@ -70,6 +70,7 @@ func hostileTopic(t *testing.T, url string) (names []string, records [][]byte) {
 // its reason, place and bytes, without much memory; the queries go on, and the rows between
 // are all there. What a decoder allocates for each is counted by codecstest.RunHostile.
 func TestHostileRecords(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	server := nodetest.Released.Start(t, t.TempDir())
 	c := nodetest.Dial(t, server.URL)

@@ -129,6 +129,7 @@ func schemaCalls(t *testing.T, s *codecstest.HostileSchema) map[string]struct {
 // is refused with a client's error or is a schema, takes little memory, and has the node
 // open no file and call nobody.
 func TestHostileSchemas(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	server := nodetest.Released.Start(t, t.TempDir())
 	c := nodetest.Dial(t, server.URL)

@@ -15,6 +15,7 @@ import (
 // TestPostgresSink: a node and Postgres crash in the middle of the work. Then each row is in its table once, and each key
 // has its last row.
 func TestPostgresSink(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	database, dir, r := testenv.StartPostgres(t), t.TempDir(), testenv.Rand(t)
 	setting := "--postgres=warehouse=" + database.Address

@@ -11,6 +11,7 @@ import (
 // TestSourceKeepsTypes copies a table through a source, a query and a Postgres sink. The copy has the same rows, from
 // the first copy and from the stream, and columns of matching types.
 func TestSourceKeepsTypes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	database := testenv.StartPostgres(t, "wal_level=logical")
 	database.Query(t, `create domain price as numeric(10,2); create type mood as enum ('sad');

@@ -13,6 +13,7 @@ import (
 
 // TestViewKnowsTypes: the view of a source's table filters and sorts as Postgres does.
 func TestViewKnowsTypes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	database := testenv.StartPostgres(t, "wal_level=logical")
 	database.Query(t, `create table t (id int primary key, n numeric, f float8, at timestamptz, note text);

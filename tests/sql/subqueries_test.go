@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/testenv"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -73,11 +74,9 @@ const guardedTables = `CREATE TABLE orders (id int PRIMARY KEY, extras text, ref
 	INSERT INTO items VALUES (1, 1, 5, '7'), (2, 2, 0, 'x'), (3, 1, 2, '8');
 	INSERT INTO clicks VALUES (1, 5), (2, 0)`
 
-// TestGuardedSubqueries has subqueries that would fail for order 2, or for its item, if they were computed for it.
-func TestGuardedSubqueries(t *testing.T) {
-	t.Parallel()
+// guardedStatements returns statements over guardedTables whose subqueries would fail for rows that do not reach them.
+func guardedStatements() (statements []string) {
 	const extras = "(SELECT sum(x::int) FROM unnest(string_to_array(extras, ',')) x)"
-	var statements []string
 	for _, form := range []string{
 		"SELECT id, CASE WHEN extras <> 'none' THEN $ ELSE 0 END AS v FROM orders",
 		"SELECT id, CASE WHEN n = 0 THEN 0 WHEN $ > 2 THEN 1 ELSE 2 END AS v FROM orders",
@@ -121,6 +120,14 @@ func TestGuardedSubqueries(t *testing.T) {
 	} {
 		statements = append(statements, "SELECT id, CASE WHEN ok THEN "+subquery+" END AS v FROM orders")
 	}
+	return statements
+}
+
+// TestGuardedSubqueries has subqueries that would fail for order 2, or for its item, if they were computed for it.
+func TestGuardedSubqueries(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	statements := guardedStatements()
 	// In a view, these are computed for all rows of a stream or of an uncorrelated table. Only their results are compared.
 	quiet := len(statements)
 	statements = append(statements,
@@ -205,6 +212,7 @@ func TestLongKeysInSingleSelects(t *testing.T) {
 
 // TestManySubqueries has statements that are within the limit for steps only without guards and semi joins.
 func TestManySubqueries(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var columns, conditions []string
 	for i := range 45 {
@@ -287,6 +295,7 @@ const comparedTables = `CREATE TABLE t (id int PRIMARY KEY, g int, v int); CREAT
 
 // TestComparisonsWithASubquery changes the subquery from empty to null, through several values, and back.
 func TestComparisonsWithASubquery(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	statements := append(comparisons(), "SELECT id, mean FROM t, (SELECT avg(v) AS mean FROM u) s WHERE v > mean")
 	follow(t, statements, []string{

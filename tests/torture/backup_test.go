@@ -20,6 +20,7 @@ import (
 // before it began. A node made from it continues the queries: their rows are those of the same queries over the restored records, and a
 // sink has every record once.
 func TestBackups(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	a := f.askAll(t, testenv.Rand(t))

@@ -19,6 +19,7 @@ import (
 // two. A new node is restored from an incremental backup on S3, and starts again with the same settings while
 // the store is down.
 func TestBackupsOnS3(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s3 := testenv.StartS3(t)
 	store, err := objectstore.New("s3://lake/backups", objectstore.Options{Getenv: s3.Getenv})

@@ -139,6 +139,7 @@ func (s *skewed) set(t *testing.T, off time.Duration) {
 // early: neither keys with a time to live, nor records that are kept for 50 minutes, nor a
 // window of append time. LEAT_FAULT_ROUNDS says how often.
 func TestClockJumps(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

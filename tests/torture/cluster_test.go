@@ -201,6 +201,7 @@ func (f *fleet) move(t *testing.T, p place, to int) {
 // seen, and on every node the same to the byte; keys are registers, groups only move
 // forward. LEAT_FAULT_ROUNDS says how often for each of them.
 func TestClusterKill(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

@@ -102,6 +102,7 @@ func (a *asked) check(t *testing.T, fault string, rounds int) {
 // the data shards. Their rows are those of the same queries run without interruption
 // over the same records afterwards.
 func TestClusterQueries(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const perRound = 120
 	if !apart(t) {

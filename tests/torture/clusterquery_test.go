@@ -15,6 +15,7 @@ import (
 // Its results and what it writes to a topic are what one uninterrupted run gives: every
 // window once, with the right count, and the same read from every node.
 func TestClusterQuery(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const perWindow = 25
 	if !apart(t) {

@@ -45,6 +45,7 @@ var damagedHow = []struct {
 // or it ends and names the file. The others go on all the while, and where it has ended
 // or is not whole it rejoins. LEAT_FAULT_ROUNDS says how often.
 func TestDamagedFiles(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

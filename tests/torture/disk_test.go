@@ -106,6 +106,7 @@ func (w *world) diskFull(t *testing.T, c *client) bool {
 // go on, a process that is killed comes back on the full disk, and with the room
 // the writes come back.
 func TestDiskFull(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	disk := mountDisk(t, 2*smallDisk) // with room for the load and the reserve
 	w, dir := newWorld(), filepath.Join(disk, "data")
@@ -140,6 +141,7 @@ func TestDiskFull(t *testing.T) {
 // why, a start is refused while there is no room, and with room everything acknowledged is
 // there.
 func TestDiskWithoutRoom(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	disk := mountSmall(t)
 	w, dir := newWorld(), filepath.Join(disk, "data")
@@ -206,6 +208,7 @@ func not(ok bool, otherwise string) error {
 // acknowledged is lost, what is deleted on the full disk stays deleted, and it gives
 // room for new records.
 func TestDiskFilledByRecords(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	disk := mountSmall(t)
 	w, dir := newWorld(), filepath.Join(disk, "data")

@@ -80,6 +80,7 @@ func (l *lakeNode) await(t *testing.T, what string, holds func(written int, prob
 
 // TestFilesSurviveKills kills a node while it writes files, and the store once. Afterwards each row is in one file.
 func TestFilesSurviveKills(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	random, long := testenv.Rand(t), os.Getenv("LEAT_FAULT_ROUNDS") != ""
 	kills := max(3, 2*variable(t, "LEAT_FAULT_ROUNDS", 0))

@@ -20,6 +20,7 @@ import (
 // as after a kill. Then the node is killed and started again: it has everything, with the help of the others, or it
 // refuses to start, names the file and rejoins. LEAT_FAULT_ROUNDS says how often.
 func TestFlippedBytes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

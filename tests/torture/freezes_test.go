@@ -45,6 +45,7 @@ type orderClient struct {
 // give up, repeat that at another node, and then write "shipped". After the node has woken, all orders are still
 // shipped. The node is in turn the leader of all shards and of none. LEAT_FAULT_ROUNDS says how often.
 func TestFreezes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := startFreezer(t)
 	var kcats []orderClient

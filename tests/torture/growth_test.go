@@ -28,6 +28,7 @@ const (
 // and takes its share without a command. No call fails, no watcher misses a change, and each row is copied once. With
 // LEAT_FAULT_ROUNDS, nodes join until there are ten; then one dies, the others replace it, and it returns.
 func TestGrowth(t *testing.T) {
+	testenv.Slow(t)
 	size, r := 4, testenv.Rand(t)
 	if variable(t, "LEAT_FAULT_ROUNDS", 0) > 0 {
 		size = 10 // so many nodes leave no processor time for other tests

@@ -79,6 +79,7 @@ func (l *lookups) check(t *testing.T, query string) {
 // the same time once. Each record is put out once, beside a value that is not older than
 // itself, and none is dropped for want of a leader.
 func TestClusterLookups(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	l := &lookups{f: f, c: f.dial(t), spaces: 4, records: 6}

@@ -32,6 +32,7 @@ func (f *fleet) terms(t *testing.T) map[int]int {
 // rest takes 50 to 200 ms. What is acknowledged stays true, writes go on, and leaders do
 // not change all the time.
 func TestLossy(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !inside(t) {
 		return
@@ -82,6 +83,7 @@ const (
 // is older, and what has a time to live has it by the time of the log: what was due
 // while it stood still is gone on every node, and nothing else is.
 func TestPausedLeader(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

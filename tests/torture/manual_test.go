@@ -20,6 +20,7 @@ import (
 // replaced and put back, backed up and restored, and of three two are lost. In the end the
 // new node has what the cluster had.
 func TestOperationsManual(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.Tool(t, "curl")
 	path, err := nodetest.Released.Path()

@@ -100,6 +100,7 @@ const most = 9
 // have given without. LEAT_FAULT_ROUNDS says how often; if it is set, the cluster grows to nine nodes,
 // it replaces a dead one by itself before that is taken out, and other faults happen while the shards move.
 func TestMembersUnderLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

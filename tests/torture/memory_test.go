@@ -26,6 +26,7 @@ const comparedWithin = 100 * time.Second
 // others go on and have what was acknowledged, and the two as well once they have rejoined.
 // LEAT_FAULT_ROUNDS says how often.
 func TestBadMemory(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

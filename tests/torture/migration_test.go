@@ -20,6 +20,7 @@ import (
 // node is killed. Each view and each sink only ever has a state that the database had, never goes back, and reaches
 // the last one. No write or migration fails. LEAT_MIGRATIONS says how many migrations there are.
 func TestMigrations(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w, total := followShop(t, testenv.Rand(t)), variable(t, "LEAT_MIGRATIONS", 12)
 	for w.migrations < total {

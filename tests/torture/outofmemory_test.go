@@ -107,6 +107,7 @@ func hungryQueries() (all []hungryQuery) {
 // TestQueriesOutgrowMemory: a query whose state outgrows the memory of its node continues on disk, or fails with a
 // reason. The node stays up. Without LEAT_FAULT_ROUNDS only a few queries are tried, under one limit.
 func TestQueriesOutgrowMemory(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	everything := variable(t, "LEAT_FAULT_ROUNDS", 0) > 0
 	t.Run("address space", func(t *testing.T) {

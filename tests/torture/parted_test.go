@@ -71,6 +71,7 @@ func shapes() []shape {
 // the others go on; and when the network is whole again everything is as if there had
 // been one log, one register a key and one position a group.
 func TestParted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !inside(t) {
 		return

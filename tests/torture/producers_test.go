@@ -167,6 +167,7 @@ func (h *produced) check(t *testing.T) {
 // Every record is stored once, in the order of its producer, at the offset that was acknowledged. LEAT_FAULT_ROUNDS
 // says how often for each fault; without it, only leaders are killed.
 func TestProducers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	f, ports := newFleet(t, 3), testenv.Ports(t, 3)

@@ -103,6 +103,7 @@ func (j *jobs) produce(ctx context.Context, c *client, r *rand.Rand) {
 // No record comes again once its acknowledgement was answered, and in the end the group has processed all.
 // LEAT_FAULT_ROUNDS says how often for each fault.
 func TestWorkQueue(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	f := startFleet(t, 3)

@@ -16,6 +16,7 @@ import (
 // one of the nodes is killed. A schema has one id for all of them, no id
 // is left out, and the node that was killed knows them all when it is back.
 func TestRegistryOnThreeNodes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const schemas, each, victim = 30, 3, 0
 	f := startFleet(t, 3)

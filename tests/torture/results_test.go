@@ -12,6 +12,7 @@ import (
 // TestResultsMakeRoom: a query puts out more than a disk holds, into a KV namespace. The rows
 // that the namespace has taken make room, no write is refused, and every row is taken.
 func TestResultsMakeRoom(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const size, batches, rows = 256 << 20, 170, 1000
 	disk := mountDisk(t, size)

@@ -32,6 +32,7 @@ func script(t *testing.T, base int, name, dir string, args ...string) *exec.Cmd 
 // TestScenarioScript: deploy/scenario.sh writes to the leader, kills a follower, writes,
 // starts it again and reads all offsets from it.
 func TestScenarioScript(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	out, err := script(t, testenv.Ports(t, 3), "scenario.sh", filepath.Join(t.TempDir(), "scenario")).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "all 40 offsets read from n") {
@@ -43,6 +44,7 @@ func TestScenarioScript(t *testing.T) {
 // nodes. With two and three of them killed the others write on, and have everything; and
 // it ends with its nodes.
 func TestClusterScript(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, n := range []int{5, 7} {
 		base, dir := testenv.Ports(t, n), t.TempDir()

@@ -19,6 +19,7 @@ import (
 // TestSecureCluster: three nodes take certificates of openssl, named by the variables of Ayder,
 // for each other and for their clients. A client that is sent on stays under https, the command, too.
 func TestSecureCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	testenv.OpenSSLCertificates(t, dir)

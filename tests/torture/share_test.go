@@ -222,6 +222,7 @@ func (s *sharing) drain(t *testing.T, c *client) {
 // comes; none comes again once a commit of it was answered; and of two members only one can commit a partition.
 // LEAT_FAULT_ROUNDS says how often for each fault.
 func TestSharedGroup(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	f := startFleet(t, 3)

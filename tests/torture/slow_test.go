@@ -17,6 +17,7 @@ import (
 // a cluster that is well is put out, and does not decide. LEAT_FAULT_ROUNDS says how
 // often.
 func TestSlowDisk(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !apart(t) {
 		return

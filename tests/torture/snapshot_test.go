@@ -30,6 +30,7 @@ const (
 // of what was cut; it has what the others have, and knows the idempotency keys from
 // before. LEAT_FAULT_ROUNDS says how often.
 func TestSnapshots(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	if !inside(t) {
 		return

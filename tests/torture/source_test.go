@@ -23,6 +23,7 @@ const killsPerCluster = 25
 // Meanwhile views and sinks never show a wrong total. In the end they and the topics equal the database, and each
 // change is stored once and in order. LEAT_SOURCE_KILLS says how often nodes are killed.
 func TestSourceFaults(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r, kills := testenv.Rand(t), variable(t, "LEAT_SOURCE_KILLS", 3)
 	for done := 0; done < kills && !t.Failed(); done += killsPerCluster {

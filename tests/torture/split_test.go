@@ -16,6 +16,7 @@ import (
 // clients write and nodes are killed. What was acknowledged is there once, groups and registers go on, and the queries
 // copy each record once. LEAT_FAULT_ROUNDS says how often nodes are killed.
 func TestSplitUnderLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	f, w := newFleet(t, 3), newWorld()

@@ -30,6 +30,7 @@ type staleWrite struct {
 // of all shards. None of them takes effect, although the clients stay connected and the former leader gets its shards
 // back. When they are sent again on the same connections, they succeed.
 func TestStaleWrites(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const frozen = 0
 	f := startFreezer(t)

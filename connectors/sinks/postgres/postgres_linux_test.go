@@ -58,6 +58,7 @@ func toTable(t *testing.T, d *postgres.Databases, query string, rows ...string) 
 // TestSemantics09Postgres: whatever fails on either side, and with several pumps at once, each row is in the table
 // once, or is a dead letter once.
 func TestSemantics09Postgres(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	database := testenv.StartPostgres(t)
 	database.Query(t, "create table events (a bigint check (a % 3000 <> 7), k text)")

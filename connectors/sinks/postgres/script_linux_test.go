@@ -25,6 +25,7 @@ import (
 
 // TestPostgresTables runs all tests that can share a server, each in a schema of its own.
 func TestPostgresTables(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	server := testenv.StartPostgres(t)
 	tests := map[string]func(*testing.T, *schema){

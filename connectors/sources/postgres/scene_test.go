@@ -463,9 +463,14 @@ type sharedTest struct {
 	run   func(*testing.T, *testenv.Postgres)
 }
 
-func sharedTests() []sharedTest {
-	return slices.Concat(tableTests(), moneyTests(), keylessTests(), changeTests(), copyTests(), schemaTests(),
-		slotTests(), verifyTests())
+// sharedTests returns the tests of all subjects. make test runs only the first of each, which should be a basic one.
+func sharedTests() (tests []sharedTest) {
+	for _, subject := range [][]sharedTest{
+		tableTests(), moneyTests(), keylessTests(), changeTests(), copyTests(), schemaTests(), slotTests(), verifyTests(),
+	} {
+		tests = append(tests, subject[:testenv.Count(1, len(subject))]...)
+	}
+	return tests
 }
 
 func sameJSON(a, b string) bool {

@@ -16,6 +16,7 @@ import (
 
 // TestWithPostgres runs the tests that share one server.
 func TestWithPostgres(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	server := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "autovacuum=off")
 	for _, test := range []struct {
