@@ -490,6 +490,8 @@ func TestSweepKeepsHistory(t *testing.T) {
 	events := func(filter string) string {
 		return `"source":{"topic":"in"},"filter":"` + filter + `","select":{"id":"id"}`
 	}
+	// With all records, this keeps 1, 4 and 7. Without the records 1 and 3, it keeps 2, 5 and 8.
+	const distinct = `,"distinct":{"by":["id > 0"],"within":25}`
 	for name, c := range map[string]struct {
 		first, second string
 		expired       bool // the records 1 and 3
@@ -497,6 +499,7 @@ func TestSweepKeepsHistory(t *testing.T) {
 	}{
 		"windows":                {windows("", "id < 9"), windows("", "id == 2"), false, "2"},
 		"expired windows":        {windows("", "id < 9"), windows("", "id == 2"), true, "12345"},
+		"expired duplicates":     {windows("", "id < 9") + distinct, windows("", "v < 90") + distinct, true, "124578"},
 		"windows before a start": {windows("", "id < 9"), windows(`,"start":{"offset":{"1":1}}`, "id == 6"), false, "1236"},
 		"windows from latest":    {windows("", "id < 9"), windows(`,"start":"latest"`, "id < 9"), false, "12345678"},
 		"expired groups":         {running("", "id < 9"), running("", "id < 6"), true, "245"},

@@ -23,7 +23,7 @@ func TestFacts(t *testing.T) {
 		lack04  string // of the plan, if it differs from that of the last stage
 	}{
 		{stream + `,"filter":"a > 1","lookup":{"kv":"x","key":"a","as":"b"}`, facts{}, ""},
-		{stream + `,"distinct":{"by":["id"],"within":"1h"}`, facts{}, ""},
+		{stream + `,"distinct":{"by":["id"],"within":"1h"}`, facts{CrossesWindows: true}, ""},
 		{stream + `,"lag":{"by":["id"],"values":{"p":"a"},"within":"1h"}`, facts{CrossesWindows: true}, ""},
 		{stream + `,"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}`, facts{Combines: true}, ""},
 		{stream + `,"window":{"tumbling":"1h"},"top":{"by":"a","n":1}`, facts{Combines: true}, ""},

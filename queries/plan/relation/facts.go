@@ -8,7 +8,7 @@ type Facts struct {
 	// Combines means that the output rows are pairs or groups of input rows, or the winners of a comparison among them. So
 	// they belong to no partition, and a partition that is ahead of the others affects them.
 	Combines bool
-	// CrossesWindows means that an output row may have values of records with other event times. So a record also affects
+	// CrossesWindows means that an output row may depend on records with other event times. So a record also affects
 	// later windows than its own.
 	CrossesWindows bool
 	// Timed means that the rows depend on now().

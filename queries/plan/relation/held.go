@@ -12,8 +12,8 @@ type Held struct {
 // Distinct drops the rows that repeat an earlier one.
 type Distinct struct{ Held }
 
-// An earlier record can only cause a row to be dropped. It gives the row no values.
-func (Distinct) facts() Facts { return Facts{} }
+// Without an earlier record, another row of its key is kept, and that row may cause the next one to be dropped.
+func (Distinct) facts() Facts { return Facts{CrossesWindows: true} }
 
 func (Distinct) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties
