@@ -132,8 +132,8 @@ var _ raftio.ISnapshotConnection = (*snapshotConn)(nil)
 
 // SendChunk sends a chunk. After the last one, it waits until the other side has processed them all.
 //
-// Raft begins a new snapshot if the follower has not answered within ten ticks after the last call has returned. The new
-// snapshot would replace this one at a receiver that is still reading, so that a slow receiver would never get any.
+// Raft begins a new snapshot if the follower has not answered within ten ticks after the last call has returned. The
+// new snapshot would replace this one at a receiver that is still reading, so a slow receiver would never get any.
 func (c *snapshotConn) SendChunk(chunk pb.Chunk) error {
 	if err := c.send(&chunk, chunk.Size()); err != nil {
 		c.ended = true
