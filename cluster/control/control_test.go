@@ -100,6 +100,22 @@ func TestReplace(t *testing.T) {
 	})
 }
 
+// TestSlowReplacement: the old replica stays in the metadata shard while the new member copies the data. The new one
+// waits for that, and nothing is reported as blocked.
+func TestSlowReplacement(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		w.stop(3)
+		replacement := w.join("c", 3)
+		replacement.behind = true
+		w.run()
+		w.wantEvents("shard 2: Remove 3", "shard 2: Add 4")
+		w.wantObstacle("")
+		replacement.behind = false
+		w.run()
+		w.wantEvents("shard 2: Promote 4", "shard 1: Remove 3", "shard 1: Add 4", "shard 1: Promote 4")
+	})
+}
+
 // TestOutdatedList: a leader with an outdated list does not remove a new member, which raft would never accept again.
 func TestOutdatedList(t *testing.T) {
 	simulate(t, 1, []int{1, 0}, func(w *world) {

@@ -150,6 +150,9 @@ func (r *reconfigurer) step(ctx context.Context, m List, shard uint64) (reached 
 			if !r.reaches(member.ReplicaID) {
 				continue // the node is not running yet
 			}
+			if r.hasReplicaNamed(votes, member.ID) {
+				continue // raft rejects the new replica until the one that it replaces has left
+			}
 			err := r.Raft.Add(ctx, shard, replica, member.ID)
 			return underWay, r.changed("a member joins a shard", shard, replica, err)
 		}
@@ -159,6 +162,16 @@ func (r *reconfigurer) step(ctx context.Context, m List, shard uint64) (reached 
 		}
 	}
 	return reached, nil
+}
+
+// hasReplicaNamed reports whether one of some replicas belongs to a member with a name.
+func (r *reconfigurer) hasReplicaNamed(votes map[uint64]bool, name string) bool {
+	for replica := range votes {
+		if r.name(replica) == name {
+			return true
+		}
+	}
+	return false
 }
 
 // mayVote reports whether the new replica of a member has the contents of a shard. One that still waits for its
