@@ -72,6 +72,7 @@ func TestSnapshots(t *testing.T) {
 		}
 		w.decide(t, f, false)
 		w.trimBulk(t, f)
+		w.trimLoad(t, f)
 		told.round(fault)
 	}
 	f.end(t)
@@ -146,6 +147,22 @@ func (w *world) trimBulk(t *testing.T, f *fleet) {
 			t.Errorf("node %d has bulk from %d to %d, want %d to %d", i, first, next, o.before, w.bulk.end())
 		}
 	}
+}
+
+// trimLoad deletes the large records that the load has written and the test has checked. Otherwise each round would
+// send a larger snapshot than the one before, and the load would write more while it waits for that.
+func (w *world) trimLoad(t *testing.T, f *fleet) {
+	t.Helper()
+	const keptRecords = 100
+	c := f.dial(t)
+	testenv.Succeeds(t, "the beginning of the load is deleted", func() (err error) {
+		o := trimmed{call: w.watch.now(), before: max(0, w.mixed.end()-keptRecords)}
+		o.deleted, o.outcome, err = c.deleteBefore(t.Context(), w.mixed.place, o.before)
+		o.ret = w.watch.now()
+		w.mixed.trimmed(o)
+		return errors.Join(err, not(o.outcome == done, "not acknowledged"))
+	})
+	f.level(t, "events")
 }
 
 // receiving are the directories that a node stores snapshots in which are under way.
