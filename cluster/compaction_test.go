@@ -38,7 +38,11 @@ func (c *table) write(n int) {
 			b.Add([]byte(key), []byte(c.values[key]))
 		}
 		c.do(firstDataShard, func(n *running) error {
-			_, err := n.Append(within(c.t, testenv.Patience), bus.Append{Topic: "prices", Block: b})
+			ctx := within(c.t, testenv.Patience)
+			if _, err := n.AwaitPartition(ctx, "prices", 0); err != nil { // this node may not know the topic yet
+				return err
+			}
+			_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 			return err
 		})
 	}
