@@ -124,6 +124,7 @@ func TestBackupIsOneMoment(t *testing.T) {
 // TestRestoredCluster: new nodes with other names continue where the backup ends. They survive restarts, and a node that
 // joins them gets everything.
 func TestRestoredCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	old := start(t, Config{Dir: t.TempDir(), DataShards: 3})
 	ctx := within(t, testenv.Patience)

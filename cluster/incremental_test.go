@@ -85,6 +85,7 @@ func (c *changing) join(id string) {
 // TestIncrementalBackups: a backup that continues others restores to what there was when it was made, whatever happened
 // in between, and whichever node answers.
 func TestIncrementalBackups(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := &changing{group: startGroup(t, 3), rng: testenv.Rand(t)}
 	c.createTopic("kept", 2)

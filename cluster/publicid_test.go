@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"leat/cluster/membership"
+	"leat/internal/testenv"
 	"leat/log"
 )
 
@@ -37,6 +38,7 @@ func asRelease04(t *testing.T, c Config) {
 // TestPublicIDOfNewClusters: a new cluster has an ID of its own, also if it is restored from a backup. It keeps that
 // after a restart, and a node that joins has it too.
 func TestPublicIDOfNewClusters(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	seen := map[string]bool{sharedID: true, "": true}
 	wantNew := func(what, id string) {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"unicode/utf8"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -107,6 +108,7 @@ func TestStoredDeepRowIsReadable(t *testing.T) {
 
 // TestViewOfLargeRowsIsReadable: pages stay small enough for clients, and their "next" fits in a URL.
 func TestViewOfLargeRowsIsReadable(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var records []string

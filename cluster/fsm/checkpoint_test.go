@@ -17,6 +17,7 @@ import (
 // TestPowerCutDuringAStartAfterAPowerCut: entries are applied while the checkpoint is written. After a power cut, the
 // start returns to the checkpoint, and it can be interrupted at any step as well.
 func TestPowerCutDuringAStartAfterAPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 20) {
 		rng := rand.New(rand.NewPCG(seed, 6))

@@ -15,6 +15,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -100,6 +101,7 @@ func TestLostCheckpointIsNoticed(t *testing.T) {
 
 // TestSnapshotOfLargeState: a large state is sent to another replica, without a copy of it in memory.
 func TestSnapshotOfLargeState(t *testing.T) {
+	testenv.Slow(t)
 	const docs, size = 80, 1 << 20
 	a := newCompared(t)
 	for i := range docs {

@@ -61,6 +61,7 @@ func TestRestoredStateIsTheSame(t *testing.T) {
 // TestManyReplayedWrites: writes of the same keys in several runs, replayed into no documents, into fewer than there are
 // writes, and into far more.
 func TestManyReplayedWrites(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rng := testenv.Rand(t)
 	live, restored := New(), New()

@@ -136,6 +136,7 @@ func TestKeyWindowForgetsTheOldest(t *testing.T) {
 // the newest of its own, the same number in each, and as many as before once there
 // are fewer partitions. An image says the same.
 func TestKeyWindowsShareAShard(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := New()
 	remember := func(topic uint64, n int) {
@@ -207,6 +208,7 @@ func TestGroupNames(t *testing.T) {
 
 // TestMemoryOfIdleThings holds what docs/operations/capacity.md says an idle thing costs.
 func TestMemoryOfIdleThings(t *testing.T) {
+	testenv.Slow(t)
 	heap := func() int64 {
 		runtime.GC()
 		var m runtime.MemStats

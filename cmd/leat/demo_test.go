@@ -140,6 +140,7 @@ func TestDemoCallsWork(t *testing.T) {
 
 // TestDemoInForms: for machines the demonstration prints one document.
 func TestDemoInForms(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cmd, out, errs := startDemo(t, "--once", "--port", "0", "-o", "json")
 	text, err := io.ReadAll(out)

@@ -206,6 +206,7 @@ func TestTakes(t *testing.T) {
 // TestSchemaOfRandomRows: rows of random types go through the schema that is made for
 // them unchanged, and the schema after that one is the same.
 func TestSchemaOfRandomRows(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	made := 0

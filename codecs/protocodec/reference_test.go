@@ -263,6 +263,7 @@ func TestAgainstDynamic(t *testing.T) {
 // TestAgainstGenerated: protobuf-go reads its generated types with other code than those of
 // a schema known only at run time.
 func TestAgainstGenerated(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	for range 400 {

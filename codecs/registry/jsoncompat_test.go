@@ -158,6 +158,7 @@ func (m jsonMaker) value(depth int) any {
 // What is called compatible is: no random value is one of the writer's schema and not of
 // the reader's, by a validator that is not ours.
 func TestJSONCompatibleIsSound(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	m := jsonMaker{Rand: testenv.Rand(t)}
 	compatible := 0

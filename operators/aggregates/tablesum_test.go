@@ -35,6 +35,7 @@ func acceptedValues(fn *Function) []codecs.Value {
 
 // TestRetract adds values of a table and retracts some: the results are those of a group that only ever had the rest.
 func TestRetract(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := testenv.Rand(t)
 	for _, fn := range allFunctions {

@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
@@ -27,6 +28,7 @@ func (c watchedCopy) Advance(ctx context.Context, next log.Offset) error {
 
 // TestWideStateStaysNearItsLimit: neither large records nor small ones for large entries fill the memory in one step.
 func TestWideStateStaysNearItsLimit(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const rows, width, most = 300, 60000, 12 << 20
 	var records []string

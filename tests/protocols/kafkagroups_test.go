@@ -113,6 +113,7 @@ func TestKafkaGroupRestart(t *testing.T) {
 // TestKafkaGroupFailover: a group continues when its coordinator is killed. When a second node of three is killed, each
 // call soon gets a code after which clients try again.
 func TestKafkaGroupFailover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := startKafkaCluster(t)
 	if _, err := nodetest.Dial(t, nodes[0].URL).CreateTopic(t.Context(), "t", new(2)); err != nil {

@@ -87,6 +87,7 @@ func (n *numbers) isRead(t *testing.T, name string) {
 
 // TestPauseThroughEveryNode: whatever node is asked, a query stops, and goes on where it stopped.
 func TestPauseThroughEveryNode(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	n := f.sumNumbers(t, "changed", "witness")

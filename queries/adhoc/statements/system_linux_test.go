@@ -62,6 +62,7 @@ func TestCatalogAgainstPostgres(t *testing.T) {
 
 // A driver relies on a column that Postgres always fills, and often fails without a message if it is null or zero.
 func TestCatalogFillsWhatPostgresFills(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	lacking := []string{
 		"pg_database.datfrozenxid", "pg_database.datminmxid", // there are no transaction IDs
