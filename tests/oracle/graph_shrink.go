@@ -35,8 +35,8 @@ type graphShrinker struct {
 	fails    func() bool
 	tries    int
 	progress bool
-	// keepsOutputs is set for SQL with window functions. The planner drops those that nothing reads, and the
-	// oracle does not.
+	// keepsOutputs prevents the removal of output columns. It is set for SQL with window functions, because the planner
+	// skips an unused window function, while the oracle evaluates it.
 	keepsOutputs bool
 }
 

@@ -108,8 +108,8 @@ func (f *resultFormat) stored(path codecs.Path) codecs.Path {
 			return codecs.NewPath(append([]codecs.Step{{Member: f.writer.Key[i].Name}}, steps[n:]...)...)
 		}
 	}
-	// Such a member is also in the rows that pass on those of a stage, and where it is no longer a part of the key. A join
-	// has the rows of its sides as objects, so it can be further inside too.
+	// A member with a dotted name, such as "a.b", can also occur outside the key, in rows that a later stage passes on.
+	// It can be nested too, because a join has the rows of its sides as objects.
 	return codecs.NewPath(joinDottedNames(f.row, steps)...)
 }
 
