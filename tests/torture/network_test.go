@@ -84,7 +84,8 @@ func again(t *testing.T) (why string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), self, "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "60m")
+	cmd := exec.CommandContext(t.Context(), self, "-test.run", "^"+t.Name()+"$", "-test.v",
+		"-test.timeout", timeLeft(t).String())
 	cmd.Env = append(os.Environ(), insideVariable+"="+t.Name(), "LEAT_BINARY="+path, "TMPDIR="+t.TempDir())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
@@ -101,6 +102,16 @@ func again(t *testing.T) (why string) {
 		}
 	}
 	return ""
+}
+
+// timeLeft returns the timeout for a process of tests that t starts, or 0 if t has none. It is a little shorter than that
+// of t, so that a process that hangs can still print its goroutines.
+func timeLeft(t *testing.T) time.Duration {
+	deadline, ok := t.Deadline()
+	if !ok {
+		return 0
+	}
+	return time.Until(deadline) * 99 / 100
 }
 
 // shell runs commands of a few words each, one a line.
