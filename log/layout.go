@@ -23,6 +23,7 @@ type layout struct {
 	raftIndex RaftIndex
 	cuts      int // number of times that bytes were removed or replaced which a reader may be reading
 	closed    bool
+	answers   lastAnswers
 }
 
 // place is where a search or a read begins.

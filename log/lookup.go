@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sort"
 	"sync"
 )
@@ -11,22 +12,31 @@ import (
 // OffsetAtTime returns the offset of the first record that can be read whose append time is timeMs or later, Next if
 // there is none. Append times need not ascend.
 func (r *reader) OffsetAtTime(timeMs int64) (Offset, error) {
+	offset, _, err := r.FirstAtTime(timeMs)
+	return offset, err
+}
+
+// FirstAtTime is like OffsetAtTime, and also returns the append time of the record, or math.MaxInt64 if there is none.
+func (r *reader) FirstAtTime(timeMs int64) (offset Offset, appendMs int64, err error) {
+	if known, ok := r.layout.knownAtTime(timeMs); ok {
+		return known.offset, known.untilMs - 1, nil
+	}
 	var after Offset = noSegment // segments up to here have been searched
 	for {
 		at, first, err := r.layout.locateTime(timeMs, after)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if at.s.sizeBytes == 0 {
-			return first, nil
+			return first, math.MaxInt64, nil
 		}
-		found := noSegment
+		found, foundMs := noSegment, int64(0)
 		at.mends = true
 		err = r.walk(at, func(x *index) int {
 			return max(x.byTime(timeMs), x.byOffset(first))
 		}, nil, func(f frame, _ int64) bool {
 			if f.timeMs >= timeMs && f.end() > first {
-				found = max(f.base, first)
+				found, foundMs = max(f.base, first), f.timeMs
 			}
 			return found < 0
 		})
@@ -37,9 +47,10 @@ func (r *reader) OffsetAtTime(timeMs int64) (Offset, error) {
 			after = noSegment
 			continue
 		case err != nil:
-			return 0, fmt.Errorf("find time %d ms: %w", timeMs, err)
+			return 0, 0, fmt.Errorf("find time %d ms: %w", timeMs, err)
 		case found >= 0:
-			return found, nil
+			r.layout.noteTime(timeBound{fromMs: timeMs, untilMs: foundMs + 1, offset: found, cuts: at.cuts})
+			return found, foundMs, nil
 		}
 		after = at.s.base
 	}
@@ -52,6 +63,10 @@ func (r *reader) OffsetKeeping(maxBytes int64) (Offset, error) {
 		at, target, offset, err := r.layout.locateKept(maxBytes)
 		if err != nil || at.s.sizeBytes == 0 {
 			return offset, err
+		}
+		position := filePosition{segment: at.s.base, pos: target, cuts: at.cuts}
+		if found, ok := r.layout.knownAtPosition(position); ok {
+			return found, nil
 		}
 		found := offset
 		at.mends = true
@@ -70,6 +85,7 @@ func (r *reader) OffsetKeeping(maxBytes int64) (Offset, error) {
 		if err != nil {
 			return 0, fmt.Errorf("find the last %d bytes: %w", maxBytes, err)
 		}
+		r.layout.notePosition(position, found)
 		return max(found, r.layout.firstOffset()), nil
 	}
 }
