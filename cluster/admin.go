@@ -8,6 +8,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/state"
 	"leat/log/bus"
 )
 
@@ -74,9 +75,14 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 // aborted or undecided records by topic. All are empty if the shard cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int) {
 	sizes, _ := reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.Sizes{})
-	for id, at := range a.shards.places() {
-		if size, open := sizes.Partitions[id]; open && at == shard {
-			partitions, bytes = partitions+1, bytes+size
+	for _, t := range a.shards.meta().store.Topics() {
+		for partition, at := range t.Shards {
+			if t.Internal || at != shard {
+				continue
+			}
+			if size, open := sizes.Partitions[state.PartitionID{Topic: t.ID, Partition: int32(partition)}]; open {
+				partitions, bytes = partitions+1, bytes+size
+			}
 		}
 	}
 	txnRanges = make(map[string]int)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"slices"
 	"time"
 
 	"leat/cluster/proposal"
@@ -50,10 +51,7 @@ func (s *Storage) compact(ctx context.Context) {
 	deletions := make(map[state.PartitionID]log.Offset) // state.Compaction.Deletions at the last round
 	for range tick.Every(ctx, s.config.CheckpointEvery) {
 		var cuts cutCache
-		for _, t := range s.shards.meta().store.Topics() {
-			if t.Internal {
-				continue
-			}
+		for _, t := range s.topicsToCompact() {
 			for partition, shard := range t.Shards {
 				in := s.shards.findHere(shard)
 				if in == nil {
@@ -71,6 +69,22 @@ func (s *Storage) compact(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// topicsToCompact returns the topics in which compactPartition may have something to do: those that are to be
+// compacted, and those with a partition on this node whose compaction has yet to end. They are sorted by name.
+func (s *Storage) topicsToCompact() []*state.Topic {
+	active := make(map[uint64]bool)
+	for _, in := range s.shards.here() {
+		for _, id := range in.store.CompactedTopicIDs() {
+			active[id] = true
+		}
+	}
+	all := decodePolicies(s.shards.metaDocs(retentionPrefix))
+	return slices.DeleteFunc(s.shards.meta().store.Topics(), func(t *state.Topic) bool {
+		own := all.topics[t.ID].topic
+		return t.Internal || !active[t.ID] && own.err == nil && !own.Cleanup.Compacts()
+	})
 }
 
 // compactPartition does what is due in one partition. It reads the rules itself, because they may have changed while

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"leat/cluster/disk"
@@ -18,11 +20,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 )
-
-// Retention policies are documents of the metadata shard, see docs/formats/proposal.md: "retention/*" for all topics,
-// "retention/7" for topic number 7, "retention/7/0" for its partition 0. For each bound, the most specific policy that
-// sets it applies. A policy is deleted with its topic.
-const retentionPrefix = "retention/"
 
 // retentionEvery is the interval at which retention policies are enforced.
 const retentionEvery = time.Second
@@ -36,16 +33,6 @@ type Storage struct {
 	disk      *disk.Space
 	commands  *commands
 	replays   Replays // may be nil
-}
-
-func retentionKey(t *state.Topic, partition int32) string {
-	switch {
-	case t == nil:
-		return retentionPrefix + "*"
-	case partition < 0:
-		return retentionPrefix + strconv.FormatUint(t.ID, 10)
-	}
-	return retentionPrefix + strconv.FormatUint(t.ID, 10) + "/" + strconv.Itoa(int(partition))
 }
 
 // Retention returns the policy that a topic itself has, or otherwise that for all topics. A bound of 0 means no limit.
@@ -64,27 +51,14 @@ func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retenti
 
 // policy returns the combination of all policies for a partition. A bound of 0 means no limit.
 func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error) {
-	var policy bus.Retention
+	var docs []bus.Doc
 	for _, key := range []string{retentionKey(nil, 0), retentionKey(t, bus.AnyPartition), retentionKey(t, partition)} {
-		specific, _, err := readSettingsDoc[bus.Retention](s, key)
-		if err != nil {
-			return policy, err
-		}
-		if specific.TTLMs != 0 {
-			policy.TTLMs = specific.TTLMs
-		}
-		if specific.MaxBytes != 0 {
-			policy.MaxBytes = specific.MaxBytes
-		}
-		if specific.Cleanup != "" {
-			policy.Cleanup = specific.Cleanup
-		}
-		if specific.DeletionsMs != 0 {
-			policy.DeletionsMs = specific.DeletionsMs
+		if d, ok := s.shards.meta().store.Doc(key); ok {
+			docs = append(docs, d)
 		}
 	}
-	policy.TTLMs, policy.MaxBytes = max(0, policy.TTLMs), max(0, policy.MaxBytes)
-	return policy, nil
+	own := decodePolicies(docs).of(t.ID)
+	return own.of(partition)
 }
 
 // topicsWithPolicies returns the IDs of the topics that have policies of their own.
@@ -116,25 +90,26 @@ func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
 
 // enforce periodically deletes the records that retention policies do not keep, until ctx ends.
 func (s *Storage) enforce(ctx context.Context) {
+	lulls := make(map[uint64]lull)
 	for range tick.Every(ctx, retentionEvery) {
-		if len(s.shards.metaDocs(retentionPrefix)) == 0 {
+		if len(s.shards.meta().store.Docs(retentionPrefix, "", 1)) == 0 {
 			continue
 		}
-		if err := s.trimAll(ctx); err != nil && ctx.Err() == nil {
+		if err := s.trimAll(ctx, lulls); err != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("retention not enforced in time", "error", err)
 		}
 	}
 }
 
 // trimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
-func (s *Storage) trimAll(ctx context.Context) error {
+func (s *Storage) trimAll(ctx context.Context, lulls map[uint64]lull) error {
 	if !slices.ContainsFunc(s.shards.data(), (*shard).leads) {
 		return nil
 	}
 	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
-	due, err := s.dueTrims(ctx)
+	due, err := s.dueTrims(ctx, lulls)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
 		_, failed := s.documents.router.call(ctx, s.shards.of(shard), 64+32*len(trims), c.Encode)
@@ -143,23 +118,40 @@ func (s *Storage) trimAll(ctx context.Context) error {
 	return err
 }
 
+// lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
+// applies an entry, which may add records or change a policy.
+type lull struct {
+	applied, metaApplied uint64 // raft indexes
+	untilMs              int64  // log time at which the first record expires
+}
+
 // dueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
 // be read, for example because a file is damaged, it returns the first such error and the trims of the others.
-func (s *Storage) dueTrims(ctx context.Context) (due map[uint64][]state.Trim, err error) {
+//
+// It skips the shards that are in a lull, and updates lulls for the others.
+func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
-	for _, t := range s.shards.meta().store.Topics() {
-		if t.Internal || t.Owned {
+	meta := s.shards.meta().store
+	metaApplied, topics := meta.Applied(), meta.Topics()
+	// The policies are read after the topics, because a topic may be created with one.
+	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.metaDocs(retentionPrefix)) })
+	for _, in := range s.shards.data() {
+		next := lull{applied: in.store.Applied(), metaApplied: metaApplied}
+		last, ok := lulls[in.id]
+		if !in.leads() || ok && last.applied == next.applied && last.metaApplied == metaApplied &&
+			in.clock.NowMs() < last.untilMs {
 			continue
 		}
-		for partition, shard := range t.Shards {
-			if !s.shards.leads(shard) {
-				continue
-			}
-			trim, failed := s.dueTrim(t, int32(partition))
-			err = cmp.Or(err, failed)
-			if trim.First > 0 {
-				due[shard], names[t.ID] = append(due[shard], trim), t.Name
+		trims, untilMs, failed := in.dueTrims(topics, all())
+		err = cmp.Or(err, failed)
+		if len(trims) == 0 && failed == nil {
+			next.untilMs = untilMs
+		}
+		lulls[in.id] = next
+		for _, trim := range trims {
+			if t := meta.TopicByID(trim.ID.Topic); t != nil {
+				due[in.id], names[t.ID] = append(due[in.id], trim), t.Name
 			}
 		}
 	}
@@ -173,41 +165,67 @@ func (s *Storage) dueTrims(ctx context.Context) (due map[uint64][]state.Trim, er
 	return due, err
 }
 
-// dueTrim returns the trim that a partition's policy requires. Its First is 0 if there is nothing to delete.
-func (s *Storage) dueTrim(t *state.Topic, partition int32) (trim state.Trim, err error) {
-	trim.ID = state.PartitionID{Topic: t.ID, Partition: partition}
-	policy, err := s.policy(t, partition)
-	shard := s.shards.of(t.Shards[partition])
-	p, _ := shard.store.Partition(trim.ID)
-	if err != nil || policy == (bus.Retention{}) || !policy.Cleanup.Deletes() || p == nil {
-		return trim, err
+// dueTrims returns the trims that the policies require in the partitions of a shard, and the log time at which the
+// first of the remaining records expires.
+func (s *shard) dueTrims(topics []*state.Topic, all policies) (trims []state.Trim, expiryMs int64, err error) {
+	expiryMs = math.MaxInt64
+	for _, t := range topics {
+		if t.Internal || t.Owned || !slices.Contains(t.Shards, s.id) {
+			continue
+		}
+		own := all.of(t.ID)
+		for partition, shard := range t.Shards {
+			if shard != s.id {
+				continue
+			}
+			trim, ownMs, failed := s.dueTrim(state.PartitionID{Topic: t.ID, Partition: int32(partition)}, &own)
+			expiryMs, err = min(expiryMs, ownMs), cmp.Or(err, failed)
+			if trim.First > 0 {
+				trims = append(trims, trim)
+			}
+		}
+	}
+	return trims, expiryMs, err
+}
+
+// dueTrim is like dueTrims, for one partition. The First of the trim is 0 if there is nothing to delete.
+func (s *shard) dueTrim(id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
+	trim.ID = id
+	policy, err := own.of(id.Partition)
+	if err != nil || policy == (bus.Retention{}) || !policy.Cleanup.Deletes() {
+		return trim, math.MaxInt64, err
+	}
+	p, _ := s.store.Partition(id)
+	if p == nil {
+		return trim, 0, nil // it is being opened or restored, and may have expired records then
 	}
 	first := p.First()
-	kept, err := shard.firstKept(p, policy)
+	kept, expiryMs, err := s.firstKept(p, policy)
 	if kept > first {
 		trim.First = kept
 	}
-	return trim, err
+	return trim, expiryMs, err
 }
 
-// firstKept returns the first offset that a policy keeps in a partition of the shard.
-func (s *shard) firstKept(p *log.Partition, policy bus.Retention) (log.Offset, error) {
-	first := p.First()
+// firstKept returns the first offset that a policy keeps in a partition of the shard, and the log time until which its
+// TTL removes no further record.
+func (s *shard) firstKept(p *log.Partition, policy bus.Retention) (first log.Offset, expiryMs int64, err error) {
+	first, expiryMs = p.First(), math.MaxInt64
 	if policy.TTLMs > 0 {
-		young, err := p.OffsetAtTime(s.clock.NowMs() - policy.TTLMs)
+		young, youngMs, err := p.FirstAtTime(s.clock.NowMs() - policy.TTLMs)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
-		first = max(first, young)
+		first, expiryMs = max(first, young), min(youngMs, math.MaxInt64-policy.TTLMs)+policy.TTLMs
 	}
 	if policy.MaxBytes > 0 {
 		kept, err := p.OffsetKeeping(policy.MaxBytes)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		first = max(first, kept)
 	}
-	return first, nil
+	return first, expiryMs, nil
 }
 
 // Due returns the first offset that a policy keeps in a partition, according to the log time of its shard. If the
@@ -217,7 +235,7 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 	if err != nil {
 		return 0, err
 	}
-	first, err := shard.firstKept(p, policy)
+	first, _, err := shard.firstKept(p, policy)
 	return first, s.shards.explainClosed(topic, shard, err)
 }
 

@@ -3,7 +3,6 @@ package fsm
 import (
 	"context"
 	"iter"
-	"slices"
 	"strings"
 
 	"leat/cluster/internal/raftfault"
@@ -190,13 +189,10 @@ func (s *Store) SourceTopics(source string) []*state.Topic {
 func (s *Store) Partitions() []state.PartitionID { return look(s, (*state.State).Partitions) }
 
 // TopicIDs returns the IDs of the topics with partitions in this shard, ascending.
-func (s *Store) TopicIDs() []uint64 {
-	var ids []uint64
-	for _, id := range s.Partitions() {
-		ids = append(ids, id.Topic)
-	}
-	return slices.Compact(ids)
-}
+func (s *Store) TopicIDs() []uint64 { return look(s, (*state.State).TopicIDs) }
+
+// CompactedTopicIDs is state.State.CompactedTopicIDs.
+func (s *Store) CompactedTopicIDs() []uint64 { return look(s, (*state.State).CompactedTopicIDs) }
 
 // Partition returns the log of a partition, or nil without an error if there is no such partition. It returns an error
 // if the shard is being restored or the Machine is closed.

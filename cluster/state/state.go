@@ -7,7 +7,9 @@
 package state
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -173,6 +175,24 @@ func (s *State) Partition(id PartitionID) *Partition { return s.partitions[id] }
 
 // Partitions returns the partitions of this shard, sorted by topic and number.
 func (s *State) Partitions() []PartitionID { return sortedPartitions(s.partitions) }
+
+// TopicIDs returns the IDs of the topics with partitions in this shard, ascending.
+func (s *State) TopicIDs() []uint64 { return s.topicsWith(func(*Partition) bool { return true }) }
+
+// CompactedTopicIDs is like TopicIDs, for the partitions whose Compaction is active.
+func (s *State) CompactedTopicIDs() []uint64 {
+	return s.topicsWith(func(p *Partition) bool { return p.Compaction.Active() })
+}
+
+func (s *State) topicsWith(wanted func(*Partition) bool) []uint64 {
+	ids := make(map[uint64]struct{})
+	for id, p := range s.partitions {
+		if wanted(p) {
+			ids[id.Topic] = struct{}{}
+		}
+	}
+	return slices.Sorted(maps.Keys(ids))
+}
 
 // HasFenced reports whether there are partitions whose MoveState is Fenced.
 func (s *State) HasFenced() bool { return s.fenced > 0 }

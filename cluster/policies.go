@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"cmp"
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+// Retention policies are documents of the metadata shard, see docs/formats/proposal.md: "retention/*" for all topics,
+// "retention/7" for topic number 7, "retention/7/0" for its partition 0. For each bound, the most specific policy that
+// sets it applies. A policy is deleted with its topic.
+const retentionPrefix = "retention/"
+
+func retentionKey(t *state.Topic, partition int32) string {
+	switch {
+	case t == nil:
+		return retentionPrefix + "*"
+	case partition < 0:
+		return retentionPrefix + strconv.FormatUint(t.ID, 10)
+	}
+	return retentionPrefix + strconv.FormatUint(t.ID, 10) + "/" + strconv.Itoa(int(partition))
+}
+
+// storedPolicy is a decoded document. The zero value stands for a missing one.
+type storedPolicy struct {
+	bus.Retention
+	err error // why it cannot be decoded
+}
+
+// within returns the combination of a policy with a wider one.
+func (p storedPolicy) within(wider storedPolicy) storedPolicy {
+	return storedPolicy{err: cmp.Or(wider.err, p.err), Retention: bus.Retention{
+		TTLMs: cmp.Or(p.TTLMs, wider.TTLMs), MaxBytes: cmp.Or(p.MaxBytes, wider.MaxBytes),
+		Cleanup: cmp.Or(p.Cleanup, wider.Cleanup), DeletionsMs: cmp.Or(p.DeletionsMs, wider.DeletionsMs),
+	}}
+}
+
+// policies has decoded retention policies, so that a round over all partitions decodes each of them once.
+type policies struct {
+	all    storedPolicy
+	topics map[uint64]topicPolicies
+}
+
+// topicPolicies are the policies of a topic and its partitions.
+type topicPolicies struct {
+	topic      storedPolicy
+	partitions map[int32]storedPolicy
+}
+
+// decodePolicies decodes documents whose keys begin with retentionPrefix. It skips those that are not policies.
+func decodePolicies(docs []bus.Doc) policies {
+	p := policies{topics: make(map[uint64]topicPolicies)}
+	for _, d := range docs {
+		topic, partition, hasPartition := strings.Cut(d.Key[len(retentionPrefix):], "/")
+		if topic == "*" && !hasPartition {
+			p.all = decodePolicy(d)
+		}
+		id, err := strconv.ParseUint(topic, 10, 64)
+		if err != nil || strings.HasSuffix(d.Key, namedSuffix) {
+			continue
+		}
+		own := p.topics[id]
+		if !hasPartition {
+			own.topic = decodePolicy(d)
+		} else if n, err := strconv.ParseInt(partition, 10, 32); err == nil {
+			if own.partitions == nil {
+				own.partitions = make(map[int32]storedPolicy)
+			}
+			own.partitions[int32(n)] = decodePolicy(d)
+		}
+		p.topics[id] = own
+	}
+	return p
+}
+
+func decodePolicy(d bus.Doc) storedPolicy {
+	var decoded bus.Retention
+	if err := json.Unmarshal(d.Value, &decoded); err != nil {
+		return storedPolicy{err: fault.New(fault.Corrupt, "corrupt", "document %q: %w", d.Key, err)}
+	}
+	return storedPolicy{Retention: decoded}
+}
+
+// of returns the policies of a topic, combined with that for all topics.
+func (p policies) of(topic uint64) topicPolicies {
+	own := p.topics[topic]
+	own.topic = own.topic.within(p.all)
+	return own
+}
+
+// of returns the policy that applies to a partition. A bound of 0 means no limit.
+func (t *topicPolicies) of(partition int32) (bus.Retention, error) {
+	p := t.partitions[partition].within(t.topic)
+	if p.err != nil {
+		return bus.Retention{}, p.err
+	}
+	p.TTLMs, p.MaxBytes = max(0, p.TTLMs), max(0, p.MaxBytes)
+	return p.Retention, nil
+}
