@@ -3,8 +3,6 @@ package api
 import (
 	"math"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // BackupStatus describes the backups that a node makes on a schedule.
@@ -40,20 +38,13 @@ func backupMetrics() []metric {
 	}
 }
 
-// backupCollector reports the metrics of a node that makes backups on a schedule.
-type backupCollector func() BackupStatus
-
-// Describe implements prometheus.Collector. It describes nothing, because collector describes all gauges.
-func (backupCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (status backupCollector) Collect(out chan<- prometheus.Metric) {
-	s, age := status(), math.Inf(1)
+// collectBackups collects the metrics of a node that makes backups on a schedule.
+func collectBackups(out samples, s BackupStatus) {
+	age := math.Inf(1)
 	if !s.Newest.IsZero() {
 		age = max(0, time.Since(s.Newest).Seconds())
 	}
-	for i, value := range []float64{age, s.Every.Seconds(), float64(oneIf(s.Failure != nil))} {
-		m := backupMetrics()[i]
-		out <- prometheus.MustNewConstMetric(prometheus.NewDesc(m.name, m.help, nil, nil), prometheus.GaugeValue, value)
-	}
+	out.add("leat_backup_age_seconds", age)
+	out.add("leat_backup_every_seconds", s.Every.Seconds())
+	out.add("leat_backup_failing", float64(oneIf(s.Failure != nil)))
 }

@@ -3,10 +3,10 @@ package api
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +18,7 @@ import (
 	"leat/api/queries"
 	"leat/api/sources"
 	"leat/api/transport"
+	"leat/internal/promtext"
 	"leat/log/bus"
 )
 
@@ -81,8 +82,9 @@ const (
 
 // metricsHandler answers the request for metrics.
 type metricsHandler struct {
-	registry *prometheus.Registry
-	open     bool // accept requests without a token
+	registry  *prometheus.Registry // has the metrics that are counted as things happen, and those of the runtime
+	collector *collector
+	open      bool // accept requests without a token
 }
 
 // produceMetrics are histograms of the durations of produce requests. They are safe for concurrent use.
@@ -139,47 +141,57 @@ func (m *produceMetrics) observe(done *bus.Appended, async bool, parse, total ti
 	}
 }
 
+// samples has the gauges and counters of one request for metrics, by name.
+type samples map[string]*promtext.Family
+
+func newSamples() samples {
+	all := make(samples)
+	for _, m := range metricTable() {
+		all[m.name] = promtext.NewFamily(m.name, m.kind, m.help, m.labels...)
+	}
+	return all
+}
+
+// add adds a sample of a metric in metricTable.
+func (s samples) add(name string, value float64, labels ...string) { s[name].Add(value, labels...) }
+
 // collector reads the state of the node when metrics are requested.
 type collector struct {
 	node      *node.Node
 	queries   queries.Service
 	sources   sources.Service
 	readiness Readiness
+	backups   func() BackupStatus // nil if the node makes none on a schedule
 	now       func() time.Time
-	descs     map[string]*prometheus.Desc
 }
 
 func newCollector(n *node.Node, config *Config) *collector {
-	c := &collector{
-		node: n, queries: config.Queries, sources: config.Sources, readiness: config.Readiness, now: config.Clock,
-		descs: make(map[string]*prometheus.Desc),
-	}
-	for _, m := range metricTable() {
-		if m.kind == "gauge" || strings.HasPrefix(m.name, "leat_query_") || m.name == sourceRecords {
-			c.descs[m.name] = prometheus.NewDesc(m.name, m.help, m.labels, nil)
-		}
-	}
-	return c
-}
-
-// Describe implements prometheus.Collector.
-func (c *collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range c.descs {
-		out <- d
+	return &collector{
+		node: n, queries: config.Queries, sources: config.Sources, readiness: config.Readiness, backups: config.Backups,
+		now: config.Clock,
 	}
 }
 
-// Collect implements prometheus.Collector.
-func (c *collector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(name string, value int64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(c.descs[name], prometheus.GaugeValue, float64(value), labels...)
+// collect returns the metrics that describe the present state.
+func (c *collector) collect() samples {
+	out := newSamples()
+	c.collectNode(out)
+	c.collectPartitions(out)
+	c.collectQueries(out)
+	c.collectSources(out)
+	if c.backups != nil {
+		collectBackups(out, c.backups())
 	}
+	return out
+}
+
+// collectNode collects the metrics of the node, its shards, the members of its cluster and the consumer groups.
+func (c *collector) collectNode(out samples) {
+	gauge := func(name string, value int64, labels ...string) { out.add(name, float64(value), labels...) }
 	n, usage := c.node, c.node.Server.Usage()
 	gauge("leat_http_answer_bytes", usage.AnswerBytes)
 	gauge("leat_http_body_bytes", usage.BodyBytes)
 	gauge("leat_http_streams", usage.Streams)
-	c.collectQueries(out)
-	c.collectSources(out)
 	gauge("leat_raft_log_bytes", n.RaftLogBytes())
 	gauge("leat_ready", oneIf(c.readiness.Ready() == nil && !n.Server.Stopping()))
 	for _, shard := range n.Shards() {
@@ -197,8 +209,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		for topic, ranges := range txnRanges {
 			gauge("leat_shard_transaction_ranges", int64(ranges), id, topic)
 		}
-		out <- prometheus.MustNewConstMetric(c.descs["leat_shard_log_time_seconds"], prometheus.GaugeValue,
-			float64(shard.LogTimeMs)/1000, id)
+		out.add("leat_shard_log_time_seconds", float64(shard.LogTimeMs)/1000, id)
 	}
 	all := n.AllMembers()
 	for i := range all {
@@ -219,9 +230,14 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	for _, g := range lags {
 		gauge(groupLag, g.Records, g.Topic, g.Group)
 	}
-	for _, t := range n.ListTopics() {
+}
+
+// collectPartitions collects the metrics of all partitions.
+func (c *collector) collectPartitions(out samples) {
+	gauge := func(name string, value int64, labels ...string) { out.add(name, float64(value), labels...) }
+	for _, t := range c.node.ListTopics() {
 		for i := range t.Partitions {
-			p, err := n.Partition(t.Name, i)
+			p, err := c.node.Partition(t.Name, i)
 			if t.Internal || err != nil {
 				continue // the topic is internal or was deleted meanwhile
 			}
@@ -258,13 +274,24 @@ func (h *metricsHandler) get(req *transport.Request) error {
 	if err != nil {
 		return fmt.Errorf("gather metrics: %w", err)
 	}
-	out := bytes.NewBuffer(req.Out())
-	format := expfmt.NewFormat(expfmt.TypeTextPlain)
-	encoder := expfmt.NewEncoder(out, format)
+	counted := make(map[string][]byte)
 	for _, f := range families {
-		if err := encoder.Encode(f); err != nil {
+		var text bytes.Buffer
+		if _, err := expfmt.MetricFamilyToText(&text, f); err != nil {
 			return fmt.Errorf("write metrics: %w", err)
 		}
+		counted[f.GetName()] = text.Bytes()
 	}
-	return req.Send(http.StatusOK, string(format), out.Bytes())
+	present := h.collector.collect()
+	names := slices.AppendSeq(slices.Collect(maps.Keys(counted)), maps.Keys(present))
+	slices.Sort(names)
+	out := req.Out()
+	for _, name := range slices.Compact(names) {
+		if text, ok := counted[name]; ok {
+			out = append(out, text...)
+		} else {
+			out = present[name].Append(out)
+		}
+	}
+	return req.Send(http.StatusOK, string(expfmt.NewFormat(expfmt.TypeTextPlain)), out)
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"leat/queries"
 	"leat/queries/monitor"
 )
@@ -51,35 +49,29 @@ func queryMetrics() []metric {
 }
 
 // collectQueries collects the metrics of all queries.
-func (c *collector) collectQueries(out chan<- prometheus.Metric) {
-	show := func(name string, kind prometheus.ValueType, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
-	}
-	gauge := func(name string, value float64, labels ...string) {
-		show(name, prometheus.GaugeValue, value, labels...)
-	}
-	list := c.queries.List(context.Background()) // Prometheus passes no context
-	gauge("leat_queries", float64(len(list)))
+func (c *collector) collectQueries(out samples) {
+	list := c.queries.List(context.Background())
+	out.add("leat_queries", float64(len(list)))
 	for i := range list {
 		q := &list[i]
-		gauge("leat_query_failed", float64(oneIf(q.State == "failed" || q.State == "paused" && q.Error != "")), q.Name)
-		gauge("leat_query_running", float64(oneIf(q.State == "running")), q.Name)
-		gauge("leat_query_state_bytes", float64(q.StateBytes), q.Name)
-		gauge("leat_query_state_copy_bytes", float64(q.StateCopy.DiskBytes), q.Name)
-		gauge("leat_query_state_copy_lag_records", float64(q.StateCopy.Lag), q.Name)
-		show("leat_query_state_copy_rebuilds_total", prometheus.CounterValue, float64(q.StateCopy.Rebuilds), q.Name)
-		gauge("leat_query_state_disk_bytes", float64(q.StateDiskBytes), q.Name)
-		gauge("leat_query_state_memory_bytes", float64(q.StateMemoryBytes), q.Name)
-		show("leat_query_state_misses_total", prometheus.CounterValue, float64(q.StateMisses), q.Name)
-		gauge("leat_query_state_near_limit", float64(oneIf(q.StateWarning != "")), q.Name)
-		gauge("leat_query_log_bytes", float64(q.ResultsBytes), q.Name, "results")
-		gauge("leat_query_log_bytes", float64(q.LateBytes), q.Name, "late")
-		gauge("leat_query_log_bytes", float64(q.DeadBytes), q.Name, "dead")
+		out.add("leat_query_failed", float64(oneIf(q.State == "failed" || q.State == "paused" && q.Error != "")), q.Name)
+		out.add("leat_query_running", float64(oneIf(q.State == "running")), q.Name)
+		out.add("leat_query_state_bytes", float64(q.StateBytes), q.Name)
+		out.add("leat_query_state_copy_bytes", float64(q.StateCopy.DiskBytes), q.Name)
+		out.add("leat_query_state_copy_lag_records", float64(q.StateCopy.Lag), q.Name)
+		out.add("leat_query_state_copy_rebuilds_total", float64(q.StateCopy.Rebuilds), q.Name)
+		out.add("leat_query_state_disk_bytes", float64(q.StateDiskBytes), q.Name)
+		out.add("leat_query_state_memory_bytes", float64(q.StateMemoryBytes), q.Name)
+		out.add("leat_query_state_misses_total", float64(q.StateMisses), q.Name)
+		out.add("leat_query_state_near_limit", float64(oneIf(q.StateWarning != "")), q.Name)
+		out.add("leat_query_log_bytes", float64(q.ResultsBytes), q.Name, "results")
+		out.add("leat_query_log_bytes", float64(q.LateBytes), q.Name, "late")
+		out.add("leat_query_log_bytes", float64(q.DeadBytes), q.Name, "dead")
 		if q.Now != nil && q.Now.DueMs != nil {
-			gauge("leat_query_now_due_seconds", float64(*q.Now.DueMs)/1000, q.Name)
+			out.add("leat_query_now_due_seconds", float64(*q.Now.DueMs)/1000, q.Name)
 		}
 		if q.Stale != nil {
-			gauge("leat_query_stale_seconds", float64(q.Stale.AgeMs)/1000, q.Name, q.Stale.Reason)
+			out.add("leat_query_stale_seconds", float64(q.Stale.AgeMs)/1000, q.Name, q.Stale.Reason)
 		}
 		waiting := q.Rows.Waiting // these rows may still be filtered out, and a counter must never decrease
 		for what, n := range map[string]int64{
@@ -87,27 +79,27 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 			"dead_lettered": q.Rows.DeadLettered, "failed_panes": q.Rows.FailedPanes, "late_windows": q.Rows.LateWindows,
 			"out": q.Rows.Out,
 		} {
-			show(queryRows, prometheus.CounterValue, float64(n), q.Name, what)
+			out.add(queryRows, float64(n), q.Name, what)
 		}
 		for _, reason := range monitor.WaitReasons() {
 			waits := slices.ContainsFunc(q.Waiting, func(w monitor.Wait) bool { return w.Reason == reason })
-			gauge("leat_query_waiting", float64(oneIf(waits)), q.Name, reason)
+			out.add("leat_query_waiting", float64(oneIf(waits)), q.Name, reason)
 		}
 		for _, s := range q.Sinks {
-			gauge("leat_query_sink_lag_rows", float64(s.Lag), q.Name, string(s.Log))
-			show("leat_query_sink_skipped_total", prometheus.CounterValue, float64(s.Skipped), q.Name, string(s.Log))
-			show("leat_query_sink_written_total", prometheus.CounterValue, float64(s.Written), q.Name, string(s.Log))
+			out.add("leat_query_sink_lag_rows", float64(s.Lag), q.Name, string(s.Log))
+			out.add("leat_query_sink_skipped_total", float64(s.Skipped), q.Name, string(s.Log))
+			out.add("leat_query_sink_written_total", float64(s.Written), q.Name, string(s.Log))
 		}
 		for _, p := range onePerPartition(q.Partitions) {
 			labels := []string{q.Name, p.Topic, strconv.Itoa(int(p.Partition))}
 			if p.Query != "" { // the topic of its results changes with each rebuild
 				labels[1] = "query:" + p.Query
 			}
-			gauge("leat_query_holds", float64(oneIf(p.Holds)), labels...)
-			gauge("leat_query_lag_records", float64(p.Lag), labels...)
-			gauge("leat_query_lag_seconds", float64(p.LagMs)/1000, labels...)
+			out.add("leat_query_holds", float64(oneIf(p.Holds)), labels...)
+			out.add("leat_query_lag_records", float64(p.Lag), labels...)
+			out.add("leat_query_lag_seconds", float64(p.LagMs)/1000, labels...)
 			if p.Watermark != nil {
-				gauge("leat_query_watermark_seconds", float64(*p.Watermark)/1000, labels...)
+				out.add("leat_query_watermark_seconds", float64(*p.Watermark)/1000, labels...)
 			}
 		}
 	}

@@ -5,7 +5,6 @@ package api
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -44,12 +43,6 @@ func New(c Config) (*transport.Server, error) {
 		Count:     func(route string) func(int) { return countRoute(requests, route) },
 	})
 	n := &node.Node{Services: c.Node, Forwarding: c.Forwarding, Name: c.NodeID, Server: server}
-	if c.Backups != nil {
-		metrics.MustRegister(backupCollector(c.Backups)) // a collector without descriptions is always accepted
-	}
-	if err := metrics.Register(newCollector(n, &c)); err != nil {
-		return nil, fmt.Errorf("register metrics: %w", err)
-	}
 	slots, consume := make(queries.Slots, c.Limits.Questions), &consumeHandler{node: n, limits: c.Limits}
 	spaces := kv.New(c.Node, c.Node, c.Limits.KV())
 	shared := groups.New(c.Forwarding, spaces.Room)
@@ -57,7 +50,7 @@ func New(c Config) (*transport.Server, error) {
 	table := routeTable(handlers{
 		pages:     newPageHandler(c.Queries.SinkKinds()),
 		health:    &healthHandler{readiness: c.Readiness, server: server},
-		metrics:   &metricsHandler{registry: metrics, open: c.OpenMetrics},
+		metrics:   &metricsHandler{registry: metrics, collector: newCollector(n, &c), open: c.OpenMetrics},
 		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups, queries: c.Queries},
 		members:   &memberHandler{node: n},
 		topics:    &topicHandler{node: n, schemas: c.Schemas, limits: c.Limits},

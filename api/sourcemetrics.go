@@ -3,8 +3,6 @@ package api
 import (
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"leat/log/bus"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -35,17 +33,16 @@ func sourceMetrics() []metric {
 
 // collectSources collects the metrics of all sources. As with queries, every node reports all of them, so that a source
 // is still reported while its shard has no leader.
-func (c *collector) collectSources(out chan<- prometheus.Metric) {
+func (c *collector) collectSources(out samples) {
 	list, _ := c.sources.List() // a gap in the metrics says that a source cannot be read
 	for i := range list {
 		c.collectSource(out, &list[i])
 	}
 }
 
-func (c *collector) collectSource(out chan<- prometheus.Metric, s *source.Status) {
+func (c *collector) collectSource(out samples, s *source.Status) {
 	gauge := func(name string, value float64, labels ...string) {
-		labels = append([]string{s.Name}, labels...)
-		out <- prometheus.MustNewConstMetric(c.descs[name], prometheus.GaugeValue, value, labels...)
+		out.add(name, value, append([]string{s.Name}, labels...)...)
 	}
 	for _, state := range []source.State{
 		source.Starting, source.Copying, source.Following, source.Retrying, source.Paused, source.Deleting,
@@ -65,8 +62,7 @@ func (c *collector) collectSource(out chan<- prometheus.Metric, s *source.Status
 		}
 		// The number is also 0 while the shard cannot be read, which would look like a reset of the counter.
 		if t.Records > 0 {
-			out <- prometheus.MustNewConstMetric(c.descs[sourceRecords], prometheus.CounterValue, float64(t.Records),
-				s.Name, label)
+			out.add(sourceRecords, float64(t.Records), s.Name, label)
 		}
 	}
 	for state, n := range tables {

@@ -15,6 +15,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/promtext"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -256,23 +257,11 @@ func (s *scrape) addRow(r *record) {
 
 // appendLabel appends a label. For Prometheus an empty label is a missing one, which is what null becomes.
 func appendLabel(dst []byte, name string, v codecs.Value) []byte {
-	dst = append(append(append(dst, ','), name...), `="`...)
-	if v.IsNull() {
-		return append(dst, '"')
+	var text []byte
+	if !v.IsNull() {
+		text = codecs.AppendKeyText(nil, v)
 	}
-	for _, c := range string(codecs.AppendKeyText(nil, v)) { // this replaces invalid UTF-8
-		switch c {
-		case '\\', '"':
-			dst = append(dst, '\\', byte(c))
-		case '\n':
-			dst = append(dst, `\n`...)
-		case 0:
-			dst = append(dst, "\uFFFD"...)
-		default:
-			dst = append(dst, string(c)...)
-		}
-	}
-	return append(dst, '"')
+	return promtext.AppendLabel(append(dst, ','), name, string(text))
 }
 
 // addMembers adds the samples of an object at a path.
