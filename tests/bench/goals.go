@@ -13,6 +13,7 @@ func goalOf(group string) string {
 		"cores":                  "0.85 of the gain of independent queries, and at most 0.1 of the work serial",
 		"stages":                 "at least twice the rate of two queries",
 		"parquet":                "the writer has half the rate of DuckDB's COPY from the same JSON",
+		"topics":                 "less than 3 % of a core, and less than 0.3 processor seconds",
 		"nexmark-flink":          "8 times Flink in the geometric mean, and 3 times for each query",
 		"sql-nexmark":            "at least 0.9 of the specs",
 		"sql-tpch":               "at least 0.9 of the specs",

@@ -44,6 +44,7 @@ func (b *bench) groups() []group {
 		{"sink", e.toTopic},
 		{"parquet", e.parquet},
 		{"groups", e.manyGroups},
+		{"topics", e.manyTopics},
 		{"keys-restart", e.restartWithKeys},
 		{"cluster", c.cluster},
 		{"gaps", c.gaps},

@@ -102,10 +102,8 @@ func (b *bench) wait(c *client.Client) (end func() error) {
 // waitingCost returns the fraction of a core that a node uses while all workers wait.
 func (b *bench) waitingCost(node *server, c *client.Client) (float64, error) {
 	end := b.wait(c)
-	before, err1 := node.cpu()
-	time.Sleep(b.run)
-	after, err2 := node.cpu()
-	return (after - before).Seconds() / b.run.Seconds(), errors.Join(err1, err2, end())
+	used, err := node.cpuOf(func() error { time.Sleep(b.run); return nil })
+	return used.Seconds() / b.run.Seconds(), errors.Join(err, end())
 }
 
 // takeAll makes each worker request records once, and returns the number of records received. If done is not nil, the
