@@ -73,7 +73,7 @@ QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOG
 build demo test drills check clients kafka seeds race: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 .PHONY: test
-test drills: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
+test drills race: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
 test: ## the tests, without the slow ones
 	$(GO) list -export ./cmd/leat # compiles it; otherwise go test and the tests that build the program all do so at once
 	$(GO) test -short -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(SLOW_PACKAGES) ./... # make check vets
