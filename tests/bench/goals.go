@@ -25,6 +25,8 @@ func goalOf(group string) string {
 		"postgres-view":          "at most 5 syncs and 5 ms",
 		"postgres-view-tables":   "the check of the catalogs adds at most one round trip and 2 ms",
 		"release-nodes":          release,
+		"release-nexmark":        release,
+		"release-tpch":           release,
 		"release-source":         release,
 		"state-disk":             "memory of at most 3 times the limit, and at least 0.2 of the speed in memory",
 		"state-written-now":      written,

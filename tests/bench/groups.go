@@ -19,7 +19,7 @@ type group struct {
 }
 
 func (b *bench) groups() []group {
-	e := &engineBench{b.settings, b.report, b.leat}
+	e := &engineBench{settings: b.settings, report: b.report, leat: b.leat}
 	c := &clusterBench{b.settings, b.report, b.systems, b.noop}
 	groups := []group{
 		{"produce-400", func() error { return b.produce(400) }},
@@ -65,6 +65,8 @@ func (b *bench) groups() []group {
 		{"postgres-sql-port", b.sqlPort},
 		{"postgres-memory", b.withPostgres((*sourceBench).largeTransaction)},
 		{"release-nodes", b.besideRelease},
+		{"release-nexmark", b.nexmarkBesideRelease},
+		{"release-tpch", b.tpchBesideRelease},
 		{"release-source", e.releaseBenchmarks},
 		{"state-disk", e.onDisk},
 		{"state-written-now", e.writtenByTimeFilter},

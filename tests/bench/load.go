@@ -38,6 +38,7 @@ type protocol interface {
 type outcome struct {
 	perSecond float64 // answers
 	latency   latencies
+	busyCores float64 // of the nodes; 0 = not measured
 }
 
 // maxThreads is the number of threads that generate a load.

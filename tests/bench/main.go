@@ -120,6 +120,7 @@ type engineBench struct {
 	settings
 	report *report
 	leat   *server
+	others []*server // the other nodes of its cluster, if they are measured too
 }
 
 // clusterBench measures clusters.

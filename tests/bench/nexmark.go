@@ -56,14 +56,12 @@ func (e *engineBench) withNexmarkNode(measure func(*nexmarkBench) error) (err er
 	n := &nexmarkBench{engineBench: &own}
 	n.data = filepath.Join(e.data, "nexmark")
 	defer os.RemoveAll(n.data)
-	if n.leat, err = startLeat(e.ctx, e.binary, n.nodeDir()); err != nil {
+	if n.leat, err = startLeat(e.ctx, e.binary, n.aloneDir()); err != nil {
 		return err
 	}
 	defer n.leat.kill()
 	return measure(n)
 }
-
-func (n *nexmarkBench) nodeDir() string { return filepath.Join(n.data, "node") }
 
 // nexmark measures the queries that the flag -queries selects.
 func (e *engineBench) nexmark() error {
@@ -235,7 +233,7 @@ func (n *nexmarkBench) runLeat(spec nexmark.Spec, events *nexmarkEvents, inspect
 	queryCost, error) {
 	name := "nexmark_" + spec.Name
 	text := bytes.ReplaceAll(spec.Bounded(), []byte(`"topic": "`), []byte(`"topic": "`+events.name+"-"))
-	cost, q, err := n.costOf(n.leat, n.nodeDir(), name, text)
+	cost, q, err := n.costOf(n.leat, n.aloneDir(), name, text)
 	if err != nil {
 		return cost, err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 )
 
 // The rows about queries once more, with the program and with the last release in turn.
@@ -83,7 +84,21 @@ func allCoreTrials() []trial {
 	}
 	followed := func(e *engineBench) (func() (outcome, error), error) { return e.followRows, nil }
 	return append(all, trial{fmt.Sprint(queriesAtOnce, " queries at once"), "events/s", atOnce},
+		trial{"SELECT that filters, groups and sorts a topic of JSON", "events/s", (*engineBench).prepareSelect},
 		trial{"from produce to the result row", "rows/s", followed})
+}
+
+// prepareSelect declares a table with events, and returns the measurement of groupingSelect over it.
+func (e *engineBench) prepareSelect() (func() (outcome, error), error) {
+	if err := e.fillOnce(input{"events", 1, eventsToScan, false}); err != nil {
+		return nil, err
+	}
+	_, err := e.leat.client.SQL(e.ctx, eventsTable)
+	return func() (outcome, error) {
+		began := time.Now()
+		_, err := e.countRows(e.leat, groupingSelect)
+		return outcome{perSecond: float64(e.scaled(eventsToScan)) / time.Since(began).Seconds()}, err
+	}, err
 }
 
 func clusterTrials() (all []trial) {
@@ -96,12 +111,10 @@ func clusterTrials() (all []trial) {
 
 // besideRelease compares the queries on nodes with those of the last release.
 func (b *bench) besideRelease() error {
-	old, err := b.releaseBinary()
+	sides, err := b.bothPrograms()
 	if err != nil {
 		return err
 	}
-	sides := [2]*engineBench{{settings: b.settings}, {settings: b.settings}}
-	sides[1].binary = old
 	for _, part := range []struct {
 		trials []trial
 		start  func(*engineBench) (stop func(), err error)
@@ -117,16 +130,41 @@ func (b *bench) besideRelease() error {
 	return b.compareMemory(sides)
 }
 
-// compare starts nodes of the program and of the release, and runs trials on both.
-func (b *bench) compare(sides [2]*engineBench, trials []trial, start func(*engineBench) (func(), error)) error {
+// bothPrograms returns the sides of a comparison: the program, and the last release.
+func (b *bench) bothPrograms() (sides [2]*engineBench, err error) {
+	sides = [2]*engineBench{{settings: b.settings}, {settings: b.settings}}
+	sides[1].binary, err = b.releaseBinary()
+	return sides, err
+}
+
+// startSides starts the nodes of both sides. stop ends them and removes their data, and has to be called after an error
+// too.
+func (b *bench) startSides(sides [2]*engineBench, start func(*engineBench) (func(), error)) (stop func(), err error) {
+	var started []func()
 	for i, e := range sides {
 		e.data = filepath.Join(b.data, fmt.Sprint("side-", i))
-		defer os.RemoveAll(e.data)
-		stop, err := start(e)
-		if err != nil {
-			return err
+	}
+	for i := 0; i < len(sides) && err == nil; i++ {
+		if stop, err = start(sides[i]); err == nil {
+			started = append(started, stop)
 		}
-		defer stop()
+	}
+	return func() {
+		for _, stop := range started {
+			stop()
+		}
+		for _, e := range sides {
+			_ = os.RemoveAll(e.data) // the directory of the run is removed at its end
+		}
+	}, err
+}
+
+// compare starts nodes of the program and of the release, and runs trials on both.
+func (b *bench) compare(sides [2]*engineBench, trials []trial, start func(*engineBench) (func(), error)) error {
+	stop, err := b.startSides(sides, start)
+	defer stop()
+	if err != nil {
+		return err
 	}
 	for _, t := range trials {
 		now, err1 := t.prepare(sides[0])
@@ -135,7 +173,8 @@ func (b *bench) compare(sides [2]*engineBench, trials []trial, start func(*engin
 			return fmt.Errorf("%s: %w", t.what, err)
 		}
 		syscall.Sync() // otherwise the first round would share the disk with these records
-		all, err := alternate(b.rounds, contestant{t.what, now}, contestant{t.what + " in " + releaseName, then})
+		all, err := alternate(b.rounds, contestant{t.what, sides[0].metered(now)},
+			contestant{t.what + " in " + releaseName, sides[1].metered(then)})
 		if err != nil {
 			return err
 		}
@@ -144,9 +183,34 @@ func (b *bench) compare(sides [2]*engineBench, trials []trial, start func(*engin
 	return nil
 }
 
+// metered returns a measurement that also finds out how many cores the nodes have kept busy.
+func (e *engineBench) metered(measure func() (outcome, error)) func() (outcome, error) {
+	cpu := func() (all time.Duration, err error) {
+		for _, node := range append([]*server{e.leat}, e.others...) {
+			used, failed := node.cpu()
+			all, err = all+used, errors.Join(err, failed)
+		}
+		return all, err
+	}
+	return func() (outcome, error) {
+		before, err1 := cpu()
+		began := time.Now()
+		out, err2 := measure()
+		took := time.Since(began)
+		after, err3 := cpu()
+		out.busyCores = (after - before).Seconds() / took.Seconds()
+		return out, errors.Join(err1, err2, err3)
+	}
+}
+
 func releaseRow(what, unit string, now, then series) row {
-	return row{what: "beside " + releaseName + ": " + what, rate: amount(now.perSecond()) + " " + unit,
+	r := row{what: "beside " + releaseName + ": " + what, rate: amount(now.perSecond()) + " " + unit,
 		against: fmt.Sprintf("%.2f of %s", now.ratio(then), releaseName)}
+	if now[0].busyCores > 0 {
+		perCore := func(o outcome) float64 { return o.perSecond / o.busyCores }
+		r.against += fmt.Sprintf(", %.2f by processor time", now.median(perCore)/then.median(perCore))
+	}
+	return r
 }
 
 func (e *engineBench) startBound() (stop func(), err error) {
@@ -154,8 +218,11 @@ func (e *engineBench) startBound() (stop func(), err error) {
 	return e.leat.kill, err
 }
 
+// aloneDir is the data directory of startAlone.
+func (e *engineBench) aloneDir() string { return filepath.Join(e.data, "node") }
+
 func (e *engineBench) startAlone() (stop func(), err error) {
-	e.leat, err = startLeat(e.ctx, e.binary, e.data+"/node")
+	e.leat, err = startLeat(e.ctx, e.binary, e.aloneDir())
 	return e.leat.kill, err
 }
 
@@ -166,7 +233,7 @@ func (e *engineBench) startCluster() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	e.leat = t.nodes[0]
+	e.leat, e.others = t.nodes[0], t.nodes[1:]
 	return t.kill, nil
 }
 

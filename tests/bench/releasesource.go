@@ -13,8 +13,8 @@ import (
 
 // The last release, as in docs/upgrading.md.
 const (
-	releaseName   = "release 0.3"
-	releaseCommit = "cc6a6faf"
+	releaseName   = "release 0.5"
+	releaseCommit = "7f81e304"
 )
 
 // runIn runs a command in a directory, and returns its output.
@@ -70,8 +70,6 @@ func (e *engineBench) releaseBenchmarks() error {
 	if err != nil {
 		return err
 	}
-	// The release has no stages. It measures these two over a topic with the rows of q9, which is a part of the work.
-	nexmark = slices.DeleteFunc(nexmark, func(b pairedBenchmark) bool { return b.name == "q4" || b.name == "q6" })
 	var ratios []float64
 	for _, b := range nexmark {
 		r := releaseRow("Nexmark "+b.name, "events/s per core", b.sides[0], b.sides[1])

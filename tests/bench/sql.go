@@ -72,29 +72,35 @@ func sqlSummary(speeds []sqlSpeed) string {
 		math.Pow(inTime, root), len(speeds), lowest.inTime, lowest.name, math.Pow(inCycles, root))
 }
 
-// nexmarkInSQL measures the queries that the flag -queries selects, over half as many events as beside Flink.
+// nexmarkInSQL measures the queries that the flag -queries selects.
 func (e *engineBench) nexmarkInSQL() error {
-	specs, err := nexmarkSpecs(e.queries)
-	if err != nil {
-		return err
-	}
 	return e.withNexmarkNode(func(n *nexmarkBench) error {
-		n.scale /= 2
-		if _, err := n.writeSideInput(); err != nil {
+		pairs, err := n.nexmarkPairs()
+		if err != nil {
 			return err
-		}
-		if err := n.writeEvents(specs); err != nil {
-			return err
-		}
-		run := func(s nexmark.Spec) func() (queryCost, error) {
-			return func() (queryCost, error) { return n.runLeat(s, &n.eventsOf(s).whole, hasRows) }
-		}
-		var pairs []sqlPair
-		for _, s := range specs {
-			pairs = append(pairs, sqlPair{s.Name, run(s), run(s.InSQL())})
 		}
 		return n.compareSQL("Nexmark", pairs)
 	})
+}
+
+// nexmarkPairs fills the node with half as many events as beside Flink, and returns the queries that the flag -queries
+// selects.
+func (n *nexmarkBench) nexmarkPairs() (pairs []sqlPair, err error) {
+	specs, err := nexmarkSpecs(n.queries)
+	if err != nil {
+		return nil, err
+	}
+	n.scale /= 2
+	if _, err := n.writeSideInput(); err != nil {
+		return nil, err
+	}
+	run := func(s nexmark.Spec) func() (queryCost, error) {
+		return func() (queryCost, error) { return n.runLeat(s, &n.eventsOf(s).whole, hasRows) }
+	}
+	for _, s := range specs {
+		pairs = append(pairs, sqlPair{s.Name, run(s), run(s.InSQL())})
+	}
+	return pairs, n.writeEvents(specs)
 }
 
 func hasRows(q *client.Query) error {
@@ -116,10 +122,19 @@ func (e *engineBench) tpchInSQL() error {
 		return err
 	}
 	defer node.kill()
+	pairs, err := e.tpchPairs(node, dir)
+	if err != nil {
+		return err
+	}
+	return e.compareSQL("TPC-H", pairs)
+}
+
+// tpchPairs fills a node whose data is in dir, and returns the queries that the flag -queries selects.
+func (e *engineBench) tpchPairs(node *server, dir string) (pairs []sqlPair, err error) {
 	rows := tpch.NewGenerator(1, e.scaled(tpchScale))
 	for _, t := range tpch.Tables() {
 		if err := e.fillTPCH(node, t, rows.Load(t)); err != nil {
-			return fmt.Errorf("fill the table %s: %w", t.Name, err)
+			return nil, fmt.Errorf("fill the table %s: %w", t.Name, err)
 		}
 	}
 	syscall.Sync() // otherwise the first queries would share the disk with these records
@@ -136,19 +151,18 @@ func (e *engineBench) tpchInSQL() error {
 			return cost, err
 		}
 	}
-	var pairs []sqlPair
 	for question := 1; question <= tpch.Questions; question++ {
 		name, sql := fmt.Sprint("q", question), tpch.SQL(question)
 		if folder := os.Getenv(tpch.PublishedVariable); folder != "" {
 			if sql, _, err = tpch.Published(folder, question); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		if e.queries == "" || slices.Contains(strings.Split(e.queries, ","), name) {
 			pairs = append(pairs, sqlPair{name, run(tpch.Spec(question)), run(sql)})
 		}
 	}
-	return e.compareSQL("TPC-H", pairs)
+	return pairs, nil
 }
 
 // fillTPCH creates the topic of a table, with its rows in Avro.

@@ -15,6 +15,9 @@ import (
 
 // Statements that are answered once.
 
+// eventsTable declares the columns that groupingSelect reads.
+const eventsTable = `CREATE TABLE events (ts bigint, "user" text, amount float8, status text)`
+
 // groupingSelect is the statement of testdata/duckdb/scan.mjs.
 const groupingSelect = `SELECT "user", ts - ts % 10000 AS start, count(*) AS n, sum(amount) AS total
 	FROM events WHERE status = 'ok' AND amount > 10 GROUP BY 1, 2 ORDER BY 2, 1`
@@ -47,8 +50,7 @@ func (e *engineBench) selectGroups(node *server) error {
 	if err != nil {
 		return err
 	}
-	const declaration = `CREATE TABLE events (ts bigint, "user" text, amount float8, status text)`
-	if _, err := node.client.SQL(e.ctx, declaration); err != nil {
+	if _, err := node.client.SQL(e.ctx, eventsTable); err != nil {
 		return err
 	}
 	sides := []contestant{{"a SELECT", func() (outcome, error) {
