@@ -430,7 +430,9 @@ func runTransfers(r *bankRig, random *rand.Rand) (partial int) {
 	}
 	time.Sleep(time.Minute)
 	for i, q := range all {
+		r.mu.Lock()
 		partial += q.partial
+		r.mu.Unlock()
 		if invariants[i].rows != "" {
 			q.want(invariants[i].rows)
 		}
