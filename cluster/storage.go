@@ -119,7 +119,7 @@ func (s *Storage) trimAll(ctx context.Context, lulls map[uint64]lull) error {
 }
 
 // lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
-// applies an entry, which may add records or change a policy.
+// applies an entry, which may add records or change a policy. Compaction and repair do not end it: they add no records.
 type lull struct {
 	applied, metaApplied uint64 // raft indexes
 	untilMs              int64  // log time at which the first record expires

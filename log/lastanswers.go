@@ -1,15 +1,16 @@
 package log
 
-// lastAnswers has the last results of OffsetAtTime and OffsetKeeping that needed a file. Retention repeats these calls
-// every second for each partition, and so reads nothing while the partition is idle. The zero value has no results.
+// lastAnswers has the last results of FirstAtTime and OffsetKeeping that needed a file. In a busy shard, retention
+// repeats these calls every second for each partition. With these results, it reads no files of the idle ones. The zero
+// value has no results.
 type lastAnswers struct {
 	time     timeBound
 	position filePosition
 	frame    Offset // the first offset of the frame at position
 }
 
-// timeBound says that offset is the result of OffsetAtTime for all times in [fromMs, untilMs): the records before it
-// are older than fromMs, and the one at it has the last of these times. Appends do not change that.
+// timeBound says that offset is the result of FirstAtTime for all times in [fromMs, untilMs). The records before offset
+// are older than fromMs, and the record at offset has the append time untilMs-1. Appends do not change that.
 type timeBound struct {
 	fromMs, untilMs int64
 	offset          Offset
@@ -23,7 +24,7 @@ type filePosition struct {
 	cuts    int    // layout.cuts for which it is valid
 }
 
-// knownAtTime returns the last result of OffsetAtTime, and whether it is also the result for timeMs.
+// knownAtTime returns the last result of FirstAtTime, and whether it is also the result for timeMs.
 func (l *layout) knownAtTime(timeMs int64) (timeBound, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,8 +38,8 @@ func (l *layout) noteTime(b timeBound) {
 	l.answers.time = b
 }
 
-// knownAtPosition returns the first offset that has not been trimmed from the frame at a position on, if that is the
-// position which OffsetKeeping has last looked for.
+// knownAtPosition returns the last result of OffsetKeeping, or First if that is higher. It also reports whether that
+// result was for the position p.
 func (l *layout) knownAtPosition(p filePosition) (Offset, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -45,8 +45,8 @@ func (f *Family) Add(sample float64, values ...string) {
 	f.ends = append(f.ends, len(f.text))
 }
 
-// Append appends the family, unless it has no samples. As in Prometheus's library, the labels are sorted by their names
-// and the samples by their labels.
+// Append appends the family, unless it has no samples. The labels of a sample are sorted by their names, as in
+// Prometheus's library. The lines are sorted too, so that their order does not depend on that of the calls of Add.
 func (f *Family) Append(dst []byte) []byte {
 	if len(f.ends) == 0 {
 		return dst
