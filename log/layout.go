@@ -187,6 +187,13 @@ func (l *layout) firstOffset() Offset {
 	return l.first
 }
 
+// nextOffset is end for a caller that does not hold mu.
+func (l *layout) nextOffset() Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.end()
+}
+
 func (l *layout) cutCount() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,6 +21,9 @@ func (r *reader) FirstAtTime(timeMs int64) (offset Offset, appendMs int64, err e
 	if known, ok := r.layout.knownAtTime(timeMs); ok {
 		return known.offset, known.untilMs - 1, nil
 	}
+	// A segment is searched only up to the size that it had at first. So the search ignores all records that are appended
+	// meanwhile; otherwise its result could be beyond one that it has not seen, and retention would delete that.
+	end := r.layout.nextOffset()
 	var after Offset = noSegment // segments up to here have been searched
 	for {
 		at, first, err := r.layout.locateTime(timeMs, after)
@@ -28,7 +31,7 @@ func (r *reader) FirstAtTime(timeMs int64) (offset Offset, appendMs int64, err e
 			return 0, 0, err
 		}
 		if at.s.sizeBytes == 0 {
-			return first, math.MaxInt64, nil
+			return min(first, end), math.MaxInt64, nil
 		}
 		found, foundMs := noSegment, int64(0)
 		at.mends = true
@@ -48,6 +51,8 @@ func (r *reader) FirstAtTime(timeMs int64) (offset Offset, appendMs int64, err e
 			continue
 		case err != nil:
 			return 0, 0, fmt.Errorf("find time %d ms: %w", timeMs, err)
+		case found >= end:
+			return end, math.MaxInt64, nil
 		case found >= 0:
 			r.layout.noteTime(timeBound{fromMs: timeMs, untilMs: foundMs + 1, offset: found, cuts: at.cuts})
 			return found, foundMs, nil

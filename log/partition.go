@@ -117,11 +117,7 @@ type Partition struct {
 func (p *Partition) First() Offset { return p.layout.firstOffset() }
 
 // Next is the offset that the next record appended will get.
-func (p *Partition) Next() Offset {
-	p.layout.mu.Lock()
-	defer p.layout.mu.Unlock()
-	return p.layout.end()
-}
+func (p *Partition) Next() Offset { return p.layout.nextOffset() }
 
 // Continue makes the next record get an offset, unless Next is above it already. Records before the offset are trimmed.
 // Open forgets it if no record has been appended since.
