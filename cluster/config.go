@@ -60,10 +60,17 @@ type Config struct {
 	// cluster.
 	Depth int
 	// RaftLogBytes is the number of bytes after which the raft log is compacted. The default is 16 MiB for a single
-	// node and 192 MiB in a cluster, where a node that was unavailable for longer needs a snapshot. Entries that other
-	// nodes are still fetching are kept while there is disk space. A start has to read the entries after the last
-	// compaction again.
+	// node and 192 MiB in a cluster. Entries that other nodes are still fetching are kept while there is disk space. A
+	// start has to read the entries after the last compaction again.
 	RaftLogBytes int64
+	// CatchUpBytes limits the entries of a shard that a compaction keeps for an absent member; 0 = it keeps none for it.
+	CatchUpBytes int64
+	// RaftLogFiles is the number of open segments of the raft log above which no entries are kept for an absent member,
+	// 64 by default.
+	RaftLogFiles int
+	// CopyRate is the rate in bytes per second at which snapshots and images are written, and at which data moves to a new
+	// shard. The default is DefaultCopyRate.
+	CopyRate int64
 	// MaxPartitions is the maximum number of partitions of all topics together, 20,000 by default. A partition uses
 	// about 4 KiB of memory.
 	MaxPartitions int
@@ -97,6 +104,10 @@ type Config struct {
 	// intercept is for tests: it wraps the state machine of a shard.
 	intercept func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine
 }
+
+// DefaultCopyRate is the default of Config.CopyRate. At a much higher rate, normal writes on a small machine would have
+// to wait for the processors and the disk.
+const DefaultCopyRate = 16 << 20
 
 const (
 	firstDataShard = membership.FirstDataShard
@@ -147,6 +158,8 @@ func (c Config) withDefaults() Config {
 	c.DataShards = min(orDefault(c.DataShards, max(1, membership.WithTopPriority(c.Members))), membership.MaxDataShards)
 	c.Depth = orDefault(c.Depth, depth)
 	c.RaftLogBytes = orDefault(c.RaftLogBytes, raftLog)
+	c.RaftLogFiles = orDefault(c.RaftLogFiles, 64)
+	c.CopyRate = orDefault(c.CopyRate, DefaultCopyRate)
 	c.MaxPartitions = orDefault(c.MaxPartitions, 20_000)
 	c.OpenFiles = orDefault(c.OpenFiles, 4096)
 	c.MaxGroups = orDefault(c.MaxGroups, 1_000_000)

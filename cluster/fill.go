@@ -69,7 +69,10 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 
 // cluster returns the cluster as the leader of the shard led uses it.
 func (f *Filler) cluster(led uint64) *split.Cluster {
-	return &split.Cluster{Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.named}
+	return &split.Cluster{
+		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.named,
+		CopyRate: f.direct.peers.config.CopyRate,
+	}
 }
 
 // splitShards implements split.Shards. Commands for the shard led fail once another node leads it, because that one

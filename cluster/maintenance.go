@@ -60,6 +60,10 @@ func (m *maintenance) run(ctx context.Context) error {
 		m.topics.shared.forgetTurns(m.shards.meta().store.Topics())
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.compact(ctx)
+		} else {
+			for _, s := range m.shards.here() {
+				m.releaseSurplus(ctx, s)
+			}
 		}
 		if err := m.raftLog.Tend(); err != nil {
 			return err
@@ -144,7 +148,7 @@ func (m *maintenance) allAnswer(s *localShard) bool {
 
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
 // quarter of them, so that a follower that was briefly unavailable needs no snapshot. It keeps fewer if they are large,
-// because they would fill the disk. It also keeps what other nodes need.
+// because they would fill the disk. It also keeps what other nodes need, even absent ones.
 //
 // If the disk is short of space, it keeps no extra entries for a node that lags, and none that all replicas have.
 func (m *maintenance) removable(s *localShard) uint64 {
@@ -159,7 +163,7 @@ func (m *maintenance) removable(s *localShard) uint64 {
 	applied := s.store.Applied()
 	end := applied - min(kept, applied)
 	if m.disk.Lack() == 0 {
-		return min(end, m.needed(s, first))
+		return min(end, m.needed(s, first), m.neededByAbsent(s, first))
 	}
 	if applied == 0 || !m.allAnswer(s) {
 		return end

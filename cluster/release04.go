@@ -18,3 +18,11 @@ func (m *maintenance) allowPayloads() {
 		m.raftLog.AllowPayloads()
 	}
 }
+
+// allowPayloadsAtStart is like allowPayloads, before the first checkpoint. By then a node that has been down may have
+// received hundreds of megabytes, which it would write twice.
+func (m *maintenance) allowPayloadsAtStart(others releaseSurvey) {
+	if m.config.clustered() && others.older == "" && others.unknown == "" {
+		m.raftLog.AllowPayloads()
+	}
+}

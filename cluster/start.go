@@ -122,6 +122,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := id.CheckRaftLog(settings); err != nil {
 		return err
 	}
+	n.maintenance.allowPayloadsAtStart(releases)
 	n.shards.named = id.DataShards
 	list := id.Members(n.config.Members)
 	for range 1 + id.DataShards + len(id.AddedShards()) {
@@ -176,7 +177,8 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads
 	return fsm.New(fsm.Config{
 		Shard: shard, Dir: n.replicaDir(shard, replica),
 		FS: n.files, SegmentBytes: disk.SegmentBytes(n.config.FS, n.config.Dir),
-		BootID: n.config.BootID, Throttle: host.Throttle, Repairer: repairer, Unpacker: n.config.Unpacker,
+		BootID: n.config.BootID, Repairer: repairer, Unpacker: n.config.Unpacker,
+		Throttle: host.CopyRate(n.config.CopyRate).Throttle,
 		Payloads: payloads,
 	})
 }

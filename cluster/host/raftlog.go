@@ -17,6 +17,9 @@ const (
 	// IndexBytes is the number of bytes written to the raft log after which its index is saved again. Reading that much
 	// at a start takes a millisecond.
 	IndexBytes = 1 << 20
+	// indexFactor makes that interval longer for a large index, as while entries are kept for an absent member. Saving the
+	// index then adds at most an eighth to the writes.
+	indexFactor = 8
 	// verifyBytes is how much of the raft log is verified with each checkpoint. A start relies on the index and does
 	// not verify the whole log.
 	verifyBytes = 16 << 20
@@ -81,7 +84,7 @@ func (s *RaftLog) SizeBytes() int64 {
 // unused payload files, and verifies a part of the log that the last start did not read.
 func (s *RaftLog) Tend() error {
 	db := s.db.Load()
-	if db.TailBytes() > IndexBytes {
+	if db.TailBytes() > max(IndexBytes, indexFactor*db.IndexFileBytes()) {
 		if err := db.SaveIndex(); err != nil {
 			return err
 		}

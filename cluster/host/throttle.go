@@ -8,9 +8,6 @@ import (
 )
 
 const (
-	// copyBytesPerSecond is the rate at which an image or snapshot of a shard is written. At a higher rate, normal
-	// writes would have to wait for the CPU and the disk.
-	copyBytesPerSecond = 16 << 20
 	// copyPerApplied is the number of additional bytes that may be written for each byte that the shard applies
 	// meanwhile, so that the copy is completed no matter how fast the shard grows.
 	copyPerApplied = 2
@@ -18,9 +15,13 @@ const (
 	throttleCheck = 100 * time.Millisecond
 )
 
+// CopyRate is the rate at which an image or snapshot of a shard is written, in bytes per second.
+type CopyRate int64
+
 // throttledWriter limits the rate at which an image or snapshot of a shard is written. One goroutine uses it. Write
 // returns ErrSnapshotStopped once done is closed.
 type throttledWriter struct {
+	rate    CopyRate
 	to      io.Writer
 	done    <-chan struct{}
 	applied func() uint64 // returns how many bytes of entries the shard has applied
@@ -31,8 +32,8 @@ type throttledWriter struct {
 }
 
 // Throttle returns a writer for an image or snapshot of a shard.
-func Throttle(to io.Writer, done <-chan struct{}, applied func() uint64) io.Writer {
-	return &throttledWriter{to: to, done: done, applied: applied, began: time.Now(), from: applied()}
+func (r CopyRate) Throttle(to io.Writer, done <-chan struct{}, applied func() uint64) io.Writer {
+	return &throttledWriter{rate: r, to: to, done: done, applied: applied, began: time.Now(), from: applied()}
 }
 
 // Write writes p, and then sleeps until the rate allows the next write.
@@ -55,5 +56,5 @@ func (w *throttledWriter) Write(p []byte) (int, error) {
 // ahead returns how long to pause so that the average rate stays within the limit.
 func (w *throttledWriter) ahead() time.Duration {
 	limited := float64(w.sent) - copyPerApplied*float64(w.applied()-w.from)
-	return time.Duration(limited/copyBytesPerSecond*float64(time.Second)) - time.Since(w.began)
+	return time.Duration(limited/float64(w.rate)*float64(time.Second)) - time.Since(w.began)
 }

@@ -10,6 +10,8 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 )
 
+const copyBytesPerSecond = 8 << 20
+
 // TestThrottle: a copy is written at copyBytesPerSecond, and faster by what the shard applies meanwhile.
 func TestThrottle(t *testing.T) {
 	t.Parallel()
@@ -26,7 +28,7 @@ func TestThrottle(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			applied := func() uint64 { return 1000 + uint64(c.growth*copyBytesPerSecond*time.Since(began).Seconds()) }
-			w := Throttle(io.Discard, nil, applied)
+			w := CopyRate(copyBytesPerSecond).Throttle(io.Discard, nil, applied)
 			for range size / piece {
 				if _, err := w.Write(make([]byte, piece)); err != nil {
 					t.Fatal(err)
@@ -45,7 +47,7 @@ func TestThrottleStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, done := time.Now(), make(chan struct{})
 		time.AfterFunc(10*time.Millisecond, func() { close(done) })
-		w := Throttle(io.Discard, done, func() uint64 { return 0 })
+		w := CopyRate(copyBytesPerSecond).Throttle(io.Discard, done, func() uint64 { return 0 })
 		if _, err := w.Write(make([]byte, copyBytesPerSecond)); !errors.Is(err, sm.ErrSnapshotStopped) || time.Since(began) != 10*time.Millisecond {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}

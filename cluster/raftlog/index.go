@@ -310,6 +310,18 @@ func (x *index) entriesWithin(shardID, replicaID uint64, bytes int64) (n uint64)
 	return n
 }
 
+// exceedsUpTo implements DB.ExceedsUpTo.
+func (x *index) exceedsUpTo(shardID, replicaID, index uint64, bytes int64) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if r := x.replicas[raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}]; r != nil {
+		for i := 0; i < len(r.spans) && r.spans[i].last <= index && bytes >= 0; i++ {
+			bytes -= r.spans[i].bytes()
+		}
+	}
+	return bytes < 0
+}
+
 // bytesAfter implements DB.BytesAfter. It leaves out mergeBytes, because a span of small records may also cover that
 // much of earlier entries and of other replicas.
 func (x *index) bytesAfter(shardID, replicaID, index uint64) (n int64) {

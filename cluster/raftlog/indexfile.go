@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lni/dragonboat/v4/raftio"
 
@@ -84,6 +85,8 @@ type indexFile struct {
 	dir string
 	fs  log.FS
 
+	bytes atomic.Int64 // of the file, if this process has saved it
+
 	mu        sync.Mutex
 	end       uint64 // LSN that the file reaches, 0 for none
 	discarded bool   // the log is damaged: the next start has to read all of it
@@ -123,6 +126,7 @@ func (f *indexFile) save(b *batch, end position) error {
 		return err
 	}
 	f.end = end.lsn()
+	f.bytes.Store(int64(len(data)))
 	return nil
 }
 

@@ -167,6 +167,18 @@ func (db *DB) EntriesWithin(shardID, replicaID uint64, bytes int64) uint64 {
 	return db.index.entriesWithin(shardID, replicaID, bytes)
 }
 
+// ExceedsUpTo reports whether the entries of a replica up to an index take more than so many bytes.
+func (db *DB) ExceedsUpTo(shardID, replicaID, index uint64, bytes int64) bool {
+	return db.index.exceedsUpTo(shardID, replicaID, index, bytes)
+}
+
+// Segments returns the number of segment files, all of which are open.
+func (db *DB) Segments() int {
+	db.journal.mu.Lock()
+	defer db.journal.mu.Unlock()
+	return len(db.journal.segments)
+}
+
 // BytesAfter returns the approximate size of a replica's entries that follow both an index and its last snapshot. It is
 // 0 if there are only a few small ones.
 func (db *DB) BytesAfter(shardID, replicaID, index uint64) int64 {
@@ -178,6 +190,9 @@ func (db *DB) ReplayBytes() int64 { return db.index.bytesAfterSnapshots() }
 
 // TailBytes returns how much was written after the index file was saved, which a start reads besides ReplayBytes.
 func (db *DB) TailBytes() int64 { return int64(db.journal.lsn() - db.indexFile.reached()) }
+
+// IndexFileBytes returns the size of the index file at its last save, 0 before the first.
+func (db *DB) IndexFileBytes() int64 { return db.indexFile.bytes.Load() }
 
 // SaveIndex saves the index file, so that the next Open reads only what is written after it. The goroutine that calls
 // VerifyNext calls it.

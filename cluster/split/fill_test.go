@@ -82,7 +82,7 @@ func (s *simulation) addShard() uint64 {
 	return id
 }
 
-func (s *simulation) cluster() *Cluster { return &Cluster{Shards: s, Named: named} }
+func (s *simulation) cluster() *Cluster { return &Cluster{Shards: s, Named: named, CopyRate: 16 << 20} }
 
 func (s *simulation) apply(shard uint64, encode func([]byte) []byte) proposal.Code {
 	s.nowMs++

@@ -12,8 +12,6 @@ const (
 	pieceBytes = 128 << 10
 	// statePieceBytes is the same while partitions are fenced, when few round trips matter more.
 	statePieceBytes = 1 << 20
-	// bytesPerSecond is the rate of a copy.
-	bytesPerSecond = 16 << 20
 	// maxFencedBytes is how much may remain to be copied at the fence.
 	maxFencedBytes = 256 << 10
 	// maxFastRounds is how often a copy tries to catch up at full speed. After that, clients wait at the fence.
@@ -21,14 +19,17 @@ const (
 )
 
 // pace limits the rate of a copy. nil is no limit.
-type pace struct{ last time.Time }
+type pace struct {
+	rate int64 // bytes per second
+	last time.Time
+}
 
 // wait waits until the time for so many bytes has passed since the last call.
 func (p *pace) wait(ctx context.Context, bytes int64) error {
 	if p == nil {
 		return context.Cause(ctx)
 	}
-	pause := time.Until(p.last.Add(time.Duration(bytes) * time.Second / bytesPerSecond))
+	pause := time.Until(p.last.Add(time.Duration(bytes) * time.Second / time.Duration(p.rate)))
 	_ = tick.Sleep(ctx, pause)
 	p.last = time.Now()
 	return context.Cause(ctx)
@@ -37,7 +38,7 @@ func (p *pace) wait(ctx context.Context, bytes int64) error {
 // follow repeats a round of copying until little remains for the next one. The rate is limited while each round takes
 // at most half of what the last one did.
 func (f *fill) follow(ctx context.Context, round func(context.Context, *pace) (copied int64, err error)) error {
-	limit, last, fast := &pace{last: time.Now()}, int64(0), 0
+	limit, last, fast := &pace{rate: f.CopyRate, last: time.Now()}, int64(0), 0
 	for fast < maxFastRounds {
 		copied, err := round(ctx, limit)
 		if err != nil {

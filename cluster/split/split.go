@@ -46,6 +46,8 @@ type Cluster struct {
 	Shards  Shards
 	Queries Queries // nil = none move
 	Named   int     // the number of data shards that the cluster began with
+	// CopyRate is the rate of a copy in bytes per second. It has to be positive.
+	CopyRate int64
 }
 
 // replica returns this node's replica of a shard.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"leat/cluster"
 	"leat/cmd/internal/server"
 
 	"github.com/spf13/cobra"
@@ -113,10 +114,7 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	backupFlags(flags, c)
 	flags.BoolVar(&c.ProxyWrites, "proxy-writes", false,
 		"forward writes to the leader, instead of answering 307 with its address")
-	flags.IntVar(&c.Replicas, "replicas", 3, "how many nodes keep a shard: 3, 5 or 7; the highest value of any node counts")
-	flags.StringVar(&c.CompareEvery, "compare-every", "30s", "how often replicas compare checksums of their state")
-	flags.StringVar(&c.ReplaceAfter, "replace-after", "30m",
-		"time after which the replicas of an unreachable node are rebuilt on others; needs four nodes, 0 for never")
+	replicaFlags(flags, c)
 	flags.BoolVar(&c.InsecureRaft, "insecure-raft", false,
 		"let nodes connect without TLS, in a network that only they can reach")
 	flags.BoolVar(&c.RaftTLS.On, "raft-tls", false, "encrypt the connections between nodes, and accept members only")
@@ -151,6 +149,18 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	describeNodeFlags(flags)
 }
 
+// replicaFlags adds the flags that say how the replicas of shards are kept.
+func replicaFlags(flags *pflag.FlagSet, c *server.Settings) {
+	flags.IntVar(&c.Replicas, "replicas", 3, "how many nodes keep a shard: 3, 5 or 7; the highest value of any node counts")
+	flags.StringVar(&c.CompareEvery, "compare-every", "30s", "how often replicas compare checksums of their state")
+	flags.StringVar(&c.ReplaceAfter, "replace-after", "30m",
+		"time after which the replicas of an unreachable node are rebuilt on others; needs four nodes, 0 for never")
+	sizeVar(flags, &c.CatchUpBytes, "catch-up-bytes", 32<<30,
+		"writes of a shard to keep for a node that is down; if it misses more, it copies the whole shard")
+	sizeVar(flags, &c.CopyRate, "copy-rate", cluster.DefaultCopyRate,
+		"bytes per second at which a shard is copied to another node, like 100MiB")
+}
+
 // describeNodeFlags says which flags of a node are lists, and which variables set them.
 func describeNodeFlags(flags *pflag.FlagSet) {
 	commaList(flags, "nodes", "join")
@@ -158,7 +168,8 @@ func describeNodeFlags(flags *pflag.FlagSet) {
 	for _, name := range []string{"webhook-allow", "host", "port", "url", "data-dir", "dev", "auto-create", "open-metrics",
 		"log-level", "max-body-bytes", "max-record-bytes", "max-partitions", "max-state-bytes", "results-ttl",
 		"results-max-bytes", "cors-origin", "webhook-env", "postgres", "files", "join", "proxy-writes", "kafka-port",
-		"kafka-address", "sql-port", "replicas", "replace-after", "compare-every", "insecure-raft", "tls-cert", "tls-key"} {
+		"kafka-address", "sql-port", "replicas", "replace-after", "compare-every", "insecure-raft", "tls-cert", "tls-key",
+		"catch-up-bytes", "copy-rate"} {
 		configurable(flags, name, "LEAT_"+strings.ToUpper(configKey(name)))
 	}
 	configurable(flags, "node-id", "LEAT_NODE_ID", "RF_HA_NODE_ID")

@@ -41,7 +41,7 @@ func TestSnapshots(t *testing.T) {
 	told := w.summarize(t)
 	w.registers.late = lateParted
 	n := makeNetwork(t, 3)
-	f := n.startFleet(t)
+	f := n.startFleet(t, "--catch-up-bytes", "0")
 	f.dial(t).must(t, http.MethodPost, "/broker/topics", nil, `{"name":"events","partitions":2}`)
 	f.dial(t).must(t, http.MethodPost, "/broker/topics", nil, `{"name":"bulk","partitions":1}`)
 	f.level(t, "events", "bulk")

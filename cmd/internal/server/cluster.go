@@ -26,6 +26,8 @@ type Replication struct {
 	ReplaceAfter string // as configured
 	CompareEvery string // the same
 	Replicas     int    // 0 = the default
+	CatchUpBytes int64  // see cluster.Config
+	CopyRate     int64  // bytes per second; 0 = the default
 	InsecureRaft bool
 	RaftTLS      raftTLS
 	Join         string                 // address of a cluster to join
@@ -60,6 +62,17 @@ func validNodeID(id string) bool {
 	return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`).MatchString(id)
 }
 
+// checkCopies returns an error if a setting for nodes that catch up is out of range.
+func (r *Replication) checkCopies() error {
+	switch {
+	case r.CatchUpBytes < 0:
+		return wrongSetting("--catch-up-bytes has to be 0 or above")
+	case r.CopyRate != 0 && r.CopyRate < 1<<20:
+		return wrongSetting("--copy-rate has to be 1048576 (1MiB) or more")
+	}
+	return nil
+}
+
 // check returns an error for invalid settings, and warnings for those that have no effect.
 func (r *Replication) check(getenv func(string) string) (warnings []string, err error) {
 	enabled := SwitchedOn(getenv(HAEnabled))
@@ -69,6 +82,9 @@ func (r *Replication) check(getenv func(string) string) (warnings []string, err 
 	}
 	if !slices.Contains([]int{0, 3, 5, 7}, r.Replicas) {
 		return nil, wrongSetting("--replicas is 3, 5 or 7, not %d", r.Replicas)
+	}
+	if err := r.checkCopies(); err != nil {
+		return nil, err
 	}
 	if r.CompareEvery != "" {
 		ms, err := spec.ParseDuration(r.CompareEvery)

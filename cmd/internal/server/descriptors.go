@@ -35,5 +35,9 @@ func limitFiles(limits *node.Limits, config *cluster.Config) (storeFiles int) {
 	}
 	d := DivideFiles(limit)
 	limits.Connections, config.OpenFiles = d.Connections, d.files-d.files/8
+	if config.CatchUpBytes > 0 { // the raft log may be long, so it gets a quarter of the files beyond minFiles too
+		more := max(0, d.files-minFiles) / 4
+		config.RaftLogFiles, config.OpenFiles = int(min(reservedFiles, limit/4))/4+more, config.OpenFiles-more
+	}
 	return d.files / 8
 }

@@ -171,7 +171,8 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 		return cluster.Config{}, nil
 	}
 	config := cluster.Config{NodeID: c.NodeID, URL: c.URL, Credentials: c.RaftTLS.credentials, Invitation: c.Invitation,
-		ReplaceAfter: c.replaceAfter, CompareEvery: c.compareEvery, Replicas: c.Replicas}
+		ReplaceAfter: c.replaceAfter, CompareEvery: c.compareEvery, Replicas: c.Replicas, CatchUpBytes: c.CatchUpBytes,
+		CopyRate: c.CopyRate}
 	if config.URL == "" {
 		host := c.Host
 		if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
