@@ -124,6 +124,10 @@ func MemoryFrames(buf []byte, base Offset, timeMs int64, block Block) Frames {
 	return frameOf(buf, base, timeMs, block, false)
 }
 
+// SkippedFrames returns no records, and tells a reader to continue at next, as after hidden records. buf becomes the
+// buffer of the frames.
+func SkippedFrames(buf []byte, next Offset) Frames { return Frames{buf: buf, from: next, next: next} }
+
 func frameOf(buf []byte, base Offset, timeMs int64, block Block, gap bool) Frames {
 	buf = appendFrame(buf[:0], base, timeMs, block, gap)
 	return Frames{buf: buf, end: len(buf), from: base, next: base + Offset(block.Count)}

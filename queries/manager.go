@@ -65,6 +65,8 @@ type ManagerConfig struct {
 	Confirm func(ctx context.Context, shard uint64) error
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
+	// ZoneBytes is snapshot.Config.ZoneBytes, which tests make small.
+	ZoneBytes int32
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
 	// StateBytes limits the memory for the state of all queries on this node together. A query

@@ -25,6 +25,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
 		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.Stale}, Clock: c.Clock, Options: c.Options, Budget: m.budget,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
+		ZoneBytes: c.ZoneBytes,
 	})
 }
 

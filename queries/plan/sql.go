@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"leat/codecs"
@@ -42,6 +43,19 @@ func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
 
 // convertsColumns reports whether the decoder gives the values the types of SQL.
 func (s *Source) convertsColumns() bool { return s.sqlTable != nil && s.described == nil }
+
+// ReadsTable reports whether the source has the rows of a table of SQL, with values of the types of its columns.
+func (s *Source) ReadsTable(d *sqltable.Definition) bool {
+	return s.sqlTable == d && s.convertsColumns()
+}
+
+// FormatIDOf returns the FormatID that the source would have if it read other paths.
+func (s *Source) FormatIDOf(paths []codecs.Path) string {
+	if !s.convertsColumns() {
+		return s.FormatID
+	}
+	return strings.TrimSuffix(s.FormatID, s.sqlTable.Signature(s.Paths)) + s.sqlTable.Signature(paths)
+}
 
 // typeColumns tells expressions the types that the decoder gives to the columns of a table of SQL.
 func (s *topicSource) typeColumns() {

@@ -13,7 +13,6 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/recordkey"
-	"leat/internal/fault"
 	"leat/log"
 	"leat/operators"
 	"leat/queries/engine"
@@ -21,7 +20,7 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// A table with a key is a topic, in which only a scan finds the newest record of a key. So the first lookup makes an
+// A table with a key is a topic, in which only a scan finds the newest record of a key. So the first statement makes an
 // index in memory, and each later one adds the records since. The operator of tables knows many ways to replace and
 // delete a row. An index knows only those of sources and of INSERT, UPDATE and DELETE. If a topic has another record,
 // its index is given up, and the table is scanned.
@@ -49,6 +48,7 @@ type index struct {
 
 	lock      *semaphore.Weighted // guards the fields below
 	places    map[uint64]place    // by the hash of a key; nil if the index has been given up
+	present   []offsetSet         // by partition: the offsets in places, except those of deletions
 	next      []log.Offset        // by partition: the records before it have been added
 	keys      keyReader
 	buf       []byte
@@ -78,18 +78,21 @@ func (s *indexes) get(t Table, topic *frozenTopic) *index {
 		name: name, seed: maphash.MakeSeed(), checkSeed: maphash.MakeSeed(), lock: semaphore.NewWeighted(1),
 		places: map[uint64]place{}, next: make([]log.Offset, topic.Partitions), keys: newKeyReader(t),
 	}
+	for range topic.Partitions {
+		x.present = append(x.present, offsetSet{})
+	}
 	s.all = append(s.all, x)
 	return x
 }
 
 // fit drops the indexes that have not been used for longest, so that one which has grown has room.
 func (s *indexes) fit(grown *index) {
-	if len(grown.places) > s.most {
-		grown.places = nil
+	if grown.weight() > s.most {
+		grown.giveUp()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	grown.size = max(len(grown.places), minIndexKeys)
+	grown.size = max(grown.weight(), minIndexKeys)
 	total := 0
 	for _, x := range s.all {
 		total += x.size
@@ -107,18 +110,36 @@ func (s *indexes) fit(grown *index) {
 func (s *indexes) lookup(
 	ctx context.Context, from engine.SourceTopics, t Table, topic *frozenTopic, keys [][]byte,
 ) (rows log.Block, found bool, err error) {
+	err = s.use(ctx, from, t, topic, func(x *index) (err error) {
+		from := topic.readThrough(from)
+		found = x.places != nil
+		for i := 0; i < len(keys) && found && err == nil; i++ {
+			found, err = x.addRow(&rows, from, topic, keys[i])
+		}
+		return err
+	})
+	return rows, found, err
+}
+
+// readThrough returns topics whose reads notice a compaction that has removed records which the snapshot needs.
+func (t *frozenTopic) readThrough(from engine.SourceTopics) engine.SourceTopics {
+	return &topics{SourceTopics: from, frozen: map[string]*frozenTopic{t.Name: t}}
+}
+
+// use advances the index of a table to the ends of a topic, and calls do while no other statement uses it.
+func (s *indexes) use(
+	ctx context.Context, from engine.SourceTopics, t Table, topic *frozenTopic, do func(*index) error,
+) (err error) {
 	x := s.get(t, topic)
 	if err := x.lock.Acquire(ctx, 1); err != nil {
-		return rows, false, err
+		return err
 	}
 	defer x.lock.Release(1)
 	defer s.fit(x)
-	// Reading through topics notices a compaction that has removed records which the snapshot needs.
-	from = &topics{SourceTopics: from, frozen: map[string]*frozenTopic{topic.Name: topic}}
+	from = topic.readThrough(from)
 	for p, at := range topic.partitions {
 		if x.next[p] > 0 && x.next[p] < at.Deletions { // it has missed deletions
-			clear(x.places)
-			clear(x.next)
+			x.forget()
 		}
 	}
 	for p, at := range topic.partitions {
@@ -128,15 +149,32 @@ func (s *indexes) lookup(
 			}
 		}
 	}
-	found = x.places != nil
-	for i := 0; i < len(keys) && found && err == nil; i++ {
-		found, err = x.addRow(&rows, from, topic, keys[i])
+	if err == nil {
+		err = do(x)
 	}
-	if fault.KindOf(err) == fault.OutOfRange {
-		err = errChanged("records were deleted")
-	}
-	return rows, found, err
+	return explainDeleted(err)
 }
+
+// weight returns the memory of the index, in units of indexedKeyBytes. A word of present takes about half of that.
+func (x *index) weight() int {
+	words := 0
+	for _, set := range x.present {
+		words += len(set)
+	}
+	return len(x.places) + words/2
+}
+
+// forget makes the index begin again with the first records.
+func (x *index) forget() {
+	clear(x.places)
+	clear(x.next)
+	for _, set := range x.present {
+		clear(set)
+	}
+}
+
+// giveUp frees the memory of an index that cannot be used.
+func (x *index) giveUp() { x.places, x.present = nil, nil }
 
 func (x *index) hashes(key []byte) (hash uint64, check uint32) {
 	return maphash.Bytes(x.seed, key), uint32(maphash.Bytes(x.checkSeed, key))
@@ -157,10 +195,16 @@ func (x *index) advance(from engine.SourceTopics, topic string, p int32, end log
 		before, known := x.places[hash]
 		if !regular || known && (before.check != check || before.partition != now.partition) ||
 			!known && now.deleted && !x.keys.isCanonical(key) {
-			x.places = nil
+			x.giveUp()
 			return nil
 		}
 		x.places[hash] = now
+		if known && !before.deleted {
+			x.present[p].remove(before.offset)
+		}
+		if !now.deleted {
+			x.present[p].add(now.offset)
+		}
 		if now.deleted && !known {
 			delete(x.places, hash)
 		}

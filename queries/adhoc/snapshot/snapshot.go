@@ -5,12 +5,14 @@ package snapshot
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
@@ -39,8 +41,10 @@ type Config struct {
 	Clock     engine.Clock
 	Options   engine.Options
 	Budget    *engine.Budget
-	// IndexBytes limits the memory of the indexes for lookups in tables.
+	// IndexBytes limits the memory of the indexes of tables with keys. Zones may take another quarter of that.
 	IndexBytes int64
+	// ZoneBytes is the size of the records that a scan skips together; 0 for the default.
+	ZoneBytes int32
 	// Confirm returns when this node has applied all that a shard had acknowledged before the call.
 	Confirm func(ctx context.Context, shard uint64) error
 	// SourceProgress is source.Manager.Progress. It may be nil.
@@ -60,12 +64,16 @@ type Reader struct {
 	config      Config
 	checkpoints checkpoints
 	indexes     indexes
+	zones       zoneMaps
 	cuts        decoded.Cache[bus.Cut]
 }
 
 // NewReader returns a reader of the tables of a node.
 func NewReader(c Config) *Reader {
-	return &Reader{config: c, indexes: indexes{most: int(c.IndexBytes / indexedKeyBytes)}}
+	return &Reader{
+		config: c, indexes: indexes{most: int(c.IndexBytes / indexedKeyBytes)},
+		zones: zoneMaps{most: int(c.IndexBytes / 4 / zoneMemory)},
+	}
 }
 
 // Table is a table that a statement reads.
@@ -73,6 +81,10 @@ type Table struct {
 	*sqltable.Definition
 	// Needed has the only values of some columns for which the statement needs rows, by the numbers of the columns.
 	Needed map[int][]codecs.Value
+	Times  *Times // nil if the statement may need rows with any times
+	// Present means that the table has a key, but that the plan takes each record for a row. So it gets only the records
+	// of the present rows. MayBeIndexed has to be true for the table as it is declared.
+	Present bool
 }
 
 // Notices are sentences that say why an answer may not be what its reader expects.
@@ -108,10 +120,13 @@ type Run struct {
 func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	c := &r.config
 	topics, err := r.open(ctx, run, notices)
+	for attempt := 1; errors.Is(err, errIndexAhead) && attempt < maxOpenAttempts; attempt++ {
+		topics, err = r.open(ctx, run, notices)
+	}
 	if err != nil {
 		return err
 	}
-	defer topics.close()
+	defer r.close(topics)
 	options := c.Options
 	options.FixedEpochs, options.StateLimit = true, run.MemoryBytes
 	if !run.Alone {
@@ -119,7 +134,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	}
 	last, err := engine.RunScratch(ctx, engine.Config{
 		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
-	}, topics, engine.Output{Results: run.Row, DeadLetters: rowError})
+	}, topics, engine.Output{Results: run.Row, DeadLetters: topics.rowError})
 	for _, warning := range append(run.Plan.MissingVersions(topics), last.RecordWarnings()...) {
 		notices.add("%s", warning)
 	}
@@ -127,6 +142,11 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 		notices.add("rows were left out because they came too late for the order of event times (%s in all); "+
 			"declare the table with a higher max_out_of_orderness", usertext.Thousands(late))
 	}
+	return explainDeleted(err)
+}
+
+// explainDeleted replaces the error of a read whose records are gone by one after which the statement may start over.
+func explainDeleted(err error) error {
 	if f := fault.As(err); f != nil && (f.Kind == fault.OutOfRange || f.Code == "deletions_removed") {
 		return errChanged("records were deleted")
 	}
@@ -134,7 +154,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 }
 
 // rowError returns the error that a dead letter describes.
-func rowError(letter []byte) error {
+func (t *topics) rowError(letter []byte) error {
 	var dead struct {
 		Topic, Reason     string
 		Partition, Offset *int64
@@ -144,6 +164,10 @@ func rowError(letter []byte) error {
 	}
 	e := sqlstate.OfRow(dead.Reason)
 	if e.Hint == "" && dead.Offset != nil && bus.ValidTopic(dead.Topic) {
+		if list := t.present[dead.Topic]; list != nil {
+			c := list[*dead.Partition].seek(log.Offset(*dead.Offset))
+			*dead.Offset = int64(c.offset())
+		}
 		return e.WithHint("The row is in topic %q, partition %d, at offset %d.", dead.Topic, *dead.Partition, *dead.Offset)
 	}
 	return e

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,6 +20,9 @@ type topics struct {
 	engine.SourceTopics
 	frozen map[string]*frozenTopic
 	served map[string]*servedTopic
+	// These have the frozen topics of which the run gets only some records.
+	skippers map[string]*skipper
+	present  map[string][]presentPartition
 }
 
 // frozenTopic is a topic of the log.
@@ -51,7 +55,10 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 	if err != nil {
 		return nil, err
 	}
-	t := &topics{SourceTopics: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{}}
+	t := &topics{
+		SourceTopics: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
+		skippers: map[string]*skipper{}, present: map[string][]presentPartition{},
+	}
 	for i := range run.Plan.Sources {
 		s := &run.Plan.Sources[i]
 		if err := t.freeze(s); err != nil {
@@ -76,8 +83,8 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 		}) {
 			table.Needed = nil
 		}
-		if err := r.serve(ctx, t, table, run.MemoryBytes); err != nil {
-			t.close()
+		if err := cmp.Or(r.serve(ctx, t, table, run.MemoryBytes), r.addSkipper(ctx, t, run.Plan, table)); err != nil {
+			r.close(t)
 			return nil, err
 		}
 	}
@@ -132,6 +139,8 @@ func (r *Reader) serve(ctx context.Context, t *topics, table Table, maxBytes int
 			t.served[name] = &servedTopic{count: scan.Count, scan: scan}
 		}
 		return err
+	case table.Present:
+		return r.servePresent(ctx, t, table)
 	default:
 		return nil
 	}
@@ -139,7 +148,11 @@ func (r *Reader) serve(ctx context.Context, t *topics, table Table, maxBytes int
 	return err
 }
 
-func (t *topics) close() {
+// close is called at the end of a run.
+func (r *Reader) close(t *topics) {
+	for _, s := range t.skippers {
+		r.zones.fit(s.zones)
+	}
 	for _, s := range t.served {
 		if s.scan != nil {
 			s.scan.Close()
@@ -164,6 +177,14 @@ func (t *topics) Partition(topic string, p int32) (bus.Partition, error) {
 	if s := t.served[topic]; s != nil {
 		return bus.Partition{Next: s.count}, nil
 	}
+	if list := t.present[topic]; int(p) < len(list) {
+		return bus.Partition{Partition: p, Next: list[p].count}, nil
+	}
+	return t.stored(topic, p)
+}
+
+// stored returns a partition of the log as it was when the run began.
+func (t *topics) stored(topic string, p int32) (bus.Partition, error) {
 	if f := t.frozen[topic]; f != nil && int(p) < len(f.partitions) {
 		return f.partitions[p], nil
 	}
@@ -175,17 +196,30 @@ func (t *topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf 
 	if s := t.served[topic]; s != nil {
 		return s.read(from, buf)
 	}
-	frames, err := t.SourceTopics.Read(topic, p, from, maxBytes, buf)
-	if began, _ := t.Partition(topic, p); err == nil && began.Compacted {
-		// Compaction may have removed a record for the sake of one after the end of the snapshot, or a deletion whose
-		// row has been read.
-		var now bus.Partition
-		now, err = t.SourceTopics.Partition(topic, p)
-		if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
-			err = errChanged(fmt.Sprintf("topic %q was compacted", topic))
-		}
+	if list := t.present[topic]; list != nil {
+		return list[p].read(from, maxBytes, buf, t.reader(topic, p))
 	}
-	return frames, err
+	if s := t.skippers[topic]; s != nil {
+		return s.read(p, from, maxBytes, buf, t.reader(topic, p))
+	}
+	return t.reader(topic, p)(from, maxBytes, buf)
+}
+
+// reader returns the function that reads a partition of the log.
+func (t *topics) reader(topic string, p int32) readFunc {
+	return func(from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+		frames, err := t.SourceTopics.Read(topic, p, from, maxBytes, buf)
+		if began, _ := t.stored(topic, p); err == nil && began.Compacted {
+			// Compaction may have removed a record for the sake of one after the end of the snapshot, or a deletion whose
+			// row has been read.
+			var now bus.Partition
+			now, err = t.SourceTopics.Partition(topic, p)
+			if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
+				err = errChanged(fmt.Sprintf("topic %q was compacted", topic))
+			}
+		}
+		return frames, err
+	}
 }
 
 func (s *servedTopic) read(from log.Offset, buf []byte) (_ log.Frames, err error) {

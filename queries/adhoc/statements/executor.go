@@ -33,6 +33,8 @@ type Config struct {
 	Log     Log
 	Limits  Limits
 	Logger  *slog.Logger // for panics, and failed statements about the catalogue; nil = slog.Default
+	// ReadsAll makes scans read every record. Tests compare the rows of other scans with theirs.
+	ReadsAll bool
 }
 
 // Limits bound what statements may use. A zero field means its default.

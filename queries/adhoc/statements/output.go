@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/queries/sql"
+	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -97,6 +98,21 @@ func (o *output) pass(row []codecs.Value) error {
 	}
 	return err
 }
+
+// hasFirstRows reports whether there are at least n rows to be sorted, the last of which has one of some times in the
+// first column of the order.
+func (o *output) hasFirstRows(ctx context.Context, n int64, times logical.TimeRange) bool {
+	rows := o.sorter.entries
+	if len(rows) == 0 || int64(len(rows)) < n {
+		return false
+	}
+	o.sorter.sort(ctx, o.query.Order)
+	key, ok := logical.TimeKey(rows[len(rows)-1].row[len(o.query.Columns)])
+	return ok && times.Meets(logical.TimeRange{Low: key, High: key})
+}
+
+// forgetSorted drops the rows that wait to be sorted.
+func (o *output) forgetSorted() { o.sorter, o.held.bytes = sorter{}, 0 }
 
 // finish passes on the rows that had to be sorted.
 func (o *output) finish(ctx context.Context) error {

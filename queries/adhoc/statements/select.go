@@ -86,14 +86,10 @@ const maxAttempts = 3
 // rows calls take with the SQL values of each row of a SELECT, in its order.
 func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value) error) (count int64, err error) {
 	notices := snapshot.Notices(slices.Clone(q.Warnings))
-	tables := make([]snapshot.Table, len(q.Uses))
-	for i, use := range q.Uses {
-		tables[i].Definition = q.catalog.Definition(use.Table)
-		if tables[i].Kind == sqltable.Namespace {
-			err = cmp.Or(err, e.Guard.Check(ReadKeys, tables[i].Name))
-		}
-		if !slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true}) { // that needs the old rows too
-			tables[i].Needed = q.Equalities(use.Table)
+	tables := q.tables()
+	for _, t := range tables {
+		if t.Kind == sqltable.Namespace {
+			err = cmp.Or(err, e.Guard.Check(ReadKeys, t.Name))
 		}
 	}
 	if err != nil || q.Limit == 0 {
@@ -156,12 +152,7 @@ func (e *execution) compute(
 	if err := e.admit(ctx); err != nil {
 		return err
 	}
-	plan, err := e.queries.CompileSQL(ctx, q.catalog, q.Query)
-	if err != nil {
-		return sqltable.ErrorOf(err)
-	}
-	run := snapshot.Run{Plan: plan, Tables: tables, MemoryBytes: e.config.Limits.MemoryBytes, Row: out.addJSON}
-	return e.runPlan(ctx, run, notices)
+	return e.scan(ctx, q, out, notices)
 }
 
 // runPlan runs the plan of a statement that has been admitted. While it waits for the copy or the backfill of a table,

@@ -50,7 +50,7 @@ func keptCells(t sqltype.Type) expr.Range {
 		return expr.Range{Kinds: codecs.Kinds(codecs.Int), Bits: t.Bits()}
 	case t.Is(sqltype.Date):
 		return expr.Range{Kinds: codecs.Kinds(codecs.String), Text: sqltime.IsOrdinaryDate}
-	case hasDate(t) && !t.Sized:
+	case HasDate(t) && !t.Sized:
 		return expr.Range{Kinds: codecs.Kinds(codecs.String), Text: sqltime.IsOrdinaryTimestamp}
 	case t.Is(sqltype.JSONB):
 		return expr.Range{Kinds: codecs.Kinds(codecs.Object, codecs.Array, codecs.String)}

@@ -98,7 +98,7 @@ func NullKey(e *Expr) *Expr {
 // Rank returns an expression whose values codecs.Compare orders as Postgres orders those of e. Null stays null.
 func Rank(e *Expr) *Expr {
 	switch {
-	case hasDate(e.Type):
+	case HasDate(e.Type):
 		return dateRank(e)
 	case e.Type.Array || e.Type.Is(sqltype.JSONB):
 		f := function{name: "rank of", eval: rankOf(e.Type), work: partsWork, safe: true, hidden: true}

@@ -114,18 +114,18 @@ func solveForNow(e *Expr) (limit *Expr, enters bool) {
 
 // inverseOf returns the inverse of e for one of its operands, nil if there is none.
 func inverseOf(e *Expr, at int) inverse {
-	difference := e.Name == "-" && len(e.Args) == 2 && hasDate(e.Args[1].Type)
+	difference := e.Name == "-" && len(e.Args) == 2 && HasDate(e.Args[1].Type)
 	switch {
 	case e.Op == OpCast && e.eval == nil:
 		return along
-	case !hasDate(e.Args[at].Type):
+	case !HasDate(e.Args[at].Type):
 	case difference && at == 0:
 		return along
 	case difference: // it falls as time passes, so this is the least value for which it is less than y
 		return func(y, from temporal.Value) temporal.Value {
 			return along(along(from, y.Negated()), temporal.Value{Micros: 1})
 		}
-	case !hasDate(e.Type):
+	case !HasDate(e.Type):
 	case e.Name == "+":
 		return beforeAdding
 	case e.Name == "-":

@@ -113,7 +113,7 @@ func parsedOnce[T any](e *Expr, parse func(string) (T, error)) (func(string) (T,
 // timeSum moves one operand by the other, which is a number of days, an interval or a time of day.
 func timeSum(call *Expr) (evaluator, error) {
 	l, minus := call.Type.Base.Logical(), call.Name == "-"
-	swapped := !minus && (hasDate(call.Args[1].Type) || call.Args[0].Type.Is(sqltype.Interval))
+	swapped := !minus && (HasDate(call.Args[1].Type) || call.Args[0].Type.Is(sqltype.Interval))
 	return ofTwoTimes(func(x, by temporal.Value) (temporal.Value, error) {
 		if swapped {
 			x, by = by, x

@@ -14,7 +14,8 @@ import (
 // firstTimestamp has the lowest value of each field, in the notation of timestamps.
 const firstTimestamp = "0001-01-01T00:00:00.000000Z"
 
-func hasDate(t sqltype.Type) bool { return !t.Array && temporal.HasDate(t.Base.Logical()) }
+// HasDate reports whether a type is date, timestamp or timestamptz.
+func HasDate(t sqltype.Type) bool { return !t.Array && temporal.HasDate(t.Base.Logical()) }
 
 // timeReader returns the function that reads the values of a time or an interval. It reads an integer as so many days.
 func timeReader(e *Expr) func(codecs.Value) temporal.Value {
@@ -52,7 +53,7 @@ func timeCast(from, to sqltype.Type) (c cast, ok bool) {
 		c.context = assignment
 	}
 	switch {
-	case hasDate(from) && hasDate(to):
+	case HasDate(from) && HasDate(to):
 		change = func(x temporal.Value) (temporal.Value, error) {
 			if x.Infinite != 0 {
 				return x, nil
@@ -63,12 +64,12 @@ func timeCast(from, to sqltype.Type) (c cast, ok bool) {
 		change = func(x temporal.Value) (temporal.Value, error) {
 			return temporal.Value{Micros: sqltime.Wrapped(x.Micros)}, nil
 		}
-	case from.Base == sqltype.Time && !hasDate(to), to.Base == sqltype.Time && from.Base != sqltype.Date,
+	case from.Base == sqltype.Time && !HasDate(to), to.Base == sqltype.Time && from.Base != sqltype.Date,
 		from.Base == sqltype.TimestampTZ && to.Base == sqltype.TimeTZ:
 	default:
 		return c, false
 	}
-	write, dated := timeWriter(to), hasDate(to)
+	write, dated := timeWriter(to), HasDate(to)
 	c.convert = func(v codecs.Value) (codecs.Value, error) {
 		switch {
 		case !dated || !sqltime.IsOrdinary(v.Str):
@@ -107,7 +108,7 @@ func timeDecoder(t sqltype.Type) unary {
 			return t.Parse(string(codecs.AppendKeyText(nil, v)))
 		}
 		switch x, ok := t.Base.Temporal().Read(v); {
-		case ok && hasDate(t):
+		case ok && HasDate(t):
 			return write(sqltime.Timestamp(x.Days, x.Micros))
 		case ok && (t.Base == sqltype.Interval || x.Micros >= 0 && x.Micros <= sqltime.Day):
 			return write(x, nil)
@@ -148,7 +149,7 @@ func comparedAsDates(name string, a, b *Expr) *Expr {
 	if a.Op == OpConstant {
 		name, a, b = mirrors[name], b, a
 	}
-	if a.Op != OpCast || !a.Args[0].Type.Is(sqltype.Date) || !hasDate(a.Type) || b.Op != OpConstant {
+	if a.Op != OpCast || !a.Args[0].Type.Is(sqltype.Date) || !HasDate(a.Type) || b.Op != OpConstant {
 		return nil
 	}
 	x := timeReader(b)(b.Value)

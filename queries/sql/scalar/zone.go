@@ -50,12 +50,15 @@ func (s *Session) parse(t sqltype.Type, text string) (codecs.Value, error) {
 	return v, err
 }
 
+// InSessionZone names the calls that convert a value to or from an instant in the time zone of a session.
+const InSessionZone = "in_session_zone"
+
 // shifted applies sqltime.Local or sqltime.Instant.
 func (s *Session) shifted(
 	e *Expr, to sqltype.Base, by func(temporal.Value, *time.Location) (temporal.Value, error),
 ) *Expr {
 	eval := ofTime(func(x temporal.Value) (temporal.Value, error) { return by(x, s.Zone) })
-	return newCall(function{name: "in_session_zone", eval: eval}, sqltype.Of(to), e)
+	return newCall(function{name: InSessionZone, eval: eval}, sqltype.Of(to), e)
 }
 
 // castInZone does the part of a cast that depends on the zone. It returns e if there is none. s may be nil.
@@ -80,7 +83,7 @@ func (s *Session) castInZone(e *Expr, to sqltype.Type) (*Expr, error) {
 	default:
 		return s.shifted(e, sqltype.Timestamp, sqltime.Local), nil
 	}
-	return newCall(function{name: "in_session_zone", eval: convert}, to, e), nil
+	return newCall(function{name: InSessionZone, eval: convert}, to, e), nil
 }
 
 // callInZone changes a resolved call so that it computes in the zone. s may be nil.

@@ -94,10 +94,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		served := *e.whole
 		served.Topic, served.Changes, e.whole = ViewPrefix+w.Name, false, &served
 	}
-	e.table = e.whole.table(c.once)
-	if c.Planner().AppliesUnits() {
-		e.whole.addUnits(e.table)
-	}
+	e.table = c.tableOf(e.whole)
 	for _, other := range c.entries {
 		if other.found.Kind == e.found.Kind && other.found.Name == e.found.Name && other.given == e.given {
 			e = other
@@ -125,6 +122,39 @@ func (c *Catalog) HoldsIn(newer *Catalog) bool {
 		}
 	}
 	return true
+}
+
+// WithoutChanges returns a copy of the catalog of a statement that has been bound. In the copy, some tables have a row
+// for each record, so whoever runs the statement has to serve only their present rows. replaced has the definitions
+// that take the place of these tables.
+func (c *Catalog) WithoutChanges(tables []*Definition) (_ *Catalog, replaced []*Definition) {
+	other := *c
+	other.entries = maps.Clone(c.entries)
+	for _, d := range tables {
+		present := *d
+		present.Changes = false
+		var own *entry // several names may share an entry
+		for name, e := range c.entries {
+			if e.whole != d {
+				continue
+			}
+			if own == nil {
+				own = &entry{name: e.name, given: e.given, found: e.found, whole: &present, table: c.tableOf(&present)}
+			}
+			other.entries[name] = own
+		}
+		replaced = append(replaced, &present)
+	}
+	return &other, replaced
+}
+
+// tableOf returns a table as the binder sees it.
+func (c *Catalog) tableOf(d *Definition) *sql.Table {
+	t := d.table(c.once)
+	if c.Planner().AppliesUnits() {
+		d.addUnits(t)
+	}
+	return t
 }
 
 // HasOnly reports whether c has resolved a name and no other.
