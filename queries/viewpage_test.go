@@ -69,6 +69,34 @@ func TestViewInOrder(t *testing.T) {
 	})
 }
 
+// TestViewEndsAtABoundOfItsWindows: once the order has passed a bound of the filter, later rows are not looked at. So
+// the row of the oldest window, for which the filter would fail, causes a warning only in another order.
+func TestViewEndsAtABoundOfItsWindows(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":12,"k":1}`, `{"t":22,"k":2}`, `{"t":32,"k":3}`, `{"t":99,"k":4}`})
+		m := startManager(t, b, "one")
+		defer m.stop()
+		m.create(liveSpec)
+		for _, c := range []struct {
+			by, filter     string
+			rows, warnings int
+		}{
+			{"-window_start", "k > 0 and window_start >= 20", 2, 0},
+			{"-window_end,k", "k > 0 and 30 < window_end", 1, 0},
+			{"window_start", "k > 0 and window_start >= 20", 2, 1},
+			{"-window_start", "k > 0 and window_start < 30", 2, 1},
+			{"-window_start", "k > 0 and window_start >= 30 or n == 1", 3, 1},
+			{"-k", "k > 0 and window_start >= 20", 2, 1},
+		} {
+			page, err := m.ViewInOrder(t.Context(), "q", view.Order{By: c.by, Filter: c.filter, Limit: 10})
+			if err != nil || len(page.Rows) != c.rows || len(page.Warnings) != c.warnings || page.Next != "" {
+				t.Errorf("%+v: %s, the warnings %q, and %v", c, page.Rows, page.Warnings, err)
+			}
+		}
+	})
+}
+
 // TestViewOfWholeRowsInOrder: the rows of a table without a select are sorted by any of their members.
 func TestViewOfWholeRowsInOrder(t *testing.T) {
 	t.Parallel()

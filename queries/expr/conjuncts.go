@@ -16,6 +16,19 @@ func (e *Expr) Conjuncts() []*Expr {
 	return []*Expr{e}
 }
 
+// IsBound reports whether the expression orders a field and a literal, as a > 5 does. lower says that it holds for the
+// great values of the field.
+func (e *Expr) IsBound() (column int, limit codecs.Value, lower, is bool) {
+	if !e.op.orders() || e.sql != nil {
+		return 0, limit, false, false
+	}
+	field, literal, lower := e.args[0], e.args[1], e.op == opGt || e.op == opGe
+	if field.op == opLiteral {
+		field, literal, lower = literal, field, !lower
+	}
+	return field.col, literal.value, lower, field.op == opField && literal.op == opLiteral
+}
+
 // ValueCanFail reports whether the expression may fail for a row whose fields have the kinds of their scope. It is true
 // in case of doubt.
 func (e *Expr) ValueCanFail() bool {

@@ -17,6 +17,7 @@ type condition struct {
 	Filter   dataflow.Expr
 	Paths    []codecs.Path // the columns of the batches over which it is evaluated
 	Warnings []string      // about parts that are probably mistakes
+	Bounds   []windowBound
 }
 
 // compileCondition compiles a condition on the output rows of a query. With the plan of the query, values mean what
@@ -53,6 +54,9 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 	}
 	c.Warnings = e.AdaptToRows(types, row.Zone)
 	c.Filter, c.Paths = e.Filter(), row.Paths
+	if q.Rows.Windowed && row.Envelope == nil { // values from envelopes are compared across kinds
+		c.Bounds = windowBounds(e, row.Paths)
+	}
 	return c, nil
 }
 

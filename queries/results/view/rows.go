@@ -85,6 +85,9 @@ func (rows *Rows) selected(ctx context.Context) iter.Seq[record] {
 				return
 			}
 			if !rows.filter.holds(r.row) {
+				if rows.filter.failsFromHereOn(&rows.index.ordering) {
+					return
+				}
 				continue
 			}
 			if n++; !yield(r) || n == rows.limit {
