@@ -192,7 +192,10 @@ func phaseWait(query string, phase activity.Phase, lasted time.Duration) (w Wait
 		return Wait{waitStart, "the query is restoring its state", "it continues by itself; a large state takes a while"},
 			lasted >= startReportedAfter
 	}
-	return StalledWait(query), phase != activity.Resting && lasted >= StallReportedAfter
+	if phase == activity.Resting || lasted < StallReportedAfter {
+		return Wait{}, false
+	}
+	return StalledWait(query), true
 }
 
 // writerWait describes a job that starts when a query that it depends on has caught up.
