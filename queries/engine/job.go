@@ -41,6 +41,8 @@ type Config struct {
 	Options Options
 	Budget  *Budget      // memory limit for state, shared with other jobs; nil = none
 	Feeds   *feeds.Cache // decoded records that jobs share; nil = none
+	// Turns limits how often the job commits once it has caught up; nil = it commits whenever records have come.
+	Turns Turns
 	// Yields reports whether the job gives up its part of the budget when others need it; nil = never.
 	Yields func() bool
 	// Report is called by the goroutine of the job at every change of its phase, and after each epoch. It must not block.
@@ -106,6 +108,7 @@ type Job struct {
 	epoch    epochOutput
 	pace     pacer
 	quiet    quietEpochs
+	turn     turn
 	commits  committer
 	store    store
 	warnings warnings
@@ -205,6 +208,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.fitState(ctx); err != nil {
 			return err
 		}
+		j.turn.update()
 		j.noticeReaders()
 		j.upstream.check(ctx, j.flow.isLarge)
 		if err := j.watermarks.advanceIfDue(ctx); err != nil {
@@ -226,7 +230,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		case j.deferral.isActive():
 			err = j.commits.commitState(ctx)
 		case !j.options.FixedEpochs && (!j.epoch.empty() || j.changes.due()):
-			err = j.flush(ctx)
+			err = j.flushCaughtUp(ctx)
 		default:
 			err = j.rest(ctx)
 		}
@@ -310,7 +314,7 @@ func (j *Job) noticeReaders() {
 // followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when a
 // table has become whole.
 func (j *Job) followCuts(ctx context.Context) error {
-	if j.rounds == nil {
+	if j.rounds == nil || j.turn.isAwaited() {
 		return nil
 	}
 	if began, err := j.catchUp.takeNewerCuts(); err != nil {
@@ -322,7 +326,7 @@ func (j *Job) followCuts(ctx context.Context) error {
 	if err != nil || !reached {
 		return err
 	}
-	return j.flush(ctx)
+	return j.flushCaughtUp(ctx)
 }
 
 func (j *Job) finish(ctx context.Context) error {

@@ -16,6 +16,9 @@ import (
 // A query that has results without a watermark does not wait for a partition that has nothing to read, as long as its
 // state is far enough from its limits.
 func (j *Job) pick() ([]int, error) {
+	if j.turn.isAwaited() {
+		return nil, nil
+	}
 	large, most := j.flow.isLarge(), j.parallel
 	if len(j.aheads.active) > 0 {
 		most = 1
@@ -53,10 +56,13 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err != nil {
 		return err
 	}
-	if caughtUp || j.pace.isDue() {
-		if err := j.flush(ctx); err != nil {
-			return err
-		}
+	if caughtUp {
+		err = j.flushCaughtUp(ctx)
+	} else if j.pace.isDue() {
+		err = j.flush(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	return j.keyed.fill()
 }
@@ -210,6 +216,7 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.epoch.empty() && !j.owesWhole() {
 		return nil
 	}
+	j.turn.owed = true
 	err := j.quiet.endEpoch(ctx)
 	// An epoch with idle markers is not pending, and may close windows.
 	if len(j.store.pending) > 0 && !j.changes.held() {

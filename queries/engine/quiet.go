@@ -62,6 +62,13 @@ func (q *quietEpochs) endEpoch(ctx context.Context) error {
 	return q.commits.commit(ctx, false)
 }
 
+// hurry allows the next quiet epoch to be committed at once, because a statement is waiting for its checkpoint.
+func (q *quietEpochs) hurry() {
+	if now := q.clock.Now(); q.next.After(now) {
+		q.next = now
+	}
+}
+
 // owesCommit reports whether it is time to commit the skipped epochs.
 func (q *quietEpochs) owesCommit() bool {
 	return q.commits.skipped != nil && !q.clock.Now().Before(q.next)

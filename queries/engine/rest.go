@@ -13,6 +13,7 @@ import (
 // rest is called when there is nothing to read. It commits new idle markers, or a watermark or the size of a state that
 // has changed without any output, as when keys expire. Otherwise it waits.
 func (j *Job) rest(ctx context.Context) error {
+	j.turn.reserve()
 	j.flow.crew.SetHurry(false)
 	if err := j.store.finish(); err != nil {
 		return err
@@ -51,8 +52,8 @@ func (j *Job) owesEmitted() bool {
 // owesWhole reports whether a round has ended after the last epoch.
 func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.latest()) }
 
-// wait blocks until there is something new to read, a partition may have become idle, changes are
-// due, a source topic is gone or ctx ends.
+// wait blocks until there is something new to read or the turn of the job has come, a partition may have become idle,
+// changes are due, a source topic is gone or ctx ends.
 func (j *Job) wait(ctx context.Context) error {
 	if err := j.limits.check(); err != nil { // windows may have closed since the last step
 		return err
@@ -60,15 +61,8 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.store.checkTopics(j.plan); err != nil {
 		return err
 	}
-	news, outdated, err := j.catchUp.cutChanges()
-	if err != nil || outdated {
-		return err
-	}
-	var cutTimer <-chan time.Time
-	if news != nil {
-		cutTimer = j.clock.After(cutCheck)
-	}
-	if news, err = j.appendGrown(news); err != nil {
+	news, check, arrived, err := j.news()
+	if err != nil || arrived {
 		return err
 	}
 	waiting, stop := context.WithCancel(ctx)
@@ -90,7 +84,7 @@ func (j *Job) wait(ctx context.Context) error {
 	defer j.status.report(activity.Working)
 	select {
 	case <-waiting.Done():
-	case <-cutTimer:
+	case <-check:
 		stop()
 	case <-j.idle.timer():
 		stop()
@@ -104,13 +98,36 @@ func (j *Job) wait(ctx context.Context) error {
 		stop()
 	case <-j.quiet.timer():
 		stop()
-	case <-j.growthTimer():
+	case <-j.turn.woken():
+		j.quiet.hurry()
+		j.turn.end()
 		stop()
 	case <-j.account.budget.pressed():
 		stop()
 	}
 	all.Wait()
 	return ctx.Err()
+}
+
+// news returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to look
+// at its sources anyway. arrived is true if there is a new cut already. A job that waits for its turn gets only the
+// timer.
+func (j *Job) news() (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
+	if j.turn.isAwaited() {
+		return nil, j.turn.timer(), false, nil
+	}
+	if list, arrived, err = j.catchUp.cutChanges(); err != nil || arrived {
+		return nil, nil, arrived, err
+	}
+	interval := j.options.GrowthCheck
+	if list != nil && (interval == 0 || interval > cutCheck) {
+		interval = cutCheck
+	}
+	if interval > 0 {
+		check = j.clock.After(interval)
+	}
+	list, err = j.appendGrown(list)
+	return list, check, false, err
 }
 
 // appendGrown appends a channel for each partition whose next record the job would read. It is closed when that record
@@ -128,12 +145,4 @@ func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 		list = append(list, grown)
 	}
 	return list, nil
-}
-
-// growthTimer fires when it is time to look for new partitions while there is nothing to read; nil for never.
-func (j *Job) growthTimer() <-chan time.Time {
-	if j.options.GrowthCheck == 0 {
-		return nil
-	}
-	return j.clock.After(j.options.GrowthCheck)
 }

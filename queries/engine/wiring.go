@@ -80,6 +80,7 @@ func (j *Job) connectState(c *Config) {
 // connectEpochs connects the parts that end epochs and report them.
 func (j *Job) connectEpochs(c *Config) {
 	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
+	j.turn = turn{turns: c.Turns, clock: c.Clock, flow: &j.flow, pace: &j.pace}
 	j.warnings.flow = &j.flow
 	j.commits.commitEnv = commitEnv{
 		store: &j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,

@@ -18,7 +18,7 @@ const (
 	Restoring              // reads the state log
 	Working                // processes rows
 	Committed              // an epoch has become durable, and the job continues to work
-	Resting                // has nothing that it may read
+	Resting                // has nothing that it may read, or waits for its turn
 )
 
 // Activity is what a job reports about itself, so that the status of its query can say why it stands still.

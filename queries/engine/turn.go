@@ -1,0 +1,86 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Turns says when a job that has caught up may read again, see package turns.
+type Turns interface {
+	// Reserve counts an epoch that has just ended, and returns the time at which the next one may begin.
+	Reserve(now time.Time) time.Time
+	// Woken receives a value when a statement is waiting for the job to commit what has arrived.
+	Woken() <-chan struct{}
+}
+
+// turn is the part of a job that waits for its Turns. Until then the job acts as if no record and no cut had arrived:
+// it does all that is left to do for the earlier ones, and rests. This affects when epochs end, but never results.
+//
+// Invariants:
+//
+//  1. A wait begins only after the job has read all that was there, so a backlog is never slowed down.
+//  2. Nothing makes a wait longer once it has begun.
+type turn struct {
+	turns Turns // nil if the job never waits
+	clock Clock
+	flow  *flow
+	pace  *pacer
+
+	owed bool      // an epoch has ended since the last turn was reserved
+	due  time.Time // the end of the wait; zero if there is none
+}
+
+// reserve begins the wait for the next turn, if an epoch has ended and the job has caught up.
+func (t *turn) reserve() {
+	isBehind := func(r *partitionReader) bool { return r.backlog() > 0 && !r.heldBack }
+	if t.turns == nil || !t.owed || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.readers, isBehind) {
+		return
+	}
+	t.owed = false
+	now := t.clock.Now()
+	if due := t.turns.Reserve(now); due.After(now) {
+		t.due = due
+	}
+}
+
+// isAwaited reports whether the job must not read yet.
+func (t *turn) isAwaited() bool { return !t.due.IsZero() }
+
+// update ends the wait if its time is over.
+func (t *turn) update() {
+	if t.isAwaited() && !t.clock.Now().Before(t.due) {
+		t.end()
+	}
+}
+
+// end ends the wait, if there is one.
+func (t *turn) end() {
+	if t.isAwaited() {
+		// The time of the wait must not make the epoch due after its first partition.
+		t.due, t.owed, t.pace.lastCommit = time.Time{}, false, t.clock.Now()
+	}
+}
+
+// timer fires at the end of the wait; nil if there is none.
+func (t *turn) timer() <-chan time.Time {
+	if !t.isAwaited() {
+		return nil
+	}
+	return t.clock.After(max(0, t.due.Sub(t.clock.Now())))
+}
+
+// woken returns the channel of Turns.Woken, or nil.
+func (t *turn) woken() <-chan struct{} {
+	if t.turns == nil {
+		return nil
+	}
+	return t.turns.Woken()
+}
+
+// flushCaughtUp ends the epoch of a job that has read all that was there, or has reached a cut.
+func (j *Job) flushCaughtUp(ctx context.Context) error {
+	err := j.flush(ctx)
+	j.turn.reserve()
+	return err
+}
