@@ -31,6 +31,10 @@ type Options struct {
 	// decode ahead of the job. At the end of a partition they belong to the producers. Default:
 	// 16384.
 	Backlog int
+	// SharedBacklog is how many records must be left in a partition for the job to share their decoding with other
+	// queries. Near the end of a partition, each shared chunk would have only the few records that its first reader
+	// found, and every other query would process it as a batch of its own. 0 shares all records.
+	SharedBacklog int
 	// LeadBytes is the size of state above which only the partitions with the lowest watermark
 	// are read, because the others would only add to it. Default: 64 MiB.
 	LeadBytes int64

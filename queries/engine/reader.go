@@ -15,26 +15,27 @@ import (
 
 // partitionReader reads one source partition.
 type partitionReader struct {
-	source    *plan.Source
-	input     int // index of source in Plan.Sources
-	topic     string
-	partition int32
-	next      log.Offset  // offset of the next record to process
-	stop      log.Offset  // where a bounded run ends, -1 for a continuous one
-	limit     log.Offset  // where the current round ends, -1 if the reader follows no cuts
-	until     *log.Offset // where a recomputation ends; nil if there is none
-	compacted bool        // bus.Partition.Compacted at the last check
-	withheld  bool        // an open transaction withheld records at the last check
-	gap       bool        // it has passed offsets without records since limit was set
-	first     log.Offset  // first offset of the partition at the last check
-	end       log.Offset  // end of the partition at the last check
-	cursor    log.Cursor  // unprocessed records that have been read, from next on
-	headers   bool        // record headers are needed, too
-	keys      bool        // record keys are needed, too
-	buf       []byte
-	chunk     *feeds.Chunk  // the shared chunk that is being processed; nil for none
-	feed      *feeds.Reader // nil if nothing is shared
-	misfits   []string      // reported by decoders other than those of the job
+	source     *plan.Source
+	input      int // index of source in Plan.Sources
+	topic      string
+	partition  int32
+	next       log.Offset  // offset of the next record to process
+	stop       log.Offset  // where a bounded run ends, -1 for a continuous one
+	limit      log.Offset  // where the current round ends, -1 if the reader follows no cuts
+	until      *log.Offset // where a recomputation ends; nil if there is none
+	compacted  bool        // bus.Partition.Compacted at the last check
+	withheld   bool        // an open transaction withheld records at the last check
+	gap        bool        // it has passed offsets without records since limit was set
+	first      log.Offset  // first offset of the partition at the last check
+	end        log.Offset  // end of the partition at the last check
+	cursor     log.Cursor  // unprocessed records that have been read, from next on
+	headers    bool        // record headers are needed, too
+	keys       bool        // record keys are needed, too
+	buf        []byte
+	chunk      *feeds.Chunk  // the shared chunk that is being processed; nil for none
+	feed       *feeds.Reader // nil if nothing is shared
+	sharesFrom int           // Options.SharedBacklog
+	misfits    []string      // reported by decoders other than those of the job
 
 	ahead      *ahead     // nil unless the partition is being read ahead; cursor and buf are then empty
 	aloneUntil log.Offset // it is not read ahead before this offset

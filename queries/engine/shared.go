@@ -19,7 +19,7 @@ func (r *partitionReader) readShared(ctx context.Context, b *recordBatch, rows, 
 		return false
 	}
 	if r.chunk == nil {
-		if r.ahead != nil {
+		if r.ahead != nil || r.backlog() < r.sharesFrom {
 			r.feed.SetPosition(r.next)
 			return false
 		}
@@ -86,6 +86,7 @@ func (s *sources) join(cache *feeds.Cache, topics Topics, saved *checkpoint.Chec
 			if r.source.Writer != nil { // the job changes the decoded columns, see operators.ResultKeys
 				continue
 			}
+			r.sharesFrom = o.SharedBacklog
 			r.feed = cache.Join(feeds.Partition{
 				Log: topics, Source: r.source, TopicID: of.TopicID, Number: r.partition, Next: r.next,
 				ReadBytes: o.ReadBytes, MinReaders: max(2, min(o.Workers, maxMinReaders)),

@@ -69,7 +69,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
 		Logger: logger.With("component", "queries"),
 		Options: engine.Options{
-			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second,
+			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
 		},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, SinkKinds: c.outside.SinkKinds(),
 		Crashes: e.crashes, HoldCopy: e.copies.Hold,
