@@ -25,18 +25,27 @@ type Mover struct {
 // Mover returns the Mover of the queries.
 func (m *Manager) Mover() Mover { return Mover{topics: m.config.Topics, catalogue: m.catalogue} }
 
-// Logs returns the topics of the logs of each query, also those that do not exist yet.
+// Logs returns the topics of the logs of each query, also those that do not exist yet. A query whose versions are in
+// several shards has a list for each of these.
 func (m Mover) Logs() (all [][]string) {
 	list, _ := m.catalogue.All() // a query that cannot be decoded stays where it is
 	for _, q := range list {
-		all = append(all, movedLogs(q))
+		var shards []uint64
+		for _, v := range q.Versions() {
+			if !slices.Contains(shards, v.Shard) {
+				shards, all = append(shards, v.Shard), append(all, movedLogs(q, v.Shard))
+			}
+		}
 	}
 	return all
 }
 
-// movedLogs returns the topics that move with a query: the logs of all versions in its shard.
-func movedLogs(q *catalogue.Query) (topics []string) {
+// movedLogs returns the topics that move together: the logs of all versions of a query that are in a shard.
+func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 	for _, v := range q.Versions() {
+		if v.Shard != shard {
+			continue
+		}
 		topics = append(append(topics, output.Topics(v.ID)...), output.Keyed.Topic(v.ID))
 		if v.Parsed == nil || v.Parsed.Rows.HasView() {
 			topics = append(topics, output.View.Topic(v.ID))
@@ -79,9 +88,10 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 		list, unreadable := m.catalogue.All()
 		for _, q := range list {
 			e, moved := entryAfterMove(q, gone, to)
-			if slices.ContainsFunc(gone, q.Has) {
+			versions := q.Versions()
+			if at := slices.IndexFunc(versions, func(v *catalogue.Query) bool { return slices.Contains(gone, v.ID) }); at >= 0 {
 				gone, moved = slices.DeleteFunc(gone, q.Has), true
-				if err := m.reassign(ctx, t, q, &e); err != nil {
+				if err := m.reassign(ctx, t, q, versions[at].Shard, &e); err != nil {
 					return true, err
 				}
 			}
@@ -118,23 +128,28 @@ func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.En
 	return e, moved
 }
 
-// reassign adds a query to the transaction of a move. It creates the missing logs, because a job in the old shard could
-// otherwise create them there later.
-func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, e *catalogue.Entry) error {
-	for _, topic := range movedLogs(q) {
-		if err := output.Open(ctx, m.topics, topic, q.Shard); err != nil {
+// reassign adds the versions of a query that are in a shard to the transaction of a move. It creates the missing logs,
+// because a job in the old shard could otherwise create them there later.
+func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, from uint64, e *catalogue.Entry) error {
+	for _, topic := range movedLogs(q, from) {
+		if err := output.Open(ctx, m.topics, topic, from); err != nil {
 			return err
 		}
 		t.Reassign.Topics = append(t.Reassign.Topics, topic)
 	}
-	to := t.Reassign.To
-	e.Shard, e.Earlier = to, slices.Clone(e.Earlier)
+	move := func(v *catalogue.Version) {
+		if v.Shard == from {
+			v.Shard = t.Reassign.To
+		}
+	}
+	move(&e.Version)
+	e.Earlier = slices.Clone(e.Earlier)
 	for i := range e.Earlier {
-		e.Earlier[i].Shard = to
+		move(&e.Earlier[i])
 	}
 	if e.Rebuild != nil {
 		e.Rebuild = new(*e.Rebuild)
-		e.Rebuild.Shard = to
+		move(e.Rebuild)
 	}
 	return nil
 }

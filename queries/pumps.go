@@ -20,6 +20,7 @@ import (
 // rows of the earlier versions, so that the target receives the rows in order.
 func (u *runner) startSinks(r *queryRun, q *catalogue.Query) {
 	type place struct{ log, target, address string }
+	r.earlier = q.Earlier
 	var order []place
 	sinks := map[place][]catalogue.Sink{}
 	for _, v := range q.WithEarlier() {
@@ -52,7 +53,8 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		return
 	}
 	config := sink.Config{
-		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.topics, Docs: u.docs,
+		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
+		DeadLetters: r.query.ID, RunShard: r.query.Shard,
 		Spaces: u.spaces, Driver: u.env.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger,
 		Query: sinkQuery{u, s}, Ended: r.ended,

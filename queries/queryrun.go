@@ -2,6 +2,7 @@ package queries
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -32,6 +33,8 @@ type queryRun struct {
 	read     chan struct{} // closed by markRead, once another query reads this one
 	markRead func()
 	monitor  *monitor.Monitor
+	// earlier has the versions whose remaining rows its sinks write. Only the goroutine of the supervisor uses it.
+	earlier []*catalogue.Query
 
 	mu      sync.Mutex
 	state   string
@@ -49,7 +52,14 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *q
 	}
 }
 
-// awaitAdmission waits until the crashGuard lets the run start. It returns false if the run is stopped first.
+// hasMoved reports whether one of the earlier versions is no longer in the shard in which the sinks look for it. now
+// has them as the catalogue does.
+func (r *queryRun) hasMoved(now []*catalogue.Query) bool {
+	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
+		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
+	})
+}
+
 func (r *queryRun) awaitAdmission() bool {
 	select {
 	case <-r.admitted:
@@ -79,7 +89,6 @@ func (r *queryRun) status() (state string, err error) {
 	return r.state, r.err
 }
 
-// notify returns a channel that is closed when grown is, or when the run ends. All callers with
 // the same next share a channel and a goroutine.
 func (r *queryRun) notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()

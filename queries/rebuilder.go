@@ -27,7 +27,7 @@ type rebuilderEnv struct {
 	tablesChanged <-chan struct{} // see runner.tablesChanged
 }
 
-// rebuilder advances the rebuilds in the shards that this node leads; rebuild.go lists their steps. When a query has
+// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists their steps. When a query has
 // been rebuilt or restarted, it also starts a rebuild of each query that reads it. Only the goroutine of runRebuilds
 // uses it.
 type rebuilder struct {
@@ -48,7 +48,11 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 		var again <-chan time.Time
 		list, _ := rb.catalogue.All() // reconcile reports queries that cannot be read
 		for _, q := range list {
-			if !rb.node.Leads(q.Shard) {
+			if !rb.node.Leads(newest(q).Shard) {
+				if rb.node.Leads(q.Shard) { // another node builds the new version; this only adds advice to the status
+					_, _ = rb.env.followTables(ctx, q)
+					again = rb.node.Clock.After(rebuildEvery)
+				}
 				continue
 			}
 			done, err := rb.advanceRebuild(ctx, q)
@@ -106,7 +110,7 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
 			continue
 		}
-		if err := remote.Retire(ctx, rb.docs, v.Shard, from.ID, v.ID); err != nil {
+		if err := remote.Retire(ctx, rb.docs, from.Shard, from.ID, v.ID); err != nil {
 			return err
 		}
 	}
@@ -188,7 +192,7 @@ func (rb *rebuilder) rebuildAgain(ctx context.Context, q *catalogue.Query) error
 			return true, nil
 		}
 		v := newest(now)
-		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, SchemasOf: v.SchemasOf,
+		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf,
 			LabelsSeen: v.LabelsSeen}
 		next.InheritSemantics(&v.Version)
 		if err := rb.env.pinAgain(ctx, v, &next); err != nil {

@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results"
 	"leat/queries/results/output"
 )
@@ -92,6 +93,14 @@ func (rr *resultReader) WaitResults(name string, after log.Offset) (<-chan struc
 		return nil, err
 	}
 	last := parts.Last()
+	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard { // the rows go on when that version has been retired
+		changed = rr.docs.DocsChanged(v.Shard)
+		if saved, _, _ := checkpoint.Load(rr.docs, v.Shard, v.ID); saved.Ends != nil {
+			retired := make(chan struct{})
+			close(retired)
+			return retired, nil
+		}
+	}
 	r := rr.env.findRun(q.ID)
 	p, err := rr.topics.Partition(output.Results.Topic(q.ID), 0)
 	if r == nil || err != nil || r.Context().Err() != nil || last.Topic != output.Results.Topic(q.ID) {

@@ -105,8 +105,9 @@ func (u *runner) task(q *catalogue.Query) supervisor.Task[*queryRun] {
 			r.Go(func(context.Context) { u.publish(r) })
 			return r
 		},
-		Update:  func(r *queryRun) { u.update(r, q) },
-		Stopped: u.guard.unlist,
+		Outdated: func(r *queryRun) bool { return r.hasMoved(q.Earlier) },
+		Update:   func(r *queryRun) { u.update(r, q) },
+		Stopped:  u.guard.unlist,
 	}
 }
 

@@ -63,6 +63,8 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 	} else if hasStoredFailure(tf.docs, q.Rebuild) {
 		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
 			`"leat query edit %[1]s --rebuild"`, q.Name)
+	} else if v.Shard != q.Shard && tf.env.findRun(v.ID) == nil {
+		advice = fmt.Sprintf(`it is being rebuilt on another node, and "leat query show %s" says how that goes`, q.Name)
 	}
 	for _, v := range q.Jobs() {
 		if held := tf.heldBy(v); held != nil {

@@ -28,8 +28,8 @@ type Entry struct {
 	Version
 	// Rebuild is the version that is being built to replace the current one.
 	Rebuild *Version `json:"rebuild,omitempty"`
-	// Earlier has the versions that rebuilds have replaced and whose rows have not all been trimmed, oldest first. They
-	// are in the shard of the query.
+	// Earlier has the versions that rebuilds have replaced and whose rows have not all been trimmed, oldest first. Like
+	// Rebuild, they are in the shard of the query unless a rebuild has named another node.
 	Earlier []Version `json:"earlier,omitempty"`
 	// Discarded has the versions that restarts have ended and whose results are kept for a sweep, oldest first. They are
 	// older than Earlier, and may be in other shards.

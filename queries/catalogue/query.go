@@ -28,6 +28,7 @@ type Query struct {
 	Earlier   []*Query
 	Discarded []*Query
 	Role      Role
+	ChangedMs int64 // the log time of the last change of the entry; only set in the Current version
 
 	kinds     sink.Kinds                  // for parsing other versions
 	withUnits atomic.Pointer[Query]       // the result of Catalogue.withUnits; nil until it is needed
@@ -57,7 +58,7 @@ func decode(doc bus.Doc, kinds sink.Kinds) (*Query, error) {
 		return nil, err
 	}
 	q := Parse(e, kinds)
-	q.Revision = doc.Version
+	q.Revision, q.ChangedMs = doc.Version, doc.UpdatedMs
 	if e.Rebuild != nil {
 		q.Rebuild = q.WithVersion(*e.Rebuild, Building)
 	}
@@ -117,7 +118,7 @@ func (q *Query) Jobs() []*Query {
 // WithEarlier returns the versions that have written the results so far, oldest first: the earlier ones, and q.
 func (q *Query) WithEarlier() []*Query { return append(slices.Clip(q.Earlier), q) }
 
-// Versions returns the versions in the shard of the query, oldest first: all but the discarded ones.
+// Versions returns all versions but the discarded ones, oldest first.
 func (q *Query) Versions() []*Query { return append(slices.Clone(q.Earlier), q.Jobs()...) }
 
 // WithDiscarded returns all versions that have logs, oldest first.

@@ -55,7 +55,7 @@ func SinkProgress(
 			if same.Log != to.Log || same.String() != to.String() {
 				continue
 			}
-			p, found, err = sink.LoadProgress(docs, spaces, q.Shard, versions[i].ID, same)
+			p, found, err = sink.LoadProgress(docs, spaces, versions[i].Shard, versions[i].ID, same)
 			switch {
 			case err != nil:
 				return p, false, err

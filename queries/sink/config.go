@@ -23,15 +23,17 @@ type Config struct {
 	Sink    Sink
 	Driver  Driver     // of the kind of Sink
 	End     log.Offset // end of the log if it is final; 0 = the log still grows
-	// DeadLetters is the ID of the query whose dead-letter log receives the rows that a target refuses. It is in the same
-	// shard; "" = ID.
+	// DeadLetters is the ID of the query whose dead-letter log receives the rows that a target refuses; "" = ID.
 	DeadLetters string
-	Logs        Logs
-	Docs        Documents
-	Spaces      Namespaces // needed for sinks that are namespaces
-	Patience    *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
-	Clock       Clock
-	Logger      *slog.Logger // receives recovered panics
+	// RunShard is the shard of that log, which this node leads; 0 = Shard. The two differ only after a rebuild
+	// on another node.
+	RunShard uint64
+	Logs     Logs
+	Docs     Documents
+	Spaces   Namespaces // needed for sinks that are namespaces
+	Patience *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
+	Clock    Clock
+	Logger   *slog.Logger // receives recovered panics
 	// StopOnError makes the query fail when a target refuses a row.
 	StopOnError bool
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
@@ -51,6 +53,10 @@ type Config struct {
 	// whole rounds skips those that are left, because they may be the reason for that version.
 	Superseded bool
 }
+
+// IsElsewhere reports whether the log is in a shard that another node may lead, and of which this one may have
+// no replica.
+func (c *Config) IsElsewhere() bool { return c.RunShard != 0 && c.RunShard != c.Shard }
 
 // withDefaults returns a copy in which End and DeadLetters are not zero.
 func (c Config) withDefaults() Config {

@@ -19,6 +19,8 @@ type Task[R any] struct {
 	Revision uint64 // a run is replaced by a new one if Revision or Shard changes
 	// Start begins a run. It must not block, and has to start all goroutines through the group.
 	Start func(*Group) R
+	// Outdated reports whether a run has to be started again although its revision and shard are the same. It may be nil.
+	Outdated func(R) bool
 	// Update is called instead of Start if the task is running already. It must not block, and may be nil.
 	Update func(R)
 	// Stopped is called after all goroutines of the run have ended. It may be nil.
@@ -80,7 +82,7 @@ func (s *Supervisor[R]) Apply(ctx context.Context, tasks []Task[R]) {
 		case !s.node.Leads(t.Shard):
 		case r == nil:
 			s.start(ctx, t) // first, so that it does not wait for other runs to stop
-		case r.task.Revision != t.Revision || r.task.Shard != t.Shard:
+		case r.task.Revision != t.Revision || r.task.Shard != t.Shard || t.Outdated != nil && t.Outdated(r.value):
 			restart = append(restart, t)
 		default:
 			delete(stale, t.ID)

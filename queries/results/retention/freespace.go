@@ -37,6 +37,9 @@ func (t *Trimmer) freeSpace(ctx context.Context, list []*catalogue.Query, need i
 	var logs []writtenLog
 	for _, q := range list {
 		for _, v := range q.Versions() {
+			if !t.leadsVersion(v) {
+				continue
+			}
 			for _, of := range boundedLogs() {
 				if l, ok := t.trimmable(v, of, of.Topic(v.ID)); ok {
 					logs = append(logs, l)

@@ -72,7 +72,7 @@ type Config struct {
 // leads. Rows that a sink has yet to write, or needs for its sweep, are never trimmed. Nor are results that another
 // query has yet to read, or those of a round that has not ended.
 //
-// Each trim is a transaction in the shard of the query, so all replicas drop the same rows. It
+// Each trim is a transaction in the shard of its version, so all replicas drop the same rows. It
 // may arrive late, because bounds only move forward.
 type Trimmer struct {
 	Config
@@ -116,12 +116,17 @@ func (t *Trimmer) round(ctx context.Context) error {
 	return errors.Join(failed...)
 }
 
-// led returns the queries whose shard this node leads, by name. Those that cannot be read are
+// led returns the queries that have a version in a shard that this node leads, by name. Those that cannot be read are
 // left out.
 func (t *Trimmer) led() []*catalogue.Query {
 	list, _ := t.Catalogue.All() // queries that cannot be decoded are reported by the manager
-	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return q.Parsed == nil || !t.Leads(q.Shard) })
+	return slices.DeleteFunc(list, func(q *catalogue.Query) bool {
+		return q.Parsed == nil || !slices.ContainsFunc(q.Versions(), t.leadsVersion)
+	})
 }
+
+// leadsVersion reports whether this node trims the logs of a version.
+func (t *Trimmer) leadsVersion(v *catalogue.Query) bool { return t.Leads(v.Shard) }
 
 func (t *Trimmer) policy(q *catalogue.Query) bus.Retention { return Policy(q, t.Default) }
 
@@ -143,10 +148,10 @@ func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Rete
 		for _, v := range slices.Backward(q.Versions()) { // an earlier version may use the bytes that later ones leave
 			p, err := t.Topics.Partition(of.Topic(v.ID), 0)
 			due := p.Next
-			if err == nil && (keep.MaxBytes <= 0 || left.MaxBytes > 0) {
+			if err == nil && t.leadsVersion(v) && (keep.MaxBytes <= 0 || left.MaxBytes > 0) {
 				due, err = t.Storage.Due(of.Topic(v.ID), 0, left)
 			}
-			if err == nil {
+			if err == nil && t.leadsVersion(v) {
 				err = t.trim(ctx, v, of, due, false)
 			}
 			if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: the log is not open yet, or deleted
@@ -162,7 +167,7 @@ func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Rete
 
 // forgetEarlier drops the oldest version of a query if all of its rows have been trimmed.
 func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
-	if len(q.Earlier) == 0 {
+	if len(q.Earlier) == 0 || !t.leadsVersion(q.Earlier[0]) {
 		return nil
 	}
 	oldest := q.Earlier[0]

@@ -1,5 +1,6 @@
 // Package remote keeps the progress of a sink whose target is another server, such as a webhook or a database. The rows
-// that this server refuses become dead letters in the same transaction as the progress.
+// that this server refuses become dead letters in the same transaction as the progress. The exception is the rows that
+// a version has left when a rebuild moves the query to another shard: their letters are written at least once.
 package remote
 
 import (
@@ -119,6 +120,13 @@ func (t *Writer) Store(ctx context.Context, next Progress, letters log.Block) er
 	txn := t.OwnTxn()
 	if letters.Count > 0 {
 		txn.Appends = []bus.Append{{Topic: output.Dead.Topic(t.DeadLetters), Block: letters}}
+	}
+	if txn.Appends != nil && t.IsElsewhere() {
+		// No transaction spans two shards. The letters come first, so a failure in between repeats them.
+		if _, err := t.Docs.Transact(ctx, bus.Txn{Shard: t.RunShard, Appends: txn.Appends}); err != nil {
+			return fmt.Errorf("write the rows that a sink has refused: %w", err)
+		}
+		txn.Appends = nil
 	}
 	if err := t.Config.SaveDoc(ctx, txn, sink.ProgressKey(t.ID, t.Sink.Log), &t.version, next); err != nil {
 		return fmt.Errorf("write the progress of a sink: %w", err)

@@ -269,7 +269,7 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 		return err
 	}
 	from, rows, bytes := t.Next(), log.Offset(2*sink.BatchRows), 2*sink.BatchBytes
-	if t.copies = t.encoder == nil && t.hasNear(); t.copies {
+	if t.copies = t.encoder == nil && t.hasNear() && !t.IsElsewhere(); t.copies {
 		rows, bytes = copiedRows, copiedBytes
 		to = t.gather(ctx, to)
 		t.busy = true
