@@ -10,10 +10,25 @@ import (
 )
 
 // Queries are the continuous queries of a cluster.
-type Queries struct{ client *Client }
+type Queries struct {
+	client *Client
+	node   string // see On
+}
 
 // Queries returns the continuous queries of the cluster.
-func (c *Client) Queries() Queries { return Queries{c} }
+func (c *Client) Queries() Queries { return Queries{client: c} }
+
+// On returns queries whose Create, Rebuild and Restart put a query on the node with a name. With "", the cluster
+// chooses. Nodes of release 0.5 or earlier ignore the name.
+func (q Queries) On(node string) Queries { return Queries{q.client, node} }
+
+// withNode adds the node of On to the parameters of a request.
+func (q Queries) withNode(query url.Values) url.Values {
+	if q.node != "" {
+		query.Set("node", q.node)
+	}
+	return query
+}
 
 // Accepted is the response to a valid query spec.
 type Accepted struct {
@@ -28,7 +43,7 @@ type Accepted struct {
 // Create creates and starts a query from a JSON spec. Creating the same query again is not an error. The Error for an
 // invalid spec lists all its Problems.
 func (q Queries) Create(ctx context.Context, spec []byte) (done Accepted, err error) {
-	return q.send(ctx, http.MethodPost, "/queries", nil, spec)
+	return q.send(ctx, http.MethodPost, "/queries", q.withNode(url.Values{}), spec)
 }
 
 // Validate checks a spec without creating a query.
@@ -46,7 +61,7 @@ func (q Queries) Edit(ctx context.Context, name string, spec []byte) (done Accep
 // Query.Rebuild has the progress. The spec may be unchanged. During a rebuild with another spec, the spec that the
 // query runs with cancels that rebuild.
 func (q Queries) Rebuild(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return q.send(ctx, http.MethodPut, Path("queries", name), url.Values{"state": {"rebuild"}}, spec)
+	return q.send(ctx, http.MethodPut, Path("queries", name), q.withNode(url.Values{"state": {"rebuild"}}), spec)
 }
 
 func (q Queries) send(ctx context.Context, method, path string, query url.Values, spec []byte) (Accepted, error) {
@@ -58,6 +73,7 @@ type Query struct {
 	Answer
 	Name       string    `json:"name"`
 	State      string    `json:"state"` // running, paused, completed or failed
+	Node       string    `json:"node"`  // that runs it; "" while there is none, and from release 0.5 or earlier
 	Rows       RowCounts `json:"rows"`
 	Partitions []struct {
 		Topic     string `json:"topic"`
@@ -222,7 +238,9 @@ func (q Queries) Resume(ctx context.Context, name string) (Answer, error) {
 // Restart restarts a query from the beginning, with empty state and results. The response has the member
 // "warnings" if a sink is going to delete keys that cannot be computed again.
 func (q Queries) Restart(ctx context.Context, name string) (Answer, error) {
-	return q.act(ctx, name, "restart")
+	return call[Answer](ctx, q.client, Request{
+		Method: http.MethodPost, Path: Path("queries", name, "restart"), Query: q.withNode(url.Values{}),
+	})
 }
 
 func (q Queries) act(ctx context.Context, name, action string) (done Answer, err error) {

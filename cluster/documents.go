@@ -84,6 +84,14 @@ func (d *Documents) NewShard(name string) uint64 {
 	return usable[hashName(name)%uint64(len(usable))].id
 }
 
+// UsableShards returns the data shards among which NewShard chooses.
+func (d *Documents) UsableShards() (ids []uint64) {
+	for _, s := range d.router.peers.usableShards() {
+		ids = append(ids, s.id)
+	}
+	return ids
+}
+
 // DataShards returns all data shards.
 func (d *Documents) DataShards() (ids []uint64) {
 	for _, s := range d.shards.data() {

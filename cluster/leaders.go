@@ -57,6 +57,14 @@ func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
 // HasLeader reports whether this node knows a leader of a shard.
 func (l *Leaders) HasLeader(shard uint64) bool { return l.shards.of(shard).leader.Load().id != 0 }
 
+// LeaderName returns the name of the node that leads a shard. It is "" if no leader is known, and on a lone node.
+func (l *Leaders) LeaderName(shard uint64) string {
+	if s := l.shards.find(shard); s != nil {
+		return l.peers.name(s.leader.Load().id)
+	}
+	return ""
+}
+
 // TermBegan returns when this node learned of the present leader and raft term of a shard.
 func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.of(shard).leader.Load().began }
 

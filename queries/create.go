@@ -31,6 +31,7 @@ type editor struct {
 	catalogue   *catalogue.Catalogue
 	compiler    *compiler
 	readerGuard *readerGuard
+	placer      *placer
 	losses      sweep.Losses
 	hasFailed   func(v *catalogue.Query) bool // statusReader.hasFailed
 }
@@ -45,7 +46,7 @@ func errAnotherSpec(name string, differences []string) error {
 // there already; white space, comments and the order of members are ignored. body is copied.
 //
 // Errors are faults: those of the spec, Conflict "query_exists" if the name has another spec,
-// with pointers to the "differences", and those of the log.
+// with pointers to the "differences", Conflict "node_leads_no_shard" for the node of OnNode, and those of the log.
 func (ed *editor) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -53,10 +54,11 @@ func (ed *editor) Create(
 	if err != nil {
 		return ed.sentAgain(ctx, resendCreate, body, err)
 	}
+	var stays spec.Warnings
 	err = ed.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		there, err := ed.catalogue.Find(plan.Name)
 		if err == nil {
-			existing = true
+			existing, stays = true, ed.placer.staysWarning(ctx, there)
 			if differences := spec.Differences(there.Spec, text); differences != nil {
 				existing, err = false, errAnotherSpec(plan.Name, differences)
 			}
@@ -77,9 +79,12 @@ func (ed *editor) Create(
 		if err != nil {
 			return true, err
 		}
-		id := ids.Next()
+		shard, err := ed.placer.shardFor(ctx, "")
+		if err != nil {
+			return true, err
+		}
 		v := catalogue.Version{
-			ID: id, Spec: text, Text: writtenText(body), Shard: ed.docs.NewShard(id), Formats: pins, Zones: plan.Zones(),
+			ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: shard, Formats: pins, Zones: plan.Zones(),
 			SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(),
 			StatefulNodes: plan.StatefulNodes(), SQL: plan.SQLPins(), LabelsSeen: seen,
 		}
@@ -92,7 +97,7 @@ func (ed *editor) Create(
 	if !existing {
 		ed.openSinks(ctx, plan)
 	}
-	return plan.Name, warnings, existing, nil
+	return plan.Name, append(warnings, stays...), existing, nil
 }
 
 // openSinks creates the topics that a query writes to, so that the next call can create a query that reads them. If

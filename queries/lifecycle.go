@@ -28,6 +28,7 @@ type lifecycle struct {
 	docs      Documents
 	catalogue *catalogue.Catalogue
 	losses    sweep.Losses
+	placer    *placer
 }
 
 // Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
@@ -127,7 +128,7 @@ func (lc *lifecycle) setPaused(
 
 // Restart runs a query again from the start that its spec names, with empty state and results
 // that count from 0. Its previous logs are deleted as by Delete, after the sweep of its sink
-// if there is one. A rebuild begins again, too.
+// if there is one. A rebuild begins again, too. The query is placed like a new one, see OnNode.
 func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		e := q.Entry
@@ -138,13 +139,15 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 		}
 		e.RestartSemantics()
 		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
+		var err error
+		if e.Shard, err = lc.placer.shardFor(ctx, name); err != nil {
+			return true, err
+		}
 		if e.Rebuild == nil {
-			e.Shard = lc.docs.NewShard(e.ID)
 			return false, catalogue.Put(t, e)
 		}
-		// All versions stay in one shard, and the later ones have the larger IDs.
 		next := *e.Rebuild
-		next.ID, e.Rebuild = ids.Next(), &next
+		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next // the later version has the larger ID
 		lc.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
 	}

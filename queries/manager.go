@@ -36,6 +36,9 @@ type ManagerConfig struct {
 	Formats plan.Formats
 	// Leaders decides which queries run on this node; nil if all do.
 	Leaders supervisor.Leaders
+	// NodeName is the name of this node. Nodes is nil if there are no others.
+	NodeName string
+	Nodes    Nodes
 	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
 	HasReplica func(topic string, partition int32) bool
 	Clock      engine.Clock
@@ -79,6 +82,17 @@ func (c *ManagerConfig) node() supervisor.Node {
 	return supervisor.Node{Leaders: c.Leaders, Clock: c.Clock, Logger: c.Logger}
 }
 
+// nodeOf returns the name of the node that runs the queries of a shard, "" if there is none.
+func (c *ManagerConfig) nodeOf(shard uint64) string {
+	switch {
+	case c.node().Leads(shard):
+		return c.NodeName
+	case c.Nodes == nil:
+		return ""
+	}
+	return c.Nodes.LeaderName(shard)
+}
+
 // driver returns the driver with which this node writes to a target.
 func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 	if to.Kind == topic.Kind.Selector() {
@@ -90,8 +104,8 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 //
 // It consists of parts with one job each, which wiring.go connects. No part has a reference to the manager. A part that
-// needs another one is given only the functions that it calls. The exceptions are the compiler and the readerGuard:
-// they have no state, so the parts that use them hold a pointer.
+// needs another one is given only the functions that it calls. The exceptions are the compiler, the readerGuard
+// and the placer: they change nothing, so the parts that use them hold a pointer.
 //
 // The parts share the catalogue, which orders all changes of queries. Other state has one owner:
 //

@@ -23,12 +23,18 @@ type Topics interface {
 // Documents are the replicated documents. Errors are faults.
 type Documents interface {
 	catalogue.Documents
-	// NewShard returns the shard for the logs and the checkpoint of a new query.
-	NewShard(name string) uint64
+	// UsableShards returns the shards that may get the logs and the checkpoint of a new query. There is at least one.
+	UsableShards() []uint64
 	// DataShards returns all data shards.
 	DataShards() []uint64
 	// AddedShards returns the data shards that were added to the running cluster.
 	AddedShards() []uint64
+}
+
+// Nodes are the nodes of a cluster.
+type Nodes interface {
+	// LeaderName returns the name of the node that leads a shard, "" if none is known.
+	LeaderName(shard uint64) string
 }
 
 // Values are the key-value namespaces for lookups, see engine.Values.

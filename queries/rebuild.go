@@ -14,8 +14,9 @@ import (
 	"leat/queries/spec"
 )
 
-// A rebuild runs another version of a query beside the current one, with logs and state of its own, in the same shard.
-// It has three steps, each of which is a transaction. There may be any amount of time between them:
+// A rebuild runs another version of a query beside the current one, with logs and state of its own. It is in the same
+// shard, unless the caller names another node with OnNode. A rebuild has three steps, each of which is a transaction.
+// There may be any amount of time between them:
 //
 //	Rebuild   puts the new version into the catalogue, so that its job starts
 //	replace   makes it the current one once it has caught up; the job of the old one is stopped
@@ -47,12 +48,16 @@ func (ed *editor) Rebuild(
 			return spec.Differences(v.Spec, text) == nil && !ed.isOutdated(ctx, v, next)
 		}
 		building := ed.rebuildOf(q)
-		builds := building != nil && isNext(building) && !corrects04(ctx, next, building)
+		builds := building != nil && isNext(building) && ed.placer.fits(ctx, building) && !corrects04(ctx, next, building)
 		if existing = builds && !ed.hasFailed(building); existing {
 			return putText(t, q, body)
 		}
+		shard, err := ed.placer.shardOfRebuild(ctx, q)
+		if err != nil {
+			return true, err
+		}
 		e := ed.withoutRebuild(t, q)
-		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) {
+		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) && shard == q.Shard {
 			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
 		} else {
 			next, err := ed.compiler.compileAgain(ctx, next, body)
@@ -63,7 +68,7 @@ func (ed *editor) Rebuild(
 			if err != nil {
 				return true, err
 			}
-			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
+			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: shard,
 				Formats: pins, Zones: next.Zones(), SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(),
 				StatefulNodes: next.StatefulNodes(), SQL: next.SQLPins()}
 			e.Rebuild.SetSemantics(next)

@@ -25,8 +25,10 @@ import (
 
 // Status is the state of a query at its last epoch.
 type Status struct {
-	Name       string               `json:"name"`
-	State      string               `json:"state"` // running, paused, completed, failed
+	Name  string `json:"name"`
+	State string `json:"state"` // running, paused, completed, failed
+	// Node is the name of the node that runs the query, or would if it were running. It is absent while there is none.
+	Node       string               `json:"node,omitempty"`
 	Rows       checkpoint.RowCounts `json:"rows"`
 	Partitions []PartitionStatus    `json:"partitions"`
 	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
@@ -167,6 +169,7 @@ func (s SinkStatus) MarshalJSON() ([]byte, error) {
 
 // statusEnv is what a statusReader needs from the rest of the manager.
 type statusEnv struct {
+	nodeOf       func(shard uint64) string // ManagerConfig.nodeOf
 	findRun      func(id string) *queryRun // nil if the version does not run on this node
 	readers      func(name string) ([]string, error)
 	addStale     func(s *Status, q *catalogue.Query)
@@ -238,7 +241,7 @@ func (sr *statusReader) status(q *catalogue.Query, ages bool) (Status, error) {
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
 		Changes: q.Parsed != nil && q.Parsed.Rows.Changes != relation.AppendOnly,
-		Text:    q.Text,
+		Text:    q.Text, Node: sr.env.nodeOf(q.Shard),
 	}
 	if q.Unreadable == nil {
 		s.Touched, s.SQL = touched(q), sqlStatus(q.Parsed)

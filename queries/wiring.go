@@ -50,7 +50,7 @@ func (m *Manager) wireReading() {
 	m.statusReader = &statusReader{
 		env: statusEnv{
 			findRun: findRun, readers: m.Readers, addStale: m.addStale, sinksTo: m.runner.writers.SinksTo,
-			textWarnings: m.tables.TextWarnings, describeCopy: c.DescribeCopy,
+			textWarnings: m.tables.TextWarnings, describeCopy: c.DescribeCopy, nodeOf: c.nodeOf,
 		},
 		node: node, topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue,
 		progress: progressReader{topics: c.Topics, clock: c.Clock, began: began},
@@ -81,13 +81,17 @@ func (m *Manager) wireChanging() {
 	c, findRun := &m.config, m.runner.runs.Find
 	readers := &readerGuard{catalogue: m.catalogue, compiler: m.compiler, readers: m.Readers}
 	losses := sweep.Losses{Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs}
+	placer := &placer{
+		docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), clock: c.Clock, nodeOf: c.nodeOf,
+		stateBytes: c.StateBytes,
+	}
 	m.editor = &editor{
 		clock: c.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: m.catalogue,
-		compiler: m.compiler, readerGuard: readers, losses: losses, hasFailed: m.statusReader.hasFailed,
+		compiler: m.compiler, readerGuard: readers, losses: losses, hasFailed: m.statusReader.hasFailed, placer: placer,
 	}
 	m.lifecycle = &lifecycle{
 		env:    lifecycleEnv{findRun: findRun, hasFailed: m.statusReader.hasFailed, pinAgain: m.compiler.pinAgain},
-		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, losses: losses,
+		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, losses: losses, placer: placer,
 	}
 	m.rebuilder = &rebuilder{node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: m.catalogue}
 	follower := &tableFollower{

@@ -95,6 +95,8 @@ func Table() []Entry {
 		{"missing_topic", "400", "The JSON body lacks a required member.", "`pointer` names it."},
 		{"missing_transactional_id", "400", "The JSON body lacks a required member.", "`pointer` names it."},
 		{"no_quorum", "503", "Too few nodes answer. Nothing was written.", "Try again."},
+		{"node_leads_no_shard", "409", "The node named for a query is unknown, or is not the leader of a shard.",
+			"Name one of the nodes in the message."},
 		{"not_assigned", "409",
 			"This consumer has timed out, or the partition now belongs to another member of its group.",
 			"Consume again, and process what comes then."},

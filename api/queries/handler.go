@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"leat/api/httperror"
@@ -81,6 +82,9 @@ func (h *Handler) Put(req *transport.Request) error {
 			change = h.queries.Rebuild
 		}
 		switch _, err = h.query(req); {
+		case err == nil && state == "keep" && nodeParam(req) != "":
+			return fault.New(fault.Invalid, "invalid_parameter",
+				"An edit keeps the query on its node; state=rebuild can move it").With("parameter", "node")
 		case err == nil:
 			return h.createSpec(req, written, plain, editing(change))
 		case !isUnknown(err):
@@ -88,6 +92,17 @@ func (h *Handler) Put(req *transport.Request) error {
 		}
 	}
 	return h.createSpec(req, written, plain, h.queries.Create)
+}
+
+// nodeParam returns the node that a request names for a query, "" for none.
+func nodeParam(req *transport.Request) string {
+	name, _ := req.Params.Get("node")
+	return strings.Clone(name)
+}
+
+// onNode returns a context in which a query goes to the node that the request names, if any.
+func onNode(ctx context.Context, req *transport.Request) context.Context {
+	return queries.OnNode(ctx, nodeParam(req))
 }
 
 // accept is a function that takes a spec, such as Queries.Create.
@@ -106,7 +121,7 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 	var a Created
 	var existing bool
 	err := h.retryUnknown(req, func() (err error) {
-		a.Name, a.Warnings, existing, err = create(withLimits(req.Deadline(), req), written)
+		a.Name, a.Warnings, existing, err = create(onNode(withLimits(req.Deadline(), req), req), written)
 		return err
 	})
 	if err != nil {
@@ -276,7 +291,7 @@ func (h *Handler) Resume(req *transport.Request) (a Started, err error) {
 func (h *Handler) Restart(req *transport.Request) (a Started, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
 		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
-		return h.queries.Restart(ctx, name)
+		return h.queries.Restart(onNode(ctx, req), name)
 	})
 	if err == nil {
 		a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)

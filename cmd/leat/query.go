@@ -72,11 +72,23 @@ func (s *session) specCommand(c *cobra.Command,
 }
 
 func newQueryCreate(s *session) *cobra.Command {
-	return s.specCommand(&cobra.Command{
+	var node string
+	create := func(q client.Queries, ctx context.Context, spec []byte) (client.Accepted, error) {
+		return q.On(node).Create(ctx, spec)
+	}
+	c := s.specCommand(&cobra.Command{
 		Use:     "create -f SPEC.json",
 		Short:   "Start a query, unless it already exists with the same spec",
 		Example: "  leat query create -f delays_by_day.json",
-	}, client.Queries.Create, createdOutcome)
+	}, create, createdOutcome)
+	nodeFlag(c, &node, "the node with the least load")
+	return c
+}
+
+// nodeFlag adds the flag that names the node of a query. otherwise says where the query goes without it.
+func nodeFlag(c *cobra.Command, node *string, otherwise string) {
+	c.Flags().StringVar(node, "node", "", "node that runs the query (default: "+otherwise+")")
+	once(c.Flags(), "node")
 }
 
 // createdOutcome describes a query after "query create". One that already existed may not be running.
@@ -206,6 +218,22 @@ func stateText(q *client.Query) string {
 	return text
 }
 
+// drawRebuild describes the rebuild of a query that has one.
+func drawRebuild(w io.Writer, q *client.Query) {
+	next := q.Rebuild
+	fmt.Fprintf(w, "a new spec is %s: %s rows read, %s records left\n", next.State, usertext.Thousands(next.Rows.In),
+		usertext.Thousands(next.Lag()))
+	if next.Node != q.Node && next.Node != "" {
+		fmt.Fprintf(w, "  on node %s\n", next.Node)
+	}
+	if next.Error != nil {
+		fmt.Fprintf(w, "  because of: %v\n", next.Error)
+	}
+	for _, wait := range next.Waiting {
+		fmt.Fprintf(w, "  waiting: %s; %s\n", wait.Message, wait.Advice)
+	}
+}
+
 func drawQuery(w io.Writer, q *client.Query) error {
 	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
 	if q.Error != nil {
@@ -220,15 +248,8 @@ func drawQuery(w io.Writer, q *client.Query) error {
 	} else if c != nil && len(q.Waiting) == 0 {
 		fmt.Fprintf(w, "catching up: all %s records read; it is writing the rows\n", usertext.Thousands(c.Records))
 	}
-	if next := q.Rebuild; next != nil {
-		fmt.Fprintf(w, "a new spec is %s: %s rows read, %s records left\n", next.State, usertext.Thousands(next.Rows.In),
-			usertext.Thousands(next.Lag()))
-		if next.Error != nil {
-			fmt.Fprintf(w, "  because of: %v\n", next.Error)
-		}
-		for _, wait := range next.Waiting {
-			fmt.Fprintf(w, "  waiting: %s; %s\n", wait.Message, wait.Advice)
-		}
+	if q.Rebuild != nil {
+		drawRebuild(w, q)
 	}
 	for _, warning := range q.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)
@@ -250,6 +271,9 @@ func drawQuery(w io.Writer, q *client.Query) error {
 			fmt.Fprintf(w, "; waiting: %s", sink.Error)
 		}
 		fmt.Fprintln(w)
+	}
+	if q.Node != "" {
+		fmt.Fprintf(w, "node: %s\n", q.Node)
 	}
 	if q.Readers != nil {
 		fmt.Fprintf(w, "read by: %s\n", strings.Join(q.Readers, ", "))
@@ -332,6 +356,7 @@ func newQueryPlan(s *session) *cobra.Command {
 // newQueryActions returns the commands that pause, resume, restart and delete a query.
 func newQueryActions(s *session) []*cobra.Command {
 	var commands []*cobra.Command
+	var node string
 	for _, action := range []struct {
 		name, short, outcome string
 		do                   func(queries client.Queries, ctx context.Context, name string) (client.Answer, error)
@@ -346,7 +371,7 @@ func newQueryActions(s *session) []*cobra.Command {
 			Short:   action.short,
 			Example: "  leat query " + action.name + " delays_by_day",
 			RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-				done, err := action.do(c.Queries(), cmd.Context(), args[0])
+				done, err := action.do(c.Queries().On(node), cmd.Context(), args[0])
 				var answer struct{ Warnings []string }
 				if json.Unmarshal(done.JSON(), &answer) == nil {
 					s.warn(answer.Warnings...)
@@ -360,6 +385,9 @@ func newQueryActions(s *session) []*cobra.Command {
 				})
 			}),
 		})
+		if action.name == "restart" {
+			nodeFlag(commands[len(commands)-1], &node, "the node with the least load")
+		}
 	}
 	return commands
 }
@@ -376,7 +404,7 @@ func resumedOutcome(state string, warnings []string) string {
 }
 
 func newQueryEdit(s *session) *cobra.Command {
-	var file string
+	var file, node string
 	var rebuild bool
 	c := &cobra.Command{
 		Use:   "edit NAME [-f SPEC.json]",
@@ -387,14 +415,18 @@ state is refused.
 
 --rebuild computes the results again from the start, with a changed or an unchanged spec. It
 allows any change. The old spec keeps running until the new one has caught up. "leat query show"
-shows the progress. To cancel a rebuild, send the old spec without --rebuild.`,
+shows the progress. To cancel a rebuild, send the old spec without --rebuild. With --node,
+the rebuild moves the query to another node of the cluster.`,
 		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --rebuild",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if node != "" && !rebuild {
+				return usage("--node needs --rebuild, because an edit keeps the state on its node")
+			}
 			send := func(spec []byte, err error) error {
 				if err != nil {
 					return err
 				}
-				return s.sendSpec(cmd.Context(), c, args[0], spec, rebuild)
+				return s.sendSpec(cmd.Context(), c.Queries().On(node), args[0], spec, rebuild)
 			}
 			if file != "" {
 				return send(s.readSpec(file))
@@ -409,16 +441,17 @@ shows the progress. To cancel a rebuild, send the old spec without --rebuild.`,
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
 	once(c.Flags(), "file")
 	c.Flags().BoolVar(&rebuild, "rebuild", false, "compute the results again, from the start of the sources")
+	nodeFlag(c, &node, "its present one")
 	return c
 }
 
 // sendSpec changes the spec of a query.
-func (s *session) sendSpec(ctx context.Context, c *client.Client, name string, spec []byte, rebuild bool) error {
+func (s *session) sendSpec(ctx context.Context, q client.Queries, name string, spec []byte, rebuild bool) error {
 	change, outcome := client.Queries.Edit, "has the new spec"
 	if rebuild {
 		change, outcome = client.Queries.Rebuild, "is being rebuilt"
 	}
-	done, err := change(c.Queries(), ctx, name, spec)
+	done, err := change(q, ctx, name, spec)
 	if done.Rebuilding != nil && !*done.Rebuilding {
 		outcome = "has this spec, and is not being rebuilt"
 	}

@@ -405,6 +405,9 @@ func (b *Bus) DocsChanged(shard uint64) <-chan struct{} {
 // NewShard implements queries.Documents.
 func (b *Bus) NewShard(string) uint64 { return DataShard }
 
+// UsableShards returns the only shard that new queries get.
+func (b *Bus) UsableShards() []uint64 { return []uint64{DataShard} }
+
 // DataShards implements queries.Documents. Tests move queries to the second one.
 func (b *Bus) DataShards() []uint64 { return []uint64{DataShard, DataShard + 1} }
 
