@@ -1950,6 +1950,7 @@ export interface components {
             error?: string;
             late_bytes: number;
             name: string;
+            node?: string;
             now?: {
                 due_ms?: number;
                 time_ms: number;
@@ -4935,7 +4936,9 @@ export interface operations {
     };
     post_queries: {
         parameters: {
-            query?: never;
+            query?: {
+                node?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -5105,6 +5108,7 @@ export interface operations {
         parameters: {
             query?: {
                 state?: string;
+                node?: string;
             };
             header?: never;
             path: {
@@ -5419,7 +5423,9 @@ export interface operations {
     };
     post_queries_query_restart: {
         parameters: {
-            query?: never;
+            query?: {
+                node?: string;
+            };
             header?: never;
             path: {
                 query: string;

@@ -239,6 +239,12 @@ function Figures({ query }: { query: QueryStatus }) {
           <dt>Busy</dt>
           <dd title="share of the last seconds that the query worked">{percent(query.busy ?? 0)}</dd>
         </div>
+        {query.node && (
+          <div>
+            <dt>Node</dt>
+            <dd title="the node that runs the query">{query.node}</dd>
+          </div>
+        )}
         <div>
           <dt>State</dt>
           <dd title="the memory that it takes if none of it is on disk">
