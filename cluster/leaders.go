@@ -30,7 +30,8 @@ type Leaders struct {
 	peers   *peers
 	life    *lifecycle
 	control *control.Controller
-	moved   atomic.Pointer[chan struct{}] // closed at the next change of a leader
+	moved   atomic.Pointer[chan struct{}]             // closed at the next change of a leader
+	wake    func(id string, watch time.Duration) bool // see OnWake; may be nil
 }
 
 // leaderEvents receives changes of leaders from raft.

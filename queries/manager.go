@@ -39,6 +39,8 @@ type ManagerConfig struct {
 	// NodeName is the name of this node. Nodes is nil if there are no others.
 	NodeName string
 	Nodes    Nodes
+	// CommitRate is how many small commits all queries together may make in a second, see package turns; 0 = any number.
+	CommitRate int
 	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
 	HasReplica func(topic string, partition int32) bool
 	Clock      engine.Clock
@@ -125,6 +127,7 @@ type Manager struct {
 	*view.Views   // serves the latest row of each key
 	*previewer    // runs previews, and looks into open windows
 	*sqlTables    // finds and declares the tables of SQL
+	*waker        // tells jobs that somebody waits for their results
 	*replayGuard  // says which records must not be deleted yet
 
 	// These parts work in the background.

@@ -2,6 +2,7 @@ package queries
 
 import (
 	"context"
+	"time"
 
 	"leat/log"
 	"leat/log/bus"
@@ -35,6 +36,8 @@ type Documents interface {
 type Nodes interface {
 	// LeaderName returns the name of the node that leads a shard, "" if none is known.
 	LeaderName(shard uint64) string
+	// WakeJobAt calls Manager.WakeJob on that node, if it is another one and can be reached.
+	WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration)
 }
 
 // Values are the key-value namespaces for lookups, see engine.Values.

@@ -10,6 +10,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
+	"leat/queries/engine/turns"
 	"leat/queries/monitor"
 )
 
@@ -33,6 +34,7 @@ type queryRun struct {
 	read     chan struct{} // closed by markRead, once another query reads this one
 	markRead func()
 	monitor  *monitor.Monitor
+	ticket   *turns.Ticket
 	// earlier has the versions whose remaining rows its sinks write. Only the goroutine of the supervisor uses it.
 	earlier []*catalogue.Query
 
@@ -60,6 +62,7 @@ func (r *queryRun) hasMoved(now []*catalogue.Query) bool {
 	})
 }
 
+// awaitAdmission waits until the crashGuard lets the run start. It returns false if the run is stopped first.
 func (r *queryRun) awaitAdmission() bool {
 	select {
 	case <-r.admitted:
@@ -89,6 +92,7 @@ func (r *queryRun) status() (state string, err error) {
 	return r.state, r.err
 }
 
+// notify returns a channel that is closed when grown is, or when the run ends. All callers with
 // the same next share a channel and a goroutine.
 func (r *queryRun) notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()

@@ -2,6 +2,7 @@ package queries
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"leat/internal/fault"
@@ -18,6 +19,7 @@ type resultsEnv struct {
 	findRun            func(id string) *queryRun // nil if the version does not run on this node
 	status             func(q *catalogue.Query, ages bool) (Status, error)
 	awaitedTransaction func(q *catalogue.Query, s *Status) heldInput
+	watch              func(ctx context.Context, v *catalogue.Query) // waker.watch
 }
 
 // resultReader reads the logs that queries write, and explains why one has no further rows. It is safe for concurrent
@@ -87,6 +89,7 @@ func (rr *resultReader) WaitResults(name string, after log.Offset) (<-chan struc
 	if err != nil {
 		return nil, err
 	}
+	rr.env.watch(context.Background(), q) // it has a time limit of its own
 	changed := rr.docs.DocsChanged(q.Shard)
 	parts, err := results.PartsOf(rr.docs, q, output.Results)
 	if err != nil {

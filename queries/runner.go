@@ -18,6 +18,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/supervisor"
+	"leat/queries/engine/turns"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
@@ -28,7 +29,8 @@ import (
 type runnerEnv struct {
 	driver    func(to *sink.Target) sink.Driver
 	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error)
-	viewGrows func(id string) bool // view.Views.Grows
+	watch     func(ctx context.Context, v *catalogue.Query) // waker.watch
+	viewGrows func(id string) bool                          // view.Views.Grows
 }
 
 // runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it. It
@@ -51,6 +53,7 @@ type runner struct {
 
 	budget  *engine.Budget // nil if there is no common limit
 	feeds   *feeds.Cache
+	turns   *turns.Allowance
 	guard   *crashGuard
 	writers *writers.Index
 	runs    *supervisor.Supervisor[*queryRun]
@@ -69,7 +72,7 @@ func newRunner(c *ManagerConfig, env runnerEnv, budget *engine.Budget, queries *
 		budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
 		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
 		runs:    supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
-		tablesChanged: make(chan struct{}, 1),
+		tablesChanged: make(chan struct{}, 1), turns: turns.NewAllowance(c.CommitRate),
 	}
 }
 
@@ -99,6 +102,7 @@ func (u *runner) task(q *catalogue.Query) supervisor.Task[*queryRun] {
 		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
 		Start: func(g *supervisor.Group) *queryRun {
 			r := newQueryRun(g, q, u.node.Clock)
+			r.ticket = u.turns.NewTicket()
 			u.update(r, q)
 			r.Go(func(context.Context) { u.guard.watch(r) })
 			r.Go(func(context.Context) { u.supervise(r) })
@@ -130,12 +134,16 @@ func (u *runner) update(r *queryRun, q *catalogue.Query) {
 // publishEvery is how often the report of a run is compared with its document.
 const publishEvery = 2 * time.Second
 
-// publish shares the report of a run with the other nodes until the run is stopped.
+// publish shares the report of a run with the other nodes until the run is stopped. Meanwhile, a query with an urgent
+// sink counts as watched.
 func (u *runner) publish(r *queryRun) {
 	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
 	node := u.node
 	node.Logger = node.Logger.With("query", r.query.Name)
 	node.Repeat(r.Context(), publishEvery, slog.LevelDebug, "queries: a report could not be stored", func() error {
+		if slices.ContainsFunc(r.query.Sinks, func(s sink.Sink) bool { return s.Urgent }) {
+			u.env.watch(r.Context(), r.query)
+		}
 		r.monitor.CheckRecords(r.Context())
 		r.monitor.WarnOfView(u.viewWarning(r.query))
 		return p.Publish(r.Context(), r.monitor.Report(), r.found.Load())
@@ -217,6 +225,7 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	r.monitor.WatchRecords(u.topics, p)
 	config := u.jobConfig(r.query, p, attempt)
 	config.Topics, config.Writers, config.Values = topics, writers, valuesUntil(r.Context(), u.values)
+	config.Turns = r.ticket
 	config.SkipDeleted = failure.Deleted && failure.Resumes < r.query.Resumes
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
 	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) { // the query has been edited

@@ -18,9 +18,13 @@ func (m *Manager) wireRunning() {
 	c := &m.config
 	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
 	m.tables = m.newSQLCatalog()
+	m.waker = &waker{
+		findRun: func(id string) *queryRun { return m.runner.runs.Find(id) }, // the runner is created later
+		nodes:   c.Nodes, clock: c.Clock, catalogue: m.catalogue,
+	}
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
-		Folder: c.Stores, StateBytes: c.StateBytes,
+		Folder: c.Stores, StateBytes: c.StateBytes, Watch: m.waker.watch,
 	})
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)
@@ -28,7 +32,8 @@ func (m *Manager) wireRunning() {
 	preview := func(ctx context.Context, body []byte, records, limit int) (Preview, error) {
 		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner
 	}
-	m.runner = newRunner(c, runnerEnv{driver: c.driver, preview: preview, viewGrows: m.Grows}, m.budget, m.catalogue)
+	env := runnerEnv{driver: c.driver, preview: preview, watch: m.waker.watch, viewGrows: m.Grows}
+	m.runner = newRunner(c, env, m.budget, m.catalogue)
 	m.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
@@ -56,7 +61,9 @@ func (m *Manager) wireReading() {
 		progress: progressReader{topics: c.Topics, clock: c.Clock, began: began},
 	}
 	m.resultReader = &resultReader{
-		env:   resultsEnv{findRun: findRun, status: m.statusReader.status, awaitedTransaction: m.awaitedTransaction},
+		env: resultsEnv{
+			findRun: findRun, status: m.statusReader.status, awaitedTransaction: m.awaitedTransaction, watch: m.waker.watch,
+		},
 		clock: c.Clock, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue,
 	}
 	m.replayGuard = &replayGuard{clock: c.Clock, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, began: began}

@@ -129,6 +129,8 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.IntVar(&c.Limits.Partitions, "max-partitions", 256, "most partitions of a topic")
 	sizeVar(flags, &c.StateBytes, "max-state-bytes", 0,
 		"memory for the state of all queries, like 4GiB; beyond it they continue on disk or fail (default: half of the memory)")
+	flags.IntVar(&c.CommitRate, "commit-rate", 400,
+		"commits per second that the queries of this node share before they wait for more records; 0 for no limit")
 	flags.StringVar(&c.ResultsTTL, "results-ttl", "",
 		"default time for which queries keep results, late rows and dead letters, like 7d (default: while there is "+
 			"space)")
@@ -169,7 +171,7 @@ func describeNodeFlags(flags *pflag.FlagSet) {
 		"log-level", "max-body-bytes", "max-record-bytes", "max-partitions", "max-state-bytes", "results-ttl",
 		"results-max-bytes", "cors-origin", "webhook-env", "postgres", "files", "join", "proxy-writes", "kafka-port",
 		"kafka-address", "sql-port", "replicas", "replace-after", "compare-every", "insecure-raft", "tls-cert", "tls-key",
-		"catch-up-bytes", "copy-rate"} {
+		"catch-up-bytes", "copy-rate", "commit-rate"} {
 		configurable(flags, name, "LEAT_"+strings.ToUpper(configKey(name)))
 	}
 	configurable(flags, "node-id", "LEAT_NODE_ID", "RF_HA_NODE_ID")

@@ -26,6 +26,8 @@ type Target struct {
 	Keys             []spec.Field      // parts of the key, as written
 	Format           codecs.FormatSpec // of the rows; without a Name they are JSON
 	Refuses          bool              // rows that it refuses become dead letters of the query
+	// Urgent means that the receiver acts on each row, as on an alarm. So the query commits before others on a busy node.
+	Urgent bool
 	// OmitsWithdrawals means that the target does not get the records that withdraw a row. It has no Keys then.
 	OmitsWithdrawals bool
 	// Columns means that the members of the rows are columns, and that the key consists of them.

@@ -48,6 +48,8 @@ type Settings struct {
 	Limits                  node.Limits
 	// StateBytes bounds the memory of the state of all queries.
 	StateBytes int64
+	// CommitRate is how many small commits the queries may make in a second; 0 = any number.
+	CommitRate int
 	// Results is the retention for queries whose spec sets none. ResultsTTL is its maximum age as configured.
 	Results    bus.Retention
 	ResultsTTL string
@@ -96,17 +98,8 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 	if err := checkLimits(c.Limits); err != nil {
 		return nil, err
 	}
-	switch {
-	case c.StateBytes == 0:
-		c.StateBytes = defaultStateBytes(os.DirFS("/"))
-	case c.StateBytes < 1<<20:
-		return nil, wrongSetting("--max-state-bytes has to be 1048576 (1MiB) or more")
-	}
-	if c.Results.TTLMs, err = spec.ParseDuration(cmp.Or(c.ResultsTTL, "0s")); err != nil {
-		return nil, wrongSetting("--results-ttl: %v", err)
-	}
-	if c.Results.MaxBytes < 0 {
-		return nil, wrongSetting("--results-max-bytes has to be 0 or above")
+	if err := c.checkQueries(); err != nil {
+		return nil, err
 	}
 	if err := checkHost(c.Host); err != nil {
 		return nil, err
@@ -152,6 +145,26 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 		}
 	}
 	return warnings, nil
+}
+
+// checkQueries completes the settings that apply to all queries.
+func (c *Settings) checkQueries() (err error) {
+	switch {
+	case c.StateBytes == 0:
+		c.StateBytes = defaultStateBytes(os.DirFS("/"))
+	case c.StateBytes < 1<<20:
+		return wrongSetting("--max-state-bytes has to be 1048576 (1MiB) or more")
+	}
+	if c.Results.TTLMs, err = spec.ParseDuration(cmp.Or(c.ResultsTTL, "0s")); err != nil {
+		return wrongSetting("--results-ttl: %v", err)
+	}
+	switch {
+	case c.Results.MaxBytes < 0:
+		return wrongSetting("--results-max-bytes has to be 0 or above")
+	case c.CommitRate < 0:
+		return wrongSetting("--commit-rate has to be 0 or above")
+	}
+	return nil
 }
 
 // readOutside reads where queries may write outside of the cluster.

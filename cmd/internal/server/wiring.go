@@ -67,7 +67,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
 		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
-		NodeName: c.NodeID, Nodes: e.node.Leaders, Logger: logger.With("component", "queries"),
+		NodeName: c.NodeID, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
 		Options: engine.Options{
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
 		},
@@ -81,6 +81,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())
+	e.node.Leaders.OnWake(e.manager.WakeJob)
 	e.node.KeepForReplays(e.manager.Replayed)
 	e.wireSources(c, logger.With("component", "sources"))
 	limits := c.Limits

@@ -102,7 +102,7 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 	}
 	w.Headers = readHeaders(r, n.Member("headers"))
 	t := sink.Target{
-		Kind: "webhook", Name: w.Origin(), Address: w.URL, Refuses: true, Options: w,
+		Kind: "webhook", Name: w.Origin(), Address: w.URL, Refuses: true, Urgent: true, Options: w,
 		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
 	}
 	sink.ReadWithdrawals(r, n, &t)

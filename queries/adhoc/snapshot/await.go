@@ -209,12 +209,18 @@ func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
 // awaitGoal waits until a query has processed its inputs up to goal.
 func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal [][]log.Offset) error {
 	var changed <-chan struct{}
+	var woken time.Time
 	for pause := firstLook; ; pause = min(2*pause, longestLook) {
 		if reached, err := w.hasReached(q, goal); reached || err != nil {
 			return err
 		}
 		if w.givesUp(q) {
 			return w.checkPopulated(q)
+		}
+		// The job may be woken before its node has the records, and then wait for its next turn. So this is repeated.
+		if time.Since(woken) >= pause {
+			w.config.Jobs.Wake(ctx, q)
+			woken = time.Now()
 		}
 		if changed != nil {
 			select {

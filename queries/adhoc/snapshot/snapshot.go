@@ -55,6 +55,8 @@ type Config struct {
 type Jobs interface {
 	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
 	Activity(q *catalogue.Query) (a activity.Activity, local bool)
+	// Wake makes the job commit what has arrived, without waiting for its turn.
+	Wake(ctx context.Context, q *catalogue.Query)
 	HasFailed(q *catalogue.Query) bool
 	Stale(name string) *monitor.Stale
 }

@@ -301,6 +301,9 @@ func (s *Subscription) Changed(ctx context.Context) <-chan struct{} {
 		close(changed)
 		return changed
 	}
+	if watch := s.views.config.Watch; watch != nil {
+		watch(ctx, s.query)
+	}
 	// New results are needed, and a checkpoint that covers them. That of a round may come long after the results.
 	events, catalogue := []<-chan struct{}{s.docsChanged}, s.catalogueChanged
 	if grown, err := s.views.config.Topics.Wait(output.Results.Topic(s.at.id), 0, s.at.offset); err == nil {

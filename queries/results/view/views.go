@@ -61,6 +61,8 @@ type Config struct {
 	Folder    *localstore.Folder // nil if all views have to fit in memory
 	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
 	HasReplica func(topic string, partition int32) bool
+	// Watch is called whenever a subscriber waits for changes of a query. It may be nil.
+	Watch func(ctx context.Context, q *catalogue.Query)
 	// StateBytes is the limit for the state of all queries on the node; 0 if there is none.
 	StateBytes int64
 }
