@@ -233,10 +233,13 @@ func (s *server) peakBytes() (int64, error) {
 // writtenBytes returns the bytes that the process has written to files, in whole pages. It is 0 for files in memory.
 func (s *server) writtenBytes() (int64, error) { return s.figure("io", "write_bytes") }
 
+// readBytes returns the bytes that the process has read from files and sockets.
+func (s *server) readBytes() (int64, error) { return s.figure("io", "rchar") }
+
 // figure returns a number from a file of the process in /proc.
 func (s *server) figure(file, name string) (n int64, err error) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/" + file)
-	_, rest, _ := strings.Cut(string(text), "\n"+name+":")
+	_, rest, _ := strings.Cut("\n"+string(text), "\n"+name+":")
 	if err == nil {
 		_, err = fmt.Sscan(rest, &n)
 	}
