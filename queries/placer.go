@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -74,7 +75,8 @@ func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 	case 0:
 		slices.Sort(leaders)
 		return 0, fault.New(fault.Conflict, "node_leads_no_shard", "node %.70q cannot run a query now, because it is not "+
-			"the leader of a shard; these nodes are: %s", named, spec.QuotedList(leaders)).With("parameter", "node")
+			"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(leaders), "no node")).
+			With("parameter", "node")
 	case 1:
 		return shards[0].ID, nil
 	}

@@ -60,6 +60,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	if c.ProxyWrites {
 		front = own
 	}
+	name := cmp.Or(c.NodeID, "1") // a lone node needs no --node-id
 	subjects := registry.New(own.Documents, registry.Limits{})
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, os.DirFS("/"), logger)
@@ -67,7 +68,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
 		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
-		NodeName: c.NodeID, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
+		NodeName: name, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
 		Options: engine.Options{
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
 		},
@@ -94,7 +95,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
 		Queries: e.manager, Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
-		NodeID: c.NodeID, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
+		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
 		Statements:  executor,
 		Freezes:     e.node.Freezes,
