@@ -24,8 +24,8 @@ import (
 const (
 	// pollEvery is the interval at which a node polls the status of the others.
 	pollEvery = 500 * time.Millisecond
-	// hangsAfter is how old a node's last status must be for the node to count as hung. A working node answers sooner,
-	// even on a busy machine. It is shorter than an election timeout.
+	// hangsAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
+	// shorter than an election timeout.
 	hangsAfter = pollEvery + 150*time.Millisecond
 	// neverReached is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
 	// it may still be starting.
@@ -245,10 +245,13 @@ func (p *peers) status(member uint64) *Status {
 	return nil
 }
 
-// hangs reports whether another node seems to hang, because it has not answered the last poll.
+// hangs reports whether another node seems to hang: it has not answered the last poll, and has sent no raft message
+// meanwhile. The poll alone does not tell, because it is often late on a busy machine.
 func (p *peers) hangs(replica uint64) bool {
-	status := p.status(replica)
-	return status == nil || p.config.Clock().Sub(status.asked) > hangsAfter
+	if status := p.status(replica); status != nil && p.config.Clock().Sub(status.asked) <= hangsAfter {
+		return false
+	}
+	return !p.network.HeardWithin(p.name(replica), hangsAfter)
 }
 
 // hasCaughtUp reports whether another node was at most maxLag entries behind this one in a shard at the last poll.

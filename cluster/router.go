@@ -180,7 +180,8 @@ func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c comm
 }
 
 // whileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
-// once if the old one hangs, else after outcomeTimeout, because that one answers the calls that it has received.
+// once if the old one hangs, else after twice outcomeTimeout. The old leader answers the calls that it has received,
+// but may itself wait outcomeTimeout for their results.
 func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -199,7 +200,7 @@ func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (conte
 			}
 		}
 		if !r.peers.hangs(leader) {
-			_ = tick.Sleep(leading, outcomeTimeout) // an error means that the call has returned
+			_ = tick.Sleep(leading, 2*outcomeTimeout) // an error means that the call has returned
 		}
 		end(errNotLeading)
 	})

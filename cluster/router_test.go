@@ -95,6 +95,21 @@ func TestHungLeader(t *testing.T) {
 	g.wantValues(2, "orders", 0, []string{"with key"})
 }
 
+// TestLatePollIsNoHang: a leader that sends heartbeats does not hang, however old its last status is. Otherwise a write
+// that was forwarded to it would get no answer when it hands the leadership over.
+func TestLatePollIsNoHang(t *testing.T) {
+	t.Parallel()
+	g := startLed(t)
+	leader, peers := g.nodes[0].ID(), g.nodes[2].peers
+	polled := &peers.members().others[leader].status
+	testenv.Eventually(t, "the leader counts as working without a status", func() bool {
+		polled.Store(nil)
+		return !peers.hangs(leader) && polled.Load() == nil
+	})
+	g.stop(0)
+	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.hangs(leader) })
+}
+
 // TestNothingIsHandedBack: a node that is shutting down is made the leader of no shard, even if it is preferred.
 func TestNothingIsHandedBack(t *testing.T) {
 	t.Parallel()

@@ -68,6 +68,7 @@ type Network struct {
 	flows    sync.Map           // raftio.NodeInfo → *flow
 
 	campaigns  campaigns
+	heard      lastMessages
 	deployment uint64 // number that dragonboat expects in messages
 }
 
@@ -86,7 +87,7 @@ func New(self Hello, shards uint64, members Members, listener net.Listener, serv
 	n := &Network{
 		self: self, shards: shards, members: members, listener: listener, logger: logger,
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
-		started: make(chan struct{}),
+		started: make(chan struct{}), heard: lastMessages{since: time.Now()},
 		open:    make(map[net.Conn]*Hello), calls: make(map[callsTo]*caller),
 		places: make(map[uint64]*place), Ended: make(chan string), dropped: func(uint64, uint64) {},
 	}
@@ -416,6 +417,7 @@ func (n *Network) message(from *Hello, body []byte) error {
 	if err := n.checkBatch(from, &batch); err != nil {
 		return err
 	}
+	n.heard.note(from.Node)
 	n.dropExcess(&batch)
 	n.noteAnswers(&batch)
 	n.messages(batch)
