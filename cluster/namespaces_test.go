@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/kv"
 	"leat/cluster/proposal"
+	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
 )
@@ -24,6 +26,18 @@ type tenant struct {
 	writes int
 }
 
+// repeatIfUnknown is like bus.RetryMoving, for a write that may be applied twice. It also repeats the write if its
+// outcome is unknown, as a client has to. That can happen at any change of a leader, and a cluster that starts or grows
+// transfers the leadership of its shards to the preferred nodes.
+func repeatIfUnknown[T any](ctx context.Context, write func() (T, error)) (T, error) {
+	for {
+		result, err := bus.RetryMoving(ctx, write)
+		if f := fault.As(err); f == nil || f.Code != raftfault.CodeUnknownOutcome || ctx.Err() != nil {
+			return result, err
+		}
+	}
+}
+
 // write puts a key and deletes an older one; some expire soon. Versions have to grow.
 func (n *tenant) write(r *running) {
 	ctx, docs := within(n.t, testenv.Patience), r.Forwarding().Documents
@@ -32,7 +46,7 @@ func (n *tenant) write(r *running) {
 	if n.writes++; n.writes%3 == 0 {
 		put.TTLMs = 50
 	}
-	done, err := bus.RetryMoving(ctx, func() (bus.TxnResult, error) {
+	done, err := repeatIfUnknown(ctx, func() (bus.TxnResult, error) {
 		return docs.Transact(ctx, bus.Txn{Shard: docs.NamespaceShard(n.prefix), Puts: []bus.Doc{put}, Deletes: []string{gone}})
 	})
 	if err != nil || done.Versions[0] <= n.last {
