@@ -88,7 +88,7 @@ func New(self Hello, shards uint64, members Members, listener net.Listener, serv
 		self: self, shards: shards, members: members, listener: listener, logger: logger,
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
 		started: make(chan struct{}), heard: lastMessages{since: time.Now()},
-		open:    make(map[net.Conn]*Hello), calls: make(map[callsTo]*caller),
+		open: make(map[net.Conn]*Hello), calls: make(map[callsTo]*caller),
 		places: make(map[uint64]*place), Ended: make(chan string), dropped: func(uint64, uint64) {},
 	}
 	server, err := newServer(service)
