@@ -88,11 +88,13 @@ func TestKillsBetweenAnyTwoCommits(t *testing.T) {
 			t.Parallel()
 			plain := randomBus(t)
 			want, behind := runTrial(t, plain, spec, Options{}), 0
-			for at, killed := 1, true; killed; at++ {
+			// A job may outlive its kill: if commits overlap, it looks whether one that has failed was applied after all.
+			var reached atomic.Bool
+			for at := 1; at == 1 || reached.Swap(false); at++ {
 				b := randomBus(t)
-				killed = false
 				b.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
 					if call == at {
+						reached.Store(true)
 						return fakebus.KillAfter
 					}
 					return fakebus.Pass
@@ -100,7 +102,6 @@ func TestKillsBetweenAnyTwoCommits(t *testing.T) {
 				o := deferring()
 				o.Workers, o.ReadSeed = []int{1, 2, 7}[at%3], uint64(at%2*at)
 				got, err := RunTrial(t.Context(), trialConfig(b, querytest.Plan(t, b, spec), o), func(err error) bool {
-					killed = true
 					if storedCheckpoint(t, b).Deferred != nil {
 						behind++
 					}

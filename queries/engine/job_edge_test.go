@@ -226,11 +226,10 @@ func TestFencedByAnotherOwner(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	start := func(owner string) chan error {
-		changed := b.DocsChanged(fakebus.DataShard)
 		config.Owner = owner
-		ended := make(chan error, 1)
-		go func() { ended <- NewJob(config).Run(ctx) }()
-		<-changed
+		job, ended := NewJob(config), make(chan error, 1)
+		go func() { ended <- job.Run(ctx) }()
+		testenv.Eventually(t, owner+" has claimed the query", func() bool { return storedCheckpoint(t, b).Owner == owner })
 		return ended
 	}
 	first := start("first")
