@@ -78,6 +78,9 @@ func check(err error) {
 	}
 }
 
+// Fail is for a caller that finds an entry damaged. It panics as the methods of a space do if the disk fails.
+func Fail(err error) { panic(diskFailure{err}) }
+
 // Recover has to be deferred by a function that uses spaces which may be partial. If the disk fails, it sets *err. The
 // store cannot be used after that. Other panics continue.
 func Recover(err *error) {

@@ -2,6 +2,7 @@ package keyed
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -13,11 +14,10 @@ func (p *Part) setPartial(partial bool) {
 }
 
 // bySize divides the spaces. small are the smallest ones, as many as fit in the given memory together, and large are
-// the others. Both lists begin with the smallest space.
+// the others. Both lists begin with the smallest space. A space that is not cached is in neither, unless it is empty.
 func (st *Store) bySize(bytes int64) (large, small []*Space) {
-	all := slices.SortedStableFunc(slices.Values(st.spaces), func(x, y *Space) int {
-		return cmp.Compare(x.Bytes(), y.Bytes())
-	})
+	all := slices.DeleteFunc(slices.Clone(st.spaces), func(s *Space) bool { return s.uncached && s.Len() > 0 })
+	slices.SortStableFunc(all, func(x, y *Space) int { return cmp.Compare(x.Bytes(), y.Bytes()) })
 	for i, s := range all {
 		if bytes -= s.Bytes(); bytes < 0 {
 			return all[i:], all[:i]
@@ -33,6 +33,13 @@ func (st *Store) bySize(bytes int64) (large, small []*Space) {
 // a clock spares the entries that were used since it last passed them.
 func (st *Store) Evict(d Disk, bytes int64) {
 	st.Close() // the cursors may not see the entries that are evicted now
+	for p := range st.eachPart {
+		p.recentMemory = max(p.memory, p.recentMemory-p.recentMemory/8)
+		if p.space.uncached {
+			p.disk = d
+			p.evict(2*p.rows.Len(), math.MaxInt64)
+		}
+	}
 	excess := st.Usage().Memory - bytes
 	large, small := st.bySize(bytes / 2)
 	for _, s := range small {
@@ -79,7 +86,7 @@ func (p *Part) evict(n int, bytes int64) (freed int64) {
 		}
 	}
 	freed = before - p.memory
-	if p.filters.bytes() > p.memory {
+	if p.filters.bytes() > p.memory && (p.memory == 0 || p.filters.bytes() > p.recentMemory/2) {
 		freed, p.filters = freed+p.filters.bytes(), filters{}
 	}
 	return freed
@@ -103,7 +110,7 @@ func (st *Store) unfilled(bytes int64) *Space {
 	if !u.Partial {
 		return nil
 	}
-	if bytes = bytes / 4 * 3; u.Bytes > bytes {
+	if bytes = bytes / 4 * 3; u.Useful > bytes {
 		bytes /= 3
 	}
 	_, small := st.bySize(bytes)

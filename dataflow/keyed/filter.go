@@ -75,12 +75,12 @@ func (p *Part) mayBeOnDisk(f *filter, name []byte) bool {
 
 // noteAbsent is called when the disk has not had a key or a member. The cursor of the part must not be in use.
 func (p *Part) noteAbsent(f *filter) {
-	if f.absent++; f.absent%filterSearches != 0 {
+	if f.absent++; f.absent%filterSearches != 0 || p.space.uncached { // Evict would drop the filter
 		return
 	}
 	if f.words == nil || f.ready {
 		entries := p.likelySize().Entries
-		bytes := min(entries*2*filterBits/8, p.memory/4)
+		bytes := min(entries*2*filterBits/8, max(p.memory, p.recentMemory)/4)
 		full := f.keys*filterBits >= 8*f.bytes() && bytes > f.bytes()/2*3 || f.keys*minFilterBits >= 8*f.bytes()
 		if !full || f.absent*keysPerSearch < entries || 8*bytes < entries*minFilterBits {
 			return

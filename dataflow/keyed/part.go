@@ -33,6 +33,7 @@ type Part struct {
 	changed  int64 // roughly the bytes that the next snapshot writes
 	misses   int64
 	hashes   []uint32 // buffer for Prefetch
+	fetching fetching
 	partial  bool
 	era      int     // grows whenever partial changes
 	shrinks  int     // how often the rows have got new numbers
@@ -44,6 +45,10 @@ type Part struct {
 	cursor   Cursor // open and not in use; nil if there is none
 	seek     []byte // buffer for a key on disk
 	streamed []byte // memory for entries that are read from the disk and not cached
+
+	// recentMemory is about the most memory that it has had at the last evictions, and limits its filters. Its present
+	// memory would not do, because that is small whenever a dataflow.Spiller is about to spill again.
+	recentMemory int64
 
 	name, prefix []byte // buffers of a Multimap
 	members      []uint32

@@ -23,6 +23,7 @@ type Space struct {
 	id       ID
 	multi    bool // it is a Multimap
 	prefixed bool // see GroupByFirstByte
+	uncached bool // see DoNotCache
 }
 
 // Size is the size of all entries of a space, in memory and on disk.
@@ -42,6 +43,10 @@ func (s *Space) Divide(owners int) { s.parts, s.only = make([]*Part, owners), ni
 // to be with the owner of another key: begin their keys with the key group of that one. Call it before the space has
 // entries. It is part of the stored format.
 func (s *Space) GroupByFirstByte() { s.prefixed = true }
+
+// DoNotCache is for a space whose entries are read once, in order. Store.Evict removes all of them from memory, and
+// Store.Fill does not read them back.
+func (s *Space) DoNotCache() { s.uncached = true }
 
 // Part returns the entries of an owner. The result is always the same.
 func (s *Space) Part(owner int) *Part {

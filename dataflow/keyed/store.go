@@ -24,6 +24,7 @@ func (st *Store) Add(node byte, spaces ...*Space) {
 // Usage has the figures of a store.
 type Usage struct {
 	Bytes   int64 // memory that all entries would take, see Space.Bytes
+	Useful  int64 // the part of Bytes that is worth keeping in memory, see Space.DoNotCache
 	Encoded int64 // see Size
 	Memory  int64 // memory that the entries take now
 	Changed int64 // roughly the bytes that the next snapshot writes
@@ -35,13 +36,19 @@ type Usage struct {
 // Usage returns the sums over all spaces.
 func (st *Store) Usage() (u Usage) {
 	for _, s := range st.spaces {
-		size, partial := s.unplaced, false
+		size, partial, memory := s.unplaced, false, int64(0)
 		for p := range s.eachPart {
-			u.Memory, u.Changed, u.Misses = u.Memory+p.memory+p.filters.bytes(), u.Changed+p.changed, u.Misses+p.misses
+			memory, u.Changed, u.Misses = memory+p.memory+p.filters.bytes(), u.Changed+p.changed, u.Misses+p.misses
 			size, partial = size.plus(p.size), partial || p.partial
 		}
-		u.Bytes, u.Encoded = u.Bytes+size.Encoded+size.Entries*s.overhead(), u.Encoded+size.Encoded
+		bytes := size.Encoded + size.Entries*s.overhead()
+		u.Bytes, u.Encoded, u.Memory = u.Bytes+bytes, u.Encoded+size.Encoded, u.Memory+memory
 		u.Partial = u.Partial || partial
+		if s.uncached {
+			u.Useful += memory
+		} else {
+			u.Useful += bytes
+		}
 		if partial && !s.multi && size.Entries > 0 {
 			u.Widest = max(u.Widest, size.Encoded/size.Entries)
 		}
