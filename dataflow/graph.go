@@ -429,7 +429,7 @@ func (g *Graph) StateBytes() (total int64) {
 // StateBytesOf is like StateBytes for one operator.
 func (g *Graph) StateBytesOf(node int) int64 { return g.nodes[node].stateBytes() }
 
-// ResidentBytes returns the part of StateBytes that has to stay in memory: the state of Stateful operators.
+// ResidentBytes returns the part of StateBytes that is not in the keyed store: the state of Stateful operators.
 func (g *Graph) ResidentBytes() int64 { return g.sum(Stateful.StateBytes) }
 
 // ChangedBytes returns roughly how much the next incremental Snapshot will write.

@@ -47,19 +47,19 @@ type Cacher interface {
 	Cached() (memory, unflushed int64)
 }
 
-// Store returns the store with the spaces of all operators, or nil if none is Keyed.
+// Store returns the store with the spaces of all operators, or nil if none has any.
 func (g *Graph) Store() *keyed.Store {
 	if g.store != nil {
 		return g.store
 	}
 	for _, n := range g.nodes {
-		if n.can.keyed == nil {
+		if n.can.spaces == nil {
 			continue
 		}
 		if g.store == nil {
 			g.store = &keyed.Store{}
 		}
-		g.store.Add(byte(n.number), n.can.keyed.Spaces()...)
+		g.store.Add(byte(n.number), n.can.spaces...)
 	}
 	return g.store
 }

@@ -3,6 +3,7 @@ package dataflow
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"leat/dataflow/keyed"
 )
@@ -101,8 +102,8 @@ type Holder interface {
 	Behind(w Time) Time
 }
 
-// Stateful is an Operator whose state outlives an epoch, and is all in memory. It is for state that watermarks release,
-// such as windows. State that grows with the number of keys belongs in the keyed store, see Keyed.
+// Stateful is an Operator whose state outlives an epoch, and is in memory unless it is a Spiller. It is for state that
+// watermarks release, such as windows. State that grows with the number of keys belongs in the keyed store, see Keyed.
 type Stateful interface {
 	// Snapshot writes the entries that have changed since the last Snapshot. It writes each key at most once.
 	Snapshot(w *StateWriter)
@@ -171,8 +172,12 @@ type capabilities struct {
 	queue  Queuer
 	drops  Withholder
 	keyed  Keyed
-	spaces []*keyed.Space // of keyed
 	cache  Cacher
+
+	spiller     Spiller
+	spillSpaces []*keyed.Space
+	spaces      []*keyed.Space // of keyed, followed by spillSpaces
+
 	// receiver gets rows through the exchange, if the node has several owners.
 	receiver Receiver
 	// restorer is set for Stateful and Keyed operators.
@@ -194,6 +199,10 @@ func capabilitiesOf(op Operator) capabilities {
 	}
 	if k, ok := op.(Keyed); ok && len(k.Spaces()) > 0 {
 		c.keyed, c.spaces, c.restorer = k, k.Spaces(), k
+	}
+	if s, ok := op.(Spiller); ok && len(s.SpillSpaces()) > 0 {
+		c.spiller, c.spillSpaces = s, s.SpillSpaces()
+		c.spaces = slices.Concat(c.spaces, c.spillSpaces)
 	}
 	return c
 }

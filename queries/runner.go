@@ -241,7 +241,8 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
-		Options: u.options, After04: u.releases.after04, Budget: u.budget, Feeds: u.feeds,
+		Options: u.options, After04: u.releases.after04, After05: u.releases.after05,
+		Budget: u.budget, Feeds: u.feeds,
 	}
 	if u.holdCopy != nil {
 		c.HoldCopy = func() engine.Copy { return u.holdCopy(q.ID) }

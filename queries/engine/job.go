@@ -55,6 +55,9 @@ type Config struct {
 	// After04 reports whether all nodes have a release after 0.4; nil = they have. Otherwise commits do not overlap, and
 	// the state is not deferred. It is asked when the job begins.
 	After04 func(context.Context) bool
+	// After05 is the same for release 0.5. Otherwise windows, sessions, joins of streams and rows that wait for the
+	// watermark have to fit in memory. It is asked when the job begins, and then again until it is true.
+	After05 func(context.Context) bool
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
 	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
@@ -275,13 +278,22 @@ func (j *Job) grow(ctx context.Context) error {
 	return j.open(ctx)
 }
 
-// fitState evicts keyed state if it takes more memory than it may. The epoch ends if it has changed the state.
+// fitState moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
 func (j *Job) fitState(ctx context.Context) error {
-	if j.recomputation.active || !j.keyed.isCramped() { // nothing can be committed during a recomputation
+	k := &j.keyed
+	k.askAgain(ctx)
+	if j.recomputation.active || !k.isCramped() { // nothing can be committed during a recomputation
 		return nil
 	}
-	k := &j.keyed
-	if j.keyed.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
+	spilled, err := k.spill()
+	if err != nil {
+		return err
+	}
+	j.stateLog.owesFull = j.stateLog.owesFull || spilled
+	if !spilled && !k.logged && !k.migrates() { // nothing is in the store
+		return nil
+	}
+	if spilled || k.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
 		if err := j.commits.commitState(ctx); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"leat/dataflow/keyed"
 	"leat/log"
@@ -16,6 +17,8 @@ import (
 // changed. When the log has become much longer than the state, each epoch also writes some of the other entries again.
 // Once all have been written, the log is trimmed to where that began. So the log is compacted without a pause.
 //
+// A query whose only spaces are those of a dataflow.Spiller gets this log when it first spills.
+//
 // Releases up to 0.3 have kept all state in the state log, and so have 0.4 and 0.5 beside them. A job that restores
 // such state migrates it to the keyed log with its first commit.
 
@@ -26,6 +29,8 @@ type keyedEnv struct {
 	holdCopy  func() Copy // Config.HoldCopy
 	transient bool        // Config.Transient
 	draining  func() bool // more epochs follow at once
+
+	after05 func(context.Context) bool // Config.After05
 }
 
 // keyedState writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
@@ -43,6 +48,8 @@ type keyedState struct {
 
 	allowance int64   // memory that it may take, see allow
 	ceiling   ceiling // lowers the allowance while the process is short of memory
+	// refusedAt is when Spillers were last kept in memory because a node has an old release; zero if they may spill.
+	refusedAt time.Time
 
 	rewriting    bool
 	rewriteFrom  log.Offset // where the log will begin
@@ -89,7 +96,7 @@ func (k *keyedState) changedBytes() int64 {
 
 // migrates reports whether the next commit has to move the keyed state to its own log.
 func (k *keyedState) migrates() bool {
-	return k.store != nil && !k.logged && !k.transient
+	return k.store != nil && !k.logged && !k.transient && k.flow.graph.UsesStore()
 }
 
 // snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.

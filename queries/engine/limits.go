@@ -10,8 +10,9 @@ import (
 	"leat/queries/spec"
 )
 
-// A query has two limits. That of its memory makes keyed state continue on disk, see spill.go, and fails the query only
-// if the rest of the state exceeds it. That of its disk always fails it. For the limit of the process see shortage.go.
+// A query has two limits. That of its memory makes state continue on disk, see spill.go, and fails the query only if
+// the state that cannot do so exceeds it. That of its disk always fails it. For the limit of the process see
+// shortage.go.
 
 const (
 	codeStateLimit = "state_limit"
@@ -52,9 +53,10 @@ type stateLimits struct {
 // set tells the account what the state may take, and what to advise if it takes more.
 func (l *stateLimits) set() {
 	const (
-		resident = "windows, sessions, joins of streams and rows that wait for the watermark have to stay in memory"
-		smaller  = `rebuild the query with shorter windows or fewer groups`
-		onNode   = "create the query on a node, where tables and running groups continue on disk"
+		resident = `each single group of a window has to fit in memory, as do the groups that "top" keeps, and all ` +
+			"windows, sessions and joins of streams during a rolling upgrade"
+		smaller = `rebuild the query with shorter windows or smaller groups`
+		onNode  = "create the query on a node, where state continues on disk"
 	)
 	a := l.flow.account
 	a.limit, a.spills = l.flow.options.stateLimit(l.flow.plan), l.keyed.spills()
@@ -97,7 +99,8 @@ func (l *stateLimits) stateBytes() int64 {
 // residentBytes returns the size of the state that cannot be moved to disk.
 func (l *stateLimits) residentBytes() int64 {
 	if l.keyed.spills() {
-		return max(0, l.stateBytes()-l.keyed.store.Usage().Bytes)
+		spillable, _ := l.keyed.spillable()
+		return max(0, l.stateBytes()-l.keyed.store.Usage().Bytes-spillable)
 	}
 	_, unflushed := l.flow.graph.Cached()
 	return l.stateBytes() + unflushed
@@ -112,9 +115,12 @@ func (l *stateLimits) diskUse() (held, most int64) {
 }
 
 // hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
-// another one of the node fails.
+// another one of the node fails, or that a partition which is far ahead fills the disk.
 func (l *stateLimits) hasRoom() bool {
 	a := l.flow.account
+	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.flow.graph.SpilledBytes(), l.keyed.allowance) {
+		return false
+	}
 	return !nearlyFull(l.residentBytes(), a.limit) && !nearlyFull(l.diskUse()) && a.budget.halfFree()
 }
 

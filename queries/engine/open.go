@@ -79,6 +79,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.aheads = newAheads(ctx, &j.flow, j.keyed.rowsOfWideState)
 	j.flow.setOperators(ctx, &built, j.aheads.work)
 	j.keyed.open()
+	j.keyed.ask(ctx)
 	j.limits.set()
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))

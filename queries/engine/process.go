@@ -89,6 +89,7 @@ func (j *Job) readNext(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return more, err
 	}
+	j.keyed.claim() // a recomputation cannot move state to disk, but the other queries can
 	return more, j.limits.check()
 }
 

@@ -69,7 +69,7 @@ func (r *restorer) run(ctx context.Context) error {
 
 func (r *restorer) applyRecord(record *log.Record) error {
 	switch key := record.Key; {
-	case string(key) == epochEnd || string(key) == epochBegin:
+	case string(key) == epochEnd || string(key) == epochBegin || string(key) == spilledMark:
 	case string(key) == keyedMark && r.keyed.store != nil:
 		r.keyed.logged = true
 	default:

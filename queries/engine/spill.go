@@ -4,20 +4,59 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 )
 
 // Keyed state that does not fit in memory is read from a local copy of its log. Entries can leave memory only when the
 // copy has them, so they are evicted in rounds: the job commits, waits for the copy, and frees part of its memory.
+//
+// Windows, sessions, joins of streams and rows that wait for the watermark are in memory of their own, and share the
+// allowance of the keyed state. If they take more than half of it when it is used up, they spill: they move to the
+// keyed store at the beginning of a round. See dataflow.Spiller.
 
 const (
 	// maxEvictedBytes limits what one round frees beyond the excess, so that the pause stays short.
 	maxEvictedBytes = 32 << 20
 	// fillEntries is how many entries are read back into memory between two looks at the sources.
 	fillEntries = 2048
+	// askAgainAfter is how long a job waits before it asks again whether all nodes can read spilled state.
+	askAgainAfter = 10 * time.Second
 )
 
 // spills reports whether the query has keyed state that may be moved to disk.
 func (k *keyedState) spills() bool { return k.store != nil && k.copy != nil }
+
+// spillable returns the state of the Spillers that need not stay in memory, and how much of it they can move now.
+func (k *keyedState) spillable() (all, now int64) {
+	if !k.spills() || !k.refusedAt.IsZero() {
+		return 0, 0
+	}
+	return k.flow.graph.Spillable()
+}
+
+// spill moves the state of Spillers to the store if they take much of the allowance, and reports whether it did.
+func (k *keyedState) spill() (spilled bool, err error) {
+	if _, now := k.spillable(); now <= k.allowance/2 {
+		return false, nil
+	}
+	return k.flow.graph.Spill(k.allowance / 2)
+}
+
+// ask finds out whether all nodes can read spilled state. A job asks when it begins, not when it is about to spill: the
+// cluster remembers the answer, and could not find it out in a failover.
+func (k *keyedState) ask(ctx context.Context) {
+	k.refusedAt = time.Time{}
+	if k.spills() && k.after05 != nil && !k.after05(ctx) {
+		k.refusedAt = k.flow.clock.Now()
+	}
+}
+
+// askAgain lets the Spillers spill once a rolling upgrade has ended.
+func (k *keyedState) askAgain(ctx context.Context) {
+	if !k.refusedAt.IsZero() && k.flow.clock.Now().Sub(k.refusedAt) >= askAgainAfter {
+		k.ask(ctx)
+	}
+}
 
 // Nothing is evicted within a step. So a step is limited by the state that it may add, and by what it may read from
 // disk.
@@ -41,10 +80,13 @@ func (k *keyedState) rowsOfWideState() int {
 	return math.MaxInt
 }
 
-// allow sets the memory that the keyed state may take: what the limit of the query leaves, and at most its share of the
-// node's budget. wanted is the memory that it would take if none of it were on disk, and held what it takes now.
+// allow sets the memory that the keyed state and the Spillers may take: what the limit of the query leaves, and at most
+// their share of the node's budget. wanted is the memory that the keyed state would take if none of it were on disk,
+// and held what it takes now.
 func (k *keyedState) allow(wanted, held int64) {
-	own := max(0, k.flow.account.limit-k.flow.graph.ResidentBytes())
+	spillable, _ := k.spillable()
+	wanted, held = wanted+spillable, held+spillable
+	own := max(0, k.flow.account.limit-k.flow.graph.ResidentBytes()+spillable)
 	if k.flow.options.KeyedMemory > 0 {
 		own = min(own, k.flow.options.KeyedMemory)
 	}
@@ -52,15 +94,28 @@ func (k *keyedState) allow(wanted, held int64) {
 	k.allowance = min(own, k.flow.account.budget.share(min(own, wanted), held))
 }
 
-// isCramped reports whether the keyed state takes more memory than it may.
+// room returns the part of the allowance that the Spillers leave to the keyed state. Those that are in the middle of
+// their output do not count, because they are about to free their memory.
+func (k *keyedState) room() int64 {
+	_, spillable := k.spillable()
+	return k.allowance - spillable
+}
+
+// isCramped reports whether the keyed state and the Spillers take more memory than they may.
 func (k *keyedState) isCramped() bool {
+	return k.spills() && k.claim() > k.room()
+}
+
+// claim tells the budget what the state takes, so that other queries make room for it, and sets the allowance. It
+// returns the memory of the keyed state.
+func (k *keyedState) claim() (held int64) {
 	if !k.spills() {
-		return false
+		return 0
 	}
 	u := k.store.Usage()
 	cached, _ := k.flow.graph.Cached()
-	k.allow(u.Bytes+cached, u.Memory+cached)
-	return u.Memory+cached > k.allowance
+	k.allow(u.Useful+cached, u.Memory+cached)
+	return u.Memory + cached
 }
 
 // evict frees a part of the memory. All changes must be durable in the keyed log.
@@ -70,17 +125,17 @@ func (k *keyedState) evict(ctx context.Context) error {
 	}
 	cached, _ := k.flow.graph.Cached() // the caches will soon be as large again
 	k.flow.graph.Release()
-	k.store.Evict(k.copy, k.allowance-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
+	k.store.Evict(k.copy, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	return nil
 }
 
 // canFill reports whether entries on disk would fit in memory.
-func (k *keyedState) canFill() bool { return k.spills() && k.store.CanFill(k.allowance) }
+func (k *keyedState) canFill() bool { return k.spills() && k.store.CanFill(k.room()) }
 
 // fill reads a few of the entries on disk into memory, if they fit. Once all are there, the disk is no longer read.
 func (k *keyedState) fill() error {
 	if !k.spills() {
 		return nil
 	}
-	return k.store.Fill(k.allowance, fillEntries)
+	return k.store.Fill(k.room(), fillEntries)
 }

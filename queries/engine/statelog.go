@@ -18,7 +18,8 @@ import (
 //
 // A full snapshot is a rewrite within one epoch, which stops the query for as long as it takes. It is used only
 //   - if the state is so small that one epoch would rewrite it anyway,
-//   - when the keyed state moves to its own log, and
+//   - when the keyed state moves to its own log,
+//   - after operators have spilled, which leaves little state in memory, and
 //   - after a start that has found the log far too long, because earlier jobs ended before their rewrites did.
 
 // Keys of the records that the job adds to the entries of an epoch, in the transaction of its checkpoint.
@@ -30,6 +31,9 @@ const (
 	// and that offset were never committed. It is written if there are any, and at the end of a rewrite. To release 0.3
 	// it looks like keyedMark, so that release refuses a log that it would misread.
 	epochBegin = "\xfe\x01"
+	// spilledMark is written at the end of a rewrite while operators have spilled state. Releases up to 0.5 would
+	// continue without that state. The key names an operator that does not exist, so they refuse the query instead.
+	spilledMark = "\xfe\x02"
 )
 
 // stateLogFactor is how many times larger than the state its log may be before it is rewritten.
@@ -52,6 +56,7 @@ type stateLogEnv struct {
 type stateLog struct {
 	stateLogEnv
 	restored    bool  // there has been no snapshot since the restore
+	owesFull    bool  // operators have spilled, so the next snapshot has to be a full one
 	uncommitted int64 // bytes at the end of the log that belong to no epoch
 	// inflation is the size of the entries for each byte of memory, as the last rewrite has found it. It is above 1 if
 	// many entries repeat a long group key.
@@ -87,13 +92,13 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	var begins bool
 	if !s.transient { // otherwise the log is not kept
 		w.Full, begins = s.decide(s.flow.options, next.StateLogBytes, live, changed)
-		w.Full = w.Full || migrates
+		w.Full, s.owesFull = w.Full || migrates || s.owesFull, false
 	}
 	switch err = s.flow.graph.Snapshot(&w); {
 	case err != nil || k.store == nil:
 	case s.transient:
 		k.store.ForgetChanges()
-	default:
+	case k.logged || migrates:
 		err = s.keyed.snapshot(ctx, next, &txn, migrates)
 	}
 	if err != nil {
@@ -173,6 +178,9 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 	}
 	if rewritten && s.keyed.logged {
 		last.Add([]byte(keyedMark), []byte{1})
+	}
+	if rewritten && s.flow.graph.SpilledBytes() > 0 {
+		last.Add([]byte(spilledMark), []byte{1})
 	}
 	if !w.Full && (rewritten || s.uncommitted > 0) {
 		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.store.stateNext)))

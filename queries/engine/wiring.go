@@ -56,7 +56,7 @@ func (j *Job) connectProcessing(c *Config) {
 // connectState connects the parts that save, limit and restore the state.
 func (j *Job) connectState(c *Config) {
 	j.keyed.keyedEnv = keyedEnv{
-		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient,
+		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient, after05: c.After05,
 		draining: func() bool { return j.drainer.active },
 	}
 	j.stateLog.stateLogEnv = stateLogEnv{
