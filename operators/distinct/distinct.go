@@ -3,6 +3,7 @@ package distinct
 
 import (
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators/held"
 	"leat/operators/internal/recent"
 )
@@ -73,6 +74,15 @@ func (d *Distinct) BeginRewrite() { d.rows.BeginRewrite() }
 
 // Rewrite implements dataflow.Stateful.
 func (d *Distinct) Rewrite(w *dataflow.StateWriter) (done bool) { return d.rows.Rewrite(w) }
+
+// SpillSpaces implements dataflow.Spiller.
+func (d *Distinct) SpillSpaces() []*keyed.Space { return d.rows.SpillSpaces() }
+
+// Spillable implements dataflow.Spiller.
+func (d *Distinct) Spillable() (bytes int64, ready bool) { return d.rows.Spillable() }
+
+// Spill implements dataflow.Spiller.
+func (d *Distinct) Spill() { d.rows.Spill() }
 
 // Restore implements dataflow.Stateful and dataflow.Keyed.
 func (d *Distinct) Restore(e dataflow.StateEntry) error {

@@ -32,6 +32,7 @@ type Rows struct {
 	judged  int                     // so many of due are decided on by the current batch
 	passing []int32                 // those of them that are emitted
 	out     dataflow.Batch
+	disk    disk
 
 	bytes     int64 // memory of the rows
 	changed   int64 // memory of the rows that have not been written to a snapshot yet
@@ -82,7 +83,7 @@ func (p place) before(other place) bool {
 func New(c Config) Rows {
 	return Rows{
 		Config: c, workers: dataflow.Alone{}, fresh: make([][]*run, c.Partitions), keys: make([][]byte, c.Partitions+1),
-		last: place{t: dataflow.MinTime},
+		last: place{t: dataflow.MinTime}, disk: newDisk(),
 	}
 }
 
@@ -165,10 +166,14 @@ func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bo
 		h.judge(w, limit, by)
 		if len(h.passing) == 0 {
 			h.settle(out)
-			if len(h.due) > 0 || h.isDue(w) {
-				continue
+			if len(h.due) == 0 && !h.isDue(w) {
+				return true, nil
 			}
-			return true, nil
+			if !h.disk.lists.IsEmpty() { // the job may have to evict the keys that have been read
+				dataflow.Worked(out)
+				return false, nil
+			}
+			continue
 		}
 		h.fill()
 		sent, fewer, err := dataflow.TryEmit(out, &h.out)
@@ -185,8 +190,22 @@ func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bo
 	}
 }
 
-// isDue reports whether a row in waiting is before w.
-func (h *Rows) isDue(w dataflow.Time) bool { return len(h.waiting) > 0 && h.waiting[0].next.t < w }
+// isDue reports whether a row that has not been taken is before w.
+func (h *Rows) isDue(w dataflow.Time) bool {
+	if len(h.waiting) > 0 && h.waiting[0].next.t < w {
+		return true
+	}
+	first, found := h.disk.first()
+	return found && first.t < w
+}
+
+// take takes the first row, from memory or from disk. There must be one.
+func (h *Rows) take() dueRow {
+	if first, found := h.disk.first(); found && (len(h.waiting) == 0 || first.before(h.waiting[0].next)) {
+		return h.disk.take(len(h.fresh))
+	}
+	return h.waiting.take()
+}
 
 // maxJudged limits the rows that a batch decides on, however many are dropped.
 const maxJudged = 8 * maxRows
@@ -199,7 +218,7 @@ func (h *Rows) judge(w dataflow.Time, limit int, by Judge) {
 			if !h.isDue(w) {
 				return
 			}
-			h.due = append(h.due, h.waiting.take())
+			h.due = append(h.due, h.take())
 		}
 		r := &h.due[h.judged]
 		key := keyOf(r.data)
@@ -222,10 +241,11 @@ func (h *Rows) settle(out dataflow.Emitter) {
 		h.last, h.advanced = judged[i].place, true
 	}
 	for i := range judged {
-		if r := judged[i].run; len(r.rows) > 0 {
+		if r := judged[i].run; r != nil && len(r.rows) > 0 {
 			r.shrink()
 		}
 	}
+	h.disk.release(judged)
 	out.Waiting(-h.judged)
 	out.Filtered(h.judged - len(h.passing))
 	h.due = slices.Delete(h.due, 0, h.judged)
@@ -233,6 +253,9 @@ func (h *Rows) settle(out dataflow.Emitter) {
 
 // remove removes the first row that has been taken.
 func (h *Rows) remove(r *dueRow) {
+	if r.run == nil {
+		return
+	}
 	size := int64(len(r.data) + rowOverhead)
 	h.bytes -= size
 	if !r.run.Saved() {

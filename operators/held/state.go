@@ -22,7 +22,7 @@ import (
 //	key    'p'
 //	value  event time, source and order of the last row that was decided on
 //
-// Entries are never deleted: rows up to the last one decided on are obsolete.
+// Entries are never deleted: rows up to the last one decided on are obsolete. For rows that have spilled see spill.go.
 
 const (
 	rowEntry   = 'r'
@@ -76,7 +76,7 @@ func (h *Rows) fill() {
 		o.Source, o.Shift = h.Sources[source], source-h.Sources[source]
 	}
 	for _, i := range h.passing {
-		width = max(width, h.due[i].run.width)
+		width = max(width, h.due[i].width)
 	}
 	o.Columns.Reset(rows, width)
 	clear(o.Values) // views of rows that are gone
@@ -103,7 +103,7 @@ func (h *Rows) decode(from, to int) {
 		in.Sized()
 		o.Offsets[at] = log.Offset(in.Uvarint())
 		o.Values[at] = in.Sized()
-		for c := range r.run.width {
+		for c := range r.width {
 			o.Columns.Cols[c].Set(at, in.Value())
 		}
 		o.Order[at], o.Times[at], o.Selected[at] = log.Offset(r.order), r.t, int32(at)

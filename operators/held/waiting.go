@@ -84,7 +84,7 @@ func (h *waitingRuns) push(r *run) {
 func (h *waitingRuns) take() dueRow {
 	list := *h
 	r := list[0].run
-	first := dueRow{place: list[0].next, run: r, data: r.dataOf(r.taken)}
+	first := dueRow{place: list[0].next, run: r, width: r.width, data: r.dataOf(r.taken)}
 	if r.taken++; r.taken < len(r.rows) {
 		list[0].next = r.place(r.taken)
 	} else {
@@ -108,6 +108,7 @@ func (h *waitingRuns) take() dueRow {
 // dueRow is a row that the watermark has passed.
 type dueRow struct {
 	place
-	run  *run
-	data []byte
+	run   *run // nil for a row from the disk
+	width int  // see run.width
+	data  []byte
 }

@@ -4,6 +4,7 @@ package lag
 import (
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators/held"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/recent"
@@ -119,6 +120,15 @@ func (l *Lag) BeginRewrite() { l.rows.BeginRewrite() }
 
 // Rewrite implements dataflow.Stateful.
 func (l *Lag) Rewrite(w *dataflow.StateWriter) (done bool) { return l.rows.Rewrite(w) }
+
+// SpillSpaces implements dataflow.Spiller.
+func (l *Lag) SpillSpaces() []*keyed.Space { return l.rows.SpillSpaces() }
+
+// Spillable implements dataflow.Spiller.
+func (l *Lag) Spillable() (bytes int64, ready bool) { return l.rows.Spillable() }
+
+// Spill implements dataflow.Spiller.
+func (l *Lag) Spill() { l.rows.Spill() }
 
 // Restore implements dataflow.Stateful and dataflow.Keyed.
 func (l *Lag) Restore(e dataflow.StateEntry) error {
