@@ -144,6 +144,11 @@ func (l *List) KeepsEachValue() bool {
 	})
 }
 
+// JoinsExactly reports whether joining two neighbouring partials never changes a result.
+func (l *List) JoinsExactly() bool {
+	return !slices.ContainsFunc(l.all, func(a accumulator) bool { return a.rounds })
+}
+
 // JoinsExactlyFrom reports whether joining a partial to its neighbours leaves all results as they are. That is not so
 // for moments of floats, which are rounded in each step.
 func (l *List) JoinsExactlyFrom(p Partial) bool {

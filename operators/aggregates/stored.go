@@ -77,11 +77,6 @@ func (s *Stored) HasOrdered() bool {
 // HasSets reports whether an accumulator has a bag, which may become a set.
 func (s *Stored) HasSets() bool { return s.size.bags > 0 }
 
-// JoinsExactly reports whether joining two neighbouring partials never changes a result.
-func (s *Stored) JoinsExactly() bool {
-	return !slices.ContainsFunc(s.all, func(a accumulator) bool { return a.rounds })
-}
-
 // AddTo adds a row to a group. ordered is not used unless HasOrdered.
 func (s *Stored) AddTo(common, ordered Partial, in Operands) {
 	for i := range s.all {

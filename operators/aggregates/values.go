@@ -116,3 +116,13 @@ func (l *List) apartAt(number uint64, p *Groups, slot uint32) *accumulator {
 func appendSized(dst, text []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
+
+// ForgetSaved is for a slot that has been restored from another place than the state log. The next call of Values then
+// writes all of its values.
+func (p *Groups) ForgetSaved(slot uint32) {
+	for i := range p.bagWidth {
+		if b := p.bag(slot, i); b.apart {
+			b.written = false
+		}
+	}
+}

@@ -21,6 +21,9 @@ type Config struct {
 	Partitions      int           // number of source partitions, 0 after an exchange
 	Changes         bool          // also emit the current rows of open windows, see OnChanges
 	Transient       bool          // the state is never saved, so group keys have no size limit
+	// Output identifies what later operators make of the grouped rows. If groups have spilled with another one, OnChanges
+	// emits them again.
+	Output uint64
 }
 
 // Aggregate keeps a partial result per pane and group key, and emits the windows that the watermark has passed, in
@@ -39,6 +42,8 @@ type Config struct {
 //
 // The groups are divided among owners by their keys. Each owner adds its rows, lists its groups of a window and encodes
 // its state. Which panes exist, and how far results have been emitted, is recorded once for all of them.
+//
+// Groups that do not fit in memory continue on disk, see spill.go.
 type Aggregate struct {
 	grouping.Grouper
 	size, every int64
@@ -69,6 +74,10 @@ type Aggregate struct {
 
 	dirty []*segment // changed since the last OnChanges
 	round round      // of OnChanges
+
+	disk    disk
+	merging *merging // nil unless the window that is being closed has panes on disk
+	output  uint64   // see Config
 }
 
 // progress records which results have been emitted.
@@ -91,8 +100,9 @@ func New(c Config) (*Aggregate, error) {
 		size:    c.SizeMs, every: c.EveryMs, calendar: c.Calendar, levels: levelsOf(c.SizeMs, c.EveryMs),
 		keyed: len(c.Keys) > 0, sources: max(1, c.Partitions), shared: list.InAnyOrder(),
 		owners: make([]*owner, 1), segments: map[pane]*segment{}, roomy: oversized{},
-		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime},
+		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime}, output: c.Output,
 	}
+	a.disk.init(c.Changes || !list.JoinsExactly())
 	a.Changes, a.LongKeys = c.Changes, c.Transient
 	if a.Changes && c.Having != nil {
 		a.Shown = grouping.NewShown()

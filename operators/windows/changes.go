@@ -31,16 +31,19 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 	r := &a.round
 	if !r.begun {
+		if a.hasSpilledChanges() {
+			a.readBackChanges()
+		}
 		a.gather()
 		if len(a.dirty) == 0 {
-			return true, nil
+			return a.endRound(out), nil
 		}
 		a.beginChanges()
 	}
 	for limit := grouping.ChunkRows; ; {
 		if r.left() == 0 && !a.collectChanges() {
 			a.endChanges()
-			return true, nil
+			return a.endRound(out), nil
 		}
 		rows := a.fillChanges(limit)
 		if len(a.Out.Selected) == 0 {
@@ -62,9 +65,19 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 }
 
+// endRound reports whether all changes have been emitted. Otherwise groups on disk need further rounds.
+func (a *Aggregate) endRound(out dataflow.Emitter) (done bool) {
+	if !a.hasSpilledChanges() {
+		return true
+	}
+	dataflow.Worked(out)
+	return false
+}
+
 // beginChanges finds the segments from which the changed rows are computed.
 func (a *Aggregate) beginChanges() {
 	a.Flush()
+	a.readBackOverlapping()
 	a.List.BeginChanges()
 	r := &a.round
 	a.dirty = slices.DeleteFunc(a.dirty, func(s *segment) bool { return s.parts == nil })
@@ -166,7 +179,9 @@ func (a *Aggregate) fillChanges(limit int) (rows int) {
 	r := &a.round
 	a.List.InWindow(int64(r.end), false)
 	start, end := a.bounds(r.end)
-	return a.FillChunk(min(limit, r.left()), r.owners[r.at:], func(s *grouping.Scratch, row int) {
+	limit = min(limit, r.left())
+	a.loadMarks(&r.emission, limit)
+	return a.FillChunk(limit, r.owners[r.at:], func(s *grouping.Scratch, row int) {
 		l, entries := r.group(row)
 		key, hash := l.key(&entries[0]), l.parts[entries[0].part].Hash(entries[0].slot)
 		s.Parts = s.Parts[:0]

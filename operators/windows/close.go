@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"leat/dataflow"
-	"leat/internal/headroom"
 	"leat/operators"
 	"leat/operators/internal/grouping"
 )
@@ -21,14 +20,19 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 		if !a.closing.running {
 			end, ok := a.nextEnd()
 			if !ok || end > w {
-				return true, nil
+				return a.tidyDisk(out), nil
 			}
 			a.begin(end)
 		}
 		rows := a.fill(limit)
 		if len(a.Out.Selected) == 0 && len(a.Dead) == 0 {
 			a.Note(true)
+			merged := a.merging != nil
 			a.advance(rows)
+			if merged { // the job may have to commit and evict
+				dataflow.Worked(out)
+				return false, nil
+			}
 			continue
 		}
 		sent, fewer, err := dataflow.TryEmit(out, &a.Out)
@@ -44,6 +48,21 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 		a.advance(rows)
 		return false, nil
 	}
+}
+
+// tidyDisk is called when all windows up to the watermark have been emitted. It does some of the work that is due for
+// the panes on disk, and reports whether there was none.
+func (a *Aggregate) tidyDisk(out dataflow.Emitter) (done bool) {
+	switch {
+	case len(a.disk.overdue) > 0:
+		a.combine()
+	case a.disk.pending.IsEmpty():
+		return true
+	case !a.disk.changes.Discard(func(record []byte) bool { return a.segmentOf(record) == nil }):
+		return true
+	}
+	dataflow.Worked(out)
+	return false
 }
 
 // nextEnd returns the lowest end of the windows that have rows and have not been emitted.
@@ -87,36 +106,40 @@ func (a *Aggregate) begin(end dataflow.Time) {
 	if a.progress.end != end {
 		a.progress.end, a.progress.emitted = end, nil
 	}
+	span := a.spanOf(end)
+	if a.hasSpilledPane() {
+		span.levels = 0 // a summary cannot be merged with the runs of its panes in their order
+		a.beginMerging(end)
+	}
 	a.list(&a.closing, end, func(o *owner, s *grouping.Scratch) *listing {
-		l := o.closing.cover(a.spanOf(end), s.List)
-		for i, p := range l.parts {
-			l.entries = headroom.Grow(l.entries, p.Len())
-			for slot := range uint32(p.Len()) {
-				if key := p.Key(slot); a.progress.holds(key) {
-					l.add(key, i, slot)
-				}
-			}
-		}
+		l := o.closing.cover(span, s.List)
+		l.addAll(a.progress.emitted)
 		return l
 	})
 }
 
 // holds reports whether a group has not been emitted yet.
-func (p *progress) holds(key []byte) bool {
-	return p.emitted == nil || bytes.Compare(key, p.emitted) > 0
-}
+func (p *progress) holds(key []byte) bool { return isAfter(key, p.emitted) }
+
+// isAfter reports whether a key is after another one. All keys are after nil.
+func isAfter(key, other []byte) bool { return other == nil || bytes.Compare(key, other) > 0 }
 
 // fill fills the next chunk with at most limit rows of the closing window, and returns their number.
 func (a *Aggregate) fill(limit int) (rows int) {
 	c := &a.closing
 	a.List.InWindow(int64(c.end), true)
+	defer func() { a.Out.Final = true }()
+	if a.merging != nil {
+		return a.fillMerged(limit)
+	}
 	start, end := a.bounds(c.end)
 	limit = min(limit, c.left())
 	var owners []uint8
 	if a.Changes { // large groups keep data from their results
 		owners = c.owners[c.at:]
+		a.loadMarks(c, limit)
 	}
-	rows = a.FillChunk(limit, owners, func(s *grouping.Scratch, row int) {
+	return a.FillChunk(limit, owners, func(s *grouping.Scratch, row int) {
 		l, entries := c.group(row)
 		s.Parts = s.Parts[:0]
 		for _, e := range entries {
@@ -125,12 +148,22 @@ func (a *Aggregate) fill(limit int) (rows int) {
 		s.FillRow(s.Parts[0].Key(), s.Parts, start, end)
 		clear(s.Parts)
 	})
-	a.Out.Final = true
-	return rows
+}
+
+// loadMarks is called before the next rows of an emission are made, see grouping.Shown.Load.
+func (a *Aggregate) loadMarks(e *emission, rows int) {
+	for row := 0; row < rows && a.disk.marks.Len() > 0; row++ {
+		l, entries := e.group(row)
+		a.Shown.Load(&a.disk.marks, l.key(&entries[0]))
+	}
 }
 
 // advance records that so many further rows of the closing window have been emitted.
 func (a *Aggregate) advance(rows int) {
+	if a.merging != nil {
+		a.advanceMerged(rows)
+		return
+	}
 	c := &a.closing
 	if rows == c.left() {
 		a.closed(c.end)

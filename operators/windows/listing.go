@@ -45,6 +45,18 @@ func (l *listing) add(key []byte, part int, slot uint32) {
 	l.entries = append(l.entries, r)
 }
 
+// addAll adds the groups of all parts whose keys are after a key, see isAfter.
+func (l *listing) addAll(after []byte) {
+	for i, p := range l.parts {
+		l.entries = headroom.Grow(l.entries, p.Len())
+		for slot := range uint32(p.Len()) {
+			if key := p.Key(slot); isAfter(key, after) {
+				l.add(key, i, slot)
+			}
+		}
+	}
+}
+
 // compareKeys compares the keys of entries of two listings.
 func compareKeys(l *listing, x *ranked, other *listing, y *ranked) int {
 	switch {

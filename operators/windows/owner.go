@@ -104,8 +104,8 @@ func (o *owner) settle(list *aggregates.List, p *part) {
 	}
 }
 
-// Flush adds the values that the aggregates have deferred. It has to be called before groups are read. It is the only
-// method of dataflow.Cacher that has anything to do, because StateBytes includes those values.
+// Flush adds the values that the aggregates have deferred. It has to be called before groups are read. They do not
+// count as cached, because StateBytes includes them.
 func (a *Aggregate) Flush() {
 	if !slices.ContainsFunc(a.owners, func(o *owner) bool { return o != nil && len(o.deferring) > 0 }) {
 		return
@@ -126,8 +126,13 @@ func (a *Aggregate) Flush() {
 // Release implements dataflow.Cacher.
 func (*Aggregate) Release() {}
 
-// Cached implements dataflow.Cacher.
-func (*Aggregate) Cached() (memory, unflushed int64) { return 0, 0 }
+// Cached implements dataflow.Cacher. It counts the partials that a closing window has read from disk.
+func (a *Aggregate) Cached() (memory, unflushed int64) {
+	if a.merging == nil {
+		return 0, 0
+	}
+	return a.merging.cells.Capacity(), 0
+}
 
 // recount updates the memory of the owner after the size of a part has changed.
 func (o *owner) recount(p *part) {

@@ -57,6 +57,7 @@ type receiving struct {
 	start       dataflow.Time
 	slice       slice
 	late        int64 // number of windows that the row is late for
+	readsBack   bool  // see hasGroupsToReadBack
 
 	unmeasured int // rows since the meter was asked
 }
@@ -131,7 +132,7 @@ func (in *receiving) turnTo(row int32) {
 	}
 	in.settle()
 	in.words = in.use(in.owner, place{of, in.source})
-	in.bags = in.words
+	in.bags, in.readsBack = in.words, in.hasGroupsToReadBack(of)
 	if in.commonBags && in.source > 0 {
 		in.bags = in.use(in.owner, place{of, 0})
 	}
@@ -141,6 +142,11 @@ func (in *receiving) turnTo(row int32) {
 // flush.
 func (in *receiving) add(row int32, hash uint64, key []byte, prepared bool) {
 	o := in.owner
+	if in.readsBack {
+		if _, found := in.words.Lookup(hash, key); !found {
+			in.readBack(o, &in.scratch.Encoder, in.words.pane, hash, key)
+		}
+	}
 	slot := o.find(in.words, hash, key)
 	if in.Changes {
 		in.words.Dirty.Add(slot)

@@ -22,12 +22,13 @@ func (p pane) compare(other pane) int {
 type segment struct {
 	journal.Link[segment]
 	pane
-	parts     []*part // by owner, then by source; nil once the segment has been dropped
-	groups    []int   // by source: the number of groups in its parts
-	open      bool    // listed in Aggregate.open
-	changed   bool    // listed in Aggregate.changed
-	dirty     bool    // listed in Aggregate.dirty
-	persisted bool    // the state log has entries of it
+	parts     []*part  // by owner, then by source; nil once the segment has been dropped, and after a spill
+	spilled   *spilled // nil unless it has groups on disk
+	groups    []int    // by source: the number of groups in its parts
+	open      bool     // listed in Aggregate.open
+	changed   bool     // listed in Aggregate.changed
+	dirty     bool     // listed in Aggregate.dirty
+	persisted bool     // the state log has entries of it
 }
 
 // search returns the index of the first part that is not before that of an owner and a source.
@@ -74,15 +75,21 @@ func (a *Aggregate) gather() {
 func (a *Aggregate) adopt(p *part) {
 	s := a.segments[p.pane]
 	if s == nil {
-		s = &segment{pane: p.pane, groups: make([]int, a.sources)}
-		a.segments[p.pane] = s
-		a.listed.Add(s, true)
-		heap.Push(&a.order, p.pane)
+		s = a.addSegment(p.pane)
 	}
 	p.segment, s.parts = s, slices.Insert(s.parts, s.search(p.owner, p.source), p)
 	if s.open {
 		a.owners[p.owner].closing.enter(p)
 	}
+}
+
+// addSegment adds a segment without groups.
+func (a *Aggregate) addSegment(of pane) *segment {
+	s := &segment{pane: of, groups: make([]int, a.sources)}
+	a.segments[of] = s
+	a.listed.Add(s, true)
+	heap.Push(&a.order, of)
+	return s
 }
 
 // countGroups records how many groups a part has, and updates a.tableBytes.
@@ -101,6 +108,23 @@ func (a *Aggregate) countGroups(p *part, n int) {
 func (a *Aggregate) drop(s *segment) {
 	delete(a.segments, s.pane)
 	a.listed.Remove(s)
+	a.removeParts(s)
+	if s.persisted {
+		a.dropped = append(a.dropped, s.pane)
+	}
+	if s.spilled != nil {
+		d := &a.disk
+		is := func(other *segment) bool { return other == s }
+		d.panes, d.overdue, d.stale = d.panes-1, slices.DeleteFunc(d.overdue, is), slices.DeleteFunc(d.stale, is)
+		delete(d.unsaved, s)
+		if d.panes == 0 {
+			d.largest = 0
+		}
+	}
+}
+
+// removeParts frees the groups that a segment has in memory.
+func (a *Aggregate) removeParts(s *segment) {
 	for _, p := range s.parts {
 		a.countGroups(p, 0)
 		o := a.owners[p.owner]
@@ -110,9 +134,6 @@ func (a *Aggregate) drop(s *segment) {
 		delete(a.roomy, p)
 		o.remove(p)
 		a.spares.keep(p)
-	}
-	if s.persisted {
-		a.dropped = append(a.dropped, s.pane)
 	}
 	s.parts = nil // if it is listed as changed or dirty, there is nothing left to do
 }

@@ -25,6 +25,8 @@ import (
 //	                 | u8  | i64 ^ 1<<63 | i64 ^ 1<<63 |
 //	                 +-----+-------------+-------------+
 //	          only deletions are written: they delete all panes with this first and last
+//	spilled   key    as that of the segment, with 'd' in place of 's'
+//	          value  the number of the next run, u32, and Config.Output, u64; see spill.go
 //	progress  key    +-----+
 //	                 | 'w' |
 //	                 +-----+
@@ -43,6 +45,7 @@ import (
 const (
 	paneEntry     = 'p'
 	segmentEntry  = 's'
+	spilledEntry  = 'd'
 	progressEntry = 'w'
 	stateKeyBytes = 2 + 1 + 8 + 8 + 4 // with the prefix of dataflow
 )
@@ -61,6 +64,10 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 	if len(a.changed) > 0 {
 		w.Parts(a.Workers(), len(a.owners), int(a.ChangedBytes()/(2*stateKeyBytes)), a.writeChanges)
 	}
+	for s := range a.disk.unsaved {
+		writeSpilled(w, s)
+	}
+	clear(a.disk.unsaved)
 	a.Shown.Snapshot(w)
 	if a.progress.changed {
 		a.progress.write(w)
@@ -74,6 +81,14 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 	a.roomy.trim()
 	clear(a.changed)
 	a.changed, a.dropped = a.changed[:0], a.dropped[:0]
+}
+
+// writeSpilled writes what a segment knows of its groups on disk, if it has any.
+func writeSpilled(w *dataflow.StateWriter, s *segment) {
+	if d := s.spilled; d != nil {
+		value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, d.runs), d.output)
+		w.Put(0, appendPane(nil, spilledEntry, s.pane), value)
+	}
 }
 
 func (p *progress) write(w *dataflow.StateWriter) {
@@ -163,6 +178,7 @@ func (a *Aggregate) rewriteSegment(w *dataflow.StateWriter, of *segment) (done b
 	at := &a.rewrite
 	if at.of != of {
 		*at = rewrite{running: true, of: of}
+		writeSpilled(w, of)
 	}
 	e := &a.Encoder
 	for _, p := range of.parts[of.search(at.owner, at.source):] {
@@ -201,12 +217,30 @@ func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 			a.drop(s)
 		}
 		return nil
+	case e.Key[0] == spilledEntry && len(rest) == 0 && len(e.Value) == 4+8:
+		a.restoreSpilled(of, e.Value)
+		return nil
 	case e.Key[0] == paneEntry && len(rest) >= 4 && !e.Deleted:
 		return a.restorePane(of, int(binary.BigEndian.Uint32(rest)), rest[4:], e.Value)
 	case e.Key[0] == grouping.ValueEntry && len(rest) >= 4 && !e.Deleted:
 		return a.restoreValue(of, int(binary.BigEndian.Uint32(rest)), rest[4:], e.Value)
 	}
 	return entry.ErrDamaged
+}
+
+func (a *Aggregate) restoreSpilled(of pane, value []byte) {
+	s := a.segments[of]
+	if s == nil {
+		s = a.addSegment(of)
+	}
+	a.markSpilled(s)
+	d := s.spilled
+	d.runs, d.output = binary.BigEndian.Uint32(value), binary.BigEndian.Uint64(value[4:])
+	d.added = int(d.runs % combinedRuns) // so that runs are combined however often the job restarts
+	a.disk.stale = slices.DeleteFunc(a.disk.stale, func(other *segment) bool { return other == s })
+	if a.Changes && d.output != a.output {
+		d.output, a.disk.stale, a.disk.unsaved[s] = grouping.MixedOutput, append(a.disk.stale, s), struct{}{}
+	}
 }
 
 // restoreValue applies an entry that belongs to a pane entry before it.
@@ -271,14 +305,14 @@ func (a *Aggregate) isPane(of pane) bool {
 	return span < a.size && span%a.every == 0 && (int64(of.first)-a.size)%a.every == 0
 }
 
-// segmentBytes is the approximate memory of a segment without its parts, including its entries in the map and in the
-// heap.
-const segmentBytes = 192
+// segmentBytes returns the approximate memory of the segments without their parts, including their entries in the map
+// and in the heap.
+func (a *Aggregate) segmentBytes() int64 { return int64(len(a.segments) * (192 + 8*a.sources)) }
 
 // StateBytes implements dataflow.Stateful.
 func (a *Aggregate) StateBytes() int64 {
 	a.gather()
-	total := a.Shown.Bytes() + int64(len(a.segments)*(segmentBytes+8*a.sources)) + a.tableBytes
+	total := a.Shown.Bytes() + a.segmentBytes() + a.tableBytes
 	for _, o := range a.owners {
 		if o != nil {
 			total += o.bytes

@@ -129,3 +129,22 @@ type Through struct {
 
 // Emit implements dataflow.Emitter.
 func (t Through) Emit(b *dataflow.Batch) error { return t.Next.Process(0, b, t.Collector) }
+
+// Printer is an Emitter that keeps the cells of each row as a line of text.
+type Printer struct {
+	Collector
+	Lines []string
+}
+
+// Emit implements dataflow.Emitter.
+func (p *Printer) Emit(b *dataflow.Batch) error {
+	for _, row := range b.Selected {
+		var line []byte
+		for column := range b.Columns.Cols {
+			v := b.Columns.Cols[column].Value(int(row))
+			line = fmt.Appendf(line, "%v:%d:%s ", v.Kind, v.Num, v.Str)
+		}
+		p.Lines = append(p.Lines, string(line))
+	}
+	return nil
+}

@@ -24,7 +24,9 @@ type Rig[O dataflow.Operator] struct {
 	// Encode03 makes the entries that release 0.3 had for the keyed state: the changed ones, or all if w.Full. It is
 	// needed with Release03.
 	Encode03 func(op O, w *dataflow.StateWriter)
-	Disk     keyedtest.Disk
+	// Ordered is for an operator whose entries in a snapshot depend on their order. None is then written twice.
+	Ordered bool
+	Disk    keyedtest.Disk
 
 	t        testing.TB
 	create   func() O
@@ -78,12 +80,27 @@ func (r *Rig[O]) Commit(full bool) []log.Block {
 	if w.Full {
 		r.chunks = nil
 	}
-	r.chunks = append(append(r.chunks, w.Chunks...), w.Chunks[:min(1, len(w.Chunks))]...) // one is written twice
+	r.chunks = append(r.chunks, w.Chunks...)
+	if !r.Ordered {
+		r.chunks = append(r.chunks, w.Chunks[:min(1, len(w.Chunks))]...) // one is written twice
+	}
 	r.migrated, r.restored = !r.Release03, false
 	if changed := r.graph.ChangedBytes() + r.Usage().Changed; changed != 0 {
 		r.t.Fatalf("%d bytes are changed right after a snapshot", changed)
 	}
 	return w.Chunks
+}
+
+// Spill lets a dataflow.Spiller spill if it is ready, takes the full snapshot that has to follow, and evicts all keyed
+// state. It reports whether the operator has spilled.
+func (r *Rig[O]) Spill() (spilled bool) {
+	r.t.Helper()
+	spilled, err := r.graph.Spill(0)
+	r.check(err)
+	r.Commit(spilled)
+	r.graph.Release()
+	r.graph.Store().Evict(&r.Disk, 0)
+	return spilled
 }
 
 // Records returns the records of the state log, since its last full snapshot.
