@@ -26,6 +26,9 @@ type Config struct {
 	Changes    bool          // also emit the current rows of open sessions, see OnChanges
 	// Strict makes every row late that is older than its watermark, also one within an open session.
 	Strict bool
+	// Output identifies what later operators make of the grouped rows. If sessions have spilled with another one,
+	// OnChanges emits them again.
+	Output uint64
 }
 
 // MaxGapMs bounds the gap of sessions, so that an event time plus a gap never overflows.
@@ -46,7 +49,7 @@ const MaxGapMs = dataflow.MaxEventTime
 // cannot belong to one that has been emitted. Checking only the end of the row's own session, its event time plus the
 // gap, would not be enough.
 //
-// The keys are divided among owners, see owner.go.
+// The keys are divided among owners, see owner.go. Those that do not fit in memory continue on disk, see spill.go.
 type Aggregate struct {
 	grouping.Grouper
 	gap     int64
@@ -64,6 +67,8 @@ type Aggregate struct {
 	progress sessionProgress
 	// rewriting means that some sessions have not been written since BeginRewrite.
 	rewriting bool
+
+	disk disk
 }
 
 // sessionProgress has the end and the key of the session that was emitted last.
@@ -86,6 +91,7 @@ func New(c Config) (*Aggregate, error) {
 	a := &Aggregate{Grouper: grouping.New(c.Keys, c.Types, list, c.Having), gap: c.GapMs,
 		compute: operators.NewCompute(c.Computed), strict: c.Strict, sources: max(1, c.Partitions),
 		hasKeys: len(c.Keys) > 0, owners: make([]*owner, 1)}
+	a.disk.init(c.Output)
 	if a.Changes = c.Changes; a.Changes {
 		list.Repeat()
 		a.Shown = grouping.NewShown()
@@ -98,6 +104,7 @@ func (a *Aggregate) Divide(w dataflow.Workers) (owners int) {
 	if a.hasKeys {
 		a.UseWorkers(w)
 		a.owners = make([]*owner, w.Len())
+		a.disk.divide(w.Len())
 	}
 	return len(a.owners)
 }
@@ -124,6 +131,10 @@ func (a *Aggregate) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes,
 	o := a.owner(owner)
 	s, in := o.store(max(b.Lane(), 0)), &o.scratch.Input
 	defer o.recount(s, s.totals())
+	spilled := a.disk.keys.Part(owner).Len() > 0
+	if spilled {
+		a.readBackAll(o, s, b, r)
+	}
 	used, meter := 0, grouping.NewMeter(s.bytes(), s.capacity())
 	for i, row := range b.Selected {
 		if i%prefetchedRows == 0 {
@@ -131,6 +142,9 @@ func (a *Aggregate) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes,
 		}
 		t, hash := b.Times[row], r.Hashes[row]
 		key, reason := a.KeyOf(a.compute, in, b, r, row)
+		if spilled && reason == "" && len(r.Key(row)) == 0 { // the routes lack a long key
+			a.readBack(o, key)
+		}
 		if t < b.Watermarks[row] && (a.strict || reason != "" || !s.isWithin(hash, key, t, b.Watermarks[row])) {
 			out.Late(b, int(row), t, t.Plus(a.gap))
 			continue
@@ -167,10 +181,25 @@ func (a *Aggregate) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes,
 func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	for {
 		if a.at == len(a.closing) {
+			listed := a.at > 0
 			a.tidy()
-			a.collect(w)
+			if listed && a.disk.hasTimers() { // the job may have to commit and evict
+				dataflow.Worked(out)
+				return false, nil
+			}
+			next, more := a.readBackDue(w)
+			a.collect(next.t)
+			if more {
+				a.postponeFrom(next)
+			}
+			a.withdrawStarts()
 			if len(a.closing) == 0 {
-				return true, nil
+				a.tidy()
+				more = more || a.disk.discardChanges()
+				if more {
+					dataflow.Worked(out)
+				}
+				return !more, nil
 			}
 		}
 		if stop, err := a.emitChunk(out, true); stop {
@@ -226,7 +255,8 @@ func (a *Aggregate) emitChunk(out dataflow.Emitter, final bool) (stop bool, err 
 
 // tidy is called when all listed sessions have been emitted. It frees their memory.
 func (a *Aggregate) tidy() {
-	if len(a.closing) > 0 {
+	if len(a.closing) > 0 || len(a.disk.postponed) > 0 {
+		a.spillPostponed()
 		a.each(len(a.closing)/8, (*owner).tidy) // it usually takes much less than a row for each session
 		a.closing, a.at = nil, 0
 	}
@@ -260,7 +290,6 @@ func (a *Aggregate) list(sessions int, collect func(*owner)) {
 		}
 	}
 	a.closing = sorted.Merge(a.Workers(), lists, (*closedSession).compare)
-	a.withdrawStarts()
 }
 
 // fill fills the next chunk with at most limit rows, and returns the index of the first session after it.

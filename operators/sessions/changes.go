@@ -21,14 +21,16 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		return true, nil
 	}
 	if len(a.closing) == 0 {
+		a.readBackChanges()
 		changed := 0
 		for s := range a.stores {
 			changed += len(s.cells.Dirty.List())
 		}
 		if changed == 0 {
-			return true, nil
+			return a.endRound(out), nil
 		}
 		a.list(changed, (*owner).collectChanges)
+		a.withdrawStarts()
 	}
 	for a.at < len(a.closing) {
 		if stop, err := a.emitChunk(out, false); stop {
@@ -39,7 +41,16 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		s.cells.Dirty.Clear()
 	}
 	a.tidy()
-	return true, nil
+	return a.endRound(out), nil
+}
+
+// endRound reports whether all changes have been emitted. Otherwise sessions on disk need further rounds.
+func (a *Aggregate) endRound(out dataflow.Emitter) (done bool) {
+	if !a.disk.hasChanges() {
+		return true
+	}
+	dataflow.Worked(out)
+	return false
 }
 
 // collectChanges lists the sessions whose changes are to be emitted.
@@ -99,6 +110,7 @@ func (a *Aggregate) withdrawStarts() {
 		return
 	}
 	for _, c := range a.closing {
+		a.Shown.Load(&a.disk.marks, c.key)
 		for _, start := range a.Shown.Within(c.key, c.start+1, c.end) {
 			a.gone = append(a.gone, grouping.Row{Key: c.key, Start: start})
 		}

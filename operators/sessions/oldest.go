@@ -1,6 +1,11 @@
 package sessions
 
-import "leat/dataflow"
+import (
+	"cmp"
+	"slices"
+
+	"leat/dataflow"
+)
 
 // startsBlock is the number of slots for which a store keeps their lowest start.
 const startsBlock = 256
@@ -23,9 +28,13 @@ func (l lowestStarts) remove(slot uint32, start dataflow.Time) {
 	}
 }
 
-// OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none.
+// OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none. While
+// sessions are on disk, it may return an earlier time.
 func (a *Aggregate) OldestStart() dataflow.Time {
 	oldest := dataflow.MaxTime
+	if len(a.disk.starts) > 0 {
+		oldest = a.disk.starts[0].start
+	}
 	for s := range a.stores {
 		for len(s.starts)*startsBlock < len(s.slots) {
 			s.starts = append(s.starts, dataflow.MinTime)
@@ -38,6 +47,30 @@ func (a *Aggregate) OldestStart() dataflow.Time {
 		}
 	}
 	return oldest
+}
+
+// spilledStart says that no session on disk begins before start, among those whose timers are at or before until.
+type spilledStart struct{ start, until dataflow.Time }
+
+// spilledStarts bounds the starts of the sessions on disk, with an element for each spill at most. Both times ascend.
+type spilledStarts []spilledStart
+
+// add is called after a spill.
+func (l *spilledStarts) add(x spilledStart) {
+	covers := func(a, b spilledStart) bool { return a.start <= b.start && a.until >= b.until }
+	if slices.ContainsFunc(*l, func(other spilledStart) bool { return covers(other, x) }) {
+		return
+	}
+	*l = append(slices.DeleteFunc(*l, func(other spilledStart) bool { return covers(x, other) }), x)
+	slices.SortFunc(*l, func(a, b spilledStart) int { return cmp.Compare(a.start, b.start) })
+}
+
+// expire is called when no timer is before a time. It reports whether the list has changed.
+func (l *spilledStarts) expire(before dataflow.Time) (changed bool) {
+	for ; len(*l) > 0 && (*l)[0].until < before; *l = (*l)[1:] {
+		changed = true
+	}
+	return changed
 }
 
 func lowestStart(slots []session) dataflow.Time {

@@ -25,6 +25,9 @@ type owner struct {
 	at       int
 	partials []aggregates.Partial // of the sessions in closing
 	cursors  []cursor
+
+	lacking [][]byte // buffer for readBackAll
+	largest int64    // size of the largest key that has been read back since the last spill
 }
 
 // owner returns an owner. It may be called concurrently for different ones.

@@ -22,6 +22,8 @@ import (
 //	                 +-------------+-------------+--------------+
 //	value     key    as that of the session, with 'b' in place of 's', and a name after the group key
 //	          value  see aggregates.List.Values
+//	spilled   key    'd'
+//	          value  Config.Output, u64, and the start and until of each spilledStart, i64 ^ 1<<63; see spill.go
 //	progress  key    +-----+
 //	                 | 'w' |
 //	                 +-----+
@@ -40,6 +42,7 @@ import (
 
 const (
 	sessionEntry      = 's'
+	spilledEntry      = 'd'
 	progressEntry     = 'w'
 	sessionStateBytes = 2 + 1 + 4 + 8 + 16 // with the prefix of dataflow
 )
@@ -63,6 +66,9 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 		})
 	}
 	a.Shown.Snapshot(w)
+	if a.disk.changed {
+		a.disk.write(w)
+	}
 	if p := &a.progress; p.changed && !a.rewriting {
 		w.Put(0, []byte{progressEntry}, append(entry.AppendTime(nil, p.end), p.key...))
 	}
@@ -137,6 +143,9 @@ func (a *Aggregate) Rewrite(w *dataflow.StateWriter) (done bool) {
 		}
 		s.rewrite = rewrite{}
 	}
+	if a.rewriting && len(a.disk.starts) > 0 {
+		a.disk.write(w)
+	}
 	a.rewriting = false
 	return a.Shown.Rewrite(w)
 }
@@ -145,6 +154,9 @@ func (a *Aggregate) Rewrite(w *dataflow.StateWriter) (done bool) {
 func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 	if len(e.Key) == 1 && e.Key[0] == progressEntry && !e.Deleted {
 		return a.restoreProgress(e.Value)
+	}
+	if len(e.Key) == 1 && e.Key[0] == spilledEntry && !e.Deleted {
+		return a.disk.restore(e.Value)
 	}
 	if len(e.Key) > 0 && e.Key[0] == grouping.ShownEntry {
 		return a.RestoreShown(e)
@@ -194,27 +206,37 @@ func (s *store) bornAt(key []byte, born dataflow.Time) (slot uint32, found bool)
 	return slot, s.slots[slot].born == born
 }
 
-// restore sets a session from its entry.
-func (s *store) restore(key []byte, born, first, last dataflow.Time, words []byte, changes bool) error {
+// place finds or adds a session that has been stored, and sets its times. ok is false if it overlaps another one.
+func (s *store) place(key []byte, born, first, last dataflow.Time) (slot uint32, ok bool) {
 	slot, found := s.bornAt(key, born)
 	if !found {
 		before := s.len()
 		slot = s.take(codecs.KeyHash(key), key, born)
 		if s.len() != before+1 {
-			return entry.ErrDamaged // the row would belong to an existing session
+			return 0, false // the row would belong to an existing session
 		}
 	}
 	x := &s.slots[slot]
-	x.first, x.last, x.persisted = first, last, true
+	x.first, x.last = first, last
 	s.starts.lower(slot, first)
 	gap := dataflow.Time(s.gap)
 	newer, older := &s.slots[x.newer], &s.slots[x.older]
 	if newer.born > born && newer.first < last+gap || older.born < born && first < older.last+gap {
-		return entry.ErrDamaged
+		return 0, false
 	}
 	if x.due == dataflow.MinTime || x.due > s.end(slot) { // an earlier timer is set again when it fires
 		s.arm(slot)
 	}
+	return slot, true
+}
+
+// restore sets a session from its entry.
+func (s *store) restore(key []byte, born, first, last dataflow.Time, words []byte, changes bool) error {
+	slot, ok := s.place(key, born, first, last)
+	if !ok {
+		return entry.ErrDamaged
+	}
+	s.slots[slot].persisted = true
 	if err := s.list.Restore(words, s.cells, slot); err != nil {
 		return err
 	}

@@ -191,12 +191,14 @@ func (g *groupedRows) operator(
 		return sessions.New(sessions.Config{
 			GapMs: w.SessionMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
 			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
+			Output: b.stage.outputHash(),
 		})
 	}
 	size, every := lengths(w)
 	return windows.New(windows.Config{
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
 		Having: having, Partitions: b.behind, Changes: b.emitsChanges(), Transient: b.plan.once,
+		Output: b.stage.outputHash(),
 	})
 }
 
