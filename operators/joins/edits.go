@@ -63,9 +63,9 @@ func readNote(r *entry.Reader) (n note) {
 func isDeletion(key []byte) bool { return len(key) > 0 && key[0] >= truncationMark }
 
 // noteOf returns the note of a right row.
-func (o *owner) noteOf(c *chunk, i uint32) note {
-	r := entry.Reader{Src: c.cells(i)}
-	if !isDeletion(c.keyOf(i)) {
+func (o *owner) noteOf(row *rowView) note {
+	r := entry.Reader{Src: row.cells}
+	if !isDeletion(row.key) {
 		for range o.cells[Right] {
 			r.Value()
 		}
@@ -122,28 +122,62 @@ func (s *share) appendNote(dst, key []byte, e *tables.Edit) []byte {
 	return n.appendTo(dst)
 }
 
-// isDeleted reports whether a right row has been deleted up to t. t must not decrease from call to call.
+// versions finds the rows of a table and its deletions, in memory or on disk.
+type versions interface {
+	// latestAt returns the last row with a key up to t, unless it has expired at t. t must not decrease from call to call.
+	latestAt(key []byte, t dataflow.Time) (r rowView, found bool)
+	// last returns the row with a key that has been added last, even if it has expired.
+	last(key []byte) (r rowView, found bool)
+}
+
+func (o *owner) latestAt(key []byte, t dataflow.Time) (r rowView, found bool) {
+	return o.rightRow(o.latest(o.lookup(key), t))
+}
+
+func (o *owner) last(key []byte) (r rowView, found bool) {
+	id := o.lookup(key)
+	if id == noKey {
+		return r, false
+	}
+	return o.rightRow(o.index.keys[id].last[Right])
+}
+
+// rightRow returns the row in a slot, which may be -1.
+func (o *owner) rightRow(slot int64) (r rowView, found bool) {
+	if slot < 0 {
+		return r, false
+	}
+	listed := o.sides[Right].row(slot)
+	return listed.chunk.view(listed.i), true
+}
+
+// isDeleted reports whether the right row in a slot has been deleted up to t. t must not decrease from call to call.
 func (o *owner) isDeleted(slot int64, t dataflow.Time) bool {
 	if !o.deletes {
 		return false
 	}
-	right := &o.sides[Right]
-	row := right.row(slot)
-	n := o.noteOf(row.chunk, row.i)
+	row, _ := o.rightRow(slot)
+	return o.isDeletedIn(o, &row, t)
+}
+
+// isDeletedIn is isDeleted for any row of a table.
+func (o *owner) isDeletedIn(table versions, row *rowView, t dataflow.Time) bool {
+	n := o.noteOf(row)
 	o.key = append(append(o.key[:0], deletionMark), n.name...)
 	if len(n.name) == 0 {
-		o.key = tables.AppendRowName(o.key, row.chunk.keyOf(row.i))
+		o.key = tables.AppendRowName(o.key, row.key)
 	}
-	for _, key := range [][]byte{o.key, {truncationMark}} {
-		at := o.latest(o.lookup(key), t)
-		if at < 0 {
+	name := len(o.key)
+	o.key = append(o.key, truncationMark)
+	for _, key := range [][]byte{o.key[:name], o.key[name:]} {
+		deletion, found := table.latestAt(key, t)
+		if !found {
 			continue
 		}
 		// The order in the log counts, because the time of a deletion may come from another clock than those of rows.
-		deletion := right.row(at)
-		order := cmp.Compare(row.place().offset, deletion.place().offset)
-		if row.chunk.share != deletion.chunk.share {
-			order = cmp.Or(n.position.Compare(o.noteOf(deletion.chunk, deletion.i).position), cmp.Compare(slot, at))
+		order := cmp.Compare(row.offset, deletion.offset)
+		if row.lane.number != deletion.lane.number {
+			order = cmp.Or(n.position.Compare(o.noteOf(&deletion).position), compareRows(*row, deletion))
 		}
 		if order < 0 {
 			return true
@@ -167,54 +201,60 @@ func (o *owner) appendEdited(rows []waitingRow) {
 // complete replaces a right row that has unchanged columns by one with the values of the previous row. It is called
 // just before the row is added to the lists.
 func (o *owner) complete(w *waitingRow) {
-	n := o.noteOf(w.chunk, w.i)
-	if n.unchanged == nil {
+	row, s := w.chunk.view(w.i), w.chunk.share
+	cells, changed := o.completed(o, &row)
+	if !changed {
 		return
 	}
-	key, s := w.chunk.keyOf(w.i), w.chunk.share
-	values := o.valuesOf(w.chunk, w.i)
-	if old := o.previous(key, &n, w.t); old != nil {
-		from := o.valuesOf(old.chunk, old.i)
+	c, i := s.put(w.t, row.offset, row.key, cells)
+	s.written += c.rows[i].logged()
+	w.chunk.remove(w.i)
+	w.chunk, w.i = c, i
+}
+
+// completed returns the cells of a right row with the values of the previous one, if it has unchanged columns.
+func (o *owner) completed(table versions, row *rowView) (cells []byte, changed bool) {
+	n := o.noteOf(row)
+	if n.unchanged == nil {
+		return nil, false
+	}
+	values := o.valuesOf(row)
+	if old, found := o.previous(table, row, &n); found {
+		from := o.valuesOf(&old)
 		for _, column := range n.unchanged {
 			debezium.CopyColumn(o.cellPaths, values, from, column)
 		}
-	} else if w.t >= o.progress.t { // otherwise it has been restored, and was completed before
+	} else if row.t >= o.progress.t { // otherwise it has been restored, and was completed before
 		for _, column := range n.unchanged {
 			if o.unknown == nil && debezium.Reads(o.cellPaths, column) {
 				o.unknown = []string{tables.UnknownValue(o.edits.Versions.Topic, column)}
 			}
 		}
 	}
-	var cells []byte
 	for _, v := range values {
 		cells = entry.AppendValue(cells, v)
 	}
 	n.unchanged = nil
-	c, i := s.put(w.t, w.offset(), key, n.appendTo(cells))
-	s.written += c.rows[i].logged()
-	w.chunk.remove(w.i)
-	w.chunk, w.i = c, i
+	return n.appendTo(cells), true
 }
 
-// previous returns the row that a right row at t replaces, nil if there is none or if it has expired.
-func (o *owner) previous(key []byte, n *note, t dataflow.Time) *listRow {
+// previous returns the row that a right row with a note replaces, unless that has expired.
+func (o *owner) previous(table versions, row *rowView, n *note) (old rowView, found bool) {
+	key := row.key
 	if len(n.oldKey) > 0 {
 		key = n.oldKey
 	}
-	id := o.lookup(key)
-	if id == noKey || o.index.keys[id].last[Right] < 0 {
-		return nil
+	old, found = table.last(key)
+	if !found {
+		return old, false
 	}
-	old := o.sides[Right].row(o.index.keys[id].last[Right])
-	name := o.noteOf(old.chunk, old.i).name
-	if from, _ := o.reach.span(Left, t); old.t < from || len(name) > 0 && len(n.name) > 0 && !bytes.Equal(name, n.name) {
-		return nil
-	}
-	return old
+	name := o.noteOf(&old).name
+	from, _ := o.reach.span(Left, row.t)
+	return old, old.t >= from && (len(name) == 0 || len(n.name) == 0 || bytes.Equal(name, n.name))
 }
 
-func (o *owner) valuesOf(c *chunk, i uint32) (values []codecs.Value) {
-	r := entry.Reader{Src: c.cells(i)}
+func (o *owner) valuesOf(row *rowView) (values []codecs.Value) {
+	r := entry.Reader{Src: row.cells}
 	for range o.cells[Right] {
 		values = append(values, r.Value())
 	}

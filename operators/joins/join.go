@@ -101,6 +101,8 @@ type Reach interface {
 // The rows are divided among owners by key. Each owner makes the joined rows of its keys in their order, and the join
 // merges them, see output.go. Only the join knows which have been emitted.
 //
+// Rows that do not fit in memory continue on disk, see spill.go.
+//
 // Process may be called at the same time for batches of different sources. Rows count as used when they are in the
 // state, or if they cannot match any row.
 type Join struct {
@@ -115,6 +117,9 @@ type Join struct {
 	rewriting bool             // between BeginRewrite and the end of its pass
 	restored  bool             // waiting rows come from the state log, which may contain obsolete ones
 	gone      [2]dataflow.Time // by side: restored rows before this time are obsolete
+
+	disk     disk
+	emitting bool // OnWatermark has returned, and is not done
 
 	heads  []*queue  // of merge
 	merged []*joined // the rows of out, in the queues of their owners
@@ -144,10 +149,11 @@ type settings struct {
 	edits     *Edits
 	cellPaths []codecs.Path // table: by cell of a right row; debezium.Op for one that is not a field
 
-	behind   [2]bool // by side, see Config.Behind
-	source0  int     // number of the first source partition
-	lanes    []lane
-	bySource map[uint32]int // indexes in lanes, by lane.source
+	behind    [2]bool // by side, see Config.Behind
+	source0   int     // number of the first source partition
+	lanes     []lane
+	leftLanes int            // how many of the first lanes belong to the left side
+	bySource  map[uint32]int // indexes in lanes, by lane.source
 }
 
 // lane is a source partition, or a side that is behind.
@@ -176,7 +182,7 @@ func New(c Config) *Join {
 			reach: c.Reach, bucket: c.Reach.bucket(), keys: c.Keys, compute: c.Computed, outer: c.Outer, once: c.Once,
 			existence: c.Existence, condition: c.Condition, columns: c.Columns, table: c.Table,
 			behind: [2]bool{c.Behind, c.RightBehind}, source0: c.First, bySource: make(map[uint32]int),
-			comparison: c.Comparison,
+			comparison: c.Comparison, leftLanes: c.Partitions[Left],
 		},
 		workers: dataflow.Alone{}, final: dataflow.MinTime,
 		progress: progress{t: dataflow.MinTime},
@@ -207,6 +213,7 @@ func New(c Config) *Join {
 			j.lanes = append(j.lanes, lane{side: side, source: source, number: uint32(number)})
 		}
 	}
+	j.initDisk()
 	return j
 }
 

@@ -198,12 +198,15 @@ func (o *owner) partners(c candidate) {
 
 // push adds the joined row of two slots, -1 for none, unless it was emitted before the state was restored.
 func (o *owner) push(left, right int64) {
+	if o.only != nil && !o.only.has(o, left, right) {
+		return
+	}
 	q := &o.queue
 	q.rows = append(doubled(q.rows, 1), joined{t: o.at.t})
 	p := &q.rows[len(q.rows)-1]
 	p.pair.left, p.cells[Left] = o.sides[Left].half(left)
 	p.pair.right, p.cells[Right] = o.sides[Right].half(right)
-	if p.t == o.progress.t && o.progress.some && p.pair.compare(&o.progress.pair) <= 0 {
+	if o.progress.covers(p) {
 		*p, q.rows = joined{}, q.rows[:len(q.rows)-1]
 	}
 }

@@ -69,7 +69,11 @@ func (j *Join) limits() (rows, bytes, low int) {
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
+	defer func() { j.emitting = !done }()
 	j.dropObsolete()
+	if j.isSpilled() {
+		return j.onWatermarkSpilled(w, out)
+	}
 	j.refill()
 	if !j.hasQueued() {
 		j.start(w)
@@ -78,20 +82,36 @@ func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, er
 			return true, nil
 		}
 	}
-	for rows := j.merge(); ; {
+	j.merge()
+	rows, err := j.emitMerged(slices.ContainsFunc(j.owners, func(o *owner) bool { return o.failed }), out)
+	for _, q := range j.from[:rows] {
+		q.head++
+	}
+	return false, err
+}
+
+// emitMerged emits the first rows of j.merged, and returns their number. That is 0 if the output is full. mayFail says
+// that the condition may fail for some of them.
+func (j *Join) emitMerged(mayFail bool, out dataflow.Emitter) (rows int, err error) {
+	defer clear(j.merged)
+	for rows = len(j.merged); ; {
 		j.fill(j.merged[:rows])
-		j.deselectFailed()
+		j.dead = j.dead[:0]
+		if mayFail {
+			j.deselectFailed()
+		}
 		sent, fewer, err := dataflow.TryEmit(out, &j.out)
 		if fewer > 0 {
 			rows = fewer
 			continue
 		}
-		if sent {
-			operators.Report(j.dead, &j.out, out)
-			j.noteEmitted(rows)
+		if !sent {
+			return 0, err
 		}
-		clear(j.merged)
-		return false, err
+		operators.Report(j.dead, &j.out, out)
+		last := j.merged[rows-1]
+		j.progress = progress{t: last.t, some: true, pair: last.pair, changed: true}
+		return rows, nil
 	}
 }
 
@@ -124,9 +144,9 @@ func (j *Join) refill() {
 	})
 }
 
-// merge lists the rows of the next batch, at least one, and returns their number. It stops at the end of a queue whose
-// owner has more rows, because the next of those may come before the rest of the other queues.
-func (j *Join) merge() int {
+// merge lists the rows of the next batch, at least one. It stops at the end of a queue whose owner has more rows,
+// because the next of those may come before the rest of the other queues.
+func (j *Join) merge() {
 	heads := j.heads[:0]
 	for _, o := range j.owners {
 		if q := &o.queue; q.len() > 0 {
@@ -154,7 +174,6 @@ func (j *Join) merge() int {
 		}
 	}
 	j.merged, j.from = merged, from
-	return len(merged)
 }
 
 // sink moves a queue down to its place in a heap, which is ordered by the rows at the cursors.
@@ -178,10 +197,6 @@ func sink(heap []*queue, at int) {
 
 // deselectFailed moves the rows for which the condition fails from the output batch to dead.
 func (j *Join) deselectFailed() {
-	j.dead = j.dead[:0]
-	if !slices.ContainsFunc(j.owners, func(o *owner) bool { return o.failed }) {
-		return
-	}
 	b := &j.out
 	kept := b.Selected[:0]
 	for _, row := range b.Selected {
@@ -194,15 +209,6 @@ func (j *Join) deselectFailed() {
 		kept = append(kept, row)
 	}
 	b.Selected = kept
-}
-
-// noteEmitted records that the first merged rows have been emitted.
-func (j *Join) noteEmitted(rows int) {
-	last := j.merged[rows-1]
-	j.progress = progress{t: last.t, some: true, pair: last.pair, changed: true}
-	for _, q := range j.from[:rows] {
-		q.head++
-	}
 }
 
 // forget is called when all joined rows before final have been emitted. It removes the rows that are no longer needed.

@@ -19,6 +19,7 @@ type owner struct {
 
 	at     position
 	queue  queue
+	only   *rankRange     // if it is not nil, only the joined rows that are due to its rows are made
 	tested dataflow.Batch // the pair that the condition is evaluated for
 	failed bool           // the condition has failed for a pair since the last call of forget
 	rank   []byte         // of rankOf
@@ -47,6 +48,14 @@ func (o *owner) share(lane int) *share {
 		}
 	})
 	return o.shares[lane]
+}
+
+// empty removes all rows. No joined rows may be in the queue.
+func (o *owner) empty() {
+	for _, s := range o.shares {
+		*s = share{lane: s.lane, spares: s.spares, late: s.late, unchanged: s.unchanged}
+	}
+	o.lists, o.at, o.replaced, o.toRewrite = lists{}, position{t: dataflow.MinTime}, 0, nil
 }
 
 // due returns roughly how many rows the owner has to move to the lists if all before arrived are there, and to join if

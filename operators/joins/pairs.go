@@ -17,7 +17,15 @@ func (o *owner) test(left, right int64) (bool, error) {
 		return true, nil
 	}
 	l, r := o.sides[Left].row(left), o.sides[Right].row(right)
-	o.fillPair(&o.tested, max(l.t, r.t), [2][]byte{l.chunk.cells(l.i), r.chunk.cells(r.i)})
+	return o.testCells(max(l.t, r.t), [2][]byte{l.chunk.cells(l.i), r.chunk.cells(r.i)})
+}
+
+// testCells is test for the cells of two rows, and the time of their joined row.
+func (o *owner) testCells(t dataflow.Time, cells [2][]byte) (bool, error) {
+	if o.condition == nil {
+		return true, nil
+	}
+	o.fillPair(&o.tested, t, cells)
 	holds, err := o.evaluate(&o.tested, 0)
 	o.failed = o.failed || err != nil
 	return holds, err

@@ -26,6 +26,8 @@ import (
 //	                 | u8  | u8   | i64 ^ 1<<63 |
 //	                 +-----+------+-------------+
 //	          only in old state logs: a deletion of all rows of the side up to this bucket
+//	spilled   key    'd'
+//	          value  disk.moved, and Join.next of the left and the right side; i64 ^ 1<<63 each; see spill.go
 //	progress  key    +-----+
 //	                 | 'w' |
 //	                 +-----+
@@ -48,6 +50,7 @@ import (
 const (
 	rowEntry      = 'r'
 	slabEntry     = 's'
+	spilledEntry  = 'd'
 	progressEntry = 'w'
 	rowKeyBytes   = 1 + 4 + 8 + 8
 	entryBytes    = 2 + 1 + 4 + 8 + 8 + 8 + 2 // with the prefix of dataflow
@@ -59,6 +62,11 @@ type progress struct {
 	some    bool          // of the joined rows at t, those up to pair have been emitted, too
 	pair    pair
 	changed bool // since the last snapshot
+}
+
+// covers reports whether a joined row has been emitted.
+func (p *progress) covers(row *joined) bool {
+	return row.t < p.t || row.t == p.t && p.some && row.pair.compare(&p.pair) <= 0
 }
 
 // StateBytes implements dataflow.Stateful.
@@ -107,7 +115,13 @@ func (o *owner) snapshot(w *dataflow.StateWriter, compacts bool) {
 }
 
 func (j *Join) writeProgress(w *dataflow.StateWriter) {
-	if p := &j.progress; p.changed && slices.ContainsFunc(j.owners, func(o *owner) bool { return o.logged }) {
+	if d := &j.disk; d.changed {
+		value := entry.AppendTime(entry.AppendTime(nil, d.moved), dataflow.Time(j.next[Left]))
+		w.Put(0, []byte{spilledEntry}, entry.AppendTime(value, dataflow.Time(j.next[Right])))
+		d.changed = false
+	}
+	isLogged := func(o *owner) bool { return o.logged }
+	if p := &j.progress; p.changed && (slices.ContainsFunc(j.owners, isLogged) || j.isSpilled()) {
 		w.Put(0, []byte{progressEntry}, p.append(nil))
 		p.changed = false
 	}
@@ -165,7 +179,7 @@ func (j *Join) Rewrite(w *dataflow.StateWriter) (done bool) {
 			allowed -= bytes
 		}
 	}
-	j.rewriting, j.progress.changed = false, true
+	j.rewriting, j.progress.changed, j.disk.changed = false, true, j.isSpilled()
 	j.writeProgress(w)
 	return true
 }
@@ -221,6 +235,13 @@ func (j *Join) Restore(e dataflow.StateEntry) error {
 	switch {
 	case len(e.Key) == 1 && e.Key[0] == progressEntry && !e.Deleted:
 		return j.restoreProgress(e.Value)
+	case len(e.Key) == 1 && e.Key[0] == spilledEntry && len(e.Value) == 3*8:
+		j.disk.moved = entry.ReadTime(e.Value)
+		for side := range j.gone {
+			j.gone[side] = max(j.gone[side], j.disk.moved)
+			j.next[side] = max(j.next[side], log.Offset(entry.ReadTime(e.Value[8+8*side:])))
+		}
+		return nil
 	case len(e.Key) == 10 && e.Key[0] == slabEntry && e.Key[1] <= Right && e.Deleted:
 		side, number := e.Key[1], int64(entry.ReadTime(e.Key[2:]))
 		j.gone[side] = max(j.gone[side], endOf(number, j.bucket))

@@ -127,7 +127,7 @@ func (o *owner) dropGone(s *share, before dataflow.Time) {
 	for _, w := range q.all() {
 		last := len(kept) - 1
 		twice := last >= q.head && kept[last].compare(&w) == 0
-		if twice && s.unchanged && o.noteOf(w.chunk, w.i).unchanged == nil {
+		if twice && s.unchanged && o.noteOf(new(w.chunk.view(w.i))).unchanged == nil {
 			kept[last], w = w, kept[last]
 		}
 		if twice || w.t < before {

@@ -1,0 +1,220 @@
+package joins
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"leat/dataflow"
+	"leat/dataflow/keyed"
+	"leat/operators/internal/blocks"
+	"leat/operators/internal/entry"
+)
+
+// spilledInterval is the matcher of a join within an interval. Each joined row is due to one of its rows: the later
+// one, or the left one if both have the same time. The matcher takes the next rows in the order of time, looks up their
+// partners together, and lets the workbench make the joined rows that are due to them.
+//
+//	list 'd'       the rows that have not been joined; see disk.addByTime
+//	index          the rows that may be partners, a Multimap
+//	    key        the side, u8, and the join key
+//	    member     the rank
+//	    value      the cells
+//	lists 'l' 'r'  the rows of the index, by side, until they expire
+//	    key        the rank
+//	    value      the length of the cells, a uvarint, and the key in the index
+//
+// Rows leave the index from the front of the last lists, so those of keys that get no more rows leave it too.
+type spilledInterval struct {
+	*Join
+	due      *blocks.Queue
+	index    *keyed.Multimap
+	expiring [2]*blocks.Queue
+	bench    workbench
+
+	// The rows that have been taken from due and have not been released.
+	taken rankRange
+	left  []rowView // those of them that the workbench has not had, by key
+
+	name, zeros []byte // buffers
+}
+
+// rankRange has the rows from one rank to another, both included.
+type rankRange struct{ first, last rowView }
+
+// takenRowsPerStep is how many rows a step takes at most.
+const takenRowsPerStep = 8 << 10
+
+func newSpilledInterval(j *Join) *spilledInterval {
+	lists := j.disk.lists
+	m := &spilledInterval{
+		Join: j, due: lists.Queue([]byte{'d'}), index: keyed.NewMultimap(),
+		expiring: [2]*blocks.Queue{lists.Queue([]byte{'l'}), lists.Queue([]byte{'r'})},
+	}
+	m.bench.init(j)
+	m.bench.owner.only = &m.taken
+	return m
+}
+
+func (m *spilledInterval) spaces() []*keyed.Space { return []*keyed.Space{&m.index.Space} }
+
+func (m *spilledInterval) isBusy() bool { return m.bench.busy || len(m.left) > 0 }
+
+// nameOf returns the key that the rows of a side have in the index. It is valid until the next call.
+func (m *spilledInterval) nameOf(side int, key []byte) []byte {
+	m.name = append(append(m.name[:0], byte(side)), key...)
+	return m.name
+}
+
+// isPartner reports whether rows of the other side look for those of a side. A semi or an anti join emits only left
+// rows.
+func (m *spilledInterval) isPartner(side int) bool { return side == Right || m.existence == Pairs }
+
+func (m *spilledInterval) add(rows []rowView) {
+	slices.SortFunc(rows, compareRows)
+	d := &m.disk
+	for side, expiring := range m.expiring {
+		for i := range rows {
+			if r := &rows[i]; r.lane.side == side && len(r.key) > 0 && m.isPartner(side) {
+				name := m.nameOf(side, r.key)
+				d.key = r.appendRank(d.key[:0])
+				d.value = append(binary.AppendUvarint(d.value[:0], uint64(len(r.cells))), name...)
+				m.index.Insert(name, d.key, r.cells)
+				expiring.Add(d.key, d.value)
+			}
+		}
+		expiring.EndRun()
+	}
+	d.addByTime(m.due, slices.DeleteFunc(rows, func(r rowView) bool {
+		return r.t < m.progress.t || !m.isPartner(1-r.lane.side)
+	}))
+}
+
+func (m *spilledInterval) complete(final dataflow.Time) dataflow.Time {
+	switch {
+	case len(m.left) > 0:
+		return m.taken.first.t
+	case m.bench.busy: // it has the last of the keys, and makes their joined rows in order
+		return max(m.taken.first.t, m.bench.owner.at.t)
+	}
+	return min(final, firstTime(m.due))
+}
+
+func (m *spilledInterval) step(final dataflow.Time) {
+	if !m.isBusy() {
+		m.take(final)
+	}
+	if !m.bench.busy {
+		m.load()
+		m.bench.begin(m.taken.first.t, m.taken.last.t.Plus(1))
+	}
+	m.bench.work()
+	if !m.isBusy() {
+		m.due.Release()
+	}
+}
+
+// take takes the next rows before final.
+func (m *spilledInterval) take(final dataflow.Time) {
+	m.left = nil
+	for size := 0; len(m.left) < takenRowsPerStep && size < stepBytes/2 && firstTime(m.due) < final; m.due.Take() {
+		rank, contents, _ := m.due.First()
+		m.left, size = append(m.left, m.readRow(rank, contents)), size+len(contents)
+	}
+	m.taken = rankRange{m.left[0], m.left[len(m.left)-1]}
+	slices.SortFunc(m.left, func(x, y rowView) int { return bytes.Compare(x.key, y.key) })
+}
+
+// load fills the workbench with the rows of the next keys.
+func (m *spilledInterval) load() {
+	for fetched := 0; len(m.left) > 0 && !m.bench.isFull(); {
+		if fetched <= 0 {
+			fetched = min(len(m.left), keyed.PrefetchedKeys)
+			m.fetch(m.left[:fetched])
+		}
+		key, n := m.left[0].key, 1
+		for n < len(m.left) && bytes.Equal(m.left[n].key, key) {
+			n++
+		}
+		m.loadKey(key, m.left[:n])
+		m.left, fetched = m.left[n:], fetched-n
+	}
+}
+
+// fetch reads the first partners of some rows from the disk.
+func (m *spilledInterval) fetch(rows []rowView) {
+	m.index.Fetch(func(yield func([]byte) bool) {
+		for i := range rows {
+			if r := &rows[i]; len(r.key) > 0 && !yield(m.nameOf(1-r.lane.side, r.key)) {
+				return
+			}
+		}
+	})
+}
+
+// loadKey adds the rows that have been taken for a key, and those that they may be joined to.
+func (m *spilledInterval) loadKey(key []byte, rows []rowView) {
+	var needs [2]bool
+	for i := 0; i < len(rows) && len(key) > 0; i++ {
+		side := rows[i].lane.side
+		needs[1-side] = true
+		needs[Right] = needs[Right] || m.once // a left row may already be joined to an earlier right row
+	}
+	for side, needed := range needs {
+		if !needed {
+			continue
+		}
+		var from [8]byte
+		entry.AppendTime(from[:0], m.reach.needed(side, m.taken.first.t))
+		_, to := m.reach.span(1-side, m.taken.last.t)
+		for rank, cells := range m.index.Scan(m.nameOf(side, key), from[:]) {
+			r := m.readRank(rank)
+			if r.t > to {
+				break
+			}
+			r.key, r.cells = key, cells
+			m.bench.add(&r)
+		}
+	}
+	for i := range rows {
+		if !needs[rows[i].lane.side] { // otherwise it has come from the index
+			m.bench.add(&rows[i])
+		}
+	}
+}
+
+// has reports whether the joined row of two slots of an owner, -1 for none, is due to a row in the range.
+func (r *rankRange) has(o *owner, left, right int64) bool {
+	side, slot := Left, left
+	if left < 0 || right >= 0 && o.existence == Pairs && o.sides[Right].row(right).t > o.sides[Left].row(left).t {
+		side, slot = Right, right
+	}
+	listed := o.sides[side].row(slot)
+	if listed.t > r.first.t && listed.t < r.last.t {
+		return true
+	}
+	row := listed.chunk.view(listed.i)
+	return compareRows(r.first, row) <= 0 && compareRows(row, r.last) <= 0
+}
+
+func (m *spilledInterval) expire(final dataflow.Time) (worked bool) {
+	for side, expiring := range m.expiring {
+		needed, size := m.reach.needed(side, final), 0
+		for ; size < stepBytes && firstTime(expiring) < needed; expiring.Take() {
+			rank, value, _ := expiring.First()
+			in := entry.Reader{Src: value}
+			length := in.Uvarint()
+			if in.Bad || length > dataflow.MaxRowMemory {
+				keyed.Fail(entry.ErrDamaged)
+			}
+			m.zeros = slices.Grow(m.zeros[:0], int(length))[:length] // the index needs only the size of the value
+			m.index.Remove(in.Src, rank, m.zeros)
+			size += len(rank) + len(value) + int(length)
+		}
+		if size > 0 {
+			expiring.Release()
+			worked = true
+		}
+	}
+	return worked
+}
