@@ -66,8 +66,9 @@ type scheduler struct {
 	woken, stopped chan struct{}
 	running        sync.WaitGroup
 	compacting     atomic.Bool
-	movesValues    atomic.Bool // the current or the last compaction writes its large values again
-	pinned         int64       // see backlog; only the goroutine uses it
+	movesValues    atomic.Bool  // the current or the last compaction writes its large values again
+	shrinking      atomic.Int32 // calls of Store.Shrink, during which nothing is postponed
+	pinned         int64        // see backlog; only the goroutine uses it
 
 	// A write counts for the backlog only once it is in a table. Otherwise a deletion could start a compaction that does
 	// not include it, and which would free nothing but reset the counts.
@@ -133,7 +134,7 @@ func (c *scheduler) review(db *pebble.DB) {
 	switch {
 	case b.overlap < c.overlap:
 		c.stallAt.Store(stallOverlap)
-	case !b.isDue(&c.store.folder.config):
+	case c.shrinking.Load() == 0 && !b.isDue(&c.store.folder.config):
 		c.stallAt.Store(max(stallOverlap, b.overlap+stallMargin))
 		c.store.wakeWriter()
 		return

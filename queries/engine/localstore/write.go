@@ -168,6 +168,23 @@ func (s *Store) Flush(ctx context.Context) error {
 	return err
 }
 
+// Shrink frees the disk space of the entries that have been deleted or replaced, by compacting all tables. Otherwise
+// that happens only as further entries are written.
+func (s *Store) Shrink(ctx context.Context) error {
+	if err := s.Flush(ctx); err != nil {
+		return err
+	}
+	s.scheduler.shrinking.Add(1)
+	defer s.scheduler.shrinking.Add(-1)
+	return s.use(func() error {
+		err := s.db.Compact(ctx, nil, []byte(KeyLimit), false)
+		if ctx.Err() != nil { // that is no failure of the store
+			return nil
+		}
+		return err
+	})
+}
+
 // Table takes the changes for Ingest. Keys have to come in ascending order, each once, and are otherwise like those of
 // a Batch. Its methods copy their arguments.
 type Table struct {

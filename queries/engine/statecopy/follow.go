@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 )
 
@@ -21,6 +22,9 @@ const (
 	quietTime  = time.Second
 	// maxDelay is the time after which any lag is.
 	maxDelay = 30 * time.Second
+	// A copy is shrunk if its files take shrinkFactor times as much as its entries would in memory, and shrinkBytes more.
+	shrinkFactor = 4
+	shrinkBytes  = 1 << 20
 )
 
 // follower advances a copy in the background.
@@ -32,6 +36,7 @@ type follower struct {
 	goal     log.Offset // it is written until it is there, however little that is
 	written  time.Time  // when the copy was last written, or seen without lag
 	measured time.Time  // when the figures were last updated
+	shrunk   int64      // the least size of the files since they were last shrunk
 }
 
 func (f *follower) run(ctx context.Context) {
@@ -39,6 +44,9 @@ func (f *follower) run(ctx context.Context) {
 	node.Logger = node.Logger.With("id", f.id)
 	node.Repeat(ctx, followEvery, slog.LevelDebug, "queries: a local copy of state could not be advanced", func() error {
 		err := f.catchUp(ctx)
+		if err == nil {
+			err = f.shrink(ctx)
+		}
 		if err != nil {
 			node.Sleep(ctx, supervisor.MaxBackoff)
 		}
@@ -64,6 +72,36 @@ func (f *follower) catchUp(ctx context.Context) (err error) {
 		})
 	}
 	return err
+}
+
+// shrink frees the disk space of a copy whose state has become far smaller, as when a large window has closed.
+func (f *follower) shrink(ctx context.Context) (err error) {
+	defer f.all.config.Recover("the local copy of a state", &err)
+	size := f.diskBytes.Load()
+	if f.shrunk = min(f.shrunk, size); size < 2*f.shrunk+shrinkBytes {
+		return nil
+	}
+	saved, _, err := checkpoint.Load(f.all.config.Docs, f.shard.Load(), f.id)
+	if err != nil || saved.Keyed == nil || size < shrinkFactor*saved.Keyed.Bytes+shrinkBytes {
+		return err
+	}
+	var store *localstore.Store
+	err = f.locked(ctx, func() error {
+		p, err := f.check(ctx, 0)
+		for applied := true; err == nil && applied && f.store != nil && f.position.next < p.Next; {
+			applied, err = f.step(ctx, p, p.Next)
+		}
+		store = f.store
+		return err
+	})
+	if err != nil || store == nil {
+		return err
+	}
+	if err := store.Shrink(ctx); err != nil { // without the lock, so that a job can go on
+		return err
+	}
+	f.shrunk = size
+	return nil
 }
 
 // isDue reports whether the copy should be written now.
