@@ -73,13 +73,14 @@ func TestChangesEvery(t *testing.T) {
 }
 
 // TestSemantics04MaxStateBytes: at the limit the query fails and says why; others go on, and
-// resumed it goes on from the last epoch.
+// resumed it goes on from the last epoch. Its only group has to stay in memory.
 func TestSemantics04MaxStateBytes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one")
-		m.create(strings.Replace(liveSpec, `"group_by"`, `"max_state_bytes":100000,"group_by"`, 1))
+		m := startWithDisk(t, b, 0)
+		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":10},` +
+			`"aggregate":{"keys":"collect(k)","n":"count_distinct(k)"},"max_state_bytes":100000}`)
 		m.create(strings.Replace(liveSpec, `"q"`, `"other"`, 1))
 		if s := m.status("q"); s.State != "running" || s.StateBytes == 0 || s.StateBytes > 100_000 {
 			t.Fatalf("status %+v", s)
@@ -104,14 +105,15 @@ func TestSemantics04MaxStateBytes(t *testing.T) {
 }
 
 // TestSemantics04MaxStateBytesOfJoin: the state of a join without windows behind it is
-// bounded by the query too.
+// bounded by the query too. It continues on disk, and fails at the limit of that.
 func TestSemantics04MaxStateBytesOfJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one")
+		m := startWithDisk(t, b, 0)
 		m.create(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":10},
-			"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},"max_state_bytes":100000}`)
+			"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
+			"max_state_bytes":100000,"max_disk_bytes":100000}`)
 		synctest.Wait()
 		if s := m.status("q"); s.State != "running" || s.StateBytes == 0 || s.StateBytes > 100_000 {
 			t.Fatalf("status %+v", s)
@@ -122,7 +124,7 @@ func TestSemantics04MaxStateBytesOfJoin(t *testing.T) {
 		}
 		querytest.Append(t, b, 0, rows...)
 		synctest.Wait()
-		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "more than the 100000 it may hold") {
+		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, `the 100000 of "max_disk_bytes"`) {
 			t.Errorf("status %+v", s)
 		}
 		m.stop()

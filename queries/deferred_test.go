@@ -153,11 +153,11 @@ func (b lossyReads) Read(topic string, p int32, from log.Offset, most int, buf [
 }
 
 // TestFailureInABacklogLosesNothing: whatever makes a query fail, the records that its status shows as read can be
-// deleted. The query has all rows once the cause is removed.
+// deleted. The query has all rows once the cause is removed. The limits of memory stop it only without a local copy.
 func TestFailureInABacklogLosesNothing(t *testing.T) {
 	t.Parallel()
 	const keys, small = 4000, 100_000
-	for _, cause := range []string{"max_state_bytes", "the limit of the node", "a damaged record"} {
+	for _, cause := range []string{"max_disk_bytes", "max_state_bytes", "the limit of the node", "a damaged record"} {
 		for _, window := range []string{`{"tumbling":100000}`, `{"session":100000}`} {
 			synctest.Test(t, func(t *testing.T) {
 				b := querytest.Bus(t, nil)
@@ -165,14 +165,16 @@ func TestFailureInABacklogLosesNothing(t *testing.T) {
 					querytest.Append(t, b, 0, fmt.Sprintf(`{"t":%d,"k":"%040d"}`, at, at))
 				}
 				querytest.Append(t, b, 0, `{"t":900000,"k":"end"}`)
-				text := func(limit int) string {
+				text := func(limit, disk int) string {
 					return named("q", fmt.Sprintf(`"source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":%s,`+
-						`"aggregate":{"n":"count()"},"max_state_bytes":%d`, window, limit))
+						`"aggregate":{"n":"count()"},"max_state_bytes":%d,"max_disk_bytes":%d`, window, limit, disk))
 				}
 				var damaged atomic.Int64
-				limit, budget := 1<<30, int64(0)
+				limit, disk, budget, copies := 1<<30, 1<<30, int64(0), func(*ManagerConfig) {}
 				damaged.Store(-1)
 				switch cause {
+				case "max_disk_bytes":
+					limit, disk, copies = small, small, withCopies(b)
 				case "max_state_bytes":
 					limit = small
 				case "the limit of the node":
@@ -186,8 +188,8 @@ func TestFailureInABacklogLosesNothing(t *testing.T) {
 						BatchRows: 50, EpochRows: 50, EpochBytes: 1000, ReadBytes: 1000, Backlog: 1, SaveInterval: time.Hour,
 					}
 				}
-				m := startManager(t, b, "one", configure)
-				m.create(text(limit))
+				m := startManager(t, b, "one", configure, copies)
+				m.create(text(limit, disk))
 				settle()
 				s := m.status("q")
 				if s.State != stateFailed || s.Partitions[0].Offset == 0 {
@@ -197,12 +199,12 @@ func TestFailureInABacklogLosesNothing(t *testing.T) {
 				if err := b.Trim("in", 0, log.Offset(s.Partitions[0].Offset)); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := m.edit(text(1 << 31)); err != nil {
+				if _, err := m.edit(text(1<<31, 1<<31)); err != nil {
 					t.Fatal(err)
 				}
 				budget = 0
 				damaged.Store(-1)
-				m = startManager(t, b, "two", configure)
+				m = startManager(t, b, "two", configure, copies)
 				defer m.stop()
 				settle()
 				if s = m.status("q"); s.Rows.Out != keys || s.State != stateRunning {

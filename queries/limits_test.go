@@ -3,6 +3,7 @@ package queries
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -11,16 +12,20 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// startWithDisk starts a manager whose only query can continue on disk.
+// startWithDisk starts a manager whose queries can continue on disk.
 func startWithDisk(t *testing.T, b *fakebus.Bus, budget int64) *managed {
-	disk := &fakebus.Copy{Bus: b}
-	return startManager(t, b, "one", func(c *ManagerConfig) {
-		c.StateBytes = budget
+	return startManager(t, b, "one", withCopies(b), func(c *ManagerConfig) { c.StateBytes = budget })
+}
+
+// withCopies gives each job a local copy, as a node does, so that its state can continue on disk.
+func withCopies(b *fakebus.Bus) func(*ManagerConfig) {
+	var copies sync.Map // by the ID of the query
+	return func(c *ManagerConfig) {
 		c.HoldCopy = func(id string) engine.Copy {
-			disk.ID = id
-			return disk
+			held, _ := copies.LoadOrStore(id, &fakebus.Copy{Bus: b, ID: id})
+			return held.(*fakebus.Copy)
 		}
-	})
+	}
 }
 
 // appendKeys appends records with the keys from first to end, in steps that the query reads one by one.
@@ -38,21 +43,26 @@ func appendKeys(t *testing.T, b *fakebus.Bus, first, end int) {
 
 const (
 	countsByKey = `{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"aggregate":{"n":"count()"},`
-	manyKeys    = 3000
+	// distinctKeys has only one group, so its state has to stay in memory.
+	distinctKeys = `{"name":"q","source":{"topic":"in","event_time":"t"},"aggregate":{"n":"count_distinct(k)"},` +
+		`"window":{"tumbling":"1h"},`
+	manyKeys = 3000
 )
 
 // TestAdviceAtALimit: a query warns before it fails at a limit, and continues when the advice is followed.
 func TestAdviceAtALimit(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ member, more string }{
-		{"max_state_bytes", `"window":{"tumbling":"1h"}`},
-		{"max_disk_bytes", `"emit":"changes"`},
+	for _, c := range []struct{ member, query string }{
+		{"max_state_bytes", distinctKeys},
+		{"max_disk_bytes", countsByKey + `"emit":"changes",`},
+		{"max_disk_bytes", countsByKey + `"window":{"tumbling":"1h"},"max_state_bytes":10000,`},
+		{"max_disk_bytes", countsByKey + `"window":{"session":"1h"},"max_state_bytes":10000,`},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, nil)
 			m := startWithDisk(t, b, 0)
 			defer m.stop()
-			with := func(size string) string { return fmt.Sprintf(`%s%s,%q:%q}`, countsByKey, c.more, c.member, size) }
+			with := func(size string) string { return fmt.Sprintf(`%s%q:%q}`, c.query, c.member, size) }
 			edit := func(size string) Status {
 				if _, _, _, err := m.Edit(t.Context(), []byte(with(size))); err != nil {
 					t.Fatal(err)
@@ -111,7 +121,7 @@ func TestDiskLimitWithoutKeyedState(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 		m := startWithDisk(t, b, 0)
 		defer m.stop()
-		m.create(countsByKey + `"window":{"tumbling":"1h"},"max_disk_bytes":1}`)
+		m.create(distinctKeys + `"max_disk_bytes":1}`)
 		if s := m.status("q"); s.State != stateRunning || len(s.Warnings) == 0 || !strings.Contains(s.Warnings[0], "no effect") {
 			t.Errorf("status %+v", s)
 		}

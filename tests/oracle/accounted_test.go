@@ -52,7 +52,7 @@ func (e *caseRun) checkAccounted(killed bool) error {
 	if err := e.restore(built.Graph, saved.StateFrom); err != nil {
 		return err
 	}
-	if built.Graph.Store() != nil && saved.Keyed == nil {
+	if built.Graph.UsesStore() && saved.Keyed == nil {
 		return nil // no job has saved its state yet
 	}
 	for done := advanced == dataflow.MinTime; !done; {
@@ -122,6 +122,9 @@ func (e *caseRun) restoreStateLog(g *dataflow.Graph, from log.Offset) (logged bo
 			if string(r.Key) == epochBegin {
 				begin, _ := binary.Uvarint(r.Value[1:])
 				epoch = slices.DeleteFunc(epoch, func(r log.Record) bool { return r.Offset < log.Offset(begin) })
+				continue
+			}
+			if string(r.Key) == spilledMark {
 				continue
 			}
 			if string(r.Key) != epochEnd {

@@ -79,6 +79,7 @@ func TestOracle(t *testing.T) {
 		t.Error("rows were withdrawn in no case")
 	}
 	keyed.check(t, cases >= defaultCases)
+	keyed.checkSpilled(t, cases >= usualCases())
 	recomputed.check(t, cases >= defaultCases)
 	t.Logf("idle marks closed windows in %d cases and made rows late in %d; rows were withdrawn in %d; %d were refused over a schema",
 		passedOver.Load(), tooLate.Load(), retracted.Load(), untyped.Load())

@@ -10,6 +10,7 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
@@ -41,6 +42,26 @@ func (s *schedule) String() string { return fmt.Sprintf("%+v %+v", s.options, s.
 type keyedRun struct {
 	copies [3]*fakebus.Copy
 	losses atomic.Int64
+	// spilled says that a dataflow.Spiller has had state in the keyed store.
+	spilled atomic.Bool
+}
+
+// spilledMark is the key of the record in the state log that says so.
+const spilledMark = "\xfe\x02"
+
+// noteSpilled looks for spilledMark in a transaction. The log itself may be trimmed before the job ends.
+func (k *keyedRun) noteSpilled(t bus.Txn) {
+	for _, a := range t.Appends {
+		if a.Topic != output.State.Topic(queryID) {
+			continue
+		}
+		cursor := a.Block.Records(0, 0)
+		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
+			if string(r.Key) == spilledMark {
+				k.spilled.Store(true)
+			}
+		}
+	}
 }
 
 // configureKeyed sets what job number n does with keyed state. Rivals have negative numbers.
@@ -109,7 +130,7 @@ func (c *unsteadyCopy) NewCursor() (keyed.Cursor, error) {
 }
 
 // keyedEvents says what has happened to the keyed state of a run.
-type keyedEvents struct{ missed, trimmed, lost bool }
+type keyedEvents struct{ missed, trimmed, lost, spilled bool }
 
 func (e *caseRun) keyedEvents() (keyedEvents, error) {
 	saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
@@ -118,15 +139,16 @@ func (e *caseRun) keyedEvents() (keyedEvents, error) {
 	}
 	return keyedEvents{
 		missed: saved.Keyed.Misses > 0, trimmed: saved.Keyed.From > 0, lost: e.keyed.losses.Load() > 0,
+		spilled: e.keyed.spilled.Load(),
 	}, nil
 }
 
 // keyedTally counts the runs in which each of the keyedEvents has happened. It is safe for concurrent use.
-type keyedTally struct{ missed, trimmed, lost atomic.Uint64 }
+type keyedTally struct{ missed, trimmed, lost, spilled atomic.Uint64 }
 
 func (k *keyedTally) add(got keyedEvents) {
 	for count, happened := range map[*atomic.Uint64]bool{
-		&k.missed: got.missed, &k.trimmed: got.trimmed, &k.lost: got.lost,
+		&k.missed: got.missed, &k.trimmed: got.trimmed, &k.lost: got.lost, &k.spilled: got.spilled,
 	} {
 		if happened {
 			count.Add(1)
@@ -141,6 +163,15 @@ func (k *keyedTally) check(t *testing.T, all bool) {
 	t.Logf("keyed state was read from disk in %d cases, trimmed in %d, and its copy was lost in %d",
 		missed, trimmed, lost)
 	if all && min(missed, trimmed, lost) == 0 {
+		t.Error("that is too few")
+	}
+}
+
+// checkSpilled fails if all is set and no operator has spilled. It is for tests of queries over streams.
+func (k *keyedTally) checkSpilled(t *testing.T, all bool) {
+	t.Helper()
+	t.Logf("an operator has spilled in %d cases", k.spilled.Load())
+	if all && k.spilled.Load() == 0 {
 		t.Error("that is too few")
 	}
 }

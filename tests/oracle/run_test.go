@@ -247,6 +247,7 @@ func (e *caseRun) judge() func(int, bus.Txn) fakebus.Outcome {
 	random := rand.New(rand.NewPCG(e.s.Uint64(), 2))
 	left := e.s.troubles
 	return func(_ int, t bus.Txn) fakebus.Outcome {
+		e.keyed.noteSpilled(t)
 		results := func(a bus.Append) bool { return a.Topic == "$results/"+queryID }
 		if e.s.output && !slices.ContainsFunc(t.Appends, results) {
 			return fakebus.Pass

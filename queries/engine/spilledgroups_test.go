@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/testenv"
+	"leat/queries/querytest"
+)
+
+const (
+	timedEvents  = `"source":{"topic":"in","event_time":"t","until":"end"},"group_by":["k"],`
+	countsOfKeys = timedEvents + `"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}`
+)
+
+// eventsOfKeys returns records of the topic "in" with times from 0 to 99. Each has a text of its own.
+func eventsOfKeys(rows, width int, keyOf func(row int) int) spillInput {
+	in := spillInput{}
+	for i := range rows {
+		in.add("in", i%2, nil,
+			fmt.Appendf(nil, `{"t":%d,"k":%d,"v":%d.25,"s":"%0*d"}`, 100*i/rows, keyOf(i), i*7919%100_003, width, i))
+	}
+	return in
+}
+
+func eventsOfManyKeys() spillInput { return eventsOfKeys(6000, 1, func(row int) int { return row }) }
+
+// TestSpilledGroupsOfSeveralPieces: groups that are larger than an entry on disk give the same results.
+func TestSpilledGroupsOfSeveralPieces(t *testing.T) {
+	t.Parallel()
+	const (
+		large    = `"aggregate":{"n":"count_distinct(s)","all":"collect(s)","p":"percentile(v, 90)","l":"last(s)"`
+		rounded  = `,"d":"stddev(v)"` // windows read their groups back for it
+		changes  = `,"emit":"changes"`
+		tumbling = `"window":{"tumbling":100},`
+		hopping  = `"window":{"hopping":160,"every":80},`
+		sessions = `"window":{"session":50},`
+	)
+	for name, members := range map[string]string{
+		"runs":                       tumbling + large + `}`,
+		"runs of hopping windows":    hopping + large + `}`,
+		"windows that are read back": tumbling + large + rounded + `}`,
+		"changes of windows":         tumbling + large + `}` + changes,
+		"changes of hopping windows": hopping + large + `}` + changes,
+		"sessions":                   sessions + large + rounded + `}`,
+		"changes of sessions":        sessions + large + `}` + changes,
+	} {
+		t.Run(name, func(t *testing.T) {
+			random := testenv.Rand(t)
+			// A large group gets about 40 KiB for each of two aggregates from a batch.
+			in := eventsOfKeys(1200, 500, func(int) int { return max(random.IntN(2), random.IntN(120)-100) })
+			rows := checkSpilled(t, in, timedEvents+members, Options{KeyedMemory: 1, BatchRows: 200})
+			largest := 0
+			for _, row := range rows {
+				largest = max(largest, len(row))
+			}
+			if largest < 128<<10 {
+				t.Errorf("the largest row has only %d bytes", largest)
+			}
+		})
+	}
+}
+
+// TestSpilledRowsOfLagAndDistinct: the rows that wait for the watermark are in many blocks of overlapping runs.
+func TestSpilledRowsOfLagAndDistinct(t *testing.T) {
+	t.Parallel()
+	const source = `"source":{"topic":"in","event_time":"t","until":"end","max_out_of_orderness":500},`
+	in, random := spillInput{}, testenv.Rand(t)
+	for i := range 3000 {
+		at, key := i/2+random.IntN(550), random.IntN(200)
+		in.add("in", i%2, nil, fmt.Appendf(nil, `{"t":%d,"k":%d,"s":"%0100d"}`, at, key, i))
+	}
+	for _, members := range []string{
+		`"lag":{"by":["k"],"within":100,"values":{"before":"s"}},"select":{"s":"s","before":"before"}`,
+		`"distinct":{"by":["k"],"within":100},"select":{"s":"s"}`,
+	} {
+		checkSpilled(t, in, source+members, Options{KeyedMemory: 1, BatchRows: 200})
+	}
+}
+
+// TestGroupThatIsReadBackHasToFit: a query fails if a single group that it reads back for each row is larger than its
+// limit. The same rows in many groups are no problem.
+func TestGroupThatIsReadBackHasToFit(t *testing.T) {
+	t.Parallel()
+	const limited = timedEvents + `"max_state_bytes":300000,"aggregate":{"n":"count_distinct(s)"`
+	for _, rest := range []string{
+		`,"d":"stddev(v)"},"window":{"tumbling":"1h"}`,
+		`},"window":{"tumbling":"1h"},"emit":"changes"`,
+		`},"window":{"session":"1h"}`,
+	} {
+		for _, keys := range []int{1, 500} {
+			in := eventsOfKeys(2000, 500, func(row int) int { return row % keys })
+			s := newSpillTrial(t, in, limited+rest, Options{BatchRows: 50, EpochRows: 50})
+			_, err := RunTrial(t.Context(), s.config, nil)
+			f := fault.As(err)
+			failed := f != nil && f.Code == codeStateLimit
+			if keys == 1 && !failed || keys > 1 && err != nil || s.marks == 0 {
+				t.Errorf("%s with %d keys: %v, after %d spills", rest, keys, err, s.marks)
+			}
+		}
+	}
+}
+
+// TestOnlySpilledStateHasAKeyedLog: a query pays for the keyed log only if it spills. Its state log then has the mark
+// that makes older releases refuse it.
+func TestOnlySpilledStateHasAKeyedLog(t *testing.T) {
+	t.Parallel()
+	const side = `{"topic":"in","event_time":"t","until":"end","max_out_of_orderness":"1h"}`
+	in := eventsOfManyKeys()
+	for _, members := range []string{
+		countsOfKeys,
+		timedEvents + `"window":{"session":"1h"},"aggregate":{"n":"count()"}`,
+		`"join":{"left":` + side + `,"right":` + side + `,"on":[["k","k"]],"window":{"within":"1h"}}`,
+	} {
+		for limit, spills := range map[string]bool{"64MiB": false, "64KiB": true} {
+			s := newSpillTrial(t, in, members+`,"max_state_bytes":"`+limit+`"`, Options{BatchRows: 500, EpochRows: 500})
+			if got := s.run(); len(got.Results) != 6000 || s.hasKeyedLog() != spills || (s.marks > 0) != spills {
+				t.Errorf("%s within %s: %d rows and %d marks; it has a keyed log: %v",
+					members, limit, len(got.Results), s.marks, s.hasKeyedLog())
+			}
+		}
+	}
+}
+
+// TestNothingSpillsBesideRelease05: while a node could not read spilled state, a query fails at its limit. It continues
+// from there once all nodes can.
+func TestNothingSpillsBesideRelease05(t *testing.T) {
+	t.Parallel()
+	in := eventsOfManyKeys()
+	plain := newSpillTrial(t, in, countsOfKeys, Options{})
+	s := newSpillTrial(t, in, countsOfKeys+`,"max_state_bytes":100000`, Options{BatchRows: 100, EpochRows: 100})
+	s.config.After05 = func(context.Context) bool { return false }
+	_, err := RunTrial(t.Context(), s.config, nil)
+	if f := fault.As(err); f == nil || f.Code != codeStateLimit || !strings.Contains(err.Error(), "100000 it may hold") {
+		t.Errorf("the query ends with %v", err)
+	}
+	if s.marks > 0 || s.hasKeyedLog() {
+		t.Fatal("the query has spilled")
+	}
+	s.config.Owner, s.config.After05 = "upgraded", func(context.Context) bool { return true }
+	s.wantRows("after the upgrade", s.run(), plain.rows(plain.run()))
+	if s.marks == 0 {
+		t.Error("the query has not spilled after the upgrade")
+	}
+}
+
+// leapingClock is a second later each time that it is read.
+type leapingClock struct {
+	querytest.Clock
+	seconds atomic.Int64
+}
+
+func (c *leapingClock) Now() time.Time { return time.Unix(c.seconds.Add(1), 0) }
+
+// TestSpillingBeginsAfterAnUpgrade: a job that has been told not to spill asks again later, without a restart.
+func TestSpillingBeginsAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	const refusals = 3
+	in, asked := eventsOfManyKeys(), 0
+	plain := newSpillTrial(t, in, countsOfKeys, Options{})
+	s := newSpillTrial(t, in, countsOfKeys, Options{BatchRows: 50, KeyedMemory: 20_000})
+	s.config.Clock = &leapingClock{}
+	s.config.After05 = func(context.Context) bool {
+		if asked++; asked <= refusals+1 && s.hasKeyedLog() {
+			t.Errorf("the query has spilled before answer %d", asked)
+		}
+		return asked > refusals
+	}
+	s.wantRows("results", s.run(), plain.rows(plain.run()))
+	if s.marks == 0 {
+		t.Errorf("the query has not spilled after %d answers", asked)
+	}
+}
