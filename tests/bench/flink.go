@@ -37,7 +37,8 @@ func (e *engineBench) startFlink(program, collector string, args ...string) (f *
 	}
 	// Flink finds the functions of a program only on the class path.
 	path := jars + ":" + filepath.Join(jars, "*")
-	if _, err := e.runIn(source, "javac", "-proc:none", "-cp", path, "-d", jars, program+".java"); err != nil {
+	if _, err := e.runIn(source, "javac", "-proc:none", "-cp", path, "-sourcepath", source, "-d", jars,
+		program+".java"); err != nil {
 		return nil, err
 	}
 	f = &flinkProgram{cmd: exec.CommandContext(e.ctx, "java", append([]string{"-Xms4G", "-Xmx4G",

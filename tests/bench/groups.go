@@ -72,6 +72,7 @@ func (b *bench) groups() []group {
 		{"release-tpch", b.tpchBesideRelease},
 		{"release-source", e.releaseBenchmarks},
 		{"state-disk", e.onDisk},
+		{"state-spill", e.spilling},
 		{"state-written-now", e.writtenByTimeFilter},
 		{"state-written-postgres", b.withPostgres((*sourceBench).writtenByTransaction, b.wideMemory()...)},
 		{"state-start", e.startWithState},

@@ -141,7 +141,7 @@ func (e *engineBench) onDisk() error {
 			float64(peak)/float64(memory), memory>>20, size>>20),
 	})
 	n.remove()
-	besideFlink, err := e.besideRocksDB(files, memory, onDisk)
+	besideFlink, err := e.besideRocksDB("Shop", files, memory, onDisk)
 	if err != nil {
 		return err
 	}
@@ -155,12 +155,12 @@ func (e *engineBench) onDisk() error {
 
 // besideRocksDB has Flink do the same work with as much memory for RocksDB, and compares its time with that of Leat. It
 // returns "" if Flink is missing.
-func (e *engineBench) besideRocksDB(files string, memory int64, leat time.Duration) (string, error) {
+func (e *engineBench) besideRocksDB(program, files string, memory int64, leat time.Duration) (string, error) {
 	patience := flinkPatience * leat
 	if e.long {
 		patience = time.Hour
 	}
-	flink, err := e.startFlink("Shop", "Parallel", files, strconv.FormatInt(memory, 10))
+	flink, err := e.startFlink(program, "Parallel", files, strconv.FormatInt(memory, 10))
 	if flink == nil {
 		return "", err
 	}

@@ -194,6 +194,12 @@ func (s *server) kill() {
 	_ = s.cmd.Wait() // the error only says that the process was killed
 }
 
+// stop lets the process end by itself, and waits for it.
+func (s *server) stop() {
+	_ = s.cmd.Process.Signal(syscall.SIGTERM)
+	_ = s.cmd.Wait() // a node that has not stopped cleanly only takes longer to start
+}
+
 // cpu returns the processor time that the process has used.
 func (s *server) cpu() (time.Duration, error) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/stat")
