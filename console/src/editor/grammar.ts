@@ -71,7 +71,7 @@ export const grammar: Record<string, Member[]> = {
     m('late', 'a topic for late rows', '{ "topic": "${}" }', { inside: 'log' }),
     m('on_error', 'a topic for dead letters, or "stop"', '{ "topic": "${}" }', { inside: 'log', values: ['stop'] }),
     m('results', 'how long results are kept', '{ "ttl": "${7d}" }', { inside: 'results' }),
-    m('max_state_bytes', 'a limit of memory; tables and groups then continue on disk', '"${256MiB}"'),
+    m('max_state_bytes', 'a limit of memory; the state then continues on disk', '"${256MiB}"'),
     m('max_disk_bytes', 'the size on disk at which the query fails', '"${10GiB}"'),
   ],
   source,
