@@ -25,6 +25,8 @@ const (
 	// A copy is shrunk if its files take shrinkFactor times as much as its entries would in memory, and shrinkBytes more.
 	shrinkFactor = 4
 	shrinkBytes  = 1 << 20
+	// shrinkEvery is the least time between two attempts.
+	shrinkEvery = 10 * time.Second
 )
 
 // follower advances a copy in the background.
@@ -36,7 +38,8 @@ type follower struct {
 	goal     log.Offset // it is written until it is there, however little that is
 	written  time.Time  // when the copy was last written, or seen without lag
 	measured time.Time  // when the figures were last updated
-	shrunk   int64      // the least size of the files since they were last shrunk
+	shrunk   log.Offset // checkpoint.KeyedProgress.Begin when the copy was last shrunk
+	shrunkAt time.Time
 }
 
 func (f *follower) run(ctx context.Context) {
@@ -77,14 +80,16 @@ func (f *follower) catchUp(ctx context.Context) (err error) {
 // shrink frees the disk space of a copy whose state has become far smaller, as when a large window has closed.
 func (f *follower) shrink(ctx context.Context) (err error) {
 	defer f.all.config.Recover("the local copy of a state", &err)
-	size := f.diskBytes.Load()
-	if f.shrunk = min(f.shrunk, size); size < 2*f.shrunk+shrinkBytes {
+	size, now := f.diskBytes.Load(), f.all.config.Clock.Now()
+	if size < shrinkBytes || now.Sub(f.shrunkAt) < shrinkEvery {
 		return nil
 	}
 	saved, _, err := checkpoint.Load(f.all.config.Docs, f.shard.Load(), f.id)
-	if err != nil || saved.Keyed == nil || size < shrinkFactor*saved.Keyed.Bytes+shrinkBytes {
+	if err != nil || saved.Keyed == nil || saved.Keyed.Begin == f.shrunk ||
+		size < shrinkFactor*saved.Keyed.Bytes+shrinkBytes {
 		return err
 	}
+	f.shrunkAt = now
 	var store *localstore.Store
 	err = f.locked(ctx, func() error {
 		p, err := f.check(ctx, 0)
@@ -100,7 +105,7 @@ func (f *follower) shrink(ctx context.Context) (err error) {
 	if err := store.Shrink(ctx); err != nil { // without the lock, so that a job can go on
 		return err
 	}
-	f.shrunk = size
+	f.shrunk = saved.Keyed.Begin
 	return nil
 }
 
