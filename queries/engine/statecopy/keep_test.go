@@ -14,7 +14,7 @@ import (
 // large returns a rig whose checkpoint says that the state is large, and whose log is long enough for that.
 func large(t *testing.T) *rig {
 	r := newRig(t, "")
-	r.saved.Keyed.EncodedBytes = largeBytes + 1
+	r.saved.Keyed.EncodedBytes, r.saved.Keyed.Bytes = largeBytes+1, largeBytes+1
 	r.commit(map[string]string{key(1): strings.Repeat("x", largeBytes/16), key(2): strings.Repeat("y", largeBytes/16)})
 	return r
 }
@@ -114,6 +114,34 @@ func TestAFollowerWritesWhenThatIsWorthIt(t *testing.T) {
 		must(t, r.stores.Delete(storePrefix+id))
 		r.pass(2 * maxDelay)
 		r.opensAt(r.next())
+	})
+}
+
+// TestACopyShrinksWithItsState: the files of deleted entries are freed although nothing more is written, and the job
+// that holds the copy can still read it.
+func TestACopyShrinksWithItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := large(t)
+		entries, deletions := map[string]string{}, map[string]string{}
+		for n := 1; n <= 1000; n++ {
+			entries[key(n)], deletions[key(n)] = strings.Repeat("x", largeBytes/1000), ""
+		}
+		job := r.copies.Hold(id)
+		defer job.Release()
+		must(t, job.Advance(t.Context(), r.commit(entries)))
+		r.run()
+		r.pass(3 * reviewEvery)
+		if size := r.stores.DiskBytes(storePrefix + id); size < largeBytes/2 {
+			t.Fatalf("the copy of the large state takes %d bytes", size)
+		}
+		deletions[key(0)] = "stays"
+		r.saved.Keyed.EncodedBytes, r.saved.Keyed.Bytes = 100, 100
+		r.commit(deletions)
+		r.pass(2 * maxDelay)
+		if size := r.stores.DiskBytes(storePrefix + id); size > shrinkBytes {
+			t.Errorf("the copy of the small state takes %d bytes", size)
+		}
+		r.expect(job)
 	})
 }
 
