@@ -115,11 +115,15 @@ func (st *Store) rewritingTasks(tasks int) (n int64) {
 	return n
 }
 
+// maxRewrittenAtOnce limits the entries that a rewrite reads into memory together, see Weight. The average size of the
+// entries does not: the disk may still have large ones that have been deleted.
+const maxRewrittenAtOnce = 4096
+
 // rewrite continues the pass over a part, and returns how many of the bytes it has not used.
 func (p *Part) rewrite(w Writer, bytes int64) (left int64) {
 	for !p.rewritten && bytes > 0 {
 		size := p.likelySize()
-		n := int(1 + bytes/(size.Encoded/max(1, size.Entries)+recordBytes))
+		n := int(min(1+bytes/(size.Encoded/max(1, size.Entries)+recordBytes), maxRewrittenAtOnce))
 		p.rewritten = p.walk(&p.rewriting, &n, func(name, value []byte) {
 			p.seek = p.appendKey(p.seek[:0], name)
 			w.Put(p.seek, value)
