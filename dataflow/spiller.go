@@ -34,8 +34,8 @@ func (g *Graph) Spillable() (all, now int64) {
 	return all, now
 }
 
-// Spill lets the operators with the most state spill, until those that are ready keep at most so many bytes. If it
-// returns true, the next snapshot has to be a full one.
+// Spill spills the operators that are ready, the largest first, until together they have at most keep bytes in memory.
+// If it returns true, the next snapshot has to be a full one.
 func (g *Graph) Spill(keep int64) (spilled bool, err error) {
 	defer keyed.Recover(&err)
 	for range g.nodes {

@@ -152,8 +152,8 @@ type settings struct {
 	behind    [2]bool // by side, see Config.Behind
 	source0   int     // number of the first source partition
 	lanes     []lane
-	leftLanes int            // how many of the first lanes belong to the left side
-	bySource  map[uint32]int // indexes in lanes, by lane.source
+	leftLanes int            // number of lanes of the left side, which come first in lanes
+	bySource  map[uint32]int // maps lane.source to an index in lanes
 }
 
 // lane is a source partition, or a side that is behind.

@@ -10,9 +10,9 @@ import (
 // Keyed state that does not fit in memory is read from a local copy of its log. Entries can leave memory only when the
 // copy has them, so they are evicted in rounds: the job commits, waits for the copy, and frees part of its memory.
 //
-// Windows, sessions, joins of streams and rows that wait for the watermark are in memory of their own, and share the
-// allowance of the keyed state. If they take more than half of it when it is used up, they spill: they move to the
-// keyed store at the beginning of a round. See dataflow.Spiller.
+// Windows, sessions, joins of streams and rows that wait for the watermark keep their state outside the store, but
+// share the allowance of the keyed state. If they take more than half of it when it is used up, they spill: their state
+// moves to the keyed store at the beginning of a round. See dataflow.Spiller.
 
 const (
 	// maxEvictedBytes limits what one round frees beyond the excess, so that the pause stays short.

@@ -137,8 +137,8 @@ func (q *Queue) Release() {
 	}
 }
 
-// ReleaseUpTo is like Release for the records up to a key. They must all have been taken, and include those that have
-// been released before.
+// ReleaseUpTo removes the records up to and including key from the list. The key must be that of a record that has
+// been taken, and must not be less than the last key released.
 func (q *Queue) ReleaseUpTo(key []byte) {
 	q.First() // it passes further copies of the last record
 	n := 0
@@ -172,8 +172,8 @@ func (q *Queue) Discard(isObsolete func(key []byte) bool) (some bool) {
 	return size > 0
 }
 
-// Pass is for a reader that leaves the records in the list. It frees the memory of those that have been taken. The
-// Queue must not change the list afterwards.
+// Pass frees the memory of the records that have been taken, but leaves them in the list. After a call of Pass, the
+// Queue must only be used for reading.
 func (q *Queue) Pass() {
 	clear(q.spent)
 	q.spent = q.spent[:0]
