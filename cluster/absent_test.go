@@ -12,6 +12,7 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // snapshotCounter counts the snapshots that a replica restores.
@@ -171,7 +172,7 @@ func TestEntriesForAbsentNodeAreBounded(t *testing.T) {
 		t.Parallel()
 		a := startAbsence(t, false, func(*Config) {})
 		a.wantKept()
-		a.do(firstDataShard, func(n *running) error { return n.DeleteTopic(within(t, 10*time.Second), "orders") })
+		a.do(bus.MetaShard, func(n *running) error { return n.DeleteTopic(within(t, 10*time.Second), "orders") })
 		a.wantDropped()
 	})
 }
