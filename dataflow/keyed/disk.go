@@ -13,8 +13,9 @@ import (
 //	+-------+------+-------+------+
 //
 // group is the key group: codecs.KeyHash of the entry's key modulo 256, or see Space.GroupByFirstByte. node is the
-// number of the operator in the graph. space is the number of the space in the operator, plus 128 for a Multimap. The
-// name is the key of a Map. For a Multimap it is the length of the key as a uvarint, the key, and the member.
+// number of the operator in the graph. space is the number of the space in the operator, plus 128 for a Multimap
+// without FilterByMember. The name is the key of a Map. For a Multimap it is the length of the key as a uvarint, the
+// key, and the member.
 
 const (
 	headBytes   = 3

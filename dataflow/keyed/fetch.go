@@ -10,6 +10,13 @@ import (
 // share much of that work: the cursor stays in the same tables and index blocks, and often in the same data block. So
 // an operator that knows its next keys passes them to Fetch.
 
+// FetchedKeys is how many keys to pass to Fetch at a time, if an operator knows more. It is the size of a batch.
+const FetchedKeys = 4096
+
+// maxFetchedBytes is about how much a part reads in one call. Its other keys are looked up when they are used, so large
+// entries do not fill the memory before the operator can stop.
+const maxFetchedBytes = 2 << 20
+
 // fetching has the keys on disk that Fetch is about to look up.
 type fetching struct {
 	keys [][]byte
@@ -27,7 +34,7 @@ func (s *Space) Fetch(keys iter.Seq[[]byte]) {
 		s.partOf(key).listForFetch(key)
 	}
 	for p := range s.eachPart {
-		p.fetchListed()
+		p.fetchListed(s.multi)
 	}
 }
 
@@ -39,7 +46,21 @@ func (p *Part) Fetch(keys iter.Seq[[]byte]) {
 	for key := range keys {
 		p.listForFetch(key)
 	}
-	p.fetchListed()
+	p.fetchListed(p.space.multi)
+}
+
+// FetchMembers is like Fetch, for the methods that take a key and a member.
+func (m *Multimap) FetchMembers(key []byte, members iter.Seq[[]byte]) {
+	p := m.partOf(key)
+	if !p.partial {
+		return
+	}
+	for member := range members {
+		if name := p.nameOf(key, member); p.mayBeOnDisk(&p.filters.members, name) {
+			p.list(name)
+		}
+	}
+	p.fetchListed(false)
 }
 
 func (p *Part) listForFetch(key []byte) {
@@ -47,10 +68,17 @@ func (p *Part) listForFetch(key []byte) {
 	if p.lists != nil {
 		name = p.nameOf(key, nil)
 	}
-	if !p.mayBeOnDisk(&p.filters.keys, name) || p.isCached(name) {
+	if p.mayBeOnDisk(&p.filters.keys, name) && !p.isCached(name) {
+		p.list(name)
+	}
+}
+
+// list adds a name to those that fetchListed looks up. Long names are left to their use, like large entries.
+func (p *Part) list(name []byte) {
+	f := &p.fetching
+	if len(f.text)+len(name) > maxFetchedBytes {
 		return
 	}
-	f := &p.fetching
 	from := len(f.text)
 	f.text = p.appendKey(f.text, name)
 	f.keys = append(f.keys, f.text[from:len(f.text):len(f.text)])
@@ -65,16 +93,19 @@ func (p *Part) isCached(name []byte) bool {
 	return found
 }
 
-func (p *Part) fetchListed() {
-	f := &p.fetching
+// fetchListed looks the listed names up. With prefixes, they stand for all members of their keys.
+func (p *Part) fetchListed(prefixes bool) {
+	f, full := &p.fetching, p.memory+maxFetchedBytes
 	slices.SortFunc(f.keys, bytes.Compare)
 	for _, key := range slices.CompactFunc(f.keys, bytes.Equal) {
-		name := key[headBytes:]
-		if p.lists == nil {
-			p.load(hashOf(name), name)
-		} else {
+		if name := key[headBytes:]; prefixes {
 			p.misses++
 			p.loadMembers(name)
+		} else {
+			p.load(hashOf(name), name)
+		}
+		if p.memory >= full {
+			break
 		}
 	}
 	clear(f.keys)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"leat/dataflow/keyed"
+	"leat/dataflow/keyed/keyedtest"
 	"leat/internal/testenv"
 )
 
@@ -78,6 +80,69 @@ func (r *rig) checkFetched(keys [][]byte) {
 		}
 	}
 }
+
+// TestFetchMembers: afterwards those members are read without the disk, and the others are still only there.
+func TestFetchMembers(t *testing.T) {
+	t.Parallel()
+	r, key := newDividedRig(t, 1), []byte("list")
+	var members [][]byte
+	for n := range 100 {
+		members = append(members, fmt.Append(nil, n))
+		r.lists.Put(key, members[n], members[n])
+	}
+	r.snapshot()
+	r.copyLog(len(r.log))
+	r.store.Evict(&r.disk, 0)
+	r.lists.FetchMembers(key, slices.Values(members[:50]))
+	for n, member := range members {
+		before := r.store.Usage().Misses
+		value, _ := r.lists.Get(key, member)
+		if missed := r.store.Usage().Misses > before; missed != (n >= 50) || string(value) != string(member) {
+			t.Errorf("member %d is %q; it was read from the disk: %v", n, value, missed)
+		}
+	}
+}
+
+// TestLargeEntriesAreNotAllRead: Fetch and Rewrite take little memory, whatever the entries on disk take together.
+func TestLargeEntriesAreNotAllRead(t *testing.T) {
+	t.Parallel()
+	const entries, size = 200, 100 << 10
+	r := newRig(t, 1)
+	var keys [][]byte
+	for n := range entries {
+		keys = append(keys, fmt.Append(nil, n))
+		r.values.Put(keys[n], make([]byte, size))
+	}
+	r.store.Snapshot(&r.disk, false)
+	r.store.Evict(&r.disk, 0)
+	r.values.Fetch(slices.Values(keys))
+	if memory := r.store.Usage().Memory; memory < size || memory > entries*size/5 {
+		t.Errorf("Fetch has read %d bytes", memory)
+	}
+
+	r.store.Evict(&r.disk, 0)
+	w := &readingAhead{disk: &r.disk}
+	r.disk.Read.Store(0)
+	if done, err := r.store.Rewrite(keyed.Alone(w), 1<<30); err != nil || !done || w.written != entries {
+		t.Fatalf("Rewrite has written %d entries; done: %v, %v", w.written, done, err)
+	}
+	if w.most > entries/4 {
+		t.Errorf("Rewrite has read %d entries at once", w.most)
+	}
+}
+
+// readingAhead is a keyed.Writer that finds out how many entries have been read from a disk before they are written.
+type readingAhead struct {
+	disk          *keyedtest.Disk
+	written, most int64
+}
+
+func (w *readingAhead) Put(_, _ []byte) {
+	w.most = max(w.most, w.disk.Read.Load()-w.written)
+	w.written++
+}
+
+func (w *readingAhead) Delete([]byte) {}
 
 // TestDoNotCache: such a space leaves memory although there is room, as far as the disk has it, and is not read back.
 // The other spaces stay.

@@ -27,8 +27,9 @@ type rig struct {
 	log    []record
 	copied int // records of log that the disk has
 
-	divides bool
-	owners  int
+	divides  bool
+	owners   int
+	byMember bool // see Multimap.FilterByMember
 }
 
 type record struct {
@@ -49,6 +50,9 @@ func newRig(t *testing.T, seed uint64) *rig {
 
 func (r *rig) newStore() {
 	r.store, r.values, r.lists = &keyed.Store{}, &keyed.Map{}, keyed.NewMultimap()
+	if r.byMember {
+		r.lists.FilterByMember()
+	}
 	r.store.Add(3, &r.values.Space, &r.lists.Space)
 	if r.divides {
 		r.owners = []int{1, 2, 7}[r.random.IntN(3)]
@@ -60,7 +64,7 @@ func (r *rig) newStore() {
 // newDividedRig returns a rig whose spaces have another number of owners after each restart.
 func newDividedRig(t *testing.T, seed uint64) *rig {
 	r := newRig(t, seed)
-	r.divides = true
+	r.divides, r.byMember = true, seed%2 == 1
 	r.newStore()
 	return r
 }
@@ -187,6 +191,12 @@ func (r *rig) operate() {
 	case op < 4:
 		r.lists.Put(k, m, v)
 		r.want[name] = value
+	case op == 4 && exists && inMap:
+		r.values.Remove(k, []byte(old))
+		delete(r.want, name)
+	case op == 4 && exists:
+		r.lists.Remove(k, m, []byte(old))
+		delete(r.want, name)
 	case op < 7 && inMap:
 		found = r.values.Delete(k)
 		delete(r.want, name)

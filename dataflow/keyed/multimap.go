@@ -15,6 +15,11 @@ type Multimap struct{ Space }
 // NewMultimap returns an empty Multimap.
 func NewMultimap() *Multimap { return &Multimap{Space{multi: true}} }
 
+// FilterByMember is for a Multimap with few keys, whose members are looked up one by one. The Bloom filters of the disk
+// then have each member instead of each key, so a scan has to read all levels of the disk. Call it before the space is
+// added to a store. It is part of the stored format.
+func (m *Multimap) FilterByMember() { m.byMember = true }
+
 func appendName(dst, key, member []byte) []byte {
 	return append(append(binary.AppendUvarint(dst, uint64(len(key))), key...), member...)
 }
@@ -64,14 +69,7 @@ func (m *Multimap) Delete(key, member []byte) (found bool) {
 // Remove is like Delete for a member that is known to have a value, as after a scan. It never reads the disk.
 func (m *Multimap) Remove(key, member, value []byte) {
 	p := m.partOf(key)
-	name := p.nameOf(key, member)
-	if p.partial {
-		hash := hashOf(name)
-		if _, cached := p.find(hash, name); !cached {
-			p.last = p.add(hash, name, value, 0)
-		}
-	}
-	p.delete(name)
+	p.remove(p.nameOf(key, member), len(value))
 }
 
 // Scan returns the members of a key that are not less than from, in order, with their values. The owner of the key must
@@ -133,19 +131,36 @@ func (p *Part) ascend(first uint32, start []byte, yield func(name, value []byte)
 	}
 }
 
+// memberCursor reads the members of one key from the disk.
+type memberCursor struct {
+	Cursor
+	prefix []byte // of their keys on disk; nil if the cursor sees no others
+}
+
+// seekMembers moves a cursor to the first member of a key whose name is not less than start.
+func (p *Part) seekMembers(c *memberCursor, start []byte) (found bool) {
+	p.seek = p.appendKey(p.seek[:0], start)
+	if !p.space.byMember {
+		return c.SeekPrefixGE(p.seek)
+	}
+	c.prefix = bytes.Clone(p.seek[:headBytes+len(prefixOf(start))])
+	return c.SeekGE(p.seek) && bytes.HasPrefix(c.Key(), c.prefix)
+}
+
+func (c *memberCursor) next() (found bool) { return c.Next() && bytes.HasPrefix(c.Key(), c.prefix) }
+
 // loadMembers caches the first members of a key that the disk has, and reports whether memory now has all.
 func (p *Part) loadMembers(prefix []byte) (whole bool) {
-	c := p.takeCursor()
-	p.seek = p.appendKey(p.seek[:0], prefix)
-	more := c.SeekPrefixGE(p.seek)
+	c := memberCursor{Cursor: p.takeCursor()}
+	more := p.seekMembers(&c, prefix)
 	none := !more
-	for n := 0; more && n < fewMembers; n, more = n+1, c.Next() {
+	for n := 0; more && n < fewMembers; n, more = n+1, c.next() {
 		name := c.Key()[headBytes:]
 		if _, cached := p.find(hashOf(name), name); !cached {
 			p.add(hashOf(name), name, c.Value(), 0)
 		}
 	}
-	p.returnCursor(c)
+	p.returnCursor(c.Cursor)
 	if none {
 		p.noteAbsent(&p.filters.keys)
 	}
@@ -157,9 +172,8 @@ func (p *Part) loadMembers(prefix []byte) (whole bool) {
 
 // merge is scan for a key whose members are partly on disk. first is the first row of those in memory, if found.
 func (p *Part) merge(prefix, start []byte, first uint32, found bool, yield func(member, value []byte) bool) {
-	c := p.takeCursor()
-	p.seek = p.appendKey(p.seek[:0], start)
-	more, wanted := c.SeekPrefixGE(p.seek), true
+	c := memberCursor{Cursor: p.takeCursor()}
+	more, wanted := p.seekMembers(&c, start), true
 	// until yields the members on disk before a name, or all of them for nil.
 	until := func(end []byte) bool {
 		for more && wanted {
@@ -170,12 +184,12 @@ func (p *Part) merge(prefix, start []byte, first uint32, found bool, yield func(
 			if _, cached := p.find(hashOf(name), name); !cached {
 				wanted = yield(p.keep(name[len(prefix):]), p.keep(c.Value()))
 			}
-			more = wanted && c.Next()
+			more = wanted && c.next()
 		}
 		check(c.Error())
 		return wanted
 	}
-	defer func() { p.parkCursor(c) }() // also if the disk of another space fails in yield
+	defer func() { p.parkCursor(c.Cursor) }() // also if the disk of another space fails in yield
 	if found {
 		p.ascend(first, start, func(name, value []byte) bool {
 			wanted = until(name) && yield(name[len(prefix):], value)

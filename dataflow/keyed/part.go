@@ -363,6 +363,19 @@ func (p *Part) delete(name []byte) (found bool) {
 	return true
 }
 
+// remove is delete for an entry that is known to exist, with a value of the given length.
+func (p *Part) remove(name []byte, valueBytes int) {
+	if p.partial {
+		hash := hashOf(name)
+		if _, cached := p.find(hash, name); !cached {
+			p.size = p.size.plus(Size{-1, -int64(len(name) + valueBytes)})
+			p.touch(p.add(hash, name, nil, deleted), len(name))
+			return
+		}
+	}
+	p.delete(name)
+}
+
 // restore sets an entry in memory. A partial part has its size from Attach.
 func (p *Part) restore(name, value []byte, gone bool) {
 	hash := hashOf(name)

@@ -24,6 +24,7 @@ type Space struct {
 	multi    bool // it is a Multimap
 	prefixed bool // see GroupByFirstByte
 	uncached bool // see DoNotCache
+	byMember bool // see Multimap.FilterByMember
 }
 
 // Size is the size of all entries of a space, in memory and on disk.
@@ -174,6 +175,9 @@ func (m *Map) Keep(key, value []byte, isNew bool) (stored []byte) {
 	_, stored = p.entry(p.put(key, value, isNew))
 	return stored
 }
+
+// Remove is like Delete for a key that is known to have a value, as during a walk. It never reads the disk.
+func (m *Map) Remove(key, value []byte) { m.partOf(key).remove(key, len(value)) }
 
 // Delete removes a key, and reports whether it had a value.
 func (m *Map) Delete(key []byte) (found bool) { return m.partOf(key).delete(key) }

@@ -3,6 +3,7 @@ package keyed
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Store has the spaces of a query. The zero value has none. Its methods must not be called while a space is in use.
@@ -14,7 +15,7 @@ type Store struct {
 func (st *Store) Add(node byte, spaces ...*Space) {
 	for i, s := range spaces {
 		s.id = ID{node, byte(i)}
-		if s.multi {
+		if s.multi && !s.byMember {
 			s.id.Space |= multimapBit
 		}
 		st.spaces = append(st.spaces, s)
@@ -54,6 +55,11 @@ func (st *Store) Usage() (u Usage) {
 		}
 	}
 	return u
+}
+
+// IsPartial is Usage.Partial.
+func (st *Store) IsPartial() bool {
+	return slices.ContainsFunc(st.spaces, func(s *Space) bool { return !s.InMemory() })
 }
 
 // Sizes returns the size of each space that has entries.
