@@ -47,6 +47,25 @@ func (a *Aggregate) readBack(o *owner, e *grouping.Encoder, of pane, hash uint64
 	}
 }
 
+// fetchGroups looks for the groups of some rows on disk, unless the current part has them.
+func (in *receiving) fetchGroups(r *dataflow.Routes, rows []int32) {
+	in.disk.mu.Lock()
+	defer in.disk.mu.Unlock()
+	var name []byte
+	in.disk.groups.Fetch(listOf(in.words.pane), func(yield func([]byte) bool) {
+		for _, row := range rows {
+			key := r.Key(row)
+			if _, found := in.words.Lookup(r.Hashes[row], key); found || len(key) == 0 {
+				continue
+			}
+			name = appendSuffix(append(name[:0], key...), 0, 0)
+			if !yield(name) {
+				return
+			}
+		}
+	})
+}
+
 // take removes a group from the list of a pane, and returns it; nil if the list does not have it.
 func (d *disk) take(e *grouping.Encoder, of pane, key []byte) (group []byte) {
 	d.mu.Lock()

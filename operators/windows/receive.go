@@ -71,6 +71,7 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 		in.source = max(b.Lane(), 0)
 	}
 	used, missed, input, prepared := 0, int64(0), &in.scratch.Input, in.operands.Ready()
+	fetched := false
 	for i, row := range b.Selected {
 		key, reason := r.Key(row), ""
 		long := len(key) == 0 && a.keyed
@@ -88,6 +89,10 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 		}
 		if in.words == nil || b.Windows[row] != in.start || a.every != a.size && !in.inSlice(row) {
 			in.turnTo(row)
+		}
+		if in.readsBack && !fetched { // the other rows are probably in the same pane
+			in.fetchGroups(r, b.Selected[i:])
+			fetched = true
 		}
 		if i%prefetchRows == 0 { // the next rows are probably in the same pane
 			in.words.PrefetchKeys(r.Hashes, b.Selected[i:min(i+prefetchRows, len(b.Selected))])

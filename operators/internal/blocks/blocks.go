@@ -15,6 +15,8 @@
 package blocks
 
 import (
+	"iter"
+
 	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 )
@@ -27,13 +29,17 @@ type Lists struct{ blocks *keyed.Multimap }
 
 // NewLists returns Lists whose records are read in order. Blocks do not stay in memory once the disk has them.
 func NewLists() Lists {
-	l := NewIndexedLists()
+	l := Lists{keyed.NewMultimap()}
 	l.blocks.DoNotCache()
 	return l
 }
 
 // NewIndexedLists returns Lists whose records are also found by their keys, see Lists.Put.
-func NewIndexedLists() Lists { return Lists{keyed.NewMultimap()} }
+func NewIndexedLists() Lists {
+	l := Lists{keyed.NewMultimap()}
+	l.blocks.FilterByMember()
+	return l
+}
 
 // Space returns the space of the lists.
 func (l Lists) Space() *keyed.Space { return &l.blocks.Space }
@@ -46,6 +52,9 @@ func (l Lists) IsEmpty() bool { return l.blocks.Len() == 0 }
 func (l Lists) Put(list, key, value []byte) {
 	l.blocks.Insert(list, key, entry.AppendSized(nil, value))
 }
+
+// Fetch prepares calls of Take for some keys, see keyed.Space.Fetch.
+func (l Lists) Fetch(list []byte, keys iter.Seq[[]byte]) { l.blocks.FetchMembers(list, keys) }
 
 // Take removes a record that Put has added, and returns its value. No Queue may be reading the list.
 func (l Lists) Take(list, key []byte) (value []byte, found bool) {
