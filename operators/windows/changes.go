@@ -31,7 +31,10 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 	r := &a.round
 	if !r.begun {
-		if a.hasSpilledChanges() {
+		a.postponeChanges()
+		if len(a.disk.postponed) > 0 {
+			a.resumeChanges(a.groupsPerRound())
+		} else if a.hasSpilledChanges() {
 			a.readBackChanges()
 		}
 		a.gather()
@@ -67,7 +70,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 
 // endRound reports whether all changes have been emitted. Otherwise groups on disk need further rounds.
 func (a *Aggregate) endRound(out dataflow.Emitter) (done bool) {
-	if !a.hasSpilledChanges() {
+	if len(a.disk.postponed) == 0 && !a.hasSpilledChanges() {
 		return true
 	}
 	dataflow.Worked(out)
@@ -208,6 +211,11 @@ func (a *Aggregate) endChanges() {
 			o.changes.empty()
 		}
 	}
+	a.clearChanges()
+}
+
+// clearChanges marks all groups as unchanged.
+func (a *Aggregate) clearChanges() {
 	for _, s := range a.dirty {
 		s.dirty = false
 		for _, p := range s.parts {

@@ -52,6 +52,8 @@ type disk struct {
 	// again at once, so it counts as state that has to stay in memory.
 	largest int64
 
+	postponed []postponedGroup // by key, see postponed.go
+
 	overdue []*segment // those whose runs have to be combined, see combine.go
 	stale   []*segment // those whose rows have to be emitted again, see readback.go
 	// unsaved has those whose spilled.output has changed since the last snapshot.
@@ -113,6 +115,7 @@ func (a *Aggregate) Spillable() (bytes int64, ready bool) {
 
 // Spill implements dataflow.Spiller.
 func (a *Aggregate) Spill() {
+	a.resumeChanges(len(a.disk.postponed))
 	a.Flush()
 	a.gather()
 	for _, of := range slices.SortedFunc(maps.Keys(a.segments), pane.compare) {

@@ -1,0 +1,68 @@
+package windows
+
+import (
+	"bytes"
+	"slices"
+
+	"leat/operators/internal/grouping"
+)
+
+// A changed group of hopping windows is read back in all panes that overlap its own. For all changed groups at once,
+// that could be the whole state. So most of them are postponed to further rounds, between which the job can spill.
+//
+// All changes of a key stay in the same round, see aggregates.List.BeginChanges.
+
+// postponedGroup is a group in memory that has changed, but is not marked so.
+type postponedGroup struct {
+	part *part
+	slot uint32
+}
+
+func (g postponedGroup) key() []byte { return g.part.Key(g.slot) }
+
+// groupsPerRound returns how many changed groups of hopping windows a round should have.
+func (a *Aggregate) groupsPerRound() int {
+	return 1 + grouping.ChunkRows/int(min(int64(max(1, a.disk.panes)), 2*a.size/a.every-1))
+}
+
+// postponeChanges postpones all changed groups if they are too many for a round.
+func (a *Aggregate) postponeChanges() {
+	if a.disk.panes == 0 || a.every == a.size {
+		return
+	}
+	a.gather()
+	changed := 0
+	for _, s := range a.dirty {
+		for _, p := range s.parts {
+			changed += len(p.Dirty.List())
+		}
+	}
+	if changed <= a.groupsPerRound() {
+		return
+	}
+	a.Flush()
+	for _, s := range a.dirty {
+		for _, p := range s.parts {
+			for _, slot := range p.Dirty.List() {
+				a.disk.postponed = append(a.disk.postponed, postponedGroup{p, slot})
+			}
+		}
+	}
+	a.clearChanges()
+	slices.SortFunc(a.disk.postponed, func(x, y postponedGroup) int { return bytes.Compare(x.key(), y.key()) })
+}
+
+// resumeChanges marks at least n postponed groups as changed, or all of them.
+func (a *Aggregate) resumeChanges(n int) {
+	all := a.disk.postponed
+	for n < len(all) && bytes.Equal(all[n].key(), all[n-1].key()) {
+		n++
+	}
+	for _, g := range all[:min(n, len(all))] {
+		a.use(a.owners[g.part.owner], g.part.place).Dirty.Add(g.slot)
+	}
+	a.disk.postponed = nil
+	if n < len(all) {
+		a.disk.postponed = all[n:]
+	}
+}
