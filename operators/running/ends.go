@@ -3,6 +3,7 @@ package running
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"leat/codecs"
@@ -193,6 +194,7 @@ func (o *owner) listEnded(isTaken func(*timer) bool) {
 	o.trim()
 	o.relistChanges()
 	o.listed, o.stop = o.buffer[:0], nil
+	entries := o.entries.Part(o.number)
 	for i := range o.taken {
 		x := &o.taken[i]
 		if o.stop == nil && i%walkedGroups == 1 && o.isFull() {
@@ -202,8 +204,11 @@ func (o *owner) listEnded(isTaken func(*timer) bool) {
 			o.fresh.add(x.t, x.key)
 			continue
 		}
+		if i%keyed.FetchedKeys == 0 {
+			entries.Fetch(keysOf(o.taken[i:min(len(o.taken), i+keyed.FetchedKeys)]))
+		}
 		if i%keyed.PrefetchedKeys == 0 {
-			o.prefetchFired(o.taken[i:min(len(o.taken), i+keyed.PrefetchedKeys)])
+			entries.Prefetch(keysOf(o.taken[i:min(len(o.taken), i+keyed.PrefetchedKeys)]))
 		}
 		if o.ttl > 0 {
 			o.listSession(x, isTaken)
@@ -219,11 +224,11 @@ func (o *owner) listEnded(isTaken func(*timer) bool) {
 	o.taken, o.buffer = o.taken[:0], o.listed
 }
 
-func (o *owner) prefetchFired(timers []fired) {
-	o.entries.Part(o.number).Prefetch(func(yield func([]byte) bool) {
+func keysOf(timers []fired) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
 		for i := 0; i < len(timers) && yield(timers[i].key); i++ {
 		}
-	})
+	}
 }
 
 // mergeMoved moves the sessions of o.moved to their places in the sorted list.

@@ -34,6 +34,7 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 	o.gotRows = true
 	o.relistChanges()
 	o.prepare(b)
+	o.fetch(r, b.Selected)
 	for rows := b.Selected; len(rows) > 0 && o.err == nil; {
 		rows = rows[a.addRows(o, b, r, rows[:min(len(rows), keyed.PrefetchedKeys)], out):]
 	}
@@ -41,6 +42,18 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 	o.deferred.batch = nil
 	finished = true
 	return o.err
+}
+
+// fetch reads the entries for some rows from the disk, unless the cache has their groups.
+func (o *owner) fetch(routes *dataflow.Routes, rows []int32) {
+	o.entries.Part(o.number).Fetch(func(yield func([]byte) bool) {
+		for _, row := range rows {
+			key := routes.Key(row)
+			if _, cached := o.heads.Lookup(routes.Hashes[row], key); !cached && len(key) > 0 && !yield(key) {
+				return
+			}
+		}
+	})
 }
 
 // stepBytes is the growth of the cache after which addRows stops, so that a full cache is soon emptied.

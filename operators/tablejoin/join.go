@@ -36,6 +36,7 @@ type Join struct {
 	// that a key which loses one row and gains another is not without rows in between.
 	removed []queued
 	inputs  []input // of the current batch
+	saving  []byte  // buffer, see savedChange
 
 	workers dataflow.Workers
 	owners  []*owner // nil with one worker; each is made when it is first needed
@@ -157,8 +158,8 @@ func (j *Join) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		j.out.Selected = append(j.out.Selected[:0], j.made[:limit]...)
 		sent, _, err := dataflow.TryEmit(out, &j.out)
 		if sent {
+			j.madeAt.advance(joinedEntry, limit, func(key []byte, _ int) { j.pending.Delete(key) })
 			j.made = j.made[:copy(j.made, j.made[limit:])]
-			j.madeAt.advance(&j.pending, joinedEntry, limit)
 			return false, nil
 		}
 		if err != nil {

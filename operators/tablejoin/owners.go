@@ -178,6 +178,7 @@ func (o *owner) joinChosen(room extent) {
 	o.journals[1].reset()
 	o.room = o.extent().plus(room)
 	o.mark()
+	o.fetch(len(o.changes), func(i int) *queued { return o.changes[i].queued })
 	for some := range slices.Chunk(o.changes, keyed.PrefetchedKeys) {
 		for side := range o.sides {
 			o.sides[side].scope.Prefetch(func(yield func([]byte) bool) {

@@ -4,6 +4,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/operators/joins"
 )
 
 // row is a row of a side. The zero value stands for none.
@@ -74,8 +75,8 @@ type queue struct {
 	bySide  [2]int   // numbers of the changes
 	bytes   int64    // of their rows
 	unsaved int64    // the part of bytes that Join.pending does not have
-	// prefetched is the sequence number of the first change that Join.prefetch has not seen.
-	prefetched uint64
+	// The sequence numbers of the first changes for which Join.prefetch has not prepared the disk and the memory.
+	fetched, prefetched uint64
 }
 
 // push adds a change.
@@ -106,6 +107,11 @@ func (j *Join) restoreChange(c queued) {
 // prefetch prepares both sides for the first changes of the queue, unless it has done so for the first one.
 func (j *Join) prefetch() {
 	q := &j.queue
+	if q.first >= q.fetched {
+		n := min(len(q.changes), keyed.FetchedKeys)
+		q.fetched = q.first + uint64(n)
+		j.fetch(n, func(i int) *queued { return &q.changes[i] })
+	}
 	if q.first < q.prefetched {
 		return
 	}
@@ -115,6 +121,26 @@ func (j *Join) prefetch() {
 		j.sides[side].scope.Prefetch(func(yield func([]byte) bool) {
 			for i := range next {
 				if !yield(next[i].key()) {
+					return
+				}
+			}
+		})
+	}
+}
+
+// fetch reads from the disk what the next n changes will look up by their keys: their partners, and the row that they
+// replace on a unique side. A semi or an anti join seldom needs all partners, so it fetches only unique ones.
+func (j *joiner) fetch(n int, change func(int) *queued) {
+	for side := range j.sides {
+		s := &j.sides[side]
+		s.scope.Fetch(func(yield func([]byte) bool) {
+			for i := range min(n, keyed.FetchedKeys) {
+				c := change(i)
+				wanted := s.unique || j.Existence == joins.Pairs
+				if int(c.side) == side {
+					wanted = s.unique && c.old != nil
+				}
+				if wanted && len(c.key()) > 0 && !yield(c.key()) {
 					return
 				}
 			}
@@ -134,7 +160,7 @@ func (j *Join) pop(n int) {
 		q.olds -= min(1, len(c.old))
 		q.bySide[c.side]--
 	}
-	q.advance(&j.pending, changeEntry, n)
+	q.advance(changeEntry, n, func(key []byte, i int) { j.pending.Remove(key, j.savedChange(i)) })
 	clear(q.changes[:n])
 	if q.changes = q.changes[n:]; len(q.changes) == 0 {
 		q.changes = q.memory[:0]

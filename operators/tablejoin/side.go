@@ -34,6 +34,7 @@ type side struct {
 // scope is a keyed.Space, or the keyed.Part of an owner.
 type scope interface {
 	Len() int64
+	Fetch(keys iter.Seq[[]byte])
 	Prefetch(keys iter.Seq[[]byte])
 }
 

@@ -57,11 +57,11 @@ func sequenceKey(kind byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), kind), number)
 }
 
-// advance is called when the first n elements have left the list.
-func (b *backlog) advance(space *keyed.Map, kind byte, n int) {
+// advance is called when the first n elements leave the list. It calls remove for those that the space has.
+func (b *backlog) advance(kind byte, n int, remove func(key []byte, i int)) {
 	end := b.first + uint64(n)
 	for number := b.first; number < min(end, b.saved); number++ {
-		space.Delete(sequenceKey(kind, number))
+		remove(sequenceKey(kind, number), int(number-b.first))
 	}
 	b.first = end
 }
@@ -95,22 +95,25 @@ func (j *Join) Cached() (memory, unflushed int64) {
 
 // Release implements dataflow.Cacher. The entries in the pages keep memory of the spaces alive.
 func (j *Join) Release() {
-	j.page, j.peers, j.pairs, j.spans = page{}, page{}, nil, nil
+	j.page, j.peers, j.pairs, j.spans, j.saving = page{}, page{}, nil, nil, nil
 	clear(j.owners)
 	if len(j.queue.changes) == 0 {
 		j.queue.changes, j.queue.memory = nil, nil
 	}
 }
 
+// savedChange returns the value of a change of the queue in Join.pending. It is valid until the next call.
+func (j *Join) savedChange(i int) []byte {
+	c := &j.queue.changes[i]
+	j.saving = entry.AppendSized(entry.AppendSized(append(j.saving[:0], byte(c.side)), c.old), c.new)
+	return j.saving
+}
+
 // Flush implements dataflow.Cacher.
 func (j *Join) Flush() {
 	var value []byte
 	q := &j.queue
-	q.save(&j.pending, changeEntry, len(q.changes), func(i int) []byte {
-		c := &q.changes[i]
-		value = entry.AppendSized(entry.AppendSized(append(value[:0], byte(c.side)), c.old), c.new)
-		return value
-	})
+	q.save(&j.pending, changeEntry, len(q.changes), j.savedChange)
 	q.unsaved = 0
 	j.madeAt.save(&j.pending, joinedEntry, len(j.made), func(i int) []byte {
 		value = append(value[:0], 0)

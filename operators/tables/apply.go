@@ -3,6 +3,7 @@ package tables
 import (
 	"bytes"
 	"fmt"
+	"iter"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
@@ -18,10 +19,13 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		return err
 	}
 	t.resumed[b.Source-t.First].pass(b)
+	if len(t.Computed) == 0 {
+		t.rows.Fetch(t.keysOf(b, b.Selected))
+	}
 	used, passed := 0, 0
 	for i, row := range b.Selected {
 		if i%keyed.PrefetchedKeys == 0 && len(t.Computed) == 0 {
-			t.prefetch(b, b.Selected[i:min(len(b.Selected), i+keyed.PrefetchedKeys)])
+			t.rows.Prefetch(t.keysOf(b, b.Selected[i:min(len(b.Selected), i+keyed.PrefetchedKeys)]))
 		}
 		r := t.read(b, int(row))
 		reason := ""
@@ -50,16 +54,16 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	return t.reader.err
 }
 
-// prefetch prepares the lookups for some records whose keys need not be computed.
-func (t *Table) prefetch(b *dataflow.Batch, rows []int32) {
-	t.rows.Prefetch(func(yield func([]byte) bool) {
+// keysOf returns the keys of some records, which need not be computed. Each is valid until the next one.
+func (t *Table) keysOf(b *dataflow.Batch, rows []int32) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
 		for _, row := range rows {
 			if t.key = t.AppendKey(t.key[:0], &b.Columns, int(row)); !yield(t.key) {
-				return
+				break
 			}
 		}
-	})
-	t.key = t.key[:0]
+		t.key = t.key[:0]
+	}
 }
 
 const (

@@ -134,13 +134,15 @@ func (t *Table) findResults(limit int) error {
 
 // prefetchOffered prepares the lookups for the share of an owner.
 func (t *Table) prefetchOffered(owner int) {
-	t.rows.Part(owner).Prefetch(func(yield func([]byte) bool) {
+	keys := func(yield func([]byte) bool) {
 		for _, i := range t.output.shares[owner] {
-			if !yield(t.output.offered[i].key) {
+			if c := &t.output.offered[i]; c.row == nil && len(c.key) > 0 && !yield(c.key) {
 				return
 			}
 		}
-	})
+	}
+	t.rows.Part(owner).Fetch(keys)
+	t.rows.Part(owner).Prefetch(keys)
 }
 
 // findShare finds the results of some offered changes. It stops when those alone fill a batch.

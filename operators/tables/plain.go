@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"iter"
 	"math/bits"
 	"slices"
 
@@ -63,6 +64,17 @@ func (t *Table) takesPlain(source int) bool {
 	return t.aliases.Len() == 0 && t.carryovers.byName.Len() == 0 && !t.resumed[source-t.First].again
 }
 
+// keysOf returns the keys of the rows that have an effect.
+func (p *routed) keysOf(r *dataflow.Routes, rows []int32) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, row := range rows {
+			if p.edits[row].effect != ignores && !yield(r.Key(row)) {
+				return
+			}
+		}
+	}
+}
+
 // Receive implements dataflow.Receiver.
 func (t *Table) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes, _ dataflow.Emitter) error {
 	p := r.Prepared.(*routed)
@@ -75,14 +87,9 @@ func (t *Table) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes, _ 
 	o := t.owners[number]
 	o.firsts = codecs.Resize(o.firsts, (b.Rows+63)/64)
 	clear(o.firsts)
+	t.rows.Part(number).Fetch(p.keysOf(r, b.Selected))
 	for some := range slices.Chunk(b.Selected, keyed.PrefetchedKeys) {
-		t.rows.Part(number).Prefetch(func(yield func([]byte) bool) {
-			for _, row := range some {
-				if p.edits[row].effect != ignores && !yield(r.Key(row)) {
-					return
-				}
-			}
-		})
+		t.rows.Part(number).Prefetch(p.keysOf(r, some))
 		for _, row := range some {
 			if e := &p.edits[row]; e.effect != ignores && !t.foresee(o, t.targetOf(o, r, row), b, row, e) {
 				o.refused = true
