@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators/internal/blocks"
 	"leat/operators/internal/entry"
@@ -101,21 +102,34 @@ func (j *Join) Spillable() (bytes int64, ready bool) {
 // Spill implements dataflow.Spiller.
 func (j *Join) Spill() {
 	j.dropObsolete()
-	var rows []rowView
-	for _, o := range j.owners {
-		for _, s := range o.shares {
-			for _, c := range s.chunks {
-				for i := range c.rows {
-					if !c.rows[i].gone {
-						rows = append(doubled(rows, 1), c.view(uint32(i)))
-					}
-				}
+	live := 0
+	for c := range j.eachChunk {
+		live += c.live
+	}
+	rows := headroom.Make[rowView](live) // a view can be as large as its row
+	for c := range j.eachChunk {
+		for i := range c.rows {
+			if !c.rows[i].gone {
+				rows = append(rows, c.view(uint32(i)))
 			}
 		}
 	}
 	j.disk.matcher.add(rows)
 	for _, o := range j.owners {
 		o.empty()
+	}
+}
+
+// eachChunk iterates over the chunks of all owners.
+func (j *Join) eachChunk(yield func(*chunk) bool) {
+	for _, o := range j.owners {
+		for _, s := range o.shares {
+			for _, c := range s.chunks {
+				if !yield(c) {
+					return
+				}
+			}
+		}
 	}
 }
 

@@ -1,13 +1,9 @@
 package joins
 
 import (
-	"bytes"
-	"slices"
-
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/operators/internal/blocks"
-	"leat/operators/internal/entry"
 )
 
 // spilledTable is the matcher of a join with a table. It takes the rows of both sides in the order of their ranks. A
@@ -17,24 +13,22 @@ import (
 //	latest     the last right row of each key, a Map; and a second one for deletions, see edits.go
 //	    key    the join key
 //	    value  the rank and the cells
-//	list 'e'   a timer for each key of these Maps
-//	    key    an event time that is not after that of its row, and the join key
 //
-// Further rows of a key do not move its timer. Instead it is set again if it fires too early. So the state grows with
-// the number of keys, not with that of their changes.
+// Expired rows are never joined. They leave these Maps some time later, see sweep.
 type spilledTable struct {
 	*Join
-	due, timers       *blocks.Queue
+	due               *blocks.Queue
 	latest, deletions keyed.Map
+	sweeps            [2]sweep // of these two
 
-	tester *owner   // evaluates the condition
-	added  [][]byte // timers that are not in the list yet
-	stored []byte   // buffer
+	tester *owner // evaluates the condition
+	stored []byte // buffer
 }
 
 func newSpilledTable(j *Join) *spilledTable {
-	lists := j.disk.lists
-	return &spilledTable{Join: j, due: lists.Queue([]byte{'d'}), timers: lists.Queue([]byte{'e'}), tester: j.newOwner(1)}
+	m := &spilledTable{Join: j, due: j.disk.lists.Queue([]byte{'d'}), tester: j.newOwner(1)}
+	m.sweeps = [2]sweep{{rows: &m.latest}, {rows: &m.deletions}}
+	return m
 }
 
 func (m *spilledTable) spaces() []*keyed.Space {
@@ -49,12 +43,14 @@ func (m *spilledTable) complete(final dataflow.Time) dataflow.Time {
 	return min(final, firstTime(m.due))
 }
 
-func (m *spilledTable) mapOf(key []byte) *keyed.Map {
+func (m *spilledTable) sweepOf(key []byte) *sweep {
 	if isDeletion(key) {
-		return &m.deletions
+		return &m.sweeps[1]
 	}
-	return &m.latest
+	return &m.sweeps[0]
 }
+
+func (m *spilledTable) mapOf(key []byte) *keyed.Map { return m.sweepOf(key).rows }
 
 // last returns the last right row with a key that has been taken, even if it has expired.
 func (m *spilledTable) last(key []byte) (r rowView, found bool) {
@@ -62,9 +58,14 @@ func (m *spilledTable) last(key []byte) (r rowView, found bool) {
 	if !found {
 		return r, false
 	}
-	r = m.readRank(value[:min(len(value), rankBytes)])
+	r = m.rankOf(value)
 	r.key, r.cells = key, value[rankBytes:]
 	return r, true
+}
+
+// rankOf returns the row in a value of the Maps, without its key and cells.
+func (m *spilledTable) rankOf(value []byte) rowView {
+	return m.readRank(value[:min(len(value), rankBytes)])
 }
 
 // latestAt implements versions.
@@ -102,7 +103,6 @@ func (m *spilledTable) step(final dataflow.Time) {
 		}
 	}
 	m.disk.joined.EndRun()
-	m.addTimers()
 	m.due.Release()
 }
 
@@ -114,11 +114,8 @@ func (m *spilledTable) apply(r *rowView) {
 		}
 	}
 	m.stored = append(r.appendRank(m.stored[:0]), r.cells...)
-	rows := m.mapOf(r.key)
-	if _, found := rows.Get(r.key); !found {
-		m.added = append(m.added, append(entry.AppendTime(nil, r.t), r.key...))
-	}
-	rows.Put(r.key, m.stored)
+	m.mapOf(r.key).Put(r.key, m.stored)
+	m.sweepOf(r.key).note(r.t)
 }
 
 // join makes the joined row of a left row, if it has one.
@@ -141,36 +138,17 @@ func (m *spilledTable) join(l *rowView) {
 	}
 }
 
-// addTimers adds the new timers to their list.
-func (m *spilledTable) addTimers() {
-	slices.SortFunc(m.added, bytes.Compare)
-	for _, timer := range m.added {
-		m.timers.Add(timer, nil)
-	}
-	m.timers.EndRun()
-	clear(m.added)
-	m.added = m.added[:0]
-}
-
 func (m *spilledTable) expire(final dataflow.Time) (worked bool) {
-	var keys [][]byte
 	needed := m.reach.needed(Right, final)
-	for size := 0; len(keys) < takenRowsPerStep && size < stepBytes && firstTime(m.timers) < needed; m.timers.Take() {
-		timer, _, _ := m.timers.First()
-		keys, size = append(keys, timer[8:]), size+len(timer)+int(m.latest.Bytes()/max(1, m.latest.Len()))
-	}
-	if len(keys) == 0 {
-		return false
-	}
-	m.timers.Release()
-	m.latest.Fetch(slices.Values(keys))
-	for _, key := range keys {
-		if r, found := m.last(key); found && r.t >= needed {
-			m.added = append(m.added, append(entry.AppendTime(nil, r.t), key...))
-		} else {
-			m.mapOf(key).Delete(key)
+	for i := range m.sweeps {
+		s := &m.sweeps[i]
+		if !s.begun { // all rows that have been restored are before the watermark
+			s.begin(m.reach.needed(Right, m.progress.t), final)
+		}
+		s.advance(needed, final)
+		if s.step(func(value []byte) bool { return m.rankOf(value).t < needed }) {
+			return true
 		}
 	}
-	m.addTimers()
-	return true
+	return false
 }

@@ -1,0 +1,67 @@
+package joins
+
+import (
+	"math"
+
+	"leat/dataflow"
+	"leat/dataflow/keyed"
+)
+
+// sweep removes the expired rows of a table from a Map. It walks over the Map in step with the watermark, about twice
+// in each ttl. That reads the disk in order, while a timer for each key would cost a lookup.
+//
+// Nothing of it is stored, so a pass begins again after a restart.
+type sweep struct {
+	rows  *keyed.Map
+	begun bool
+
+	needed dataflow.Time // the rows before it have expired
+	newest dataflow.Time // no row is later
+
+	walk    keyed.Walk
+	entries int64   // the most that the Map has had during this pass
+	owed    float64 // how many entries are due to be visited
+}
+
+// passesPerTTL is how often a sweep visits each entry while the watermark advances by the ttl.
+const passesPerTTL = 2
+
+// begin prepares the first call of advance.
+func (s *sweep) begin(needed, newest dataflow.Time) {
+	s.begun, s.needed, s.newest = true, needed, max(s.newest, newest)
+}
+
+// note is called for each row that is added.
+func (s *sweep) note(t dataflow.Time) { s.newest = max(s.newest, t) }
+
+// advance makes a part of a pass due, because the rows before needed have expired at the watermark w.
+func (s *sweep) advance(needed, w dataflow.Time) {
+	if needed <= s.needed {
+		return
+	}
+	passes := passesPerTTL * (float64(needed) - float64(s.needed)) / max(1, float64(w)-float64(needed))
+	s.needed, s.entries = needed, max(s.entries, s.rows.Len())
+	s.owed = min(s.owed+passes*float64(s.entries), passesPerTTL*float64(s.entries))
+}
+
+// step visits some of the entries that are due, and removes those with expired values. It reports whether any were due.
+func (s *sweep) step(hasExpired func(value []byte) bool) (worked bool) {
+	n := int(min(math.Floor(s.owed), takenRowsPerStep))
+	if s.newest < s.needed { // all rows have expired, and the watermark may not advance any further
+		n = takenRowsPerStep
+	}
+	if n == 0 || s.rows.Len() == 0 {
+		return false
+	}
+	ended := s.rows.Walk(&s.walk, n, func(e keyed.Entry) {
+		s.owed = max(0, s.owed-1)
+		if hasExpired(e.Value) {
+			s.rows.Remove(e.Key, e.Value)
+		}
+	})
+	if ended {
+		s.entries = s.rows.Len()
+		s.owed = min(s.owed, float64(s.entries))
+	}
+	return true
+}
