@@ -16,12 +16,18 @@ import (
 // decides which partition comes next. So reading ahead changes neither the results nor their order. No record is read
 // twice.
 
+// aheadState is what limits reading ahead, see keyedState.
+type aheadState interface {
+	rowsOfWideState() int
+	isOnDisk() bool
+}
+
 // aheads has the partitions of a job that are being read ahead.
 type aheads struct {
-	flow     *flow
-	wideRows func() int // see keyedState.rowsOfWideState; only the job calls it
-	ctx      context.Context
-	cancel   context.CancelFunc
+	flow   *flow
+	state  aheadState // only the job calls it
+	ctx    context.Context
+	cancel context.CancelFunc
 	// admitted: the budget counts the job among those that read ahead. Only the job uses it.
 	admitted bool
 
@@ -29,6 +35,7 @@ type aheads struct {
 	changed sync.Cond  // a read has ended
 	active  []*ahead   // only the job changes it, so the job may read it without mu
 	queued  int        // fronts in all queues
+	frugal  bool       // state is on disk for lack of memory, so few fronts are kept
 	free    []*front
 	buffers [][]byte // not used by any batch
 }
@@ -65,8 +72,8 @@ const (
 	retryAfterRows = 64 << 10
 )
 
-func newAheads(ctx context.Context, of *flow, wideRows func() int) *aheads {
-	s := &aheads{flow: of, wideRows: wideRows}
+func newAheads(ctx context.Context, of *flow, state aheadState) *aheads {
+	s := &aheads{flow: of, state: state}
 	s.changed.L = &s.mu
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
@@ -77,6 +84,9 @@ func newAheads(ctx context.Context, of *flow, wideRows func() int) *aheads {
 func (s *aheads) start() {
 	if s.flow.crew.Len() == 1 || len(s.flow.sources.readers) > maxAheadPartitions {
 		return
+	}
+	if len(s.active) > 0 {
+		s.setFrugal(s.state.isOnDisk())
 	}
 	for source, r := range s.flow.sources.readers {
 		least := max(1, s.flow.options.Backlog/max(1, r.fanOut))
@@ -89,6 +99,25 @@ func (s *aheads) start() {
 			s.add(source, r)
 		}
 	}
+}
+
+func (s *aheads) setFrugal(frugal bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.frugal = frugal
+	if frugal {
+		n := min(len(s.free), max(0, s.room()-s.queued))
+		s.free = slices.Delete(s.free, n, len(s.free))
+		s.buffers = slices.Delete(s.buffers, min(len(s.buffers), s.room()), len(s.buffers))
+	}
+}
+
+// room returns how many fronts may be queued. The caller holds mu.
+func (s *aheads) room() int {
+	if s.frugal {
+		return max(s.flow.crew.Len(), len(s.active)) + 1
+	}
+	return max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*len(s.active))
 }
 
 // admit reports whether the job may read ahead. At most as many jobs of a node do so as there are workers. They keep
@@ -109,7 +138,7 @@ func (s *aheads) resign() {
 func (s *aheads) add(source int, r *partitionReader) {
 	times := s.flow.sources.times[source]
 	a := &ahead{
-		of: s, source: source, input: r.input, rows: min(s.flow.options.BatchRows, max(1, s.wideRows()/2)),
+		of: s, source: source, input: r.input, rows: min(s.flow.options.BatchRows, max(1, s.state.rowsOfWideState()/2)),
 		rule: s.flow.sources.timeRule(source), last: timeRelayOf(times.Progress(source)),
 		current: &readBuffer{buf: r.buf, refs: 1},
 		reader: partitionReader{source: r.source, topic: r.topic, partition: r.partition, next: r.next,
@@ -148,7 +177,7 @@ func (s *aheads) workOn(wanted *ahead) bool {
 func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	room := max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*len(s.active))
+	room := s.room()
 	for _, a := range s.active {
 		switch {
 		case a.reading || a.ended || s.queued >= room && len(a.queue) > 0:

@@ -166,6 +166,37 @@ func TestFewJobsReadAhead(t *testing.T) {
 	}
 }
 
+// stateOnDisk is the state of a job that has spilled.
+type stateOnDisk struct{ aheadState }
+
+func (stateOnDisk) isOnDisk() bool { return true }
+
+// TestFewFrontsWhileStateIsOnDisk: memory is short then, so the job also gives up the fronts that it has.
+func TestFewFrontsWhileStateIsOnDisk(t *testing.T) {
+	t.Parallel()
+	j, _ := readingAhead(t, sharedSpec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 1000)))
+	fronts := func() int {
+		for j.aheads.start(); j.aheads.work(); {
+		}
+		j.flow.crew.Wait()
+		j.aheads.mu.Lock()
+		defer j.aheads.mu.Unlock()
+		return j.aheads.queued + len(j.aheads.free)
+	}
+	if n := fronts(); n < minFronts {
+		t.Fatalf("%d fronts while the state is in memory", n)
+	}
+	j.aheads.state = stateOnDisk{j.aheads.state}
+	for j.epoch.rows.In < 500 {
+		if _, err := j.readNext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := fronts(); n > 3 {
+		t.Errorf("%d fronts while the state is on disk", n)
+	}
+}
+
 // TestFrontWithOldMarker: rows are judged by the idle marker that holds when the job takes them.
 func TestFrontWithOldMarker(t *testing.T) {
 	t.Parallel()

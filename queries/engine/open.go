@@ -76,7 +76,7 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.aheads = newAheads(ctx, &j.flow, j.keyed.rowsOfWideState)
+	j.aheads = newAheads(ctx, &j.flow, &j.keyed)
 	j.flow.setOperators(ctx, &built, j.aheads.work)
 	j.keyed.open()
 	j.keyed.ask(ctx)

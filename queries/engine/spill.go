@@ -26,6 +26,9 @@ const (
 // spills reports whether the query has keyed state that may be moved to disk.
 func (k *keyedState) spills() bool { return k.store != nil && k.copy != nil }
 
+// isOnDisk reports whether a part of the state is only on disk.
+func (k *keyedState) isOnDisk() bool { return k.spills() && k.store.IsPartial() }
+
 // spillable returns the state of the Spillers that need not stay in memory, and how much of it they can move now.
 func (k *keyedState) spillable() (all, now int64) {
 	if !k.spills() || !k.refusedAt.IsZero() {
