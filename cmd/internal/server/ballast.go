@@ -54,10 +54,11 @@ func softLimit(memory int64) int64 {
 // includes the ballast, which must not count as live data in a large heap.
 //
 // Garbage beyond half of stateBytes is allowed only up to half of the live data. So a node whose queries use all of
-// their memory stays within three times that. Their state has few pointers, which makes collections cheap.
+// their memory stays within three times that. Their state has few pointers, which makes collections cheap. A node with
+// a low stateBytes is meant to be small, so it uses only a part of its ballast.
 func garbagePercent(live, stateBytes uint64) int {
 	used := max(live, ballastBytes) - ballastBytes
-	garbage := max(min(used, stateBytes/2), used/2, ballastBytes)
+	garbage := max(min(used, stateBytes/2), used/2, min(max(stateBytes/2, ballastBytes/4), ballastBytes))
 	return int(100 * garbage / (used + ballastBytes))
 }
 
