@@ -35,6 +35,7 @@ func joined(q *fakeQuery) {
 	q.alter = func(status *queries.Status) {
 		status.StateSize = queries.StateSize{
 			StateBytes: 7, StateMemoryBytes: 3, StateDiskBytes: 5, StateMisses: 9, StateWarning: "nearly full",
+			StateSpilled: true,
 		}
 		status.LateBytes, status.Now = 11, &queries.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
 		status.Stale = &monitor.Stale{AgeMs: 1500, Wait: monitor.Wait{Reason: "source_paused"}}
@@ -141,6 +142,7 @@ func TestMetricsCount(t *testing.T) {
 		"leat_http_requests_total", "leat_partition_next_offset", "leat_shard_queued_bytes", "leat_ready", "leat_query_rows_total",
 		"leat_query_running", "leat_query_failed", "leat_query_state_bytes", "leat_query_log_bytes", "leat_query_lag_records", "leat_query_lag_seconds",
 		"leat_query_state_memory_bytes", "leat_query_state_disk_bytes", "leat_query_state_misses_total", "leat_query_state_near_limit",
+		"leat_query_state_spilled",
 		"leat_query_stale_seconds", "leat_query_now_due_seconds", "leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
 	} {
 		for _, m := range families[name].GetMetric() {
@@ -170,6 +172,7 @@ func TestMetricsCount(t *testing.T) {
 		"leat_query_state_memory_bytes q":                                         3,
 		"leat_query_state_disk_bytes q":                                           5,
 		"leat_query_state_misses_total q":                                         9,
+		"leat_query_state_spilled q":                                              1,
 		"leat_query_state_near_limit q":                                           1,
 		"leat_query_log_bytes late q":                                             11,
 		"leat_query_lag_records 0 q t":                                            3,

@@ -42,6 +42,7 @@ func queryMetrics() []metric {
 		{"leat_query_state_memory_bytes", "gauge", query, "Memory that the state takes now."},
 		{"leat_query_state_misses_total", "counter", query, "Reads of the state from disk."},
 		{"leat_query_state_near_limit", "gauge", query, "1 if the state has 80 % of a limit at which the query fails."},
+		{"leat_query_state_spilled", "gauge", query, "1 if a part of the state is only on disk."},
 		{"leat_query_waiting", "gauge", []string{"query", "reason"},
 			"1 if the query or its sink waits: partition, transaction, source, sink, error, leader, start or stalled."},
 		{"leat_query_watermark_seconds", "gauge", partition, "Watermark in event time, since 1970."},
@@ -64,6 +65,7 @@ func (c *collector) collectQueries(out samples) {
 		out.add("leat_query_state_memory_bytes", float64(q.StateMemoryBytes), q.Name)
 		out.add("leat_query_state_misses_total", float64(q.StateMisses), q.Name)
 		out.add("leat_query_state_near_limit", float64(oneIf(q.StateWarning != "")), q.Name)
+		out.add("leat_query_state_spilled", float64(oneIf(q.StateSpilled)), q.Name)
 		out.add("leat_query_log_bytes", float64(q.ResultsBytes), q.Name, "results")
 		out.add("leat_query_log_bytes", float64(q.LateBytes), q.Name, "late")
 		out.add("leat_query_log_bytes", float64(q.DeadBytes), q.Name, "dead")
