@@ -40,20 +40,26 @@ func spillCases() []spillCase {
 	const amounts = `,"select":{"left":"left.amount","right":"right.amount"}`
 	avro, protobuf := visitTopic{"left", anyID, avroVisits()}, visitTopic{"right", newIDs, protobufVisits()}
 	left, right := visitTopic{"left", earlierID, jsonVisits()}, visitTopic{"right", newIDs, jsonVisits()}
+	const unbounded = `,"max_disk_bytes":"100GiB"`
 	one := []visitTopic{visits}
+	running := `"source":` + visits.source("") + `,"group_by":["id"],"aggregate":{"n":"count()","a":"sum(amount)"}`
 	return []spillCase{
 		{"tumbling", "tumbling window", 6_000_000, one, grouped(`{"tumbling":"1d"}`, "sum")},
 		{"hopping", "hopping windows", 6_000_000, one, grouped(`{"hopping":"2d","every":"1d"}`, "sum")},
-		{"stddev", "tumbling window with `stddev`", 4_000_000, one, grouped(`{"tumbling":"1d"}`, "stddev")},
+		{"stddev", "tumbling window with `stddev`", 4_400_000, one, grouped(`{"tumbling":"1d"}`, "stddev")},
 		{"sessions", "sessions", 3_600_000, one, grouped(`{"session":"1d"}`, "sum")},
 		{"windowed-join", "windowed join of Avro with Protobuf", 2_800_000, []visitTopic{avro, protobuf},
 			joined(&avro, &protobuf, "", `,"window":{"tumbling":"1d"}`) +
 				`,"window":{"tumbling":"1m"},"group_by":["right.amount"],"aggregate":{"n":"count()","a":"sum(left.amount)"}`},
-		{"interval-join", "interval join", 1_700_000, []visitTopic{left, right},
+		{"interval-join", "interval join", 2_100_000, []visitTopic{left, right},
 			joined(&left, &right, "", `,"window":{"within":"1d"}`) + amounts},
-		{"table-join", "join with a table", 3_200_000, []visitTopic{left, right},
+		{"table-join", "join with a table", 3_400_000, []visitTopic{left, right},
 			joined(&left, &right, `,"table":{"ttl":"1d"}`, "") + amounts},
-		{"lag", "rows that `lag` holds back", 2_300_000, one, `"source":` + visits.source(`,"max_out_of_orderness":"1d"`) +
+		{"running", "running groups", 6_000_000, one, running + unbounded},
+		{"running-ttl", "running groups with `ttl`", 3_800_000, one, running + `,"ttl":"1d"`},
+		{"tables", "join of tables", 1_000_000, []visitTopic{left, right},
+			`"join":{"on":[["id","id"]],"left":` + left.table("ts") + `,"right":` + right.table("id") + "}" + amounts + unbounded},
+		{"lag", "rows that `lag` holds back", 2_400_000, one, `"source":` + visits.source(`,"max_out_of_orderness":"1d"`) +
 			`,"lag":{"by":["amount"],"values":{"before":"ts"},"within":"1h"},"select":{"id":"id","before":"before"}`},
 	}
 }

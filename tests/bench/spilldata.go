@@ -84,6 +84,11 @@ func (t *visitTopic) source(members string) string {
 	return `{"topic":"` + t.name + `","until":"end",` + t.format.members + members + `}`
 }
 
+// table returns a topic of JSON as a table with a key, for a bounded query.
+func (t *visitTopic) table(key string) string {
+	return `{"topic":"` + t.name + `","until":"end","table":{"key":"` + key + `"}}`
+}
+
 // fillVisits creates a topic with two partitions. each gets the lines of each call; it may be nil.
 func (e *engineBench) fillVisits(node *server, t *visitTopic, records int, each func([]byte) error) error {
 	const linesPerCall, partitions = 5000, 2
