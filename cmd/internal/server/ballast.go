@@ -13,7 +13,7 @@ import (
 // ballastBytes is added to the heap of a node as the garbage collector sees it.
 const ballastBytes = 64 << 20
 
-// carryBallast makes the garbage collector run as seldom as with a heap of at least ballastBytes, until drop is
+// carryBallast makes the garbage collector run as seldom as with a heap of about ballastBytes, until drop is
 // called. A node has a small heap and allocates much, so the collector would run many times a second to free little.
 // The pages of the ballast are never touched and use no memory. The collector also runs more often when little memory
 // is left, so that the process is not killed for garbage. If GOGC or GOMEMLIMIT configure the collector, nothing is
@@ -50,15 +50,15 @@ func softLimit(memory int64) int64 {
 	return memory - max(memory/10, min(burstBytes, memory/5))
 }
 
-// garbagePercent returns the GOGC that allows as much garbage as there is live data, and at least ballastBytes. live
+// garbagePercent returns the GOGC that allows as much garbage as there is live data, and usually ballastBytes. live
 // includes the ballast, which must not count as live data in a large heap.
 //
-// Garbage beyond half of stateBytes is allowed only up to half of the live data. So a node whose queries use all of
+// Garbage beyond half of stateBytes is allowed only up to a third of the live data. So a node whose queries use all of
 // their memory stays within three times that. Their state has few pointers, which makes collections cheap. A node with
 // a low stateBytes is meant to be small, so it uses only a part of its ballast.
 func garbagePercent(live, stateBytes uint64) int {
 	used := max(live, ballastBytes) - ballastBytes
-	garbage := max(min(used, stateBytes/2), used/2, min(max(stateBytes/2, ballastBytes/4), ballastBytes))
+	garbage := max(min(used, stateBytes/2), used/3, min(max(stateBytes/2, ballastBytes/4), ballastBytes))
 	return int(100 * garbage / (used + ballastBytes))
 }
 

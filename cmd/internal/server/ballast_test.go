@@ -42,7 +42,7 @@ func TestGarbageOfLargeHeaps(t *testing.T) {
 	const mib = 1 << 20
 	for _, c := range []struct{ used, state, garbage uint64 }{
 		{0, 1024, 64}, {10, 1024, 64}, {64, 1024, 64}, {100, 1024, 100}, {4096, 8192, 4096},
-		{10, 1, 16}, {10, 64, 32}, {100, 1, 50}, {200, 256, 128}, {4096, 256, 2048},
+		{10, 1, 16}, {10, 64, 32}, {120, 1, 40}, {200, 256, 128}, {3072, 256, 1024},
 	} {
 		c.used, c.state, c.garbage = c.used*mib, c.state*mib, c.garbage*mib
 		live := c.used + ballastBytes
