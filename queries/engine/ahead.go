@@ -85,8 +85,8 @@ func (s *aheads) start() {
 	if s.flow.crew.Len() == 1 || len(s.flow.sources.readers) > maxAheadPartitions {
 		return
 	}
-	if len(s.active) > 0 {
-		s.setFrugal(s.state.isOnDisk())
+	if onDisk := s.state.isOnDisk(); onDisk || s.frugal {
+		s.setFrugal(onDisk)
 	}
 	for source, r := range s.flow.sources.readers {
 		least := max(1, s.flow.options.Backlog/max(1, r.fanOut))
