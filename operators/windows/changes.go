@@ -23,8 +23,9 @@ type round struct {
 	entering []*segment    // like dirty, with the segments that have no changes but share a window with one that has
 }
 
-// OnChanges implements dataflow.ChangeHandler: each call emits at most one batch, in order of window end and key. Rows
-// that cannot be computed are skipped; they become dead letters when their window closes.
+// OnChanges implements dataflow.ChangeHandler: each call emits at most one batch. The rows of a round are in order of
+// window end and key, and there is one round unless groups are on disk. Rows that cannot be computed are skipped; they
+// become dead letters when their window closes.
 func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	if !a.Changes {
 		return true, nil
@@ -68,7 +69,8 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 }
 
-// endRound reports whether all changes have been emitted. Otherwise groups on disk need further rounds.
+// endRound reports whether all changes have been emitted. Otherwise groups that are postponed or on disk need
+// further rounds.
 func (a *Aggregate) endRound(out dataflow.Emitter) (done bool) {
 	if len(a.disk.postponed) == 0 && !a.hasSpilledChanges() {
 		return true

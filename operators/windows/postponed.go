@@ -10,7 +10,7 @@ import (
 // A changed group of hopping windows is read back in all panes that overlap its own. For all changed groups at once,
 // that could be the whole state. So most of them are postponed to further rounds, between which the job can spill.
 //
-// All changes of a key stay in the same round, see aggregates.List.BeginChanges.
+// All changes that a key has in memory stay in the same round, see aggregates.List.BeginChanges.
 
 // postponedGroup is a group in memory that has changed, but is not marked so.
 type postponedGroup struct {
@@ -20,9 +20,12 @@ type postponedGroup struct {
 
 func (g postponedGroup) key() []byte { return g.part.Key(g.slot) }
 
-// groupsPerRound returns how many changed groups of hopping windows a round should have.
+// groupsPerRound returns how many changed groups a round should have. Each is read back in all panes that overlap its
+// own. There are fewer of them if the groups on disk are large.
 func (a *Aggregate) groupsPerRound() int {
-	return 1 + grouping.ChunkRows/int(min(int64(max(1, a.disk.panes)), 2*a.size/a.every-1))
+	panes, groups := max(1, min(int64(a.disk.panes), 2*a.size/a.every-1)), a.disk.groups.Space()
+	size := max(1, groups.Bytes()/max(1, groups.Len()))
+	return int(1 + min(grouping.ChunkRows, grouping.ChunkBytes/size)/panes)
 }
 
 // postponeChanges postpones all changed groups if they are too many for a round.

@@ -124,8 +124,8 @@ func (a *Aggregate) readBackChanges() {
 	if _, _, found := changes.First(); !found && len(a.disk.stale) > 0 {
 		a.listStale()
 	}
-	before, panes := a.StateBytes(), 2*a.size/a.every-1 // each group is also read back in the overlapping panes
-	for n := int64(0); n*panes < grouping.ChunkRows && (a.StateBytes()-before)*panes < grouping.ChunkBytes; n++ {
+	before := a.StateBytes()
+	for n := a.groupsPerRound(); n > 0 && a.StateBytes()-before < grouping.ChunkBytes; n-- {
 		record, _, found := changes.First()
 		if !found {
 			break
