@@ -10,7 +10,7 @@ import (
 // share much of that work: the cursor stays in the same tables and index blocks, and often in the same data block. So
 // an operator that knows its next keys passes them to Fetch.
 
-// FetchedKeys is how many keys to pass to Fetch at a time, if an operator knows more. It is the size of a batch.
+// FetchedKeys is how many keys to pass to Fetch at a time, if an operator knows more.
 const FetchedKeys = 4096
 
 // maxFetchedBytes is about how much a part reads in one call. Its other keys are looked up when they are used, so large
@@ -73,7 +73,7 @@ func (p *Part) listForFetch(key []byte) {
 	}
 }
 
-// list adds a name to those that fetchListed looks up. Long names are left to their use, like large entries.
+// list adds a name to those that fetchListed looks up. It leaves the name out if the list is full.
 func (p *Part) list(name []byte) {
 	f := &p.fetching
 	if len(f.text)+len(name) > maxFetchedBytes {

@@ -14,7 +14,7 @@ import (
 // it replaces a filter that has become too full.
 //
 // A Multimap has a second filter with whole names, for the new members of keys that exist. The filters of the disk do
-// not help with those, because they have only keys, see PrefixLen.
+// not help with those, because they usually have only keys, see PrefixLen.
 type filter struct {
 	words  []uint64 // a key sets four bits of one word; nil if there is no filter
 	ready  bool     // all keys on disk have been added

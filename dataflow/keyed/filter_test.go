@@ -74,7 +74,7 @@ func TestNewMembersSeldomReadTheDisk(t *testing.T) {
 	}
 	before := r.store.Usage().Misses
 	for n := range members {
-		r.lists.Remove(key, fmt.Append(nil, n), value)
+		r.lists.Remove(key, fmt.Append(nil, n), len(value))
 	}
 	r.snapshot()
 	r.copyLog(len(r.log))

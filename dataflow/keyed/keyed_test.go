@@ -192,10 +192,10 @@ func (r *rig) operate() {
 		r.lists.Put(k, m, v)
 		r.want[name] = value
 	case op == 4 && exists && inMap:
-		r.values.Remove(k, []byte(old))
+		r.values.Remove(k, len(old))
 		delete(r.want, name)
 	case op == 4 && exists:
-		r.lists.Remove(k, m, []byte(old))
+		r.lists.Remove(k, m, len(old))
 		delete(r.want, name)
 	case op < 7 && inMap:
 		found = r.values.Delete(k)

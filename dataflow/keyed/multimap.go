@@ -66,10 +66,10 @@ func (m *Multimap) Delete(key, member []byte) (found bool) {
 	return p.delete(p.nameOf(key, member))
 }
 
-// Remove is like Delete for a member that is known to have a value, as after a scan. It never reads the disk.
-func (m *Multimap) Remove(key, member, value []byte) {
+// Remove is like Delete for a member that is known to have a value of the given length. It never reads the disk.
+func (m *Multimap) Remove(key, member []byte, valueBytes int) {
 	p := m.partOf(key)
-	p.remove(p.nameOf(key, member), len(value))
+	p.remove(p.nameOf(key, member), valueBytes)
 }
 
 // Scan returns the members of a key that are not less than from, in order, with their values. The owner of the key must

@@ -176,8 +176,8 @@ func (m *Map) Keep(key, value []byte, isNew bool) (stored []byte) {
 	return stored
 }
 
-// Remove is like Delete for a key that is known to have a value, as during a walk. It never reads the disk.
-func (m *Map) Remove(key, value []byte) { m.partOf(key).remove(key, len(value)) }
+// Remove is like Delete for a key that is known to have a value of the given length. It never reads the disk.
+func (m *Map) Remove(key []byte, valueBytes int) { m.partOf(key).remove(key, valueBytes) }
 
 // Delete removes a key, and reports whether it had a value.
 func (m *Map) Delete(key []byte) (found bool) { return m.partOf(key).delete(key) }

@@ -57,7 +57,7 @@ func (st *Store) Usage() (u Usage) {
 	return u
 }
 
-// IsPartial is Usage.Partial.
+// IsPartial reports whether some entries are only on disk.
 func (st *Store) IsPartial() bool {
 	return slices.ContainsFunc(st.spaces, func(s *Space) bool { return !s.InMemory() })
 }

@@ -165,7 +165,9 @@ func (s *Stored) Reclaim(n int, values int64, all bool) {
 		in.unused.Part(in.owner).Walk(&in.inUnused, n, func(e keyed.Entry) { in.unused.Delete(e.Key) })
 		in.reclaiming, in.reclaimed = nil, nil
 	case all: // unlike a scan, a walk does not have to sort the members
-		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) { in.members.Remove(e.Key, e.Member, e.Value) })
+		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) {
+			in.members.Remove(e.Key, e.Member, len(e.Value))
+		})
 	default:
 		in.reclaim(n)
 	}
@@ -201,7 +203,7 @@ func (s *sets) reclaim(n int) {
 			}
 		}
 		for _, m := range members {
-			s.members.Remove(s.reclaiming, m[0], m[1])
+			s.members.Remove(s.reclaiming, m[0], len(m[1]))
 			s.reclaimed = m[0]
 		}
 		if n > 0 {

@@ -156,7 +156,7 @@ func (s *sets) setFrequency(of *set, key []byte, before, after uint64) {
 	s.member = append(binary.BigEndian.AppendUint64(s.member[:0], ^before), key...)
 	isKept := func() bool { return len(of.summary) == 0 || bytes.Compare(s.member, of.summary) <= 0 }
 	if before > 0 && isKept() {
-		s.members.Remove(s.key(of, 1), s.member, nil)
+		s.members.Remove(s.key(of, 1), s.member, 0)
 		of.below--
 	}
 	binary.BigEndian.PutUint64(s.member, ^after)
@@ -175,7 +175,7 @@ func (s *sets) keepMostFrequent(of *set, k uint64) {
 		}
 	}
 	for _, member := range members[k:] {
-		s.members.Remove(s.key(of, 1), member, nil)
+		s.members.Remove(s.key(of, 1), member, 0)
 	}
 	of.summary, of.below = bytes.Clone(members[k-1]), k
 }
@@ -196,7 +196,7 @@ func (s *sets) balance(of *set, rank uint64) {
 		}
 		for _, m := range moved {
 			of.summary, _ = cutReversed(m[0])
-			s.members.Remove(s.key(of, 1), m[0], m[1])
+			s.members.Remove(s.key(of, 1), m[0], len(m[1]))
 			s.members.Insert(s.key(of, 0), of.summary, m[1])
 		}
 		return
@@ -213,7 +213,7 @@ func (s *sets) balance(of *set, rank uint64) {
 		moved = append(moved, [2][]byte{member, count})
 	}
 	for _, m := range slices.Backward(moved) {
-		s.members.Remove(s.key(of, 0), m[0], m[1])
+		s.members.Remove(s.key(of, 0), m[0], len(m[1]))
 		s.member = appendReversed(s.member[:0], m[0])
 		s.members.Insert(s.key(of, 1), s.member, m[1])
 	}

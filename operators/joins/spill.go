@@ -48,8 +48,8 @@ type matcher interface {
 	step(final dataflow.Time)
 	// isBusy reports whether a step has left work in memory for the next one. Then add must not be called.
 	isBusy() bool
-	// expire removes some of the rows that are not needed once all joined rows before final have been made. It reports
-	// whether there were any.
+	// expire takes a step to remove the rows that are not needed once all joined rows before final have been made. It
+	// returns false if there is nothing to do for now.
 	expire(final dataflow.Time) (worked bool)
 }
 
@@ -61,7 +61,8 @@ type disk struct {
 	spaces  []*keyed.Space
 
 	moved   dataflow.Time
-	changed bool // moved has changed since the last snapshot
+	swept   dataflow.Time // see sweep.passed
+	changed bool          // moved or swept has changed since the last snapshot
 
 	batch      []joined // rows that have been taken from joined, and have not been emitted
 	mayFail    bool     // the condition may fail for one of them
@@ -73,7 +74,7 @@ const stepBytes = 1 << 20
 
 func (j *Join) initDisk() {
 	d := &j.disk
-	d.lists, d.moved = blocks.NewLists(), dataflow.MinTime
+	d.lists, d.moved, d.swept = blocks.NewLists(), dataflow.MinTime, dataflow.MinTime
 	d.joined = d.lists.Queue([]byte{'j'})
 	switch _, windowed := j.reach.(*sameWindow); {
 	case j.table:
@@ -106,7 +107,7 @@ func (j *Join) Spill() {
 	for c := range j.eachChunk {
 		live += c.live
 	}
-	rows := headroom.Make[rowView](live) // a view can be as large as its row
+	rows := headroom.Make[rowView](live) // growing it would take as much memory as the rows themselves
 	for c := range j.eachChunk {
 		for i := range c.rows {
 			if !c.rows[i].gone {

@@ -36,7 +36,7 @@ type spilledInterval struct {
 	taken rankRange
 	left  []rowView // those of them that the workbench has not had, by key
 
-	name, zeros []byte // buffers
+	name []byte // buffer
 }
 
 // rankRange has the rows from one rank to another, both included.
@@ -207,8 +207,7 @@ func (m *spilledInterval) expire(final dataflow.Time) (worked bool) {
 			if in.Bad || length > dataflow.MaxRowMemory {
 				keyed.Fail(entry.ErrDamaged)
 			}
-			m.zeros = slices.Grow(m.zeros[:0], int(length))[:length] // the index needs only the size of the value
-			m.index.Remove(in.Src, rank, m.zeros)
+			m.index.Remove(in.Src, rank, int(length))
 			size += len(rank) + len(value) + int(length)
 		}
 		if size > 0 {

@@ -19,7 +19,7 @@ type spilledTable struct {
 	*Join
 	due               *blocks.Queue
 	latest, deletions keyed.Map
-	sweeps            [2]sweep // of these two
+	sweeps            [2]sweep // of latest and of deletions
 
 	tester *owner // evaluates the condition
 	stored []byte // buffer
@@ -139,16 +139,19 @@ func (m *spilledTable) join(l *rowView) {
 }
 
 func (m *spilledTable) expire(final dataflow.Time) (worked bool) {
-	needed := m.reach.needed(Right, final)
+	d, needed := &m.disk, m.reach.needed(Right, final)
 	for i := range m.sweeps {
 		s := &m.sweeps[i]
 		if !s.begun { // all rows that have been restored are before the watermark
-			s.begin(m.reach.needed(Right, m.progress.t), final)
+			s.begin(m.reach.needed(Right, m.progress.t), final, d.swept)
 		}
 		s.advance(needed, final)
-		if s.step(func(value []byte) bool { return m.rankOf(value).t < needed }) {
+		if s.step(func(value []byte) dataflow.Time { return m.rankOf(value).t }) {
 			return true
 		}
+	}
+	if swept := min(m.sweeps[0].passed, m.sweeps[1].passed); swept > d.swept {
+		d.swept, d.changed = swept, true
 	}
 	return false
 }

@@ -27,7 +27,7 @@ import (
 //	                 +-----+------+-------------+
 //	          only in old state logs: a deletion of all rows of the side up to this bucket
 //	spilled   key    'd'
-//	          value  disk.moved, and Join.next of the left and the right side; i64 ^ 1<<63 each; see spill.go
+//	          value  disk.moved, Join.next of the left and the right side, and disk.swept; i64 ^ 1<<63 each
 //	progress  key    +-----+
 //	                 | 'w' |
 //	                 +-----+
@@ -117,7 +117,8 @@ func (o *owner) snapshot(w *dataflow.StateWriter, compacts bool) {
 func (j *Join) writeProgress(w *dataflow.StateWriter) {
 	if d := &j.disk; d.changed {
 		value := entry.AppendTime(entry.AppendTime(nil, d.moved), dataflow.Time(j.next[Left]))
-		w.Put(0, []byte{spilledEntry}, entry.AppendTime(value, dataflow.Time(j.next[Right])))
+		value = entry.AppendTime(entry.AppendTime(value, dataflow.Time(j.next[Right])), d.swept)
+		w.Put(0, []byte{spilledEntry}, value)
 		d.changed = false
 	}
 	isLogged := func(o *owner) bool { return o.logged }
@@ -235,8 +236,8 @@ func (j *Join) Restore(e dataflow.StateEntry) error {
 	switch {
 	case len(e.Key) == 1 && e.Key[0] == progressEntry && !e.Deleted:
 		return j.restoreProgress(e.Value)
-	case len(e.Key) == 1 && e.Key[0] == spilledEntry && len(e.Value) == 3*8:
-		j.disk.moved = entry.ReadTime(e.Value)
+	case len(e.Key) == 1 && e.Key[0] == spilledEntry && len(e.Value) == 4*8:
+		j.disk.moved, j.disk.swept = entry.ReadTime(e.Value), entry.ReadTime(e.Value[3*8:])
 		for side := range j.gone {
 			j.gone[side] = max(j.gone[side], j.disk.moved)
 			j.next[side] = max(j.next[side], log.Offset(entry.ReadTime(e.Value[8+8*side:])))

@@ -42,6 +42,6 @@ func (q *queue) first(work int, end []byte) (list []queued) {
 
 // remove removes the first entry.
 func (q *queue) remove(e queued) {
-	q.Remove(nil, e.member, e.value)
+	q.Remove(nil, e.member, len(e.value))
 	q.from = append(q.from[:0], e.member...)
 }

@@ -36,7 +36,6 @@ type Join struct {
 	// that a key which loses one row and gains another is not without rows in between.
 	removed []queued
 	inputs  []input // of the current batch
-	saving  []byte  // buffer, see savedChange
 
 	workers dataflow.Workers
 	owners  []*owner // nil with one worker; each is made when it is first needed

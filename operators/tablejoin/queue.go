@@ -160,7 +160,7 @@ func (j *Join) pop(n int) {
 		q.olds -= min(1, len(c.old))
 		q.bySide[c.side]--
 	}
-	q.advance(changeEntry, n, func(key []byte, i int) { j.pending.Remove(key, j.savedChange(i)) })
+	q.advance(changeEntry, n, func(key []byte, i int) { j.pending.Remove(key, q.changes[i].savedBytes()) })
 	clear(q.changes[:n])
 	if q.changes = q.changes[n:]; len(q.changes) == 0 {
 		q.changes = q.memory[:0]

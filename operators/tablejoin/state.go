@@ -95,25 +95,29 @@ func (j *Join) Cached() (memory, unflushed int64) {
 
 // Release implements dataflow.Cacher. The entries in the pages keep memory of the spaces alive.
 func (j *Join) Release() {
-	j.page, j.peers, j.pairs, j.spans, j.saving = page{}, page{}, nil, nil, nil
+	j.page, j.peers, j.pairs, j.spans = page{}, page{}, nil, nil
 	clear(j.owners)
 	if len(j.queue.changes) == 0 {
 		j.queue.changes, j.queue.memory = nil, nil
 	}
 }
 
-// savedChange returns the value of a change of the queue in Join.pending. It is valid until the next call.
-func (j *Join) savedChange(i int) []byte {
-	c := &j.queue.changes[i]
-	j.saving = entry.AppendSized(entry.AppendSized(append(j.saving[:0], byte(c.side)), c.old), c.new)
-	return j.saving
+// savedBytes returns the length of the value that Flush writes for a change.
+func (q *queued) savedBytes() int {
+	var length [binary.MaxVarintLen64]byte
+	return 1 + binary.PutUvarint(length[:], uint64(len(q.old))) + binary.PutUvarint(length[:], uint64(len(q.new))) +
+		len(q.old) + len(q.new)
 }
 
 // Flush implements dataflow.Cacher.
 func (j *Join) Flush() {
 	var value []byte
 	q := &j.queue
-	q.save(&j.pending, changeEntry, len(q.changes), j.savedChange)
+	q.save(&j.pending, changeEntry, len(q.changes), func(i int) []byte {
+		c := &q.changes[i]
+		value = entry.AppendSized(entry.AppendSized(append(value[:0], byte(c.side)), c.old), c.new)
+		return value
+	})
 	q.unsaved = 0
 	j.madeAt.save(&j.pending, joinedEntry, len(j.made), func(i int) []byte {
 		value = append(value[:0], 0)

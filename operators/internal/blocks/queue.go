@@ -179,7 +179,7 @@ func (q *Queue) Pass() {
 	q.spent = q.spent[:0]
 }
 
-func (q *Queue) remove(b block) { q.lists.blocks.Remove(q.list, b.member, b.records) }
+func (q *Queue) remove(b block) { q.lists.blocks.Remove(q.list, b.member, len(b.records)) }
 
 func (q *Queue) removePosition() {
 	if q.hasPosition {
