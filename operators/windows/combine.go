@@ -15,14 +15,16 @@ import (
 // A group that keeps getting rows is in many runs, so the disk use of a long window would grow with its rows. The runs
 // of a pane are therefore combined into one from time to time, in which each group has one partial for each source.
 // That happens when the new runs are as large as the result of the last time, so a record is written about twice at
-// most.
+// most. If the last time has saved little, because few keys repeat, it waits until they are several times as large.
 //
 // It is done in steps, between which the job can commit. Each step replaces the records of a range of keys, and leaves
 // a valid list. So a job that stops in between does not have to continue it.
 
 const (
-	// combinedRuns is the least number of new runs that are combined. Closing a window merges that many cheaply.
-	combinedRuns = 32
+	// combinedRuns is the least number of new runs that are combined.
+	combinedRuns = 4
+	// rareFactor is how much larger than the last result the new runs may grow if few keys repeat.
+	rareFactor = 7
 	// combinedBytes is how much a step reads.
 	combinedBytes = 2 << 20
 )
@@ -32,7 +34,11 @@ func (a *Aggregate) noteRun(s *segment) {
 	d := s.spilled
 	d.runs++
 	d.added++
-	isDue := !a.disk.readsBack && d.added >= combinedRuns && d.addedBytes >= d.joinedBytes
+	most := d.joinedBytes
+	if d.joinedBytes > d.readBytes/4*3 {
+		most *= rareFactor
+	}
+	isDue := !a.disk.readsBack && d.added >= combinedRuns && d.addedBytes >= most
 	if isDue && !slices.Contains(a.disk.overdue, s) {
 		a.disk.overdue = append(a.disk.overdue, s)
 	}
@@ -49,7 +55,7 @@ func (a *Aggregate) combine() {
 	s := a.disk.overdue[0]
 	d, list := s.spilled, listOf(s.pane)
 	if d.from == nil {
-		d.from, d.added, d.addedBytes, d.joinedBytes = []byte{0}, 0, 0, 0
+		d.from, d.added, d.addedBytes, d.readBytes, d.joinedBytes = []byte{0}, 0, 0, 0, 0
 	}
 	c := combiner{Aggregate: a, queue: a.disk.groups.QueueFrom(list, d.from), cells: a.List.NewGroups()}
 	for c.read < combinedBytes && c.combineGroup() {
@@ -61,7 +67,8 @@ func (a *Aggregate) combine() {
 		to.Add(in.Sized(), in.Sized())
 	}
 	to.EndRun()
-	d.from, d.joinedBytes = bytes.Clone(next), d.joinedBytes+int64(len(c.records))
+	d.from = bytes.Clone(next)
+	d.readBytes, d.joinedBytes = d.readBytes+int64(c.read), d.joinedBytes+int64(len(c.records))
 	if !more {
 		d.from, a.disk.overdue = nil, a.disk.overdue[1:]
 	}

@@ -130,7 +130,7 @@ func TestCombinedRunsKeepTheOrderOfRows(t *testing.T) {
 		"tumbling":                 {every: 100, rows: 20, keys: 50},
 		"hopping":                  {every: 50, rows: 20, keys: 50},
 		"in steps":                 {every: 100, rows: 25, keys: 1500, width: 600, inSteps: true},
-		"in steps of large groups": {every: 100, rows: 8, keys: 5, width: 3000, inSteps: true},
+		"in steps of large groups": {every: 100, rows: 16, keys: 5, width: 3000, inSteps: true},
 	} {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", restarts ", restarts), func(t *testing.T) {
@@ -139,7 +139,7 @@ func TestCombinedRunsKeepTheOrderOfRows(t *testing.T) {
 				}
 				w := newSpillTwins(t, c.every, "first", "last", "collect", "count")
 				w.restarts = restarts
-				for range 2*combinedRuns + 10 {
+				for range 74 {
 					w.addRun(c.rows, c.keys, c.width)
 				}
 				if w.combined == 0 || c.inSteps && w.partly == 0 {
@@ -161,7 +161,10 @@ func TestDiskUseOfHotGroups(t *testing.T) {
 		}
 		return w.largestOnDisk
 	}
-	if early, late := addRuns(2*combinedRuns), addRuns(10*combinedRuns); late > early*11/10 {
+	if one, many := addRuns(1), addRuns(63); many > 6*one {
+		t.Errorf("the disk use has grown from %d bytes for one run to %d", one, many)
+	}
+	if early, late := w.largestOnDisk, addRuns(320); late > early*11/10 {
 		t.Errorf("the disk use has grown from %d to %d bytes", early, late)
 	}
 	w.finish()

@@ -67,14 +67,16 @@ type spilled struct {
 
 	added       int    // runs since they were last combined
 	addedBytes  int64  // their size
-	joinedBytes int64  // the size of the runs after they were last combined
+	readBytes   int64  // the size of the runs before they were last combined
+	joinedBytes int64  // and afterwards
 	from        []byte // the key at which combining or listing the stale groups goes on; nil = the first
 }
 
 func (d *disk) init(readsBack bool) {
-	d.groups, d.pending, d.readsBack = blocks.NewLists(), blocks.NewLists(), readsBack
-	if readsBack {
-		d.groups = blocks.NewIndexedLists()
+	// The format does not depend on readsBack, because a run without changes looks into the open windows of any query.
+	d.groups, d.pending, d.readsBack = blocks.NewIndexedLists(), blocks.NewLists(), readsBack
+	if !readsBack {
+		d.groups.Space().DoNotCache()
 	}
 	d.changes, d.unsaved = d.pending.Queue(nil), map[*segment]struct{}{}
 }

@@ -34,7 +34,8 @@ func NewLists() Lists {
 	return l
 }
 
-// NewIndexedLists returns Lists whose records are also found by their keys, see Lists.Put.
+// NewIndexedLists returns Lists whose records are also found by their keys, see Lists.Put. They are stored differently
+// from those of NewLists.
 func NewIndexedLists() Lists {
 	l := Lists{keyed.NewMultimap()}
 	l.blocks.FilterByMember()
