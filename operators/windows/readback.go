@@ -26,21 +26,23 @@ const paneBytes = 16
 // readBack moves the partials of a group from the list of a pane to memory, if they are there. Different owners may
 // call it at the same time, each with its own scratch memory.
 func (a *Aggregate) readBack(o *owner, e *grouping.Encoder, of pane, hash uint64, key []byte) {
-	before := o.bytes
 	in := entry.Reader{Src: a.disk.take(e, of, key)}
 	if len(in.Src) == 0 {
 		return
 	}
+	var size int64
 	for len(in.Src) > 0 {
 		p := a.use(o, place{of, a.readSource(&in)})
+		before := p.GroupBytes() // o.bytes lacks the latest rows of the batch
 		slot := p.Find(hash, key)
 		if err := e.ReadWhole(&in, p.Groups, slot); err != nil {
 			keyed.Fail(err)
 		}
 		o.mark(p, slot, key)
 		o.recount(p)
+		size += p.GroupBytes() - before
 	}
-	if size := o.bytes - before; size > pieceBytes {
+	if size > pieceBytes {
 		a.disk.mu.Lock()
 		defer a.disk.mu.Unlock()
 		a.disk.largest = max(a.disk.largest, size)

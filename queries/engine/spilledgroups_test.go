@@ -106,6 +106,24 @@ func TestGroupThatIsReadBackHasToFit(t *testing.T) {
 	}
 }
 
+// TestSmallGroupsThatAreReadBackFit: the other groups of its batch do not count as part of a group that is read back.
+func TestSmallGroupsThatAreReadBackFit(t *testing.T) {
+	t.Parallel()
+	in := spillInput{}
+	for i := range 2000 {
+		key := i
+		if i%400 == 399 {
+			key = i % 2
+		}
+		in.add("in", i%2, nil, fmt.Appendf(nil, `{"t":1,"k":"%02000d","v":1.5}`, key))
+	}
+	const members = timedEvents + `"max_state_bytes":150000,"window":{"tumbling":"1h"},"aggregate":{"d":"stddev(v)"}`
+	s := newSpillTrial(t, in, members, Options{Workers: 1, BatchRows: 100, EpochRows: 100})
+	if got := s.run(); len(got.Results) != 1995 || s.marks == 0 {
+		t.Errorf("%d rows after %d spills", len(got.Results), s.marks)
+	}
+}
+
 // TestOnlySpilledStateHasAKeyedLog: a query pays for the keyed log only if it spills. Its state log then has the mark
 // that makes older releases refuse it.
 func TestOnlySpilledStateHasAKeyedLog(t *testing.T) {
