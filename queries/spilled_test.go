@@ -8,6 +8,35 @@ import (
 	"leat/queries/querytest"
 )
 
+// TestOpenWindowsOfSpilledState: they have each group once, whether it is on disk or has been read back, and whatever
+// the query emits.
+func TestOpenWindowsOfSpilledState(t *testing.T) {
+	t.Parallel()
+	const keys = 500
+	for _, window := range []string{`{"tumbling":"1h"}`, `{"session":"1h"}`} {
+		for _, emit := range []string{``, `,"emit":"changes"`, `,"emit":"changes","having":"n > 0"`} {
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, nil)
+				m := startManager(t, b, "one", withCopies(b), func(c *ManagerConfig) { c.Options.KeyedMemory = 20_000 })
+				defer m.stop()
+				m.create(countsByKey + `"window":` + window + emit + `}`)
+				appendKeys(t, b, 0, keys)
+				settle()
+				appendKeys(t, b, keys-100, keys)
+				settle()
+				open, err := m.OpenWindows(t.Context(), "q", 2*keys)
+				twice := 0
+				for _, row := range open.Rows {
+					twice += strings.Count(string(row), `"n":2`)
+				}
+				if s := m.status("q"); err != nil || len(open.Rows) != keys || twice != 100 || !s.StateSpilled {
+					t.Errorf("%s%s: %d rows, %d with two records, %v; %+v", window, emit, len(open.Rows), twice, err, s.StateSize)
+				}
+			})
+		}
+	}
+}
+
 // TestSpilledChangesAfterAnEdit: the rows of windows and sessions on disk are emitted again when an edit has changed
 // them, and not after a restart.
 func TestSpilledChangesAfterAnEdit(t *testing.T) {

@@ -165,8 +165,11 @@ func groupOf(key []byte) byte { return byte(codecs.KeyHash(key) % dataflow.KeyGr
 
 // restore applies an entry whose key begins with ShownEntry.
 func (s *Shown) restore(e dataflow.StateEntry) error {
-	if s == nil || len(e.Key) < 9 || !e.Deleted && (len(e.Value) != 1 || e.Value[0] != 1) {
+	if len(e.Key) < 9 || !e.Deleted && (len(e.Value) != 1 || e.Value[0] != 1) {
 		return entry.ErrDamaged
+	}
+	if s == nil { // a run that looks into the open windows of a query emits only final rows
+		return nil
 	}
 	start, key := entry.ReadTime(e.Key[1:]), e.Key[9:]
 	if e.Deleted {
