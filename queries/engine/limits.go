@@ -53,9 +53,10 @@ type stateLimits struct {
 // set tells the account what the state may take, and what to advise if it takes more.
 func (l *stateLimits) set() {
 	const (
-		resident = `each single group of a window has to fit in memory, as do the groups that "top" keeps, and all ` +
-			"windows, sessions and joins of streams during a rolling upgrade"
-		smaller = `rebuild the query with shorter windows or smaller groups`
+		resident = `each single group of a window has to fit in memory, as do a window without "group_by", the list of ` +
+			`open windows, and the groups that "top" keeps; nothing of a window or a join of streams spills during a ` +
+			"rolling upgrade"
+		smaller = `rebuild the query with smaller groups or fewer open windows`
 		onNode  = "create the query on a node, where state continues on disk"
 	)
 	a := l.flow.account
