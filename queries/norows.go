@@ -39,6 +39,7 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 	p := &monitor.Progress{
 		Name: name, Plan: compiled, Completed: s.State == stateCompleted, Rows: s.Rows, CatchingUp: s.CatchingUp != nil,
 		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: rr.clock.Now(),
+		Draining:     s.draining,
 		ShowsOpen:    hasWindows(q) && s.StateBytes <= maxOpenBytes,
 		Transaction:  rr.env.awaitedTransaction(q, &s).wait(),
 		FirstFailure: func() string { return rr.firstFailure(q) },

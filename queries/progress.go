@@ -37,7 +37,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 	if now := saved.Now; now != nil && now.Time != dataflow.MinTime {
 		s.Now = &NowStatus{TimeMs: int64(now.Time), DueMs: now.Due}
 	}
-	s.Busy, s.CatchingUp = saved.BusyAt(r.clock.Now()), saved.CatchUp
+	s.Busy, s.CatchingUp, s.draining = saved.BusyAt(r.clock.Now()), saved.CatchUp, saved.Draining
 	s.Checkpoint = CheckpointStatus{
 		Epoch: saved.Epoch, Generation: saved.Generation,
 		StateFrom: int64(saved.StateFrom), StateLogBytes: saved.StateLogBytes,

@@ -16,6 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -93,6 +94,44 @@ func TestSemantics13Rebuild(t *testing.T) {
 		}
 		checkClean(t, b)
 		m.stop()
+	})
+}
+
+// TestRebuildWaitsForReleasedRows: a new run that has read everything does not replace the old one while it still
+// writes the rows of a closed window.
+func TestRebuildWaitsForReleasedRows(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 3000
+		b := querytest.Bus(t, nil)
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Options.EpochBytes = 10_000 })
+		defer m.stop()
+		m.create(liveSpec)
+		appendKeys(t, b, 0, keys)
+		querytest.Append(t, b, 0, `{"t":100,"k":"a"}`)
+		settle()
+		draining := false
+		b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
+			for _, d := range txn.Puts {
+				if strings.HasPrefix(d.Key, checkpoint.Key("")) && draining {
+					return fakebus.Refused
+				}
+				draining = draining || strings.Contains(string(d.Value), `"draining":true`)
+			}
+			return fakebus.Pass
+		})
+		if _, err := m.rebuild(rebuiltSpec); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if e, err := m.catalogue.Find("q"); err != nil || e.Rebuild == nil {
+			t.Errorf("the new run has replaced the old one: %v", err)
+		}
+		b.Interfere(nil)
+		time.Sleep(time.Minute)
+		if s := m.status("q"); s.Rebuild != nil || s.Rows.Out != keys {
+			t.Errorf("%+v", s)
+		}
 	})
 }
 

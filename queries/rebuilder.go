@@ -118,13 +118,13 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*
 }
 
 // rebuildHasCaughtUp reports whether the new version is at most a second behind the topics that it reads, or at least
-// as far as the current version. A query over tables also has to have written its rows.
+// as far as the current version. It also has to have written the rows that follow from what it has read.
 //
 // A transaction that was open at the edit may withhold any number of older records, so it counts as a backlog. Later
 // ones do not, because a busy topic always has one.
 func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	next, err := rb.env.status(q.Rebuild, true)
-	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil {
+	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil || next.draining {
 		return false, err
 	}
 	now, err := rb.env.status(q, false)

@@ -34,6 +34,7 @@ type Status struct {
 	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
 	// that follow from it.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
+	draining   bool                // see checkpoint.Checkpoint.Draining
 	Restoring  bool                `json:"restoring,omitempty"` // it is reading its state, as after the start of a node
 	Sinks      []SinkStatus        `json:"sinks,omitempty"`
 	Busy       float64             `json:"busy"`              // fraction of the time in which the steps are working

@@ -39,6 +39,7 @@ type Progress struct {
 	Rows       checkpoint.RowCounts
 	Partitions []Partition // empty before the first checkpoint
 	CatchingUp bool        // a query over tables is reading its backlog
+	Draining   bool        // it is writing the rows that the watermark has released
 	HasState   bool
 	ShowsOpen  bool   // its open windows can be listed
 	DueMs      *int64 // when now() lets the next row enter or leave
@@ -96,6 +97,8 @@ func NoRows(p *Progress) Wait {
 		return Wait{waitStart, "the query is starting", continuesItself}
 	case p.CatchingUp || rows.In == 0 && lag > 0:
 		return reading(lag)
+	case p.Draining:
+		return Wait{noRowsReading, "the query is computing the rows of the records that it has read", continuesItself}
 	case rows.In == 0 && p.Transaction != nil:
 		return *p.Transaction
 	case rows.In == 0:
