@@ -53,9 +53,9 @@ type stateLimits struct {
 // set tells the account what the state may take, and what to advise if it takes more.
 func (l *stateLimits) set() {
 	const (
-		resident = `each single group of a window has to fit in memory, as do a window without "group_by", the list of ` +
-			`open windows, and the groups that "top" keeps; nothing of a window or a join of streams spills during a ` +
-			"rolling upgrade"
+		resident = `each single group of a window or of sessions has to fit in memory, as do a window without ` +
+			`"group_by", the list of open windows, and the groups that "top" keeps; during a rolling upgrade, windows ` +
+			"and joins of streams do not spill at all"
 		smaller = `rebuild the query with smaller groups or fewer open windows`
 		onNode  = "create the query on a node, where state continues on disk"
 	)
