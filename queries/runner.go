@@ -2,6 +2,7 @@ package queries
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,14 +63,18 @@ type runner struct {
 	tablesChanged chan struct{}
 }
 
-// feedBytes bounds the decoded records that are kept for queries which are behind others.
-const feedBytes = 64 << 20
+// feedBytes returns the limit for the decoded records that are kept for queries which are behind others. It is lower on
+// a node that has little memory for state.
+func (c *ManagerConfig) feedBytes() int64 {
+	const least, most = 4 << 20, 64 << 20
+	return min(max(cmp.Or(c.StateBytes/8, most), least), most)
+}
 
 func newRunner(c *ManagerConfig, env runnerEnv, budget *engine.Budget, queries *catalogue.Catalogue) *runner {
 	return &runner{
 		env: env, node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: queries, releases: c.releases(),
 		spaces: c.Spaces, values: c.Values, owner: c.Owner, results: c.Results, options: c.Options, holdCopy: c.HoldCopy,
-		budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
+		budget: budget, feeds: feeds.New(c.feedBytes()), guard: newCrashGuard(c, queries),
 		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
 		runs:    supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
 		tablesChanged: make(chan struct{}, 1), turns: turns.NewAllowance(c.CommitRate),
