@@ -92,9 +92,9 @@ func (s spillScene) onOneNode(t *testing.T) {
 // state grows, the others while they release it.
 func (s spillScene) onThreeNodes(t *testing.T) {
 	r, kinds := testenv.Rand(t), spillKinds()[:3]
-	// The limit of the node also determines the caches and buffers of its local copies. After a takeover it runs two
-	// queries, which share two thirds of it.
-	f := startSpread(t, "--max-state-bytes", fmt.Sprint(3*s.limit))
+	// Two thirds of the limit of a node are for state, and the rest is for its local copies. After a takeover, two queries
+	// share that.
+	f := startSpread(t, "--max-state-bytes", fmt.Sprint(s.limit*3/2))
 	c := f.dial(t)
 	s.input.begin(t, c)
 	for i, k := range kinds {
