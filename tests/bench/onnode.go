@@ -245,15 +245,19 @@ func done(q *client.Query, sink string) bool {
 	return q.State == "completed" && (sink == "" || len(q.Sinks) == 1 && q.Sinks[0].Written == q.Rows.Out)
 }
 
-// await polls a query until there returns true for it.
+// await polls a query until there returns true for it. It gives up if the query fails or stands still.
 func (e *engineBench) await(s *server, name string, there func(*client.Query) bool) (now client.Query, err error) {
 	const patience = 5 * time.Minute
-	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	for began, moved := time.Now(), time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		before := now.Rows
 		now, err = s.client.Queries().Get(e.ctx, name)
 		if err != nil || there(&now) {
 			return now, err
 		}
-		if now.State == "failed" || time.Since(began) > patience {
+		if now.Rows != before {
+			moved = time.Now()
+		}
+		if now.State == "failed" || time.Since(moved) > patience {
 			return now, fmt.Errorf("a query is %s after %v: %s", now.State, time.Since(began), clip(now.JSON()))
 		}
 	}

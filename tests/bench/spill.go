@@ -19,10 +19,14 @@ import (
 // spillLimit is the memory of the queries that spill. Their state is about 20 times as large.
 const spillLimit = 32 << 20
 
+// keyedLimit is the same for keyed state, which is the slowest on disk.
+const keyedLimit = spillLimit / 4
+
 // spillCase is a query whose state is large until its input ends.
 type spillCase struct {
 	name    string // for the flag -queries
 	what    string
+	limit   int // bytes
 	records int // of each topic
 	topics  []visitTopic
 	members string // of the spec
@@ -44,23 +48,24 @@ func spillCases() []spillCase {
 	one := []visitTopic{visits}
 	running := `"source":` + visits.source("") + `,"group_by":["id"],"aggregate":{"n":"count()","a":"sum(amount)"}`
 	return []spillCase{
-		{"tumbling", "tumbling window", 6_000_000, one, grouped(`{"tumbling":"1d"}`, "sum")},
-		{"hopping", "hopping windows", 6_000_000, one, grouped(`{"hopping":"2d","every":"1d"}`, "sum")},
-		{"stddev", "tumbling window with `stddev`", 4_400_000, one, grouped(`{"tumbling":"1d"}`, "stddev")},
-		{"sessions", "sessions", 3_600_000, one, grouped(`{"session":"1d"}`, "sum")},
-		{"windowed-join", "windowed join of Avro with Protobuf", 2_800_000, []visitTopic{avro, protobuf},
+		{"tumbling", "tumbling window", spillLimit, 6_000_000, one, grouped(`{"tumbling":"1d"}`, "sum")},
+		{"hopping", "hopping windows", spillLimit, 6_000_000, one, grouped(`{"hopping":"2d","every":"1d"}`, "sum")},
+		{"stddev", "tumbling window with `stddev`", spillLimit, 4_400_000, one, grouped(`{"tumbling":"1d"}`, "stddev")},
+		{"sessions", "sessions", spillLimit, 3_600_000, one, grouped(`{"session":"1d"}`, "sum")},
+		{"windowed-join", "windowed join of Avro with Protobuf", spillLimit, 2_800_000, []visitTopic{avro, protobuf},
 			joined(&avro, &protobuf, "", `,"window":{"tumbling":"1d"}`) +
 				`,"window":{"tumbling":"1m"},"group_by":["right.amount"],"aggregate":{"n":"count()","a":"sum(left.amount)"}`},
-		{"interval-join", "interval join", 2_100_000, []visitTopic{left, right},
+		{"interval-join", "interval join", spillLimit, 2_100_000, []visitTopic{left, right},
 			joined(&left, &right, "", `,"window":{"within":"1d"}`) + amounts},
-		{"table-join", "join with a table", 3_400_000, []visitTopic{left, right},
+		{"table-join", "join with a table", spillLimit, 3_400_000, []visitTopic{left, right},
 			joined(&left, &right, `,"table":{"ttl":"1d"}`, "") + amounts},
-		{"running", "running groups", 6_000_000, one, running + unbounded},
-		{"running-ttl", "running groups with `ttl`", 3_800_000, one, running + `,"ttl":"1d"`},
-		{"tables", "join of tables", 1_000_000, []visitTopic{left, right},
+		{"running", "running groups", keyedLimit, 1_500_000, one, running + unbounded},
+		{"running-ttl", "running groups with `ttl`", keyedLimit, 950_000, one, running + `,"ttl":"1d"`},
+		{"tables", "join of tables", keyedLimit, 250_000, []visitTopic{left, right},
 			`"join":{"on":[["id","id"]],"left":` + left.table("ts") + `,"right":` + right.table("id") + "}" + amounts + unbounded},
-		{"lag", "rows that `lag` holds back", 2_400_000, one, `"source":` + visits.source(`,"max_out_of_orderness":"1d"`) +
-			`,"lag":{"by":["amount"],"values":{"before":"ts"},"within":"1h"},"select":{"id":"id","before":"before"}`},
+		{"lag", "rows that `lag` holds back", spillLimit, 2_400_000, one,
+			`"source":` + visits.source(`,"max_out_of_orderness":"1d"`) +
+				`,"lag":{"by":["amount"],"values":{"before":"ts"},"within":"1h"},"select":{"id":"id","before":"before"}`},
 	}
 }
 
@@ -90,7 +95,7 @@ func (e *engineBench) spillOne(c *spillCase) error {
 	dir, files := filepath.Join(e.data, "spill"), filepath.Join(e.data, "spill-files")
 	defer os.RemoveAll(dir)
 	defer os.RemoveAll(files)
-	limit, besideFlink := int64(e.scaled(spillLimit)), c.name == "tumbling" && !e.alone
+	limit, besideFlink := int64(e.scaled(c.limit)), c.name == "tumbling" && !e.alone
 	if err := e.fillForSpill(c, dir, files, besideFlink); err != nil {
 		return err
 	}
