@@ -46,8 +46,8 @@ type Cursor interface {
 }
 
 // PrefixLen returns the length of a key on disk without the member. Keys with the same prefix are read together, so a
-// Disk should build its Bloom filters from prefixes. It returns the whole length for a Multimap with FilterByMember, and
-// for bytes that are no complete key.
+// Disk should build its Bloom filters from prefixes. It returns the whole length for a Multimap with FilterByMember,
+// and for bytes that are no complete key.
 func PrefixLen(key []byte) int {
 	if len(key) <= headBytes || key[2]&multimapBit == 0 {
 		return len(key)

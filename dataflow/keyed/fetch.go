@@ -98,7 +98,8 @@ func (p *Part) fetchListed(prefixes bool) {
 	f, full := &p.fetching, p.memory+maxFetchedBytes
 	slices.SortFunc(f.keys, bytes.Compare)
 	for _, key := range slices.CompactFunc(f.keys, bytes.Equal) {
-		if name := key[headBytes:]; prefixes {
+		name := key[headBytes:]
+		if prefixes {
 			p.misses++
 			p.loadMembers(name)
 		} else {

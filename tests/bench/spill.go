@@ -62,7 +62,8 @@ func spillCases() []spillCase {
 		{"running", "running groups", keyedLimit, 1_500_000, one, running + unbounded},
 		{"running-ttl", "running groups with `ttl`", keyedLimit, 950_000, one, running + `,"ttl":"1d"`},
 		{"tables", "join of tables", keyedLimit, 250_000, []visitTopic{left, right},
-			`"join":{"on":[["id","id"]],"left":` + left.table("ts") + `,"right":` + right.table("id") + "}" + amounts + unbounded},
+			`"join":{"on":[["id","id"]],"left":` + left.table("ts") + `,"right":` + right.table("id") + "}" +
+				amounts + unbounded},
 		{"lag", "rows that `lag` holds back", spillLimit, 2_400_000, one,
 			`"source":` + visits.source(`,"max_out_of_orderness":"1d"`) +
 				`,"lag":{"by":["amount"],"values":{"before":"ts"},"within":"1h"},"select":{"id":"id","before":"before"}`},
