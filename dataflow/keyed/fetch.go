@@ -73,7 +73,7 @@ func (p *Part) listForFetch(key []byte) {
 	}
 }
 
-// list adds a name to those that fetchListed looks up. It leaves the name out if the list is full.
+// list queues a name for fetchListed, unless the queued names already take maxFetchedBytes.
 func (p *Part) list(name []byte) {
 	f := &p.fetching
 	if len(f.text)+len(name) > maxFetchedBytes {

@@ -49,7 +49,7 @@ type matcher interface {
 	// isBusy reports whether a step has left work in memory for the next one. Then add must not be called.
 	isBusy() bool
 	// expire takes a step to remove the rows that are not needed once all joined rows before final have been made. It
-	// returns false if there is nothing to do for now.
+	// returns false if no work is left until the watermark rises.
 	expire(final dataflow.Time) (worked bool)
 }
 

@@ -53,7 +53,7 @@ func (s *sweep) advance(needed, w dataflow.Time) {
 	s.owed = min(s.owed+passes*float64(s.entries), passesPerTTL*float64(s.entries))
 }
 
-// step visits some of the entries that are due, and removes those that have expired. It reports whether any were due.
+// step visits the next entries of the pass, and removes the expired ones. It returns false if it has nothing to visit.
 func (s *sweep) step(timeOf func(value []byte) dataflow.Time) (worked bool) {
 	n := int(min(math.Floor(s.owed), takenRowsPerStep))
 	if s.newest < s.needed { // all rows have expired, and the watermark may not advance any further

@@ -57,7 +57,7 @@ func sequenceKey(kind byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), kind), number)
 }
 
-// advance is called when the first n elements leave the list. It calls remove for those that the space has.
+// advance drops the first n elements, and calls remove with the key and the index of each one that has been saved.
 func (b *backlog) advance(kind byte, n int, remove func(key []byte, i int)) {
 	end := b.first + uint64(n)
 	for number := b.first; number < min(end, b.saved); number++ {
