@@ -2,7 +2,9 @@ package raftlog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
@@ -145,11 +147,8 @@ func TestTornTail(t *testing.T) {
 				if err := want.differs(db); err != nil {
 					t.Fatalf("cut at %d: %v", cut, err)
 				}
-				if cut > from && cut < end {
-					torn, err := readDisk(disk, name+tornSuffix)
-					if kept := bytes.TrimRight(whole[from:cut], "\x00"); err != nil || !bytes.HasPrefix(torn, kept) {
-						t.Fatalf("cut at %d: the torn end is not kept: %v", cut, err)
-					}
+				if cut < end {
+					checkTornEnd(t, disk, name, whole[from:cut])
 				}
 				if cut%97 == 0 {
 					checkWritable(t, disk, db)
@@ -158,6 +157,23 @@ func TestTornTail(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// checkTornEnd checks that the part of a batch that reached the disk is kept beside its segment. A batch begins with a
+// checksum that depends on the random salt, so a short part may consist of zeros. That is the same as no write.
+func checkTornEnd(t *testing.T, disk *crashfs.Disk, segment string, written []byte) {
+	t.Helper()
+	want := bytes.TrimRight(written, "\x00")
+	got, err := readDisk(disk, segment+tornSuffix)
+	if len(want) == 0 {
+		if !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("after %d zeros, the torn end is %q (%v), want none", len(written), got, err)
+		}
+		return
+	}
+	if err != nil || !bytes.HasPrefix(got, want) {
+		t.Fatalf("after %d bytes, the torn end is not kept: %v", len(written), err)
 	}
 }
 
