@@ -162,6 +162,8 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 		return bus.TxnResult{}, errKeyless()
 	case proposal.NotOpen:
 		return bus.TxnResult{}, fault.New(fault.NotFound, codeUnknownTopic, "a topic of the transaction was deleted")
+	case proposal.Changed, proposal.Locked:
+		return bus.TxnResult{}, refusedExpectation(r.Code)
 	}
 	result := bus.TxnResult{Entry: r.Outcome.Index}
 	for i := range c.Appends {
@@ -202,6 +204,10 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		c.Follows = proposal.NewValueFence(t.Follows.Key, t.Follows.Value)
 		size += len(c.Follows.Key) + len(c.Follows.Digest)
 	}
+	if c.Expects, err = d.resolveExpectations(t); err != nil {
+		return c, 0, err
+	}
+	size += 32 * len(c.Expects)
 	for i := range t.Appends {
 		a := &t.Appends[i]
 		id, err := d.inShard(a.Topic, a.Partition, t.Shard)
@@ -247,6 +253,17 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		size += 32 + 20*len(c.Reassign.Partitions)
 	}
 	return c, size, nil
+}
+
+func (d *Documents) resolveExpectations(t *bus.Txn) (all []proposal.Expectation, _ error) {
+	for _, e := range t.Expects {
+		id, err := d.inShard(e.Topic, e.Partition, t.Shard)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, proposal.Expectation{Partition: id, End: e.End})
+	}
+	return all, nil
 }
 
 // resolveReassign converts a change of the topic table. It leaves out the topics that were deleted or have moved.

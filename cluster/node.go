@@ -33,6 +33,7 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
+	Locks      *Locks
 	// Freezes is only watched in a cluster. The clients of a single node cannot repeat a request elsewhere.
 	Freezes *arrival.Freezes
 
@@ -143,6 +144,7 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.Services, n.Forwarding = services(direct), services(forwarding)
 	n.Transactions = newCoordinator(n.Forwarding)
 	n.Forwarding.Transactions = n.Transactions
+	n.Locks = newLocks(n.Forwarding)
 	n.Filler.admin = n.Forwarding.Admin
 	n.comparison = &comparison{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.maintenance = &maintenance{

@@ -174,7 +174,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		if r.Err == nil {
 			code, body = a.append(index, &c)
 		}
-	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch, proposal.KindFollowing:
+	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch, proposal.KindFollowing, proposal.KindExpecting:
 		c := proposal.DecodeTxn(r, kind)
 		if r.Err == nil {
 			code, body, err = a.transact(index, &c)
@@ -184,6 +184,8 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		code, body = a.groupCommand(kind, r)
 	case proposal.KindTxnStep:
 		code, body = a.txnStep(index, r)
+	case proposal.KindLock:
+		code, body = a.lock(index, r)
 	case proposal.KindLease:
 		c := proposal.DecodeLease(r)
 		if r.Err == nil {

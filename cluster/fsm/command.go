@@ -82,6 +82,9 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 			return proposal.Fenced, wire.AppendUint(nil, have.Version), nil
 		}
 	}
+	if code := a.expect(index, c.Expects); code != proposal.OK {
+		return code, nil, nil
+	}
 	if c.Copy != nil {
 		if code, err := a.resolve(c); code != proposal.OK || err != nil {
 			return code, nil, err

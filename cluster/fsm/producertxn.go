@@ -41,21 +41,31 @@ func (a *applier) txnStep(index uint64, r *wire.Reader) (proposal.Code, []byte) 
 	return proposal.OK, a.body
 }
 
-func (a *applier) openTxn(index uint64, id state.PartitionID, txn state.TxnRef) proposal.Code {
+// mayOpenTxn returns the outcome of openTxn, and changes nothing.
+func (a *applier) mayOpenTxn(id state.PartitionID, txn state.TxnRef) proposal.Code {
 	p := a.store.state.Partition(id)
 	known, _ := a.store.state.Producers.Find(id, txn.Producer)
-	open, _, isOpen := p.OpenTxn(txn.Producer)
+	_, _, isOpen := p.OpenTxn(txn.Producer)
 	switch {
 	case txn.Epoch < known.Epoch:
 		return proposal.FencedProducer
 	case txn.Number < known.NextTxn:
 		return proposal.TxnState
+	case !isOpen && p.OpenTxns() >= state.MaxOpenTxns:
+		return proposal.TxnLimit
+	}
+	return proposal.OK
+}
+
+func (a *applier) openTxn(index uint64, id state.PartitionID, txn state.TxnRef) proposal.Code {
+	if code := a.mayOpenTxn(id, txn); code != proposal.OK {
+		return code
+	}
+	switch open, _, isOpen := a.store.state.Partition(id).OpenTxn(txn.Producer); {
 	case isOpen && open.Number == txn.Number:
 		return proposal.OK
 	case isOpen:
 		a.endTxn(index, id, open, false)
-	case p.OpenTxns() >= state.MaxOpenTxns:
-		return proposal.TxnLimit
 	}
 	a.fenceProducer(id, txn, txn.Number)
 	a.do(state.BeginTxn{Partition: id, Txn: txn})

@@ -13,7 +13,7 @@ func Appends(proposal []byte, visit func(*Append)) {
 			appends = []Append{DecodeAppend(r)}
 		case KindProduce, KindResumable, KindTxnProduce:
 			appends = []Append{DecodeProduce(r, kind)}
-		case KindTxn, KindCopy, KindSwitch, KindFollowing:
+		case KindTxn, KindCopy, KindSwitch, KindFollowing, KindExpecting:
 			appends = DecodeTxn(r, kind).Appends
 		}
 		for i := 0; i < len(appends) && r.Err == nil; i++ {

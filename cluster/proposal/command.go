@@ -95,8 +95,12 @@ const (
 
 	KindDeleteTopicByID Kind = 43 // topic ID
 
+	// These are for the writes of SQL statements.
+	KindExpecting Kind = 44 // n, n × (topic, partition, end + 1), then as KindTxn: see Expectation
+	KindLock      Kind = 45 // the transaction as in KindTxnStep, n, n × (topic, partition): see Lock
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindDeleteTopicByID
+	LastKind = KindLock
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -216,6 +220,8 @@ type Txn struct {
 	Reassign *Reassign
 	// Follows is a further condition, nil = none. It does not go with Copy or Reassign.
 	Follows *ValueFence
+	// Expects are further conditions. They do not go with Copy, Reassign or Follows.
+	Expects []Expectation
 }
 
 // Copy appends records with the values of other records of the shard.
@@ -266,6 +272,8 @@ func (c *Txn) Encode(dst []byte) []byte {
 		dst = begin(dst, KindCopy)
 	case c.Follows != nil:
 		dst = wire.AppendBytes(wire.AppendBytes(begin(dst, KindFollowing), c.Follows.Key), c.Follows.Digest)
+	case len(c.Expects) > 0:
+		dst = appendExpectations(begin(dst, KindExpecting), c.Expects)
 	default:
 		dst = begin(dst, KindTxn)
 	}
@@ -313,7 +321,8 @@ func decodeCopy(r *wire.Reader) *Copy {
 	return c
 }
 
-// DecodeTxn reads the body of a KindTxn, KindCopy, KindSwitch or KindFollowing. The values of its documents are copies.
+// DecodeTxn reads the body of a KindTxn, KindCopy, KindSwitch, KindFollowing or KindExpecting. The values of its
+// documents are copies.
 func DecodeTxn(r *wire.Reader, kind Kind) Txn {
 	var c Txn
 	switch kind {
@@ -321,6 +330,8 @@ func DecodeTxn(r *wire.Reader, kind Kind) Txn {
 		c.Reassign = new(DecodeReassign(r))
 	case KindFollowing:
 		c.Follows = &ValueFence{Key: r.String(), Digest: r.Bytes()}
+	case KindExpecting:
+		c.Expects = readExpectations(r)
 	}
 	if r.Bool() {
 		c.Fence = &Fence{Key: r.String(), Version: r.Uint()}

@@ -93,6 +93,8 @@ const (
 	Moving          Code = 12 // the partition or slot moves to another shard
 	TxnState        Code = 13 // the producer's transaction is not open, or a batch outside it came while it is
 	TxnLimit        Code = 14 // one of the limits for transactions in package state has been reached
+	Changed         Code = 15 // a partition does not end as expected, or has records of an open transaction
+	Locked          Code = 16 // a partition has the open transaction of a bus.Lock
 )
 
 // AppendAnswer appends the answer to one command.

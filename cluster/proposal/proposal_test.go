@@ -9,6 +9,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/state"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // TestFormat holds the bytes of every command as command.go has them, and reads them back.
@@ -25,6 +26,11 @@ func TestFormat(t *testing.T) {
 	}
 	copying := Txn{Copy: &Copy{Source: state.PartitionID{Topic: 5}, From: 300, To: 302, Appends: []Append{plain}}}
 	following := Txn{Follows: NewValueFence("f", []byte("abc"))}
+	expecting := Txn{Expects: []Expectation{{Partition: id, End: 5}, {Partition: id, End: bus.AnyEnd}}}
+	lock := Lock{
+		Txn:        state.TxnRef{Transactor: bus.Transactor{ID: "i", Producer: 7, Epoch: 1}, Number: 2, StartedMs: 3, DeadlineMs: 4},
+		Partitions: []state.PartitionID{id},
+	}
 	group := state.GroupID{PartitionID: id, Group: "g"}
 	for _, c := range []struct {
 		name    string
@@ -51,6 +57,11 @@ func TestFormat(t *testing.T) {
 			"2728000000" + "0166" + "20" + "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" + "0000000000",
 			func(r *wire.Reader) any { return DecodeTxn(r, KindFollowing) }, following,
 		},
+		{
+			"transaction with expectations", expecting.Encode(nil), "2c0e000000" + "02" + "ac020206" + "ac020200" + "0000000000",
+			func(r *wire.Reader) any { return DecodeTxn(r, KindExpecting) }, expecting,
+		},
+		{"lock", lock.Encode(nil), "2d0b000000" + "01690701020304" + "01ac0202", func(r *wire.Reader) any { return DecodeLock(r) }, lock},
 		{"empty transaction", (&Txn{}).Encode(nil), "07050000000000000000", func(r *wire.Reader) any { return DecodeTxn(r, KindTxn) }, Txn{}},
 		{
 			"commit", EncodeCommit(nil, group, 5), "0206000000ac0202016705",

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 	"sort"
+	"strings"
 
 	"leat/log"
 	"leat/log/bus"
@@ -79,6 +80,21 @@ func (p *Partition) OpenTxn(producer int64) (txn TxnRef, first log.Offset, ok bo
 
 // OpenTxns returns the number of open transactions.
 func (p *Partition) OpenTxns() int { return len(p.txns.open) }
+
+// HasUndecided reports whether an open transaction has records in the partition.
+func (p *Partition) HasUndecided() bool {
+	return slices.ContainsFunc(p.txns.open, func(t openTxn) bool { return t.first >= 0 })
+}
+
+// LockHolder returns the producer of the open transaction that belongs to a bus.Lock.
+func (p *Partition) LockHolder() (producer int64, locked bool) {
+	for i := range p.txns.open {
+		if t := &p.txns.open[i]; strings.HasPrefix(t.ID, bus.LockPrefix) {
+			return t.Producer, true
+		}
+	}
+	return 0, false
+}
 
 // HasRoomForOffset reports whether a producer can store a pending offset of a group within MaxPendingCommits. It can
 // always replace its own, so that a request can be repeated.

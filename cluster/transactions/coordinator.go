@@ -59,6 +59,7 @@ type Coordinator struct {
 	shards       Shards
 	topics       Topics
 	participants Participants
+	statementIDs *idPool
 
 	mu sync.Mutex
 	// delivered has, by ID, the version of a document whose outcome all partitions have applied. The next write stores
@@ -68,7 +69,10 @@ type Coordinator struct {
 
 // New returns a coordinator. Transactions time out only while its Run is running.
 func New(shards Shards, topics Topics, participants Participants) *Coordinator {
-	return &Coordinator{shards: shards, topics: topics, participants: participants, delivered: make(map[string]uint64)}
+	return &Coordinator{
+		shards: shards, topics: topics, participants: participants, statementIDs: newIDPool(),
+		delivered: make(map[string]uint64),
+	}
 }
 
 // CheckTransactionalID returns an error for an ID that no producer can have.

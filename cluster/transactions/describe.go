@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"context"
+	"strings"
 
 	"leat/log/bus"
 )
@@ -19,7 +20,7 @@ func (c *Coordinator) Transaction(ctx context.Context, id string) (bus.Transacti
 }
 
 // ListTransactions describes the transactional IDs of a shard, sorted by ID. With openOnly, it reads only those whose
-// transaction is open or ending.
+// transaction is open or ending. The IDs of statements are listed only while it is.
 func (c *Coordinator) ListTransactions(ctx context.Context, shard uint64, openOnly bool) ([]bus.Transaction, error) {
 	if err := c.shards.ConfirmOthers(ctx, shard); err != nil {
 		return nil, err
@@ -43,7 +44,7 @@ func (c *Coordinator) ListTransactions(ctx context.Context, shard uint64, openOn
 		if err != nil {
 			return nil, err
 		}
-		if !openOnly || s.phase.unfinished() {
+		if s.phase.unfinished() || !openOnly && !strings.HasPrefix(s.ID, bus.LockPrefix) {
 			list = append(list, s.describe(c.topics))
 		}
 	}

@@ -242,6 +242,9 @@ type Txn struct {
 	// writer can send a transaction before it knows the version that its previous one has given the document. It does not
 	// go with Fence, Copy or Reassign, and nodes of release 0.4 do not support it.
 	Follows *Doc
+	// Expects refuses the transaction with CodePartitionChanged or CodePartitionLocked unless all expectations hold. Their
+	// partitions are in Shard. It does not go with Follows, Copy or Reassign.
+	Expects []Expectation
 	// Reassign goes with a transaction of the metadata shard, nil = none.
 	Reassign *Reassign
 	// Frees admits the transaction even if the disk is almost full, because it belongs to an operation that frees more

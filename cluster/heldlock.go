@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/cluster/transactions"
+	"leat/internal/fault"
+	"leat/internal/tick"
+	"leat/log"
+	"leat/log/bus"
+)
+
+const (
+	// renewalsPerTimeout is how often a lock is renewed within its timeout.
+	renewalsPerTimeout = 5
+	// abortTime is how long Abort tries. The timer of the transaction does the rest.
+	abortTime = 3 * time.Second
+	// outcomeEvery is the interval at which Committed checks whether the transactions of producers have ended.
+	outcomeEvery = 10 * time.Millisecond
+)
+
+var errNotApplied = errors.New("this node lacks records that the shard has acknowledged")
+
+// heldLock implements bus.Lock.
+type heldLock struct {
+	topics *Topics
+	topic  bus.Topic
+	txn    *transactions.Statement
+	ends   map[int32]log.Offset
+
+	stopRenewing func() // returns when the renewals have stopped
+	ending       sync.Once
+
+	mu        sync.Mutex
+	sequences map[int32]int32 // the number of records that each partition has got
+}
+
+// newHeldLock begins to renew a transaction.
+func newHeldLock(topics *Topics, topic bus.Topic, txn *transactions.Statement, timeout time.Duration) *heldLock {
+	ctx, cancel := context.WithCancel(topics.shards.life())
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for tick.Sleep(ctx, timeout/renewalsPerTimeout) == nil {
+			_ = txn.Renew(ctx) // if the lock times out, its next step fails
+		}
+	})
+	return &heldLock{topics: topics, topic: topic, txn: txn, sequences: make(map[int32]int32), stopRenewing: func() {
+		cancel()
+		renewing.Wait()
+	}}
+}
+
+func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
+
+func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
+	ctx, cancel := context.WithTimeout(ctx, lockStepTime)
+	defer cancel()
+	producer := &bus.Producer{ID: l.txn.Ref.Producer, Epoch: l.txn.Ref.Epoch, Transactional: true}
+	l.mu.Lock()
+	producer.Sequence = l.sequences[partition]
+	l.sequences[partition] += int32(block.Count)
+	l.mu.Unlock()
+	done, err := l.topics.Append(ctx, bus.Append{
+		Topic: l.topic.Name, Partition: partition, Block: block, Producer: producer,
+	})
+	return done.Base, explainLost(err)
+}
+
+func (l *heldLock) Committed(
+	ctx context.Context, partition int32, in bus.OffsetRange, want func(*log.Record) bool,
+) ([]log.Record, error) {
+	found, err := l.find(ctx, partition, in, want)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	last := found[len(found)-1].Offset
+	if err := l.awaitOutcomes(ctx, partition, last); err != nil {
+		return nil, err
+	}
+	hidden, err := l.countHidden(ctx, partition, found[0].Offset, last+1)
+	if err != nil || hidden == 0 {
+		return found, err
+	}
+	var committed []log.Record
+	for _, r := range found {
+		hidden, err := l.countHidden(ctx, partition, r.Offset, r.Offset+1)
+		if err != nil {
+			return nil, err
+		}
+		if hidden == 0 {
+			committed = append(committed, r)
+		}
+	}
+	return committed, nil
+}
+
+// find returns copies of the wanted records in a range, whatever becomes of their transactions.
+func (l *heldLock) find(
+	ctx context.Context, partition int32, in bus.OffsetRange, want func(*log.Record) bool,
+) (found []log.Record, err error) {
+	const readBytes = 1 << 20
+	var frames log.Frames
+	for from := in.From; from < in.To; from = frames.Next() {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		frames, err = l.topics.ReadUncommitted(l.topic.Name, partition, from, readBytes, frames.Bytes(), false)
+		if err != nil {
+			return nil, err
+		}
+		if frames.Next() <= from {
+			return nil, explainLost(raftfault.UnknownOutcome(errNotApplied))
+		}
+		records := frames.Records(from)
+		for r, ok := records.Next(); ok && r.Offset < in.To; r, ok = records.Next() {
+			if want(&r) {
+				r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+				r.Headers, r.Attributes = bytes.Clone(r.Headers), bytes.Clone(r.Attributes)
+				found = append(found, r)
+			}
+		}
+		if err := records.Err(); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// awaitOutcomes waits until no other transaction with records up to an offset is open.
+func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.Offset) error {
+	undecided := func(p bus.ProducerState) bool {
+		return p.ID != l.txn.Ref.Producer && p.OpenFrom >= 0 && p.OpenFrom <= last
+	}
+	for {
+		producers, err := l.topics.Producers(ctx, l.topic.Name, partition)
+		if err != nil || !slices.ContainsFunc(producers, undecided) {
+			return err
+		}
+		if err := tick.Sleep(ctx, outcomeEvery); err != nil {
+			return err
+		}
+	}
+}
+
+func (l *heldLock) countHidden(ctx context.Context, partition int32, from, to log.Offset) (int64, error) {
+	n, _, err := readPartition(ctx, l.topics.shards, l.topic.Name, partition, func(id state.PartitionID) reads.Hidden {
+		return reads.Hidden{ID: id, From: from, To: to}
+	})
+	return n, err
+}
+
+func (l *heldLock) Commit(ctx context.Context) error {
+	defer l.end(func() {})
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockStepTime)
+	defer cancel()
+	for {
+		err := l.txn.End(ctx, true)
+		if err == nil || hasCode(err, bus.CodeProducerFenced) {
+			return explainLost(err)
+		}
+		if hasCode(err, raftfault.CodeShuttingDown) || tick.Sleep(ctx, retryEvery) != nil {
+			return fault.New(fault.Timeout, raftfault.CodeUnknownOutcome,
+				"the commit was not confirmed in time; either all rows of the statement are stored or none: %s", err.Error())
+		}
+	}
+}
+
+func (l *heldLock) Abort() {
+	l.end(func() {
+		ctx, cancel := context.WithTimeout(l.topics.shards.life(), abortTime)
+		defer cancel()
+		_ = l.txn.End(ctx, false) // see abortTime
+	})
+}
+
+// end stops the renewals, calls last, and releases the transaction. Only its first call has an effect.
+func (l *heldLock) end(last func()) {
+	l.ending.Do(func() {
+		l.stopRenewing()
+		last()
+		l.txn.Release()
+	})
+}

@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"leat/cluster/fsm"
+	"leat/cluster/proposal"
+	"leat/internal/fault"
+	"leat/internal/testenv"
+	"leat/log"
+	"leat/log/bus"
+)
+
+// startWithLocks starts a node with the topic "t", whose two partitions are in different shards. Its locks do not time
+// out, however slow the machine is.
+func startWithLocks(t *testing.T) (*running, bus.Topic) {
+	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
+	r.Locks.timeout = time.Hour
+	topic, err := r.CreateTopic(t.Context(), "t", 2)
+	must(t, err)
+	return r, topic
+}
+
+// lockAndAppend locks both partitions, and appends a value to each.
+func (r *running) lockAndAppend(t *testing.T, topic bus.Topic, value string) bus.Lock {
+	t.Helper()
+	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
+	must(t, err)
+	t.Cleanup(lock.Abort)
+	for p := range int32(2) {
+		_, err := lock.Append(t.Context(), p, block(value))
+		must(t, err)
+	}
+	return lock
+}
+
+func (r *running) wantCommitted(t *testing.T, want ...string) {
+	t.Helper()
+	for p := range int32(2) {
+		frames, err := r.Read("t", p, 0, 1<<20, nil)
+		var got []string
+		for from := log.Offset(0); err == nil && frames.Next() > from; frames, err = r.Read("t", p, from, 1<<20, nil) {
+			records := frames.Records(from)
+			for record, ok := records.Next(); ok; record, ok = records.Next() {
+				got = append(got, string(record.Value))
+			}
+			from = frames.Next()
+		}
+		if err != nil || !slices.Equal(got, want) {
+			t.Fatalf("partition %d has %q, want %q: %v", p, got, want, err)
+		}
+	}
+}
+
+func (r *running) expectEnd(ctx context.Context, end log.Offset) error {
+	at, _ := r.Locate("t", 0)
+	_, err := r.Transact(ctx, bus.Txn{Shard: at.Shard, Expects: []bus.Expectation{{Topic: "t", End: end}}})
+	return err
+}
+
+func TestLockCommitsAllShardsOrNone(t *testing.T) {
+	t.Parallel()
+	r, topic := startWithLocks(t)
+	lock := r.lockAndAppend(t, topic, "a")
+	r.wantCommitted(t)
+	kind(t, r.expectEnd(t.Context(), bus.AnyEnd), fault.Conflict, bus.CodePartitionLocked)
+	must(t, lock.Commit(t.Context()))
+	r.wantCommitted(t, "a")
+	kind(t, r.expectEnd(t.Context(), 0), fault.Conflict, bus.CodePartitionChanged)
+	must(t, r.expectEnd(t.Context(), 1))
+
+	r.lockAndAppend(t, topic, "aborted").Abort()
+	lock = r.lockAndAppend(t, topic, "b")
+	if want := map[int32]log.Offset{0: 3, 1: 3}; !maps.Equal(lock.Ends(), want) {
+		t.Errorf("the ends are %v, want %v", lock.Ends(), want)
+	}
+	must(t, lock.Commit(t.Context()))
+	r.wantCommitted(t, "a", "b")
+
+	if producers, err := r.Producers(t.Context(), "t", 0); err != nil || len(producers) != 1 {
+		t.Errorf("three statements have left the producers %+v: %v", producers, err)
+	}
+	for _, shard := range r.DataShards() {
+		if list, err := r.Transactions.ListTransactions(t.Context(), shard, false); err != nil || len(list) > 0 {
+			t.Errorf("shard %d lists %+v: %v", shard, list, err)
+		}
+	}
+}
+
+// TestLockThatIsNotRenewed: its timer ends it, which lets the next statement in, and its own cannot commit any more.
+func TestLockThatIsNotRenewed(t *testing.T) {
+	t.Parallel()
+	r, topic := startWithLocks(t)
+	r.Locks.timeout = time.Second
+	var lock bus.Lock
+	testenv.Succeeds(t, "a lock is taken within its timeout", func() (err error) {
+		lock, err = r.Locks.Lock(t.Context(), topic, []int32{0, 1})
+		return err
+	})
+	lock.(*heldLock).stopRenewing()
+	if _, err := lock.Append(t.Context(), 0, block("lost")); err != nil {
+		kind(t, err, fault.Conflict, bus.CodeLockLost)
+	}
+	r.Locks.timeout = time.Hour
+	testenv.Succeeds(t, "the next statement gets the lock", func() error {
+		next, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
+		if err == nil {
+			next.Abort()
+		}
+		return err
+	})
+	_, err := lock.Append(t.Context(), 1, block("late"))
+	kind(t, err, fault.Conflict, bus.CodeLockLost)
+	kind(t, lock.Commit(t.Context()), fault.Conflict, bus.CodeLockLost)
+	r.wantCommitted(t)
+}
+
+func TestLockIsRenewed(t *testing.T) {
+	t.Parallel()
+	r, topic := startWithLocks(t)
+	txn, err := r.Transactions.BeginStatement(t.Context(), nil, nil, bus.MaxTransactionMs)
+	must(t, err)
+	timerVersion := func() uint64 {
+		d, err := r.Doc(r.DataShard(txn.Ref.ID), "txn-timer/"+txn.Ref.ID)
+		must(t, err)
+		return d.Version
+	}
+	first := timerVersion()
+	defer newHeldLock(r.Topics, topic, txn, 10*time.Millisecond).Abort()
+	testenv.Eventually(t, "the timer is set again", func() bool { return timerVersion() > first })
+}
+
+func TestLockSeesOnlyCommittedRecordsOfProducers(t *testing.T) {
+	t.Parallel()
+	r, topic := startWithLocks(t)
+	lock := r.lockAndAppend(t, topic, "own")
+	aborted, committed := r.beginCoordinated(t, "aborted"), r.beginCoordinated(t, "committed")
+	_, err := r.Append(t.Context(), bus.Append{Topic: "t", Block: block("unwanted", "plain")})
+	must(t, err)
+	others := func(ctx context.Context) (values []string, _ error) {
+		records, err := lock.Committed(ctx, 0, bus.OffsetRange{From: 1, To: 5}, func(r *log.Record) bool {
+			return string(r.Value) != "unwanted"
+		})
+		for _, r := range records {
+			values = append(values, string(r.Value))
+		}
+		return values, err
+	}
+	must(t, r.Transactions.EndTransaction(t.Context(), aborted, false))
+	if got, err := others(within(t, 50*time.Millisecond)); err == nil {
+		t.Errorf("got %q while a transaction is open", got)
+	}
+	must(t, r.Transactions.EndTransaction(t.Context(), committed, true))
+	if got, err := others(t.Context()); err != nil || !slices.Equal(got, []string{"committed", "plain"}) {
+		t.Errorf("got %q: %v", got, err)
+	}
+}
+
+func TestLockOfADeletedTopic(t *testing.T) {
+	t.Parallel()
+	r, topic := startWithLocks(t)
+	must(t, r.DeleteTopic(t.Context(), "t"))
+	_, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
+	kind(t, err, fault.NotFound, codeUnknownTopic)
+}
+
+func TestOlderNodesGetNoLocks(t *testing.T) {
+	t.Parallel()
+	old, others := &remote{}, &peers{}
+	old.commands.Store(uint32(proposal.KindDeleteTopicByID))
+	others.current.Store(&members{others: map[uint64]*remote{2: old}})
+	mixed := &commands{shards: newShards(&shard{store: fsm.EmptyStore()}), follow: &router{peers: others}}
+	_, err := (&Locks{topics: &Topics{commands: mixed}}).Lock(t.Context(), bus.Topic{}, []int32{0})
+	kind(t, err, fault.Unavailable, "not_ready")
+}
