@@ -88,7 +88,8 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	limits := c.Limits
 	limits.Drain = drainTime
 	executor := statements.New(statements.Config{
-		Queries: e.manager, Log: own.Topics, Logger: logger.With("component", "queries"),
+		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks},
+		Logger: logger.With("component", "queries"),
 		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	})
 	e.server, err = api.New(api.Config{
@@ -112,6 +113,13 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		e.kafka = e.newKafka(&c, logger)
 	}
 	return nil
+}
+
+// statementLog combines the services through which statements write.
+type statementLog struct {
+	*cluster.Topics
+	*cluster.Documents
+	*cluster.Locks
 }
 
 // asNode combines the services of a cluster node to the interface that package api needs.

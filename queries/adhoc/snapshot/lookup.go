@@ -39,7 +39,9 @@ func (r *Reader) Lookup(ctx context.Context, t Table) (rows log.Block, found boo
 		}
 		partitions[0].Next = at.End
 	}
-	return r.lookup(ctx, t, &frozenTopic{topic, partitions})
+	frozen := &frozenTopic{topic, partitions}
+	frozen.endAt(t.Ends)
+	return r.lookup(ctx, t, frozen)
 }
 
 // lookup is like Lookup. topic is nil unless the rows are in one.
@@ -52,12 +54,21 @@ func (r *Reader) lookup(ctx context.Context, t Table, topic *frozenTopic) (rows 
 		}
 	case t.isView():
 		return r.lookupInView(ctx, t)
-	case topic != nil && t.hasPlainRecords():
-		if keys, ok := t.keys(t.keyColumns(), t.RecordKey); ok {
+	case topic != nil:
+		if keys, ok := t.NeededKeys(); ok {
 			return r.indexes.lookup(ctx, r.config.Topics, t, topic, keys)
 		}
 	}
 	return rows, false, nil
+}
+
+// NeededKeys returns the record keys of the only rows that a statement needs of a table in a topic. ok is false if it
+// may need others, or too many to look them up.
+func (t Table) NeededKeys() (keys [][]byte, ok bool) {
+	if !t.hasPlainRecords() {
+		return nil, false
+	}
+	return t.keys(t.keyColumns(), t.RecordKey)
 }
 
 func (r *Reader) lookupInView(ctx context.Context, t Table) (rows log.Block, found bool, err error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"leat/log"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 )
@@ -28,6 +29,18 @@ func (r *Reader) CheckRecordKeys(table *sqltable.Definition) error {
 		}
 	}
 	return nil
+}
+
+// RowKeys returns a function that gives the key under which statements write the row that a record changes. A producer
+// may have given the record no key, or another one. The function is not safe for concurrent use.
+func RowKeys(table *sqltable.Definition) func(*log.Record) []byte {
+	k := newKeyReader(Table{Definition: table})
+	return func(r *log.Record) []byte {
+		if key, _ := k.of(r); key != nil {
+			return key
+		}
+		return r.Key
+	}
 }
 
 func checkRecordKey(table *sqltable.Definition, key, row []byte) error {

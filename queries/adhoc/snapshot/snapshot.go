@@ -87,6 +87,8 @@ type Table struct {
 	// Present means that the table has a key, but that the plan takes each record for a row. So it gets only the records
 	// of the present rows. MayBeIndexed has to be true for the table as it is declared.
 	Present bool
+	// Ends has offsets at which some partitions of the topic are taken to end. None is above the stable offset.
+	Ends map[int32]log.Offset
 }
 
 // Notices are sentences that say why an answer may not be what its reader expects.

@@ -31,6 +31,15 @@ type frozenTopic struct {
 	partitions []bus.Partition
 }
 
+// endAt applies Table.Ends.
+func (t *frozenTopic) endAt(ends map[int32]log.Offset) {
+	for p, end := range ends {
+		if int(p) < len(t.partitions) {
+			t.partitions[p].Next = max(t.partitions[p].First, end)
+		}
+	}
+}
+
 // servedTopic has one partition, with the rows of a view, a namespace or a lookup.
 type servedTopic struct {
 	count log.Offset
@@ -74,6 +83,11 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 		if at, _ := r.config.Topics.Partition(s.Topic, 0); at.First > 0 { // freeze has returned the error
 			notices.add(`the oldest rows of view %q have been deleted; "results" in its spec says how long they are kept`,
 				s.Writer.Name)
+		}
+	}
+	for _, table := range run.Tables {
+		if frozen := t.frozen[table.Topic]; frozen != nil {
+			frozen.endAt(table.Ends)
 		}
 	}
 	for _, table := range run.Tables {

@@ -123,11 +123,10 @@ func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
 		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "INSERT has more target columns than expressions"),
 			s.Columns[len(q.Columns)].At)
 	}
-	_, err = w.rows(ctx, q, func(values []codecs.Value) error {
+	return w.read(ctx, q, func(values []codecs.Value) error {
 		_, err := w.put(a.set(values))
 		return err
 	})
-	return err
 }
 
 func (w *writer) update(ctx context.Context, s *sql.Update) error {
@@ -148,7 +147,7 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 		}
 		given[string(key)] = true
 		if err == nil && !bytes.Equal(key, old) {
-			err = w.add(w.deletions, old, nil)
+			err = w.remove(old)
 		}
 		return err
 	})
@@ -165,7 +164,7 @@ func (w *writer) delete(ctx context.Context, s *sql.Delete) error {
 			return err
 		}
 		w.count++
-		return w.add(w.deletions, old, nil)
+		return w.remove(old)
 	})
 }
 
@@ -179,10 +178,10 @@ func (w *writer) eachChanged(
 			WithHint("Declare the table with a PRIMARY KEY. Without one, rows are only appended."), w.at)
 	}
 	q, err := w.bind(ctx, s, assign)
-	if err == nil {
-		_, err = w.rows(ctx, q, take)
+	if err != nil {
+		return err
 	}
-	return err
+	return w.read(ctx, q, take)
 }
 
 // claim returns the key of a row that is to be changed. It returns nil if a join has brought the row before.

@@ -25,7 +25,7 @@ var ErrCanceled = sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement d
 
 // explain gives a SQLSTATE to an error that has none.
 func (e *execution) explain(ctx context.Context, err error) error {
-	if sqlstate.As(err) != nil && ctx.Err() == nil {
+	if sqlstate.As(err) != nil && (ctx.Err() == nil || hasState(err, sqlstate.SerializationFailure)) {
 		return err
 	}
 	f := cmp.Or(fault.As(err), fault.New(fault.Internal, "internal", "%w", err))

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/log/bus"
 	"leat/queries"
+	"leat/queries/adhoc/tablewrite"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
@@ -20,17 +20,10 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// Log has the topics to which statements write. Errors are faults.
-type Log interface {
-	Topic(name string) (bus.Topic, bool)
-	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
-	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
-}
-
 // Config has what an Executor needs. Queries and Log are required.
 type Config struct {
 	Queries *queries.Manager
-	Log     Log
+	Log     tablewrite.Log
 	Limits  Limits
 	Logger  *slog.Logger // for panics, and failed statements about the catalogue; nil = slog.Default
 	// ReadsAll makes scans read every record. Tests compare the rows of other scans with theirs.
@@ -54,6 +47,7 @@ type Executor struct {
 	running chan struct{} // has an element for each request that counts for Limits.Running
 	paused  chan struct{} // likewise for Limits.Paused
 	recent  recentLookups
+	writer  *tablewrite.Writer
 }
 
 // New returns an executor.
@@ -62,7 +56,10 @@ func New(c Config) *Executor {
 	l.Running, l.Wait = cmp.Or(l.Running, 4), cmp.Or(l.Wait, 5*time.Second)
 	l.MemoryBytes, l.RecordBytes = cmp.Or(l.MemoryBytes, 1<<30), cmp.Or(l.RecordBytes, 1<<20)
 	l.Paused = cmp.Or(l.Paused, 32)
-	return &Executor{config: c, running: make(chan struct{}, l.Running), paused: make(chan struct{}, l.Paused)}
+	return &Executor{
+		config: c, running: make(chan struct{}, l.Running), paused: make(chan struct{}, l.Paused),
+		writer: tablewrite.New(c.Log),
+	}
 }
 
 // Request is a script of statements.

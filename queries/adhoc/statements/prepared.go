@@ -124,16 +124,16 @@ func (e *execution) describe(ctx context.Context, command any) (_ []Column, err 
 // describeWrite returns the columns to which a statement assigns. It binds the SELECT of its rows, unless rows is nil.
 func (e *execution) describeWrite(
 	ctx context.Context, table sql.Object, list []sql.AssignedColumn, rows func(sql.Defaults) *sql.Select,
-) (columns []Column, err error) {
-	_, err = e.write(ctx, "", table, func(w *writer) error { // which gets no row, and so appends nothing
-		a, err := w.assign(ctx, list)
-		columns = w.assigned(a)
-		if err == nil && rows != nil {
-			_, err = e.bind(ctx, rows(a.defaults), a.types)
-		}
-		return err
-	})
-	return columns, err
+) ([]Column, error) {
+	w, err := e.newWriter(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	a, err := w.assign(ctx, list)
+	if err == nil && rows != nil {
+		_, err = e.bind(ctx, rows(a.defaults), a.types)
+	}
+	return w.assigned(a), err
 }
 
 // Arguments returns the values of the parameters in an EXECUTE.

@@ -26,6 +26,9 @@ func (q bound) tables() []snapshot.Table {
 		if !slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true}) { // that needs the old rows too
 			tables[i].Needed = q.Equalities(use.Table)
 		}
+		if q.changed.has(tables[i]) {
+			tables[i].Ends = q.changed.ends
+		}
 	}
 	return tables
 }
@@ -64,7 +67,7 @@ func (q bound) overIndexes() (_ bound, tables []snapshot.Table) {
 	if err != nil { // the first plan answers
 		return q, nil
 	}
-	q = bound{again, catalog}
+	q.Query, q.catalog = again, catalog
 	tables = q.tables()
 	for i := range tables {
 		tables[i].Present = slices.Contains(present, tables[i].Definition)

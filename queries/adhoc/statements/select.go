@@ -24,7 +24,17 @@ import (
 type bound struct {
 	*sql.Query
 	catalog *sqltable.Catalog
+	changed changedTopic
 }
+
+// changedTopic is the topic to which a statement writes, which has been awaited before its SELECT runs. It is zero for
+// any other SELECT.
+type changedTopic struct {
+	name string
+	ends map[int32]log.Offset // see snapshot.Table.Ends
+}
+
+func (c changedTopic) has(t snapshot.Table) bool { return c.name != "" && t.Topic == c.name }
 
 // bind binds a SELECT that runs once. assign is sql.Options.Assign.
 func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Type) (bound, error) {
@@ -33,7 +43,7 @@ func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Ty
 		Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign, Settings: e.Settings,
 		Describe: e.described, Subscribes: e.Settings != nil && assign == nil, System: e.systemCatalog(ctx),
 	})
-	return bound{q, catalog}, catalog.Advise(err)
+	return bound{Query: q, catalog: catalog}, catalog.Advise(err)
 }
 
 // bindAnswer binds a SELECT whose rows the client gets.
@@ -95,7 +105,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	if err != nil || q.Limit == 0 {
 		return 0, err
 	}
-	if err := e.await(ctx, tables, &notices); err != nil {
+	if err := e.await(ctx, slices.DeleteFunc(slices.Clone(tables), q.changed.has), &notices); err != nil {
 		return 0, err
 	}
 	// Notices precede the rows as far as they are known by then.

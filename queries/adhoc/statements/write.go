@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"leat/codecs"
-	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
+	"leat/queries/adhoc/snapshot"
+	"leat/queries/adhoc/tablewrite"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -20,57 +19,63 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-const (
-	// appendBytes is the size at which the records for a partition continue in another append.
-	appendBytes = 8 << 20
-	appendTime  = 10 * time.Second
-)
-
-// writer collects the records of a statement. They are appended only when all rows have been computed, so that an error
-// in a row changes nothing, and the statement does not read its own rows.
+// writer computes the records of a statement, and implements tablewrite.Statement. They are stored only when all rows
+// have been computed, so that an error in a row changes nothing, and the statement does not read its own rows.
 type writer struct {
 	*execution
-	table  *sqltable.Definition
-	at     int // the offset of its name
-	topic  bus.Topic
-	types  []sqltype.Type // of its columns
-	encode *scalar.RowCoder
+	table   *sqltable.Definition
+	at      int // the offset of its name
+	topic   bus.Topic
+	types   []sqltype.Type // of its columns
+	encode  *scalar.RowCoder
+	collect func(*writer) error // gives the writer the rows of the statement
+	awaited bool                // the node has the records of the table that were acknowledged before the statement
+	scanned bool                // an attempt has been admitted
 
-	// Deletions are appended first, because UPDATE may give a row the key that another row had.
-	deletions, records blocks
-	held               heldRows
-	count              int64           // of the rows
-	seen               map[string]bool // the keys of the rows that UPDATE or DELETE has changed
+	attempt
 }
 
-// blocks has records by their partitions.
-type blocks map[int32][]log.Block
+// attempt is what a writer forgets when the statement runs again.
+type attempt struct {
+	records *tablewrite.Attempt
+	held    heldRows
+	count   int64           // of the rows
+	seen    map[string]bool // the keys of the rows that UPDATE or DELETE has changed
+	notices []string
+}
 
-// write executes a statement that changes a table. collect gives its rows to the writer.
+// write executes a statement that changes a table. collect gives its rows to the writer, once for each attempt.
 func (e *execution) write(
 	ctx context.Context, verb string, name sql.Object, collect func(*writer) error,
 ) (tag string, _ error) {
+	w, err := e.newWriter(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	w.collect = collect
+	err = e.writer.Write(ctx, w.topic, w)
+	for _, text := range w.notices {
+		e.to.Notice(text)
+	}
+	return fmt.Sprint(verb, " ", w.count), err
+}
+
+func (e *execution) newWriter(ctx context.Context, name sql.Object) (*writer, error) {
 	e.writes = true
 	table, err := e.writable(ctx, name.Name)
 	if err != nil {
-		return "", sqlstate.At(err, name.At)
+		return nil, sqlstate.At(err, name.At)
 	}
 	topic, exists := e.config.Log.Topic(table.Topic)
 	if !exists {
-		return "", sqlstate.At(sqltable.Unknown(table.Topic, nil), name.At)
+		return nil, sqlstate.At(sqltable.Unknown(table.Topic, nil), name.At)
 	}
-	w := &writer{
-		execution: e, table: table, at: name.At, topic: topic, deletions: blocks{}, records: blocks{},
-		seen: map[string]bool{}, held: e.holdRows("Write the rows with several statements."),
-	}
+	w := &writer{execution: e, table: table, at: name.At, topic: topic}
 	for _, c := range table.Columns {
 		w.types = append(w.types, c.Type)
 	}
 	w.encode = scalar.NewRowEncoder(w.types)
-	if err := cmp.Or(collect(w), ctx.Err()); err != nil {
-		return "", err
-	}
-	return fmt.Sprint(verb, " ", w.count), w.flush(context.WithoutCancel(ctx))
+	return w, nil
 }
 
 // writable finds a table that the client may write, even if it may not read it.
@@ -102,6 +107,72 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 	return table, e.queries.Snapshots().CheckRecordKeys(table)
 }
 
+// Compute implements tablewrite.Statement.
+func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
+	w.attempt = attempt{records: a, seen: map[string]bool{}, held: w.holdRows("Write the rows with several statements.")}
+	client := w.to
+	defer func() { w.to = client }()
+	w.to = heldNotices{client, &w.notices}
+	err := w.collect(w)
+	w.scanned = w.scanned || w.admitted
+	return err
+}
+
+// IsCheap implements tablewrite.Statement.
+func (w *writer) IsCheap() bool { return !w.scanned }
+
+// Yield implements tablewrite.Statement.
+func (w *writer) Yield() { w.leave() }
+
+// RowKeys implements tablewrite.Statement.
+func (w *writer) RowKeys() func(*log.Record) []byte {
+	if w.table.Key == nil {
+		return nil
+	}
+	return snapshot.RowKeys(w.table)
+}
+
+// heldNotices is a Receiver that keeps the notices of an attempt, because the client gets only those of the last one.
+type heldNotices struct {
+	Receiver
+	list *[]string
+}
+
+func (h heldNotices) Notice(text string) {
+	if !slices.Contains(*h.list, text) {
+		*h.list = append(*h.list, text)
+	}
+}
+
+// read calls take with each row of a SELECT of the statement. It tells the attempt what that reads of the table.
+func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) error) error {
+	q.changed = changedTopic{name: w.topic.Name, ends: w.records.Ends()}
+	for _, t := range q.tables() {
+		if !q.changed.has(t) || q.Limit == 0 {
+			continue
+		}
+		if err := w.beginRead(ctx, t); err != nil {
+			return err
+		}
+	}
+	_, err := w.rows(ctx, q, take)
+	return err
+}
+
+// beginRead precedes the read of a table over the topic that the statement changes.
+func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
+	if !w.awaited {
+		if err := w.await(ctx, []snapshot.Table{t}, new(snapshot.Notices)); err != nil { // it has errors instead
+			return err
+		}
+		w.awaited = true
+	}
+	if keys, ok := t.NeededKeys(); ok && t.Name == w.table.Name {
+		return w.records.ReadKeys(ctx, keys)
+	}
+	return w.records.ReadAll(ctx)
+}
+
 // put adds the record of a row of SQL values, and returns its key.
 func (w *writer) put(row []codecs.Value) (key []byte, _ error) {
 	cells, err := w.encode.Convert(row)
@@ -112,51 +183,27 @@ func (w *writer) put(row []codecs.Value) (key []byte, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := w.hold(len(key) + len(value)); err != nil {
+		return nil, err
+	}
+	w.records.Put(key, value)
 	w.count++
-	return key, w.add(w.records, key, value)
+	return key, nil
 }
 
-func (w *writer) add(to blocks, key, value []byte) error {
-	size, partition := len(key)+len(value), int32(bus.AnyPartition)
+// remove adds the record that deletes the row of a key.
+func (w *writer) remove(key []byte) error {
+	if err := w.hold(len(key)); err != nil {
+		return err
+	}
+	w.records.Delete(key)
+	return nil
+}
+
+// hold checks the limits for a further record of some size.
+func (w *writer) hold(size int) error {
 	if most := w.config.Limits.RecordBytes; size > most {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", size, most)
 	}
-	if key != nil {
-		partition = w.config.Log.KeyPartition(key, w.topic.KeyHash, w.topic.Partitions)
-	}
-	list := to[partition]
-	if len(list) == 0 || len(list[len(list)-1].Bytes) >= appendBytes {
-		list = append(list, log.Block{})
-		to[partition] = list
-	}
-	list[len(list)-1].Add(key, value)
 	return w.held.add(size + size/4)
-}
-
-// flush appends the records. The first rows of a partition share an append with its last deletions, so that a small
-// statement changes a partition at once.
-func (w *writer) flush(ctx context.Context) error {
-	for partition, list := range w.deletions {
-		if rows := w.records[partition]; len(rows) > 0 {
-			list[len(list)-1].Append(&rows[0])
-			list = append(list, rows[1:]...)
-		}
-		w.records[partition] = list
-	}
-	written := 0
-	for _, partition := range slices.Sorted(maps.Keys(w.records)) {
-		for _, block := range w.records[partition] {
-			ctx, cancel := context.WithTimeout(ctx, appendTime)
-			done, err := w.config.Log.Append(ctx, bus.Append{Topic: w.topic.Name, Partition: partition, Block: block})
-			cancel()
-			if err != nil && written > 0 {
-				return fault.New(fault.Timeout, codeUnknownOutcome, "the statement has failed after it had written %d records: %v",
-					written, err).With("written", written)
-			} else if err != nil {
-				return err
-			}
-			partition, written = done.Partition, written+block.Count // rows without a key stay in their order
-		}
-	}
-	return nil
 }

@@ -10,6 +10,7 @@ type transactions struct {
 	open    *bus.OpenTransaction
 	records int64 // of the open one
 	aborted []bus.OffsetRange
+	locked  bool // by a bus.Lock
 }
 
 // Begin appends records in the transaction of a producer, and leaves it open. The partition must have no other one.
@@ -32,6 +33,7 @@ func (b *Bus) Begin(id, topic string, p int32, values ...[]byte) (end func(commi
 	return func(commit bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
+		own := b.transactions[part]
 		own.open = nil
 		if !commit {
 			own.aborted = append(own.aborted, bus.OffsetRange{From: first, To: first + log.Offset(own.records)})

@@ -1,0 +1,111 @@
+package statements
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/log/bus"
+	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
+)
+
+// interrupted is a log that calls functions at the points where other writes can come between those of a statement.
+type interrupted struct {
+	fakebus.StatementLog
+	beforeTxn, afterLock func()
+}
+
+func (l *interrupted) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
+	l.beforeTxn()
+	return l.StatementLog.Transact(ctx, t)
+}
+
+func (l *interrupted) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	defer l.afterLock()
+	return l.StatementLog.Lock(ctx, topic, partitions)
+}
+
+// withLog returns another executor for the tables of a node.
+func (n *node) withLog(l *interrupted) *node {
+	other := *n
+	l.StatementLog = n.bus.SQL()
+	other.Executor = New(Config{Queries: n.manager, Log: l, Limits: n.config.Limits})
+	return &other
+}
+
+// overtaken returns an executor whose first conditional write is preceded by a script of another client.
+func (n *node) overtaken(script string) *node {
+	return n.withLog(&interrupted{afterLock: func() {}, beforeTxn: sync.OnceFunc(func() {
+		if _, err := n.Run(n.t.Context(), Request{SQL: script}); err != nil {
+			n.t.Errorf("%s: %v", script, err)
+		}
+	})})
+}
+
+func TestStatementSeesAWriteThatOvertakesIt(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	for i, c := range []struct{ statement, other, tag, rows string }{
+		{`UPDATE %s SET n = n + 1 WHERE id = 1`, `UPDATE %s SET n = n * 2 WHERE id = 1`, "UPDATE 1", "1|21; 2|20"},
+		{`UPDATE %s SET n = n + 1 WHERE id = 1`, `DELETE FROM %s WHERE id = 1`, "UPDATE 0", "2|20"},
+		{`UPDATE %s SET n = -n WHERE n > 15`, `INSERT INTO %s VALUES (2, 0), (3, 30)`, "UPDATE 1", "1|10; 2|0; 3|-30"},
+		{`DELETE FROM %s WHERE id = 1 AND n = 10`, `INSERT INTO %s VALUES (1, 11)`, "DELETE 0", "1|11; 2|20"},
+		{`DELETE FROM %s WHERE n = 30`, `INSERT INTO %s VALUES (3, 30)`, "DELETE 1", "1|10; 2|20"},
+		{`UPDATE %[1]s SET n = (SELECT sum(n) FROM %[1]s) WHERE id = 1`, `INSERT INTO %s VALUES (2, 5)`, "UPDATE 1", "1|15; 2|5"},
+		{
+			`INSERT INTO %[1]s SELECT 3, 0 WHERE NOT EXISTS (SELECT FROM %[1]s WHERE id = 3)`, `INSERT INTO %s VALUES (3, 30)`,
+			"INSERT 0 0", "1|10; 2|20; 3|30",
+		},
+	} {
+		table := fmt.Sprint("t", i)
+		n.want(fmt.Sprintf(`CREATE TABLE %[1]s (id int PRIMARY KEY, n int) WITH (partitions = 3);
+			INSERT INTO %[1]s VALUES (1, 10), (2, 20)`, table), "INSERT 0 2")
+		n.overtaken(fmt.Sprintf(c.other, table)).want(fmt.Sprintf(c.statement, table), c.tag)
+		n.want(fmt.Sprintf(`SELECT * FROM %s ORDER BY id`, table), c.rows)
+	}
+}
+
+// TestStatementUnderALockReadsUpToIt: it does not see what a producer writes afterwards, and does not replace that.
+// This holds for a lookup and for a scan, and also if the producer's records have no key.
+func TestStatementUnderALockReadsUpToIt(t *testing.T) {
+	t.Parallel()
+	for _, condition := range []string{"id IN (1, 2, 3)", "n > 0"} {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE "in" (id int PRIMARY KEY, n int); INSERT INTO "in" VALUES (1, 10), (2, 20)`, "INSERT 0 2")
+		busy := n.withLog(&interrupted{
+			beforeTxn: func() { n.produce("in", nil, `{"id":9,"n":0}`) },
+			afterLock: func() {
+				n.produce("in", nil, `{"id":2,"n":200}`)
+				n.produce("in", nil, `{"id":3,"n":300}`)
+			},
+		})
+		busy.want(`UPDATE "in" SET n = n + 1 WHERE `+condition, "UPDATE 2")
+		n.want(`SELECT * FROM "in" ORDER BY id`, "1|11; 2|200; 3|300; 9|0")
+	}
+}
+
+func TestWriteWaitsForATransactionUntilItsTimeLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{Running: 1})
+		n.run()
+		n.want(`CREATE TABLE "in" (id int PRIMARY KEY, n int)`, "CREATE TABLE")
+		end, err := n.bus.Begin("producer", "in", 0, []byte(`{"id":1,"n":10}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.wantOf(Request{SQL: `DELETE FROM "in"`, Timeout: time.Second}, "40001")
+
+		var waiting sync.WaitGroup
+		waiting.Go(func() { n.want(`SELECT count(*) FROM "in"; UPDATE "in" SET n = n + 1`, "UPDATE 1") })
+		time.Sleep(30 * time.Second)
+		n.wantOf(Request{SQL: `SELECT count(*) FROM "in"`, Timeout: time.Second}, "0") // it has left its place to this scan
+		end(true)
+		waiting.Wait()
+		n.want(`TABLE "in"`, "1|11")
+	})
+}

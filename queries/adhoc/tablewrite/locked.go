@@ -1,0 +1,201 @@
+package tablewrite
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+)
+
+// parallelAppends is the number of partitions to which a statement appends at the same time.
+const parallelAppends = 16
+
+// writeLocked writes under a lock of some partitions. If they have changed since the last attempt, it first runs the
+// statement again, over the records that they had when they were locked.
+func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
+	if w.locksAll {
+		partitions = allPartitions(w.topic)
+	}
+	if err := w.takeTurn(ctx); err != nil {
+		return err
+	}
+	lock, err := w.log.Lock(ctx, w.topic, partitions)
+	if err != nil {
+		return err
+	}
+	defer lock.Abort()
+	if !w.last.holdsAt(lock.Ends()) {
+		if err := w.computeAt(ctx, lock.Ends()); err != nil {
+			return err
+		}
+	}
+	if err := w.appendAll(ctx, lock, w.last); err != nil {
+		return err
+	}
+	return lock.Commit(ctx)
+}
+
+// computeAt runs the statement over locked partitions.
+func (w *write) computeAt(ctx context.Context, ends map[int32]log.Offset) error {
+	for partition, end := range ends {
+		if err := w.awaitStable(ctx, partition, end); err != nil {
+			return err
+		}
+	}
+	if err := w.compute(ctx, ends); err != nil {
+		return err
+	}
+	if !w.last.holdsAt(ends) {
+		w.last, w.locksAll = nil, true
+		return fault.New(fault.Conflict, bus.CodePartitionChanged, "the statement needs a partition that it has not locked")
+	}
+	return nil
+}
+
+func (w *write) appendAll(ctx context.Context, lock bus.Lock, a *Attempt) error {
+	appending, ctx := errgroup.WithContext(ctx)
+	appending.SetLimit(parallelAppends)
+	for partition, list := range a.records {
+		p := &lockedPartition{
+			log: w.log, lock: lock, topic: w.topic.Name, partition: partition, blocks: list, next: lock.Ends()[partition],
+			newer: map[string]log.Record{}, covered: map[string]bool{},
+		}
+		if a.hasRead() {
+			p.rowKey = w.statement.RowKeys()
+		}
+		appending.Go(func() error { return p.write(ctx) })
+	}
+	return appending.Wait()
+}
+
+// anyPartition chooses the partition for records without a key. It avoids those whose shard is down.
+func (w *write) anyPartition() int32 {
+	first := rand.N(w.topic.Partitions)
+	for i := range w.topic.Partitions {
+		p := (first + i) % w.topic.Partitions
+		if at, _ := w.log.Locate(w.topic.Name, p); !at.Offline {
+			return p
+		}
+	}
+	return first
+}
+
+// lockedPartition appends the records of a statement to one partition.
+//
+// The statement takes effect when it gets its lock. So a record that a producer appends after that is newer, although
+// it may precede the statement's record for the same row. The statement leaves its own record out if it learns of the
+// other one in time. Otherwise it appends a copy of the producer's record after its own, before it commits.
+type lockedPartition struct {
+	log       Log
+	lock      bus.Lock
+	topic     string
+	partition int32
+	blocks    []log.Block
+	rowKey    func(*log.Record) []byte // nil if the records do not depend on the rows that they replace
+
+	next    log.Offset            // the records before it have been looked at
+	keys    map[string]bool       // of blocks; nil until a producer has appended a record
+	newer   map[string]log.Record // the latest record of a producer for each of these keys
+	covered map[string]bool       // the keys in newer whose latest record in the partition is the statement's
+}
+
+func (p *lockedPartition) write(ctx context.Context) error {
+	for _, block := range p.blocks {
+		if err := p.catchUp(ctx); err != nil {
+			return err
+		}
+		if err := p.append(ctx, p.withoutReplaced(block)); err != nil {
+			return err
+		}
+	}
+	for len(p.covered) > 0 {
+		if err := p.catchUp(ctx); err != nil {
+			return err
+		}
+		var copies log.Block
+		for _, key := range slices.Sorted(maps.Keys(p.covered)) {
+			copies.AddRecord(new(p.newer[key]))
+		}
+		clear(p.covered)
+		if err := p.append(ctx, copies); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// catchUp looks at the records up to the present end of the partition.
+func (p *lockedPartition) catchUp(ctx context.Context) error {
+	if p.rowKey == nil {
+		return nil
+	}
+	at, err := p.log.Partition(p.topic, p.partition)
+	if err == nil {
+		_, err = p.advance(ctx, at.End())
+	}
+	return err
+}
+
+// advance looks at the records of producers up to an offset. It returns the keys that it has set in newer.
+func (p *lockedPartition) advance(ctx context.Context, to log.Offset) (found map[string]bool, _ error) {
+	if p.rowKey == nil || to <= p.next {
+		return nil, nil
+	}
+	if p.keys == nil {
+		p.keys = map[string]bool{}
+		for r := range recordsOf(p.blocks...) {
+			p.keys[string(r.Key)] = true
+		}
+	}
+	records, err := p.lock.Committed(ctx, p.partition, bus.OffsetRange{From: p.next, To: to}, func(r *log.Record) bool {
+		return p.keys[string(p.rowKey(r))]
+	})
+	p.next, found = to, map[string]bool{}
+	for i := range records {
+		key := string(p.rowKey(&records[i]))
+		p.newer[key], found[key] = records[i], true
+		delete(p.covered, key)
+	}
+	return found, err
+}
+
+// withoutReplaced returns the records of a block for which there is no newer one.
+func (p *lockedPartition) withoutReplaced(block log.Block) (rest log.Block) {
+	if len(p.newer) == 0 {
+		return block
+	}
+	for r := range recordsOf(block) {
+		if _, replaced := p.newer[string(r.Key)]; !replaced {
+			rest.AddRecord(r)
+		}
+	}
+	return rest
+}
+
+// append appends a block, and notes the records of producers that it has covered.
+func (p *lockedPartition) append(ctx context.Context, block log.Block) error {
+	if block.Count == 0 {
+		return nil
+	}
+	base, err := p.lock.Append(ctx, p.partition, block)
+	if err != nil {
+		return err
+	}
+	overtaken, err := p.advance(ctx, base)
+	p.next = base + log.Offset(block.Count)
+	if err != nil || len(overtaken) == 0 {
+		return err
+	}
+	for r := range recordsOf(block) {
+		if key := string(p.rowKey(r)); overtaken[key] {
+			p.covered[key] = true
+		}
+	}
+	return nil
+}

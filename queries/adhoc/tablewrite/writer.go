@@ -1,0 +1,234 @@
+// Package tablewrite stores the records of a statement: all or none, and as if no other write to its table had come
+// between its reads and its commit.
+//
+// A statement first runs without a lock. If its records are few and in one shard, they are one bus.Txn, which expects
+// the ends that the statement has read. After a refusal the statement runs again. Any other statement, and one that has
+// been refused too often, writes under a bus.Lock, so that a busy table cannot starve it. These are the invariants:
+//
+//  1. A statement that reads its table takes the ends of the partitions before it reads them.
+//  2. Its records are committed only if the partitions that it has read or written still had these ends when they were
+//     appended to or locked. So the statement takes effect at that point.
+//  3. A lock does not stop producers. What they write during it is ordered after the statement, see lockedPartition.
+//  4. A statement runs again only after an error which proves that nothing was committed.
+package tablewrite
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/tick"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/sql/sqlstate"
+)
+
+// Log has the topics to which statements write. Errors are faults.
+type Log interface {
+	Topic(name string) (bus.Topic, bool)
+	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
+	Locate(topic string, partition int32) (bus.Location, bool)
+	Partition(topic string, partition int32) (bus.Partition, error)
+	Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error)
+	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+	// CheckLocks returns Unavailable "not_ready" while a node may lack Lock and the expectations of a bus.Txn.
+	CheckLocks(ctx context.Context) error
+	Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
+}
+
+// Statement is a statement that changes a table.
+type Statement interface {
+	// Compute runs the statement, and adds its records to an attempt. Only the last call counts. An error with
+	// sqlstate.SerializationFailure asks for another attempt.
+	Compute(ctx context.Context, a *Attempt) error
+	// IsCheap reports whether Compute takes about as long as a raft commit, or less.
+	IsCheap() bool
+	// Yield gives up what other statements may need in order to end. It is called before waiting for them.
+	Yield()
+	// RowKeys returns a function that gives the key of the row which a record of any producer changes. The function is for
+	// one goroutine. It is nil if the table has no key.
+	RowKeys() func(*log.Record) []byte
+}
+
+const (
+	// cheapAttempts is how often a cheap statement tries to write without a lock, which costs five raft commits or more.
+	cheapAttempts = 4
+	// firstPause and maxPause bound the random pause after a refusal whose cause may persist.
+	firstPause, maxPause = 2 * time.Millisecond, 100 * time.Millisecond
+	// appendTime limits a write that the time limit of its statement no longer cancels.
+	appendTime = 10 * time.Second
+)
+
+// Writer executes the statements of a node that write. It is safe for concurrent use.
+type Writer struct {
+	log   Log
+	turns turns
+}
+
+// New returns a writer.
+func New(l Log) *Writer { return &Writer{log: l} }
+
+// Write runs a statement until its records are stored. Unless the error is Timeout "unknown_outcome", a statement that
+// has failed has written nothing. The error is sqlstate.SerializationFailure if the deadline of ctx has passed after
+// other writes have delayed the statement.
+func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error {
+	one := &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, topic: topic.ID}}
+	defer one.turn.leave()
+	err := one.run(ctx)
+	if err != nil && one.contended && errors.Is(ctx.Err(), context.DeadlineExceeded) &&
+		fault.KindOf(err) != fault.Timeout {
+		return sqlstate.Errorf(sqlstate.SerializationFailure,
+			"nothing was written, because other writes to the table did not end within the time limit of the statement").
+			WithHint(`Run the statement again. "leat transactions list" shows the transactions that it may have waited for.`)
+	}
+	return err
+}
+
+// write is one call of Write.
+type write struct {
+	log       Log
+	statement Statement
+	topic     bus.Topic
+	turn      turn
+	last      *Attempt // the latest one that is complete; nil if there is none
+	locksAll  bool     // an attempt under a lock has needed other partitions than the one before it
+	contended bool     // the statement has waited for another write, or has been refused because of one
+}
+
+func (w *write) run(ctx context.Context) error {
+	pause := firstPause
+	for refusals := 0; ; refusals++ {
+		err := w.try(ctx, refusals == 0 || refusals < cheapAttempts && w.statement.IsCheap())
+		switch codeOf(err) {
+		case bus.CodePartitionChanged: // the other write is over, so this is the best time for the next attempt
+			w.contended = true
+			continue
+		case bus.CodePartitionLocked:
+			w.contended = true
+			w.statement.Yield()
+		case bus.CodeLockLost, bus.CodeMoving, sqlstate.SerializationFailure:
+		default:
+			return err
+		}
+		if err := tick.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
+			return err
+		}
+		pause = min(2*pause, maxPause)
+	}
+}
+
+// codeOf returns the SQLSTATE of an error, or else the code of its fault, or else "".
+func codeOf(err error) string {
+	if s := sqlstate.As(err); s != nil {
+		return s.Code
+	}
+	if f := fault.As(err); f != nil {
+		return f.Code
+	}
+	return ""
+}
+
+// try makes one attempt to store the records. It takes a lock unless it is optimistic and one command suffices.
+func (w *write) try(ctx context.Context, optimistic bool) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if w.last == nil || optimistic && w.last.hasRead() {
+		if err := w.compute(ctx, nil); err != nil {
+			return err
+		}
+	}
+	a := w.last
+	partitions := a.partitions()
+	if len(partitions) <= 1 && (a.isEmpty() || !a.hasRead() && a.isSmall()) {
+		return w.appendEach(ctx, a)
+	}
+	if err := w.log.CheckLocks(ctx); lacksLocks(err) {
+		return w.appendEach(ctx, a)
+	} else if err != nil {
+		return err
+	}
+	if shard, shared := w.sharedShard(partitions); optimistic && shared && a.isSmall() {
+		// After NotFound, the topic has been deleted or its creation is incomplete. Lock tells these apart.
+		if err := w.transact(ctx, shard, a); fault.KindOf(err) != fault.NotFound {
+			return err
+		}
+	}
+	return w.writeLocked(ctx, partitions)
+}
+
+// compute makes a new attempt the last one. locked has the ends of the locked partitions, or is nil.
+func (w *write) compute(ctx context.Context, locked map[int32]log.Offset) error {
+	w.last = nil
+	now, exists := w.log.Topic(w.topic.Name)
+	if !exists || now.ID != w.topic.ID {
+		return sqlstate.Errorf(sqlstate.UndefinedTable, "topic %q was deleted while the statement ran", w.topic.Name)
+	}
+	w.topic = now // it may have got more partitions
+	a := newAttempt(w, locked)
+	if err := w.statement.Compute(ctx, a); err != nil {
+		return err
+	}
+	a.finish()
+	w.last = a
+	return ctx.Err()
+}
+
+// sharedShard returns the shard that has all of some partitions.
+func (w *write) sharedShard(partitions []int32) (shard uint64, shared bool) {
+	for _, p := range partitions {
+		at, known := w.log.Locate(w.topic.Name, p)
+		if !known || shard != 0 && at.Shard != shard {
+			return 0, false
+		}
+		shard = at.Shard
+	}
+	return shard, true
+}
+
+// transact writes the records of an attempt with one command.
+func (w *write) transact(ctx context.Context, shard uint64, a *Attempt) error {
+	t := bus.Txn{Shard: shard}
+	for _, p := range a.partitions() {
+		t.Expects = append(t.Expects, bus.Expectation{Topic: w.topic.Name, Partition: p, End: a.expectedEnd(p)})
+		for _, block := range a.records[p] {
+			t.Appends = append(t.Appends, bus.Append{Topic: w.topic.Name, Partition: p, Block: block})
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), appendTime)
+	defer cancel()
+	_, err := w.log.Transact(ctx, t)
+	return err
+}
+
+// takeTurn waits until no other statement of this node is between reading the table and writing to it.
+func (w *write) takeTurn(ctx context.Context) error {
+	return w.turn.take(ctx, func() {
+		w.contended = true
+		w.statement.Yield()
+	})
+}
+
+// awaitStable waits until the transactions have ended that have records before an offset of a partition.
+func (w *write) awaitStable(ctx context.Context, partition int32, end log.Offset) error {
+	for {
+		at, err := w.log.Partition(w.topic.Name, partition)
+		if err != nil || at.Next >= end {
+			return err
+		}
+		moved, err := w.log.Wait(w.topic.Name, partition, at.Next)
+		if err != nil {
+			return err
+		}
+		w.contended = true
+		w.statement.Yield()
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
