@@ -90,6 +90,12 @@ func (s *Update) Rows(defaults Defaults, columns []string) *Select {
 	return s.selecting(defaults.fill(s.values), columns)
 }
 
+// TableRows returns the SELECT of some columns of all rows of a table.
+func TableRows(table Object, columns []string) *Select {
+	name := &ast.RangeVar{Schemaname: table.Schema, Relname: table.Table, Location: int32(table.At)}
+	return (&Delete{Object: table, from: []*ast.Node{{Node: &ast.Node_RangeVar{RangeVar: name}}}}).Rows(columns)
+}
+
 func (s *Delete) selecting(values []*ast.Node, columns []string) *Select {
 	table := stringNode(cmp.Or(s.from[0].GetRangeVar().GetAlias().GetAliasname(), s.Table))
 	for _, name := range columns {

@@ -23,7 +23,7 @@ const (
 // Lookup returns the JSON of the rows whose keys a statement needs, for one that reads no other table. found is false
 // if the table has to be read by Run.
 func (r *Reader) Lookup(ctx context.Context, t Table) (rows log.Block, found bool, err error) {
-	if t.IsServed() || t.Kind == sqltable.Query || len(t.Needed) == 0 {
+	if t.IsServed() || t.Kind == sqltable.Query || len(t.Needed)+len(t.Keys) == 0 {
 		return r.lookup(ctx, t, nil)
 	}
 	topic, exists := r.config.Topics.Topic(t.Topic)
@@ -65,8 +65,11 @@ func (r *Reader) lookup(ctx context.Context, t Table, topic *frozenTopic) (rows 
 // NeededKeys returns the record keys of the only rows that a statement needs of a table in a topic. ok is false if it
 // may need others, or too many to look them up.
 func (t Table) NeededKeys() (keys [][]byte, ok bool) {
-	if !t.hasPlainRecords() {
+	if !t.hasPlainRecords() || len(t.Keys) > maxLookups {
 		return nil, false
+	}
+	if t.Keys != nil {
+		return t.Keys, true
 	}
 	return t.keys(t.keyColumns(), t.RecordKey)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"leat/codecs"
 	"leat/log"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -43,12 +44,18 @@ func RowKeys(table *sqltable.Definition) func(*log.Record) []byte {
 	}
 }
 
+// HasOneKey reports whether the key of a row has only one notation, so that the row can be looked up by its record key.
+// The values are as Definition.RecordKey takes them.
+func HasOneKey(table *sqltable.Definition, row []codecs.Value) bool {
+	return !slices.ContainsFunc(Table{Definition: table}.keyColumns(), func(i int) bool {
+		return !hasOneNotation(table.Columns[i].Type, row[i:i+1])
+	})
+}
+
 func checkRecordKey(table *sqltable.Definition, key, row []byte) error {
 	k := newKeyReader(Table{Definition: table})
 	own, ok := k.ofRow(row)
-	if !ok || bytes.Equal(own, key) || slices.ContainsFunc(k.columns, func(i int) bool {
-		return !hasOneNotation(table.Columns[i].Type, k.row[i:i+1])
-	}) {
+	if !ok || bytes.Equal(own, key) || !HasOneKey(table, k.row) {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,

@@ -83,7 +83,9 @@ type Table struct {
 	*sqltable.Definition
 	// Needed has the only values of some columns for which the statement needs rows, by the numbers of the columns.
 	Needed map[int][]codecs.Value
-	Times  *Times // nil if the statement may need rows with any times
+	// Keys takes the place of Needed if it is not nil. It has distinct record keys of rows for which HasOneKey is true.
+	Keys  [][]byte
+	Times *Times // nil if the statement may need rows with any times
 	// Present means that the table has a key, but that the plan takes each record for a row. So it gets only the records
 	// of the present rows. MayBeIndexed has to be true for the table as it is declared.
 	Present bool

@@ -40,6 +40,15 @@ func (w *writer) columnNames() (names []string) {
 	return names
 }
 
+// byName returns an assignment to some columns of the table, without types and defaults.
+func (w *writer) byName(columns []string) assignment {
+	a, names := assignment{row: make([]codecs.Value, len(w.types))}, w.columnNames()
+	for _, name := range columns {
+		a.columns = append(a.columns, slices.Index(names, name))
+	}
+	return a
+}
+
 func (w *writer) assigned(a assignment) (columns []Column) {
 	for i, t := range a.types {
 		columns = append(columns, Column{Name: w.table.Columns[a.columns[i]].Name, Type: t})
@@ -123,10 +132,14 @@ func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
 		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "INSERT has more target columns than expressions"),
 			s.Columns[len(q.Columns)].At)
 	}
-	return w.read(ctx, q, func(values []codecs.Value) error {
+	err = w.read(ctx, q, func(values []codecs.Value) error {
 		_, err := w.put(a.set(values))
 		return err
 	})
+	if err == nil {
+		w.noteRepeatedKeys()
+	}
+	return err
 }
 
 func (w *writer) update(ctx context.Context, s *sql.Update) error {
@@ -135,7 +148,8 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 		return err
 	}
 	given := map[string]bool{} // the new keys
-	return w.eachChanged(ctx, s.Rows(a.defaults, w.columnNames()), a.types, func(values []codecs.Value) error {
+	var moved keySet           // those that differ from the old key of their row
+	err = w.eachChanged(ctx, s.Rows(a.defaults, w.columnNames()), a.types, func(values []codecs.Value) error {
 		copy(a.row, values[len(a.columns):])
 		old, err := w.claim(a.row)
 		if old == nil {
@@ -146,18 +160,20 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 			err = sqlstate.Errorf(sqlstate.UniqueViolation, "UPDATE gives the key %s to several rows", key)
 		}
 		given[string(key)] = true
-		if err == nil && !bytes.Equal(key, old) {
-			err = w.remove(old)
+		if err != nil || bytes.Equal(key, old) {
+			return err
 		}
-		return err
+		_, err = w.addKey(&moved, a.row)
+		return cmp.Or(err, w.remove(old))
 	})
+	if err != nil {
+		return err
+	}
+	return w.noteReplacedRows(ctx, moved)
 }
 
 func (w *writer) delete(ctx context.Context, s *sql.Delete) error {
-	key := assignment{row: make([]codecs.Value, len(w.types))}
-	for _, name := range w.table.Key {
-		key.columns = append(key.columns, slices.Index(w.columnNames(), name))
-	}
+	key := w.byName(w.table.Key)
 	return w.eachChanged(ctx, s.Rows(w.table.Key), nil, func(values []codecs.Value) error {
 		old, err := w.claim(key.set(values))
 		if old == nil {
@@ -175,7 +191,7 @@ func (w *writer) eachChanged(
 	if w.table.Key == nil {
 		return sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
 			"rows of %q cannot be updated or deleted, because it has no key", w.table.Name).
-			WithHint("Declare the table with a PRIMARY KEY. Without one, rows are only appended."), w.at)
+			WithHint("Declare the table with a PRIMARY KEY. Without one, rows are only appended."), w.name.At)
 	}
 	q, err := w.bind(ctx, s, assign)
 	if err != nil {
@@ -227,6 +243,7 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 	if err != nil {
 		return Within(err, "COPY %s, line %d", w.table.Name, strings.Count(before, "\n")+1)
 	}
+	w.noteRepeatedKeys()
 	return nil
 }
 

@@ -27,7 +27,7 @@ func (q bound) tables() []snapshot.Table {
 			tables[i].Needed = q.Equalities(use.Table)
 		}
 		if q.changed.has(tables[i]) {
-			tables[i].Ends = q.changed.ends
+			tables[i].Ends, tables[i].Keys = q.changed.ends, q.changed.keys
 		}
 	}
 	return tables

@@ -32,6 +32,7 @@ type bound struct {
 type changedTopic struct {
 	name string
 	ends map[int32]log.Offset // see snapshot.Table.Ends
+	keys [][]byte             // see snapshot.Table.Keys
 }
 
 func (c changedTopic) has(t snapshot.Table) bool { return c.name != "" && t.Topic == c.name }

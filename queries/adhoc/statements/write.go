@@ -24,7 +24,7 @@ import (
 type writer struct {
 	*execution
 	table   *sqltable.Definition
-	at      int // the offset of its name
+	name    sql.Object
 	topic   bus.Topic
 	types   []sqltype.Type // of its columns
 	encode  *scalar.RowCoder
@@ -42,6 +42,8 @@ type attempt struct {
 	count   int64           // of the rows
 	seen    map[string]bool // the keys of the rows that UPDATE or DELETE has changed
 	notices []string
+	// replaced is a notice about rows that replace others. The client gets it only if the records are stored.
+	replaced string
 }
 
 // write executes a statement that changes a table. collect gives its rows to the writer, once for each attempt.
@@ -57,6 +59,9 @@ func (e *execution) write(
 	for _, text := range w.notices {
 		e.to.Notice(text)
 	}
+	if err == nil && w.replaced != "" {
+		e.to.Notice(w.replaced)
+	}
 	return fmt.Sprint(verb, " ", w.count), err
 }
 
@@ -70,7 +75,7 @@ func (e *execution) newWriter(ctx context.Context, name sql.Object) (*writer, er
 	if !exists {
 		return nil, sqlstate.At(sqltable.Unknown(table.Topic, nil), name.At)
 	}
-	w := &writer{execution: e, table: table, at: name.At, topic: topic}
+	w := &writer{execution: e, table: table, name: name, topic: topic}
 	for _, c := range table.Columns {
 		w.types = append(w.types, c.Type)
 	}
@@ -146,7 +151,7 @@ func (h heldNotices) Notice(text string) {
 
 // read calls take with each row of a SELECT of the statement. It tells the attempt what that reads of the table.
 func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) error) error {
-	q.changed = changedTopic{name: w.topic.Name, ends: w.records.Ends()}
+	q.changed.name, q.changed.ends = w.topic.Name, w.records.Ends()
 	for _, t := range q.tables() {
 		if !q.changed.has(t) || q.Limit == 0 {
 			continue
