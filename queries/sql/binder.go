@@ -21,9 +21,9 @@ type binder struct {
 	bound     *Query            // the result
 	views     map[*Table]*named // nil for a view that is being bound
 	viewDepth int
-	// systemTables counts the mentions of tables of the catalogue.
-	systemTables int
-	nowAt        int // the offset of the first now(); -1 if there is none
+	// constantTables counts the mentions of tables with Constants, such as those of the catalogue.
+	constantTables int
+	nowAt          int // the offset of the first now(); -1 if there is none
 	// labels is true if the tree is only for package astext, see label.
 	labels bool
 }

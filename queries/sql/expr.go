@@ -302,7 +302,7 @@ func (l *level) function(f *ast.FuncCall) *scalar.Expr {
 		return l.setFunction(name, f)
 	case l.System.HasFunction(name):
 		return at.check(l.System.Call(name, l.exprs(f.Args)...))
-	case name == "json_build_object" && l.systemTables > 0: // programs parse the result, so its layout does not matter
+	case name == "json_build_object" && l.constantTables > 0: // programs parse the result, so its layout does not matter
 		return at.call("jsonb_build_object", l.exprs(f.Args)...)
 	case f.Args == nil && (name == "now" || name == "transaction_timestamp" || name == "statement_timestamp"):
 		return l.now(at)

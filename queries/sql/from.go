@@ -63,6 +63,9 @@ func (l *level) fromItem(n *ast.Node, lateral names) from {
 	l.names, l.clause = names{}, clause{name: "FROM"}
 	switch node := n.Node.(type) {
 	case *ast.Node_RangeVar:
+		if node.RangeVar.Relname == "" { // only OnConflict.Rows makes such a name
+			return l.conflicts(node.RangeVar)
+		}
 		return l.table(node.RangeVar).as(node.RangeVar.Alias, place(node.RangeVar.Location))
 	case *ast.Node_RangeSubselect:
 		if node.RangeSubselect.Lateral {

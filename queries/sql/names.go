@@ -90,7 +90,9 @@ func (l *level) qualified(path []string, at place) ([]field, *level) {
 	err := sqlstate.Errorf(sqlstate.UndefinedTable, "missing FROM-clause entry for table %q", table)
 	var known []string
 	for _, it := range l.names.items {
-		known = append(known, it.name)
+		if it.name != "" {
+			known = append(known, it.name)
+		}
 	}
 	if matching(l.names.fields, table) != nil {
 		err = err.WithHint("A member of a jsonb column is read as %s->>'%s'.", table, path[len(path)-1])

@@ -46,7 +46,6 @@ func TestRefusedStatements(t *testing.T) {
 		"CREATE TABLE t (a int) WITH (a.b = 1, ^a = 2)":          "more than once",
 		"CREATE TEMP TABLE ^t (a int)":                           "temporary",
 		"DROP TABLE IF EXISTS a, ^b.c.d":                         "three parts",
-		"INSERT INTO t VALUES (1) ^ON CONFLICT DO NOTHING":       "replaces the row",
 		"DELETE FROM t ^RETURNING *":                             "RETURNING is not",
 		"UPDATE t SET ^a[1] = 2":                                 "whole column",
 		"^COPY t FROM 'rows.csv'":                                "FROM STDIN",

@@ -54,6 +54,8 @@ type Options struct {
 	Now  time.Time
 	// Assign has the types of the columns in which the first outputs are stored.
 	Assign []sqltype.Type
+	// Conflicts is the ConflictTable for the SELECT of OnConflict.Rows. Without Constants, only Query.Simple can be run.
+	Conflicts *Table
 	// Settings are those of the session; nil if there is none.
 	Settings *settings.Values
 	Literals scalar.Literals
@@ -143,7 +145,7 @@ func bindVersion(s *Select, o Options) (_ *Query, err error) {
 		}
 	}
 	q.Momentary = q.Momentary || o.System.Asked()
-	if b.systemTables > 0 && o.Describe == nil {
+	if b.constantTables > 0 && o.Describe == nil {
 		q.root = b.Materialize(q.root)
 	}
 	timed, warnings := chooseOperators(b.Planner, q.root, logical.Timing{Continuous: !o.Once})

@@ -17,13 +17,13 @@ const recursionSteps = 2
 // recursive binds a member of WITH RECURSIVE. It may name itself only after a UNION ALL whose first part reads the
 // catalogue.
 func (l *level) recursive(cte *ast.CommonTableExpr) result {
-	s, at, before := cte.Ctequery.GetSelectStmt(), place(cte.Location), l.systemTables
+	s, at, before := cte.Ctequery.GetSelectStmt(), place(cte.Location), l.constantTables
 	if !l.Once || s.Op != ast.SetOperation_SETOP_UNION || !s.All || s.WithClause != nil || s.SortClause != nil ||
 		s.LimitCount != nil || s.LimitOffset != nil || cte.SearchClause != nil || cte.CycleClause != nil {
 		return l.query(s, l)
 	}
 	step := l.query(s.Larg, l)
-	if l.systemTables == before {
+	if l.constantTables == before {
 		return l.query(s, l)
 	}
 	step.fields = renamed(step.fields, cte.Ctename, identifiers(cte.Aliascolnames), at)

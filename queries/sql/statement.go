@@ -150,7 +150,7 @@ func insteadOfStatement(node *ast.Node) string {
 	case *ast.Node_TruncateStmt:
 		return "Write DELETE FROM for a table with a key, or drop the table and create it again."
 	case *ast.Node_MergeStmt:
-		return "Write INSERT, which replaces the row of an existing key."
+		return "Write INSERT … ON CONFLICT, or UPDATE … FROM."
 	case *ast.Node_VariableSetStmt:
 		return "Only sessions on --sql-port have settings. The time zone is UTC; convert times with AT TIME ZONE."
 	case *ast.Node_VariableShowStmt:

@@ -20,8 +20,9 @@ type AssignedColumn struct {
 // Insert is INSERT.
 type Insert struct {
 	Object
-	Columns []AssignedColumn // nil: the first columns of the table
-	rows    *ast.SelectStmt
+	Columns  []AssignedColumn // nil: the first columns of the table
+	Conflict *OnConflict      // nil without that clause
+	rows     *ast.SelectStmt
 }
 
 // Delete is DELETE.
@@ -129,9 +130,8 @@ func (r *reader) refuseReturning(clause *ast.ReturningClause) {
 
 func (r *reader) insert(n *ast.InsertStmt) *Insert {
 	s := &Insert{Object: r.object(n.Relation), Columns: r.assigned(n.Cols), rows: n.SelectStmt.GetSelectStmt()}
-	if conflict := n.OnConflictClause; conflict != nil {
-		r.refuse(int(conflict.Location), "ON CONFLICT", "Leave it out: INSERT replaces the row of an existing key. "+
-			"To keep that row, write INSERT … SELECT … WHERE NOT EXISTS (…).")
+	if n.OnConflictClause != nil {
+		s.Conflict = r.onConflict(n)
 	}
 	r.refuseReturning(n.ReturningClause)
 	if s.rows == nil { // DEFAULT VALUES
@@ -167,23 +167,31 @@ func (r *reader) delete(n *ast.DeleteStmt) *Delete {
 }
 
 func (r *reader) update(n *ast.UpdateStmt) *Update {
-	s := &Update{Columns: r.assigned(n.TargetList), Delete: *r.delete(&ast.DeleteStmt{
+	s := &Update{}
+	s.Columns, s.values = r.assignments(n.TargetList)
+	s.Delete = *r.delete(&ast.DeleteStmt{
 		Relation: n.Relation, UsingClause: n.FromClause, WhereClause: n.WhereClause, WithClause: n.WithClause,
 		ReturningClause: n.ReturningClause,
-	})}
-	for i, node := range n.TargetList {
+	})
+	return s
+}
+
+// assignments returns the columns of SET, and the value of each.
+func (r *reader) assignments(targets []*ast.Node) (columns []AssignedColumn, values []*ast.Node) {
+	columns = r.assigned(targets)
+	for i, node := range targets {
 		value := node.GetResTarget().Val
 		if several := value.GetMultiAssignRef(); several != nil {
 			row := several.Source.GetRowExpr().GetArgs()
 			if len(row) != int(several.Ncolumns) {
-				r.refuse(s.Columns[i].At, "this assignment to several columns", "Write one value for each column.")
-				return nil
+				r.refuse(columns[i].At, "this assignment to several columns", "Write one value for each column.")
+				return nil, nil
 			}
 			value = row[several.Colno-1]
 		}
-		s.values = append(s.values, value)
+		values = append(values, value)
 	}
-	return s
+	return columns, values
 }
 
 func (r *reader) copyFrom(n *ast.CopyStmt) *CopyFrom {

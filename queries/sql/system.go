@@ -13,7 +13,7 @@ func (b *binder) systemTable(v *ast.RangeVar) *Table {
 	t, err := b.System.Table(v.Schemaname, v.Relname)
 	place(v.Location).refuse(err)
 	if t != nil {
-		b.systemTables++
+		b.constantTables++
 	}
 	return t
 }

@@ -131,6 +131,12 @@ func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
 	case len(q.Columns) < len(s.Columns):
 		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "INSERT has more target columns than expressions"),
 			s.Columns[len(q.Columns)].At)
+	case s.Conflict != nil && w.table.Key != nil:
+		return w.insertOrUpdate(ctx, s.Conflict, a, q)
+	case s.Conflict != nil: // there are no conflicts without a key
+		if err := w.checkConflictKey(s.Conflict); err != nil {
+			return err
+		}
 	}
 	err = w.read(ctx, q, func(values []codecs.Value) error {
 		_, err := w.put(a.set(values))
@@ -202,7 +208,6 @@ func (w *writer) eachChanged(
 
 // claim returns the key of a row that is to be changed. It returns nil if a join has brought the row before.
 func (w *writer) claim(row []codecs.Value) ([]byte, error) {
-	const entryBytes = 48
 	cells, err := w.encode.Convert(row)
 	if err != nil {
 		return nil, err
@@ -212,7 +217,7 @@ func (w *writer) claim(row []codecs.Value) ([]byte, error) {
 		return nil, nil
 	}
 	w.seen[string(key)] = true
-	if err := w.held.add(2 * (len(key) + entryBytes)); err != nil {
+	if err := w.held.add(keyBytes(string(key))); err != nil {
 		return nil, err
 	}
 	return key, nil

@@ -99,3 +99,9 @@ func shownKey(key string) string {
 	const maxBytes = 100
 	return fault.Clip(key, maxBytes)
 }
+
+// keyBytes returns the memory for a key that is in two maps.
+func keyBytes(key string) int {
+	const entryBytes = 48
+	return 2 * (len(key) + entryBytes)
+}

@@ -113,6 +113,9 @@ func (e *execution) describe(ctx context.Context, command any) (_ []Column, err 
 		return e.describeWrite(ctx, c.Object, c.Columns, nil)
 	case *sql.Insert:
 		_, err = e.describeWrite(ctx, c.Object, c.Columns, c.Rows)
+		if err == nil && c.Conflict != nil {
+			err = e.describeConflict(ctx, c)
+		}
 	case *sql.Update:
 		_, err = e.describeWrite(ctx, c.Object, c.Columns, func(d sql.Defaults) *sql.Select { return c.Rows(d, nil) })
 	case *sql.Delete:
@@ -134,6 +137,15 @@ func (e *execution) describeWrite(
 		_, err = e.bind(ctx, rows(a.defaults), a.types)
 	}
 	return w.assigned(a), err
+}
+
+// describeConflict binds the ON CONFLICT of an INSERT.
+func (e *execution) describeConflict(ctx context.Context, s *sql.Insert) error {
+	w, err := e.newWriter(ctx, s.Object)
+	if err == nil {
+		_, _, err = w.newUpsert(ctx, s.Conflict)
+	}
+	return err
 }
 
 // Arguments returns the values of the parameters in an EXECUTE.

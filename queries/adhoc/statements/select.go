@@ -39,11 +39,16 @@ func (c changedTopic) has(t snapshot.Table) bool { return c.name != "" && t.Topi
 
 // bind binds a SELECT that runs once. assign is sql.Options.Assign.
 func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Type) (bound, error) {
+	return e.bindWith(ctx, s, sql.Options{Assign: assign})
+}
+
+// bindWith is like bind. It adds the options of the execution to o.
+func (e *execution) bindWith(ctx context.Context, s *sql.Select, o sql.Options) (bound, error) {
 	catalog := e.queries.Tables(ctx, true)
-	q, err := sql.Bind(s, sql.Options{
-		Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign, Settings: e.Settings,
-		Describe: e.described, Subscribes: e.Settings != nil && assign == nil, System: e.systemCatalog(ctx),
-	})
+	o.Catalog, o.System, o.Once, o.Now = catalog, e.systemCatalog(ctx), true, e.now
+	o.Params, o.Describe = e.Params, e.described
+	o.Settings, o.Subscribes = e.Settings, e.Settings != nil && o.Assign == nil
+	q, err := sql.Bind(s, o)
 	return bound{Query: q, catalog: catalog}, catalog.Advise(err)
 }
 
@@ -190,8 +195,9 @@ func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snap
 type projection struct {
 	filter  dataflow.Expr // nil if there is none
 	outputs []dataflow.Expr
-	paths   []codecs.Path  // of the columns of batch
-	decoder codecs.Decoder // nil before the first record
+	read    []scalar.ColumnID // the columns of the table that are in batch
+	paths   []codecs.Path     // of these
+	decoder codecs.Decoder    // nil before the first record
 	batch   dataflow.Batch
 	cells   []codecs.Value
 }
@@ -199,16 +205,15 @@ type projection struct {
 func newProjection(ctx context.Context, s *sql.Simple) *projection {
 	p := &projection{batch: dataflow.Batch{Rows: 1}, cells: make([]codecs.Value, len(s.Outputs))}
 	p.batch.StopAt(ctx.Done())
-	var read []scalar.ColumnID
 	number := func(id scalar.ColumnID) int {
 		c := s.Table.Columns[id]
-		if !slices.Contains(read, id) {
+		if !slices.Contains(p.read, id) {
 			if len(c.Path.Steps()) == 0 {
 				c.Path = codecs.MemberPath(c.Name)
 			}
-			read, p.paths = append(read, id), append(p.paths, c.Path)
+			p.read, p.paths = append(p.read, id), append(p.paths, c.Path)
 		}
-		return slices.Index(read, id)
+		return slices.Index(p.read, id)
 	}
 	if s.Filter != nil {
 		p.filter = scalar.Compile(s.Filter, number).Filter()
@@ -235,6 +240,15 @@ func (p *projection) addRecord(table *sqltable.Definition, row []byte, out *outp
 	}
 	if bad := p.decoder.Decode([][]byte{row}, &p.batch.Columns); len(bad) > 0 {
 		return sqlstate.OfRow(bad[0].Reason)
+	}
+	return p.add(out)
+}
+
+// addValues is like addRecord for a row of SQL values. The columns of the table have no Stored type.
+func (p *projection) addValues(row []codecs.Value, out *output) error {
+	p.batch.Columns.Reset(1, len(p.read))
+	for i, id := range p.read {
+		p.batch.Columns.Cols[i].Set(0, row[id])
 	}
 	return p.add(out)
 }

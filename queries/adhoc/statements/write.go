@@ -178,13 +178,18 @@ func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
 	return w.records.ReadAll(ctx)
 }
 
-// put adds the record of a row of SQL values, and returns its key.
-func (w *writer) put(row []codecs.Value) (key []byte, _ error) {
+// record returns the record of a row of SQL values.
+func (w *writer) record(row []codecs.Value) (key, value []byte, _ error) {
 	cells, err := w.encode.Convert(row)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	key, value, err := w.table.Record(cells)
+	return w.table.Record(cells)
+}
+
+// put adds the record of a row of SQL values, and returns its key.
+func (w *writer) put(row []codecs.Value) (key []byte, _ error) {
+	key, value, err := w.record(row)
 	if err != nil {
 		return nil, err
 	}

@@ -3,21 +3,28 @@ package statements
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
 )
 
 // interrupted is a log that calls functions at the points where other writes can come between those of a statement.
 type interrupted struct {
 	fakebus.StatementLog
 	beforeTxn, afterLock func()
+	lacksLocks           error
 }
+
+func (l *interrupted) CheckLocks(context.Context) error { return l.lacksLocks }
 
 func (l *interrupted) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	l.beforeTxn()
@@ -59,6 +66,11 @@ func TestStatementSeesAWriteThatOvertakesIt(t *testing.T) {
 		{
 			`INSERT INTO %[1]s SELECT 3, 0 WHERE NOT EXISTS (SELECT FROM %[1]s WHERE id = 3)`, `INSERT INTO %s VALUES (3, 30)`,
 			"INSERT 0 0", "1|10; 2|20; 3|30",
+		},
+		{`INSERT INTO %s VALUES (3, 0) ON CONFLICT DO NOTHING`, `INSERT INTO %s VALUES (3, 30)`, "INSERT 0 0", "1|10; 2|20; 3|30"},
+		{
+			`INSERT INTO %s AS t VALUES (1, 1), (3, 3) ON CONFLICT (id) DO UPDATE SET n = t.n + excluded.n`,
+			`UPDATE %s SET id = 3 WHERE id = 1`, "INSERT 0 2", "1|1; 2|20; 3|13",
 		},
 	} {
 		table := fmt.Sprint("t", i)
@@ -108,4 +120,30 @@ func TestWriteWaitsForATransactionUntilItsTimeLimit(t *testing.T) {
 		waiting.Wait()
 		n.want(`TABLE "in"`, "1|11")
 	})
+}
+
+// TestOnConflictBesideRelease05: two clients could both insert a key, so the clause is refused. Other writes work.
+func TestOnConflictBesideRelease05(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{}).withLog(&interrupted{lacksLocks: fault.New(fault.Unavailable, "not_ready", "an older node")})
+	n.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); UPDATE t SET id = 2`, "UPDATE 1")
+	n.want(`INSERT INTO t VALUES (3) ON CONFLICT DO NOTHING`, "57P03")
+}
+
+func TestParametersOfOnConflict(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (id int PRIMARY KEY, day date); INSERT INTO t VALUES (1, '2026-01-01')`, "INSERT 0 1")
+	r := Request{SQL: `INSERT INTO t VALUES ($1) ON CONFLICT (id) DO UPDATE SET day = $2 WHERE $3`}
+	list, err := n.Parse(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	types := slices.Repeat([]sqltype.Type{sqltype.Of(sqltype.Unknown)}, 3)
+	if _, err := n.Describe(t.Context(), r, list[0], types); err != nil || fmt.Sprint(types) != "[integer date boolean]" {
+		t.Errorf("the parameters have the types %v: %v", types, err)
+	}
+	r.Params = []*scalar.Expr{scalar.Text("1"), scalar.Text("2026-02-03"), scalar.Text("true")}
+	n.wantOf(r, "INSERT 0 1")
+	n.want(`TABLE t`, "1|2026-02-03")
 }

@@ -197,6 +197,9 @@ func (o *objects) named(schema, table string) *relation {
 
 const indexSuffix = "_pkey"
 
+// KeyName returns the name of the index and of the constraint for the key of a table, whose name lacks the schema.
+func KeyName(table string) string { return table + indexSuffix }
+
 // index returns the index that stands for the key of r. It is nil if r is nil or has no key.
 func (r *relation) index() *relation {
 	if r == nil || r.Plain || r.details().Key == nil {
@@ -208,7 +211,7 @@ func (r *relation) index() *relation {
 		d.Columns = append(d.Columns, Column{Name: c.Name, Type: c.Type})
 	}
 	return &relation{
-		Entry: Entry{Kind: index, Plain: true}, oid: r.oid + ofIndex, schema: r.schema, table: r.table + indexSuffix,
+		Entry: Entry{Kind: index, Plain: true}, oid: r.oid + ofIndex, schema: r.schema, table: KeyName(r.table),
 		details: func() Details { return d }, indexed: r,
 	}
 }

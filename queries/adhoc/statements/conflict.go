@@ -1,0 +1,228 @@
+package statements
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/queries/sql"
+	"leat/queries/sql/pgcatalog"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// upsert is one attempt of an INSERT with ON CONFLICT. It collects the proposed rows, looks up their keys, and computes
+// DO UPDATE for all conflicts at once. Then it goes through the rows in their order, as Postgres does.
+type upsert struct {
+	*writer
+	clause *sql.OnConflict
+	set    assignment // of DO UPDATE
+
+	proposals []proposal
+	proposed  keySet
+	present   map[string][]codecs.Value // the existing rows of these keys; an entry is nil if only the key is needed
+}
+
+// proposal is a row that an INSERT wants to add. Rows have SQL values.
+type proposal struct {
+	key     string
+	row     []codecs.Value
+	updated []codecs.Value // what DO UPDATE makes of the existing row; nil if it does not apply
+}
+
+// checkConflictKey returns an error if ON CONFLICT names anything but the key of the table.
+func (w *writer) checkConflictKey(c *sql.OnConflict) error {
+	table := w.table.Name[strings.IndexByte(w.table.Name, '.')+1:]
+	if c.Constraint != "" && (w.table.Key == nil || c.Constraint != pgcatalog.KeyName(table)) {
+		return sqlstate.At(sqlstate.Errorf(sqlstate.UndefinedObject, "constraint %q for table %q does not exist",
+			c.Constraint, w.table.Name).WithHint("Name the columns of the PRIMARY KEY, as in ON CONFLICT (id)."), c.At)
+	}
+	named := map[string]bool{}
+	for _, column := range c.Key {
+		name, exists := sqltable.Match(column.Name, w.columnNames())
+		if !exists {
+			return sqlstate.At(sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q does not exist%s", column.Name,
+				codecs.Meant(column.Name, w.columnNames())), column.At)
+		}
+		named[name] = true
+	}
+	missing := func(name string) bool { return !named[name] }
+	if c.Key != nil && (len(named) != len(w.table.Key) || slices.ContainsFunc(w.table.Key, missing)) {
+		return c.ErrNoSuchKey()
+	}
+	return nil
+}
+
+// newUpsert checks an ON CONFLICT, and binds its DO UPDATE, whether or not there will be a conflict.
+func (w *writer) newUpsert(ctx context.Context, c *sql.OnConflict) (u *upsert, update bound, err error) {
+	u = &upsert{writer: w, clause: c, present: map[string][]codecs.Value{}}
+	if err := w.checkConflictKey(c); err != nil || c.Columns == nil {
+		return u, update, err
+	}
+	if u.set, err = w.assign(ctx, c.Columns); err == nil {
+		update, err = u.bindUpdate(ctx, nil)
+	}
+	return u, update, err
+}
+
+// bindUpdate binds DO UPDATE. Unless conflicts is nil, the plan has these rows of sql.ConflictTable as constants.
+func (u *upsert) bindUpdate(ctx context.Context, conflicts [][]codecs.Value) (bound, error) {
+	var columns []sql.Column
+	for _, c := range u.table.Columns {
+		columns = append(columns, sql.Column{Name: c.Name, Type: c.Type})
+	}
+	table := sql.ConflictTable(columns)
+	if conflicts != nil {
+		table.Rows = int64(len(conflicts))
+		table.Constants = func(columns []int, _ map[int][]codecs.Value) ([][]codecs.Value, error) {
+			rows := make([][]codecs.Value, len(conflicts))
+			for i, row := range conflicts {
+				for _, column := range columns {
+					rows[i] = append(rows[i], row[column])
+				}
+			}
+			return rows, nil
+		}
+	}
+	return u.bindWith(ctx, u.clause.Rows(u.set.defaults), sql.Options{Assign: u.set.types, Conflicts: table})
+}
+
+// insertOrUpdate executes an INSERT with ON CONFLICT. rows selects the values for the columns of a.
+func (w *writer) insertOrUpdate(ctx context.Context, c *sql.OnConflict, a assignment, rows bound) error {
+	u, update, err := w.newUpsert(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := w.config.Log.CheckLocks(ctx); err != nil { // two clients could both insert a key
+		return err
+	}
+	if err := w.read(ctx, rows, func(values []codecs.Value) error { return u.propose(a.set(values)) }); err != nil {
+		return err
+	}
+	if c.Columns == nil {
+		err = u.findKeys(ctx, u.proposed)
+	} else {
+		err = u.computeUpdates(ctx, update)
+	}
+	if err != nil {
+		return err
+	}
+	return u.apply()
+}
+
+// propose adds a row. As in Postgres, it has to satisfy NOT NULL even if it is not going to be inserted.
+func (u *upsert) propose(row []codecs.Value) error {
+	if _, _, err := u.record(row); err != nil {
+		return err
+	}
+	key, err := u.addKey(&u.proposed, row)
+	if err != nil {
+		return err
+	}
+	u.proposals = append(u.proposals, proposal{key: key, row: cloneRow(row)})
+	return u.held.add(rowBytes(row) + keyBytes(key))
+}
+
+// findKeys adds the keys of a set that have a row to present.
+func (u *upsert) findKeys(ctx context.Context, of keySet) error {
+	return u.eachPresent(ctx, of, u.table.Key, func(key string, _ []codecs.Value) error {
+		if _, known := u.present[key]; !known {
+			u.present[key] = nil
+		}
+		return nil
+	})
+}
+
+// computeUpdates sets present, and the updated rows of the proposals.
+func (u *upsert) computeUpdates(ctx context.Context, update bound) error {
+	err := u.eachPresent(ctx, u.proposed, u.columnNames(), func(key string, row []codecs.Value) error {
+		u.present[key] = cloneRow(row)
+		return u.held.add(2 * rowBytes(row)) // with its updated row
+	})
+	if err != nil || len(u.present) == 0 || update.Limit == 0 {
+		return err
+	}
+	var moved keySet // the keys of the updated rows that differ from the proposed ones
+	err = u.evaluate(ctx, update, func(values []codecs.Value) error {
+		last := len(values) - 1
+		p := &u.proposals[values[last].Int()]
+		copy(u.set.row, u.present[p.key])
+		p.updated = cloneRow(u.set.set(values[:last]))
+		key, err := u.addKey(&moved, p.updated)
+		if u.proposed.keys[key] {
+			delete(moved.keys, key)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return u.findKeys(ctx, moved)
+}
+
+// evaluate calls take with the rows of the SELECT of DO UPDATE. Only one with subqueries needs a plan.
+func (u *upsert) evaluate(ctx context.Context, update bound, take func([]codecs.Value) error) error {
+	conflicts := func(yield func([]codecs.Value) bool) {
+		for i, p := range u.proposals {
+			old, exists := u.present[p.key]
+			if exists && !yield(slices.Concat(old, p.row, []codecs.Value{codecs.IntValue(int64(i))})) {
+				return
+			}
+		}
+	}
+	simple := update.Simple()
+	if simple == nil || simple.Table == nil {
+		planned, err := u.bindUpdate(ctx, slices.Collect(conflicts))
+		if err != nil {
+			return err
+		}
+		return u.read(ctx, planned, take)
+	}
+	u.notify(update.Warnings...)
+	project, out := newProjection(ctx, simple), newOutput(update.Query, take, heldRows{})
+	for row := range conflicts {
+		if err := project.addValues(row, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply adds the records.
+func (u *upsert) apply() error {
+	written := map[string]bool{}
+	for _, p := range u.proposals {
+		row := p.row
+		if _, exists := u.present[p.key]; exists || written[p.key] {
+			row = p.updated
+		}
+		if written[p.key] && u.clause.Columns != nil {
+			return sqlstate.Errorf(sqlstate.CardinalityViolation,
+				"ON CONFLICT DO UPDATE command cannot affect row a second time").
+				WithHint("Several rows of the statement have the key %s. Keep one, as with DISTINCT ON.", shownKey(p.key))
+		}
+		if row == nil {
+			continue
+		}
+		key, err := u.put(row)
+		if err == nil && string(key) != p.key {
+			err = u.move(p.key, string(key), written)
+		}
+		if err != nil {
+			return err
+		}
+		written[string(key)] = true
+	}
+	return nil
+}
+
+// move deletes the old key of a row to which DO UPDATE has given another one.
+func (u *upsert) move(from, to string, written map[string]bool) error {
+	if _, exists := u.present[to]; exists || written[to] {
+		return sqlstate.Errorf(sqlstate.UniqueViolation, "DO UPDATE gives a row the key %s, which another row has",
+			shownKey(to))
+	}
+	delete(u.present, from)
+	return u.remove([]byte(from))
+}
