@@ -3,7 +3,6 @@ package state
 import (
 	"slices"
 	"sort"
-	"strings"
 
 	"leat/log"
 	"leat/log/bus"
@@ -89,7 +88,7 @@ func (p *Partition) HasUndecided() bool {
 // LockHolder returns the producer of the open transaction that belongs to a bus.Lock.
 func (p *Partition) LockHolder() (producer int64, locked bool) {
 	for i := range p.txns.open {
-		if t := &p.txns.open[i]; strings.HasPrefix(t.ID, bus.LockPrefix) {
+		if t := &p.txns.open[i]; t.IsLock() {
 			return t.Producer, true
 		}
 	}

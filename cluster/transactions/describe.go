@@ -2,7 +2,6 @@ package transactions
 
 import (
 	"context"
-	"strings"
 
 	"leat/log/bus"
 )
@@ -44,7 +43,7 @@ func (c *Coordinator) ListTransactions(ctx context.Context, shard uint64, openOn
 		if err != nil {
 			return nil, err
 		}
-		if s.phase.unfinished() || !openOnly && !strings.HasPrefix(s.ID, bus.LockPrefix) {
+		if s.phase.unfinished() || !openOnly && !s.IsLock() {
 			list = append(list, s.describe(c.topics))
 		}
 	}

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"strings"
 
 	"leat/log"
 )
@@ -18,6 +19,9 @@ const (
 
 // LockPrefix begins the transactional IDs of locks.
 const LockPrefix = "$statement/"
+
+// IsLock reports whether the transactions of an ID are locks.
+func (t Transactor) IsLock() bool { return strings.HasPrefix(t.ID, LockPrefix) }
 
 // AnyEnd is the End of an Expectation that only requires the partition not to be locked.
 const AnyEnd log.Offset = -1

@@ -54,7 +54,7 @@ type awaitedView struct {
 type Patience struct {
 	Most time.Duration
 	// Writes makes it an error if a transaction still withholds acknowledged records after that time. An UPDATE that has
-	// not seen them would overwrite them.
+	// not seen them would overwrite them. The lock of another statement is waited for without this limit.
 	Writes bool
 	// Populated makes it an error if a view has no result after that time, because a table that it reads is being copied
 	// or backfilled. The database may never have had the state that the empty view shows.
@@ -156,7 +156,11 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	topics := w.config.Topics
 	at, err := topics.Partition(topic, p)
 	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
-		if w.futile && !w.patience.Writes || time.Until(w.until) <= 0 {
+		var impatient <-chan time.Time
+		if !w.patience.Writes || !at.HeldBy.IsLock() {
+			impatient = time.After(time.Until(w.until))
+		}
+		if impatient != nil && (w.futile && !w.patience.Writes || time.Until(w.until) <= 0) {
 			why := monitor.TransactionWait(topic, at.Hold())
 			if w.patience.Writes {
 				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
@@ -171,7 +175,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 		}
 		select {
 		case <-moved:
-		case <-time.After(time.Until(w.until)):
+		case <-impatient:
 		case <-ctx.Done():
 			return at, context.Cause(ctx)
 		}

@@ -122,6 +122,22 @@ func TestWriteWaitsForATransactionUntilItsTimeLimit(t *testing.T) {
 	})
 }
 
+// TestWriteOutwaitsALock: an acknowledged record behind that of a long statement is no reason to give up early.
+func TestWriteOutwaitsALock(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{})
+		n.run()
+		end, err := n.bus.Begin(bus.LockPrefix+"copy", "in", 0, []byte(`{"id":1}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.want(`CREATE TABLE "in" (id int PRIMARY KEY); INSERT INTO "in" VALUES (2)`, "INSERT 0 1")
+		time.AfterFunc(30*time.Second, func() { end(true) })
+		n.want(`DELETE FROM "in"`, "DELETE 2")
+	})
+}
+
 // TestOnConflictBesideRelease05: two clients could both insert a key, so the clause is refused. Other writes work.
 func TestOnConflictBesideRelease05(t *testing.T) {
 	t.Parallel()

@@ -76,13 +76,19 @@ func (a *Attempt) beginRead(ctx context.Context, partitions []int32) (err error)
 // because of the open transactions in the partitions that are read. So it first waits for them, outside its turn.
 func (a *Attempt) takeEnds(ctx context.Context) (map[int32]log.Offset, error) {
 	w := a.write
+	withheld := map[int32]log.Offset{}
 	for p := range a.read {
 		at, err := w.log.Partition(w.topic.Name, p)
-		if err == nil && at.Withheld > 0 && !lacksLocks(w.log.CheckLocks(ctx)) {
-			w.turn.leave()
-			err = w.awaitStable(ctx, p, at.End())
-		}
 		if err != nil {
+			return nil, err
+		}
+		if at.HeldBy != nil {
+			withheld[p], w.metProducer = at.End(), w.metProducer || !at.HeldBy.IsLock()
+		}
+	}
+	if len(withheld) > 0 && !lacksLocks(w.log.CheckLocks(ctx)) {
+		w.turn.leave()
+		if err := w.awaitStable(ctx, withheld); err != nil {
 			return nil, err
 		}
 	}

@@ -43,10 +43,8 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 
 // computeAt runs the statement over locked partitions.
 func (w *write) computeAt(ctx context.Context, ends map[int32]log.Offset) error {
-	for partition, end := range ends {
-		if err := w.awaitStable(ctx, partition, end); err != nil {
-			return err
-		}
+	if err := w.awaitStable(ctx, ends); err != nil {
+		return err
 	}
 	if err := w.compute(ctx, ends); err != nil {
 		return err

@@ -96,12 +96,14 @@ type write struct {
 	last      *Attempt // the latest one that is complete; nil if there is none
 	locksAll  bool     // an attempt under a lock has needed other partitions than the one before it
 	contended bool     // the statement has waited for another write, or has been refused because of one
+	// metProducer means that it has waited for a producer's transaction. Each attempt may have to wait for another one.
+	metProducer bool
 }
 
 func (w *write) run(ctx context.Context) error {
 	pause := firstPause
 	for refusals := 0; ; refusals++ {
-		err := w.try(ctx, refusals == 0 || refusals < cheapAttempts && w.statement.IsCheap())
+		err := w.try(ctx, refusals == 0 || refusals < cheapAttempts && w.statement.IsCheap() && !w.metProducer)
 		switch codeOf(err) {
 		case bus.CodePartitionChanged: // the other write is over, so this is the best time for the next attempt
 			w.contended = true
@@ -212,8 +214,17 @@ func (w *write) takeTurn(ctx context.Context) error {
 	})
 }
 
-// awaitStable waits until the transactions have ended that have records before an offset of a partition.
-func (w *write) awaitStable(ctx context.Context, partition int32, end log.Offset) error {
+// awaitStable waits until the transactions have ended that have records before some offsets of partitions.
+func (w *write) awaitStable(ctx context.Context, ends map[int32]log.Offset) error {
+	for partition, end := range ends {
+		if err := w.awaitPartition(ctx, partition, end); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *write) awaitPartition(ctx context.Context, partition int32, end log.Offset) error {
 	for {
 		at, err := w.log.Partition(w.topic.Name, partition)
 		if err != nil || at.Next >= end {

@@ -372,3 +372,25 @@ func TestNoNewCommandBesideRelease05(t *testing.T) {
 		s.want("plain plain", "a=+ x=+")
 	})
 }
+
+// TestProducerThatIsAlwaysInATransaction: the statement waits for two of them, not for one in each attempt.
+func TestProducerThatIsAlwaysInATransaction(t *testing.T) {
+	inBubble(t, func(s *scene) {
+		var producer sync.WaitGroup
+		defer producer.Wait()
+		begin := func() error {
+			end, err := s.bus.Begin("producer", "t", 0, []byte("p"))
+			producer.Go(func() {
+				time.Sleep(20 * time.Second)
+				end(true)
+			})
+			return err
+		}
+		if err := begin(); err != nil {
+			s.t.Fatal(err)
+		}
+		s.script(map[int]func() error{1: begin})
+		s.mustWrite(s.update("a"))
+		s.want("txn lock[0] append commit", "=p =p a=+")
+	})
+}
