@@ -92,7 +92,7 @@ func (a *Attempt) takeEnds(ctx context.Context) (map[int32]log.Offset, error) {
 			return nil, err
 		}
 	}
-	if err := w.takeTurn(ctx); err != nil {
+	if _, err := w.takeTurn(ctx, nil); err != nil {
 		return nil, err
 	}
 	ends := make(map[int32]log.Offset, w.topic.Partitions)
@@ -151,13 +151,20 @@ func (a *Attempt) isEmpty() bool { return len(a.records) == 0 }
 
 // isSmall reports whether the records fit in one command.
 func (a *Attempt) isSmall() bool {
-	count, size := 0, 0
+	count := 0
+	for _, list := range a.records {
+		count += len(list)
+	}
+	return count <= 1 || a.sizeBytes() <= appendBytes
+}
+
+func (a *Attempt) sizeBytes() (size int) {
 	for _, list := range a.records {
 		for i := range list {
-			count, size = count+1, size+len(list[i].Bytes)
+			size += len(list[i].Bytes)
 		}
 	}
-	return count <= 1 || size <= appendBytes
+	return size
 }
 
 // partitions returns those that the attempt has read or is going to write, in ascending order.

@@ -22,7 +22,11 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	if w.locksAll {
 		partitions = allPartitions(w.topic)
 	}
-	if err := w.takeTurn(ctx); err != nil {
+	var own *offer
+	if w.last.canShare() {
+		own = &offer{attempt: w.last, arrived: arrivalOf(ctx), outcome: make(chan error, 1)}
+	}
+	if accepted, err := w.takeTurn(ctx, own); accepted || err != nil {
 		return err
 	}
 	lock, err := w.log.Lock(ctx, w.topic, partitions)
@@ -35,10 +39,16 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 			return err
 		}
 	}
-	if err := w.appendAll(ctx, lock, w.last); err != nil {
-		return err
+	accepted, all := w.acceptOffers(ctx, lock.Ends())
+	// The other statements get an answer even after a panic, because they wait for it without a time limit.
+	outcome := error(fault.New(fault.Timeout, codeUnknownOutcome, "the statement that shared its lock has crashed"))
+	defer func() { answerOffers(accepted, outcome) }()
+	err = w.appendAll(ctx, lock, all)
+	if err == nil {
+		err = lock.Commit(ctx)
 	}
-	return lock.Commit(ctx)
+	outcome = err
+	return err
 }
 
 // computeAt runs the statement over locked partitions.

@@ -23,8 +23,8 @@ func (w *write) appendEach(ctx context.Context, a *Attempt) error {
 			done, err := w.log.Append(ctx, bus.Append{Topic: w.topic.Name, Partition: partition, Block: block})
 			cancel()
 			if err != nil && written > 0 {
-				return fault.New(fault.Timeout, "unknown_outcome", "the statement has failed after it had written %d records: %v",
-					written, err).With("written", written)
+				return fault.New(fault.Timeout, codeUnknownOutcome,
+					"the statement has failed after it had written %d records: %v", written, err).With("written", written)
 			} else if err != nil {
 				return err
 			}

@@ -62,6 +62,8 @@ const (
 	appendTime = 10 * time.Second
 )
 
+const codeUnknownOutcome = "unknown_outcome"
+
 // Writer executes the statements of a node that write. It is safe for concurrent use.
 type Writer struct {
 	log   Log
@@ -206,9 +208,10 @@ func (w *write) transact(ctx context.Context, shard uint64, a *Attempt) error {
 	return err
 }
 
-// takeTurn waits until no other statement of this node is between reading the table and writing to it.
-func (w *write) takeTurn(ctx context.Context) error {
-	return w.turn.take(ctx, func() {
+// takeTurn waits until no other statement of this node is between reading the table and writing to it. See
+// turn.take for the offer, which may be nil.
+func (w *write) takeTurn(ctx context.Context, o *offer) (accepted bool, _ error) {
+	return w.turn.take(ctx, o, func() {
 		w.contended = true
 		w.statement.Yield()
 	})

@@ -1,6 +1,7 @@
 package tablewrite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -392,5 +394,67 @@ func TestProducerThatIsAlwaysInATransaction(t *testing.T) {
 		s.script(map[int]func() error{1: begin})
 		s.mustWrite(s.update("a"))
 		s.want("txn lock[0] append commit", "=p =p a=+")
+	})
+}
+
+// queueUp begins each write when the one before it waits. It returns the codes of their errors.
+func (s *scene) queueUp(writes ...func() error) string {
+	s.twoShards = true
+	codes := make([]string, len(writes))
+	var clients sync.WaitGroup
+	for i, write := range writes {
+		clients.Go(func() {
+			if err := write(); err != nil {
+				codes[i] = cmp.Or(codeOf(err), err.Error())
+			}
+		})
+		synctest.Wait()
+	}
+	clients.Wait()
+	return strings.Join(codes, ",")
+}
+
+func (s *scene) writes(statement Statement) func() error {
+	return func() error { return s.write(statement) }
+}
+
+func sleeps() error {
+	time.Sleep(time.Second)
+	return nil
+}
+
+func TestWaitingInsertsShareALock(t *testing.T) {
+	inBubble(t, func(s *scene) {
+		s.script(map[int]func() error{1: sleeps})
+		older := func() error {
+			ctx := arrival.NewContext(s.t.Context(), &arrival.Stamp{At: time.Time{}.Add(-time.Second)})
+			return s.writer.Write(ctx, s.topic, insert("older", "b", "y"))
+		}
+		gone := func() error {
+			ctx, cancel := context.WithTimeout(s.t.Context(), time.Millisecond)
+			defer cancel()
+			return s.writer.Write(ctx, s.topic, insert("gone", "a", "x"))
+		}
+		got := s.queueUp(s.writes(insert("1", "a", "x")), s.writes(s.update("a")), s.writes(insert("2", "a", "x")), older, gone)
+		if got != ",,,,40001" || len(s.writer.turns.queues) > 0 {
+			s.t.Errorf("the errors are %q, and the queues %v", got, s.writer.turns.queues)
+		}
+		s.want("lock[0 1] append append commit txn lock[0 1] append append commit",
+			"a=1 a=2 a=2+ b=older x=1 x=2 y=older")
+	})
+}
+
+func TestInsertsThatShareALockShareOnlyAnUnknownOutcome(t *testing.T) {
+	inBubble(t, func(s *scene) {
+		both := []func() error{s.writes(insert("1", "a", "x")), s.writes(insert("2", "a", "x"))}
+		s.script(map[int]func() error{1: sleeps, 4: fails(fault.Timeout, "unknown_outcome")})
+		if got := s.queueUp(both...); got != "unknown_outcome,unknown_outcome" {
+			s.t.Errorf("the errors are %q", got)
+		}
+		s.script(map[int]func() error{5: sleeps, 7: fails(fault.Unavailable, "no_quorum")})
+		if got := s.queueUp(both...); got != "no_quorum," {
+			s.t.Errorf("the errors are %q", got)
+		}
+		s.want("lock[0 1] append append commit lock[0 1] append append lock[0 1] append append commit", "a=2 x=2")
 	})
 }

@@ -1,0 +1,81 @@
+package tablewrite
+
+import (
+	"context"
+	"time"
+
+	"leat/internal/arrival"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+)
+
+// A lock takes several raft commits, during which the other statements of the node queue up. Those that have not read
+// the table can be ordered anywhere. So the statement whose turn it is commits their records after its own, if it has
+// not read the table either.
+
+// offer has the records of a statement that waits for its turn, and that another statement may commit.
+type offer struct {
+	attempt *Attempt
+	arrived time.Time
+	outcome chan error // gets one value if the offer is accepted, before the turn of the accepting statement ends
+}
+
+// arrivalOf returns when the request of a statement arrived; the zero time if that is not known.
+func arrivalOf(ctx context.Context) time.Time {
+	if stamp := arrival.FromContext(ctx); stamp != nil {
+		return stamp.At
+	}
+	return time.Time{}
+}
+
+// canShare reports whether the records of an attempt can be committed together with others.
+func (a *Attempt) canShare() bool { return !a.hasRead() && a.sizeBytes() <= appendBytes }
+
+// acceptOffers returns the offers that the last attempt can commit under its lock, and an attempt with all records.
+func (w *write) acceptOffers(ctx context.Context, locked map[int32]log.Offset) (accepted []*offer, all *Attempt) {
+	if !w.last.canShare() {
+		return nil, w.last
+	}
+	size, arrived := w.last.sizeBytes(), arrivalOf(ctx)
+	accepted = w.turn.accept(func(o *offer) bool {
+		// The log refuses a request that is stale, but it only checks this one. An older request may be stale already.
+		if o.arrived.Before(arrived) || !o.attempt.holdsAt(locked) || size+o.attempt.sizeBytes() > appendBytes {
+			return false
+		}
+		size += o.attempt.sizeBytes()
+		return true
+	})
+	if accepted == nil {
+		return nil, w.last
+	}
+	all = newAttempt(w, nil)
+	all.include(w.last)
+	for _, o := range accepted {
+		all.include(o.attempt)
+	}
+	return accepted, all
+}
+
+// include appends copies of the records of another attempt. Each partition gets one block.
+func (a *Attempt) include(other *Attempt) {
+	for partition, list := range other.records {
+		if a.records[partition] == nil {
+			a.records[partition] = make([]log.Block, 1)
+		}
+		for i := range list {
+			a.records[partition][0].Append(&list[i])
+		}
+	}
+}
+
+// answerOffers tells the statements of accepted offers the outcome of their commit. After an error that proves that
+// nothing was committed they try again by themselves, because the error may concern only the accepting statement.
+func answerOffers(accepted []*offer, outcome error) {
+	if outcome != nil && fault.KindOf(outcome) != fault.Timeout {
+		outcome = fault.New(fault.Conflict, bus.CodeLockLost, "the statement that shared its lock has failed")
+	}
+	for _, o := range accepted {
+		o.outcome <- outcome
+	}
+}
