@@ -177,3 +177,51 @@ func TestOlderNodesGetNoLocks(t *testing.T) {
 	_, err := (&Locks{topics: &Topics{commands: mixed}}).Lock(t.Context(), bus.Topic{}, []int32{0})
 	kind(t, err, fault.Unavailable, "not_ready")
 }
+
+// TestLockMovesWithItsPartitions: it still excludes other statements in the new shards, and commits there.
+func TestLockMovesWithItsPartitions(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const partitions = 6
+	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	g.createTopic("t", partitions)
+	r := g.nodes[0]
+	r.Locks.timeout = time.Hour
+	var lock bus.Lock
+	testenv.Succeeds(t, "the lock has its records", func() (err error) {
+		topic, _ := r.Topic("t")
+		if lock, err = r.Locks.Lock(t.Context(), topic, []int32{0, 1, 2, 3, 4, 5}); err != nil {
+			return err
+		}
+		for p := range int32(partitions) {
+			if _, err := lock.Append(t.Context(), p, block("a")); err != nil {
+				lock.Abort()
+				return err
+			}
+		}
+		return nil
+	})
+	defer lock.Abort()
+	g.addShards(3)
+	var moved int
+	testenv.Eventually(t, "a partition has moved", func() bool {
+		moved = slices.IndexFunc(r.shardsOf(t, "t"), func(shard uint64) bool { return shard != firstDataShard })
+		return moved >= 0
+	})
+	testenv.Eventually(t, "another statement is refused", func() bool {
+		topic, _ := r.Topic("t")
+		other, err := r.Locks.Lock(t.Context(), topic, []int32{int32(moved)})
+		if err == nil {
+			other.Abort()
+			t.Fatal("the partition has two locks")
+		}
+		return hasCode(err, bus.CodePartitionLocked)
+	})
+	testenv.Succeeds(t, "the lock commits", func() error { return lock.Commit(t.Context()) })
+	for p := range int32(partitions) {
+		testenv.Eventually(t, "readers get the record", func() bool {
+			at, err := r.Partition("t", p)
+			return err == nil && at.Withheld == 0 && int64(at.Next)-at.Hidden == 1
+		})
+	}
+}
