@@ -72,6 +72,8 @@ type Request struct {
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
 	CopyData string
 	Settings *settings.Values // of the session; nil if there is none
+	// Transaction is nil unless the statements are part of a transaction that keeps its moment.
+	Transaction *Transaction
 	// CopyColumns are those for which the client has sent CopyData; nil if it has not been told any.
 	CopyColumns []Column
 	// Skipped, unless it is nil, is called for a statement that does nothing because of IF EXISTS or IF NOT EXISTS.
