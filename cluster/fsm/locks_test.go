@@ -22,7 +22,7 @@ func expecting(end log.Offset, value string) []byte {
 }
 
 func statementTxn(producer int64) state.TxnRef {
-	txn := txnOf(producer, 0, 1)
+	txn := txnOf(bus.MaxStatementProducer-producer, 0, 1)
 	txn.ID = fmt.Sprint(bus.LockPrefix, producer)
 	return txn
 }
@@ -54,6 +54,13 @@ func TestLocksExcludeOnlyStatements(t *testing.T) {
 	p.do(txnStep(proposal.TxnCommit, first), expecting(3, "d"), lockOf(second, ledger))
 	p.expect(proposal.TxnState, lockOf(first, ledger))
 	p.shows("a b c d", 4, 4)
+}
+
+func TestKafkaProducerWithTheIDOfALockLocksNothing(t *testing.T) {
+	t.Parallel()
+	p, producer := newParticipant(t), txnOf(7, 0, 1)
+	producer.ID = statementTxn(1).ID
+	p.do(txnStep(proposal.TxnOpen, producer), expecting(0, "a"), lockOf(statementTxn(2), ledger))
 }
 
 // TestExpectationsAfterAPowerCut: entries that are applied again have the same answers, although the partition already

@@ -3,6 +3,7 @@ package transactions
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -31,9 +32,13 @@ func (c *Coordinator) BeginStatement(
 	})
 	for {
 		now, err := c.update(ctx, id, func(s status) (status, error) {
-			next, err := s.initialize(nobody(id), timeoutMs, rand.Int64())
+			unused := bus.MaxStatementProducer - rand.Int64N(math.MaxInt64)
+			next, err := s.initialize(nobody(id), timeoutMs, unused)
 			if err != nil || next.fenced {
 				return next, err
+			}
+			if !next.IsStatement() { // a Kafka client has used the ID
+				next.Producer, next.Epoch = unused, 0
 			}
 			return next.addRecords(next.Transactor, partitions, c.shards.NowMs(c.shards.DataShard(id)))
 		})

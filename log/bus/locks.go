@@ -20,8 +20,15 @@ const (
 // LockPrefix begins the transactional IDs of locks.
 const LockPrefix = "$statement/"
 
-// IsLock reports whether the transactions of an ID are locks.
-func (t Transactor) IsLock() bool { return strings.HasPrefix(t.ID, LockPrefix) }
+// MaxStatementProducer is the highest producer ID of a statement. A Kafka client chooses its transactional ID, but its
+// producer ID comes from a node and is never negative. -1 means no producer.
+const MaxStatementProducer = -2
+
+// IsStatement reports whether the transactions of a producer are those of statements.
+func (t Transactor) IsStatement() bool { return t.Producer <= MaxStatementProducer }
+
+// IsLock reports whether the transactions of a producer are locks.
+func (t Transactor) IsLock() bool { return t.IsStatement() && strings.HasPrefix(t.ID, LockPrefix) }
 
 // AnyEnd is the End of an Expectation that only requires the partition not to be locked.
 const AnyEnd log.Offset = -1

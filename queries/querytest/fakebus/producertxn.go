@@ -1,6 +1,8 @@
 package fakebus
 
 import (
+	"strings"
+
 	"leat/log"
 	"leat/log/bus"
 )
@@ -11,6 +13,14 @@ type transactions struct {
 	records int64 // of the open one
 	aborted []bus.OffsetRange
 	locked  bool // by a bus.Lock
+}
+
+// transactor returns the producer of an ID. One that begins with "$" belongs to a statement.
+func transactor(id string) bus.Transactor {
+	if strings.HasPrefix(id, "$") {
+		return bus.Transactor{ID: id, Producer: bus.MaxStatementProducer}
+	}
+	return bus.Transactor{ID: id}
 }
 
 // Begin appends records in the transaction of a producer, and leaves it open. The partition must have no other one.
@@ -27,7 +37,7 @@ func (b *Bus) Begin(id, topic string, p int32, values ...[]byte) (end func(commi
 	}
 	part := b.topics[topic].parts[p]
 	own := b.transactions[part]
-	own.open = &bus.OpenTransaction{Transactor: bus.Transactor{ID: id}, First: first, StartedMs: b.nowMs}
+	own.open = &bus.OpenTransaction{Transactor: transactor(id), First: first, StartedMs: b.nowMs}
 	own.records = int64(block.Count)
 	b.transactions[part] = own
 	return func(commit bool) {

@@ -117,7 +117,7 @@ func (l *lock) Append(_ context.Context, partition int32, block log.Block) (log.
 	}
 	own := b.transactions[part]
 	if own.open == nil {
-		own.open, own.records = &bus.OpenTransaction{Transactor: bus.Transactor{ID: bus.LockPrefix}, First: base}, 0
+		own.open, own.records = &bus.OpenTransaction{Transactor: transactor(bus.LockPrefix), First: base}, 0
 	}
 	own.records += int64(block.Count)
 	b.transactions[part] = own
