@@ -246,16 +246,22 @@ func (r *reader) BlocksAt(m RaftIndex, repair bool) ([]byte, error) {
 	return stored[frameHeaderBytes:decodeFrame(stored).size], nil
 }
 
-// OffsetAfterRaftIndex returns the offset of the first record that was appended with a raft index above m. There has to
-// be such a record. If a damaged frame ends the search, the result is lower.
-func (r *reader) OffsetAfterRaftIndex(m RaftIndex) Offset {
+// FindAfterRaftIndex returns the offset of the first record that was appended with a raft index above m. There has to
+// be such a record. With an error, the offset is a lower bound.
+func (r *reader) FindAfterRaftIndex(m RaftIndex) (found Offset, err error) {
 	at := r.layout.locateRaftIndex(m+1, noSegment)
-	found := at.s.base
+	found = at.s.base
 	if at.s.sizeBytes > 0 {
-		_ = r.walk(at, func(x *index) int { return x.byRaftIndex(m + 1) }, nil, func(f frame, _ int64) bool {
+		err = r.walk(at, func(x *index) int { return x.byRaftIndex(m + 1) }, nil, func(f frame, _ int64) bool {
 			found = f.base
 			return f.raftIndex <= m
 		})
 	}
+	return found, err
+}
+
+// OffsetAfterRaftIndex is like FindAfterRaftIndex, for callers that can use a lower bound.
+func (r *reader) OffsetAfterRaftIndex(m RaftIndex) Offset {
+	found, _ := r.FindAfterRaftIndex(m)
 	return found
 }

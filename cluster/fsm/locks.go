@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"fmt"
+
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
@@ -60,11 +62,17 @@ func (a *applier) mayLock(id state.PartitionID, txn state.TxnRef) proposal.Code 
 // end returns the offset that the next record of an open partition gets in this entry. While entries are applied again
 // after a crash, the log may have the records of this entry and of later ones. These do not count, so that a command
 // has the same outcome as the first time.
+//
+// If the log cannot be read, end panics, which ends the process like an error of applier.entry. Any outcome could
+// differ from that of the other replicas.
 func (a *applier) end(index uint64, id state.PartitionID) log.Offset {
 	p := a.store.logs[id]
 	end := p.Next()
 	if p.LastRaftIndex() >= log.RaftIndex(index) {
-		end = p.OffsetAfterRaftIndex(log.RaftIndex(index - 1))
+		var err error
+		if end, err = p.FindAfterRaftIndex(log.RaftIndex(index - 1)); err != nil {
+			panic(fmt.Errorf("apply raft entry %d of shard %d: find the end of partition %v: %w", index, a.dir.shard, id, err))
+		}
 	}
 	if f := a.frames[id]; f != nil {
 		end += f.next - f.base

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -100,4 +101,62 @@ func TestExpectationsAfterAPowerCut(t *testing.T) {
 			t.Errorf("entry %d had the answers %x, and now has %x", first[i].Index, first[i].Result.Data, again[i].Result.Data)
 		}
 	}
+}
+
+// failingReads is a file system whose files cannot be read while err is set.
+type failingReads struct {
+	log.FS
+	err error
+}
+
+func (f *failingReads) Open(name string) (log.File, error) {
+	file, err := f.FS.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	return failingFile{file, f}, nil
+}
+
+type failingFile struct {
+	log.File
+	of *failingReads
+}
+
+func (f failingFile) ReadAt(p []byte, at int64) (int, error) {
+	if f.of.err != nil {
+		return 0, f.of.err
+	}
+	return f.File.ReadAt(p, at)
+}
+
+func TestExpectationIsNotDecidedAfterAReadError(t *testing.T) {
+	t.Parallel()
+	var entries []sm.Entry
+	for i, command := range [][]byte{
+		proposal.EncodeOpen(nil, ledger.Topic, []int32{0}), expecting(0, "a"), expecting(1, "b"),
+	} {
+		entries = append(entries, sm.Entry{Index: uint64(i + 1), Cmd: append(header(1000), command...)})
+	}
+	disk := crashfs.New(1)
+	m, _ := openMachine(t, disk, "b0")
+	_, err := m.Update(entries[:2])
+	must(t, err)
+	must(t, m.Sync())
+	_, err = m.Update(entries[2:])
+	must(t, err)
+	_, err = m.store.logs[ledger].Sync()
+	must(t, err)
+
+	files := &failingReads{FS: disk.Crash()}
+	m = testMachine("/data/shards/2", files, "b1")
+	_, err = m.Open(nil)
+	must(t, err)
+	files.err = errors.New("input/output error")
+	defer func() {
+		if cause, _ := recover().(error); !errors.Is(cause, files.err) {
+			t.Errorf("the entry has the answers %x, and the panic is %v", entries[2].Result.Data, cause)
+		}
+	}()
+	_, err = m.Update(entries[2:])
+	must(t, err)
 }
