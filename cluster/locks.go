@@ -54,6 +54,15 @@ func (l *Locks) CheckLocks(ctx context.Context) error {
 
 // Lock locks some partitions of a topic. The error is bus.CodePartitionLocked if other locks have not ended in time.
 func (l *Locks) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	return l.begin(ctx, bus.LockPrefix, topic, partitions)
+}
+
+// BeginPassing is like Lock, but the transaction neither waits for locks nor excludes them.
+func (l *Locks) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	return l.begin(ctx, bus.PassingPrefix, topic, partitions)
+}
+
+func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockStepTime)
 	defer cancel()
 	if err := l.CheckLocks(ctx); err != nil {
@@ -64,7 +73,7 @@ func (l *Locks) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (
 		ids[i] = state.PartitionID{Topic: topic.ID, Partition: p}
 		shards[i] = l.shardOf(ids[i])
 	}
-	txn, err := l.coordinator.BeginStatement(ctx, ids, shards, l.timeout.Milliseconds())
+	txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shards, l.timeout.Milliseconds())
 	if err != nil {
 		return nil, explainLost(err)
 	}

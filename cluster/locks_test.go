@@ -122,7 +122,7 @@ func TestLockThatIsNotRenewed(t *testing.T) {
 func TestLockIsRenewed(t *testing.T) {
 	t.Parallel()
 	r, topic := startWithLocks(t)
-	txn, err := r.Transactions.BeginStatement(t.Context(), nil, nil, bus.MaxTransactionMs)
+	txn, err := r.Transactions.BeginStatement(t.Context(), bus.LockPrefix, nil, nil, bus.MaxTransactionMs)
 	must(t, err)
 	timerVersion := func() uint64 {
 		d, err := r.Doc(r.DataShard(txn.Ref.ID), "txn-timer/"+txn.Ref.ID)
@@ -158,6 +158,24 @@ func TestLockSeesOnlyCommittedRecordsOfProducers(t *testing.T) {
 	if got, err := others(t.Context()); err != nil || !slices.Equal(got, []string{"committed", "plain"}) {
 		t.Errorf("got %q: %v", got, err)
 	}
+}
+
+func TestPassingTransactionIgnoresLocks(t *testing.T) {
+	t.Parallel()
+	r, topic := startWithLocks(t)
+	first := r.lockAndAppend(t, topic, "a")
+	passing, err := r.Locks.BeginPassing(t.Context(), topic, []int32{0, 1})
+	must(t, err)
+	defer passing.Abort()
+	for p := range int32(2) {
+		_, err := passing.Append(t.Context(), p, block("b"))
+		must(t, err)
+	}
+	must(t, first.Commit(t.Context()))
+	must(t, r.lockAndAppend(t, topic, "c").Commit(t.Context()))
+	r.wantCommitted(t, "a")
+	must(t, passing.Commit(t.Context()))
+	r.wantCommitted(t, "a", "b", "c")
 }
 
 func TestLockOfADeletedTopic(t *testing.T) {

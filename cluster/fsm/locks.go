@@ -27,7 +27,7 @@ func (a *applier) expect(index uint64, all []proposal.Expectation) proposal.Code
 	return proposal.OK
 }
 
-// lock applies a proposal.Lock.
+// lock applies a proposal.Lock. A transaction that is no lock is opened regardless of locks.
 func (a *applier) lock(index uint64, r *wire.Reader) (proposal.Code, []byte) {
 	c := proposal.DecodeLock(r)
 	if r.Err != nil {
@@ -53,7 +53,7 @@ func (a *applier) mayLock(id state.PartitionID, txn state.TxnRef) proposal.Code 
 	if code := a.mayOpenTxn(id, txn); code != proposal.OK {
 		return code
 	}
-	if holder, locked := a.store.state.Partition(id).LockHolder(); locked && holder != txn.Producer {
+	if holder, locked := a.store.state.Partition(id).LockHolder(); locked && holder != txn.Producer && txn.IsLock() {
 		return proposal.Locked
 	}
 	return proposal.OK

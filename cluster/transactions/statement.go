@@ -21,12 +21,12 @@ type Statement struct {
 }
 
 // BeginStatement begins a transaction that may be opened in some partitions, which are in the given shards. It is
-// aborted if timeoutMs pass without a call of Renew.
+// aborted if timeoutMs pass without a call of Renew. prefix is bus.LockPrefix or bus.PassingPrefix.
 func (c *Coordinator) BeginStatement(
-	ctx context.Context, partitions []state.PartitionID, shards []uint64, timeoutMs int64,
+	ctx context.Context, prefix string, partitions []state.PartitionID, shards []uint64, timeoutMs int64,
 ) (*Statement, error) {
 	// With such an ID, the statement does not depend on a further shard that may be down.
-	id := c.statementIDs.take(func(id string) bool {
+	id := c.statementIDs.take(prefix, func(id string) bool {
 		shard := c.shards.DataShard(id)
 		return c.shards.Leads(shard) || slices.Contains(shards, shard)
 	})
@@ -88,25 +88,25 @@ func (s *Statement) Release() { s.coordinator.statementIDs.release(s.Ref.ID) }
 // idPool has the transactional IDs of the statements of a node. They are reused, because each ID leaves a document in
 // its shard and a producer in its partitions for days.
 type idPool struct {
-	prefix string // differs from that of any other process
+	process string // differs from that of any other process
 
 	mu   sync.Mutex
 	used map[string]bool
 }
 
 func newIDPool() *idPool {
-	return &idPool{prefix: fmt.Sprintf("%s%016x-", bus.LockPrefix, rand.Uint64()), used: make(map[string]bool)}
+	return &idPool{process: fmt.Sprintf("%016x-", rand.Uint64()), used: make(map[string]bool)}
 }
 
 // maxPassedIDs is the number of free IDs after which take accepts one that is not preferred.
 const maxPassedIDs = 64
 
-// take returns the first free ID that is preferred.
-func (p *idPool) take(preferred func(id string) bool) string {
+// take returns the first free ID with a prefix that is preferred.
+func (p *idPool) take(prefix string, preferred func(id string) bool) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for n, passed := 0, 0; ; n++ {
-		id := fmt.Sprint(p.prefix, n)
+		id := fmt.Sprint(prefix, p.process, n)
 		if p.used[id] {
 			continue
 		}

@@ -17,8 +17,11 @@ const (
 	CodeLockLost         = "lock_lost"         // the Lock has timed out, was aborted, or has missed an answer
 )
 
-// LockPrefix begins the transactional IDs of locks.
-const LockPrefix = "$statement/"
+// These begin the transactional IDs of statements.
+const (
+	LockPrefix    = "$statement/" // of a lock
+	PassingPrefix = "$insert/"    // of a transaction that neither waits for locks nor excludes them
+)
 
 // MaxStatementProducer is the highest producer ID of a statement. A Kafka client chooses its transactional ID, but its
 // producer ID comes from a node and is never negative. -1 means no producer.

@@ -22,15 +22,8 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	if w.locksAll {
 		partitions = allPartitions(w.topic)
 	}
-	var own *offer
-	if w.last.canShare() {
-		own = &offer{attempt: w.last, arrived: arrivalOf(ctx), outcome: make(chan error, 1)}
-	}
-	if accepted, err := w.takeTurn(ctx, own); accepted || err != nil {
-		return err
-	}
-	lock, err := w.log.Lock(ctx, w.topic, partitions)
-	if err != nil {
+	lock, err := w.awaitLock(ctx, partitions)
+	if lock == nil {
 		return err
 	}
 	defer lock.Abort()
@@ -49,6 +42,31 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	}
 	outcome = err
 	return err
+}
+
+// awaitLock takes the turn and a lock. If another statement has accepted the records meanwhile, it returns no lock, and
+// the outcome of that statement.
+func (w *write) awaitLock(ctx context.Context, partitions []int32) (bus.Lock, error) {
+	var own *offer
+	if w.last.canShare() {
+		own = &offer{attempt: w.last, arrived: arrivalOf(ctx), outcome: make(chan error, 1)}
+	}
+	ctx, stop := w.watchProducers(ctx)
+	defer stop()
+	if accepted, err := w.takeTurn(ctx, own); accepted {
+		return nil, err
+	} else if err != nil {
+		return nil, w.explainWait(ctx, err)
+	}
+	begin := w.log.Lock
+	if w.passes() {
+		begin = w.log.BeginPassing
+	}
+	lock, err := begin(ctx, w.topic, partitions)
+	if err != nil {
+		return nil, w.explainWait(ctx, err)
+	}
+	return lock, nil
 }
 
 // computeAt runs the statement over locked partitions.

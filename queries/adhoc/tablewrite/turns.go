@@ -9,7 +9,12 @@ import (
 // turns queues the statements of a node by topic. Without it, all but one of them would be refused in each round.
 type turns struct {
 	mu     sync.Mutex
-	queues map[uint64]*queue // by the ID of the topic; only those with users
+	queues map[queueID]*queue // only those with users
+}
+
+type queueID struct {
+	topic   uint64
+	passing bool // the queue is that of the statements which pass the others
 }
 
 type queue struct {
@@ -18,33 +23,33 @@ type queue struct {
 	offers []*offer      // of those that wait, oldest first; guarded by turns.mu
 }
 
-// join returns the queue of a topic. The caller has to call part.
-func (t *turns) join(topic uint64) *queue {
+// join returns a queue. The caller has to call part.
+func (t *turns) join(id queueID) *queue {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.queues == nil {
-		t.queues = make(map[uint64]*queue)
+		t.queues = make(map[queueID]*queue)
 	}
-	if t.queues[topic] == nil {
-		t.queues[topic] = &queue{taken: make(chan struct{}, 1)}
+	if t.queues[id] == nil {
+		t.queues[id] = &queue{taken: make(chan struct{}, 1)}
 	}
-	t.queues[topic].users++
-	return t.queues[topic]
+	t.queues[id].users++
+	return t.queues[id]
 }
 
-func (t *turns) part(topic uint64) {
+func (t *turns) part(id queueID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.queues[topic].users--
-	if t.queues[topic].users == 0 {
-		delete(t.queues, topic)
+	t.queues[id].users--
+	if t.queues[id].users == 0 {
+		delete(t.queues, id)
 	}
 }
 
 // turn is the place of one statement in the queue of its topic.
 type turn struct {
 	of    *turns
-	topic uint64
+	queue queueID
 	held  *queue // nil unless it is this statement's turn
 }
 
@@ -54,7 +59,7 @@ func (t *turn) take(ctx context.Context, o *offer, waits func()) (accepted bool,
 	if t.held != nil {
 		return false, nil
 	}
-	q := t.of.join(t.topic)
+	q := t.of.join(t.queue)
 	select {
 	case q.taken <- struct{}{}:
 		t.held = q
@@ -72,10 +77,10 @@ func (t *turn) take(ctx context.Context, o *offer, waits func()) (accepted bool,
 	case q.taken <- struct{}{}:
 		t.held = q
 	case err = <-outcome:
-		t.of.part(t.topic)
+		t.of.part(t.queue)
 		return true, err
 	case <-ctx.Done():
-		defer t.of.part(t.topic)
+		defer t.of.part(t.queue)
 		err = ctx.Err()
 	}
 	if o != nil && !t.of.withdraw(q, o) {
@@ -121,6 +126,6 @@ func (t *turn) leave() {
 	if t.held != nil {
 		<-t.held.taken
 		t.held = nil
-		t.of.part(t.topic)
+		t.of.part(t.queue)
 	}
 }

@@ -10,6 +10,7 @@
 //     appended to or locked. So the statement takes effect at that point.
 //  3. A lock does not stop producers. What they write during it is ordered after the statement, see lockedPartition.
 //  4. A statement runs again only after an error which proves that nothing was committed.
+//  5. A statement that does not read its table is not held up by a producer's transaction in it, see passing.go.
 package tablewrite
 
 import (
@@ -31,12 +32,15 @@ type Log interface {
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
 	Locate(topic string, partition int32) (bus.Location, bool)
 	Partition(topic string, partition int32) (bus.Partition, error)
+	Producers(ctx context.Context, topic string, partition int32) ([]bus.ProducerState, error)
 	Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 	// CheckLocks returns Unavailable "not_ready" while a node may lack Lock and the expectations of a bus.Txn.
 	CheckLocks(ctx context.Context) error
 	Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
+	// BeginPassing is like Lock, but the transaction neither waits for locks nor excludes them.
+	BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
 }
 
 // Statement is a statement that changes a table.
@@ -77,7 +81,7 @@ func New(l Log) *Writer { return &Writer{log: l} }
 // has failed has written nothing. The error is sqlstate.SerializationFailure if the deadline of ctx has passed after
 // other writes have delayed the statement.
 func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error {
-	one := &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, topic: topic.ID}}
+	one := &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, queue: queueID{topic: topic.ID}}}
 	defer one.turn.leave()
 	err := one.run(ctx)
 	if err != nil && one.contended && errors.Is(ctx.Err(), context.DeadlineExceeded) &&
@@ -155,7 +159,12 @@ func (w *write) try(ctx context.Context, optimistic bool) error {
 	} else if err != nil {
 		return err
 	}
-	if shard, shared := w.sharedShard(partitions); optimistic && shared && a.isSmall() {
+	shard, shared := w.sharedShard(partitions)
+	oneCommand := shared && a.isSmall()
+	if w.mayPass() && (w.contended || !oneCommand) && hasOpenProducer(ctx, w.log, w.topic) {
+		w.pass()
+	}
+	if oneCommand && (optimistic || w.passes()) {
 		// After NotFound, the topic has been deleted or its creation is incomplete. Lock tells these apart.
 		if err := w.transact(ctx, shard, a); fault.KindOf(err) != fault.NotFound {
 			return err
@@ -197,7 +206,9 @@ func (w *write) sharedShard(partitions []int32) (shard uint64, shared bool) {
 func (w *write) transact(ctx context.Context, shard uint64, a *Attempt) error {
 	t := bus.Txn{Shard: shard}
 	for _, p := range a.partitions() {
-		t.Expects = append(t.Expects, bus.Expectation{Topic: w.topic.Name, Partition: p, End: a.expectedEnd(p)})
+		if !w.passes() {
+			t.Expects = append(t.Expects, bus.Expectation{Topic: w.topic.Name, Partition: p, End: a.expectedEnd(p)})
+		}
 		for _, block := range a.records[p] {
 			t.Appends = append(t.Appends, bus.Append{Topic: w.topic.Name, Partition: p, Block: block})
 		}

@@ -90,6 +90,14 @@ func (s *scene) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (
 	return watchedLock{lock, s}, err
 }
 
+func (s *scene) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	if err := s.step(fmt.Sprint("pass", partitions)); err != nil {
+		return nil, err
+	}
+	lock, err := s.StatementLog.BeginPassing(ctx, topic, partitions)
+	return watchedLock{lock, s}, err
+}
+
 type watchedLock struct {
 	bus.Lock
 	scene *scene

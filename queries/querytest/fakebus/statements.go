@@ -29,6 +29,15 @@ func (l StatementLog) Partition(topic string, partition int32) (bus.Partition, e
 	return l.bus.Partition(topic, partition)
 }
 
+// Producers implements tablewrite.Log. It returns only the producer of the open transaction.
+func (l StatementLog) Producers(_ context.Context, topic string, partition int32) ([]bus.ProducerState, error) {
+	at, err := l.bus.Partition(topic, partition)
+	if at.HeldBy == nil {
+		return nil, err
+	}
+	return []bus.ProducerState{{ID: at.HeldBy.Producer, OpenFrom: at.HeldBy.First}}, nil
+}
+
 // Wait implements tablewrite.Log.
 func (l StatementLog) Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error) {
 	return l.bus.Wait(topic, partition, after)
@@ -95,6 +104,34 @@ func (l StatementLog) Lock(_ context.Context, topic bus.Topic, partitions []int3
 		b.transactions[t.parts[p]] = own
 	}
 	return held, nil
+}
+
+// BeginPassing implements tablewrite.Log. The partitions get the records only at the commit, so all offsets are 0.
+func (l StatementLog) BeginPassing(_ context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	ends := map[int32]log.Offset{}
+	for _, p := range partitions {
+		ends[p] = 0
+	}
+	return &passing{lock: lock{bus: l.bus, ends: ends}, name: topic.Name}, nil
+}
+
+// passing is a lock that has locked nothing.
+type passing struct {
+	lock
+	name string
+	txn  bus.Txn // guarded by bus.mu
+}
+
+func (p *passing) Append(_ context.Context, partition int32, block log.Block) (log.Offset, error) {
+	p.bus.mu.Lock()
+	defer p.bus.mu.Unlock()
+	p.txn.Appends = append(p.txn.Appends, bus.Append{Topic: p.name, Partition: partition, Block: block})
+	return 0, nil
+}
+
+func (p *passing) Commit(ctx context.Context) error {
+	_, err := p.bus.SQL().Transact(ctx, p.txn)
+	return err
 }
 
 // lock implements bus.Lock.
