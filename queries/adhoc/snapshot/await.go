@@ -157,10 +157,11 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	at, err := topics.Partition(topic, p)
 	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
 		var impatient <-chan time.Time
-		if !w.patience.Writes || !at.HeldBy.IsLock() {
-			impatient = time.After(time.Until(w.until))
+		left := time.Until(w.until)
+		if !w.patience.Writes || !at.HeldBy.IsStatement() {
+			impatient = time.After(left)
 		}
-		if impatient != nil && (w.futile && !w.patience.Writes || time.Until(w.until) <= 0) {
+		if impatient != nil && (w.futile && !w.patience.Writes || left <= 0) {
 			why := monitor.TransactionWait(topic, at.Hold())
 			if w.patience.Writes {
 				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
@@ -178,6 +179,9 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 		case <-impatient:
 		case <-ctx.Done():
 			return at, context.Cause(ctx)
+		}
+		if impatient == nil { // the wait for another statement uses up no patience
+			w.until = time.Now().Add(left)
 		}
 	}
 	return at, err

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -135,6 +137,25 @@ func TestWriteOutwaitsALock(t *testing.T) {
 		n.want(`CREATE TABLE "in" (id int PRIMARY KEY); INSERT INTO "in" VALUES (2)`, "INSERT 0 1")
 		time.AfterFunc(30*time.Second, func() { end(true) })
 		n.want(`DELETE FROM "in"`, "DELETE 2")
+	})
+}
+
+func TestWaitForALockLeavesThePatienceForAProducer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{})
+		n.run()
+		n.want(`CREATE TABLE t (a int) WITH (partitions = 2)`, "CREATE TABLE")
+		for p, id := range []string{bus.LockPrefix + "copy", "producer"} {
+			var acknowledged log.Block
+			acknowledged.Add(nil, []byte(`{"a":2}`))
+			end, err := n.bus.Begin(id, "t", int32(p), []byte(`{"a":1}`))
+			if err := cmp.Or(err, n.bus.AppendBlock("t", int32(p), acknowledged)); err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(time.Duration(30+p)*time.Second, func() { end(true) })
+		}
+		n.want(`INSERT INTO t TABLE t`, "INSERT 0 4")
 	})
 }
 
