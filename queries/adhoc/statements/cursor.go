@@ -161,7 +161,7 @@ func (h *handover) send() error {
 	default:
 	}
 	// Lookups and subscriptions of ordinary rows hold little more than the parts, so any number of them may wait.
-	admitted := e.admitted
+	admitted := e.place != nil
 	if admitted || full.bytes > 2*partBytes {
 		select {
 		case e.paused <- struct{}{}:

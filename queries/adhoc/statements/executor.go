@@ -32,7 +32,9 @@ type Config struct {
 
 // Limits bound what statements may use. A zero field means its default.
 type Limits struct {
-	Running int           // requests that scan tables or have a long text at the same time: 4. Others wait.
+	// Running is the number of requests that scan tables or have a long text at the same time: 4. Others wait. As many
+	// further places are reserved for statements that have their turn to write, so that no SELECT holds up a table.
+	Running int
 	Paused  int           // such requests that wait for their cursors to be read: 32. Others fail.
 	Wait    time.Duration // for views to process earlier writes: 5 seconds
 	// MemoryBytes limits the state of a statement's operators: 1 GiB. The rows that it holds in order to sort or to write
@@ -45,6 +47,7 @@ type Limits struct {
 type Executor struct {
 	config  Config
 	running chan struct{} // has an element for each request that counts for Limits.Running
+	writing chan struct{} // likewise for the reserved places
 	paused  chan struct{} // likewise for Limits.Paused
 	recent  recentLookups
 	writer  *tablewrite.Writer
@@ -58,7 +61,7 @@ func New(c Config) *Executor {
 	l.Paused = cmp.Or(l.Paused, 32)
 	return &Executor{
 		config: c, running: make(chan struct{}, l.Running), paused: make(chan struct{}, l.Paused),
-		writer: tablewrite.New(c.Log),
+		writing: make(chan struct{}, l.Running), writer: tablewrite.New(c.Log),
 	}
 }
 
@@ -91,7 +94,8 @@ type execution struct {
 	Request
 	queries   *queries.Manager
 	to        Receiver
-	admitted  bool               // it counts for Limits.Running
+	place     chan struct{}      // running or writing if it has been admitted, and otherwise nil
+	hasTurn   func() bool        // nil unless the records of a write are being computed
 	now       time.Time          // at which the current statement began
 	described []sqltype.Type     // sql.Options.Describe
 	statement string             // the text of the current one
@@ -207,12 +211,19 @@ func (e *execution) command(ctx context.Context, command any) (tag string, err e
 
 // admit waits until the request may do much work. It then may until it ends.
 func (e *execution) admit(ctx context.Context) error {
-	if e.admitted {
+	if e.place != nil {
 		return nil
+	}
+	var reserved chan struct{}
+	if e.hasTurn != nil && e.hasTurn() {
+		reserved = e.writing
 	}
 	select {
 	case e.running <- struct{}{}:
-		e.admitted = true
+		e.place = e.running
+		return nil
+	case reserved <- struct{}{}:
+		e.place = reserved
 		return nil
 	case <-ctx.Done():
 		if context.Cause(ctx) != context.DeadlineExceeded {
@@ -225,9 +236,9 @@ func (e *execution) admit(ctx context.Context) error {
 
 // leave reverses admit.
 func (e *execution) leave() {
-	if e.admitted {
-		<-e.running
-		e.admitted = false
+	if e.place != nil {
+		<-e.place
+		e.place = nil
 	}
 }
 

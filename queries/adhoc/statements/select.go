@@ -176,7 +176,7 @@ func (e *execution) compute(
 func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snapshot.Notices) error {
 	reader, until := e.queries.Snapshots(), time.Now().Add(e.patience())
 	for {
-		run.Alone = len(e.running) == 1
+		run.Alone = len(e.running)+len(e.writing) == 1
 		err := reader.Run(ctx, run, notices)
 		if !snapshot.IsIncomplete(err) {
 			return err

@@ -56,12 +56,14 @@ func TestLookupsDoNotScan(t *testing.T) {
 	}
 	n.want(`TABLE kv.n`, `a|{"x": 1}; b|"text"`)
 	n.running <- struct{}{}
+	n.writing <- struct{}{}
 	n.wantOf(Request{SQL: `TABLE v`, Timeout: 50 * time.Millisecond}, "57…")
 	n.want(`UPDATE t SET v = 'new' WHERE a = 7 AND b = 'b'; DELETE FROM t WHERE a = 8 AND b IN ('b', 'c')`, "DELETE 1")
 	n.want(`SELECT a, length(v) FROM t WHERE a IN (7, 8, 9, 9, NULL) AND b = 'b' ORDER BY a DESC`, "9|1000; 7|3")
 	n.want(`SELECT v FROM v WHERE a IN (7, 8, 9) AND v < 'v'`, "new")
 	n.want(`SELECT value ->> 'x' FROM kv.n WHERE key IN ('a', 'c')`, "1")
 	<-n.running
+	<-n.writing
 	n.bus.before.Store(new(func(topic string) { t.Errorf("%s is scanned", topic) }))
 	n.want(`SELECT count(*) FROM t JOIN v USING (v) WHERE t.a = 7 AND b = 'b' AND v.a = 7`, "1")
 }

@@ -55,6 +55,7 @@ func (e *execution) write(
 		return "", err
 	}
 	w.collect = collect
+	defer w.release()
 	err = e.writer.Write(ctx, w.topic, w)
 	for _, text := range w.notices {
 		e.to.Notice(text)
@@ -116,10 +117,13 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
 	w.attempt = attempt{records: a, seen: map[string]bool{}, held: w.holdRows("Write the rows with several statements.")}
 	client := w.to
-	defer func() { w.to = client }()
-	w.to = heldNotices{client, &w.notices}
+	defer func() { w.to, w.hasTurn = client, nil }()
+	w.to, w.hasTurn = heldNotices{client, &w.notices}, a.HasTurn
 	err := w.collect(w)
-	w.scanned = w.scanned || w.admitted
+	w.scanned = w.scanned || w.place != nil
+	if a.HasTurn() { // its commit may wait for a producer
+		w.Yield()
+	}
 	return err
 }
 
@@ -128,6 +132,13 @@ func (w *writer) IsCheap() bool { return !w.scanned }
 
 // Yield implements tablewrite.Statement.
 func (w *writer) Yield() { w.leave() }
+
+// release ends the write. The rest of its script must not keep a reserved place.
+func (w *writer) release() {
+	if w.place == w.writing {
+		w.leave()
+	}
+}
 
 // RowKeys implements tablewrite.Statement.
 func (w *writer) RowKeys() func(*log.Record) []byte {

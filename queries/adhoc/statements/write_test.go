@@ -124,6 +124,24 @@ func TestWriteWaitsForATransactionUntilItsTimeLimit(t *testing.T) {
 	})
 }
 
+// TestSelectsDoNotHoldUpTheWritersOfATable: a statement that waited for a place in its turn would stop all of them.
+func TestSelectsDoNotHoldUpTheWritersOfATable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{Running: 1})
+		n.run()
+		n.want(`CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 10)`, "INSERT 0 1")
+		n.running <- struct{}{} // a slow SELECT
+		var scanning sync.WaitGroup
+		defer scanning.Wait()
+		scanning.Go(func() { n.want(`UPDATE t SET n = n + 1 WHERE n > 0`, "UPDATE 1") })
+		synctest.Wait()
+		n.wantOf(Request{SQL: `UPDATE t SET n = n + 1 WHERE id = 1`, Timeout: time.Second}, "UPDATE 1")
+		n.want(`DELETE FROM t WHERE n = 0; SELECT count(*) FROM t`, "57P03")
+		<-n.running
+	})
+}
+
 // TestWriteOutwaitsALock: an acknowledged record behind that of a long statement is no reason to give up early.
 func TestWriteOutwaitsALock(t *testing.T) {
 	t.Parallel()
