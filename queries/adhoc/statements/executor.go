@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"leat/internal/fault"
@@ -38,7 +39,7 @@ type Limits struct {
 	Paused  int           // such requests that wait for their cursors to be read: 32. Others fail.
 	Wait    time.Duration // for views to process earlier writes: 5 seconds
 	// MemoryBytes limits the state of a statement's operators: 1 GiB. The rows that it holds in order to sort or to write
-	// them may take another quarter of that.
+	// them may take another quarter of that. So may those of all writes together that have given up their places.
 	MemoryBytes int64
 	RecordBytes int // of the record for one row: 1 MiB
 }
@@ -49,6 +50,7 @@ type Executor struct {
 	running chan struct{} // has an element for each request that counts for Limits.Running
 	writing chan struct{} // likewise for the reserved places
 	paused  chan struct{} // likewise for Limits.Paused
+	yielded atomic.Int64  // the sum of writer.yieldedBytes
 	recent  recentLookups
 	writer  *tablewrite.Writer
 }

@@ -31,6 +31,8 @@ type writer struct {
 	collect func(*writer) error // gives the writer the rows of the statement
 	awaited bool                // the node has the records of the table that were acknowledged before the statement
 	scanned bool                // an attempt has been admitted
+	// yieldedBytes is the memory that its rows had when it last gave up its place.
+	yieldedBytes int64
 
 	attempt
 }
@@ -130,11 +132,24 @@ func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
 // IsCheap implements tablewrite.Statement.
 func (w *writer) IsCheap() bool { return !w.scanned }
 
-// Yield implements tablewrite.Statement.
-func (w *writer) Yield() { w.leave() }
+// Yield implements tablewrite.Statement. The places limit the memory for rows, so a statement keeps its place unless
+// its rows fit beside those of the others that have yielded. The statement that it waits for can use a reserved place.
+func (w *writer) Yield() {
+	if w.place == nil {
+		return
+	}
+	more := w.held.bytes - w.yieldedBytes
+	if w.yielded.Add(more) > w.held.most && more > 0 {
+		w.yielded.Add(-more)
+		return
+	}
+	w.yieldedBytes = w.held.bytes
+	w.leave()
+}
 
 // release ends the write. The rest of its script must not keep a reserved place.
 func (w *writer) release() {
+	w.yielded.Add(-w.yieldedBytes)
 	if w.place == w.writing {
 		w.leave()
 	}

@@ -142,6 +142,35 @@ func TestSelectsDoNotHoldUpTheWritersOfATable(t *testing.T) {
 	})
 }
 
+func TestRowsOfWaitingWritesAreLimited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{Running: 1, MemoryBytes: 4 << 20})
+		n.run()
+		n.want(`CREATE TABLE t (id int PRIMARY KEY, v text) WITH (partitions = 2)`, "CREATE TABLE")
+		topic, _ := n.bus.Topic("t")
+		lock, err := n.bus.SQL().Lock(t.Context(), topic, []int32{0, 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var clients sync.WaitGroup
+		for i, places := range []int{0, 1, 1} { // the rows of one statement fit, and the third does not begin
+			clients.Go(func() {
+				n.want(`INSERT INTO t SELECT i, repeat('x', 1000) FROM generate_series(1, 600) i`, "INSERT 0 600")
+			})
+			synctest.Wait()
+			if len(n.running) != places {
+				t.Errorf("%d waiting statements have %d places", i+1, len(n.running))
+			}
+		}
+		lock.Abort()
+		clients.Wait()
+		if left := n.yielded.Load(); left != 0 {
+			t.Errorf("%d bytes are still counted", left)
+		}
+	})
+}
+
 // TestWriteOutwaitsALock: an acknowledged record behind that of a long statement is no reason to give up early.
 func TestWriteOutwaitsALock(t *testing.T) {
 	t.Parallel()
