@@ -272,3 +272,16 @@ func TestLoginTimeout(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestUpdateThatReplacesARowWarns(t *testing.T) {
+	t.Parallel()
+	var got []string
+	config := must(pgconn.ParseConfig(start(t, "").url("")))
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { got = append(got, n.Severity+" "+n.Code) }
+	c := client{must(pgconn.ConnectConfig(t.Context(), config)), t}
+	defer c.Conn().Close()
+	c.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (2); UPDATE t SET id = 2 WHERE id = 1`, "[]")
+	if want := "NOTICE 00000, WARNING 01000"; strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %s", got, want)
+	}
+}

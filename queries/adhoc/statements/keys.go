@@ -81,6 +81,7 @@ func (w *writer) noteReplacedRows(ctx context.Context, given keySet) error {
 		return nil
 	})
 	if replaced != nil {
+		w.warns = true
 		w.replaced = fmt.Sprintf("%s by updated rows that got the same key, such as %s",
 			rowsReplaced(len(replaced)), shownKey(slices.Min(replaced)))
 	}

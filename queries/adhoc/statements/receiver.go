@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/codecs"
+	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
 
@@ -26,6 +27,11 @@ type Receiver interface {
 	Notice(text string)
 	// Complete ends a statement with the command tag of Postgres, such as "INSERT 0 2".
 	Complete(tag string) error
+}
+
+// Warner is a Receiver that tells warnings from notices. Any other one gets a warning as a notice.
+type Warner interface {
+	Warn(*sqlstate.Error)
 }
 
 // Result is all that a Receiver gets for a statement.

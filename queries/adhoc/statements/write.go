@@ -46,6 +46,7 @@ type attempt struct {
 	notices []string
 	// replaced is a notice about rows that replace others. The client gets it only if the records are stored.
 	replaced string
+	warns    bool // replaced is a warning
 }
 
 // write executes a statement that changes a table. collect gives its rows to the writer, once for each attempt.
@@ -63,9 +64,17 @@ func (e *execution) write(
 		e.to.Notice(text)
 	}
 	if err == nil && w.replaced != "" {
-		e.to.Notice(w.replaced)
+		w.reportReplaced()
 	}
 	return fmt.Sprint(verb, " ", w.count), err
+}
+
+func (w *writer) reportReplaced() {
+	if to, ok := w.to.(Warner); ok && w.warns {
+		to.Warn(sqlstate.Errorf(sqlstate.Warning, "%s", w.replaced))
+	} else {
+		w.to.Notice(w.replaced)
+	}
 }
 
 func (e *execution) newWriter(ctx context.Context, name sql.Object) (*writer, error) {

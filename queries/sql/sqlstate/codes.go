@@ -3,6 +3,7 @@ package sqlstate
 // The codes, by the names of their conditions in Postgres.
 const (
 	SuccessfulCompletion                  = "00000"
+	Warning                               = "01000"
 	ConnectionFailure                     = "08006"
 	ProtocolViolation                     = "08P01"
 	FeatureNotSupported                   = "0A000"
