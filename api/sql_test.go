@@ -69,6 +69,11 @@ func TestSQLNeedsScopes(t *testing.T) {
 	for _, c := range [][2]string{
 		{`TABLE app.t`, "reader owner"},
 		{`INSERT INTO app.t VALUES (1)`, "writer owner"},
+		{`INSERT INTO app.t VALUES (1) ON CONFLICT DO NOTHING`, "owner"},
+		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = 1 WHERE false`, "owner"},
+		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = (SELECT max(k) FROM pay)`},
+		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = 1 WHERE EXISTS (TABLE app.v)`},
+		{`INSERT INTO pay VALUES (1) ON CONFLICT DO NOTHING`},
 		{`DELETE FROM app.t`, "owner"},
 		{`TABLE kv."app.n"`, "owner"},
 		{`CREATE TABLE app.u (a int)`, "owner"},
