@@ -256,7 +256,7 @@ func (c *conn) execute(m *pgproto3.Execute) error {
 	}
 	defer c.hangup.Begin().End()
 	c.result = result{described: true, columns: p.Columns, formats: p.Formats}
-	switch tag, suspended, err := c.session.Execute(c.stamped(), p, int64(max(int32(m.MaxRows), 0))); {
+	switch tag, suspended, err := c.session.Execute(c.stamped(), p, int64(max(int32(m.MaxRows), 0)), !c.syncFollows()); {
 	case err != nil:
 		return err
 	case suspended:
@@ -265,6 +265,12 @@ func (c *conn) execute(m *pgproto3.Execute) error {
 		c.complete(tag)
 	}
 	return nil
+}
+
+// syncFollows reports whether the next message has arrived, and is Sync.
+func (c *conn) syncFollows() bool {
+	next, _ := c.in.Peek(min(1, c.in.Buffered())) // it does not read, so it cannot fail
+	return len(next) == 1 && next[0] == 'S'
 }
 
 func (c *conn) closeObject(m *pgproto3.Close) error {

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -19,14 +18,7 @@ func (s *Session) run(ctx context.Context, p *statements.Prepared, params []*sca
 	if err := s.checkUsable(p.Command); err != nil {
 		return "", err
 	}
-	r := s.request(params)
 	switch c := p.Command.(type) {
-	case *sql.Select, *sql.Explain:
-		return s.execute(ctx, r, p)
-	case *sql.CopyTo:
-		s.config.Client.CopyOut(c.Format)
-		tag, err := s.execute(ctx, r, partOf(p, c.Select))
-		return strings.Replace(tag, "SELECT", "COPY", 1), err
 	case *sql.Set:
 		return c.Tag, s.set(c)
 	case *sql.Show:
@@ -36,11 +28,9 @@ func (s *Session) run(ctx context.Context, p *statements.Prepared, params []*sca
 	case *sql.Prepare:
 		return "PREPARE", sqlstate.Moved(s.Prepare(ctx, c.Name, c.Text, c.Params), p.Offset+c.TextAt)
 	case *sql.Execute:
-		return s.executeNamed(ctx, r, p.Statement, c)
+		return s.executeNamed(ctx, s.request(params), p.Statement, c)
 	case *sql.Deallocate:
 		return s.deallocate(c.Name)
-	case *sql.Declare:
-		return "DECLARE CURSOR", s.declare(ctx, r, partOf(p, c.Select), c)
 	case *sql.Fetch:
 		return s.fetch(ctx, c)
 	case *sql.Close:
@@ -49,6 +39,25 @@ func (s *Session) run(ctx context.Context, p *statements.Prepared, params []*sca
 		return "DISCARD ALL", s.discard()
 	case *sql.Nothing:
 		return c.Tag, nil
+	}
+	return s.runQuery(ctx, p, params)
+}
+
+// runQuery is like run for a statement that is not about the session itself.
+func (s *Session) runQuery(ctx context.Context, p *statements.Prepared, params []*scalar.Expr) (tag string, _ error) {
+	r, err := s.query(params)
+	if err != nil {
+		return "", err
+	}
+	switch c := p.Command.(type) {
+	case *sql.Select, *sql.Explain:
+		return s.execute(ctx, r, p)
+	case *sql.CopyTo:
+		s.config.Client.CopyOut(c.Format)
+		tag, err := s.execute(ctx, r, partOf(p, c.Select))
+		return strings.Replace(tag, "SELECT", "COPY", 1), err
+	case *sql.Declare:
+		return "DECLARE CURSOR", s.declare(ctx, r, partOf(p, c.Select), c)
 	}
 	return s.write(ctx, r, p)
 }
@@ -94,23 +103,32 @@ func (s *Session) discard() error {
 		return sqlstate.Errorf(sqlstate.ActiveSQLTransaction, "DISCARD ALL cannot run inside a transaction block")
 	}
 	s.closePortals(func(*Portal) bool { return true })
+	s.leaveMoment()
+	s.state.lasting, s.state.current = s.config.Settings, s.config.Settings
 	_, err := s.deallocate("")
-	return cmp.Or(err, s.set(&sql.Set{}))
+	return err
 }
 
 func (s *Session) set(c *sql.Set) error {
 	if c.Settings == nil {
-		readOnly := s.block.open && s.Settings().ReadOnly()
-		s.state.lasting, s.state.current = s.config.Settings, s.config.Settings
-		if !readOnly {
-			return nil
-		}
-		return s.change(sql.Setting{Name: "transaction_read_only", Value: "on"})
+		return s.resetAll()
 	}
 	if c.Settings[0].Local && !s.block.open && !s.block.script {
 		s.config.Client.Warn(errNoBlock("SET LOCAL or SET TRANSACTION"))
 	}
 	return s.change(c.Settings...)
+}
+
+// resetAll keeps the modes of the current transaction.
+func (s *Session) resetAll() error {
+	current, err := s.keepIsolation(s.config.Settings)
+	if err == nil && s.block.open && s.Settings().ReadOnly() {
+		current, err = current.With(readOnlySetting, "on")
+	}
+	if err == nil {
+		s.state.lasting, s.state.current = s.config.Settings, current
+	}
+	return err
 }
 
 func (s *Session) change(changes ...sql.Setting) error {
@@ -120,6 +138,11 @@ func (s *Session) change(changes ...sql.Setting) error {
 		}
 		lasting := s.state.lasting
 		current, err := s.state.current.With(c.Name, c.Value)
+		if err == nil && strings.EqualFold(c.Name, isolationSetting) {
+			err = s.checkIsolation(current.Isolation())
+		} else if err == nil {
+			current, err = s.keepIsolation(current)
+		}
 		if err == nil && !c.Local && !strings.HasPrefix(strings.ToLower(c.Name), "transaction_") {
 			lasting, err = lasting.With(c.Name, c.Value)
 		}

@@ -22,8 +22,9 @@ type Portal struct {
 
 	number int64 // see state.portals
 	bytes  int64
-	hold   bool               // it outlives its transaction
-	cursor *statements.Cursor // nil unless its rows are fetched in parts
+	hold   bool                    // it outlives its transaction
+	cursor *statements.Cursor      // nil unless its rows are fetched in parts
+	moment *statements.Transaction // that cursor reads; nil if it has its own
 	ran    bool
 	failed bool
 }
@@ -58,16 +59,18 @@ func (s *Session) Portal(name string) (*Portal, error) {
 // ClosePortal ends a portal, if it exists.
 func (s *Session) ClosePortal(name string) {
 	if p := s.portals[name]; p != nil {
-		p.stop()
+		s.stop(p)
 		s.memory.Give(p.bytes)
 		delete(s.portals, name)
 	}
 }
 
-func (p *Portal) stop() {
+func (s *Session) stop(p *Portal) {
 	if p.cursor != nil {
 		p.cursor.Close()
-		p.cursor = nil
+		moment := p.moment
+		p.cursor, p.moment = nil, nil
+		s.release(moment)
 	}
 }
 
@@ -80,7 +83,11 @@ func (s *Session) closePortals(which func(*Portal) bool) {
 }
 
 // Execute runs a portal until it has given so many rows of a SELECT, or all for 0. An empty statement has no tag.
-func (s *Session) Execute(ctx context.Context, p *Portal, rows int64) (tag string, suspended bool, _ error) {
+// pipeline says that further statements may follow before Sync.
+func (s *Session) Execute(
+	ctx context.Context, p *Portal, rows int64, pipeline bool,
+) (tag string, suspended bool, _ error) {
+	s.block.pipeline = pipeline
 	if !p.ran && rows > 0 {
 		if err := s.openBound(ctx, p); err != nil {
 			return "", false, err
@@ -107,6 +114,7 @@ func (s *Session) open(p *Portal, r statements.Request, prepared *statements.Pre
 		return err
 	}
 	p.ran, p.bytes, p.cursor = true, p.bytes+bytes, s.config.Executor.Open(s.life, r, prepared)
+	p.moment = r.Transaction
 	return nil
 }
 
@@ -130,7 +138,7 @@ func (s *Session) advance(
 		count, ended, err = p.cursor.Fetch(ctx, rows, to)
 	}
 	if p.failed = err != nil; p.failed || ended {
-		p.stop()
+		s.stop(p)
 	}
 	return count, ended, err
 }
@@ -183,7 +191,11 @@ func (s *Session) openBound(ctx context.Context, p *Portal) error {
 	if _, selects := prepared.Command.(*sql.Select); !selects {
 		return nil
 	}
-	return s.open(p, s.request(p.Params), prepared)
+	r, err := s.query(p.Params)
+	if err != nil {
+		return err
+	}
+	return s.open(p, r, prepared)
 }
 
 // skipping drops the rows of MOVE.

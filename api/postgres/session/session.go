@@ -73,9 +73,10 @@ func New(ctx context.Context, c Config) *Session {
 	return s
 }
 
-// Close ends the cursors, and releases all memory.
+// Close ends the cursors and the transaction, and releases all memory.
 func (s *Session) Close() {
 	s.closePortals(func(*Portal) bool { return true })
+	s.leaveMoment()
 	s.parsed.clear()
 	s.memory.Set(0)
 }

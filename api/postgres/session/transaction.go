@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -22,8 +23,11 @@ type state struct {
 type block struct {
 	open, failed bool
 	script       bool // see Session.Run
+	pipeline     bool // see Session.Execute
+	queried      bool // a query has run, so the isolation level is fixed
 	began        state
 	savepoints   []savepoint
+	moment       *statements.Transaction // nil unless its queries share one
 }
 
 type savepoint struct {
@@ -86,17 +90,18 @@ func (s *Session) transact(t *sql.Transaction) (tag string, _ error) {
 }
 
 func (s *Session) finish(t *sql.Transaction) (tag string, err error) {
-	const mode = "transaction_read_only"
 	if !s.block.open {
 		s.config.Client.Warn(sqlstate.Errorf(sqlstate.NoActiveSQLTransaction, "there is no transaction in progress"))
 	}
-	readOnly, _ := s.Settings().Get(mode) // it exists
+	ended := s.Settings()
 	if tag = t.Tag; tag == "ROLLBACK" || s.block.failed {
 		tag, err = "ROLLBACK", s.rollBack(s.block.began)
 	}
 	s.end()
 	if t.Chain && err == nil {
-		s.block.open, err = true, s.change(sql.Setting{Name: mode, Value: readOnly})
+		readOnly, _ := ended.Get(readOnlySetting) // it exists
+		s.block.open, err = true, s.change(sql.Setting{Name: readOnlySetting, Value: readOnly},
+			sql.Setting{Name: isolationSetting, Value: string(ended.Isolation())})
 	}
 	return tag, err
 }
@@ -143,6 +148,7 @@ func (s *Session) rollBack(to state) error {
 
 func (s *Session) end() {
 	s.closePortals(func(p *Portal) bool { return !p.hold })
+	s.leaveMoment()
 	s.releaseFrom(0)
 	s.state.current = s.state.lasting
 	s.block = block{began: s.state}

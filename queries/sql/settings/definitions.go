@@ -17,7 +17,7 @@ const (
 	fixed     = "Cannot be changed."
 	noEffect  = "Has no effect."
 	noLocks   = "Has no effect, because there are no locks."
-	isolation = "Each statement sees the newest rows, so the levels are read committed and read uncommitted."
+	isolation = "With repeatable read, a transaction sees all tables at one moment. serializable also needs READ ONLY."
 	readOnly  = "If it is on, statements that write are refused."
 	noRoles   = "There are no roles: the token decides what a session may do."
 	english   = "Only C and en_US are supported."
@@ -35,7 +35,7 @@ var honoured = []definition{
 	{"client_encoding", "UTF8", text(encoding), true, "Only UTF8 is supported, and SQL_ASCII for the same bytes."},
 	{"client_min_messages", "notice", oneOf(severities...), false, "The level warning or error hides notices."},
 	{"DateStyle", "ISO, MDY", text(dateStyle), true, "Only ISO, MDY is supported. to_char() writes other styles."},
-	{"default_transaction_isolation", "read committed", oneOf("read committed", "read uncommitted"), false, isolation},
+	{"default_transaction_isolation", "read committed", isolationLevels, false, isolation},
 	{"default_transaction_read_only", "off", boolean, true, readOnly},
 	{"default_with_oids", "off", always("off"), false, "Only off is supported."},
 	{"exit_on_error", "off", always("off"), false, "Only off is supported."},
@@ -64,7 +64,7 @@ var honoured = []definition{
 	{"standard_conforming_strings", "on", always("on"), true, "Only on is supported. Write E'…' for escapes."},
 	{"statement_timeout", "1min", milliseconds, false, "A time like '30s'. 0 means the longest, which is an hour."},
 	{"TimeZone", "UTC", text(timeZone), true, "A name like 'Europe/Berlin', or the hours east of Greenwich."},
-	{"transaction_isolation", "", oneOf("read committed", "read uncommitted"), false, isolation},
+	{"transaction_isolation", "", isolationLevels, false, isolation},
 	{"transaction_read_only", "", boolean, false, readOnly},
 	{"transaction_timeout", "0", integers("0"), false, "Only 0 is supported. Set statement_timeout instead."},
 	{"transform_null_equals", "off", always("off"), false, "Only off is supported. Write IS NULL."},

@@ -29,6 +29,8 @@ var (
 	anything     = text(func(_ *Values, value string) (string, bool) { return value, true })
 	boolean      = domain{typ: "bool", accept: onOrOff}
 	milliseconds = domain{typ: "integer", accept: timeout, unit: "ms"}
+
+	isolationLevels = oneOf(string(Serializable), string(RepeatableRead), "read committed", "read uncommitted")
 )
 
 func constant(typ string) domain { return domain{typ: typ} }

@@ -82,6 +82,24 @@ func (v *Values) ReadOnly() bool {
 	return value == "on"
 }
 
+// Isolation is an isolation level, as SHOW has it.
+type Isolation string
+
+// The levels above the default.
+const (
+	RepeatableRead Isolation = "repeatable read"
+	Serializable   Isolation = "serializable"
+)
+
+// KeepsMoment reports whether all statements of a transaction see the tables at the same moment.
+func (i Isolation) KeepsMoment() bool { return i == RepeatableRead || i == Serializable }
+
+// Isolation returns the level of the current transaction.
+func (v *Values) Isolation() Isolation {
+	changed := v.orDefaults().changed // every statement asks, and Get would allocate
+	return Isolation(cmp.Or(changed["transaction_isolation"], changed["default_transaction_isolation"], "read committed"))
+}
+
 // Shows reports whether the client wants messages of a severity, such as "NOTICE".
 func (v *Values) Shows(severity string) bool {
 	least, _ := v.Get("client_min_messages")
