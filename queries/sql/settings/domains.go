@@ -103,10 +103,13 @@ func dateStyle(_ *Values, value string) (string, bool) {
 	return "ISO, MDY", len(words(value, ", ", "iso", "mdy", "us")) == 0
 }
 
-// searchPath accepts schemas after public, because a name that only they have is then an error.
+// searchPath accepts schemas after public, because a name that only they have is then an error. It also
+// accepts pg_catalog alone, which postgres_fdw sets. public is still searched then, which only finds names that
+// Postgres would refuse.
 func searchPath(_ *Values, value string) (string, bool) {
-	schemas := words(value, `", `, "$user", "pg_catalog", "pg_temp")
-	return value, len(schemas) > 0 && schemas[0] == "public"
+	schemas := words(value, `", `, "$user", "pg_temp")
+	others := words(value, `", `, "$user", "pg_temp", "pg_catalog")
+	return value, len(schemas) > 0 && (len(others) == 0 || others[0] == "public")
 }
 
 func timeout(next *Values, value string) (shown string, ok bool) {
