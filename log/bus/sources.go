@@ -69,6 +69,9 @@ type Cut struct {
 	// ClockMs is a time by the clock of the database. The cut has every transaction that was committed before it. It is
 	// 0 while that is unknown, and never decreases.
 	ClockMs int64 `json:"clock_ms,omitempty"`
+	// Position is where the last transaction of the cut ends in the log of the database. It is 0 while that is unknown,
+	// and if release 0.5 or earlier has written the cut. It decreases if the database is restored to an earlier state.
+	Position uint64 `json:"position,omitempty"`
 }
 
 // TopicCut is the part of a Cut for one topic.

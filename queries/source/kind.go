@@ -73,6 +73,10 @@ type Kind interface {
 	Run(ctx context.Context, r Run) error
 	// Measure asks the database how the source is doing, whether it runs or not. position is that of store.LoadPosition.
 	Measure(ctx context.Context, s Source, position json.RawMessage) (Health, error)
+	// Present returns a point after all transactions that the database had committed before the call, and sees to it
+	// that Run soon stores a cut which has it. reached is the Position of a stored cut. s has only Name, Token and
+	// Connection. Any node may call it, for many statements at once.
+	Present(ctx context.Context, s Source, reached uint64) (Point, error)
 	// Drop removes what Run has created in the database. It is idempotent, and ends a Run that still has a connection.
 	Drop(ctx context.Context, s Source) error
 	// DropSQL returns statements with which an administrator can do the same as Drop.

@@ -118,7 +118,7 @@ func (r *run) commit(end lsn) error {
 		return err
 	}
 	r.position.Partial, r.position.Changes = false, 0
-	r.clockMs = max(r.clockMs, x.TimeUs/1000)
+	r.committed, r.clockMs = end, max(r.clockMs, x.TimeUs/1000)
 	r.noteCommit()
 	if err := r.advance(); err != nil {
 		return err

@@ -36,6 +36,7 @@ type Config struct {
 type Kind struct {
 	config  Config
 	watches sync.Map // the name of the connection for each *rowWatch that has a connection of its own
+	askers  sync.Map // an *asker for the token and the connection of each source
 }
 
 var _ source.Kind = (*Kind)(nil)

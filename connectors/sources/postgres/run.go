@@ -31,6 +31,8 @@ type run struct {
 	position position
 	// reached is how far the stream has come: it has had all transactions whose commit records begin before it.
 	reached lsn
+	// committed is the end of the last transaction with changes that this run has had, 0 if there was none.
+	committed lsn
 	// resuming is true until the stream has reached the position that was stored before this run. expectsLast means
 	// that it has yet to repeat position.Last.
 	resuming, expectsLast bool

@@ -191,7 +191,7 @@ func (r *run) noteCut() {
 	}
 	r.resolveSuspicions()
 	if b := &r.verifier.backlog; len(r.suspects) == 0 && (!b.snapshot.valid || b.entered) {
-		r.Writer.NoteCut(r.clockMs)
+		r.Writer.NoteCut(r.clockMs, uint64(r.committed))
 		r.verifier.noted = true
 		r.approveCut()
 	}

@@ -27,8 +27,8 @@ type Kind struct {
 
 var _ source.Kind = (*Kind)(nil)
 
-// Intercept sets a function that is called at the beginning of Browse, Check, Discover, Run, Measure and Drop. If it
-// returns an error, so does the method. It may be nil.
+// Intercept sets a function that is called at the beginning of Browse, Check, Discover, Run, Measure, Present and
+// Drop. If it returns an error, so does the method. It may be nil.
 func (k *Kind) Intercept(before func(ctx context.Context, method string, s source.Source) error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -122,6 +122,11 @@ func (k *Kind) Run(ctx context.Context, r source.Run) error {
 func (k *Kind) Measure(ctx context.Context, s source.Source, _ json.RawMessage) (source.Health, error) {
 	h := source.Health{Slot: "slot_" + s.Token, LagBytes: 10, RetainedBytes: 20, ClockMs: 1250}
 	return h, k.begin(ctx, "Measure", s)
+}
+
+// Present implements source.Kind. The cuts of Run have its point.
+func (k *Kind) Present(ctx context.Context, s source.Source, _ uint64) (source.Point, error) {
+	return source.Point{Position: 1, ClockMs: 999}, k.begin(ctx, "Present", s)
 }
 
 // Drop implements source.Kind.

@@ -1,6 +1,10 @@
 package store
 
-import "leat/log/bus"
+import (
+	"cmp"
+
+	"leat/log/bus"
+)
 
 // A caller that learns only later whether a point is a state of the database moves the cut in steps, and goes on adding
 // changes in between: it notes each such point, proposes the newest one when it begins to check it, and approves the
@@ -8,9 +12,10 @@ import "leat/log/bus"
 
 // draft has changes of the cut that are not stored yet.
 type draft struct {
-	parts   []draftPart    // by the number of a table
-	tables  []*TableWriter // those whose parts are set
-	clockMs int64
+	parts    []draftPart    // by the number of a table
+	tables   []*TableWriter // those whose parts are set
+	clockMs  int64
+	position uint64
 }
 
 type draftPart struct {
@@ -36,9 +41,9 @@ func (d *draft) drain(to func(*TableWriter, bus.TopicCut)) {
 	d.tables = d.tables[:0]
 }
 
-// NoteCut notes the ends of the tables in state Following as a possible cut. clockMs is bus.Cut.ClockMs, or 0 to keep
-// that.
-func (w *Writer) NoteCut(clockMs int64) {
+// NoteCut notes the ends of the tables in state Following as a possible cut. clockMs and position are those of
+// bus.Cut, or 0 to keep them.
+func (w *Writer) NoteCut(clockMs int64, position uint64) {
 	for _, t := range w.uncommitted {
 		t.uncommitted = false
 		w.noted.set(t, bus.TopicCut{
@@ -46,18 +51,19 @@ func (w *Writer) NoteCut(clockMs int64) {
 		})
 	}
 	w.uncommitted, w.noted.clockMs = w.uncommitted[:0], max(w.noted.clockMs, clockMs)
+	w.noted.position = cmp.Or(position, w.noted.position)
 }
 
 // ProposeCut sets the cut aside that was noted last. It replaces an earlier proposal.
 func (w *Writer) ProposeCut() {
 	w.noted.drain(w.proposed.set)
-	w.proposed.clockMs = w.noted.clockMs
+	w.proposed.clockMs, w.proposed.position = w.noted.clockMs, w.noted.position
 }
 
 // ApproveCut lets the next mark move the cut to the proposal. Tables that have left the cut since then stay out of it.
 func (w *Writer) ApproveCut() {
 	w.proposed.drain(w.approved.set)
-	w.approved.clockMs = w.proposed.clockMs
+	w.approved.clockMs, w.approved.position = w.proposed.clockMs, w.proposed.position
 }
 
 // Withhold keeps a table out of the cut although it is in state Following, from the next mark on. When that ends, the
@@ -78,6 +84,7 @@ func (t *TableWriter) belongsToCut() bool {
 func (w *Writer) moveCut() {
 	w.approved.drain(w.setCut)
 	w.cut.ClockMs = max(w.cut.ClockMs, w.approved.clockMs)
+	w.cut.Position = cmp.Or(w.approved.position, w.cut.Position)
 	for _, t := range w.touched {
 		if !t.belongsToCut() {
 			w.noted.parts[t.number].Whole, w.proposed.parts[t.number].Whole = false, false

@@ -136,6 +136,7 @@ func (w *Writer) loadTables() error {
 		return err
 	}
 	w.cut = bus.Cut{Topics: make(map[uint64]bus.TopicCut, len(c.Tables)), ClockMs: stored.ClockMs}
+	w.cut.Position = stored.Position
 	for i, name := range c.Tables {
 		topic, ok := c.Topics.Topic(name)
 		if !ok {
@@ -171,7 +172,7 @@ func (w *Writer) Unmarked() int { return w.unmarked }
 // Commit notes, proposes and approves a cut at once, and marks it. It is for a caller that needs no check to know that
 // the tables have a state that the database had.
 func (w *Writer) Commit(position any, clockMs int64) error {
-	w.NoteCut(clockMs)
+	w.NoteCut(clockMs, 0)
 	w.ProposeCut()
 	w.ApproveCut()
 	return w.Mark(position)

@@ -1,0 +1,98 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/queries/source"
+)
+
+// presentSQL returns a position that the stream reaches with its next transaction, and then the time.
+//
+// The end of the WAL would not do: with synchronous_commit off it is not flushed, so Postgres does not stream it, and
+// if it concerns no followed table, the cut passes it only with the next tick. The commit of a logical message flushes
+// the WAL, and the source verifies and stores it like any other transaction. No message is written if the WAL still
+// ends where the cut does.
+const presentSQL = `BEGIN;
+SELECT CASE pg_current_wal_insert_lsn() WHEN '%[1]s' THEN '%[1]s' ELSE pg_logical_emit_message(true, %[2]s, '') END;
+COMMIT; SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)`
+
+// askerIdleTime is how long an asker keeps a connection that it does not use.
+const askerIdleTime = 10 * time.Second
+
+// asker asks for the present of one source, on one connection. The calls that arrive during a question share the
+// answer to the next one.
+type asker struct {
+	asked atomic.Uint64 // the number of the last question that has begun
+
+	turn     chan struct{}  // its one element locks the fields below
+	conn     *pgconn.PgConn // nil if there is none
+	idle     *time.Timer    // closes conn
+	answered uint64         // the number of the question that answer and err belong to
+	answer   source.Point
+	err      error
+}
+
+// Present implements source.Kind.
+func (k *Kind) Present(ctx context.Context, s source.Source, reached uint64) (source.Point, error) {
+	found, _ := k.askers.LoadOrStore([2]string{s.Token, s.Connection}, &asker{turn: make(chan struct{}, 1)})
+	a := found.(*asker)
+	earlier := a.asked.Load()
+	select {
+	case a.turn <- struct{}{}:
+		defer func() { <-a.turn }()
+	case <-ctx.Done():
+		return source.Point{}, context.Cause(ctx)
+	}
+	if a.answered > earlier {
+		return a.answer, a.err
+	}
+	question, kept := a.asked.Add(1), a.conn != nil
+	p, err := a.ask(ctx, k, s, lsn(reached))
+	if err != nil && kept && ctx.Err() == nil { // the server may have closed the connection while it was idle
+		p, err = a.ask(ctx, k, s, lsn(reached))
+	}
+	if ctx.Err() == nil { // the other calls may have more time
+		a.answered, a.answer, a.err = question, p, err
+	}
+	return p, err
+}
+
+// ask runs presentSQL. After an error the asker has no connection.
+func (a *asker) ask(ctx context.Context, k *Kind, s source.Source, reached lsn) (p source.Point, err error) {
+	if a.conn == nil {
+		if a.conn, err = k.connect(ctx, s.Connection, nil); err != nil {
+			return p, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, k.config.Timeout)
+	defer cancel()
+	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, quoteText(baseName(s)))).ReadAll()
+	if err != nil {
+		a.disconnect()
+		return p, fmt.Errorf("write a logical message: %w", err)
+	}
+	if a.idle == nil {
+		a.idle = time.AfterFunc(askerIdleTime, a.rest)
+	}
+	a.idle.Reset(askerIdleTime)
+	position, clock := string(results[1].Rows[0][0]), string(results[3].Rows[0][0])
+	return source.Point{Position: uint64(parseLSN(position)), ClockMs: number(clock)}, nil
+}
+
+func (a *asker) rest() {
+	a.turn <- struct{}{}
+	defer func() { <-a.turn }()
+	a.disconnect()
+}
+
+func (a *asker) disconnect() {
+	if a.conn != nil {
+		disconnect(a.conn)
+		a.conn = nil
+	}
+}
