@@ -55,7 +55,8 @@ func (h *SQL) Execute(req *transport.Request) error {
 	format, err := req.Params.Choice("format", "json", "json", "csv", "ndjson")
 	ms, other := req.Params.Integer("timeout_ms", 1, maxStatementTime.Milliseconds(), 0)
 	notices, third := req.Params.Choice("notices", "header", "header", "line")
-	if err := cmp.Or(err, other, third); err != nil {
+	awaitSources, fourth := req.Params.Flag("await_sources")
+	if err := cmp.Or(err, other, third, fourth); err != nil {
 		return err
 	}
 	if notices == "line" && format != "ndjson" {
@@ -68,6 +69,7 @@ func (h *SQL) Execute(req *transport.Request) error {
 	guard := &sqlGuard{grants: req.Grants}
 	defer guard.audit(req)
 	r.Guard, r.Timeout = guard, cmp.Or(time.Duration(ms)*time.Millisecond, statements.DefaultTimeout)
+	r.AwaitSources = awaitSources
 	if format != "json" {
 		return h.download(req, r, guard, format == "csv", notices == "line")
 	}

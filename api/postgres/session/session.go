@@ -94,7 +94,7 @@ func (s *Session) keep(bytes int64) error {
 
 func (s *Session) request(params []*scalar.Expr) statements.Request {
 	return statements.Request{
-		Params: params, Guard: s.config.Guard, Settings: s.Settings(),
+		Params: params, Guard: s.config.Guard, Settings: s.Settings(), AwaitSources: s.Settings().AwaitsSources(),
 		Timeout: min(cmp.Or(s.Settings().Timeout(), maxTimeout), maxTimeout),
 	}
 }

@@ -88,7 +88,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	limits := c.Limits
 	limits.Drain = drainTime
 	executor := statements.New(statements.Config{
-		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks},
+		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks}, Sources: e.sources,
 		Logger: logger.With("component", "queries"),
 		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	})

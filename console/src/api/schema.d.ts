@@ -6254,6 +6254,7 @@ export interface operations {
                 format?: "json" | "csv" | "ndjson";
                 timeout_ms?: number;
                 notices?: "header" | "line";
+                await_sources?: "0" | "1" | "false" | "true";
             };
             header?: never;
             path?: never;

@@ -25,6 +25,7 @@ import (
 type Config struct {
 	Queries *queries.Manager
 	Log     tablewrite.Log
+	Sources Sources // nil if there are none
 	Limits  Limits
 	Logger  *slog.Logger // for panics, and failed statements about the catalogue; nil = slog.Default
 	// ReadsAll makes scans read every record. Tests compare the rows of other scans with theirs.
@@ -74,6 +75,8 @@ type Request struct {
 	Params  []*scalar.Expr
 	Guard   Guard         // nil allows everything
 	Timeout time.Duration // 0 = DefaultTimeout
+	// AwaitSources makes each statement wait until the sources that it reads have what their databases had committed.
+	AwaitSources bool
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
 	CopyData string
 	Settings *settings.Values // of the session; nil if there is none
@@ -103,6 +106,7 @@ type execution struct {
 	statement string             // the text of the current one
 	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
 	writes    bool               // the current statement changes rows
+	current   []uint64           // the IDs of the topics whose sources the current statement has waited for
 	keeping   bool               // it is being bound for a keptPlan
 }
 
@@ -148,7 +152,7 @@ func (x *Executor) do(
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
-	e.now, e.statement, e.system, e.writes = time.Now(), text, nil, false
+	e.now, e.statement, e.system, e.writes, e.current = time.Now(), text, nil, false, nil
 	return err
 }
 

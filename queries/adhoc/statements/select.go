@@ -89,6 +89,9 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 }
 
 func (e *execution) await(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
+	if err := e.awaitSources(ctx, tables); err != nil {
+		return err
+	}
 	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true}
 	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
 }

@@ -105,10 +105,17 @@ var ignored = []definition{
 	{"xmloption", "content", oneOf("content", "document"), false, noEffect},
 }
 
+const awaitSources = "leat.await_sources"
+
+// own has the settings that Postgres lacks.
+var own = []definition{
+	{awaitSources, "off", boolean, false, "If it is on, a statement sees what the databases of sources had committed."},
+}
+
 // definitions has one entry for each name, in alphabetical order. byName has the names in lower case.
 var definitions, byName = func() (list []definition, byName map[string]definition) {
 	byName = map[string]definition{}
-	for _, d := range slices.Concat(honoured, ignored) {
+	for _, d := range slices.Concat(honoured, ignored, own) {
 		for _, d.name = range strings.Fields(d.name) {
 			list = append(list, d)
 			byName[strings.ToLower(d.name)] = d

@@ -82,6 +82,9 @@ func (v *Values) ReadOnly() bool {
 	return value == "on"
 }
 
+// AwaitsSources returns leat.await_sources.
+func (v *Values) AwaitsSources() bool { return v.orDefaults().changed[awaitSources] == "on" }
+
 // Isolation is an isolation level, as SHOW has it.
 type Isolation string
 
@@ -145,7 +148,7 @@ func (v *Values) With(name, value string) (*Values, error) {
 	}
 	next := *v.orDefaults()
 	switch d, err := find(name); {
-	case strings.Contains(name, "."):
+	case err != nil && strings.Contains(name, "."):
 	case err != nil:
 		return nil, err
 	case d.domain.accept == nil:
