@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"leat/internal/fault"
 	"leat/internal/tick"
@@ -35,14 +36,19 @@ func (w *write) watchProducers(ctx context.Context) (_ context.Context, stop fun
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	go func(l Log, topic bus.Topic) { // stop ends it
+	l, topic := w.log, w.topic
+	var watching sync.WaitGroup
+	watching.Go(func() {
 		for tick.Sleep(ctx, maxPause) == nil {
 			if hasOpenProducer(ctx, l, topic) {
 				cancel(errPass)
 			}
 		}
-	}(w.log, w.topic)
-	return ctx, func() { cancel(nil) }
+	})
+	return ctx, func() {
+		cancel(nil)
+		watching.Wait()
+	}
 }
 
 // explainWait converts the error of a wait in a context of watchProducers.
