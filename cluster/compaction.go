@@ -114,12 +114,17 @@ func (s *Storage) compactPartition(
 	isReplayed := func() bool {
 		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
 	}
+	until, err := s.pins.firstNeeded(p)
+	if err != nil {
+		return err
+	}
+	cut.End = min(cut.End, until)
 	if err := shard.compactFiles(ctx, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.leads() {
 		return err
 	}
 	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
 	// they replace are removed, which is minLag after Through was set.
-	c, _, until, m := shard.store.Compaction(id)
+	c, _, settled, m := shard.store.Compaction(id)
 	visible := shard.store.Visibility(id, p)
 	age, end := shard.clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
 	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == end {
@@ -127,9 +132,9 @@ func (s *Storage) compactPartition(
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout) // the partitions of other shards wait for this one
 	defer cancel()
-	// A source's cut or an open transaction may have stopped compaction before Through. The replaced records are then
-	// still there, so their tombstones must stay: restart the period, and keep both offsets.
-	if !cut.Whole || visible.HeldBy != nil && p.Sealed(until, m).Compact < c.Through {
+	// A source's cut, an open transaction or a pin may have stopped compaction before Through. The replaced records are
+	// then still there, so their tombstones must stay: restart the period, and keep both offsets.
+	if !cut.Whole || (visible.HeldBy != nil || until < c.Through) && p.Sealed(settled, m).Compact < c.Through {
 		return proposeCompaction(ctx, s.documents.router, shard.shard, id, c.Through, c.Deletions)
 	}
 	return proposeCompaction(ctx, s.documents.router, shard.shard, id, end, c.Through)

@@ -34,6 +34,7 @@ type Node struct {
 	Leaders    *Leaders
 	Filler     *Filler
 	Locks      *Locks
+	Moments    *Moments
 	// Freezes is only watched in a cluster. The clients of a single node cannot repeat a request elsewhere.
 	Freezes *arrival.Freezes
 
@@ -121,10 +122,12 @@ func newNode(config *Config, lock *os.File) *Node {
 	shared := &topicState{changes: newChangeLock()}
 	known := &commands{shards: n.shards, follow: forwarding}
 	n.Filler = &Filler{direct: direct}
+	n.Moments = &Moments{shards: n.shards, peers: n.peers, commands: known, pins: new(pinTable)}
 	services := func(r *router) Services {
 		documents := &Documents{router: r, shards: n.shards}
 		storage := &Storage{
 			config: config, shards: n.shards, documents: documents, peers: n.peers, disk: n.disk, commands: known,
+			pins: n.Moments.pins,
 		}
 		topics := &Topics{
 			router: r, follow: forwarding, shards: n.shards, storage: storage, config: config, shared: shared,

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -73,22 +75,79 @@ func (p *participants) admitOffset(
 	return t, p.consumers.admitGroup(ctx, s, t.ID)
 }
 
+// Prepare returns a commit time for a transaction with records in some partitions. It is after the log time of all
+// their shards, which decide no later moment for them until they know the outcome. It is 0 if none is needed, because
+// one command commits the whole transaction, or if a node has no moments.
+//
+// With skipsDown it leaves out the shards that are down, so that they do not keep the others from committing.
+func (p *participants) Prepare(
+	ctx context.Context, txn state.TxnRef, partitions []state.PartitionID, skipsDown bool,
+) (commitMs int64, err error) {
+	if !p.maySpanShards(partitions) || p.consumers.commands.everywhere(ctx, proposal.KindAdvance) != nil {
+		return 0, nil
+	}
+	for left := slices.Clone(partitions); ; {
+		left = slices.DeleteFunc(left, func(id state.PartitionID) bool {
+			_, shard := p.locate(id)
+			return skipsDown && shard != 0 && p.consumers.shards.of(shard).isDown()
+		})
+		attempt, cancel := context.WithTimeout(ctx, prepareTime)
+		step := proposal.TxnStep{Txn: txn, Action: proposal.TxnPrepare, Targets: proposal.TxnTargets(left...)}
+		errs, times := p.runTimed(attempt, step)
+		timedOut := attempt.Err() != nil
+		cancel()
+		for _, ms := range times {
+			commitMs = max(commitMs, ms+1)
+		}
+		if err := cmp.Or(errs...); err == nil || !timedOut || ctx.Err() != nil {
+			return commitMs, err
+		}
+	}
+}
+
+// prepareTime is how long Prepare waits for shards before it checks again whether they are down.
+const prepareTime = time.Second
+
+// maySpanShards reports whether some partitions are in several shards, or may be after a move.
+func (p *participants) maySpanShards(partitions []state.PartitionID) bool {
+	if len(partitions) < 2 {
+		return false
+	}
+	shards := p.consumers.shards
+	_, first := p.locate(partitions[0])
+	return slices.ContainsFunc(shards.data(), shards.peers.isFilling) ||
+		slices.ContainsFunc(partitions[1:], func(id state.PartitionID) bool {
+			_, shard := p.locate(id)
+			return shard != first
+		})
+}
+
 // End commits or aborts a transaction in the partitions in which it may have records or offsets. They refuse epochs
-// below txn.Epoch from then on. It also succeeds on a full disk, and for topics that have been deleted.
-func (p *participants) End(ctx context.Context, txn state.TxnRef, commit bool, partitions []state.PartitionID) error {
+// below txn.Epoch from then on. It also succeeds on a full disk, and for topics that have been deleted. commitMs is the
+// result of Prepare.
+func (p *participants) End(
+	ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID,
+) error {
 	step := proposal.TxnStep{Txn: txn, Action: proposal.TxnAbort, Targets: proposal.TxnTargets(partitions...)}
 	if commit {
-		step.Action = proposal.TxnCommit
+		step.Action, step.CommitMs = proposal.TxnCommit, commitMs
 	}
 	return cmp.Or(p.run(ctx, step)...)
 }
 
 // run takes a step in all its targets, and returns the result of each.
 func (p *participants) run(ctx context.Context, step proposal.TxnStep) []error {
+	errs, _ := p.runTimed(ctx, step)
+	return errs
+}
+
+// runTimed is like run. After a TxnPrepare it also returns the log time of each target's shard.
+func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (errs []error, times []int64) {
 	if err := p.Supported(ctx); err != nil {
-		return slices.Repeat([]error{err}, len(step.Targets))
+		return slices.Repeat([]error{err}, len(step.Targets)), nil
 	}
-	errs, left := make([]error, len(step.Targets)), make([]int, len(step.Targets))
+	errs, times = make([]error, len(step.Targets)), make([]int64, len(step.Targets))
+	left := make([]int, len(step.Targets))
 	for i := range left {
 		left[i] = i
 	}
@@ -100,7 +159,12 @@ func (p *participants) run(ctx context.Context, step proposal.TxnStep) []error {
 		}
 		var sending sync.WaitGroup
 		for shard, indexes := range byShard {
-			sending.Go(func() { p.runIn(ctx, shard, step, indexes, errs) })
+			sending.Go(func() {
+				logMs := p.runIn(ctx, shard, step, indexes, errs)
+				for _, i := range indexes {
+					times[i] = logMs
+				}
+			})
 		}
 		sending.Wait()
 		if left = slices.DeleteFunc(left, func(i int) bool { return !bus.IsMoving(errs[i]) }); len(left) > 0 {
@@ -108,7 +172,7 @@ func (p *participants) run(ctx context.Context, step proposal.TxnStep) []error {
 		}
 		return none, again
 	})
-	return errs
+	return errs, times
 }
 
 // locate returns the topic and the shard of a partition, or nil and 0 if this node does not know the partition.
@@ -120,13 +184,19 @@ func (p *participants) locate(id state.PartitionID) (*state.Topic, uint64) {
 	return t, t.Shards[id.Partition]
 }
 
-// runIn takes a step in those of its targets that locate expects in one shard, and sets their elements of errs.
-func (p *participants) runIn(ctx context.Context, shard uint64, step proposal.TxnStep, indexes []int, errs []error) {
-	part := proposal.TxnStep{Txn: step.Txn, Action: step.Action}
+// runIn takes a step in those of its targets that locate expects in one shard, and sets their elements of errs. It
+// returns the log time with which the shard has answered a TxnPrepare.
+func (p *participants) runIn(
+	ctx context.Context, shard uint64, step proposal.TxnStep, indexes []int, errs []error,
+) (logMs int64) {
+	part := proposal.TxnStep{Txn: step.Txn, Action: step.Action, CommitMs: step.CommitMs}
 	for _, i := range indexes {
 		part.Targets = append(part.Targets, step.Targets[i])
 	}
 	codes, err := p.send(ctx, shard, &part)
+	if len(codes) > len(indexes) {
+		codes, logMs = codes[:len(indexes)], (&wire.Reader{Rest: codes[len(indexes):]}).Int()
+	}
 	if slices.Contains(codes, byte(proposal.NotOpen)) {
 		// With an outdated topic table, an end could take a moved partition for deleted and leave it open for ever.
 		err = p.consumers.shards.confirm(ctx, bus.MetaShard)
@@ -141,16 +211,17 @@ func (p *participants) runIn(ctx context.Context, shard uint64, step proposal.Tx
 			errs[i] = refusedTxnStep(proposal.Code(codes[n]), step.Txn.Producer)
 		}
 	}
+	return logMs
 }
 
-// send proposes a step in a shard, and returns a proposal.Code for each target.
+// send proposes a step in a shard, and returns its result, which begins with a proposal.Code for each target.
 func (p *participants) send(ctx context.Context, shard uint64, step *proposal.TxnStep) ([]byte, error) {
 	if shard == 0 {
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
 	encoded := step.Encode(nil)
 	r, err := p.consumers.commands.follow.do(ctx, p.consumers.shards.of(shard), command{
-		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: !step.Action.Ends(),
+		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: step.Action.Adds(),
 	})
 	if err != nil {
 		return nil, err
@@ -163,7 +234,7 @@ func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, i
 	switch topic, shard := p.locate(id); {
 	case topic != nil && shard != in:
 		return raftfault.Moving()
-	case action.Ends():
+	case !action.Adds():
 		return nil
 	case topic == nil:
 		return fault.New(fault.NotFound, codeUnknownTopic, "A topic of the transaction has been deleted")

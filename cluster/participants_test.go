@@ -56,7 +56,7 @@ func (u uncoordinated) group(p int32) bus.GroupOffset {
 
 func (u uncoordinated) end(t testing.TB, r *running, commit bool) {
 	t.Helper()
-	must(t, r.asCoordinator().End(within(t, testenv.Patience), u.TxnRef, commit, u.ids))
+	must(t, r.asCoordinator().End(within(t, testenv.Patience), u.TxnRef, commit, 0, u.ids))
 }
 
 // inFiles describes the records in the files of a partition. Hidden ones get a "-", and withheld ones a "?".
@@ -206,7 +206,7 @@ func TestOlderNodesGetNoTransactions(t *testing.T) {
 	others.current.Store(&members{others: map[uint64]*remote{2: old}})
 	mixed := &commands{shards: newShards(&shard{store: fsm.EmptyStore()}), follow: &router{peers: others}}
 	p := &participants{consumers: &Consumers{commands: mixed}}
-	kind(t, p.End(t.Context(), state.TxnRef{}, false, []state.PartitionID{{Topic: 1}}), fault.Unavailable, "not_ready")
+	kind(t, p.End(t.Context(), state.TxnRef{}, false, 0, []state.PartitionID{{Topic: 1}}), fault.Unavailable, "not_ready")
 	_, err := mixed.producer(t.Context(), &bus.Producer{Transactional: true})
 	kind(t, err, fault.Unavailable, "not_ready")
 }

@@ -31,6 +31,7 @@ type service struct {
 	filler     *Filler
 	backups    *backups
 	raftLog    *host.RaftLog
+	pins       *pinTable
 }
 
 var errNotServing = errors.New("the node is starting or shutting down")

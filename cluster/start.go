@@ -101,7 +101,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.control.Self, n.control.InitialShards = id.ReplicaID, id.DataShards
 	handler := &service{
 		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
-		filler: n.Filler, backups: &n.backups, raftLog: n.raftLog,
+		filler: n.Filler, backups: &n.backups, raftLog: n.raftLog, pins: n.Moments.pins,
 	}
 	if files, ok := n.config.FS.(disk.StatFS); ok && n.config.clustered() {
 		// The other nodes send entries and snapshots before Run. If this measurement fails, watchDisk reports it.

@@ -32,6 +32,7 @@ type Storage struct {
 	peers     *peers
 	disk      *disk.Space
 	commands  *commands
+	pins      *pinTable
 	replays   Replays // may be nil
 }
 

@@ -8,6 +8,9 @@ import (
 // clockSlack is how far log time may be behind the agreed time of the nodes before CatchUp moves it forward.
 const clockSlack = time.Second
 
+// followSlack keeps the clocks of shards from pushing each other forward, see Follow.
+const followSlack = 20 * time.Millisecond
+
 // Clock provides log time, the timestamps of proposals. When this node becomes the leader, the clock continues from the
 // later of the shard's log time and the time that the nodes agree on, and is monotonic from then on. In a cluster it
 // never relies on the wall clock of a single node: if that clock were ahead, documents and records would expire too
@@ -46,6 +49,16 @@ func (c *Clock) CatchUp() {
 	from, now := c.anchor.Load(), c.wall()
 	if ms, ok := c.agreed(now); ok && ms > from.timeMs(now)+clockSlack.Milliseconds() {
 		c.anchor.CompareAndSwap(from, &clockAnchor{baseMs: ms, at: now})
+	}
+}
+
+// Follow moves the clock forward to the log time of its shard if that is more than followSlack ahead. A shard gets such
+// a time from another one, with a commit or for a moment. Log time would otherwise stand still until the clock is
+// there.
+func (c *Clock) Follow(logTimeMs int64) {
+	from, now := c.anchor.Load(), c.wall()
+	if logTimeMs > from.timeMs(now)+followSlack.Milliseconds() {
+		c.anchor.CompareAndSwap(from, &clockAnchor{baseMs: logTimeMs, at: now})
 	}
 }
 

@@ -115,7 +115,7 @@ func (a *applier) writeFrames(index uint64) error {
 }
 
 // hold locks out the readers of documents until the frames of the entry are written. So they see the documents of a
-// transaction only together with its records.
+// transaction only together with its records, and Store.Ends sees all of these records or none.
 func (a *applier) hold() {
 	if !a.held {
 		a.dir.mu.Lock()
@@ -159,6 +159,19 @@ func (a *applier) tick(timeMs int64) {
 	a.beginVersions()
 }
 
+// advance applies a command that does nothing but advance log time.
+func (a *applier) advance(kind proposal.Kind, r *wire.Reader) proposal.Code {
+	if kind == proposal.KindTick {
+		return proposal.OK
+	}
+	timeMs := r.Int()
+	if r.Err != nil {
+		return proposal.Unreadable
+	}
+	a.tick(timeMs)
+	return proposal.OK
+}
+
 // command applies one command. The returned body is valid until the next command.
 func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code proposal.Code, body []byte, err error) {
 	r := &wire.Reader{Rest: src}
@@ -182,8 +195,8 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	case proposal.KindCommit, proposal.KindFencedCommit, proposal.KindResetGroup, proposal.KindFencedReset,
 		proposal.KindNotedReset, proposal.KindDeleteGroup, proposal.KindDeleteCommit:
 		code, body = a.groupCommand(kind, r)
-	case proposal.KindTxnStep:
-		code, body = a.txnStep(index, r)
+	case proposal.KindTxnStep, proposal.KindTimedStep:
+		code, body = a.txnStep(index, kind, r)
 	case proposal.KindLock:
 		code, body = a.lock(index, r)
 	case proposal.KindLease:
@@ -232,8 +245,8 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	case proposal.KindOpenImport, proposal.KindImport, proposal.KindImportState, proposal.KindSetMoveState,
 		proposal.KindReassign, proposal.KindRemovePartitions, proposal.KindSetSlots, proposal.KindImportDocs:
 		code, err = mover{a}.command(index, kind, r)
-	case proposal.KindTick:
-		code = proposal.OK
+	case proposal.KindTick, proposal.KindAdvance:
+		code = a.advance(kind, r)
 	case proposal.KindCompare:
 		code = proposal.OK
 		a.compare(index)

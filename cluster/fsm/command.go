@@ -114,7 +114,7 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 		}
 		body = wire.AppendUint(body, uint64(f.add(c.Appends[i].Block)))
 	}
-	if len(c.Appends) > 0 && len(c.Puts)+len(c.Deletes) > 0 {
+	if len(c.Appends) > 0 && len(c.Appends)+len(c.Puts)+len(c.Deletes) > 1 {
 		a.hold()
 	}
 	a.publish(func() {
@@ -147,9 +147,11 @@ func (a *applier) put(c proposal.Put) uint64 {
 	s := a.store.state
 	now := s.LogTimeMs()
 	d := state.Doc{Value: c.Value, Version: s.DocVersion() + 1, CreatedMs: now, UpdatedMs: now}
-	if have := s.Doc(c.Key); have.Version != 0 {
+	have := s.Doc(c.Key)
+	if have.Version != 0 {
 		d.CreatedMs = have.CreatedMs
 	}
+	a.store.history.noteReplaced(c.Key, have, now)
 	if c.TTLMs > 0 {
 		d.ExpiresMs = now + c.TTLMs
 	}
@@ -165,6 +167,7 @@ func (a *applier) delete(key string) uint64 {
 		return 0
 	}
 	version := s.DocVersion() + 1
+	delete(a.store.history.cuts, key)
 	a.doLocked(state.Delete{Key: key, Version: version})
 	return version
 }
@@ -277,6 +280,7 @@ func (a *applier) remove(id state.PartitionID) {
 	a.dropFrame(id)
 	a.publish(func() {
 		delete(a.store.logs, id)
+		delete(a.store.history.txns, id)
 		a.store.dropped = append(a.store.dropped, id)
 	})
 	_ = p.Close() // running reads can still finish

@@ -56,6 +56,7 @@ func (m *Machine) open() error {
 		}
 	}
 	m.store.findReplays()
+	m.store.history = newHistory(m.store.state.LogTimeMs())
 	if err := m.findOrphans(); err != nil {
 		return err
 	}

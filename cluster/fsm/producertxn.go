@@ -18,10 +18,15 @@ import (
 //     there is no next transaction, the leader of the shard finds the orphan by asking the coordinator.
 
 // txnStep applies a proposal.TxnStep.
-func (a *applier) txnStep(index uint64, r *wire.Reader) (proposal.Code, []byte) {
-	c := proposal.DecodeTxnStep(r)
-	if r.Err != nil || c.Action > proposal.TxnAbort {
+func (a *applier) txnStep(index uint64, kind proposal.Kind, r *wire.Reader) (proposal.Code, []byte) {
+	c := proposal.DecodeTxnStep(r, kind)
+	prepares := c.Action == proposal.TxnPrepare && kind == proposal.KindTimedStep
+	if r.Err != nil || c.Action > proposal.TxnAbort && !prepares {
 		return proposal.Unreadable, nil
+	}
+	if c.Action.Ends() {
+		a.hold()
+		a.tick(c.CommitMs)
 	}
 	a.body = a.body[:0]
 	for _, target := range c.Targets {
@@ -33,10 +38,17 @@ func (a *applier) txnStep(index uint64, r *wire.Reader) (proposal.Code, []byte) 
 			code = a.openTxn(index, id, c.Txn)
 		case c.Action == proposal.TxnOffsets:
 			code = a.storeOffset(index, target, c.Txn)
+		case prepares:
+			a.do(state.PrepareTxn{
+				Partition: id, Producer: c.Txn.Producer, Number: c.Txn.Number, TimeMs: a.store.state.LogTimeMs(),
+			})
 		default:
-			a.endTxn(index, id, c.Txn, c.Action == proposal.TxnCommit)
+			a.endTxn(index, id, c.Txn, c.Action == proposal.TxnCommit, c.CommitMs)
 		}
 		a.body = append(a.body, byte(code))
+	}
+	if prepares {
+		a.body = wire.AppendUint(a.body, a.store.state.LogTimeMs())
 	}
 	return proposal.OK, a.body
 }
@@ -65,7 +77,7 @@ func (a *applier) openTxn(index uint64, id state.PartitionID, txn state.TxnRef) 
 	case isOpen && open.Number == txn.Number:
 		return proposal.OK
 	case isOpen:
-		a.endTxn(index, id, open, false)
+		a.endTxn(index, id, open, false, 0)
 	}
 	a.fenceProducer(id, txn, txn.Number)
 	a.do(state.BeginTxn{Partition: id, Txn: txn})
@@ -89,8 +101,8 @@ func (a *applier) storeOffset(index uint64, target proposal.TxnTarget, txn state
 }
 
 // endTxn ends a transaction. If it aborts records, it appends a marker: Kafka's consumers need an offset after these
-// records at which they can be told to skip them.
-func (a *applier) endTxn(index uint64, id state.PartitionID, txn state.TxnRef, commit bool) {
+// records at which they can be told to skip them. commitMs is proposal.TxnStep.CommitMs.
+func (a *applier) endTxn(index uint64, id state.PartitionID, txn state.TxnRef, commit bool, commitMs int64) {
 	open, first, isOpen := a.store.state.Partition(id).OpenTxn(txn.Producer)
 	if isOpen && open.Number > txn.Number {
 		return
@@ -105,7 +117,15 @@ func (a *applier) endTxn(index uint64, id state.PartitionID, txn state.TxnRef, c
 		marker.Add(nil, nil)
 		end.Marker = a.frame(index, id).add(marker)
 	}
-	a.do(end)
+	if !end.Commit {
+		commitMs = 0
+	}
+	a.publish(func() {
+		a.doLocked(end)
+		if first >= 0 {
+			a.store.history.noteEnd(id, first, a.store.state.LogTimeMs(), commitMs)
+		}
+	})
 	if first >= 0 {
 		a.store.logs[id].Wake()
 	}

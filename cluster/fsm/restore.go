@@ -167,6 +167,7 @@ func (s *Store) replace(r *Restoration) {
 	defer s.mu.Unlock()
 	s.state, s.stateLog, s.logs, s.applied, s.dropped, s.restoring = r.state, r.stateLog, r.logs, r.index, nil, false
 	s.findReplays()
+	s.history = newHistory(s.state.LogTimeMs())
 	s.changes.reset(r.state.DocVersion())
 	s.wakeWatchers()
 	s.wakeAdvanced()

@@ -35,6 +35,8 @@ type Store struct {
 	// the state knows.
 	replayed map[state.PartitionID]log.Offset
 
+	history history
+
 	dropped   []state.PartitionID // their files are removed after the next checkpoint
 	snapshots map[*Snapshot]bool  // the unreleased ones; no partition file is removed while there are any
 	obsolete  bool                // a checkpoint has kept files because of a snapshot; the next one removes them
@@ -47,6 +49,7 @@ func newStore(shard uint64) *Store {
 		shard:       shard,
 		state:       state.New(),
 		logs:        make(map[state.PartitionID]*log.Partition),
+		history:     newHistory(0),
 		docsChanged: make(chan struct{}),
 		snapshots:   make(map[*Snapshot]bool),
 	}

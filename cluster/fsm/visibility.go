@@ -17,6 +17,11 @@ func (s *Store) Visibility(id state.PartitionID, p *log.Partition) state.Visibil
 	end := p.Next()
 	s.mu.logs.RLock()
 	defer s.mu.logs.RUnlock()
+	return s.visibility(id, end)
+}
+
+// visibility is Visibility for a log with the given end. The caller holds mu.
+func (s *Store) visibility(id state.PartitionID, end log.Offset) state.Visibility {
 	if p := s.state.Partition(id); p != nil && p.MoveState == state.Importing {
 		end = min(end, p.First)
 	} else if known, ok := s.replayed[id]; ok && p != nil {

@@ -99,8 +99,12 @@ const (
 	KindExpecting Kind = 44 // n, n × (topic, partition, end + 1), then as KindTxn: see Expectation
 	KindLock      Kind = 45 // the transaction as in KindTxnStep, n, n × (topic, partition): see Lock
 
+	// These are for moments.
+	KindTimedStep Kind = 46 // commit time, then as KindTxnStep, whose action may also be TxnPrepare
+	KindAdvance   Kind = 47 // time: log time becomes at least that
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindLock
+	LastKind = KindAdvance
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -488,6 +492,11 @@ func EncodeDrop(dst []byte, topic uint64) []byte {
 
 // EncodeTick appends a command that only advances log time.
 func EncodeTick(dst []byte) []byte { return begin(dst, KindTick) }
+
+// EncodeAdvance appends a KindAdvance.
+func EncodeAdvance(dst []byte, timeMs int64) []byte {
+	return end(wire.AppendUint(begin(dst, KindAdvance), timeMs), len(dst))
+}
 
 // EncodeCompare appends a command that makes every replica compute a digest of its state.
 func EncodeCompare(dst []byte) []byte { return begin(dst, KindCompare) }

@@ -13,10 +13,15 @@ const (
 	TxnOffsets TxnAction = 1 // open the transaction, and store the offset of a group in it
 	TxnCommit  TxnAction = 2
 	TxnAbort   TxnAction = 3
+	// TxnPrepare makes the moments from now on wait for the outcome. The codes of the result are followed by the log time.
+	TxnPrepare TxnAction = 4
 )
 
 // Ends reports whether the action ends the transaction.
 func (a TxnAction) Ends() bool { return a == TxnCommit || a == TxnAbort }
+
+// Adds reports whether the action adds a partition or an offset to the transaction.
+func (a TxnAction) Adds() bool { return a == TxnOpen || a == TxnOffsets }
 
 // TxnStep takes a producer's transaction one step further in partitions of a shard. It can be repeated. Each target
 // succeeds or fails by itself, so that a partition that moves does not delay the others. The result has one Code for
@@ -25,6 +30,8 @@ type TxnStep struct {
 	Txn     state.TxnRef
 	Action  TxnAction
 	Targets []TxnTarget
+	// CommitMs is the time at which a TxnCommit takes effect in all shards. With 0, it takes effect when it is applied.
+	CommitMs int64
 }
 
 // TxnTarget is a partition of a TxnStep. Only TxnOffsets uses more than ID.PartitionID.
@@ -45,7 +52,12 @@ func TxnTargets(partitions ...state.PartitionID) []TxnTarget {
 // Encode appends the command to a proposal.
 func (c *TxnStep) Encode(dst []byte) []byte {
 	start := len(dst)
-	dst = append(state.AppendTxnRef(begin(dst, KindTxnStep), c.Txn), byte(c.Action))
+	if c.CommitMs != 0 || c.Action == TxnPrepare {
+		dst = wire.AppendUint(begin(dst, KindTimedStep), c.CommitMs)
+	} else {
+		dst = begin(dst, KindTxnStep)
+	}
+	dst = append(state.AppendTxnRef(dst, c.Txn), byte(c.Action))
 	dst = wire.AppendUint(dst, len(c.Targets))
 	for _, t := range c.Targets {
 		if c.Action != TxnOffsets {
@@ -60,9 +72,12 @@ func (c *TxnStep) Encode(dst []byte) []byte {
 	return end(dst, start)
 }
 
-// DecodeTxnStep reads the body of a KindTxnStep.
-func DecodeTxnStep(r *wire.Reader) TxnStep {
-	c := TxnStep{Txn: state.ReadTxnRef(r), Action: TxnAction(r.Byte())}
+// DecodeTxnStep reads the body of a KindTxnStep or a KindTimedStep.
+func DecodeTxnStep(r *wire.Reader, kind Kind) (c TxnStep) {
+	if kind == KindTimedStep {
+		c.CommitMs = r.Int()
+	}
+	c.Txn, c.Action = state.ReadTxnRef(r), TxnAction(r.Byte())
 	for range r.Count() {
 		var t TxnTarget
 		if c.Action != TxnOffsets {

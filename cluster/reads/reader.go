@@ -63,7 +63,7 @@ type Reader struct {
 	docs     atomic.Uint64  // last version of the documents that DocsChanged has reported
 
 	mu      sync.Mutex
-	watches map[any]chan struct{} // the calls of watch that are in progress
+	watches map[any]chan struct{} // the calls of Watch that are in progress
 }
 
 // NewReader returns the Reader of a shard. earlier is the Reader that it replaces when the node gets a replica or gives
@@ -170,7 +170,7 @@ func remote[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error)
 // earlier, so the caller has to check.
 func (r *Reader) Arrival(id state.PartitionID, after log.Offset, i Isolation) <-chan struct{} {
 	read := Arrival{ID: id, After: after, ForMs: arrivalTimeout.Milliseconds(), Isolation: i}
-	return r.watch(read, func(ctx context.Context) error {
+	return r.Watch(read, func(ctx context.Context) error {
 		_, err := remote[bool](ctx, r, read)
 		return err
 	})
@@ -181,7 +181,7 @@ func (r *Reader) DocsChanged() <-chan struct{} {
 	if r.IsCurrent() {
 		return r.replica.Store.DocsChanged()
 	}
-	return r.watch(DocArrival{}, func(ctx context.Context) error {
+	return r.Watch(DocArrival{}, func(ctx context.Context) error {
 		last, err := remote[uint64](ctx, r, DocArrival{After: r.docs.Load(), ForMs: arrivalTimeout.Milliseconds()})
 		if err == nil {
 			r.docs.Store(last)
@@ -190,19 +190,19 @@ func (r *Reader) DocsChanged() <-chan struct{} {
 	})
 }
 
-// watch calls poll in a goroutine of the scope, and returns a channel that is closed when poll has returned. Callers
+// Watch calls poll in a goroutine of the scope, and returns a channel that is closed when poll has returned. Callers
 // with the same key share one call.
 //
 // If poll fails, the channel is closed after a pause, so that callers do not spin. They get the error from the read
 // that they make next.
-func (r *Reader) watch(key any, poll func(context.Context) error) <-chan struct{} {
+func (r *Reader) Watch(key any, poll func(context.Context) error) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if done := r.watches[key]; done != nil {
 		return done
 	}
 	done := make(chan struct{})
-	started := r.scope.start(func(ctx context.Context) {
+	started := r.scope.Start(func(ctx context.Context) {
 		call, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if poll(call) != nil {

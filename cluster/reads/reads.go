@@ -70,6 +70,7 @@ func Register() {
 	register[Leases]("leased", Leased{})
 	register[Tally]("progress", Progress(0))
 	register[[]bus.ProducerState]("producers", Producers{})
+	register[fsm.Ends]("ends", Ends{})
 	register[Sized]("sizes", Sizes{})
 	register[[]Extent]("leaving", Leaving{})
 	register[Exported]("export", Export{})

@@ -10,7 +10,7 @@ import (
 type Scope struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
-	mu      sync.Mutex // keeps start from adding to running while Close waits
+	mu      sync.Mutex // keeps Start from adding to running while Close waits
 	running sync.WaitGroup
 }
 
@@ -31,8 +31,8 @@ func (s *Scope) Close() {
 	s.running.Wait()
 }
 
-// start runs f in a goroutine. After Close it does nothing and returns false.
-func (s *Scope) start(f func(context.Context)) bool {
+// Start runs f in a goroutine. After Close it does nothing and returns false.
+func (s *Scope) Start(f func(context.Context)) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {

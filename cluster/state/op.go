@@ -77,6 +77,7 @@ const (
 	tagEndTxn
 	tagHide
 	tagFenceProducer
+	tagPrepareTxn
 )
 
 // Op is a validated change of the state: applying it cannot fail.

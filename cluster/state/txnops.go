@@ -107,6 +107,29 @@ func (o DropPending) Apply(s *State) {
 	}
 }
 
+// PrepareTxn notes the log time from which an open transaction may get a commit time. It keeps an earlier one.
+type PrepareTxn struct {
+	Partition PartitionID
+	Producer  int64
+	Number    uint64
+	TimeMs    int64
+}
+
+// Append implements Op.
+func (o PrepareTxn) Append(dst []byte) []byte {
+	dst = wire.AppendUint(AppendPartitionID(append(dst, tagPrepareTxn), o.Partition), o.Producer)
+	return wire.AppendUint(wire.AppendUint(dst, o.Number), o.TimeMs)
+}
+
+// Apply implements Op.
+func (o PrepareTxn) Apply(s *State) {
+	if p := s.partitions[o.Partition]; p != nil {
+		if t, _ := p.txns.find(o.Producer); t != nil && t.Number == o.Number && t.preparedMs == 0 {
+			t.preparedMs = o.TimeMs
+		}
+	}
+}
+
 // EndTxn commits or aborts the open transaction of a producer in a partition.
 type EndTxn struct {
 	Partition PartitionID
@@ -199,6 +222,8 @@ func readTxnOp(tag byte, r *wire.Reader) Op {
 		return PendingCommit{r.Int(), ReadCommit(r)}
 	case tagDropPending:
 		return DropPending{ReadGroupID(r)}
+	case tagPrepareTxn:
+		return PrepareTxn{ReadPartitionID(r), r.Int(), r.Uint(), r.Int()}
 	case tagEndTxn:
 		return EndTxn{ReadPartitionID(r), r.Int(), r.Bool(), log.Offset(r.Uint())}
 	case tagHide:

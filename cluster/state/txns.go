@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"slices"
 	"sort"
 
@@ -41,6 +42,8 @@ type openTxn struct {
 	first   log.Offset // of its records, -1 if it has none
 	end     log.Offset // one past its last record
 	records spanSet
+
+	preparedMs int64 // see PrepareTxn; 0 if it has not been prepared
 }
 
 // find returns the open transaction of a producer, or nil, and its place in t.open.
@@ -63,6 +66,9 @@ func (t *partitionTxns) image(w *imageWriter, id PartitionID) {
 		open := &t.open[i]
 		w.piece = BeginTxn{id, open.TxnRef}.Append(w.piece)
 		open.records.image(w, func(spans []span) Op { return txnRecords{id, open.Producer, spans} })
+		if open.preparedMs != 0 {
+			w.piece = PrepareTxn{id, open.Producer, open.Number, open.preparedMs}.Append(w.piece)
+		}
 	}
 	for i := 0; i < len(t.pending) && w.full(); i++ {
 		w.piece = t.pending[i].Append(w.piece)
@@ -83,6 +89,18 @@ func (p *Partition) OpenTxns() int { return len(p.txns.open) }
 // HasUndecided reports whether an open transaction has records in the partition.
 func (p *Partition) HasUndecided() bool {
 	return slices.ContainsFunc(p.txns.open, func(t openTxn) bool { return t.first >= 0 })
+}
+
+// FirstPreparedMs returns the earliest time at which an open transaction with records in the partition was prepared;
+// MaxInt64 if there is none.
+func (p *Partition) FirstPreparedMs() int64 {
+	first := int64(math.MaxInt64)
+	for i := range p.txns.open {
+		if t := &p.txns.open[i]; t.preparedMs != 0 && t.first >= 0 {
+			first = min(first, t.preparedMs)
+		}
+	}
+	return first
 }
 
 // LockHolder returns the producer of the open transaction that belongs to a bus.Lock.

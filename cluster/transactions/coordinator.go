@@ -8,6 +8,7 @@
 //  3. The outcome is stored before a partition hears of it, and is replaced only after all of them have applied it.
 //  4. Commands carry the number of their transaction, so partitions can ignore those that are late or repeated.
 //  5. An unfinished transaction has a timer, and its documents do not expire. So some leader eventually ends it.
+//  6. A commit time is stored together with the outcome, and only after the partitions have been prepared for it.
 package transactions
 
 import (
@@ -50,7 +51,9 @@ type Participants interface {
 	Supported(ctx context.Context) error
 	Open(ctx context.Context, txn state.TxnRef, partitions []state.PartitionID) error
 	StoreOffsets(ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit) []error
-	End(ctx context.Context, txn state.TxnRef, commit bool, partitions []state.PartitionID) error
+	// Prepare returns the commit time for End. It has no effect on the outcome. skipsDown leaves out shards that are down.
+	Prepare(ctx context.Context, txn state.TxnRef, partitions []state.PartitionID, skipsDown bool) (int64, error)
+	End(ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID) error
 }
 
 // Coordinator begins and ends transactions. It is safe for concurrent use. A call that has failed with an unknown
@@ -153,7 +156,7 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, t bus.Transactor, offse
 // EndTransaction commits or aborts the open transaction. If it returns nil, the outcome is durable. All partitions have
 // then applied it too, except those whose shard has not answered within deliveryTimeout.
 func (c *Coordinator) EndTransaction(ctx context.Context, t bus.Transactor, commit bool) error {
-	now, err := c.update(ctx, t.ID, sameTransaction(func(s status) (status, error) { return s.decide(t, commit) }))
+	now, err := c.update(ctx, t.ID, sameTransaction(c.deciding(ctx, t, commit)))
 	if err != nil {
 		return err
 	}
@@ -164,6 +167,18 @@ func (c *Coordinator) EndTransaction(ctx context.Context, t bus.Transactor, comm
 		_, _ = c.finish(ctx, now)
 	}
 	return nil
+}
+
+// deciding returns the transition that sets the outcome of a transaction. Before a commit it prepares the partitions.
+// A statement rather fails than show in part, but a producer commits even while one of its shards is down.
+func (c *Coordinator) deciding(ctx context.Context, t bus.Transactor, commit bool) transition {
+	return func(s status) (status, error) {
+		next, err := s.decide(t, commit)
+		if err == nil && commit && s.phase == ongoing {
+			next.commitMs, err = c.participants.Prepare(ctx, s.ref(), s.records, !t.IsStatement())
+		}
+		return next, err
+	}
 }
 
 // AbortTransaction aborts the open transaction of an ID and fences its producer. If only is not nil, the transaction

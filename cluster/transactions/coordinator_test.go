@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -83,6 +84,25 @@ func TestTransactionTakesFourRoundTrips(t *testing.T) {
 	if r.trips != 4 {
 		t.Errorf("%d round trips besides the append", r.trips)
 	}
+}
+
+// TestAllPartitionsGetOneCommitTime: that holds although another node delivers the outcome to one of them later.
+func TestAllPartitionsGetOneCommitTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.apart = true
+		p := r.begin("a")
+		r.produce(p, 1, "b")
+		want := r.nowMs + 1
+		r.partitions[1].down = true
+		r.end(p, true, "")
+		r.partitions[1].down = false
+		r.other().after(1000)
+		r.shows("a b", 0)
+		if first, second := r.partitions[0].commitMs, r.partitions[1].commitMs; first != want || second != want {
+			t.Errorf("the commit times are %d and %d, want %d", first, second, want)
+		}
+	})
 }
 
 func TestOutcomeCanBeRepeatedButNotReversed(t *testing.T) {

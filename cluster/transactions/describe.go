@@ -43,7 +43,7 @@ func (c *Coordinator) ListTransactions(ctx context.Context, shard uint64, openOn
 		if err != nil {
 			return nil, err
 		}
-		if s.phase.unfinished() || !openOnly && !s.IsLock() {
+		if s.phase.unfinished() || !openOnly && !s.IsStatement() {
 			list = append(list, s.describe(c.topics))
 		}
 	}

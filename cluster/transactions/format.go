@@ -10,15 +10,17 @@ import (
 // A transactional ID has up to two documents in its shard, which are written together. Integers are unsigned varints.
 //
 //	txn/ID        version:u8 phase:u8 fenced:u8 restored:u8 instance previous number timeout_ms started_ms
-//	              records offsets
+//	              records offsets [commit_ms]
 //	txn-timer/ID  version:u8 number wait_ms
 //
 // An instance is its producer ID and its epoch, each plus one. A list of partitions is their number, and then the topic
-// ID and the partition of each. The timer exists while a transaction is unfinished.
+// ID and the partition of each. The timer exists while a transaction is unfinished. A status has the version
+// timedVersion if it has a commit time.
 const (
 	statusPrefix  = "txn/"
 	timerPrefix   = "txn-timer/"
 	formatVersion = 63
+	timedVersion  = 75
 )
 
 func (s status) encode() []byte {
@@ -32,6 +34,10 @@ func (s status) encode() []byte {
 		for _, p := range list {
 			b = state.AppendPartitionID(b, p)
 		}
+	}
+	if s.commitMs != 0 {
+		b[0] = timedVersion
+		b = wire.AppendUint(b, s.commitMs)
 	}
 	return b
 }
@@ -49,7 +55,10 @@ func decodeStatus(d bus.Doc) (status, error) {
 			*list = append(*list, state.ReadPartitionID(r))
 		}
 	}
-	if version != formatVersion || r.Err != nil || s.phase > aborted {
+	if version == timedVersion {
+		s.commitMs = r.Int()
+	}
+	if version != formatVersion && version != timedVersion || r.Err != nil || s.phase > aborted {
 		return status{}, errUnreadable(d)
 	}
 	return s, nil

@@ -32,7 +32,7 @@ func (c *Coordinator) AbortOrphans(ctx context.Context, open map[state.TxnRef][]
 			for _, txn := range txns {
 				s, err := c.read(ctx, txn.ID, false)
 				if err == nil && (!s.phase.unfinished() || s.Producer != txn.Producer || s.number != txn.Number) {
-					err = c.participants.End(ctx, txn, false, open[txn])
+					err = c.participants.End(ctx, txn, false, 0, open[txn])
 				}
 				first = cmp.Or(first, err)
 			}

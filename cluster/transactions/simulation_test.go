@@ -51,6 +51,7 @@ func TestSimulation(t *testing.T) {
 			world: newWorld(), t: t, ctx: t.Context(), random: rand.New(rand.NewPCG(seed, uint64(run))),
 			given: make(map[bus.Transactor]bool),
 		}
+		s.apart = run%2 == 1
 		s.run()
 		commits += s.check()
 	}

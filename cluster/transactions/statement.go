@@ -37,9 +37,6 @@ func (c *Coordinator) BeginStatement(
 			if err != nil || next.fenced {
 				return next, err
 			}
-			if !next.IsStatement() { // a Kafka client has used the ID
-				next.Producer, next.Epoch = unused, 0
-			}
 			return next.addRecords(next.Transactor, partitions, c.shards.NowMs(c.shards.DataShard(id)))
 		})
 		if err != nil {
@@ -73,9 +70,7 @@ func (s *Statement) Renew(ctx context.Context) error {
 // End commits or aborts the transaction, and can be repeated. If it returns nil, all partitions have applied the
 // outcome. The error of a commit is bus.CodeProducerFenced if the transaction has been aborted.
 func (s *Statement) End(ctx context.Context, commit bool) error {
-	now, err := s.coordinator.update(ctx, s.Ref.ID, func(have status) (status, error) {
-		return have.decide(s.Ref.Transactor, commit)
-	})
+	now, err := s.coordinator.update(ctx, s.Ref.ID, s.coordinator.deciding(ctx, s.Ref.Transactor, commit))
 	if err == nil {
 		_, err = s.coordinator.deliver(ctx, now)
 	}

@@ -57,6 +57,7 @@ type status struct {
 	number    uint64 // of the latest transaction, from 1
 	timeoutMs int64
 	startedMs int64
+	commitMs  int64 // the commit time while the phase is committing; 0 if it has none
 	// The partitions in which an unfinished transaction may have records, and offsets of groups. Both are sorted.
 	records, offsets []state.PartitionID
 }
@@ -85,6 +86,8 @@ func (s status) initialize(caller bus.Transactor, timeoutMs, unused int64) (stat
 	next := status{Transactor: s.Transactor, previous: caller, number: s.number, timeoutMs: timeoutMs}
 	switch {
 	case s.Producer == noProducer || s.Epoch >= lastEpoch:
+		next.Producer, next.Epoch = unused, 0
+	case s.IsStatement() != (unused <= bus.MaxStatementProducer): // a Kafka client has chosen the ID of a statement
 		next.Producer, next.Epoch = unused, 0
 	case s.restored: // the next epochs of the old producer ID may have been given out after the backup
 		next.Producer, next.Epoch = unused, s.Epoch+1
@@ -191,7 +194,7 @@ func (s status) complete() status {
 	} else {
 		s.phase = aborted
 	}
-	s.records, s.offsets = nil, nil
+	s.records, s.offsets, s.commitMs = nil, nil, 0
 	return s
 }
 

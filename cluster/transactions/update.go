@@ -155,7 +155,8 @@ func (c *Coordinator) deliver(ctx context.Context, s stored) (stored, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
-	if err := c.participants.End(ctx, s.ref(), s.phase == committing, union(s.records, s.offsets)); err != nil {
+	err := c.participants.End(ctx, s.ref(), s.phase == committing, s.commitMs, union(s.records, s.offsets))
+	if err != nil {
 		return s, fault.New(fault.Conflict, bus.CodeTransactionEnding,
 			"The last transaction of %q has not ended in all of its partitions: %s", s.ID, err.Error())
 	}

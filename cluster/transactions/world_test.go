@@ -22,6 +22,7 @@ type world struct {
 	partitions [3]partition
 
 	full, old bool           // the disk is full; a node has an older release
+	apart     bool           // the partitions are in several shards, so a commit needs a time
 	others    map[string]int // the number of further documents, by prefix
 	trips     int            // round trips through raft
 	docsRead  int
@@ -34,6 +35,7 @@ type partition struct {
 	down      bool
 	producers map[int64]*participation
 	visible   []string
+	commitMs  int64 // of the last End
 }
 
 type participation struct {
@@ -261,9 +263,23 @@ func (n *node) StoreOffsets(
 	})
 }
 
-func (n *node) End(ctx context.Context, txn state.TxnRef, commit bool, ids []state.PartitionID) error {
+func (n *node) Prepare(ctx context.Context, _ state.TxnRef, ids []state.PartitionID, _ bool) (int64, error) {
+	if !n.apart {
+		return 0, nil
+	}
+	var ms int64
+	n.locked(func() { ms = n.nowMs + 1 })
+	up := slices.DeleteFunc(slices.Clone(ids), func(id state.PartitionID) (down bool) {
+		n.locked(func() { down = n.partitions[id.Partition].down })
+		return down
+	})
+	return ms, errors.Join(n.each(ctx, up, func(int, *partition) error { return nil })...)
+}
+
+func (n *node) End(ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, ids []state.PartitionID) error {
 	return errors.Join(n.each(ctx, ids, func(_ int, p *partition) error {
 		p.end(txn, commit)
+		p.commitMs = commitMs
 		return nil
 	})...)
 }

@@ -61,6 +61,12 @@ func SourceOfDoc(key string) (source string, ok bool) {
 // CutKey returns the key of the document with the Cut of a source.
 func CutKey(source string) string { return SourcePrefix(source) + "cut" }
 
+// IsCutKey reports whether a key is the CutKey of some source.
+func IsCutKey(key string) bool {
+	source, ok := SourceOfDoc(key)
+	return ok && key[len(SourceDocs)+len(source):] == "/cut"
+}
+
 // Cut has the offsets at which the topics of a source show a state that the database had. It is written in the same
 // transaction as the records that it covers, and its offsets never decrease.
 type Cut struct {

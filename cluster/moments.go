@@ -1,0 +1,189 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/cluster/fsm"
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/internal/tick"
+	"leat/log"
+	"leat/log/bus"
+)
+
+const (
+	// undecidedPause is how long Advance waits for a shard in which a transaction is being committed.
+	undecidedPause = 2 * time.Millisecond
+	// maxAdvancePause limits how long Advance waits for the clock of a shard, which this node may misjudge.
+	maxAdvancePause = 2 * bus.MomentMs * time.Millisecond
+)
+
+// Moments finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
+type Moments struct {
+	shards   *shards
+	peers    *peers
+	commands *commands
+	pins     *pinTable
+}
+
+// HasMoments reports whether all members are known to have moments. The other methods may be called only then.
+func (m *Moments) HasMoments(ctx context.Context) bool {
+	return m.commands.everywhere(ctx, proposal.KindAdvance) == nil
+}
+
+// shardEnds is the part of a call of Ends that concerns one shard.
+type shardEnds struct {
+	in     *shard
+	read   reads.Ends
+	into   []*log.Offset // by read.IDs
+	shared bool          // producers may write to one of the partitions, so a transaction may also be in other shards
+	found  fsm.Ends
+}
+
+// Ends returns where some topics end at a moment, or at bus.Present. It reads the replicas of this node as far as they
+// are current, and does not wait for a moment to come.
+func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error) {
+	ends := bus.Ends{Offsets: make(map[string][]log.Offset, len(topics))}
+	parts, err := m.divide(ctx, topics, &ends)
+	if err != nil {
+		return ends, err
+	}
+	sharing, commitMs := 0, int64(0)
+	for i := range parts {
+		part := &parts[i]
+		part.read.AtMs = atMs
+		if part.found, err = reads.Do(ctx, part.in.contents, part.read); hasCode(err, reads.CodeNotOpen) {
+			return ends, m.explainNotOpen(topics, part)
+		} else if err != nil {
+			return ends, err
+		}
+		part.copyTo(&ends)
+		if part.shared {
+			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
+		}
+	}
+	// At present, a transaction that one shard has committed has to be decided in all others.
+	ends.AwaitedMs = atMs
+	if atMs == bus.Present && sharing > 1 {
+		ends.AwaitedMs = commitMs
+	}
+	for _, part := range parts {
+		if part.found.DecidedMs < ends.AwaitedMs && (part.shared || atMs != bus.Present) {
+			ends.Awaited = append(ends.Awaited, part.in.id)
+		}
+	}
+	return ends, nil
+}
+
+// divide groups the partitions of topics by their shards, and makes room for their offsets in ends.
+func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
+	for _, name := range topics {
+		t := m.shards.topic(name)
+		if t == nil {
+			return nil, errUnknownTopic(name)
+		}
+		if ends.Offsets[name] != nil {
+			continue
+		}
+		offsets := make([]log.Offset, len(t.Shards))
+		ends.Offsets[name] = offsets
+		for p, shard := range t.Shards {
+			at := slices.IndexFunc(parts, func(part shardEnds) bool { return part.in.id == shard })
+			if at < 0 {
+				at, parts = len(parts), append(parts, shardEnds{in: m.shards.of(shard)})
+			}
+			part, id := &parts[at], state.PartitionID{Topic: t.ID, Partition: int32(p)}
+			if err := part.in.contents.ExpectPartition(ctx, id); err != nil {
+				return nil, err
+			}
+			part.read.IDs, part.into = append(part.read.IDs, id), append(part.into, &offsets[p])
+			part.shared = part.shared || !t.Internal && !t.Owned
+			if t.Owned && !slices.Contains(part.read.Sources, t.Source()) {
+				part.read.Sources = append(part.read.Sources, t.Source())
+			}
+		}
+	}
+	return parts, nil
+}
+
+// explainNotOpen returns the error for a shard that lacks a partition. It names the topic of that partition.
+func (m *Moments) explainNotOpen(topics []string, part *shardEnds) error {
+	for _, id := range part.read.IDs {
+		if t := m.shards.meta().store.TopicByID(id.Topic); t != nil && !part.in.store.HasPartition(id) {
+			return errUnknownTopic(t.Name)
+		}
+	}
+	return errUnknownTopic(topics[0])
+}
+
+// copyTo adds what has been found in the shard to the result.
+func (s *shardEnds) copyTo(ends *bus.Ends) {
+	for i, offset := range s.found.Offsets {
+		*s.into[i] = offset
+	}
+	if ends.Cuts == nil && len(s.found.Cuts) > 0 {
+		ends.Cuts = map[string]bus.CutDoc{}
+	}
+	for i, doc := range s.found.Cuts {
+		ends.Cuts[s.read.Sources[i]] = bus.CutDoc{Doc: doc, Shard: s.in.id}
+	}
+	ends.LogMs, ends.Lost = max(ends.LogMs, s.found.LogMs), ends.Lost || s.found.Lost
+}
+
+// AllShards is like Ends for no topics, but concerns all data shards that are not down. It sets only LogMs, and
+// the shards whose log time has not reached the moment.
+func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
+	ends := bus.Ends{AwaitedMs: atMs}
+	for _, s := range m.shards.data() {
+		if s.isDown() || !m.peers.isOpen(s) {
+			continue
+		}
+		e, err := reads.Do(ctx, s.contents, reads.Ends{})
+		if err != nil {
+			return ends, err
+		}
+		ends.LogMs = max(ends.LogMs, e.LogMs)
+		if e.LogMs < atMs {
+			ends.Awaited = append(ends.Awaited, s.id)
+		}
+	}
+	return ends, nil
+}
+
+// advance is the key under which the callers of Advance share its work.
+type advance struct{ toMs int64 }
+
+// Advance returns a channel that is closed when a shard may have decided more of the time before toMs. If nothing else
+// moves its log time there, Advance does. seenMs is the log time of another shard, which this one then gets at least.
+// So a shard whose clock is behind does not delay moments.
+func (m *Moments) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
+	s := m.shards.of(shard)
+	return s.contents.Watch(advance{toMs}, func(ctx context.Context) error {
+		for ticked := false; ; ticked = true {
+			e, err := reads.Do(ctx, s.contents, reads.Ends{})
+			if err != nil || e.LogMs >= toMs && ticked {
+				return err
+			}
+			if e.LogMs >= toMs {
+				return tick.Sleep(ctx, undecidedPause)
+			}
+			nowMs := max(e.LogMs, seenMs)
+			if !ticked {
+				nowMs = max(nowMs, s.clock.NowMs())
+			}
+			if err := tick.Sleep(ctx, min(time.Duration(toMs-nowMs)*time.Millisecond, maxAdvancePause)); err != nil {
+				return err
+			}
+			if ticked || s.store.LogTimeMs() >= toMs {
+				return nil
+			}
+			encode := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, min(toMs, seenMs)) }
+			if _, err := m.commands.follow.call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
+				return err
+			}
+		}
+	})
+}

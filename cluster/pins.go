@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/internal/tick"
+	"leat/log"
+	"leat/log/bus"
+)
+
+// A pin is only in memory. The node of its holder sends it to the nodes that run its queries, and repeats that while it
+// is held. So it follows a query to another node, and ends soon after the holder's node has failed. A job that gets a
+// pin too late passes the moment, which the holder finds out from its checkpoint.
+
+const (
+	// pinLease is how long another node keeps a pin after it last heard of it.
+	pinLease = 15 * time.Second
+	// pinRenewal is the interval at which a pin is sent again.
+	pinRenewal = 2 * time.Second
+	// pinCallTime limits how long a node waits for another one to take a pin.
+	pinCallTime = time.Second
+)
+
+// pinTable has the pins that a node knows. It is safe for concurrent use.
+type pinTable struct {
+	mu   sync.Mutex
+	byID map[uint64]leasedPin
+}
+
+type leasedPin struct {
+	bus.Pin
+	until time.Time
+}
+
+// set adds a pin or renews it. With a lease of 0, it removes it.
+func (t *pinTable) set(id uint64, pin bus.Pin, lease time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if lease == 0 {
+		delete(t.byID, id)
+		return
+	}
+	if t.byID == nil {
+		t.byID = map[uint64]leasedPin{}
+	}
+	t.byID[id] = leasedPin{pin, time.Now().Add(lease)}
+}
+
+// moments returns those of the pins for which wanted returns true, ascending and each once.
+func (t *pinTable) moments(wanted func(bus.Pin) bool) (list []int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.byID) == 0 {
+		return nil
+	}
+	now := time.Now()
+	maps.DeleteFunc(t.byID, func(_ uint64, p leasedPin) bool { return now.After(p.until) })
+	for _, p := range t.byID {
+		if wanted(p.Pin) {
+			list = append(list, p.Ms)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// firstNeeded returns the offset of the first record of a partition that is newer than a pinned moment. It is MaxInt64
+// if nothing is pinned.
+func (t *pinTable) firstNeeded(p *log.Partition) (log.Offset, error) {
+	all := t.moments(func(bus.Pin) bool { return true })
+	if len(all) == 0 {
+		return math.MaxInt64, nil
+	}
+	return p.OffsetAtTime(all[0])
+}
+
+// Pinned returns the moments that are pinned for a version of a query, in ascending order.
+func (m *Moments) Pinned(id string) []int64 {
+	return m.pins.moments(func(p bus.Pin) bool { return p.Covers(id) })
+}
+
+// Pin pins a moment until release is called, and for bus.MaxPinTime at most. It returns when the other nodes have the
+// pin, except those that do not answer in time.
+func (m *Moments) Pin(ctx context.Context, pin bus.Pin) (release func()) {
+	call := PinCall{ID: rand.Uint64(), Pin: pin, LeaseMs: pinLease.Milliseconds()}
+	m.pins.set(call.ID, pin, bus.MaxPinTime)
+	if m.peers.network == nil {
+		return func() { m.pins.set(call.ID, pin, 0) }
+	}
+	told := m.concerned(pin)
+	m.send(ctx, call, told)
+	held, stop := context.WithTimeout(m.shards.life(), bus.MaxPinTime)
+	m.shards.scope.Start(func(ctx context.Context) {
+		for tick.Sleep(held, pinRenewal) == nil {
+			told = m.concerned(pin)
+			m.send(ctx, call, told)
+		}
+		m.send(ctx, PinCall{ID: call.ID}, told)
+	})
+	return func() {
+		stop()
+		m.pins.set(call.ID, pin, 0)
+	}
+}
+
+// concerned returns the other members that have to know a pin.
+func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
+	for _, other := range m.peers.members().others {
+		runs := pin.Queries == nil
+		for _, shard := range pin.Queries {
+			runs = runs || m.shards.of(shard).leader.Load().id == other.ReplicaID
+		}
+		if runs && !m.peers.hangs(other.ReplicaID) {
+			members = append(members, other.ReplicaID)
+		}
+	}
+	return members
+}
+
+// send makes a call to some members at the same time.
+func (m *Moments) send(ctx context.Context, call PinCall, members []uint64) {
+	ctx, cancel := context.WithTimeout(ctx, pinCallTime)
+	defer cancel()
+	var calls sync.WaitGroup
+	for _, member := range members {
+		calls.Go(func() { _ = m.peers.network.Call(ctx, m.peers.name(member), "Pin", &call, new(bool)) }) // it is repeated
+	}
+	calls.Wait()
+}
+
+// PinCall sets or ends a pin on another node. Releases 0.4 and 0.5 refuse it.
+type PinCall struct {
+	ID      uint64
+	Pin     bus.Pin
+	LeaseMs int64 // 0 ends the pin
+}
+
+// Pin receives a PinCall.
+func (s *service) Pin(c *PinCall, _ *bool) error {
+	s.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
+	return nil
+}
