@@ -28,7 +28,7 @@ func newExecutor(t testing.TB) *statements.Executor {
 	b := querytest.Bus(t, nil)
 	m := running.NewManager(running.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: querytest.Clock{},
-		SinkKinds: connectors.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(), Moments: b,
 	})
 	return statements.New(statements.Config{Queries: m, Log: b.SQL()})
 }

@@ -13,6 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/results/retention"
 	"leat/queries/results/view"
@@ -34,6 +35,8 @@ type ManagerConfig struct {
 	SinkKinds sink.Kinds
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
+	// Moments has the moments of the topics. If it is nil, views and statements do not align their inputs.
+	Moments moments.Log
 	// Leaders decides which queries run on this node; nil if all do.
 	Leaders supervisor.Leaders
 	// NodeName is the name of this node. Nodes is nil if there are no others.
@@ -167,7 +170,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if c.Storage != nil {
 		background.Go(retention.New(retention.Config{
 			Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Storage: c.Storage,
-			Default: c.Results, Logs: m.cleaner.logs, Views: m.Views,
+			Default: c.Results, Logs: m.cleaner.logs, Views: m.Views, Pins: c.Moments,
 		}).Run)
 	}
 	background.Go(m.RunViews)

@@ -35,6 +35,7 @@ type managed struct {
 func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*ManagerConfig)) *managed {
 	t.Helper()
 	c := ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: owner}
+	c.Moments = b
 	for _, option := range options {
 		option(&c)
 	}

@@ -108,7 +108,7 @@ type rounds struct {
 }
 
 func (r rounds) Whole() (*log.Offset, error) {
-	return checkpoint.LoadWhole(r.docs, r.version.Shard, r.version.ID)
+	return checkpoint.LoadSourceWhole(r.docs, r.version.Shard, r.version.ID)
 }
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }

@@ -20,6 +20,7 @@ import (
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/supervisor"
 	"leat/queries/engine/turns"
+	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
@@ -32,6 +33,7 @@ type runnerEnv struct {
 	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error)
 	watch     func(ctx context.Context, v *catalogue.Query) // waker.watch
 	viewGrows func(id string) bool                          // view.Views.Grows
+	moments   *moments.Finder
 }
 
 // runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it. It
@@ -247,7 +249,7 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
 		Options: u.options, After04: u.releases.after04, After05: u.releases.after05,
-		Budget: u.budget, Feeds: u.feeds,
+		Budget: u.budget, Feeds: u.feeds, Moments: u.env.moments,
 	}
 	if u.holdCopy != nil {
 		c.HoldCopy = func() engine.Copy { return u.holdCopy(q.ID) }

@@ -23,7 +23,8 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 	}
 	return snapshot.NewReader(snapshot.Config{
 		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
-		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.Stale, m.waker.wake}, Clock: c.Clock, Options: c.Options,
+		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.Stale}, Moments: m.runner.env.moments,
+		Clock: c.Clock, Options: c.Options,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
 		Budget: m.budget, ZoneBytes: c.ZoneBytes,
 	})
@@ -34,10 +35,7 @@ type reportedJobs struct {
 	docs    Documents
 	findRun func(id string) *queryRun
 	stale   func(name string) *monitor.Stale
-	wake    func(ctx context.Context, q *catalogue.Query)
 }
-
-func (j reportedJobs) Wake(ctx context.Context, q *catalogue.Query) { j.wake(ctx, q) }
 
 func (j reportedJobs) Stale(name string) *monitor.Stale { return j.stale(name) }
 

@@ -121,7 +121,7 @@ func (g *ages) of(q *catalogue.Query) *age {
 	for i := range min(len(sources), len(saved.Sources)) {
 		in := input{Source: &sources[i], query: q, saved: &saved, read: &saved.Sources[i]}
 		ms, err := g.addInput(a, &in)
-		if err != nil && (a.follows || saved.Whole != nil) {
+		if err != nil && (a.follows || saved.FollowsSource()) {
 			a.follows, a.asOfMs = true, min(a.asOfMs, saved.MeasuredMs)
 			a.addCause(monitor.UnreadableCause(err), "")
 		} else if ms != 0 {
@@ -172,7 +172,7 @@ type input struct {
 }
 
 // followsCuts reports whether the query applies the input only up to its cuts.
-func (in *input) followsCuts() bool { return in.Table && in.saved.Whole != nil }
+func (in *input) followsCuts() bool { return in.Table && in.saved.FollowsSource() }
 
 // applied returns the offset before which the result has the changes. The input has one partition.
 func (in *input) applied() log.Offset {
@@ -180,7 +180,7 @@ func (in *input) applied() log.Offset {
 	switch {
 	case p.Again != nil:
 		return max(p.Offset, *p.Again)
-	case p.Emitted != nil && in.saved.Whole != nil:
+	case p.Emitted != nil && in.saved.FollowsSource():
 		return *p.Emitted
 	}
 	return p.Offset

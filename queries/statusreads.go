@@ -53,7 +53,7 @@ func (sr *statusReader) addSourceWait(s *Status, writer *catalogue.Query) {
 	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
 		q := pending[0]
 		saved, _, err := checkpoint.Load(sr.docs, q.Shard, q.ID)
-		if err != nil || saved.Whole == nil || q.Paused { // without rounds, no source comes before it
+		if err != nil || saved.Whole == nil || q.Paused { // without rounds, it waits for no cut
 			continue
 		}
 		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // its own status has the error

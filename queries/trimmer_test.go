@@ -218,6 +218,7 @@ func TestUnfinishedRoundIsNotTrimmed(t *testing.T) {
 			for _, whole := range []log.Offset{4, 10} {
 				saved, _, _ := checkpoint.Load(b, fakebus.DataShard, "1")
 				saved.Whole = &whole
+				saved.WithoutSource = saved.WithoutSource && strings.Contains(rest, "group_by") // the stream follows a source
 				doc := bus.Doc{Key: checkpoint.Key("1"), Value: bus.EncodeDoc(saved)}
 				if _, err := b.Transact(t.Context(), bus.Txn{Shard: fakebus.DataShard, Puts: []bus.Doc{doc}}); err != nil {
 					t.Fatal(err)

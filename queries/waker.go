@@ -47,15 +47,15 @@ func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 }
 
 // wake makes the job of a version process and commit what has arrived.
-func (w *waker) wake(ctx context.Context, v *catalogue.Query) { w.tell(ctx, v, 0) }
+func (w *waker) wake(ctx context.Context, id string, shard uint64) { w.tell(ctx, id, shard, 0) }
 
-func (w *waker) tell(ctx context.Context, v *catalogue.Query, watch time.Duration) {
-	if w.WakeJob(v.ID, watch) || w.nodes == nil {
+func (w *waker) tell(ctx context.Context, id string, shard uint64, watch time.Duration) {
+	if w.WakeJob(id, watch) || w.nodes == nil {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, wakeTime)
 	defer stop()
-	w.nodes.WakeJobAt(ctx, v.Shard, v.ID, watch)
+	w.nodes.WakeJobAt(ctx, shard, id, watch)
 }
 
 // watch says that somebody follows the results of a version. That also holds for the queries that it reads.
@@ -63,7 +63,7 @@ func (w *waker) watch(ctx context.Context, v *catalogue.Query) {
 	if !w.isDue(v.ID) {
 		return
 	}
-	w.tell(ctx, v, watchSpan)
+	w.tell(ctx, v.ID, v.Shard, watchSpan)
 	for i := range v.Reads {
 		if writer, err := w.catalogue.Find(v.Reads[i].Name); err == nil {
 			w.watch(ctx, writer)

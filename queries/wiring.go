@@ -7,6 +7,7 @@ import (
 
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/moments"
 	"leat/queries/results/sweep"
 	"leat/queries/results/view"
 	"leat/queries/spec"
@@ -32,7 +33,8 @@ func (m *Manager) wireRunning() {
 	preview := func(ctx context.Context, body []byte, records, limit int) (Preview, error) {
 		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner
 	}
-	env := runnerEnv{driver: c.driver, preview: preview, watch: m.waker.watch, viewGrows: m.Grows}
+	finder := &moments.Finder{Log: c.Moments, Topics: c.Topics, Docs: c.Docs, Wake: m.waker.wake}
+	env := runnerEnv{driver: c.driver, preview: preview, watch: m.waker.watch, viewGrows: m.Grows, moments: finder}
 	m.runner = newRunner(c, env, m.budget, m.catalogue)
 	m.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,

@@ -58,7 +58,7 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	m := queries.NewManager(queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test", StateBytes: 64 << 20,
-		SinkKinds: connectors.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(), Moments: b,
 	})
 	n.Server = New(Config{
 		Executor: statements.New(statements.Config{

@@ -4,6 +4,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/moments"
 	"leat/queries/plan"
 )
 
@@ -14,27 +15,26 @@ func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete [
 	c := cuts{topics: topics, docs: docs}
 	for i := range p.Sources {
 		if topic, ok := topics.Topic(p.Sources[i].Topic); ok && p.Sources[i].Cuts {
-			o := c.originOf(&p.Sources[i])
-			o.members = append(o.members, cutMember{
-				partitionReader: &partitionReader{source: &p.Sources[i], topic: topic.Name, stop: -1}, topicID: topic.ID,
-			})
+			c.add(&partitionReader{source: &p.Sources[i], topic: topic.Name, stop: -1}, i, topic.ID)
 		}
 	}
+	cut, err := (&moments.Finder{Topics: topics, Docs: docs}).Newest(c.chooser.seeker.Topics)
+	if err == nil {
+		err = c.moveTo(cut)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
 	ended := endedTopics{topics, map[string]log.Offset{}}
-	for _, o := range c.origins {
-		if err := c.load(o); err != nil {
-			return nil, nil, err
-		}
-		if o.wait.Change != "" {
+	for _, m := range c.members {
+		switch {
+		case m.of != nil && m.of.wait.Change != "":
 			return nil, nil, fault.New(fault.Unavailable, "not_ready", "a table has just changed, so try again: %s",
-				o.wait.Change)
-		}
-		for _, m := range o.members {
-			if at := o.cut.Topics[m.topicID]; at.Whole && !m.table.held {
-				ended.ends[m.topic] = at.End
-			} else {
-				incomplete = append(incomplete, m.topic)
-			}
+				m.of.wait.Change)
+		case m.of != nil && m.of.isWhole(m), m.of == nil && !cut.Lacks(m.source.Writer.ID):
+			ended.ends[m.topic] = m.limit
+		default:
+			incomplete = append(incomplete, m.topic)
 		}
 	}
 	return ended, incomplete, nil

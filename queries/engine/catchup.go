@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"leat/log"
 	"leat/queries/engine/checkpoint"
@@ -17,8 +19,9 @@ import (
 // records arrive meanwhile, and a short partition gets ahead again. So it takes the present ends and repeats that,
 // until nothing is left or the backlog has stopped shrinking.
 //
-// If the job follows cuts, a pass ends at the cuts that were the newest at its beginning. It is repeated until those
-// are whole, and every later cut is read in a pass too: see cuts and rounds.
+// If the job follows cuts, a pass ends at the cut that it has taken at its beginning. It is repeated until that is
+// whole, and every later cut is read in a pass too: see cuts and rounds. If the cut has all partitions, the first pass
+// is enough. A job whose rows are a stream reads in passes too, but never counts as catching up.
 //
 // Invariants:
 //
@@ -39,21 +42,25 @@ type catchUpEnv struct {
 type catchUp struct {
 	catchUpEnv
 	checkpoint.CatchUp
-	active   bool         // the checkpoint has to have a CatchUp
-	reading  bool         // a pass is in progress, or the last one has ended where the sources do not belong together
-	starting bool         // no pass has been the last one yet
-	ends     []log.Offset // by source partition: where the current pass ends
-	backlog  int64        // at the beginning of that pass, while starting
+	active    bool         // the checkpoint has to have a CatchUp
+	reading   bool         // a pass is in progress, or the last one has ended where the sources do not belong together
+	starting  bool         // no pass has been the last one yet
+	unaligned bool         // see isBetweenCuts
+	ends      []log.Offset // by source partition: where the current pass ends
+	backlog   int64        // at the beginning of that pass, while starting
 }
 
 // isConsistent reports whether the job has read its sources to offsets that belong together. Changes are emitted only
 // then: this is the one condition for it, besides the interval of "emit".
 func (c *catchUp) isConsistent() bool { return !c.reading }
 
+// isBetweenCuts reports whether the job has read records since it was last consistent, or may have before its start.
+func (c *catchUp) isBetweenCuts() bool { return c.unaligned }
+
 // beginCatchUp returns the catchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
 // without a backlog, because its tables may not be whole.
-func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, followsCuts bool) (c catchUp, err error) {
-	if (!p.Tables || !p.Changes) && !followsCuts {
+func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scope cutScope) (c catchUp, err error) {
+	if (!p.Tables || !p.Changes) && !scope.some {
 		return c, nil
 	}
 	for i := range from.Sources {
@@ -69,8 +76,10 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, foll
 			c.ends, c.Left = append(c.ends, end), c.Left+max(0, int64(end-at.Offset))
 		}
 	}
-	c.Records, c.backlog, c.active = c.Left, c.Left, c.Left > 0 || followsCuts
-	c.reading, c.starting = c.active, c.active
+	c.Records, c.backlog, c.reading = c.Left, c.Left, c.Left > 0 || scope.some
+	c.unaligned = from.HoldsChanges()
+	c.active = c.reading && !scope.stream
+	c.starting = c.active && !scope.total
 	if earlier := from.CatchUp; earlier != nil {
 		c.active, c.Records = true, c.Records+earlier.Records-earlier.Left
 	}
@@ -78,33 +87,42 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, foll
 }
 
 // follow makes all passes end at cuts, and begins the first one again.
-func (c *catchUp) follow(cuts *cuts) error {
+func (c *catchUp) follow(ctx context.Context, cuts *cuts) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
 		if _, err := r.hasRows(c.topics); err != nil {
 			return err
 		}
 	}
-	return c.beginPass()
+	return c.beginPass(ctx)
 }
 
-// takeNewerCuts begins a pass if there is none, and the readers are not at the newest cuts. It reports whether it has.
-func (c *catchUp) takeNewerCuts() (began bool, err error) {
+// takeNewerCuts begins a pass if there is none, and the readers are not at the newest cut. It reports whether it has.
+// A pinned moment gets a pass even without records. largeBacklog is as for cuts.takeBacklog.
+func (c *catchUp) takeNewerCuts(ctx context.Context, largeBacklog int) (began bool, err error) {
+	if c.cuts.takeBacklog(c.ends, largeBacklog) {
+		began, c.reading = !c.reading, true
+		return began, nil
+	}
 	if c.reading {
 		return false, nil
 	}
-	if err := c.cuts.take(c.ends); err != nil {
+	before := c.cuts.momentMs()
+	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return false, err
 	}
-	c.reading = !c.cuts.areReached()
+	c.reading = !c.cuts.areReached() || c.cuts.momentMs() > before
 	return c.reading, nil
 }
 
 // update is called when records have been read. It reports whether the job has just become consistent.
-func (c *catchUp) update() (reached bool, err error) {
+func (c *catchUp) update(ctx context.Context) (reached bool, err error) {
 	for c.reading {
 		if c.Left = c.leftIn(); c.Left > 0 {
 			return false, nil
+		}
+		if err := c.cuts.checkGaps(); err != nil {
+			return false, err
 		}
 		gains := false
 		if c.starting {
@@ -113,11 +131,11 @@ func (c *catchUp) update() (reached bool, err error) {
 			}
 		}
 		if !gains && c.cuts.areReached() {
-			c.reading, c.starting = false, false
+			c.reading, c.starting, c.unaligned = false, false, false
 			c.cuts.endBounded()
 			return true, nil
 		}
-		if err := c.beginPass(); err != nil || c.Left == 0 && !c.cuts.areReached() {
+		if err := c.beginPass(ctx); err != nil || c.Left == 0 && !c.cuts.areReached() {
 			return false, err
 		}
 	}
@@ -143,8 +161,8 @@ func (c *catchUp) takeEnds() (gains bool, err error) {
 }
 
 // beginPass begins a pass to the newest cuts, and to ends in the other partitions.
-func (c *catchUp) beginPass() error {
-	if err := c.cuts.take(c.ends); err != nil {
+func (c *catchUp) beginPass(ctx context.Context) error {
+	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return err
 	}
 	left := c.leftIn()
@@ -167,15 +185,15 @@ func (c *catchUp) inPass() bool { return c.reading && c.Left > 0 }
 
 // holdsBack reports whether a reader could not read the next record of its partition, even if it were woken for it.
 func (c *catchUp) holdsBack(r *partitionReader) bool {
-	return r.limit >= 0 && r.next >= r.limit && (c.inPass() || c.cuts.holdsBack(r))
+	return r.member != nil && r.next >= r.limit && (c.inPass() || c.cuts.holdsBack(r.member))
 }
 
 // cutChanges is cuts.changes for a job that has nothing to read.
-func (c *catchUp) cutChanges() (list []<-chan struct{}, outdated bool, err error) {
+func (c *catchUp) cutChanges(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, _ error) {
 	if c.cuts == nil || c.inPass() {
-		return nil, false, nil
+		return nil, 0, false, nil
 	}
-	return c.cuts.changes()
+	return c.cuts.changes(ctx)
 }
 
 // noteEmitted is called when the job has emitted all changes.

@@ -7,6 +7,7 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -39,10 +40,14 @@ func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoi
 	p := querytest.Plan(t, b, `{"name":"q",`+members+`}`)
 	saved, s := startSources(t, b, p)
 	saved.CatchUp = earlier
-	c, err := beginCatchUp(p, b, saved, p.Sources[0].Cuts)
+	scope := cutScope{some: p.Sources[0].Cuts}
+	c, err := beginCatchUp(p, b, saved, scope)
 	c.catchUpEnv = catchUpEnv{topics: b, readers: s.readers}
-	if err == nil && p.Sources[0].Cuts {
-		err = c.follow(newCuts(b, b, s.readers, saved))
+	if err == nil && scope.some {
+		all := &cuts{topics: b, docs: b}
+		all.chooser.seeker.Finder = &moments.Finder{Topics: b, Docs: b}
+		all.addReaders(scope, s.readers, saved)
+		err = c.follow(t.Context(), all)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +61,7 @@ func (r *passRig) readTo(consistent bool, offsets ...log.Offset) {
 	for i, offset := range offsets {
 		r.readers[i].next = offset
 	}
-	if reached, err := r.update(); err != nil || reached != consistent || r.isConsistent() != consistent {
+	if reached, err := r.update(r.t.Context()); err != nil || reached != consistent || r.isConsistent() != consistent {
 		r.t.Fatalf("at %v: reached %v, consistent %v, error %v", offsets, reached, r.isConsistent(), err)
 	}
 }
@@ -130,7 +135,7 @@ func TestPassEndsAtTheCutOfItsBeginning(t *testing.T) {
 		r.readTo(true, 2, 2)
 		begins := func(want bool) {
 			b.t.Helper()
-			if began, err := r.takeNewerCuts(); err != nil || began != want {
+			if began, err := r.takeNewerCuts(r.t.Context(), 0); err != nil || began != want {
 				b.t.Fatalf("a pass has begun: %v, error %v", began, err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // A job begins by claiming its query: it writes the checkpoint again, with its own name and the next generation. That
@@ -37,11 +38,11 @@ type claimEnv struct {
 	growth *growth
 	guide  func(ctx context.Context, first *checkpoint.Checkpoint) // decides which sources are guided, see upstream
 
-	origin      json.RawMessage // Config.Origin
-	skips       bool            // Config.SkipDeleted
-	once        bool            // Config.ReadOnce
-	transient   bool            // Config.Transient
-	followsCuts bool
+	origin    json.RawMessage                // Config.Origin
+	skips     bool                           // Config.SkipDeleted
+	once      bool                           // Config.ReadOnce
+	transient bool                           // Config.Transient
+	cutScope  func(context.Context) cutScope // see Job.presentScope
 }
 
 // claimer claims the query of a job. It keeps what it has found out about the sources at that moment.
@@ -49,6 +50,7 @@ type claimer struct {
 	claimEnv
 	deletions []log.Offset // by source: Partition.Deletions; nil for streams
 	catchUp   catchUp      // the initial value of Job.catchUp
+	scope     cutScope
 }
 
 // run loads the checkpoint, or makes the first one, and claims the query unless it has completed. The store has that
@@ -72,7 +74,7 @@ func (c *claimer) try(ctx context.Context) error {
 		if now, err = c.fixedTime(ctx); err != nil {
 			return err
 		}
-		c.store.saved, err = firstCheckpoint(c.topics, c.plan, c.followsCuts)
+		c.store.saved, err = firstCheckpoint(c.topics, c.plan, !c.transient)
 		c.store.saved.Now = now
 		c.guide(ctx, &c.store.saved)
 	}
@@ -99,15 +101,35 @@ func (c *claimer) try(ctx context.Context) error {
 			next.Warnings = withWarning(next.Warnings, text)
 		}
 	}
-	if c.catchUp, err = beginCatchUp(c.plan, c.topics, &next, c.followsCuts); err != nil {
+	c.scope = c.cutScope(ctx)
+	if c.catchUp, err = beginCatchUp(c.plan, c.topics, &next, c.scope); err != nil {
 		return err
 	}
-	if c.followsCuts && next.Whole == nil {
-		next.Whole = new(log.Offset(0))
+	if err := c.setRounds(&next); err != nil {
+		return err
 	}
 	next.Generation++
 	next.Owner, next.CatchUp = c.store.owner, c.catchUp.saved()
 	return c.store.commit(ctx, next, bus.Txn{})
+}
+
+// setRounds makes a checkpoint say which rounds the job has. If the query had none, its results so far count as one.
+func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
+	next.Inputs, next.WithoutSource = c.plan.Topics(), c.scope.some && !c.plan.FollowsSource()
+	if !c.scope.total || !c.plan.IsInStep() {
+		next.Inputs, next.Moments = nil, nil
+	}
+	switch {
+	case !c.scope.some:
+		next.Whole, next.WholeFrom = nil, 0
+	case next.Whole == nil:
+		results, err := c.topics.Partition(output.Results.Topic(c.store.id), 0)
+		if err != nil {
+			return fmt.Errorf("look at the results: %w", err)
+		}
+		next.Whole = &results.Next
+	}
+	return nil
 }
 
 // checkOrigin returns an error if the state has been deferred with another plan. That can happen to a caller who has

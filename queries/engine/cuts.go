@@ -1,58 +1,49 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	"leat/queries/plan"
-	tablestore "leat/queries/source/store"
-	"leat/queries/spec"
 )
 
-// The topics of a source show a state that its database had only at the offsets of a cut, see bus.Cut. So the readers
-// of its tables stop at the cut that the job has taken, and the job emits only while all of them are there. The results
-// of a query that does so have cuts too: see Frontier.
+// The inputs of a job show a state that they had together only at the offsets of a cut, see package moments. So its
+// readers stop at the cut that the job has taken, and the job emits changes only while all of them are there. Its
+// results then have cuts too: see rounds.
 //
-// A table that is being copied is read as far as it has records, because any cut that it joins will include these.
+// A job whose rows are a stream writes them as they come. It stops at cuts only to tell its readers where these are in
+// its results. So it passes them while it has a large backlog, or if there has been none for some time.
 //
-// Compaction may remove a record before the job's cut because a newer cut has another record of its key. The offsets of
-// these topics have no other gaps. So a cut does not count if a reader has passed a gap since it was taken.
+// Compaction may remove a record before the job's cut because of a later record with the same key. So a cut does not
+// count if a reader has passed a gap since it was taken, and compaction may be the cause.
 //
 // Invariants:
 //
-//  1. A reader does not pass the end of a whole table in the cut that the job has taken. Only take moves that limit.
-//  2. The cuts count as reached only if each table is whole, fits the plan, and has been read exactly to its end there,
-//     without a gap.
+//  1. A reader does not pass its limit. Only take and takeBacklog move it.
+//  2. The cut counts as reached only if it is whole, and each reader is exactly at its end there.
 //  3. The clock of a cut is used only while that cut is reached.
 
 // cutCheck is the longest time that a job waits for a document with a cut to change. It may have moved to another shard
 // in the meantime.
 const cutCheck = time.Second
 
-// cuts are the sources and queries whose cuts a job follows. A nil *cuts has none.
+// cuts are the readers of a job that follow cuts, with the cut that the job has taken. A nil *cuts has none.
 type cuts struct {
 	topics  Topics
 	docs    Documents
-	origins []*cutOrigin
-}
+	chooser chooser
+	stream  bool // see cutScope.stream
+	members []*cutMember
+	sources []*sourceCut
 
-// cutOrigin is a source or a query, with the cut that the job has taken from it.
-type cutOrigin struct {
-	source  string       // "" for a query
-	writer  *spec.Writer // nil for a source
-	members []cutMember
-
-	shard, version uint64 // of the document with the cut; version is 0 if there is none
-	cut            bus.Cut
-	wait           activity.CutWait // why the cut is not whole; zero if it is
-	unsure         bool             // the description of a table was not that of the cut, so both have to be read again
+	taken *moments.Cut // nil before the first, and while a stream reads beyond it
 }
 
 // cutMember is a reader that follows cuts. A topic may have several.
@@ -60,150 +51,162 @@ type cutMember struct {
 	*partitionReader
 	number  int // in sources.readers
 	topicID uint64
+	of      *sourceCut // nil unless it reads the table of a source
 	table   describedTable
 }
 
-// newCuts returns the cuts of the readers that have been made from a checkpoint. They read nothing until a cut has been
-// taken.
-func newCuts(topics Topics, docs Documents, readers []*partitionReader, from *checkpoint.Checkpoint) *cuts {
-	c := &cuts{topics: topics, docs: docs}
+// add makes a reader follow the cuts. It reads nothing until one has been taken.
+func (c *cuts) add(r *partitionReader, number int, topicID uint64) {
+	m := &cutMember{partitionReader: r, number: number, topicID: topicID}
+	r.limit, r.member, c.members = r.next, m, append(c.members, m)
+	if r.source.Cuts && r.source.Writer == nil {
+		m.of = c.sourceOf(r.topic)
+		m.of.members = append(m.of.members, m)
+	}
+	if topics := &c.chooser.seeker.Topics; !slices.Contains(*topics, r.topic) {
+		*topics = append(*topics, r.topic)
+	}
+}
+
+// addReaders adds the readers in a scope, which have been made from a checkpoint.
+func (c *cuts) addReaders(scope cutScope, readers []*partitionReader, from *checkpoint.Checkpoint) {
 	for number, r := range readers {
-		if r.source.Cuts && r.partition == 0 { // such topics have one partition
-			o := c.originOf(r.source)
-			r.limit = r.next
-			o.members = append(o.members, cutMember{partitionReader: r, number: number, topicID: from.Sources[r.input].TopicID})
+		if scope.has(r.source) {
+			c.add(r, number, from.Sources[r.input].TopicID)
 		}
 	}
-	return c
+	isAlone := len(c.chooser.seeker.Topics) == 1 && c.members[0].source.Writer != nil
+	c.stream, c.chooser.aligns, c.chooser.stream = scope.stream, scope.aligned && !isAlone, scope.stream
 }
 
-// originOf returns the origin of a source of the plan, and adds it if it is new.
-func (c *cuts) originOf(from *plan.Source) *cutOrigin {
-	source := ""
-	if from.Writer == nil {
-		source = (&bus.Topic{Name: from.Topic, Owned: true}).Source()
-	}
-	for _, o := range c.origins {
-		if o.source == source && (source != "" || o.writer.ID == from.Writer.ID) {
-			return o
-		}
-	}
-	c.origins = append(c.origins, &cutOrigin{source: source, writer: from.Writer})
-	return c.origins[len(c.origins)-1]
-}
-
-// take lets the readers go on to the newest cuts, and stores their limits in ends.
-func (c *cuts) take(ends []log.Offset) error {
+// take lets the readers go on to the next cut if there is one, and stores their limits in ends.
+func (c *cuts) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {
 		return nil
 	}
-	for _, o := range c.origins {
-		if err := c.load(o); err != nil {
-			return err
-		}
-		for _, m := range o.members {
-			at := o.cut.Topics[m.topicID]
-			m.limit, m.gap = at.End, false
-			if !at.Whole && o.version > 0 {
-				m.limit = m.end // the partition had these records before the cut was loaded
-			}
-			if m.table.held {
-				m.limit = m.next
-			}
-			ends[m.number] = m.limit
-			if m.finished() {
-				ends[m.number] = m.next
-			}
-		}
-	}
-	return nil
-}
-
-// document returns the document with the newest cut of an origin, and its shard.
-func (c *cuts) document(o *cutOrigin) (doc bus.Doc, shard uint64, err error) {
-	first, key := o.members[0], bus.CutKey(o.source)
-	if o.writer != nil {
-		key = checkpoint.Key(o.writer.ID)
-	}
-	p, err := c.topics.Partition(first.topic, 0)
-	if err == nil {
-		doc, err = c.docs.Doc(p.Shard, key)
-	}
-	if err != nil {
-		return doc, 0, fmt.Errorf("find the last whole transaction in %s: %w", first, err)
-	}
-	return doc, p.Shard, nil
-}
-
-// load reads the newest cut of an origin.
-func (c *cuts) load(o *cutOrigin) error {
-	doc, shard, err := c.document(o)
-	if err != nil || doc.Version == o.version && shard == o.shard && doc.Version > 0 && !o.unsure {
-		return err
-	}
-	if shard != o.shard {
-		o.forgetTables()
-	}
-	o.shard, o.version, o.cut, o.wait = shard, doc.Version, bus.Cut{}, activity.CutWait{}
+	cut, err := c.chooser.next(ctx, c.canReach)
 	switch {
-	case doc.Version == 0:
-	case o.writer != nil:
-		var saved checkpoint.Checkpoint
-		saved, err = bus.DecodeDoc[checkpoint.Checkpoint](doc)
-		o.cut = saved.Frontier().Cut(o.members[0].topicID)
-	default:
-		o.cut, err = bus.DecodeDoc[bus.Cut](doc)
+	case err != nil:
+		return fmt.Errorf("find offsets at which the inputs belong together: %w", err)
+	case cut != nil:
+		err = c.moveTo(cut)
+	case c.chooser.isImpatient():
+		c.moveToEnds()
 	}
-	if err != nil || o.writer != nil {
-		return err
-	}
-	o.leaveOutPendingColumns()
-	if err := c.findWait(o); err != nil {
-		return err
-	}
-	return c.checkTables(o)
+	c.storeLimits(ends)
+	return err
 }
 
-// findWait sets o.wait to a table that is not whole. It prefers one that has stopped, which needs help.
-func (c *cuts) findWait(o *cutOrigin) error {
-	for _, m := range o.members {
-		if m.finished() || o.cut.Topics[m.topicID].Whole {
-			continue
-		}
-		table, _, err := tablestore.LoadTable(c.docs, o.shard, bus.Topic{ID: m.topicID, Name: m.topic, Owned: true})
-		if err != nil {
-			return fmt.Errorf("read the state of the table of %s: %w", m, err)
-		}
-		pending := strings.Join(o.cut.Topics[m.topicID].PendingColumns, ", ")
-		if table.State != tablestore.Stopped && pending == "" { // also if it is just joining the cut
-			table.State = tablestore.Copying
-		}
-		if o.wait.Source == "" || table.State == tablestore.Stopped && o.wait.State != tablestore.Stopped {
-			o.wait = activity.CutWait{
-				Source: o.source, Topic: m.topic, Table: table.Name, State: table.State, Reason: table.Reason,
-				PendingColumns: pending,
-			}
-		}
+// takeBacklog lets the readers of a stream go on to the ends of their partitions, if more records than most are left
+// and no moment is pinned. It reports whether it has. So a partition with a backlog does not delay the others.
+func (c *cuts) takeBacklog(ends []log.Offset, most int) bool {
+	if c == nil || !c.stream {
+		return false
 	}
-	return nil
-}
-
-// areReached reports whether the readers have read exactly the records of whole cuts.
-func (c *cuts) areReached() bool {
-	if c == nil {
-		return true
+	left := 0
+	for _, m := range c.members {
+		left += int(m.end - m.next)
 	}
-	for _, o := range c.origins {
-		if slices.ContainsFunc(o.members, func(m cutMember) bool { return !o.hasReached(m) }) {
-			return false
-		}
+	if left <= most || c.chooser.pending() != nil || c.momentMs() != 0 && !c.areReached() {
+		return false
 	}
+	c.moveToEnds()
+	c.storeLimits(ends)
 	return true
 }
 
-func (o *cutOrigin) hasReached(m cutMember) bool {
-	at := o.cut.Topics[m.topicID]
-	return m.finished() || at.Whole && !m.table.held && m.next == at.End && !m.gap && m.again == 0
+func (c *cuts) storeLimits(ends []log.Offset) {
+	for _, m := range c.members {
+		ends[m.number] = m.limit
+		if m.finished() {
+			ends[m.number] = m.next
+		}
+	}
+}
+
+// endIn returns where a reader stops at a cut. ok is false if the cut lacks its partition.
+func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
+	if m.of != nil {
+		return cut.Sources[m.of.name].Topics[m.topicID].End, true
+	}
+	if ends := cut.Offsets[m.topic]; int(m.partition) < len(ends) {
+		return ends[m.partition], true
+	}
+	return 0, false
+}
+
+// canReach reports whether no reader has passed a cut. The newest cut of a source always counts, because a table that
+// is being copied is read beyond it. So do the present ends of a topic, beyond which a query may have been told to
+// start.
+func (c *cuts) canReach(cut *moments.Cut) bool {
+	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
+		end, ok := m.endIn(cut)
+		return !m.finished() && (!ok || end < m.next && (cut.Ms != 0 || m.source.Writer != nil))
+	})
+}
+
+// moveTo sets the limits of the readers to a cut.
+func (c *cuts) moveTo(cut *moments.Cut) error {
+	c.taken = cut
+	for _, s := range c.sources {
+		if err := c.load(s, cut.Sources[s.name]); err != nil {
+			return err
+		}
+	}
+	for _, m := range c.members {
+		end, _ := m.endIn(cut)
+		m.limit, m.gap = max(end, m.next), false
+		if m.of != nil {
+			m.limit = m.of.limitOf(m)
+		}
+	}
+	return nil
+}
+
+// moveToEnds sets the limits of the readers to the ends of their partitions, which are no cut.
+func (c *cuts) moveToEnds() {
+	c.taken = nil
+	for _, m := range c.members {
+		m.limit = max(m.limit, m.end)
+	}
+}
+
+// checkGaps finds out whether compaction may have caused the gaps that the readers have passed.
+func (c *cuts) checkGaps() error {
+	for i := 0; c != nil && i < len(c.members); i++ {
+		if m := c.members[i]; m.gap && m.of == nil {
+			p, err := c.topics.Partition(m.topic, m.partition)
+			if err != nil {
+				return fmt.Errorf("look at %s: %w", m, err)
+			}
+			m.gap = p.CompactedTo > m.limit // or they are aborted records, or were replaced before the cut
+		}
+	}
+	return nil
+}
+
+// areReached reports whether the readers have read exactly the records of a whole cut.
+func (c *cuts) areReached() bool {
+	return c == nil || c.taken != nil && haveReached(c.members)
+}
+
+func haveReached(members []*cutMember) bool {
+	return !slices.ContainsFunc(members, func(m *cutMember) bool { return !m.hasReached() })
+}
+
+func (m *cutMember) hasReached() bool {
+	if m.finished() {
+		return true
+	}
+	return m.next == m.limit && !m.gap && m.again == 0 && (m.of == nil || m.of.isWhole(m))
+}
+
+// momentMs returns the moment of the cut that the job has taken, or 0 if that has none.
+func (c *cuts) momentMs() int64 {
+	if c == nil || c.taken == nil {
+		return 0
+	}
+	return c.taken.Ms
 }
 
 // endBounded is called when the cuts have been reached. The sources with "until": "end" end there.
@@ -211,45 +214,46 @@ func (c *cuts) endBounded() {
 	if c == nil {
 		return
 	}
-	for _, o := range c.origins {
-		for _, m := range o.members {
-			if m.source.UntilEnd && m.stop < 0 {
-				m.stop = m.next
-				m.releaseChunk()
-			}
+	for _, m := range c.members {
+		if m.source.UntilEnd && m.stop < 0 {
+			m.stop = m.next
+			m.releaseChunk()
 		}
 	}
 }
 
-// waitsForCut reports whether only a change of the document can let a reader go on, because the records after its
-// limit are there already.
-func (o *cutOrigin) waitsForCut(m cutMember) bool {
-	return m.next >= m.limit && m.end > m.next && (o.version == 0 || m.table.held || o.cut.Topics[m.topicID].Whole)
+// holdsBack reports whether only a newer cut can let a reader go on, and no further record would announce that.
+func (c *cuts) holdsBack(m *cutMember) bool {
+	switch {
+	case m.next < m.limit || m.end <= m.next:
+		return false
+	case c.chooser.lacking != nil:
+		return true
+	case m.of != nil:
+		return m.of.version == 0 || m.table.held || m.of.cut.Topics[m.topicID].Whole
+	}
+	return m.source.Writer != nil && c.taken != nil
 }
 
-// holdsBack reports whether a reader waits for a cut.
-func (c *cuts) holdsBack(r *partitionReader) bool {
-	return slices.ContainsFunc(c.origins, func(o *cutOrigin) bool {
-		return slices.ContainsFunc(o.members, func(m cutMember) bool { return m.partitionReader == r && o.waitsForCut(m) })
+// wantsCut reports whether the job has something to do that only a newer cut allows.
+func (c *cuts) wantsCut() bool {
+	return c.taken == nil || slices.ContainsFunc(c.members, func(m *cutMember) bool {
+		return !m.finished() && (!m.hasReached() || m.end > m.next)
 	})
 }
 
-// changes returns channels of which one is closed when there may be a newer cut that no new record announces. There are
-// none while all partitions end at whole cuts, so that the documents of other queries do not wake an idle one. outdated
-// is true if there is a newer cut already.
-func (c *cuts) changes() (list []<-chan struct{}, outdated bool, err error) {
-	for _, o := range c.origins {
-		if !slices.ContainsFunc(o.members, func(m cutMember) bool {
-			return !m.finished() && (!o.hasReached(m) || m.end > m.next)
-		}) {
-			continue
-		}
-		list = append(list, c.docs.DocsChanged(o.shard))
-		if doc, shard, err := c.document(o); err != nil || doc.Version != o.version || shard != o.shard {
-			return nil, true, err
-		}
+// changes returns channels of which one is closed when there may be a newer cut that no new record announces, and the
+// time after which the job has to look again anyway. There are none while all partitions end at a whole cut, so that
+// the documents of other queries do not wake an idle one. outdated is true if there may be a newer cut already.
+func (c *cuts) changes(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
+	if !c.wantsCut() {
+		c.chooser.seeker.Done()
+		return nil, 0, false, nil
 	}
-	return list, false, nil
+	if c.chooser.isImpatient() && slices.ContainsFunc(c.members, func(m *cutMember) bool { return m.end > m.limit }) {
+		return nil, 0, true, nil
+	}
+	return c.chooser.await(ctx)
 }
 
 // wait returns what the job waits for.
@@ -257,29 +261,36 @@ func (c *cuts) wait() (partial activity.CutWait) {
 	if c == nil {
 		return partial
 	}
-	for _, o := range c.origins {
-		if o.wait.Source != "" {
-			return o.wait
+	for _, s := range c.sources {
+		if s.wait.Source != "" {
+			return s.wait
 		}
-		for _, m := range o.members {
-			if o.source != "" && !m.finished() && (m.next > m.limit || o.waitsForCut(m)) {
-				partial = activity.CutWait{Source: o.source, Topic: m.topic, State: tablestore.Following, End: m.limit}
-			}
+	}
+	if c.chooser.lacking != nil {
+		return c.chooser.wait()
+	}
+	for _, m := range c.members {
+		if m.of != nil && !m.finished() && (m.next > m.limit || c.holdsBack(m)) {
+			partial = m.of.partWait(m)
 		}
 	}
 	return partial
 }
 
-// clockOf returns the clock of the cut that a source of the plan has reached, 0 if it has not or follows none.
+// clockOf returns the clock of the cut that a source of the plan has reached, 0 if it has not or follows no database.
 func (c *cuts) clockOf(from *plan.Source) (ms int64) {
-	if c == nil || !from.Cuts {
+	if c == nil || c.taken == nil || !from.Cuts {
 		return 0
 	}
-	o := c.originOf(from)
-	if slices.ContainsFunc(o.members, func(m cutMember) bool { return !o.hasReached(m) }) {
+	ms, together := c.taken.ClockMs[from.Topic], c.members
+	if from.Writer == nil {
+		s := c.sourceOf(from.Topic)
+		ms, together = s.cut.ClockMs, s.members
+	}
+	if !haveReached(together) {
 		return 0
 	}
-	return o.cut.ClockMs
+	return ms
 }
 
 // clockOfAll returns the lowest clockOf of the sources.
@@ -289,4 +300,11 @@ func (c *cuts) clockOfAll(sources []plan.Source) dataflow.Time {
 		clock = min(clock, dataflow.Time(c.clockOf(&sources[i])))
 	}
 	return clock
+}
+
+// close releases the moment that the job has pinned.
+func (c *cuts) close() {
+	if c != nil {
+		c.chooser.seeker.Done()
+	}
 }

@@ -353,17 +353,6 @@ func TestPreviewEndsAtTheCut(t *testing.T) {
 	})
 }
 
-func TestSourceThatIsReadInTwoWays(t *testing.T) {
-	t.Parallel()
-	withBank(t, func(r *bankRig) {
-		r.query("w", `"source":`+tableA+`,"select":{"id":"id"}`)
-		q := r.query("q", `"join":{"on":[["id","id"]],"left":{"query":"w"},"right":`+tableB+`}`)
-		if all := q.plan.Notices; len(all) != 1 || !strings.Contains(all[0], `is read through query "w" and directly`) {
-			t.Errorf("warnings: %q", all)
-		}
-	})
-}
-
 // invariants are queries whose rows are the same in all states of the bank, in which a transaction moves an amount
 // between the rows of an id, and inserts or deletes an id in both tables. "pairs" has the rows of a join.
 var invariants = []struct{ name, members, rows string }{
@@ -377,6 +366,15 @@ var invariants = []struct{ name, members, rows string }{
 	{"stages", `"with":{"x":{"source":` + tableA + `,"aggregate":{"v":"sum(v - 100)"}},` +
 		`"y":{"source":{"topic":"bank.b","table":{"key":"id"}},"aggregate":{"v":"sum(v - 100)"}}},` +
 		`"join":{"left":{"query":"x"},"right":{"query":"y"}},"select":{"v":"left.v + right.v"}`, `{"v":0}`},
+}
+
+// alignedInvariants read the source in two ways, so they hold only with moments.
+var alignedInvariants = []struct{ name, members, rows string }{
+	{"sumOfA", `"source":` + tableA + `,"aggregate":{"v":"sum(v - 100)"}`, ""},
+	{"sumOfB", `"source":{"topic":"bank.b","table":{"key":"id"}},"aggregate":{"v":"sum(v - 100)"}`, ""},
+	{"views", `"join":{"left":{"query":"sumOfA"},"right":{"query":"sumOfB"}},"select":{"v":"left.v + right.v"}`, `{"v":0}`},
+	{"viewAndTable", `"with":{"y":{"source":{"topic":"bank.b","table":{"key":"id"}},"aggregate":{"v":"sum(v - 100)"}}},` +
+		`"join":{"left":{"query":"sumOfA"},"right":{"query":"y"}},"select":{"v":"left.v + right.v"}`, `{"v":0}`},
 }
 
 func TestTransfers(t *testing.T) {
@@ -405,6 +403,11 @@ func runTransfers(r *bankRig, random *rand.Rand) (partial int) {
 	}
 	r.copied(1)
 	var all []*bankQuery
+	invariants := invariants
+	r.aligns = pick(0, 1, 1) == 1
+	if r.aligns {
+		invariants = slices.Concat(invariants, alignedInvariants)
+	}
 	for _, c := range invariants {
 		all = append(all, r.query(c.name, c.members))
 	}

@@ -20,6 +20,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -40,6 +41,7 @@ type bankRig struct {
 	feeds     *feeds.Cache
 	writers   spec.Pinned       // the queries so far
 	described spec.PinnedTables // topics whose records have the types of a table
+	aligns    bool              // all nodes have moments
 	adapt     func(*Job)        // called with each job that is started from now on; may be nil
 
 	onRead atomic.Pointer[func()] // called once, before the next read of a table
@@ -213,6 +215,9 @@ func (q *bankQuery) start() {
 	c := Config{
 		ID: q.name, Shard: fakebus.DataShard, Plan: q.plan, Topics: q.bankRig, Docs: q.Bus, Clock: bubbleClock{},
 		Options: q.options, Feeds: q.feeds, Report: func(a activity.Activity) { q.activity.Store(&a) },
+	}
+	if q.aligns {
+		c.Moments = &moments.Finder{Log: q.Bus, Topics: q.bankRig, Docs: q.Bus}
 	}
 	local := &fakebus.Copy{Bus: q.Bus, ID: q.name}
 	if q.options.KeyedMemory > 0 {

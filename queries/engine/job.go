@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -27,6 +28,8 @@ type Config struct {
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
 	Writers Writers
+	// Moments finds the cuts of the inputs. If it is nil or has no moments, only the tables of sources have cuts.
+	Moments *moments.Finder
 	// Read is closed once another query reads the results; nil = none will.
 	Read <-chan struct{}
 	// StateNumbers are the numbers of the operators in a state log that another plan has started, see
@@ -82,8 +85,7 @@ type Job struct {
 	tables    string
 	transient bool
 	after04   func(context.Context) bool
-	// followsCuts is false for a run that stores nothing: it reads what it is given, and waits for nothing.
-	followsCuts bool
+	finder    *moments.Finder
 
 	// Reading the sources.
 	flow     flow
@@ -103,6 +105,7 @@ type Job struct {
 	readers    readers
 	time       timeKeeper
 	changes    changes
+	scope      cutScope
 	catchUp    catchUp
 	rounds     *rounds
 	drainer    drainer
@@ -165,6 +168,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	defer j.account.budget.release()
 	defer j.keyed.close()
 	defer func() { j.flow.sources.leave() }()
+	defer func() { j.catchUp.cuts.close() }()
 	defer j.stopWorkers()
 	defer func() { _ = j.store.finish() }() // the run has an error already, or nothing is pending
 	partitions := 0
@@ -203,7 +207,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.stopIfAsked(ctx); err != nil {
 			return err
 		}
-		if j.growth.found() {
+		if j.growth.found() || j.gainsMoments(ctx) {
 			if err := j.grow(ctx); err != nil || j.store.saved.Completed { // see Retire
 				return err
 			}
@@ -265,7 +269,7 @@ func (j *Job) stopIfAsked(ctx context.Context) error {
 	return reason
 }
 
-// grow commits the epoch and restarts the job from that checkpoint with the new partitions.
+// grow commits the epoch and restarts the job from that checkpoint, with the new partitions or with moments.
 func (j *Job) grow(ctx context.Context) error {
 	if err := j.commits.commitState(ctx); err != nil {
 		return err
@@ -323,18 +327,21 @@ func (j *Job) noticeReaders() {
 	}
 }
 
+// largeBacklogs is the multiple of Options.Backlog from which a stream does not stop at cuts.
+const largeBacklogs = 4
+
 // followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when a
 // table has become whole.
 func (j *Job) followCuts(ctx context.Context) error {
 	if j.rounds == nil || j.turn.isAwaited() {
 		return nil
 	}
-	if began, err := j.catchUp.takeNewerCuts(); err != nil {
+	if began, err := j.catchUp.takeNewerCuts(ctx, largeBacklogs*j.options.Backlog); err != nil {
 		return err
 	} else if began && j.epoch.empty() {
 		j.pace.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
 	}
-	reached, err := j.catchUp.update()
+	reached, err := j.catchUp.update(ctx)
 	if err != nil || !reached {
 		return err
 	}

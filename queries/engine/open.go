@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -19,7 +20,8 @@ func (j *Job) open(ctx context.Context) error {
 	if err := j.claimer.run(ctx); err != nil || j.store.saved.Completed {
 		return err
 	}
-	j.catchUp = j.claimer.catchUp
+	j.catchUp.cuts.close()
+	j.catchUp, j.scope = j.claimer.catchUp, j.claimer.scope
 	if err := j.watch.check(); err != nil { // before the job takes its first cut
 		return err
 	}
@@ -40,7 +42,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := state.findEnd(ctx); err != nil {
 		return err
 	}
-	if err := j.beginRounds(); err != nil {
+	if err := j.beginRounds(ctx); err != nil {
 		return err
 	}
 	overlaps := !j.transient && (j.after04 == nil || j.after04(ctx))
@@ -101,8 +103,8 @@ func (j *Job) build(ctx context.Context) error {
 }
 
 // beginRounds is called when the transactions of earlier jobs have all been applied or refused.
-func (j *Job) beginRounds() error {
-	if !j.followsCuts {
+func (j *Job) beginRounds(ctx context.Context) error {
+	if !j.scope.some {
 		return nil
 	}
 	saved := &j.store.saved
@@ -110,17 +112,25 @@ func (j *Job) beginRounds() error {
 	if err != nil {
 		return fmt.Errorf("look at the results: %w", err)
 	}
+	var pinned func() []int64
+	if saved.Inputs != nil {
+		pinned = func() []int64 { return j.finder.Log.Pinned(j.store.id) }
+	}
 	j.rounds = newRounds(roundsEnv{
 		results:  func() int { return j.epoch.results.Count },
 		draining: func() bool { return j.drainer.active },
-		held:     j.changes.held,
+		held:     j.holdsOutput,
+		pinned:   pinned,
 		clock:    func() dataflow.Time { return min(j.time.limit(), j.catchUp.cuts.clockOfAll(j.plan.Sources)) },
 		tables:   j.tables,
 	}, saved, p.Next)
-	if j.plan.StopOnError { // a row that only a part of a transaction has must not stop the query
+	if j.plan.StopOnError && !j.scope.stream { // a row that only a part of a transaction has must not stop the query
 		j.flow.gathers = 0
 	}
-	return j.catchUp.follow(newCuts(j.topics, j.store.docs, j.flow.sources.readers, saved))
+	all := &cuts{topics: j.topics, docs: j.store.docs}
+	all.chooser = chooser{seeker: moments.Seeker{Finder: j.finder, Clock: j.clock}, pinned: pinned}
+	all.addReaders(j.scope, j.flow.sources.readers, saved)
+	return j.catchUp.follow(ctx, all)
 }
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.

@@ -52,7 +52,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.limits.check(); err != nil {
 		return err
 	}
-	caughtUp, err := j.catchUp.update()
+	caughtUp, err := j.catchUp.update(ctx)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	j.changes.pending = j.changes.pending || o.mayHaveUsedRows()
 	j.recomputation.takeOutput(o)
 	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
-		j.epoch.counted = true
+		j.epoch.counted, j.catchUp.unaligned = true, j.rounds != nil
 	}
 	j.flow.sources.cover(source)
 	ended, err := j.flow.sources.endReadAgain(source)
@@ -209,10 +209,14 @@ func (j *Job) flush(ctx context.Context) error {
 		j.catchUp.noteEmitted()
 		j.time.settle()
 		j.rounds.end()
-	} else if !j.catchUp.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
+	} else if !j.catchUp.isConsistent() && !j.scope.stream || j.time.Fixed {
+		// A join or a filter may get the rows of a stream meanwhile.
 		if err := j.drainer.drain(ctx, j.flow.passEarly); err != nil {
 			return err
 		}
+	}
+	if j.catchUp.isConsistent() {
+		j.rounds.noteMoment(j.catchUp.cuts.momentMs())
 	}
 	if j.epoch.empty() && !j.owesWhole() {
 		return nil

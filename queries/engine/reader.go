@@ -22,6 +22,7 @@ type partitionReader struct {
 	next       log.Offset  // offset of the next record to process
 	stop       log.Offset  // where a bounded run ends, -1 for a continuous one
 	limit      log.Offset  // where the current round ends, -1 if the reader follows no cuts
+	member     *cutMember  // nil then
 	until      *log.Offset // where a recomputation ends; nil if there is none
 	compacted  bool        // bus.Partition.Compacted at the last check
 	withheld   bool        // an open transaction withheld records at the last check

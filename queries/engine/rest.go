@@ -46,7 +46,13 @@ func (j *Job) rest(ctx context.Context) error {
 // so do the age of a result that follows cuts and a SELECT that waits for the view.
 func (j *Job) owesEmitted() bool {
 	needed := j.readers.exist || j.catchUp.cuts != nil || !j.options.FixedEpochs
-	return needed && (j.store.saved.Draining || !j.changes.held() && j.store.saved.HoldsChanges())
+	return needed && (j.store.saved.Draining || !j.holdsOutput() && j.store.saved.HoldsChanges())
+}
+
+// holdsOutput reports whether the results up to the end of the last round may lack rows for records that have been
+// read.
+func (j *Job) holdsOutput() bool {
+	return j.changes.held() || j.scope.stream && j.catchUp.isBetweenCuts()
 }
 
 // owesWhole reports whether a round has ended after the last epoch.
@@ -61,7 +67,7 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.store.checkTopics(j.plan); err != nil {
 		return err
 	}
-	news, check, arrived, err := j.news()
+	news, check, arrived, err := j.news(ctx)
 	if err != nil || arrived {
 		return err
 	}
@@ -112,16 +118,16 @@ func (j *Job) wait(ctx context.Context) error {
 // news returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to look
 // at its sources anyway. arrived is true if there is a new cut already. A job that waits for its turn gets only the
 // timer.
-func (j *Job) news() (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
+func (j *Job) news(ctx context.Context) (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
 	if j.turn.isAwaited() {
 		return nil, j.turn.timer(), false, nil
 	}
-	if list, arrived, err = j.catchUp.cutChanges(); err != nil || arrived {
+	list, interval, arrived, err := j.catchUp.cutChanges(ctx)
+	if err != nil || arrived {
 		return nil, nil, arrived, err
 	}
-	interval := j.options.GrowthCheck
-	if list != nil && (interval == 0 || interval > cutCheck) {
-		interval = cutCheck
+	if growth := j.options.GrowthCheck; growth > 0 && (interval == 0 || growth < interval) {
+		interval = growth
 	}
 	if interval > 0 {
 		check = j.clock.After(interval)

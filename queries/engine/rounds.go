@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
@@ -16,12 +18,14 @@ import (
 //  2. Whole moves only while the operators hold back no changes, and are not in the middle of their output. At the end
 //     of a bounded run, they hold nothing.
 //  3. WholeMs never decreases. It and WholeTables change only at the end of a round.
+//  4. The end of a pinned moment is in the checkpoint of any epoch that has read beyond it, as long as it is pinned.
 
 // roundsEnv is what rounds need to know about their job.
 type roundsEnv struct {
 	results  func() int           // number of results in the current epoch
 	draining func() bool          // the operators have emitted only a part of what is due
-	held     func() bool          // the operators hold back changes
+	held     func() bool          // the operators hold back changes, or a stream is between two cuts
+	pinned   func() []int64       // see chooser
 	clock    func() dataflow.Time // of the database, up to which the job has read; 0 or less if it is unknown
 	tables   string               // Config.Tables
 }
@@ -33,11 +37,18 @@ type rounds struct {
 	whole   log.Offset // Checkpoint.Whole; it may be within the current epoch
 	clockMs int64      // Checkpoint.WholeMs
 	tables  string     // Checkpoint.WholeTables
+
+	wholeFrom log.Offset // Checkpoint.WholeFrom
+	partial   bool       // an epoch has ended after whole
+	moments   []checkpoint.MomentEnd
 }
 
 // newRounds continues the rounds of a checkpoint, whose results end at an offset.
 func newRounds(env roundsEnv, saved *checkpoint.Checkpoint, end log.Offset) *rounds {
-	return &rounds{env: env, first: end, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables}
+	return &rounds{
+		env: env, first: end, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
+		wholeFrom: saved.WholeFrom, partial: end > *saved.Whole, moments: saved.Moments,
+	}
 }
 
 // end is called when all changes have been emitted.
@@ -54,7 +65,35 @@ func (r *rounds) end() {
 func (r *rounds) noteWhole(completed bool) {
 	if completed || !r.env.draining() && !r.env.held() {
 		r.whole = r.first + log.Offset(r.env.results())
+		if r.partial {
+			r.wholeFrom, r.partial = r.whole, false
+		}
 	}
+}
+
+// noteMoment is called when the job has read to a cut and has emitted what is due. momentMs is 0 if the cut has no
+// moment.
+func (r *rounds) noteMoment(momentMs int64) {
+	if r == nil || momentMs == 0 || r.env.pinned == nil || r.env.held() {
+		return
+	}
+	if n := len(r.moments); n == 0 || r.moments[n-1].Ms < momentMs {
+		r.noteWhole(false)
+		r.moments = append(slices.Clip(r.moments), checkpoint.MomentEnd{Ms: momentMs, End: r.whole, ClockMs: r.clockMs})
+	}
+}
+
+// describe sets the moments in the checkpoint of the current epoch, which may be skipped. It forgets those that are no
+// longer pinned.
+func (r *rounds) describe(next *checkpoint.Checkpoint) {
+	if r == nil || len(r.moments) == 0 {
+		return
+	}
+	pinned := r.env.pinned()
+	r.moments = slices.DeleteFunc(slices.Clone(r.moments), func(m checkpoint.MomentEnd) bool {
+		return !slices.Contains(pinned, m.Ms)
+	})
+	next.Moments = r.moments
 }
 
 // endedAfter reports whether a round has ended that a checkpoint does not have.
@@ -74,4 +113,8 @@ func (r *rounds) commit(next *checkpoint.Checkpoint) {
 	r.noteWhole(next.Completed)
 	next.Whole, next.WholeMs, next.WholeTables = new(r.whole), r.clockMs, r.tables
 	r.first += log.Offset(r.env.results())
+	r.partial = r.first > r.whole
+	if r.env.pinned == nil {
+		next.WholeFrom = r.wholeFrom
+	}
 }

@@ -84,9 +84,10 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 		addSteps(&next, j.flow.sources.steps(j.flow.graph), &j.epoch.steps, now.Sub(j.measured), now)
 	}
 	j.measured = now
-	if err := j.flow.sources.record(&next, j.topics, j.changes.held()); err != nil {
+	if err := j.flow.sources.record(&next, j.topics, j.holdsOutput()); err != nil {
 		return next, err
 	}
+	j.rounds.describe(&next)
 	if r := next.Rows; r.In != r.Used+r.Filtered+r.Late+r.DeadLettered {
 		return next, fault.New(fault.Internal, "internal", "query %q lost count of its rows: %+v", j.plan.Name, r)
 	}

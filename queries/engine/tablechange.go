@@ -26,26 +26,25 @@ type describedTable struct {
 	held bool
 }
 
-// checkTables compares the plan with the tables of a source as of the job's cut, and sets o.wait if they differ.
-func (c *cuts) checkTables(o *cutOrigin) error {
+// checkTables compares the plan with the tables of a source as of the job's cut, and sets s.wait if they differ.
+func (c *cuts) checkTables(s *sourceCut) error {
 	var change tablechange.Change
-	o.unsure = false
-	for i := range o.members {
-		m := &o.members[i]
+	s.unsure = false
+	for _, m := range s.members {
 		m.table.held = false
 		if m.finished() {
 			continue
 		}
-		if err := c.describe(o, m); err != nil {
+		if err := c.describe(s, m); err != nil {
 			return fmt.Errorf("read the columns of the table of %s: %w", m, err)
 		}
 		// The description may be newer than the cut, or older if another replica has answered.
-		at := o.cut.Topics[m.topicID]
+		at := s.cut.Topics[m.topicID]
 		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
-		m.table.held, o.unsure = unsure || m.table.changed, unsure || o.unsure
+		m.table.held, s.unsure = unsure || m.table.changed, unsure || s.unsure
 		if m.table.changed && !m.table.stopped {
 			change.Compare(m.source.Expects(), m.table.present)
-			o.wait = activity.CutWait{Source: o.source, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
+			s.wait = activity.CutWait{Source: s.name, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
 		}
 	}
 	return nil
@@ -53,8 +52,8 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 
 // describe updates m.table if its document has changed. A table that does not fit is compared each time, because
 // the reason may be the sink of a reader, which can be deleted.
-func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
-	doc, err := c.docs.Doc(o.shard, tablestore.TableKey(o.source, m.topicID))
+func (c *cuts) describe(s *sourceCut, m *cutMember) error {
+	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {
 		return err
 	}
@@ -72,9 +71,9 @@ func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
 	return nil
 }
 
-// forgetTables is called when the documents of an origin are in another shard, which has other versions.
-func (o *cutOrigin) forgetTables() {
-	for i := range o.members {
-		o.members[i].table = describedTable{}
+// forgetTables is called when the documents of a source are in another shard, which has other versions.
+func (s *sourceCut) forgetTables() {
+	for _, m := range s.members {
+		m.table = describedTable{}
 	}
 }

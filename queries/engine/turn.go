@@ -33,7 +33,10 @@ type turn struct {
 
 // reserve begins the wait for the next turn, if an epoch has ended and the job has caught up.
 func (t *turn) reserve() {
-	isBehind := func(r *partitionReader) bool { return r.backlog() > 0 && !r.heldBack }
+	isBehind := func(r *partitionReader) bool {
+		beyondCut := r.member != nil && int(r.end-r.next) >= t.flow.options.Backlog
+		return (r.backlog() > 0 || beyondCut) && !r.heldBack
+	}
 	if t.turns == nil || !t.owed || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.readers, isBehind) {
 		return
 	}
@@ -78,9 +81,12 @@ func (t *turn) woken() <-chan struct{} {
 	return t.turns.Woken()
 }
 
-// flushCaughtUp ends the epoch of a job that has read all that was there, or has reached a cut.
+// flushCaughtUp ends the epoch of a job that has read all that was there, or has reached a cut. After a pinned moment
+// it goes on at once, because there may be several.
 func (j *Job) flushCaughtUp(ctx context.Context) error {
 	err := j.flush(ctx)
-	j.turn.reserve()
+	if j.catchUp.cuts.momentMs() == 0 || j.catchUp.cuts.chooser.pending() == nil {
+		j.turn.reserve()
+	}
 	return err
 }

@@ -1,12 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"math/rand/v2"
-	"slices"
 
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/plan"
+	"leat/queries/moments"
 )
 
 // The parts of a job are its fields, so a pointer to one stays valid when Job.build fills it again. What Job.build
@@ -17,8 +17,8 @@ func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
 		options: c.Options, tables: c.Tables, transient: c.Transient, after04: c.After04,
-		followsCuts: !c.Transient && slices.ContainsFunc(c.Plan.Sources, func(s plan.Source) bool { return s.Cuts }),
-		account:     stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
+		finder:  cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
+		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
@@ -69,7 +69,7 @@ func (j *Job) connectState(c *Config) {
 	}
 	j.claimer.claimEnv = claimEnv{
 		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.following.guide,
-		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, followsCuts: j.followsCuts,
+		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, cutScope: j.presentScope,
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
 		flow: &j.flow, epoch: &j.epoch, deferral: &j.deferral, commits: &j.commits, warnings: &j.warnings,

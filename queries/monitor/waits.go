@@ -24,7 +24,7 @@ type Wait struct {
 // The reasons of a Wait.
 const (
 	waitPartition = "partition" // a source partition without new records holds back the watermark
-	waitSource    = "source"    // a source or one of its tables delivers no changes, or a transaction is incomplete
+	waitSource    = "source"    // a source, a table or a query delivers no changes, or a transaction is incomplete
 	waitSink      = "sink"      // a sink cannot write
 	waitError     = "error"     // the job fails with a temporary error, and is started again
 	waitLeader    = "leader"    // the shard of the query has no leader, so no node runs it
@@ -94,7 +94,7 @@ func holdWait(query string, h activity.Hold) Wait {
 // this has lasted is normal.
 func sourceWait(c activity.CutWait, lasted time.Duration) (w Wait, ok bool) {
 	if c.Source == "" {
-		return w, false
+		return alignmentWait(c), c.Query != "" || c.Shard != 0
 	}
 	table := fmt.Sprintf("table %s of source %q", cmp.Or(c.Table, c.Topic), c.Source)
 	show := fmt.Sprintf(`"leat source show %s"`, c.Source)
@@ -117,6 +117,18 @@ func sourceWait(c activity.CutWait, lasted time.Duration) (w Wait, ok bool) {
 	}
 	w.Message += detail(c.Reason)
 	return w, true
+}
+
+// alignmentWait describes a query or a shard that keeps the inputs of a query from being at one moment.
+func alignmentWait(c activity.CutWait) Wait {
+	if c.Query != "" {
+		return Wait{waitSource,
+			fmt.Sprintf("the query writes nothing until query %q has caught up with its other inputs", c.Query),
+			fmt.Sprintf(`it then continues by itself; "leat query show %s" says why that query is behind`, c.Query)}
+	}
+	return Wait{waitTransaction,
+		fmt.Sprintf("the query writes nothing until shard %d knows which transactions have been committed", c.Shard),
+		checkCluster + `, and "leat transactions list" the open transactions; the query then continues by itself`}
 }
 
 // ExplainToReader returns a warning for the readers of the query with this report. ok is false unless that query waits

@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"fmt"
+	"maps"
 	"slices"
 
 	"leat/codecs"
@@ -29,31 +29,61 @@ func (s *Source) followed() []string {
 	return nil
 }
 
-// followCuts sets Source.Cuts and Plan.follows. It returns warnings about sources that are read in several ways,
-// because each query reads to a cut of its own.
-func (p *Plan) followCuts() (warnings spec.Warnings) {
-	ways := map[string][]string{} // by source
+// followCuts sets Source.Cuts and Plan.follows. It returns warnings about inputs that cannot be read at one moment.
+func (p *Plan) followCuts() spec.Warnings {
+	var inputs []spec.Input
 	for i := range p.Sources {
-		s, way := &p.Sources[i], "directly"
-		if s.Writer != nil {
-			way = fmt.Sprintf("through query %q", s.Writer.Name)
-		}
+		s := &p.Sources[i]
+		inputs = append(inputs, spec.Input{Topic: s.Topic, Writer: s.Writer})
 		for _, name := range s.followed() {
 			s.Cuts = true
-			if ways[name] == nil {
+			if !slices.Contains(p.follows, name) {
 				p.follows = append(p.follows, name)
 			}
-			if !slices.Contains(ways[name], way) {
-				ways[name] = append(ways[name], way)
+		}
+	}
+	if !p.FollowsCuts() && !p.FollowsSource() {
+		return nil
+	}
+	return spec.OutOfStep(inputs)
+}
+
+// FollowsSource reports whether the query reads the tables of a source, directly or through other queries.
+func (p *Plan) FollowsSource() bool { return p.follows != nil }
+
+// FollowsCuts reports whether the query can read its inputs from cut to cut, because none of its rows waits for a
+// watermark. Its bounded sources are read to their ends instead, which a stream could not wait for.
+func (p *Plan) FollowsCuts() bool {
+	isEndless := func(s Source) bool { return !s.UntilEnd }
+	return !slices.ContainsFunc(p.stages, (*stage).waits) && slices.ContainsFunc(p.Sources, isEndless) &&
+		(p.Changes || !slices.ContainsFunc(p.Sources, func(s Source) bool { return s.UntilEnd }))
+}
+
+// IsInStep reports whether the results of the query at a cut follow from that cut alone, whenever it is reached.
+func (p *Plan) IsInStep() bool {
+	// The changes of a source's table are read as a stream also in the middle of a transaction.
+	isApart := func(s Source) bool { return s.UntilEnd || s.topic.Owned && !s.Table }
+	return p.FollowsCuts() && !p.Timed() && p.ChangesEveryMs == 0 && !slices.ContainsFunc(p.Sources, isApart)
+}
+
+// outOfStep returns spec.Writer.OutOfStep.
+func (p *Plan) outOfStep() map[string]string {
+	via := map[string]string{}
+	for i := range p.Sources {
+		switch s := &p.Sources[i]; {
+		case p.IsInStep() && s.Writer != nil:
+			maps.Copy(via, s.Writer.OutOfStep)
+		case p.IsInStep():
+		case s.Writer == nil:
+			via[s.Topic] = p.Name
+		default:
+			for _, topic := range s.Writer.Topics {
+				via[topic] = p.Name
 			}
 		}
 	}
-	for _, name := range p.follows {
-		if list := ways[name]; len(list) > 1 {
-			warnings = append(warnings, fmt.Sprintf(`source %q is read %s and %s, so the results may combine two different `+
-				`states of its database: to prevent that, make the other query a stage of this one, in "with"`,
-				name, list[0], list[1]))
-		}
+	if len(via) == 0 {
+		return nil
 	}
-	return warnings
+	return via
 }

@@ -25,7 +25,7 @@ func (p *Plan) AsWriter() spec.Writer {
 	w := spec.Writer{
 		Name: s.Name, Table: !s.hasFinalRows(), Partitioned: p.Partitioned(), OneRow: rows.OneRow, Grouped: rows.Grouped,
 		Windowed: rows.Windowed, WindowMs: s.fixedLength(), Members: rows.Members, Row: spec.AsStored(p.Row),
-		Silent: !rows.IsTable() && !s.hasFinalRows() && endless, Sources: p.follows,
+		Silent: !rows.IsTable() && !s.hasFinalRows() && endless, Sources: p.follows, OutOfStep: p.outOfStep(),
 	}
 	if w.Table || w.Grouped {
 		w.Key, w.ExactKey, w.NullableKey = keyMembersOf(rows.Key), keyMembersOf(p.query.ExactKey), w.Table && rows.NullableKey

@@ -44,8 +44,11 @@ type Writer struct {
 	// OfTables means that members come from the tables of sources, so that times in text can be used as numbers.
 	OfTables bool   `json:"of_tables,omitempty"`
 	Zone     string `json:"time_zone,omitempty"` // of times in text that name none
-	// Sources are those whose tables the writer reads, also through other queries. Its checkpoints then have Whole.
+	// Sources are those whose tables the writer reads, also through other queries.
 	Sources []string `json:"sources,omitempty"`
+	// OutOfStep has the topics whose records reach the results at a time of their own, each with the name of the query
+	// that is the cause. It only serves for warnings. Release 0.5 does not write it.
+	OutOfStep map[string]string `json:"out_of_step,omitempty"`
 	// Topics and Subjects are all that the writer reads and writes. Whoever may see the reader has to have access to them.
 	Topics   []string `json:"topics,omitempty"`
 	Subjects []string `json:"subjects,omitempty"`

@@ -18,6 +18,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 )
@@ -332,6 +333,9 @@ func (e *caseRun) job(n int) *engine.Job {
 	c := engine.Config{
 		ID: queryID, Owner: fmt.Sprint("owner ", n), Shard: fakebus.DataShard, Plan: e.plan,
 		Topics: e, Docs: e, Values: e.held, Clock: &hurry{random: rand.New(rand.NewPCG(e.c.Seed, uint64(n)))}, Options: options,
+	}
+	if e.c.Seed%4 > 0 { // the others run as in a cluster that is being upgraded
+		c.Moments = &moments.Finder{Log: e.Bus, Topics: e, Docs: e}
 	}
 	e.configureKeyed(&c, n)
 	return engine.NewJob(c)

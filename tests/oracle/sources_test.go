@@ -16,6 +16,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
@@ -123,6 +124,7 @@ func (e *caseRun) followSource(ctx context.Context) error {
 		c := engine.Config{
 			ID: queryID, Owner: fmt.Sprint("owner ", n), Shard: fakebus.DataShard, Plan: e.plan, Topics: e.Bus, Docs: e.Bus,
 			Values: e.held, Clock: bubbleClock{}, Options: e.s.options,
+			Moments: &moments.Finder{Log: e.Bus, Topics: e.Bus, Docs: e.Bus},
 		}
 		e.configureKeyed(&c, n)
 		switch err := engine.NewJob(c).Run(ctx); {

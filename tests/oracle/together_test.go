@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 )
@@ -271,6 +272,7 @@ func (q *sharing) run() {
 	err := runRecovered(ctx, engine.Config{
 		ID: q.id, Owner: fmt.Sprint(q.id, " ", q.jobs), Shard: fakebus.DataShard, Plan: q.plan, Topics: q, Docs: q,
 		Values: q.held, Clock: promptClock{}, Options: options, Feeds: q.feeds, SkipDeleted: q.skips,
+		Moments: &moments.Finder{Log: q.Bus, Topics: q, Docs: q},
 	})
 	q.skips = q.skips || fault.KindOf(err) == fault.OutOfRange
 	q.mu.Lock()

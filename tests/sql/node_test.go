@@ -45,8 +45,8 @@ func (n *node) start() {
 	logger := slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelError}))
 	n.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: clock{}, Owner: fmt.Sprint("start ", n.starts),
-		SinkKinds: connectors.SinkKinds(),
-		Logger:    logger,
+		SinkKinds: connectors.SinkKinds(), Moments: n.bus,
+		Logger: logger,
 	})
 	n.executor = statements.New(statements.Config{
 		Queries: n.manager, Log: n.bus.SQL(), Limits: statements.Limits{Wait: testenv.Patience / 2}, Logger: logger,

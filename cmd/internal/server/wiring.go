@@ -77,6 +77,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, After04: own.Topics.After04, HasReplica: own.Topics.HasReplica,
 		After05:        own.Topics.After05,
+		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },

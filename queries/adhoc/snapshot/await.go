@@ -3,15 +3,12 @@ package snapshot
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
@@ -42,6 +39,7 @@ type waiting struct {
 	// readers are the queries whose inputs are being awaited. Finding out whether one has failed takes longer than a
 	// lookup, so that is left until an input is behind.
 	readers []*catalogue.Query
+	gaveUp  bool // a view has not processed its inputs, for which there is a notice
 }
 
 // awaitedView is a call of awaitView.
@@ -64,9 +62,10 @@ type Patience struct {
 // Await returns when this node has the records that were acknowledged before the call, and the views among the tables
 // have processed them. It adds a notice for each table that is still behind when its patience ends. It does not wait
 // for a view that is paused, has failed, or is known to be stale for a reason that keeps it from processing them.
-func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (err error) {
+func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (m Moment, err error) {
 	began := time.Now()
-	w := waiting{Reader: r, patience: p, notices: notices}
+	m = Moment{waiting: waiting{Reader: r, patience: p, notices: notices}, tables: tables}
+	w := &m.waiting
 	for _, t := range tables {
 		w.until = began.Add(p.Most)
 		switch t.Kind {
@@ -89,10 +88,11 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 			w.noticeSource(topic)
 		}
 		if err != nil {
-			return err
+			return m, err
 		}
 	}
-	return nil
+	w.until = began.Add(p.Most)
+	return m, nil
 }
 
 // noticeStale does nothing if stale is nil.
@@ -140,7 +140,7 @@ func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, erro
 		ends[p] = at.Next
 		if err == nil && topic.Owned {
 			var cut bus.Cut
-			cut, err = w.cutOf(at.Shard, topic.Source())
+			cut, err = w.cutOf(nil, at.Shard, topic.Source())
 			ends[p] = cut.Topics[topic.ID].End
 		}
 		if err != nil {
@@ -223,11 +223,12 @@ func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal [][]lo
 			return err
 		}
 		if w.givesUp(q) {
+			w.gaveUp = true
 			return w.checkPopulated(q)
 		}
 		// The job may be woken before its node has the records, and then wait for its next turn. So this is repeated.
 		if time.Since(woken) >= pause {
-			w.config.Jobs.Wake(ctx, q)
+			w.config.Moments.Wake(ctx, q.ID, q.Shard)
 			woken = time.Now()
 		}
 		if changed != nil {
@@ -248,6 +249,7 @@ func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec
 		topic, exists := w.config.Topics.Topic(input.Topic)
 		if !exists && bus.ValidTopic(input.Topic) {
 			w.notices.add("view %q no longer changes, because topic %q has been deleted", q.Name, input.Topic)
+			w.gaveUp = true
 		}
 		return w.ends(ctx, topic)
 	}
@@ -255,6 +257,7 @@ func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec
 	if err != nil {
 		w.notices.add("view %q lacks the newest changes until it has been rebuilt with the new results of query %q", q.Name,
 			input.Writer.Name)
+		w.gaveUp = true
 		return nil, nil
 	}
 	w.readers = append(w.readers, q)
@@ -263,7 +266,7 @@ func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec
 	if err != nil {
 		return nil, err
 	}
-	saved, err := w.checkpoints.load(w.config.Docs, writer)
+	saved, err := w.checkpointOf(writer)
 	switch {
 	case saved == nil:
 		return nil, err
@@ -307,7 +310,7 @@ func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
 		if err != nil { // inputEnds has added a notice
 			continue
 		}
-		saved, _ := w.checkpoints.load(w.config.Docs, writer) // hasReached has returned the error
+		saved, _ := w.checkpointOf(writer) // hasReached has returned the error
 		if saved != nil && saved.CatchUp == nil {
 			continue
 		}
@@ -320,7 +323,7 @@ func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
 
 // checkPopulated implements Patience.Populated for a query that is behind.
 func (w *waiting) checkPopulated(q *catalogue.Query) error {
-	saved, err := w.checkpoints.load(w.config.Docs, q)
+	saved, err := w.checkpointOf(q)
 	if err != nil || !w.patience.Populated || w.futile || saved != nil && !saved.AwaitsFirstCut() {
 		return err
 	}
@@ -333,7 +336,7 @@ func (w *waiting) checkPopulated(q *catalogue.Query) error {
 		if err != nil {
 			return err
 		}
-		cut, err := w.cutOf(at.Shard, topic.Source())
+		cut, err := w.cutOf(nil, at.Shard, topic.Source())
 		if err != nil {
 			return err
 		}
@@ -350,52 +353,12 @@ func (w *waiting) checkPopulated(q *catalogue.Query) error {
 // hasReached reports whether a query has processed its inputs up to goal.
 func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, error) {
 	activity, local := w.config.Jobs.Activity(q)
-	saved, err := w.checkpoints.load(w.config.Docs, q)
+	saved, err := w.checkpointOf(q)
 	if saved == nil {
 		return false, err
 	}
-	c := saved.latest(&activity)
+	c := latest(saved, &activity)
 	begun := c.Epoch > 0 || activity.Settled != nil ||
-		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.writtenMs)) > firstEpochTime
+		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.WrittenMs)) > firstEpochTime
 	return saved.Completed || begun && c.HasEmitted(goal), nil
-}
-
-// maxCheckpoints is the number of decoded checkpoints at which all are forgotten.
-const maxCheckpoints = 1024
-
-// checkpoints has decoded checkpoints, because decoding one takes longer than a SELECT by key.
-type checkpoints struct {
-	mu   sync.Mutex
-	byID map[string]*decodedCheckpoint
-}
-
-type decodedCheckpoint struct {
-	checkpoint.Checkpoint
-	shard, version uint64
-	writtenMs      int64
-}
-
-// load returns the checkpoint of a query, which must not be changed. It is nil if there is none, or after an error.
-func (s *checkpoints) load(docs engine.Documents, q *catalogue.Query) (*decodedCheckpoint, error) {
-	doc, err := docs.Doc(q.Shard, checkpoint.Key(q.ID))
-	if err != nil || doc.Version == 0 {
-		return nil, err
-	}
-	s.mu.Lock()
-	c := s.byID[q.ID]
-	s.mu.Unlock()
-	if c != nil && c.shard == q.Shard && c.version == doc.Version {
-		return c, nil
-	}
-	c = &decodedCheckpoint{shard: q.Shard, writtenMs: doc.UpdatedMs}
-	if c.Checkpoint, c.version, err = checkpoint.Load(docs, q.Shard, q.ID); err != nil || c.version == 0 {
-		return nil, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.byID == nil || len(s.byID) >= maxCheckpoints {
-		s.byID = map[string]*decodedCheckpoint{}
-	}
-	s.byID[q.ID] = c
-	return c, nil
 }

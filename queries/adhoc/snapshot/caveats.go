@@ -31,9 +31,9 @@ func (r *Reader) Caveats(name string) (list []monitor.Caveat) {
 
 func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 	activity, _ := r.config.Jobs.Activity(q)
-	saved, _ := r.checkpoints.load(r.config.Docs, q) // the status has the error
+	saved, _ := r.checkpointOf(q) // the status has the error
 	if saved != nil {
-		list = monitor.LeftOut(q.Name, &saved.latest(&activity).Rows)
+		list = monitor.LeftOut(q.Name, &latest(saved, &activity).Rows)
 	}
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
@@ -41,8 +41,13 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 	return list
 }
 
-// latest returns the checkpoint, or the progress that its job on this node has made since.
-func (c *decodedCheckpoint) latest(a *activity.Activity) *checkpoint.Checkpoint {
+// checkpointOf returns the checkpoint of a query, see checkpoint.Cache.Load.
+func (r *Reader) checkpointOf(q *catalogue.Query) (*checkpoint.Stored, error) {
+	return r.config.Moments.Checkpoints.Load(r.config.Docs, q.Shard, q.ID)
+}
+
+// latest returns a checkpoint, or the progress that its job on this node has made since.
+func latest(c *checkpoint.Stored, a *activity.Activity) *checkpoint.Checkpoint {
 	if u := a.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
 		return u
 	}

@@ -45,11 +45,14 @@ type index struct {
 	name string // of the topic and of all that determines the keys
 	size int    // guarded by indexes.mu
 	seed maphash.Seed
+	// keptChanges is the number of changes that each undoLog keeps at least.
+	keptChanges int
 
 	lock      *semaphore.Weighted // guards the fields below
 	places    map[uint64]place    // by the hash of a key; nil if the index has been given up
 	present   []offsetSet         // by partition: the offsets in places, except those of deletions
 	next      []log.Offset        // by partition: the records before it have been added
+	undo      []undoLog           // by partition
 	keys      keyReader
 	buf       []byte
 	checkSeed maphash.Seed
@@ -77,6 +80,8 @@ func (s *indexes) get(t Table, topic *frozenTopic) *index {
 	x := &index{
 		name: name, seed: maphash.MakeSeed(), checkSeed: maphash.MakeSeed(), lock: semaphore.NewWeighted(1),
 		places: map[uint64]place{}, next: make([]log.Offset, topic.Partitions), keys: newKeyReader(t),
+		undo:        make([]undoLog, topic.Partitions),
+		keptChanges: max(1, min(undoneChanges, s.most/16)/int(topic.Partitions)),
 	}
 	for range topic.Partitions {
 		x.present = append(x.present, offsetSet{})
@@ -112,7 +117,7 @@ func (s *indexes) lookup(
 ) (rows log.Block, found bool, err error) {
 	err = s.use(ctx, from, t, topic, func(x *index) (err error) {
 		from := topic.readThrough(from)
-		found = x.places != nil
+		found = x.reaches(topic)
 		for i := 0; i < len(keys) && found && err == nil; i++ {
 			found, err = x.addRow(&rows, from, topic, keys[i])
 		}
@@ -157,24 +162,25 @@ func (s *indexes) use(
 
 // weight returns the memory of the index, in units of indexedKeyBytes. A word of present takes about half of that.
 func (x *index) weight() int {
-	words := 0
-	for _, set := range x.present {
-		words += len(set)
+	words, changes := 0, 0
+	for p, set := range x.present {
+		words, changes = words+len(set), changes+len(x.undo[p].changes)
 	}
-	return len(x.places) + words/2
+	return len(x.places) + words/2 + changes
 }
 
 // forget makes the index begin again with the first records.
 func (x *index) forget() {
 	clear(x.places)
 	clear(x.next)
+	clear(x.undo)
 	for _, set := range x.present {
 		clear(set)
 	}
 }
 
 // giveUp frees the memory of an index that cannot be used.
-func (x *index) giveUp() { x.places, x.present = nil, nil }
+func (x *index) giveUp() { x.places, x.present, x.undo = nil, nil, nil }
 
 func (x *index) hashes(key []byte) (hash uint64, check uint32) {
 	return maphash.Bytes(x.seed, key), uint32(maphash.Bytes(x.checkSeed, key))
@@ -199,6 +205,7 @@ func (x *index) advance(from engine.SourceTopics, topic string, p int32, end log
 			return nil
 		}
 		x.places[hash] = now
+		x.undo[p].add(indexChange{hash, r.Offset, before, known}, x.keptChanges)
 		if known && !before.deleted {
 			x.present[p].remove(before.offset)
 		}
@@ -219,12 +226,10 @@ func (x *index) advance(from engine.SourceTopics, topic string, p int32, end log
 // addRow adds the record of a key, if it has one. known is false if the index cannot tell.
 func (x *index) addRow(to *log.Block, from engine.SourceTopics, topic *frozenTopic, key []byte) (known bool, _ error) {
 	hash, check := x.hashes(key)
-	at, exists := x.places[hash]
+	at, exists := x.placeAt(hash, topic)
 	switch partition := topic.partitions[at.partition]; {
 	case !exists || at.check != check:
 		return true, nil
-	case at.offset >= partition.Next: // a later statement has advanced the index
-		return false, nil
 	case at.deleted || at.offset < partition.First:
 		return true, nil
 	}

@@ -22,30 +22,34 @@ const (
 
 // Lookup returns the JSON of the rows whose keys a statement needs, for one that reads no other table. found is false
 // if the table has to be read by Run.
-func (r *Reader) Lookup(ctx context.Context, t Table) (rows log.Block, found bool, err error) {
+func (r *Reader) Lookup(ctx context.Context, t Table, m *Moment) (rows log.Block, found bool, err error) {
 	if t.IsServed() || t.Kind == sqltable.Query || len(t.Needed)+len(t.Keys) == 0 {
-		return r.lookup(ctx, t, nil)
+		return r.lookup(ctx, t, m, nil)
 	}
 	topic, exists := r.config.Topics.Topic(t.Topic)
 	partitions, err := partitionsOf(r.config.Topics, topic)
 	if err != nil || !exists {
 		return rows, false, err
 	}
+	frozen, ends := &frozenTopic{topic, partitions}, t.Ends
 	if t.Kind == sqltable.Source {
-		cut, err := r.cutOf(partitions[0].Shard, topic.Source())
+		cut, err := r.cutOf(m, partitions[0].Shard, topic.Source())
 		at := cut.Topics[topic.ID]
 		if err != nil || !at.Whole || at.PendingColumns != nil || at.SchemaVersion != t.Described.SchemaVersion {
 			return rows, false, err
 		}
-		partitions[0].Next = at.End
+		ends = map[int32]log.Offset{0: at.End}
 	}
-	frozen := &frozenTopic{topic, partitions}
-	frozen.endAt(t.Ends)
-	return r.lookup(ctx, t, frozen)
+	if err := cmp.Or(m.end(frozen), frozen.endAt(ends)); err != nil {
+		return rows, false, err
+	}
+	return r.lookup(ctx, t, m, frozen)
 }
 
 // lookup is like Lookup. topic is nil unless the rows are in one.
-func (r *Reader) lookup(ctx context.Context, t Table, topic *frozenTopic) (rows log.Block, found bool, err error) {
+func (r *Reader) lookup(
+	ctx context.Context, t Table, m *Moment, topic *frozenTopic,
+) (rows log.Block, found bool, err error) {
 	switch {
 	case t.Kind == sqltable.Namespace:
 		if keys, ok := t.keys([]int{0}, func(row []codecs.Value) []byte { return []byte(row[0].Str) }); ok {
@@ -53,7 +57,7 @@ func (r *Reader) lookup(ctx context.Context, t Table, topic *frozenTopic) (rows 
 			return rows, true, err
 		}
 	case t.isView():
-		return r.lookupInView(ctx, t)
+		return r.lookupInView(ctx, t, m)
 	case topic != nil:
 		if keys, ok := t.NeededKeys(); ok {
 			return r.indexes.lookup(ctx, r.config.Topics, t, topic, keys)
@@ -74,7 +78,7 @@ func (t Table) NeededKeys() (keys [][]byte, ok bool) {
 	return t.keys(t.keyColumns(), t.RecordKey)
 }
 
-func (r *Reader) lookupInView(ctx context.Context, t Table) (rows log.Block, found bool, err error) {
+func (r *Reader) lookupInView(ctx context.Context, t Table, m *Moment) (rows log.Block, found bool, err error) {
 	columns := t.keyColumns()
 	anyNotation := func(column int) bool { return t.Columns[column].Inferred && t.Columns[column].Type.IsTime() }
 	if len(columns) != len(t.Writer.Key) || slices.ContainsFunc(columns, anyNotation) {
@@ -93,7 +97,8 @@ func (r *Reader) lookupInView(ctx context.Context, t Table) (rows log.Block, fou
 	if err != nil {
 		return rows, false, err
 	}
-	return r.config.Views.Lookup(ctx, q, groups, maxLookupBytes)
+	rows, found, err = r.config.Views.Lookup(ctx, q, m.round(t.Writer, 4*maxLookupBytes), groups, maxLookupBytes)
+	return rows, found, explainDeleted(err)
 }
 
 func pathOf(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.Member, c.Name)) }

@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math/bits"
 	"slices"
@@ -19,12 +18,6 @@ import (
 
 // ErrNotIndexed is returned by Run, before any row, if the index cannot tell the present rows of a table with Present.
 var ErrNotIndexed = errors.New("the present rows of a table are not indexed")
-
-// errIndexAhead means that a later statement has advanced an index beyond the end that a run has chosen. The run then
-// chooses its ends again, up to maxOpenAttempts times.
-var errIndexAhead = fmt.Errorf("%w at the moment of the statement", ErrNotIndexed)
-
-const maxOpenAttempts = 20
 
 // MayBeIndexed reports whether the present rows of a table can usually be found with an index.
 func (t Table) MayBeIndexed() bool {
@@ -142,14 +135,11 @@ func (r *Reader) servePresent(ctx context.Context, t *topics, table Table) error
 	}
 	var sets []offsetSet
 	err := r.indexes.use(ctx, r.config.Topics, table, topic, func(x *index) error {
-		if x.places == nil {
+		if !x.reaches(topic) {
 			return ErrNotIndexed
 		}
 		for p, at := range topic.partitions {
-			if x.next[p] > at.Next {
-				return errIndexAhead
-			}
-			sets = append(sets, maps.Clone(x.present[p]))
+			sets = append(sets, x.presentAt(p, at.Next))
 		}
 		return nil
 	})

@@ -1,11 +1,10 @@
-// Package snapshot gives a single SELECT the present rows of its tables, and runs its plan over them. It sees each view
-// at one commit, and all tables of a source at one cut.
+// Package snapshot gives a single SELECT the present rows of its tables, and runs its plan over them. It sees all
+// tables and views at one cut, see package moments.
 package snapshot
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -18,6 +17,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/decoded"
+	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/view"
@@ -37,6 +37,7 @@ type Config struct {
 	Catalogue *catalogue.Catalogue
 	Views     *view.Views
 	Writers   *writers.Index
+	Moments   *moments.Finder
 	Jobs      Jobs
 	Clock     engine.Clock
 	Options   engine.Options
@@ -55,19 +56,16 @@ type Config struct {
 type Jobs interface {
 	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
 	Activity(q *catalogue.Query) (a activity.Activity, local bool)
-	// Wake makes the job commit what has arrived, without waiting for its turn.
-	Wake(ctx context.Context, q *catalogue.Query)
 	HasFailed(q *catalogue.Query) bool
 	Stale(name string) *monitor.Stale
 }
 
 // Reader reads the tables of statements. It is safe for concurrent use.
 type Reader struct {
-	config      Config
-	checkpoints checkpoints
-	indexes     indexes
-	zones       zoneMaps
-	cuts        decoded.Cache[bus.Cut]
+	config  Config
+	indexes indexes
+	zones   zoneMaps
+	cuts    decoded.Cache[bus.Cut]
 }
 
 // NewReader returns a reader of the tables of a node.
@@ -114,6 +112,7 @@ func (r *Reader) CatalogueChanged() <-chan struct{} { return r.config.Catalogue.
 type Run struct {
 	Plan        *plan.Plan
 	Tables      []Table
+	Moment      *Moment
 	MemoryBytes int64
 	// Alone says that no other statement is running, so that this one may use all workers.
 	Alone bool
@@ -126,11 +125,8 @@ type Run struct {
 func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	c := &r.config
 	topics, err := r.open(ctx, run, notices)
-	for attempt := 1; errors.Is(err, errIndexAhead) && attempt < maxOpenAttempts; attempt++ {
-		topics, err = r.open(ctx, run, notices)
-	}
 	if err != nil {
-		return err
+		return explainDeleted(err)
 	}
 	defer r.close(topics)
 	options := c.Options
@@ -192,9 +188,4 @@ func (r *Reader) version(w *spec.Writer) (*catalogue.Query, error) {
 		return nil, errChanged(fmt.Sprintf("query %q was rebuilt", w.Name))
 	}
 	return q, err
-}
-
-// cutOf returns the cut of a source, which must not be changed.
-func (r *Reader) cutOf(shard uint64, source string) (bus.Cut, error) {
-	return r.cuts.Load(r.config.Docs, shard, bus.CutKey(source), bus.DecodeDoc[bus.Cut])
 }

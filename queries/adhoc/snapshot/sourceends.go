@@ -54,7 +54,7 @@ func IsIncomplete(err error) bool {
 // fails with SQLSTATE 55000.
 func (r *Reader) AwaitComplete(ctx context.Context, p *plan.Plan, until time.Time) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, longestLook) {
-		_, err := r.sourceEnds(p, new(Notices))
+		_, err := r.sourceEnds(p, nil, new(Notices))
 		if !IsIncomplete(err) || time.Now().After(until) {
 			return err
 		}
@@ -77,14 +77,15 @@ type sourceTable struct {
 }
 
 // sourceEnds returns, by their topics, the offsets up to which a plan reads the tables of sources.
-func (r *Reader) sourceEnds(p *plan.Plan, notices *Notices) (map[string]log.Offset, error) {
-	tables, err := r.sourceTables(p)
+func (r *Reader) sourceEnds(p *plan.Plan, m *Moment, notices *Notices) (map[string]log.Offset, error) {
+	tables, err := r.sourceTables(p, m)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range tables {
 		if e := t.check(); e != nil {
 			r.addSourceCause(e)
+			e.lasts = e.lasts || m != nil && m.kept != nil // its cut stays the same
 			return nil, e
 		}
 	}
@@ -100,7 +101,7 @@ func (r *Reader) sourceEnds(p *plan.Plan, notices *Notices) (map[string]log.Offs
 }
 
 // sourceTables reads the cut of each source only once, so that its tables are at the same one.
-func (r *Reader) sourceTables(p *plan.Plan) (tables []sourceTable, _ error) {
+func (r *Reader) sourceTables(p *plan.Plan, m *Moment) (tables []sourceTable, _ error) {
 	cuts := map[string]bus.Cut{}
 	for i := range p.Sources {
 		topic, _ := r.config.Topics.Topic(p.Sources[i].Topic)
@@ -110,7 +111,7 @@ func (r *Reader) sourceTables(p *plan.Plan) (tables []sourceTable, _ error) {
 		at, err := r.config.Topics.Partition(topic.Name, 0)
 		cut, known := cuts[topic.Source()]
 		if err == nil && !known {
-			cut, err = r.cutOf(at.Shard, topic.Source())
+			cut, err = r.cutOf(m, at.Shard, topic.Source())
 			cuts[topic.Source()] = cut
 		}
 		t := sourceTable{input: &p.Sources[i], topic: topic, cut: cut.Topics[topic.ID]}

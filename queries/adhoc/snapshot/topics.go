@@ -31,13 +31,22 @@ type frozenTopic struct {
 	partitions []bus.Partition
 }
 
-// endAt applies Table.Ends.
-func (t *frozenTopic) endAt(ends map[int32]log.Offset) {
+// endAt makes some partitions end earlier. It fails if compaction has removed records for the sake of later ones.
+func (t *frozenTopic) endAt(ends map[int32]log.Offset) error {
 	for p, end := range ends {
-		if int(p) < len(t.partitions) {
-			t.partitions[p].Next = max(t.partitions[p].First, end)
+		if int(p) >= len(t.partitions) {
+			continue
+		}
+		at := &t.partitions[p]
+		if at.Next = max(at.First, end); at.CompactedTo > at.Next {
+			return errCompacted(t.Name)
 		}
 	}
+	return nil
+}
+
+func errCompacted(topic string) error {
+	return errChanged(fmt.Sprintf("topic %q was compacted", topic))
 }
 
 // servedTopic has one partition, with the rows of a view, a namespace or a lookup.
@@ -50,17 +59,11 @@ type servedTopic struct {
 }
 
 func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, error) {
-	ends, err := r.sourceEnds(run.Plan, notices)
+	ends, err := r.sourceEnds(run.Plan, run.Moment, notices)
 	if err != nil {
 		return nil, err
 	}
 	all, _, err := r.config.Writers.Open(ctx, run.Plan, false)
-	if err != nil {
-		return nil, err
-	}
-	results := *run.Plan // of other queries, which have cuts of their own
-	results.Sources = slices.DeleteFunc(slices.Clone(results.Sources), func(s plan.Source) bool { return s.Writer == nil })
-	all, _, err = engine.AtCuts(&results, all, r.config.Docs)
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +73,8 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 	}
 	for i := range run.Plan.Sources {
 		s := &run.Plan.Sources[i]
-		if err := t.freeze(s); err != nil {
+		if err := t.freeze(s, run.Moment, ends); err != nil {
 			return nil, err
-		}
-		if end, ok := ends[s.Topic]; ok && t.frozen[s.Topic] != nil {
-			at := &t.frozen[s.Topic].partitions[0]
-			at.Next = max(at.First, end)
 		}
 		if s.Writer == nil {
 			continue
@@ -87,7 +86,9 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 	}
 	for _, table := range run.Tables {
 		if frozen := t.frozen[table.Topic]; frozen != nil {
-			frozen.endAt(table.Ends)
+			if err := frozen.endAt(table.Ends); err != nil {
+				return nil, err
+			}
 		}
 	}
 	for _, table := range run.Tables {
@@ -97,7 +98,7 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 		}) {
 			table.Needed = nil
 		}
-		if err := cmp.Or(r.serve(ctx, t, table, run.MemoryBytes), r.addSkipper(ctx, t, run.Plan, table)); err != nil {
+		if err := cmp.Or(r.serve(ctx, t, table, run), r.addSkipper(ctx, t, run.Plan, table)); err != nil {
 			r.close(t)
 			return nil, err
 		}
@@ -109,7 +110,8 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 // rows of windows are read from the results.
 func (t Table) isView() bool { return t.Kind == sqltable.Query && t.IsServed() }
 
-func (t *topics) freeze(s *plan.Source) error {
+// freeze fixes the ends of a topic. sourceEnds has those of the tables of sources.
+func (t *topics) freeze(s *plan.Source, m *Moment, sourceEnds map[string]log.Offset) error {
 	topic, exists := t.SourceTopics.Topic(s.Topic)
 	if !exists {
 		if s.Writer != nil { // the query has not started, for which there is a notice
@@ -118,8 +120,15 @@ func (t *topics) freeze(s *plan.Source) error {
 		return nil
 	}
 	partitions, err := partitionsOf(t.SourceTopics, topic)
-	t.frozen[s.Topic] = &frozenTopic{topic, partitions}
-	return err
+	if err != nil {
+		return err
+	}
+	frozen := &frozenTopic{topic, partitions}
+	t.frozen[s.Topic] = frozen
+	if end, ok := sourceEnds[s.Topic]; ok {
+		return frozen.endAt(map[int32]log.Offset{0: end})
+	}
+	return m.end(frozen)
 }
 
 func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Partition, err error) {
@@ -133,22 +142,22 @@ func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Parti
 }
 
 // serve replaces the topic of a table if its rows are not in the log, or if the statement needs only some keys.
-func (r *Reader) serve(ctx context.Context, t *topics, table Table, maxBytes int64) error {
+func (r *Reader) serve(ctx context.Context, t *topics, table Table, run Run) error {
 	name := table.Topic
 	if t.served[name] != nil {
 		return nil
 	}
-	rows, found, err := r.lookup(ctx, table, t.frozen[name])
+	rows, found, err := r.lookup(ctx, table, run.Moment, t.frozen[name])
 	switch {
 	case found || err != nil:
 	case table.Kind == sqltable.Namespace:
-		rows, err = r.readNamespace(ctx, table.Name, nil, maxBytes)
+		rows, err = r.readNamespace(ctx, table.Name, nil, run.MemoryBytes)
 	case table.isView():
 		q, err := r.version(table.Writer)
 		if err != nil {
 			return err
 		}
-		scan, err := r.config.Views.Scan(ctx, q)
+		scan, err := r.config.Views.Scan(ctx, q, run.Moment.round(table.Writer, run.MemoryBytes))
 		if err == nil {
 			t.served[name] = &servedTopic{count: scan.Count, scan: scan}
 		}
@@ -229,7 +238,7 @@ func (t *topics) reader(topic string, p int32) readFunc {
 			var now bus.Partition
 			now, err = t.SourceTopics.Partition(topic, p)
 			if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
-				err = errChanged(fmt.Sprintf("topic %q was compacted", topic))
+				err = errCompacted(topic)
 			}
 		}
 		return frames, err

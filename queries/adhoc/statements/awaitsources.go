@@ -18,9 +18,10 @@ type Sources interface {
 	Await(ctx context.Context, name string, topics []bus.Topic) error
 }
 
-// awaitSources implements Request.AwaitSources. It waits once for each topic, however often a write is attempted.
+// awaitSources implements Request.AwaitSources. It waits once for each topic, however often a write is attempted. It
+// does not wait in a transaction that has its moment already.
 func (e *execution) awaitSources(ctx context.Context, tables []snapshot.Table) error {
-	if !e.AwaitSources || e.config.Sources == nil {
+	if !e.AwaitSources || e.config.Sources == nil || e.keptMoment().IsChosen() {
 		return nil
 	}
 	bySource, err := e.sourcesToAwait(tables)

@@ -77,7 +77,7 @@ func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*que
 	b := &watchedBus{Bus: over}
 	config := queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test",
-		SinkKinds:  connectors.SinkKinds(),
+		SinkKinds: connectors.SinkKinds(), Moments: b,
 		StateBytes: 256 << 20,
 	}
 	for _, f := range adjust {

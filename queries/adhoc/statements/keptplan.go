@@ -71,7 +71,7 @@ func (e *execution) keepPlan(ctx context.Context, s *sql.Select) *keptPlan {
 // answerByKeptPlan returns no tag and no error if the statement has to be executed in the usual way.
 func (e *execution) answerByKeptPlan(ctx context.Context, p *Prepared) (tag string, _ error) {
 	s, ok := p.Command.(*sql.Select)
-	if !ok {
+	if !ok || e.Transaction != nil {
 		return "", nil
 	}
 	// Most statements run once or cannot be kept, so it is tried at the second run, the fourth, the eighth and so on.
@@ -133,10 +133,10 @@ func (k *keptPlan) answer(ctx context.Context, e *execution) (tag string, err er
 		}
 	}
 	var notices snapshot.Notices
-	if err := e.await(ctx, k.table[:], &notices); err != nil {
+	if _, err := e.await(ctx, k.table[:], &notices); err != nil {
 		return "", err
 	}
-	rows, found, err := e.queries.Snapshots().Lookup(ctx, table)
+	rows, found, err := e.queries.Snapshots().Lookup(ctx, table, nil)
 	if err != nil || !found || len(rows.Bytes) > maxKeptRowBytes {
 		return "", nil
 	}

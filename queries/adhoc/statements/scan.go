@@ -100,7 +100,9 @@ func (e *execution) scanTables(
 	if err != nil {
 		return sqltable.ErrorOf(err)
 	}
-	run := snapshot.Run{Plan: plan, Tables: tables, MemoryBytes: e.config.Limits.MemoryBytes, Row: out.addJSON}
+	run := snapshot.Run{
+		Plan: plan, Tables: tables, Moment: q.moment, MemoryBytes: e.config.Limits.MemoryBytes, Row: out.addJSON,
+	}
 	if l := q.Leading(); l != nil && len(tables) == 1 && tables[0].Times != nil && tables[0].Times.Column == l.Column {
 		if found, err := e.scanLeading(ctx, run, l, out, notices); found || err != nil {
 			return err

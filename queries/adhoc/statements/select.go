@@ -25,6 +25,7 @@ type bound struct {
 	*sql.Query
 	catalog *sqltable.Catalog
 	changed changedTopic
+	moment  *snapshot.Moment // nil until its tables have been awaited
 }
 
 // changedTopic is the topic to which a statement writes, which has been awaited before its SELECT runs. It is zero for
@@ -88,9 +89,11 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 	return "SELECT " + strconv.FormatInt(count, 10), err
 }
 
-func (e *execution) await(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
+func (e *execution) await(
+	ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices,
+) (snapshot.Moment, error) {
 	if err := e.awaitSources(ctx, tables); err != nil {
-		return err
+		return snapshot.Moment{}, err
 	}
 	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true}
 	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
@@ -114,7 +117,13 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	if err != nil || q.Limit == 0 {
 		return 0, err
 	}
-	if err := e.await(ctx, slices.DeleteFunc(slices.Clone(tables), q.changed.has), &notices); err != nil {
+	moment, err := e.await(ctx, slices.DeleteFunc(slices.Clone(tables), q.changed.has), &notices)
+	defer moment.Close()
+	q.moment = &moment
+	if err == nil {
+		err = moment.Fix(ctx, e.keptMoment())
+	}
+	if err != nil {
 		return 0, err
 	}
 	// Notices precede the rows as far as they are known by then.
@@ -139,6 +148,9 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 		if out.count > 0 || attempt == maxAttempts || !hasState(err, sqlstate.SerializationFailure) {
 			return 0, err
 		}
+		if err := moment.Retake(ctx); err != nil {
+			return 0, err
+		}
 	}
 }
 
@@ -158,7 +170,7 @@ func (e *execution) compute(
 		if s.Table == nil {
 			return newProjection(ctx, s).add(out)
 		}
-		switch rows, found, err := e.queries.Snapshots().Lookup(ctx, tables[0]); {
+		switch rows, found, err := e.queries.Snapshots().Lookup(ctx, tables[0], q.moment); {
 		case err != nil:
 			return err
 		case found:
@@ -186,6 +198,9 @@ func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snap
 		}
 		e.leave()
 		if err := reader.AwaitComplete(ctx, run.Plan, until); err != nil {
+			return err
+		}
+		if err := run.Moment.Retake(ctx); err != nil {
 			return err
 		}
 		if err := e.admit(ctx); err != nil {

@@ -74,7 +74,8 @@ func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition
 	ctx, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
 	tables := []snapshot.Table{{Definition: table}}
-	return e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{}, &snapshot.Notices{})
+	_, err := e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{}, &snapshot.Notices{})
+	return err
 }
 
 // follow waits for a view and subscribes to it. It adds the caveats that it has passed on to told.
@@ -85,7 +86,7 @@ func (e *execution) follow(
 	defer cancel()
 	var notices snapshot.Notices
 	tables := []snapshot.Table{{Definition: table}}
-	if err := e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{Most: e.patience()}, &notices); err != nil {
+	if _, err := e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{Most: e.patience()}, &notices); err != nil {
 		return nil, err
 	}
 	e.notify(notices...)

@@ -66,6 +66,9 @@ func (e *execution) write(
 	if err == nil && w.replaced != "" {
 		w.reportReplaced()
 	}
+	if err == nil {
+		e.leaveMoment()
+	}
 	return fmt.Sprint(verb, " ", w.count), err
 }
 
@@ -202,7 +205,7 @@ func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) er
 // beginRead precedes the read of a table over the topic that the statement changes.
 func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
 	if !w.awaited {
-		if err := w.await(ctx, []snapshot.Table{t}, new(snapshot.Notices)); err != nil { // it has errors instead
+		if _, err := w.await(ctx, []snapshot.Table{t}, new(snapshot.Notices)); err != nil { // it has errors instead
 			return err
 		}
 		w.awaited = true

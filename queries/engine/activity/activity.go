@@ -57,9 +57,14 @@ type Hold struct {
 	Stops bool
 }
 
-// CutWait says why a query gets no newer state of a source.
+// CutWait says why a query gets no newer cut of its inputs. It is zero for no wait.
 type CutWait struct {
-	Source string // "" for no wait
+	// Query is the name of a query that has yet to reach the cut. Shard is one that has not decided it. If either is set,
+	// nothing else is.
+	Query string
+	Shard uint64
+
+	Source string
 	Topic  string
 	// Table, State and Reason are those of store.Table. State is store.Following if the topic has records after its End,
 	// which belong to a transaction that has not been stored completely.

@@ -42,9 +42,19 @@ type Checkpoint struct {
 	// Draining means that the watermark has released rows which only later epochs have. Release 0.4 does not write it.
 	Draining bool `json:"draining,omitempty"`
 	// Whole is the offset in the results at which the last whole round of changes ends: the results before it show a
-	// state that the database of a source had. It is absent if the query does not read a source, directly or through
-	// another query. It never decreases, and it is 0 before the first round has ended.
+	// state that the inputs had together. It is absent if the query follows no cuts. It never decreases, and it is 0
+	// before the first round has ended.
 	Whole *log.Offset `json:"whole,omitempty"`
+	// WithoutSource means that the query has Whole although it reads no table of a source, directly or through another
+	// query. It is only written once all nodes have moments, and so are the next three.
+	WithoutSource bool `json:"without_source,omitempty"`
+	// Inputs has the topics of Sources if the query is in step: its results at the end of a round follow from the offsets
+	// of its inputs alone.
+	Inputs []string `json:"inputs,omitempty"`
+	// Moments has the rounds that such a query has ended for moments that are pinned, in ascending order.
+	Moments []MomentEnd `json:"moments,omitempty"`
+	// WholeFrom is for the other queries. Each epoch whose results end between it and Whole has ended with a whole round.
+	WholeFrom log.Offset `json:"whole_from,omitempty"`
 	// WholeMs is the time of the database at that round, see bus.Cut.ClockMs. It is absent if the query also reads topics
 	// that have no cuts.
 	WholeMs int64 `json:"whole_ms,omitempty"`

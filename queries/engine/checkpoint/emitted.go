@@ -25,9 +25,9 @@ func (c *Checkpoint) HasEmitted(ends [][]log.Offset) bool {
 	return true
 }
 
-// AwaitsFirstCut reports whether the query follows cuts and has yet to reach one, so that it has no result.
+// AwaitsFirstCut reports whether the query follows a source and has yet to reach a cut, so that it has no result.
 func (c *Checkpoint) AwaitsFirstCut() bool {
-	return c.Whole != nil && *c.Whole == 0 && c.WholeMs == 0 && c.CatchUp != nil
+	return c.FollowsSource() && !c.HasRound() && c.WholeMs == 0
 }
 
 // HoldsChanges reports whether the results may lack changes that follow from the records which have been read.

@@ -3,13 +3,11 @@ package checkpoint
 import (
 	"leat/dataflow"
 	"leat/log"
-	"leat/log/bus"
 	"leat/queries/plan"
 )
 
 // Frontier says how far the results of a query are at one of its checkpoints. The jobs that read these results take
-// three things from it: their watermark, their value of now(), and the offset at which they may emit changes. It is
-// derived from the checkpoint and is not stored.
+// their watermark and their value of now() from it. It is derived from the checkpoint and is not stored.
 //
 // A frontier describes the results that were committed up to its checkpoint. So a reader may act on the watermark and
 // on the time only when it has read those results.
@@ -26,32 +24,18 @@ type Frontier struct {
 	// time to which these sources are complete there, but not beyond TimeLimit.
 	Read      [][]Position
 	TimeLimit dataflow.Time
-
-	// round is the end of the last whole round in the results, and roundMs the time of the database at that round.
-	round   bus.TopicCut
-	roundMs int64
 }
 
 // Frontier returns how far the results of the checkpoint are.
 func (c *Checkpoint) Frontier() Frontier {
 	f := Frontier{
 		Watermark: c.OutputWatermark(), OldestSession: dataflow.MaxTime, Completed: c.Completed, Retired: c.Ends != nil,
-		Read: c.emittedPositions(), TimeLimit: c.timeLimit(), roundMs: c.WholeMs,
+		Read: c.emittedPositions(), TimeLimit: c.timeLimit(),
 	}
 	if c.OldestSession != nil {
 		f.OldestSession = dataflow.Time(*c.OldestSession)
 	}
-	if c.Whole != nil {
-		f.round.End = *c.Whole
-	}
-	// Empty results are a state of the database only if the first round has ended without any rows.
-	f.round.Whole = f.round.End > 0 || c.CatchUp == nil
 	return f
-}
-
-// Cut returns the last whole round as a cut. results is the ID of the topic with the results.
-func (f Frontier) Cut(results uint64) bus.Cut {
-	return bus.Cut{Topics: map[uint64]bus.TopicCut{results: f.round}, ClockMs: f.roundMs}
 }
 
 // OutputWatermark returns Frontier.Watermark.

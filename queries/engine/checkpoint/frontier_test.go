@@ -15,21 +15,18 @@ func TestFrontier(t *testing.T) {
 	for _, c := range []struct {
 		members   string
 		watermark dataflow.Time
-		end       int
-		whole     bool
-		clockMs   int64
+		hasRound  bool
 	}{
-		{`"advanced":50`, 50, 0, true, 0},
-		{joined, 30, 0, true, 0},
-		{joined + `,"completed":true`, 50, 0, true, 0},
-		{`"whole":0,"catch_up":{"records":5,"left":0}`, none, 0, false, 0},
-		{`"whole":0,"whole_ms":9`, none, 0, true, 9},
-		{`"whole":4,"whole_ms":9,"catch_up":{"records":5,"left":2}`, none, 4, true, 9},
+		{`"advanced":50`, 50, false},
+		{joined, 30, false},
+		{joined + `,"completed":true`, 50, false},
+		{`"whole":0,"catch_up":{"records":5,"left":0}`, none, false},
+		{`"whole":0,"whole_ms":9`, none, true},
+		{`"whole":4,"whole_ms":9,"catch_up":{"records":5,"left":2}`, none, true},
 	} {
 		saved, err := bus.DecodeDoc[Checkpoint](bus.Doc{Value: []byte("{" + c.members + "}")})
 		f := saved.Frontier()
-		cut := f.Cut(1)
-		if at := cut.Topics[1]; err != nil || f.Watermark != c.watermark || int(at.End) != c.end || at.Whole != c.whole || cut.ClockMs != c.clockMs {
+		if err != nil || f.Watermark != c.watermark || saved.HasRound() != c.hasRound {
 			t.Errorf("%s: %+v, error %v", c.members, f, err)
 		}
 	}

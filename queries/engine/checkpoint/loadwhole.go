@@ -16,13 +16,34 @@ func LoadWhole(docs Documents, shard uint64, id string) (*log.Offset, error) {
 	return WholeOf(doc)
 }
 
+// LoadSourceWhole is like LoadWhole, but also returns nil unless the query FollowsSource.
+func LoadSourceWhole(docs Documents, shard uint64, id string) (*log.Offset, error) {
+	doc, err := docs.Doc(shard, Key(id))
+	if err != nil {
+		return nil, err
+	}
+	c, err := decodeWhole(doc)
+	if c.WithoutSource {
+		return nil, err
+	}
+	return c.Whole, err
+}
+
 // WholeOf is LoadWhole for a document. It decodes nothing unless the checkpoint may have that member.
 func WholeOf(doc bus.Doc) (*log.Offset, error) {
-	if !bytes.Contains(doc.Value, []byte(`"whole":`)) {
-		return nil, nil
-	}
-	c, err := bus.DecodeDoc[struct {
-		Whole *log.Offset `json:"whole"`
-	}](doc)
+	c, err := decodeWhole(doc)
 	return c.Whole, err
+}
+
+// wholeMembers are the members of a Checkpoint that say where its rounds end.
+type wholeMembers struct {
+	Whole         *log.Offset `json:"whole"`
+	WithoutSource bool        `json:"without_source"`
+}
+
+func decodeWhole(doc bus.Doc) (wholeMembers, error) {
+	if !bytes.Contains(doc.Value, []byte(`"whole":`)) {
+		return wholeMembers{}, nil
+	}
+	return bus.DecodeDoc[wholeMembers](doc)
 }

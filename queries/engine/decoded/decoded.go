@@ -31,11 +31,20 @@ type Documents interface {
 // is the zero value if there is no such document.
 func (c *Cache[T]) Load(docs Documents, shard uint64, key string, decode func(bus.Doc) (T, error)) (value T, _ error) {
 	doc, err := docs.Doc(shard, key)
-	if err != nil || doc.Version == 0 {
+	if err != nil {
 		return value, err
 	}
+	doc.Key = key
+	return c.Decode(doc, decode)
+}
+
+// Decode is like Load for a document that has been read.
+func (c *Cache[T]) Decode(doc bus.Doc, decode func(bus.Doc) (T, error)) (value T, err error) {
+	if doc.Version == 0 {
+		return value, nil
+	}
 	c.mu.Lock()
-	last, ok := c.byKey[key]
+	last, ok := c.byKey[doc.Key]
 	c.mu.Unlock()
 	if ok && bytes.Equal(last.text, doc.Value) {
 		return last.value, nil
@@ -48,6 +57,6 @@ func (c *Cache[T]) Load(docs Documents, shard uint64, key string, decode func(bu
 	if c.byKey == nil || len(c.byKey) >= maxDocuments {
 		c.byKey = map[string]entry[T]{}
 	}
-	c.byKey[key] = entry[T]{doc.Value, value}
+	c.byKey[doc.Key] = entry[T]{doc.Value, value}
 	return value, nil
 }

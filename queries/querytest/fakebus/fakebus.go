@@ -36,6 +36,7 @@ type Bus struct {
 	biggest int
 
 	transactions map[*log.Partition]transactions
+	moments      moments
 }
 
 type docKey struct {

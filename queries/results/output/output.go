@@ -4,6 +4,7 @@ package output
 import (
 	"context"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"leat/codecs"
@@ -31,6 +32,9 @@ const (
 
 // Topic returns the internal topic with the log of a query. It has one partition.
 func (l Log) Topic(id string) string { return "$" + string(l) + "/" + id }
+
+// Owner reverses Topic. ok is false if the topic has no such log.
+func (l Log) Owner(topic string) (id string, ok bool) { return strings.CutPrefix(topic, l.Topic("")) }
 
 // Topics returns the topics of the logs that every query has.
 func Topics(id string) []string {

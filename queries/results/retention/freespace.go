@@ -89,7 +89,7 @@ func (t *Trimmer) trimmable(q *catalogue.Query, of output.Log, topic string) (l 
 	taken, sink, err := t.writtenBySink(q, of)
 	if err == nil && sink && of == output.Results && q.Role != catalogue.Replaced {
 		unread, first := t.unread(q)
-		whole, second := t.endOfRounds(q)
+		whole, second := t.endOfRounds(q, true)
 		taken, err = min(taken, unread, whole), cmp.Or(first, second)
 	}
 	p, missing := t.Topics.Partition(topic, 0)

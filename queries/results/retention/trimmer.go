@@ -54,7 +54,7 @@ type Storage interface {
 	Reclaim(shard uint64) error
 }
 
-// Config has what a Trimmer needs. Only Spaces may be nil, if no query writes to a namespace.
+// Config has what a Trimmer needs. Spaces may be nil if no query writes to a namespace, and so may Pins.
 type Config struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
@@ -64,6 +64,8 @@ type Config struct {
 	Storage   Storage
 	Views     *view.Views
 	Default   bus.Retention // for a query whose spec has none
+	// Pins has the moments that are pinned for each version, in ascending order.
+	Pins interface{ Pinned(id string) []int64 }
 	// Logs is held during a trim, which may create a topic. Whoever deletes the logs of a query has to hold it too.
 	Logs *semaphore.Weighted
 }
@@ -223,7 +225,7 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 		if unread, txn.Fence, err = t.neededByReaders(ctx, q); err != nil || unread <= p.First {
 			return err
 		}
-		whole, err := t.endOfRounds(q)
+		whole, err := t.endOfRounds(q, mustFree)
 		if before = min(before, unread, whole); err != nil || before < least {
 			return err
 		}
@@ -262,12 +264,27 @@ func (t *Trimmer) hasUnwantedCopy(q *catalogue.Query) bool {
 }
 
 // endOfRounds returns the end of the last whole round in the results of a version; MaxInt64 if it has no rounds.
-func (t *Trimmer) endOfRounds(q *catalogue.Query) (log.Offset, error) {
-	whole, err := checkpoint.LoadWhole(t.Docs, q.Shard, q.ID)
-	if whole == nil {
-		return math.MaxInt64, err
+// The rounds of a plain stream do not count, because it ends none during a backlog. Unless space must be freed, the
+// result is also before the rows that are newer than a pinned moment.
+func (t *Trimmer) endOfRounds(q *catalogue.Query, mustFree bool) (end log.Offset, err error) {
+	end = math.MaxInt64
+	if t.Pins != nil && !mustFree {
+		if pinned := t.Pins.Pinned(q.ID); len(pinned) > 0 {
+			end, err = t.Topics.OffsetAtTime(output.Results.Topic(q.ID), 0, pinned[0])
+		}
 	}
-	return *whole, err
+	if err != nil {
+		return end, err
+	}
+	load := checkpoint.LoadWhole
+	if q.Parsed != nil && !q.Parsed.Rows.HasView() {
+		load = checkpoint.LoadSourceWhole
+	}
+	whole, err := load(t.Docs, q.Shard, q.ID)
+	if whole == nil {
+		return end, err
+	}
+	return min(end, *whole), err
 }
 
 // unlessFenced returns the error of a trim, or nil if a new reader has stopped it. The next round tries again.

@@ -74,7 +74,7 @@ func (r *readiness) check(ctx context.Context, of run, now time.Time) (end log.O
 // hasRead reports whether step 1 is done at a checkpoint.
 func (r *readiness) hasRead(ctx context.Context, of run, saved *checkpoint.Checkpoint) bool {
 	if r.ends == nil && len(saved.Sources) > 0 {
-		r.ends = of.sourceEnds(ctx, saved.Whole != nil)
+		r.ends = of.sourceEnds(ctx, saved.FollowsSource())
 	}
 	if r.ends == nil || len(saved.Sources) < len(r.ends) {
 		return false

@@ -140,7 +140,7 @@ func (s *Sweeper) version(ctx context.Context, q *catalogue.Query) (sink.Version
 	if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: its job has never begun
 		return v, err
 	}
-	if v.Whole, err = checkpoint.LoadWhole(s.Docs, q.Shard, q.ID); err != nil {
+	if v.Whole, err = checkpoint.LoadSourceWhole(s.Docs, q.Shard, q.ID); err != nil {
 		return v, err
 	}
 	v.View, v.Results = copied.Rows(q.ID), output.Results.Range(q.ID, results.First, results.Next)

@@ -10,12 +10,12 @@ import (
 	"leat/queries/catalogue"
 )
 
-// Lookup returns the rows that some groups have at one moment. A group is the canonical keys of its values. complete is
+// Lookup returns the rows that some groups have in a round. A group is the canonical keys of its values. complete is
 // false if the rows take more than maxBytes.
 func (v *Views) Lookup(
-	ctx context.Context, q *catalogue.Query, groups [][]byte, maxBytes int,
+	ctx context.Context, q *catalogue.Query, at Round, groups [][]byte, maxBytes int,
 ) (found log.Block, complete bool, err error) {
-	rows, err := v.rows(ctx, q, request{})
+	rows, err := v.rowsAt(ctx, q, at, groups)
 	if hasNoLog(err) {
 		return found, true, nil
 	} else if err != nil {
@@ -45,9 +45,9 @@ type scanPart struct {
 	key        []byte // of the first row, without the prefix of the table
 }
 
-// Scan counts the rows of a view. The caller has to close the result.
-func (v *Views) Scan(ctx context.Context, q *catalogue.Query) (*Scan, error) {
-	rows, err := v.rows(ctx, q, request{})
+// Scan counts the rows of a view in a round. The caller has to close the result.
+func (v *Views) Scan(ctx context.Context, q *catalogue.Query, at Round) (*Scan, error) {
+	rows, err := v.rowsAt(ctx, q, at, nil)
 	if hasNoLog(err) {
 		return &Scan{}, nil
 	} else if err != nil {

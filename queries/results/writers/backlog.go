@@ -31,10 +31,10 @@ func (x *Index) BacklogOf(ctx context.Context, q *catalogue.Query) (ends Backlog
 	return ends, nil
 }
 
-// IsRead reports whether the query has read the backlog at a checkpoint. A query with rounds need not have, because its
-// readers stop where a round ends, and the backlog may end in a part of a transaction.
+// IsRead reports whether the query has read the backlog at a checkpoint. One that follows a source need not have,
+// because its readers stop where a round ends, and the backlog may end in a part of a transaction.
 func (b Backlog) IsRead(saved *checkpoint.Checkpoint) bool {
-	if saved.Whole != nil {
+	if saved.FollowsSource() {
 		return true
 	}
 	for i, ends := range b {
