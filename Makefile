@@ -124,9 +124,14 @@ race: ## the tests under the race detector (needs a C compiler)
 # that an interrupt ends it too.
 IN_PAUSES = nice -n 10
 
+# Release 0.5, from which a test upgrades a cluster.
+LAST_RELEASE = 7f81e304
+
 .PHONY: faults
 faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; twice as many kills under transactions; KILLS=200 of nodes that follow Postgres; kills of queries with 640 MiB of state on disk; make migrations; make level; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
-	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) LEAT_SOURCE_KILLS=$(KILLS) LEAT_TRANSACTION_KILLS=$$((2 * $(ROUNDS))) LEAT_SPILL_MIB=32; \
+	@old=$$(mktemp -d); trap 'rm -r $$old' EXIT; export LEAT_RELEASE_PROGRAM=$$old/leat; \
+	git archive $(LAST_RELEASE) | tar -x -C $$old && $(GO) build -C $$old -o leat ./cmd/leat || exit 1; \
+	log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) LEAT_SOURCE_KILLS=$(KILLS) LEAT_TRANSACTION_KILLS=$$((2 * $(ROUNDS))) LEAT_SPILL_MIB=32; \
 	run() { "$$@" -count=1 -timeout 3h -v || echo "make faults: failed"; }; \
 	{ LEAT_ORACLE_CASES=4000 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$'; \
 	  LEAT_ORACLE_CASES=4500 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Over|SQL)$$'; \
