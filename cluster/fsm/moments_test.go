@@ -100,6 +100,18 @@ func TestCommitTimeDecidesTheMomentsOfATransaction(t *testing.T) {
 	p.endsAre(map[int64]string{5000: "2", 5050: "undecided", bus.Present: "3"})
 }
 
+// TestLateCommitChangesNoMoment: the shard was down while the others were prepared.
+func TestLateCommitChangesNoMoment(t *testing.T) {
+	t.Parallel()
+	p, txn := newParticipant(t), txnOf(7, 0, 1)
+	p.at(1010, txnStep(proposal.TxnOpen, txn), txnBatch(txn, 0, "a"))
+	p.at(9000, proposal.EncodeTick(nil))
+	p.endsAre(map[int64]string{9000: "0"})
+	p.at(9010, commitAt(5000, txn))
+	p.at(9050, proposal.EncodeTick(nil))
+	p.endsAre(map[int64]string{9000: "0", 9050: "1"})
+}
+
 func TestMomentsHaveTheCutsOfSources(t *testing.T) {
 	t.Parallel()
 	p := newParticipant(t)

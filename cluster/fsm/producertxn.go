@@ -117,7 +117,8 @@ func (a *applier) endTxn(index uint64, id state.PartitionID, txn state.TxnRef, c
 		marker.Add(nil, nil)
 		end.Marker = a.frame(index, id).add(marker)
 	}
-	if !end.Commit {
+	// A shard that was down has not been prepared, and may have decided moments after the commit time.
+	if !end.Commit || !a.store.state.Partition(id).IsPrepared(txn.Producer) {
 		commitMs = 0
 	}
 	a.publish(func() {

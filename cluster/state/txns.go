@@ -91,6 +91,12 @@ func (p *Partition) HasUndecided() bool {
 	return slices.ContainsFunc(p.txns.open, func(t openTxn) bool { return t.first >= 0 })
 }
 
+// IsPrepared reports whether a producer has an open transaction that has been prepared, see PrepareTxn.
+func (p *Partition) IsPrepared(producer int64) bool {
+	t, _ := p.txns.find(producer)
+	return t != nil && t.preparedMs != 0
+}
+
 // FirstPreparedMs returns the earliest time at which an open transaction with records in the partition was prepared;
 // MaxInt64 if there is none.
 func (p *Partition) FirstPreparedMs() int64 {
