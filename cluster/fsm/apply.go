@@ -153,8 +153,12 @@ func (a *applier) doLocked(op state.Op) {
 
 // tick advances log time to the timestamp of a proposal.
 func (a *applier) tick(timeMs int64) {
-	if timeMs > a.store.state.LogTimeMs() {
+	before := a.store.state.LogTimeMs()
+	if timeMs > before {
 		a.do(state.Clock{TimeMs: timeMs})
+	}
+	if timeMs/pruneEveryMs > before/pruneEveryMs {
+		a.publish(func() { a.store.history.prune(timeMs) })
 	}
 	a.beginVersions()
 }

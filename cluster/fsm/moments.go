@@ -44,17 +44,25 @@ type pastEntry[T any] struct {
 // add adds a value for a change at some time, unless the moment has an entry already. It returns that entry's value.
 func (p *past[T]) add(ms int64, value T, bytes int) *T {
 	ms -= ms % bus.MomentMs
-	for len(p.entries) > 0 && (len(p.entries) >= maxPastEntries || p.bytes > maxPastBytes ||
-		p.entries[0].momentMs < ms-bus.MaxPinTime.Milliseconds()) {
-		p.lostMs, p.bytes = max(p.lostMs, p.entries[0].momentMs), p.bytes-p.entries[0].bytes
-		p.entries[0] = pastEntry[T]{}
-		p.entries = p.entries[1:]
-	}
+	p.prune(ms)
 	at := len(p.entries) - len(p.since(ms))
 	if at == len(p.entries) || p.entries[at].momentMs != ms {
 		p.entries, p.bytes = slices.Insert(p.entries, at, pastEntry[T]{ms, bytes, value}), p.bytes+bytes
 	}
 	return &p.entries[at].value
+}
+
+// prune drops the entries that no pin can need at a log time, and makes room for another one.
+func (p *past[T]) prune(nowMs int64) {
+	for len(p.entries) > 0 && (len(p.entries) >= maxPastEntries || p.bytes > maxPastBytes ||
+		p.entries[0].momentMs < nowMs-bus.MaxPinTime.Milliseconds()) {
+		p.lostMs, p.bytes = max(p.lostMs, p.entries[0].momentMs), p.bytes-p.entries[0].bytes
+		p.entries[0] = pastEntry[T]{}
+		p.entries = p.entries[1:]
+	}
+	if len(p.entries) == 0 {
+		p.entries = nil // frees the memory
+	}
 }
 
 // since returns the entries of the changes that a moment does not have.
@@ -77,6 +85,19 @@ type history struct {
 
 func newHistory(logTimeMs int64) history {
 	return history{beganMs: logTimeMs, txns: map[state.PartitionID]*endedTxns{}, cuts: map[string]*past[bus.Doc]{}}
+}
+
+// pruneEveryMs is the interval of log time at which a history is pruned.
+const pruneEveryMs = 60_000
+
+// prune prunes the pasts that get no new entries.
+func (h *history) prune(nowMs int64) {
+	for _, ended := range h.txns {
+		ended.firsts.prune(nowMs)
+	}
+	for _, replaced := range h.cuts {
+		replaced.prune(nowMs)
+	}
 }
 
 // noteEnd records that a transaction with records from an offset on ends at a log time. commitMs is its commit time if

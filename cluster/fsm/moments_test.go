@@ -129,4 +129,8 @@ func TestMomentsHaveTheCutsOfSources(t *testing.T) {
 	}
 	store(1200+bus.MaxPinTime.Milliseconds(), "e")
 	p.endsAre(map[int64]string{1100: "lost", 1150: "0"})
+	p.at(3*bus.MaxPinTime.Milliseconds(), proposal.EncodeTick(nil))
+	if left := p.store.history.cuts[bus.CutKey("shop")]; left.entries != nil || left.bytes != 0 {
+		t.Errorf("an idle source keeps %+v", left)
+	}
 }
