@@ -69,7 +69,10 @@ func (k *Kept) checkBeginning(t *frozenTopic) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if before, known := k.firsts[t.ID]; known && before != first && !t.Internal {
+	if before, known := k.firsts[t.ID]; known && before != first {
+		if t.Internal {
+			return errMomentLost("the oldest rows of a view have been deleted")
+		}
 		return errMomentLost(fmt.Sprintf("the oldest records of topic %q have been deleted", t.Name))
 	}
 	k.firsts[t.ID] = first

@@ -128,6 +128,13 @@ func TestTransactionKeepsItsMoment(t *testing.T) {
 		t.Fatal(err)
 	}
 	inside(`SELECT count(*) FROM entries`, "40001")
+	inside(`SELECT count(*) FROM large`, "4")
+	for _, topic := range n.bus.TopicNames() {
+		if doc, _ := n.bus.Doc(fakebus.DataShard, "checkpoint/"+strings.TrimPrefix(topic, "$results/")); strings.Contains(string(doc.Value), `"query":"large"`) {
+			_ = n.bus.Trim(topic, 0, 1) // the statement shows whether it has worked
+		}
+	}
+	inside(`SELECT count(*) FROM large`, "40001")
 	txn.End()
 	if pinned := n.bus.Pins(); pinned != 0 {
 		t.Errorf("%d moments are still pinned", pinned)
