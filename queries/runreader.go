@@ -25,7 +25,8 @@ func (u *runner) awaitWriters(ctx context.Context, reads spec.Pinned) error {
 }
 
 // awaitCaughtUp returns when the queries that a version reads have caught up, each with what the ones before it have
-// written by then. A query that has caught up once and is now paused or has failed does not hold up its readers.
+// written by then. A query that has caught up once and is now paused or has failed does not keep its readers from
+// starting.
 func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Query, done map[string]bool) error {
 	for i := range v.Reads {
 		w := &v.Reads[i]

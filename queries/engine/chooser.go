@@ -51,7 +51,7 @@ func (c *chooser) pending() []int64 {
 }
 
 // next returns the cut to take, or nil if there is none now.
-func (c *chooser) next(ctx context.Context, canReach func(*moments.Cut) bool) (_ *moments.Cut, err error) {
+func (c *chooser) next(ctx context.Context, canTake func(*moments.Cut) bool) (_ *moments.Cut, err error) {
 	if c.isImpatient() && c.seeker.Waited() >= streamRetry {
 		c.seeker.Done()
 	}
@@ -59,10 +59,10 @@ func (c *chooser) next(ctx context.Context, canReach func(*moments.Cut) bool) (_
 	if err != nil {
 		return nil, err
 	}
-	if c.last, err = c.pinnedBefore(ctx, newest, canReach); err != nil {
+	if c.last, err = c.pinnedBefore(ctx, newest, canTake); err != nil {
 		return nil, err
 	}
-	if !c.last.IsWhole() || !canReach(c.last) {
+	if !c.last.IsWhole() || !canTake(c.last) {
 		if c.last.IsWhole() {
 			c.seeker.Unpin()
 		}
@@ -91,7 +91,7 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 // pinnedBefore returns the cut of the first pinned moment that the newest cut may pass, even if it is not whole yet. It
 // returns the newest one if there is no such moment.
 func (c *chooser) pinnedBefore(
-	ctx context.Context, newest *moments.Cut, canReach func(*moments.Cut) bool,
+	ctx context.Context, newest *moments.Cut, canTake func(*moments.Cut) bool,
 ) (*moments.Cut, error) {
 	for _, ms := range c.pending() {
 		if !newest.MayExceed(ms) {
@@ -101,7 +101,7 @@ func (c *chooser) pinnedBefore(
 		switch {
 		case err != nil:
 			return nil, err
-		case cut.IsWhole() && canReach(cut):
+		case cut.IsWhole() && canTake(cut):
 			c.doneMs = ms
 			return cut, nil
 		case cut.IsWhole(), cut.Lost, c.seeker.Waited() >= pinPatience && (newest.IsWhole() || c.stream):

@@ -84,7 +84,7 @@ func (c *cuts) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {
 		return nil
 	}
-	cut, err := c.chooser.next(ctx, c.canReach)
+	cut, err := c.chooser.next(ctx, c.canTake)
 	switch {
 	case err != nil:
 		return fmt.Errorf("find offsets at which the inputs belong together: %w", err)
@@ -133,6 +133,22 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 		return ends[m.partition], true
 	}
 	return 0, false
+}
+
+// canTake reports whether the job can reach a cut. For a stream, the newest cut does not count if the job is there
+// already while a query has written more. The job would otherwise wait without a limit for that query to end a round.
+func (c *cuts) canTake(cut *moments.Cut) bool {
+	if !c.canReach(cut) {
+		return false
+	}
+	waits := false
+	for _, m := range c.members {
+		if end, _ := m.endIn(cut); !c.stream || cut.Ms != 0 || end > m.next {
+			return true
+		}
+		waits = waits || m.source.Writer != nil && m.end > m.next
+	}
+	return !waits
 }
 
 // canReach reports whether no reader has passed a cut. The newest cut of a source always counts, because a table that

@@ -57,9 +57,6 @@ func (s *Seeker) Try(ctx context.Context) (*Cut, error) {
 		if !pinned.Lost && !s.isStalled() {
 			present.Undecided, present.undecidedMs = pinned.Undecided, pinned.undecidedMs
 			present.Behind = append(present.Behind, pinned.Behind...)
-			if present.IsWhole() {
-				return pinned, nil
-			}
 			return present, nil
 		}
 		s.Unpin()

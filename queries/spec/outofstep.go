@@ -26,7 +26,7 @@ func OutOfStep(inputs []Input) (warnings Warnings) {
 			if !slices.Contains(named, query) && slices.ContainsFunc(inputs, bypasses) {
 				named = append(named, query)
 				warnings = append(warnings, fmt.Sprintf(`%q is read both through query %q and without it, and the two `+
-					`may show different moments, because that query has windows, now(), an interval of "emit" or an end`,
+					`may show different moments, because the results of that query depend on time, as with windows or now()`,
 					topic, query))
 			}
 		}

@@ -181,13 +181,15 @@ func TestStreamGoesOnWithoutACut(t *testing.T) {
 		n := start(t, Limits{})
 		n.want(`CREATE TABLE t (id int); CREATE MATERIALIZED VIEW copied AS SELECT id FROM t;
 			CREATE MATERIALIZED VIEW twice AS SELECT id FROM t UNION ALL SELECT id FROM copied;
-			INSERT INTO t VALUES (1); SELECT count(*) FROM twice`, "2")
+			CREATE MATERIALIZED VIEW positive AS SELECT id FROM twice WHERE id > 0;
+			INSERT INTO t VALUES (1); SELECT count(*) FROM positive`, "2")
 		if err := n.manager.Pause(t.Context(), "copied"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		n.want(`INSERT INTO t VALUES (2)`, "INSERT 0 1")
-		time.Sleep(2 * time.Second)
+		time.Sleep(4 * time.Second)
+		n.want(`SELECT count(*) FROM positive`, `3; view "copied" lacks the newest changes…`)
 		n.want(`SELECT count(*) FROM twice`, `3; view "copied" lacks the newest changes…`)
 		if err := n.manager.Resume(t.Context(), "copied"); err != nil {
 			t.Fatal(err)
