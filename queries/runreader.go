@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
@@ -34,7 +35,7 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 			continue
 		}
 		done[w.ID] = true
-		var backlog writers.Backlog
+		var backlog [][]log.Offset
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
@@ -45,11 +46,12 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 			}
 			if backlog == nil {
 				if err = u.awaitCaughtUp(ctx, r, q, done); err == nil {
-					backlog, err = u.writers.BacklogOf(ctx, q)
+					backlog, err = u.backlogOf(ctx, q)
 				}
 				r.monitor.AwaitsWriter(w.Name)
 			}
-			return saved.CatchUp == nil && backlog.IsRead(saved), err
+			// A query over a source may be held at an older cut, and its readers can begin with that.
+			return saved.CatchUp == nil && (saved.FollowsSource() || saved.HasRead(backlog)), err
 		})
 		r.monitor.AwaitsWriter("")
 		if err != nil {
@@ -57,6 +59,17 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 		}
 	}
 	return nil
+}
+
+// backlogOf returns how far a query has to read its inputs to have all that they have acknowledged.
+func (u *runner) backlogOf(ctx context.Context, q *catalogue.Query) ([][]log.Offset, error) {
+	inputs := q.Parsed.Topics()
+	for _, input := range inputs {
+		if err := u.topics.Barrier(ctx, q.Shard, input.Topic); err != nil {
+			return nil, err
+		}
+	}
+	return u.env.moments.Backlog(inputs)
 }
 
 // awaitWriter waits until a query has a checkpoint that is ready.

@@ -11,6 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
+	"leat/queries/spec"
 )
 
 // Newest returns the present end of each topic by itself: for a source that is its last cut, and for the results of a
@@ -18,6 +19,24 @@ import (
 func (f *Finder) Newest(topics []string) (*Cut, error) {
 	s := search{Finder: f, cut: &Cut{logMs: math.MaxInt64}}
 	return s.run(topics, f.unalignedEnds)
+}
+
+// Backlog returns how far a query has to read its inputs to have what is in them now: the ends of Newest, by input and
+// partition. They are nil for an input that does not exist.
+func (f *Finder) Backlog(inputs []*spec.Source) ([][]log.Offset, error) {
+	topics := make([]string, len(inputs))
+	for i, input := range inputs {
+		topics[i] = input.Topic
+	}
+	s := search{Finder: f, cut: &Cut{}}
+	if _, err := s.run(topics, f.unalignedEnds); err != nil {
+		return nil, err
+	}
+	ends := make([][]log.Offset, len(topics))
+	for i, name := range topics {
+		ends[i], _ = s.endsOf(name)
+	}
+	return ends, nil
 }
 
 // At returns the cut of some topics at a moment, or at bus.Present. It does not wait, so the cut may not be whole yet.
@@ -28,7 +47,7 @@ func (f *Finder) At(ctx context.Context, topics []string, momentMs int64) (*Cut,
 
 // unalignedEnds reads the present ends one after the other.
 func (f *Finder) unalignedEnds(topics []string) (bus.Ends, error) {
-	ends := bus.Ends{Offsets: map[string][]log.Offset{}, Cuts: map[string]bus.CutDoc{}}
+	ends := bus.Ends{Offsets: map[string][]log.Offset{}}
 	for _, name := range topics {
 		topic, _ := f.Topics.Topic(name)
 		for p := range topic.Partitions {
@@ -36,6 +55,9 @@ func (f *Finder) unalignedEnds(topics []string) (bus.Ends, error) {
 			if _, known := ends.Cuts[topic.Source()]; err == nil && topic.Owned && !known {
 				cut := bus.CutDoc{Shard: at.Shard}
 				cut.Doc, err = f.Docs.Doc(at.Shard, bus.CutKey(topic.Source()))
+				if ends.Cuts == nil {
+					ends.Cuts = map[string]bus.CutDoc{}
+				}
 				ends.Cuts[topic.Source()] = cut
 			}
 			if err != nil {
@@ -209,8 +231,11 @@ func (s *search) placeByInputs(w writer) {
 	reached, passed := w.saved.EndsRound(), false
 	for i, topic := range w.saved.Inputs {
 		read := &w.saved.Sources[i]
-		ends := s.endsOf(topic, read.TopicID)
-		reached = reached && ends != nil
+		ends, id := s.endsOf(topic)
+		if ends == nil || id != read.TopicID {
+			reached = false
+			continue
+		}
 		for p, end := range ends {
 			var at log.Offset // in a partition that the job has not found yet
 			if p < len(read.Partitions) {
@@ -229,16 +254,14 @@ func (s *search) placeByInputs(w writer) {
 	}
 }
 
-// endsOf returns the offsets to which a query reads a topic at the cut; nil if they are not known.
-func (s *search) endsOf(name string, id uint64) []log.Offset {
-	topic, exists := s.Topics.Topic(name)
-	switch {
-	case !exists || topic.ID != id:
-		return nil
-	case topic.Owned:
-		return []log.Offset{s.cut.Sources[topic.Source()].Topics[id].End}
+// endsOf returns the offsets to which a query reads a topic at the cut, or nil if they are not known. It also returns
+// the ID of the topic.
+func (s *search) endsOf(name string) ([]log.Offset, uint64) {
+	topic, _ := s.Topics.Topic(name)
+	if topic.Owned {
+		return []log.Offset{s.cut.Sources[topic.Source()].Topics[topic.ID].End}, topic.ID
 	}
-	return s.cut.Offsets[name]
+	return s.cut.Offsets[name], topic.ID
 }
 
 // placeByTime checks that the results which a query had committed before the moment end with a round.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -57,6 +56,8 @@ type Patience struct {
 	// Populated makes it an error if a view has no result after that time, because a table that it reads is being copied
 	// or backfilled. The database may never have had the state that the empty view shows.
 	Populated bool
+	// Past means that the statement reads at a moment that has been chosen before. It needs only the notices.
+	Past bool
 }
 
 // Await returns when this node has the records that were acknowledged before the call, and the views among the tables
@@ -77,14 +78,18 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 				w.until = began.Add(min(p.Most, delayedPatience))
 			}
 			w.futile = stale != nil && stale.Stalled
-			err = w.awaitView(ctx, t.Writer)
+			if !p.Past {
+				err = w.awaitView(ctx, t.Writer)
+			}
 			w.futile = false
 			for _, c := range r.Caveats(t.Writer.Name) {
 				notices.add("%s", c.Message)
 			}
 		default:
 			topic, _ := r.config.Topics.Topic(t.Topic)
-			_, err = w.ends(ctx, topic)
+			if !p.Past {
+				err = w.awaitTopic(ctx, topic)
+			}
 			w.noticeSource(topic)
 		}
 		if err != nil {
@@ -124,35 +129,28 @@ func (w *waiting) confirm(ctx context.Context, shard uint64) error {
 	return w.config.Confirm(ctx, shard)
 }
 
-// ends returns the offsets after the acknowledged records of a topic. The topic of a source ends at its cut.
-func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, error) {
-	topics, ends := w.config.Topics, make([]log.Offset, topic.Partitions)
+// awaitTopic returns when this node can read the acknowledged records of a topic.
+func (w *waiting) awaitTopic(ctx context.Context, topic bus.Topic) error {
 	for p := range topic.Partitions {
-		at, err := topics.Partition(topic.Name, p)
+		at, err := w.config.Topics.Partition(topic.Name, p)
 		if err == nil {
 			err = w.confirm(ctx, at.Shard)
 		} else { // it may just have been created through another node
-			err = topics.Barrier(ctx, bus.MetaShard, topic.Name)
+			err = w.config.Topics.Barrier(ctx, bus.MetaShard, topic.Name)
 		}
-		if err == nil {
-			at, err = w.awaitTransactions(ctx, topic.Name, p)
-		}
-		ends[p] = at.Next
-		if err == nil && topic.Owned {
-			var cut bus.Cut
-			cut, err = w.cutOf(nil, at.Shard, topic.Source())
-			ends[p] = cut.Topics[topic.ID].End
+		if err == nil && !topic.Owned { // a source has no transactions of producers
+			err = w.awaitTransactions(ctx, topic.Name, p)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return ends, nil
+	return nil
 }
 
-// awaitTransactions returns the status of a partition once its acknowledged records can be read. It does not wait for a
+// awaitTransactions returns once the acknowledged records of a partition can be read. It does not wait for a
 // transaction that withholds only uncommitted records.
-func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) (bus.Partition, error) {
+func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) error {
 	topics := w.config.Topics
 	at, err := topics.Partition(topic, p)
 	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
@@ -164,7 +162,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 		if impatient != nil && (w.futile && !w.patience.Writes || left <= 0) {
 			why := monitor.TransactionWait(topic, at.Hold())
 			if w.patience.Writes {
-				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
+				return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
 					WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
 			}
 			w.notices.add("the rows lack the newest changes, because %s; %s", why.Message, why.Advice)
@@ -172,19 +170,19 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 		}
 		moved, err := topics.Wait(topic, p, at.Next)
 		if err != nil {
-			return at, err
+			return err
 		}
 		select {
 		case <-moved:
 		case <-impatient:
 		case <-ctx.Done():
-			return at, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 		if impatient == nil { // the wait for another statement uses up no patience
 			w.until = time.Now().Add(left)
 		}
 	}
-	return at, err
+	return err
 }
 
 // awaitView waits for the queries that a view reads, and then for its own.
@@ -203,15 +201,27 @@ func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
 	}
 	w.futile = w.futile || q.Paused
 	defer func() { w.futile = call.futile }()
-	var goal [][]log.Offset
-	for _, input := range q.Parsed.Topics() {
-		ends, err := w.inputEnds(ctx, q, input)
-		if err != nil {
+	inputs, gaveUpBefore := q.Parsed.Topics(), w.gaveUp
+	w.gaveUp = false
+	defer func() { w.gaveUp = w.gaveUp || gaveUpBefore }()
+	for _, input := range inputs {
+		if err := w.awaitInput(ctx, q, input); err != nil {
 			return err
 		}
-		goal = append(goal, ends)
 	}
+	goal, err := w.config.Moments.Backlog(inputs)
+	if err != nil {
+		return err
+	}
+	// A query that reads a stopped one together with other inputs cannot go on.
+	w.futile = w.futile || w.gaveUp && len(inputs) > 1 && q.Parsed.Rows.IsTable() && w.isInStep(q)
 	return w.awaitGoal(ctx, q, goal)
+}
+
+// isInStep reports whether a query reads its inputs only up to cuts, see checkpoint.Checkpoint.Inputs.
+func (w *waiting) isInStep(q *catalogue.Query) bool {
+	saved, _ := w.checkpointOf(q) // hasReached returns the error
+	return saved != nil && saved.Inputs != nil
 }
 
 // awaitGoal waits until a query has processed its inputs up to goal.
@@ -243,53 +253,47 @@ func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal [][]lo
 	}
 }
 
-// inputEnds returns how far a query has to read one of its inputs.
-func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec.Source) ([]log.Offset, error) {
+// awaitInput waits until one of the inputs of a query has all that was acknowledged before the statement.
+func (w *waiting) awaitInput(ctx context.Context, q *catalogue.Query, input *spec.Source) error {
 	if input.Writer == nil {
 		topic, exists := w.config.Topics.Topic(input.Topic)
 		if !exists && bus.ValidTopic(input.Topic) {
 			w.notices.add("view %q no longer changes, because topic %q has been deleted", q.Name, input.Topic)
 			w.gaveUp = true
 		}
-		return w.ends(ctx, topic)
+		return w.awaitTopic(ctx, topic)
 	}
-	writer, err := w.version(input.Writer)
-	if err != nil {
+	if _, err := w.version(input.Writer); err != nil {
 		w.notices.add("view %q lacks the newest changes until it has been rebuilt with the new results of query %q", q.Name,
 			input.Writer.Name)
-		w.gaveUp = true
-		return nil, nil
+		w.gaveUp, w.futile = true, true
+		return nil
 	}
 	w.readers = append(w.readers, q)
-	err = w.awaitView(ctx, input.Writer)
-	w.readers = w.readers[:len(w.readers)-1]
-	if err != nil {
-		return nil, err
-	}
-	saved, err := w.checkpointOf(writer)
+	defer func() { w.readers = w.readers[:len(w.readers)-1] }()
+	return w.awaitView(ctx, input.Writer)
+}
+
+// whyHopeless says why a query will not process its inputs in time, or returns "".
+func (w *waiting) whyHopeless(q *catalogue.Query) string {
 	switch {
-	case saved == nil:
-		return nil, err
-	case saved.Whole != nil:
-		return []log.Offset{*saved.Whole}, nil
+	case q.Paused:
+		return "is paused"
+	case w.config.Jobs.HasFailed(q):
+		return "has failed"
+	case time.Now().After(w.until):
+		return "is behind"
 	}
-	at, err := w.config.Topics.Partition(input.Topic, 0)
-	if fault.KindOf(err) == fault.NotFound {
-		return nil, nil
-	}
-	return []log.Offset{at.Next}, err
+	return ""
 }
 
 // givesUp reports whether the wait for a query that is behind has to end. A notice then says why.
 func (w *waiting) givesUp(q *catalogue.Query) bool {
-	why := "is behind"
+	why := w.whyHopeless(q)
 	switch {
-	case q.Paused:
-		why = "is paused"
-	case w.config.Jobs.HasFailed(q):
-		why = "has failed"
-	case time.Now().After(w.until):
+	case why != "":
 	case w.futile, w.readsUnpopulated(q), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed): // waiting is of no use
+		why = "is behind"
 	default:
 		stale := w.config.Jobs.Stale(q.Name) // it may have become stale during the wait
 		if stale == nil || !stale.Stalled {
@@ -307,7 +311,7 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
 	for i := range q.Reads {
 		writer, err := w.version(&q.Reads[i])
-		if err != nil { // inputEnds has added a notice
+		if err != nil { // awaitInput has added a notice
 			continue
 		}
 		saved, _ := w.checkpointOf(writer) // hasReached has returned the error

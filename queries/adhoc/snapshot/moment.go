@@ -8,7 +8,6 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
 	"leat/queries/moments"
 	"leat/queries/results/view"
 	"leat/queries/spec"
@@ -148,13 +147,18 @@ func (m *Moment) holdViews(ctx context.Context) error {
 // futility says why the wait for a cut has to end, or returns "".
 func (m *Moment) futility(cut *moments.Cut) string {
 	for _, behind := range cut.Behind {
+		if behind.Name == "" {
+			continue
+		}
 		q, err := m.config.Catalogue.Readable(behind.Name)
-		switch {
-		case behind.Name == "":
-		case err != nil || q.ID != behind.ID:
+		if err != nil || q.ID != behind.ID {
 			return fmt.Sprintf("query %q has been rebuilt or deleted", behind.Name)
-		case m.whyHopeless(q) != "":
-			return fmt.Sprintf(`the query of view %q %s; "leat query show %[1]s" says more`, q.Name, m.whyHopeless(q))
+		}
+		if why := m.whyHopeless(q); why != "" {
+			return fmt.Sprintf(`the query of view %q %s; "leat query show %[1]s" says more`, q.Name, why)
+		}
+		if stale := m.config.Jobs.Stale(q.Name); stale != nil && stale.Stalled {
+			return fmt.Sprintf("view %q is stale: %s; %s", q.Name, stale.Message, stale.Advice)
 		}
 	}
 	switch {
@@ -165,22 +169,6 @@ func (m *Moment) futility(cut *moments.Cut) string {
 			`"leat transactions list" shows them`, cut.Undecided[0])
 	}
 	return "the query of a view has not started"
-}
-
-// whyHopeless says why a query will not reach a cut in time, or returns "".
-func (m *Moment) whyHopeless(q *catalogue.Query) string {
-	switch {
-	case q.Paused:
-		return "is paused"
-	case m.config.Jobs.HasFailed(q):
-		return "has failed"
-	case time.Now().After(m.until):
-		return "is behind"
-	}
-	if stale := m.config.Jobs.Stale(q.Name); stale != nil && stale.Stalled {
-		return "is stale: " + stale.Message
-	}
-	return ""
 }
 
 // endWithRounds makes the results of each query end with its last round. A stream that is behind shows all rows that it

@@ -153,6 +153,11 @@ func TestPausedViewStopsOnlyItsReaders(t *testing.T) {
 		synctest.Wait()
 		n.want(move(0)+`; SELECT moves, (SELECT sum(moves) FROM ledger) FROM total`, "2|2")
 		n.want(`SELECT sum(moves), (SELECT sum(moves) FROM ledger) FROM third`, `0|2; view "third" lacks the newest changes…`)
+		began := time.Now()
+		n.want(`TABLE audit`, `0|0; view "third" lacks the newest changes…`)
+		if waited := time.Since(began); waited > time.Second {
+			t.Errorf("the statement has waited %s for a view that cannot go on", waited)
+		}
 		n.wantOf(Request{SQL: `SELECT sum(moves) FROM third`, Transaction: txn}, "55000")
 		txn.End()
 

@@ -95,7 +95,7 @@ func (e *execution) await(
 	if err := e.awaitSources(ctx, tables); err != nil {
 		return snapshot.Moment{}, err
 	}
-	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true}
+	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true, Past: e.keptMoment().IsChosen()}
 	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
 }
 

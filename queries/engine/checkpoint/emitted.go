@@ -5,16 +5,20 @@ import "leat/log"
 // HasEmitted reports whether the results up to the checkpoint have all rows that follow from the records before some
 // offsets. ends has these by source and partition.
 func (c *Checkpoint) HasEmitted(ends [][]log.Offset) bool {
-	if c.CatchUp != nil || c.Draining {
-		return false
-	}
+	return c.CatchUp == nil && !c.Draining && c.hasReached(ends, true)
+}
+
+// HasRead is like HasEmitted, but the query may still hold back the rows.
+func (c *Checkpoint) HasRead(ends [][]log.Offset) bool { return c.hasReached(ends, false) }
+
+func (c *Checkpoint) hasReached(ends [][]log.Offset, emitted bool) bool {
 	for i, source := range c.Sources[:min(len(c.Sources), len(ends))] {
 		for p, end := range ends[i] {
 			var at PartitionProgress // of a partition that the job has not found yet
 			if p < len(source.Partitions) {
 				at = source.Partitions[p]
 			}
-			if at.Emitted != nil {
+			if emitted && at.Emitted != nil {
 				at.Offset = *at.Emitted
 			}
 			if at.Offset < end && !at.Finished() {
