@@ -86,13 +86,16 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scop
 	return c, nil
 }
 
-// follow makes all passes end at cuts, and begins the first one again.
-func (c *catchUp) follow(ctx context.Context, cuts *cuts) error {
+// follow makes all passes end at cuts, and begins the first one again. hasRound is that of the checkpoint.
+func (c *catchUp) follow(ctx context.Context, cuts *cuts, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
 		if _, err := r.hasRows(c.topics); err != nil {
 			return err
 		}
+	}
+	if !hasRound {
+		cuts.skipPinsBeforeTrims()
 	}
 	return c.beginPass(ctx)
 }

@@ -47,7 +47,7 @@ func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoi
 		all := &cuts{topics: b, docs: b}
 		all.chooser.seeker.Finder = &moments.Finder{Topics: b, Docs: b}
 		all.addReaders(scope, s.readers, saved)
-		err = c.follow(t.Context(), all)
+		err = c.follow(t.Context(), all, false)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -79,6 +79,15 @@ func (c *cuts) addReaders(scope cutScope, readers []*partitionReader, from *chec
 	c.stream, c.chooser.aligns, c.chooser.stream = scope.stream, scope.aligned && !isAlone, scope.stream
 }
 
+// skipPinsBeforeTrims is for a job that has not ended a round. The rows that a view has kept of trimmed results lack
+// those that were replaced before the trim, so they do not lead to the moments that are pinned already.
+func (c *cuts) skipPinsBeforeTrims() {
+	isTrimmed := func(m *cutMember) bool { return m.source.Writer != nil && m.source.Table && m.first != 0 }
+	if pending := c.chooser.pending(); pending != nil && slices.ContainsFunc(c.members, isTrimmed) {
+		c.chooser.doneMs = slices.Max(pending)
+	}
+}
+
 // take lets the readers go on to the next cut if there is one, and stores their limits in ends.
 func (c *cuts) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {

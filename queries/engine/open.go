@@ -130,7 +130,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 	all := &cuts{topics: j.topics, docs: j.store.docs}
 	all.chooser = chooser{seeker: moments.Seeker{Finder: j.finder, Clock: j.clock}, pinned: pinned}
 	all.addReaders(j.scope, j.flow.sources.readers, saved)
-	return j.catchUp.follow(ctx, all)
+	return j.catchUp.follow(ctx, all, saved.HasRound())
 }
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.

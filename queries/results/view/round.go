@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/catalogue"
+	"leat/queries/results/output"
 )
 
 // A table has only the newest rows, because all readers of a node share it. A statement that needs the rows of another
@@ -85,12 +86,12 @@ func (p *patch) find(ctx context.Context, from, to log.Offset) error {
 		return err
 	}
 	if min(from, to) < l.copy.Results {
-		return fault.New(fault.OutOfRange, "offset_out_of_range", "the results of query %q have been trimmed", l.query.Name)
+		return p.errTrimmed()
 	}
 	if from < to {
 		return p.scan(ctx, from, to, p.set)
 	}
-	missing := map[string]bool{}
+	missing, end := map[string]bool{}, to
 	err := p.scan(ctx, to, from, func(r record) {
 		missing[string(r.group)] = true
 		p.set(record{group: r.group})
@@ -109,7 +110,26 @@ func (p *patch) find(ctx context.Context, from, to log.Offset) error {
 		}
 		to = begin
 	}
+	if err == nil && len(missing) > 0 && l.copy.Results > 0 {
+		err = p.checkCopy(end)
+	}
 	return err
+}
+
+// checkCopy returns an error if the copy of trimmed rows may lack some that the view had at an offset. A trim leaves
+// out the rows that have been replaced by then.
+func (p *patch) checkCopy(end log.Offset) error {
+	l := p.logs
+	doc, err := l.docs.Doc(l.query.Shard, CopyKey(l.query.ID))
+	if ms, ok := output.TimeAt(l.topics, l.topic(), 0, end); err == nil && (!ok || ms <= doc.UpdatedMs) {
+		return p.errTrimmed()
+	}
+	return err
+}
+
+func (p *patch) errTrimmed() error {
+	return fault.New(fault.OutOfRange, "offset_out_of_range", "the results of query %q have been trimmed",
+		p.logs.query.Name)
 }
 
 // scan calls visit for the records of the wanted groups between two positions.

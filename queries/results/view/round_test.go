@@ -72,6 +72,10 @@ func TestRowsOfOtherRounds(t *testing.T) {
 		if _, err := r.Scan(t.Context(), r.query, Round{End: &ends[0], MaxBytes: 1000}); fault.KindOf(err) != fault.OutOfRange {
 			t.Errorf("with too little memory: %v", err)
 		}
+		r.check(r.trim(ends[0])) // the copy lacks the rows that have been replaced since
+		if _, err := r.Scan(t.Context(), r.query, Round{End: &ends[1], MaxBytes: 1 << 20}); fault.KindOf(err) != fault.OutOfRange {
+			t.Errorf("after a trim of earlier rows: %v", err)
+		}
 		r.check(r.trim(ends[5]))
 		if _, err := r.Scan(t.Context(), r.query, Round{End: &ends[0], MaxBytes: 1 << 20}); fault.KindOf(err) != fault.OutOfRange {
 			t.Errorf("after a trim: %v", err)
