@@ -61,6 +61,11 @@ func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 			return ends, err
 		}
 		part.copyTo(&ends)
+		for _, id := range part.found.Trimmed {
+			if t := m.shards.meta().store.TopicByID(id); t != nil && !slices.Contains(ends.Trimmed, t.Name) {
+				ends.Trimmed = append(ends.Trimmed, t.Name)
+			}
+		}
 		if part.shared {
 			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
 		}

@@ -181,6 +181,7 @@ func (a *applier) trim(trim state.Trim) uint64 {
 		return 0
 	}
 	moved := uint64(trim.First - have.First)
+	a.publish(func() { a.store.history.trimmed[trim.ID] = a.store.state.LogTimeMs() })
 	p.Trim(trim.First) // first, because the state then forgets which of the records were aborted
 	a.do(trim)
 	if have.OpenTxns() > 0 {
@@ -281,6 +282,7 @@ func (a *applier) remove(id state.PartitionID) {
 	a.publish(func() {
 		delete(a.store.logs, id)
 		delete(a.store.history.txns, id)
+		delete(a.store.history.trimmed, id)
 		a.store.dropped = append(a.store.dropped, id)
 	})
 	_ = p.Close() // running reads can still finish

@@ -80,11 +80,15 @@ type endedTxns struct {
 type history struct {
 	beganMs int64 // the log time at which it began
 	txns    map[state.PartitionID]*endedTxns
-	cuts    map[string]*past[bus.Doc] // by key: the version that was replaced first
+	cuts    map[string]*past[bus.Doc]   // by key: the version that was replaced first
+	trimmed map[state.PartitionID]int64 // the log time of the last trim
 }
 
 func newHistory(logTimeMs int64) history {
-	return history{beganMs: logTimeMs, txns: map[state.PartitionID]*endedTxns{}, cuts: map[string]*past[bus.Doc]{}}
+	return history{
+		beganMs: logTimeMs, txns: map[state.PartitionID]*endedTxns{}, cuts: map[string]*past[bus.Doc]{},
+		trimmed: map[state.PartitionID]int64{},
+	}
 }
 
 // pruneEveryMs is the interval of log time at which a history is pruned.
@@ -136,6 +140,7 @@ type Ends struct {
 	// CommitMs is at least the commit time of each transaction over several shards that Offsets include.
 	CommitMs int64
 	Lost     bool
+	Trimmed  []uint64 // the IDs of the topics with a partition that has been trimmed since the moment
 }
 
 // Ends returns where some partitions end at a moment or at bus.Present, and the cuts that some sources have there.
@@ -167,6 +172,9 @@ func (s *Store) stableEnds(ids []state.PartitionID, logs []*log.Partition, sourc
 	}
 	for i, id := range ids {
 		e.Offsets[i] = max(logs[i].First(), s.visibility(id, logs[i].Next()).Stable)
+		if atMs != bus.Present && s.history.trimmed[id] >= atMs {
+			e.Trimmed = append(e.Trimmed, id.Topic)
+		}
 		p := s.state.Partition(id)
 		if p == nil || p.MoveState >= state.Fenced { // its next records are appended in another shard
 			e.DecidedMs = 0

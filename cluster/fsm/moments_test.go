@@ -56,6 +56,11 @@ func TestMomentsHaveTheRecordsBeforeThem(t *testing.T) {
 	p.at(1060, proposal.EncodeAdvance(nil, 1200))
 	p.at(1070, plainBatch("c")) // log time does not go back
 	p.endsAre(map[int64]string{1050: "1", 1100: "2", 1200: "2", bus.Present: "3"})
+	p.at(1210, trimLedger(1))
+	p.at(1250, proposal.EncodeTick(nil))
+	if before, after := p.ends(1200).Trimmed, p.ends(1250).Trimmed; before == nil || after != nil {
+		t.Errorf("the moments before and after a trim have the trimmed topics %v and %v", before, after)
+	}
 }
 
 // TestMomentsKeepTheirEndsWhenTransactionsEnd: a transaction belongs to the moments after its end, wherever its records

@@ -33,6 +33,8 @@ type Ends struct {
 	LogMs int64
 	// Lost means that the moment is no longer known, because it is too old or a replica has started since.
 	Lost bool
+	// Trimmed has the topics whose first records have been deleted since the moment.
+	Trimmed []string
 	// Awaited are the shards that may still get records or commits from before AwaitedMs.
 	Awaited   []uint64
 	AwaitedMs int64

@@ -2,11 +2,11 @@ package snapshot
 
 import (
 	"context"
-	"fmt"
+	"slices"
 	"sync"
 
-	"leat/log"
 	"leat/log/bus"
+	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -16,8 +16,7 @@ type Kept struct {
 	mu      sync.Mutex
 	ms      int64 // 0 until it has been chosen
 	release func()
-	// firsts has, by the ID of a topic, the sum of the first offsets of its partitions when it was first read.
-	firsts map[uint64]log.Offset
+	inputs  []spec.Input // of the statements so far
 }
 
 // moment returns the moment, and chooses it at the first call.
@@ -32,7 +31,6 @@ func (k *Kept) moment(ctx context.Context, r *Reader) (_ int64, err error) {
 			"a transaction cannot keep its moment until all nodes of the cluster have been upgraded").
 			WithHint("Use the isolation level READ COMMITTED until then.")
 	}
-	k.firsts = map[uint64]log.Offset{}
 	k.ms, k.release, err = r.config.Moments.PinAll(ctx, func(ctx context.Context) error {
 		return r.config.Topics.Barrier(ctx, bus.MetaShard)
 	})
@@ -57,26 +55,18 @@ func (k *Kept) Release() bool {
 		return false
 	}
 	k.release()
-	k.ms, k.release = 0, nil
+	k.ms, k.release, k.inputs = 0, nil, nil
 	return true
 }
 
-// checkBeginning returns an error if a topic has lost records that an earlier statement has seen.
-func (k *Kept) checkBeginning(t *frozenTopic) error {
-	var first log.Offset
-	for _, p := range t.partitions {
-		first += p.First
-	}
+// withEarlier notes the inputs of a statement, and returns them together with those of the earlier ones.
+func (k *Kept) withEarlier(inputs []spec.Input) []spec.Input {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if before, known := k.firsts[t.ID]; known && before != first {
-		if t.Internal {
-			return errMomentLost("the oldest rows of a view have been deleted")
-		}
-		return errMomentLost(fmt.Sprintf("the oldest records of topic %q have been deleted", t.Name))
+	for _, in := range inputs {
+		k.inputs = withInput(k.inputs, in)
 	}
-	k.firsts[t.ID] = first
-	return nil
+	return slices.Clone(k.inputs)
 }
 
 func errMomentLost(why string) error {

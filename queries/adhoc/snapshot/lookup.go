@@ -40,7 +40,7 @@ func (r *Reader) Lookup(ctx context.Context, t Table, m *Moment) (rows log.Block
 		}
 		ends = map[int32]log.Offset{0: at.End}
 	}
-	if err := cmp.Or(m.end(frozen), frozen.endAt(ends)); err != nil {
+	if err := cmp.Or(m.end(ctx, frozen), frozen.endAt(ends)); err != nil {
 		return rows, false, err
 	}
 	return r.lookup(ctx, t, m, frozen)

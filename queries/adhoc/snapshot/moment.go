@@ -32,12 +32,15 @@ type Moment struct {
 func (m *Moment) Fix(ctx context.Context, kept *Kept) error {
 	m.kept = kept
 	inputs := inputsOf(m.tables)
-	for _, text := range spec.OutOfStep(inputs) {
-		m.notices.add("%s", text)
-	}
 	topics := make([]string, len(inputs))
 	for i, in := range inputs {
 		topics[i] = in.Topic
+	}
+	if kept != nil && inputs != nil {
+		inputs = kept.withEarlier(inputs)
+	}
+	for _, text := range spec.OutOfStep(inputs) {
+		m.notices.add("%s", text)
 	}
 	if kept != nil {
 		return m.fixKept(ctx, topics)
@@ -72,12 +75,19 @@ func inputsOf(tables []Table) (inputs []spec.Input) {
 		if t.Kind == sqltable.Query {
 			in = spec.Input{Topic: t.Writer.Topic(), Writer: t.Writer}
 		}
-		known := slices.ContainsFunc(inputs, func(other spec.Input) bool { return other.Topic == in.Topic })
-		if t.Kind != sqltable.Namespace && !known {
-			inputs = append(inputs, in)
+		if t.Kind != sqltable.Namespace {
+			inputs = withInput(inputs, in)
 		}
 	}
 	return inputs
+}
+
+// withInput adds an input to a list unless its topic is in it.
+func withInput(list []spec.Input, in spec.Input) []spec.Input {
+	if slices.ContainsFunc(list, func(other spec.Input) bool { return other.Topic == in.Topic }) {
+		return list
+	}
+	return append(list, in)
 }
 
 // needsCut reports whether the newest rows of the tables may not belong together. They do within one partition, and in
@@ -150,8 +160,8 @@ func (m *Moment) futility(cut *moments.Cut) string {
 		if behind.Name == "" {
 			continue
 		}
-		q, err := m.config.Catalogue.Readable(behind.Name)
-		if err != nil || q.ID != behind.ID {
+		q, err := m.version(&spec.Writer{Name: behind.Name, ID: behind.ID})
+		if err != nil {
 			return fmt.Sprintf("query %q has been rebuilt or deleted", behind.Name)
 		}
 		if why := m.whyHopeless(q); why != "" {
@@ -169,6 +179,12 @@ func (m *Moment) futility(cut *moments.Cut) string {
 			`"leat transactions list" shows them`, cut.Undecided[0])
 	}
 	return "the query of a view has not started"
+}
+
+// isReplaced reports whether a query that has started is no longer the one with its name.
+func (m *Moment) isReplaced(q moments.Query) bool {
+	_, err := m.version(&spec.Writer{Name: q.Name, ID: q.ID})
+	return q.Name != "" && err != nil
 }
 
 // endWithRounds makes the results of each query end with its last round. A stream that is behind shows all rows that it
@@ -200,6 +216,8 @@ func (m *Moment) fixKept(ctx context.Context, topics []string) error {
 			return err
 		case cut.Lost:
 			return errMomentLost("it is too old, or a node or a query has started since")
+		case slices.ContainsFunc(cut.Behind, m.isReplaced):
+			return errMomentLost("a query has been rebuilt or deleted")
 		case cut.IsWhole():
 			m.cut = cut
 			return nil
@@ -224,7 +242,7 @@ func (m *Moment) round(of *spec.Writer, maxBytes int64) view.Round {
 }
 
 // end makes a topic end at the cut. The caller ends the table of a source itself, see cutOf.
-func (m *Moment) end(t *frozenTopic) error {
+func (m *Moment) end(ctx context.Context, t *frozenTopic) error {
 	if m == nil || m.cut == nil || m.cut.Offsets[t.Name] == nil || t.Owned {
 		return nil
 	}
@@ -235,10 +253,22 @@ func (m *Moment) end(t *frozenTopic) error {
 	for p, end := range m.cut.Offsets[t.Name] {
 		ends[int32(p)] = end
 	}
-	if err := t.endAt(ends); err != nil || m.kept == nil {
+	if err := t.endAt(ends); err != nil || !m.patience.Past {
 		return err
 	}
-	return m.kept.checkBeginning(t)
+	return m.checkBeginning(ctx, t)
+}
+
+// checkBeginning returns an error if a topic has lost its first records since an earlier statement chose the moment.
+func (m *Moment) checkBeginning(ctx context.Context, t *frozenTopic) error {
+	ends, err := m.config.Moments.Log.Ends(ctx, []string{t.Name}, m.cut.Ms)
+	switch {
+	case err != nil || ends.Trimmed == nil:
+		return err
+	case t.Internal:
+		return errMomentLost("the oldest rows of a view have been deleted")
+	}
+	return errMomentLost(fmt.Sprintf("the oldest records of topic %q have been deleted", t.Name))
 }
 
 // cutOf returns the cut of a source, which must not be changed.

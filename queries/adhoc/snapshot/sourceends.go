@@ -84,6 +84,9 @@ func (r *Reader) sourceEnds(p *plan.Plan, m *Moment, notices *Notices) (map[stri
 	}
 	for _, t := range tables {
 		if e := t.check(); e != nil {
+			if m != nil && m.kept != nil && t.cut.Whole && t.cut.PendingColumns == nil {
+				return nil, errMomentLost(fmt.Sprintf("the columns of table %q have changed", t.topic.Name))
+			}
 			r.addSourceCause(e)
 			e.lasts = e.lasts || m != nil && m.kept != nil // its cut stays the same
 			return nil, e

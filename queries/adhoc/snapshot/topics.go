@@ -73,7 +73,7 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 	}
 	for i := range run.Plan.Sources {
 		s := &run.Plan.Sources[i]
-		if err := t.freeze(s, run.Moment, ends); err != nil {
+		if err := t.freeze(ctx, s, run.Moment, ends); err != nil {
 			return nil, err
 		}
 		if s.Writer == nil {
@@ -111,7 +111,7 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 func (t Table) isView() bool { return t.Kind == sqltable.Query && t.IsServed() }
 
 // freeze fixes the ends of a topic. sourceEnds has those of the tables of sources.
-func (t *topics) freeze(s *plan.Source, m *Moment, sourceEnds map[string]log.Offset) error {
+func (t *topics) freeze(ctx context.Context, s *plan.Source, m *Moment, sourceEnds map[string]log.Offset) error {
 	topic, exists := t.SourceTopics.Topic(s.Topic)
 	if !exists {
 		if s.Writer != nil { // the query has not started, for which there is a notice
@@ -128,7 +128,7 @@ func (t *topics) freeze(s *plan.Source, m *Moment, sourceEnds map[string]log.Off
 	if end, ok := sourceEnds[s.Topic]; ok {
 		return frozen.endAt(map[int32]log.Offset{0: end})
 	}
-	return m.end(frozen)
+	return m.end(ctx, frozen)
 }
 
 func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Partition, err error) {

@@ -123,7 +123,6 @@ func TestTransactionKeepsItsMoment(t *testing.T) {
 
 	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 1`, "UPDATE 1; the write is stored at once…")
 	inside(`SELECT moves FROM total`, "14")
-	inside(`SELECT count(*) FROM entries`, "6")
 	if err := n.bus.Trim("entries", 0, 3); err != nil {
 		t.Fatal(err)
 	}
@@ -213,6 +212,9 @@ func TestViewsThatAreOutOfStepGetAWarning(t *testing.T) {
 	n.want(`SELECT n, (SELECT count(*) FROM t) FROM doubled`, "2|1; "+warning)
 	n.want(`CREATE MATERIALIZED VIEW v AS SELECT n, (SELECT count(*) FROM t) FROM doubled`,
 		"CREATE MATERIALIZED VIEW; "+warning)
+	txn := new(Transaction)
+	defer txn.End()
+	n.wantOf(Request{SQL: `SELECT count(*) FROM t; TABLE doubled`, Transaction: txn}, "2; "+warning)
 	n.want(`SELECT future.n, doubled.n, (SELECT count(*) FROM u) FROM future, doubled`, "1|2|0")
 }
 

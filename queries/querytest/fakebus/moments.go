@@ -20,6 +20,7 @@ type moments struct {
 type passedMoments struct {
 	lastMs  int64
 	offsets map[uint64][]log.Offset // by the ID of a topic
+	firsts  map[*log.Partition]log.Offset
 	docs    map[docKey]bus.Doc
 }
 
@@ -62,6 +63,9 @@ func (b *Bus) Ends(_ context.Context, topics []string, atMs int64) (bus.Ends, er
 		if atMs != bus.Present {
 			clear(ends.Offsets[name])
 			copy(ends.Offsets[name], at.offsets[t.ID])
+			if slices.ContainsFunc(t.parts, func(p *log.Partition) bool { return p.First() > at.firsts[p] }) {
+				ends.Trimmed = append(ends.Trimmed, name)
+			}
 		}
 		if t.Owned {
 			ends.Cuts[t.Source()] = bus.CutDoc{Doc: at.docs[docKey{t.shard, bus.CutKey(t.Source())}], Shard: t.shard}
@@ -82,8 +86,12 @@ func (b *Bus) Advance(_ uint64, toMs, _ int64) <-chan struct{} {
 	if toMs > b.moments.nowMs {
 		now := passedMoments{lastMs: toMs, offsets: map[uint64][]log.Offset{}, docs: maps.Clone(b.docs)}
 		maps.DeleteFunc(now.docs, func(key docKey, _ bus.Doc) bool { return !bus.IsCutKey(key.key) })
+		now.firsts = map[*log.Partition]log.Offset{}
 		for _, t := range b.topics {
 			now.offsets[t.ID] = b.stableOffsets(t)
+			for _, p := range t.parts {
+				now.firsts[p] = p.First()
+			}
 		}
 		b.moments.nowMs, b.moments.passed = toMs, append(b.moments.passed, now)
 	}
