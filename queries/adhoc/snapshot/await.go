@@ -364,5 +364,9 @@ func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, err
 	c := latest(saved, &activity)
 	begun := c.Epoch > 0 || activity.Settled != nil ||
 		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.WrittenMs)) > firstEpochTime
+	if saved.Ends != nil && !c.HasEmitted(goal) {
+		w.notices.add("view %q lacks the newest changes, because a rebuild is replacing its query", q.Name)
+		w.gaveUp = true
+	}
 	return saved.Completed || begun && c.HasEmitted(goal), nil
 }
