@@ -124,7 +124,8 @@ func alignmentWait(c activity.CutWait) Wait {
 	if c.Query != "" {
 		return Wait{waitSource,
 			fmt.Sprintf("the query writes nothing until query %q has caught up with its other inputs", c.Query),
-			fmt.Sprintf(`it then continues by itself; "leat query show %s" says why that query is behind`, c.Query)}
+			fmt.Sprintf(`"leat query show %s" says whether that query is paused, has failed or is behind; this one `+
+				`continues by itself afterwards`, c.Query)}
 	}
 	return Wait{waitTransaction,
 		fmt.Sprintf("the query writes nothing until shard %d knows which transactions have been committed", c.Shard),
