@@ -52,7 +52,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&o.dir, "dir", "",
 		"where the data is kept while measuring (default: the system's temporary directory)")
 	flags.BoolVar(&o.write, "write", false, "record the rows, and update "+pageFile+" and "+readmeFile)
-	flags.StringVar(&o.only, "only", "", "with -write, record only the rows whose name contains this text")
+	flags.StringVar(&o.only, "only", "", "with -write, record only the rows whose name contains this text; release-nodes measures no others")
 	flags.StringVar(&o.binary, "leat", "", "program to measure (default: built from the source)")
 	flags.StringVar(&o.rows, "rows", "",
 		"only these groups of rows, separated by commas; kafka stands for all groups that begin with kafka-")

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -161,6 +163,10 @@ func (b *bench) startSides(sides [2]*engineBench, start func(*engineBench) (func
 
 // compare starts nodes of the program and of the release, and runs trials on both.
 func (b *bench) compare(sides [2]*engineBench, trials []trial, start func(*engineBench) (func(), error)) error {
+	trials = slices.DeleteFunc(trials, func(t trial) bool { return !strings.Contains(t.what, b.report.only) })
+	if len(trials) == 0 {
+		return nil
+	}
 	stop, err := b.startSides(sides, start)
 	defer stop()
 	if err != nil {
@@ -248,6 +254,9 @@ func (b *bench) compareMemory(sides [2]*engineBench) error {
 		{"memory for the join of two tables", fmt.Sprintf(tablesQuery, ""), rowsToJoin, []string{"rows-left", "rows-right"}},
 		{"memory for the groups of a window", groupsQuery, heldGroups, []string{"events"}},
 	} {
+		if !strings.Contains(m.what, b.report.only) {
+			continue
+		}
 		var mib [2][]float64
 		for range b.rounds {
 			for i, e := range sides {
