@@ -70,6 +70,7 @@ func (b *bench) groups() []group {
 		{"release-nodes", b.besideRelease},
 		{"release-nexmark", b.nexmarkBesideRelease},
 		{"release-tpch", b.tpchBesideRelease},
+		{"release-moments", b.momentsBesideRelease},
 		{"release-source", e.releaseBenchmarks},
 		{"state-disk", e.onDisk},
 		{"state-spill", e.spilling},

@@ -175,13 +175,16 @@ func (e *engineBench) toResult() error {
 }
 
 // followRows produces records for a new query, each when the row of the one before has come.
-func (e *engineBench) followRows() (out outcome, err error) {
+func (e *engineBench) followRows() (outcome, error) { return e.follow(`"filter":"n > 0"`, 1) }
+
+// follow is like followRows for a query with the given members, which has to write one row for each record.
+func (e *engineBench) follow(members string, partitions int) (out outcome, err error) {
 	const name = "followed"
 	node, queries := e.leat.client, e.leat.client.Queries()
-	if _, err := node.CreateTopic(e.ctx, name, new(1)); err != nil {
+	if _, err := node.CreateTopic(e.ctx, name, &partitions); err != nil {
 		return out, err
 	}
-	spec := `{"name":"` + name + `","source":{"topic":"` + name + `"},"filter":"n > 0"}`
+	spec := `{"name":"` + name + `","source":{"topic":"` + name + `"},` + members + `}`
 	if _, err := queries.Create(e.ctx, []byte(spec)); err != nil {
 		return out, err
 	}
