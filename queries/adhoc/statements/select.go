@@ -118,12 +118,12 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 		return 0, err
 	}
 	moment, err := e.await(ctx, slices.DeleteFunc(slices.Clone(tables), q.changed.has), &notices)
+	if err != nil {
+		return 0, err
+	}
 	defer moment.Close()
 	q.moment = &moment
-	if err == nil {
-		err = moment.Fix(ctx, e.keptMoment())
-	}
-	if err != nil {
+	if err := moment.Fix(ctx, e.keptMoment()); err != nil {
 		return 0, err
 	}
 	// Notices precede the rows as far as they are known by then.
