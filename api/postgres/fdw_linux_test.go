@@ -13,7 +13,7 @@ func TestForeignDataWrapper(t *testing.T) {
 	t.Parallel()
 	pg, n := connect(t, testenv.StartPostgres(t, "fsync=off").Address), start(t, "")
 	if pg.ask(`SELECT count(*) FROM pg_available_extensions WHERE name = 'postgres_fdw'`) != "[[1]]" {
-		t.Skip("this Postgres lacks the extension postgres_fdw")
+		testenv.Missing(t, "postgres_fdw", "apt-get install -y postgresql")
 	}
 	leat := connect(t, n.url(""))
 	leat.want(createTotals+`; CREATE TABLE shop.items (id int PRIMARY KEY, name varchar(9) NOT NULL, price numeric(8,2),

@@ -34,7 +34,7 @@ func StartPostgres(t testing.TB, settings ...string) *Postgres {
 	t.Helper()
 	found, _ := filepath.Glob(cmp.Or(os.Getenv("LEAT_TEST_POSTGRES"), "/usr/lib/postgresql/*/bin") + "/initdb")
 	if len(found) == 0 {
-		missing(t, "Postgres server", "apt-get install -y postgresql")
+		Missing(t, "Postgres server", "apt-get install -y postgresql")
 	}
 	slices.Sort(found)
 	directory, err := os.MkdirTemp("", "postgres") // others may not enter t.TempDir

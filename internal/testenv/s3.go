@@ -29,7 +29,7 @@ func StartS3(t testing.TB) *S3 {
 	t.Helper()
 	program, err := exec.LookPath(cmp.Or(os.Getenv("LEAT_TEST_MINIO"), "minio"))
 	if err != nil {
-		missing(t, "minio", "go install github.com/minio/minio@latest, or install minio-server from conda-forge")
+		Missing(t, "minio", "go install github.com/minio/minio@latest, or install minio-server from conda-forge")
 	}
 	s := &S3{program: program, directory: t.TempDir(), address: "127.0.0.1:" + strconv.Itoa(Ports(t, 1))}
 	s.Endpoint = "http://" + s.address

@@ -41,14 +41,14 @@ func Tool(t testing.TB, name string) (path string) {
 	path, err := exec.LookPath(name)
 	system, _ := exec.LookPath("/usr/sbin/" + name) // only root has this directory in its PATH
 	if err != nil && system == "" {
-		missing(t, name, "apt-get install -y "+debianPackage)
+		Missing(t, name, "apt-get install -y "+debianPackage)
 	}
 	return cmp.Or(path, system)
 }
 
-// missing ends a test that needs a tool which .ci/run installs. In CI the test fails, because a skip would hide that
+// Missing ends a test that needs a tool which .ci/run installs. In CI the test fails, because a skip would hide that
 // the installation has failed.
-func missing(t testing.TB, tool, howToInstall string) {
+func Missing(t testing.TB, tool, howToInstall string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
 		t.Fatalf("no %s on this machine, although CI=true: %s", tool, howToInstall)
