@@ -91,7 +91,7 @@ func TestLockCommitsAllShardsOrNone(t *testing.T) {
 	}
 }
 
-// TestLockThatIsNotRenewed: its timer ends it, which lets the next statement in, and its own cannot commit any more.
+// TestLockThatIsNotRenewed: the lock times out. Another statement can then lock, and the first cannot commit.
 func TestLockThatIsNotRenewed(t *testing.T) {
 	t.Parallel()
 	r, topic := startWithLocks(t)

@@ -85,8 +85,8 @@ func (m *Moments) Pinned(id string) []int64 {
 	return m.pins.moments(func(p bus.Pin) bool { return p.Covers(id) })
 }
 
-// Pin pins a moment until release is called, and for bus.MaxPinTime at most. It returns when the other nodes have the
-// pin, except those that do not answer in time.
+// Pin pins a moment until release is called, and for bus.MaxPinTime at most. It returns when the other nodes have
+// acknowledged the pin, or after pinCallTime.
 func (m *Moments) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 	call := PinCall{ID: rand.Uint64(), Pin: pin, LeaseMs: pinLease.Milliseconds()}
 	m.pins.set(call.ID, pin, bus.MaxPinTime)

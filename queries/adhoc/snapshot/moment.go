@@ -181,7 +181,7 @@ func (m *Moment) futility(cut *moments.Cut) string {
 	return "the query of a view has not started"
 }
 
-// isReplaced reports whether a query that has started is no longer the one with its name.
+// isReplaced reports whether a query has been rebuilt or deleted. It is false for one whose job has not started.
 func (m *Moment) isReplaced(q moments.Query) bool {
 	_, err := m.version(&spec.Writer{Name: q.Name, ID: q.ID})
 	return q.Name != "" && err != nil
