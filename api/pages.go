@@ -120,7 +120,7 @@ func (h *pageHandler) token(req *transport.Request) (tokenAnswer, error) {
 	a := tokenAnswer{Required: !req.Open(), Grants: []grant{}}
 	for scopes, prefix := range req.Grants.Each {
 		if scopes&access.Query != 0 {
-			scopes &^= access.View // query includes it, and clients of release 0.3 do not know it
+			scopes &^= access.View | access.Read // query includes them, and clients of earlier releases do not know them
 		}
 		a.Grants = append(a.Grants, grant{strings.Split(scopes.String(), " or "), prefix})
 	}

@@ -120,6 +120,10 @@ type Query struct {
 	DeadBytes    int64 `json:"dead_letter_bytes"`
 	// ViewWarning is the one of Warnings that says that the view keeps growing with new keys, and how to bound it.
 	ViewWarning string `json:"view_warning"`
+	// Outdated is the one of Warnings that says that the query runs with an earlier definition, and NameWarning the one
+	// that says that a topic has its name.
+	Outdated    string `json:"outdated"`
+	NameWarning string `json:"name_warning"`
 
 	Error    any             `json:"error"`
 	Waiting  []Wait          `json:"waiting"`

@@ -20,6 +20,8 @@ type Statement struct {
 	Data string `json:"data,omitempty"`
 	// Timeout is the time after which the node cancels the statements; 0 = one minute.
 	Timeout time.Duration `json:"-"`
+	// AllowLoss permits a change of a definition although a view loses rows when it is rebuilt.
+	AllowLoss bool `json:"-"`
 }
 
 // SQLColumn is a column of a result.
@@ -60,6 +62,9 @@ func (s *Statement) request(format string) (Request, error) {
 	r.Repeatable, r.Query, r.work = false, url.Values{"format": {format}}, cmp.Or(s.Timeout, time.Minute)
 	if s.Timeout != 0 {
 		r.Query.Set("timeout_ms", strconv.FormatInt(s.Timeout.Milliseconds(), 10))
+	}
+	if s.AllowLoss {
+		r.Query.Set("allow_loss", "1")
 	}
 	return r, err
 }

@@ -130,10 +130,22 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	return p, compact.Bytes(), append(w, notice04(ctx, c.catalogue, p)...), nil
 }
 
-// compileAgain compiles a spec that reads other queries once more, as a part of a change of the catalogue. That change
-// then conflicts with any other that deletes or changes one of them. p is the plan from before the change.
-func (c *compiler) compileAgain(ctx context.Context, p *plan.Plan, body []byte) (*plan.Plan, error) {
-	if p.Reads() == nil {
+// versionOf returns the version for the plan of a new spec, which is text. It lacks its ID, Text, Shard and Formats.
+func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
+	v = catalogue.Version{
+		Spec: text, Zones: p.Zones(), SchemasOf: schemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
+		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
+	}
+	v.SetSemantics(p)
+	v.LabelsSeen, err = c.labelsSeen(ctx, p)
+	return v, err
+}
+
+// compileAgain compiles a spec that reads other queries or declarations once more, as a part of a change of the
+// catalogue. That change then conflicts with any other that deletes or changes one of them. p is the plan from before
+// the change, and sequence is catalogue.Catalogue.Sequence from before p was made.
+func (c *compiler) compileAgain(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
+	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
 		return p, nil
 	}
 	p, _, _, err := c.compile(ctx, body)

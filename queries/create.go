@@ -50,6 +50,7 @@ func errAnotherSpec(name string, differences []string) error {
 func (ed *editor) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
+	sequence := ed.catalogue.Sequence()
 	plan, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
 		return ed.sentAgain(ctx, resendCreate, body, err)
@@ -67,29 +68,17 @@ func (ed *editor) Create(
 		if fault.KindOf(err) != fault.NotFound {
 			return true, err
 		}
-		plan, err := ed.compiler.compileAgain(ctx, plan, body)
+		v, _, err := ed.newVersion(ctx, plan, text, body, sequence)
 		if err != nil {
 			return true, err
 		}
-		pins, err := plan.Pins(ctx)
-		if err != nil {
+		v.ID = ids.Next()
+		if v.Shard, err = ed.placer.shardFor(ctx, ""); err != nil {
 			return true, err
 		}
-		seen, err := ed.compiler.labelsSeen(ctx, plan)
-		if err != nil {
-			return true, err
-		}
-		shard, err := ed.placer.shardFor(ctx, "")
-		if err != nil {
-			return true, err
-		}
-		v := catalogue.Version{
-			ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: shard, Formats: pins, Zones: plan.Zones(),
-			SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(),
-			StatefulNodes: plan.StatefulNodes(), SQL: plan.SQLPins(), LabelsSeen: seen,
-		}
-		v.SetSemantics(plan)
-		return false, catalogue.Put(t, catalogue.Entry{Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(), Version: v})
+		return false, catalogue.Put(t, catalogue.Entry{
+			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(), Claim: ed.claim(ctx, plan.Name), Version: v,
+		})
 	})
 	if err != nil {
 		return "", nil, false, fmt.Errorf("create query %q: %w", plan.Name, err)
@@ -98,6 +87,27 @@ func (ed *editor) Create(
 		ed.openSinks(ctx, plan)
 	}
 	return plan.Name, append(warnings, stays...), existing, nil
+}
+
+// newVersion returns the version for a new spec, without its ID and shard, and its plan. It has to be called within a
+// change of the catalogue. p, text and sequence are from before that, see compiler.compileAgain.
+func (ed *editor) newVersion(
+	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
+) (v catalogue.Version, _ *plan.Plan, err error) {
+	if p, err = ed.compiler.compileAgain(ctx, p, body, sequence); err == nil {
+		v, err = ed.compiler.versionOf(ctx, p, text)
+	}
+	if err == nil {
+		v.Text = writtenText(body)
+		v.Formats, err = p.Pins(ctx)
+	}
+	return v, p, err
+}
+
+// claim returns the claim of a new query to its name.
+func (ed *editor) claim(ctx context.Context, name string) *catalogue.Claim {
+	topic, _ := ed.topics.Topic(name)
+	return &catalogue.Claim{Topic: topic.ID, Foreign: checkTable(ctx, name) != nil}
 }
 
 // openSinks creates the topics that a query writes to, so that the next call can create a query that reads them. If

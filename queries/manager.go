@@ -110,7 +110,7 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 //
 // It consists of parts with one job each, which wiring.go connects. No part has a reference to the manager. A part that
 // needs another one is given only the functions that it calls. The exceptions are the compiler, the readerGuard
-// and the placer: they change nothing, so the parts that use them hold a pointer.
+// and the placer: they change nothing, so the parts that use them hold a pointer. The redefiner builds on the editor.
 //
 // The parts share the catalogue, which orders all changes of queries. Other state has one owner:
 //
@@ -121,6 +121,7 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 type Manager struct {
 	// These parts provide the exported methods.
 	*editor       // creates, edits, rebuilds and deletes queries
+	*redefiner    // changes tables, views and queries together with their dependents
 	*lifecycle    // pauses, resumes and restarts them
 	*directory    // finds queries by what they read and write
 	*statusReader // makes the status, and the plan with its figures

@@ -36,6 +36,7 @@ import (
 func (ed *editor) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
+	sequence := ed.catalogue.Sequence()
 	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
 		return ed.sentAgain(ctx, resendRebuild, body, err)
@@ -60,21 +61,11 @@ func (ed *editor) Rebuild(
 		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) && shard == q.Shard {
 			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
 		} else {
-			next, err := ed.compiler.compileAgain(ctx, next, body)
+			v, next, err := ed.newVersion(ctx, next, text, body, sequence)
 			if err != nil {
 				return true, err
 			}
-			pins, err := next.Pins(ctx)
-			if err != nil {
-				return true, err
-			}
-			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: shard,
-				Formats: pins, Zones: next.Zones(), SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(),
-				StatefulNodes: next.StatefulNodes(), SQL: next.SQLPins()}
-			e.Rebuild.SetSemantics(next)
-			if e.Rebuild.LabelsSeen, err = ed.compiler.labelsSeen(ctx, next); err != nil {
-				return true, err
-			}
+			v.ID, v.Shard, e.Rebuild = ids.Next(), shard, &v
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
 			if err := ed.readerGuard.checkReadersFit(ctx, built); err != nil {
 				return true, err

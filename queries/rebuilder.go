@@ -192,14 +192,12 @@ func (rb *rebuilder) rebuildAgain(ctx context.Context, q *catalogue.Query) error
 			return true, nil
 		}
 		v := newest(now)
-		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf,
-			LabelsSeen: v.LabelsSeen}
-		next.InheritSemantics(&v.Version)
-		if err := rb.env.pinAgain(ctx, v, &next); err != nil {
+		next := successor(v, ids.Next())
+		if err := rb.env.pinAgain(ctx, v, next); err != nil {
 			return true, err
 		}
 		e := now.Entry
-		e.Rebuild = &next
+		e.Rebuild = next
 		if now.Rebuild != nil {
 			rb.catalogue.PutCleanup(t, now.Rebuild)
 		}

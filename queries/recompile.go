@@ -14,16 +14,48 @@ import (
 
 // This file compiles the spec of a stored version again, after its tables or the queries that it reads have changed.
 
+// successor returns a version that computes the results of another one again. It lacks what pinAgain adds.
+func successor(v *catalogue.Query, id string) *catalogue.Version {
+	next := &catalogue.Version{
+		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
+	}
+	next.InheritSemantics(&v.Version)
+	return next
+}
+
 // pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
-// nodes. The last three are nil if the query no longer compiles; its job reports that.
-func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) (err error) {
-	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
+// nodes. The last three are nil if the query no longer compiles; its job reports that. The version gets the present
+// declarations, unless it does not fit them.
+func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
+	pins, changed, err := c.tables.Redeclared(q)
+	if err != nil {
 		return err
+	}
+	p, misfit, err := c.planAgain(ctx, q, pins, next)
+	if misfit != nil && changed != nil {
+		p, _, err = c.planAgain(ctx, q, q.SQL, next)
+	}
+	if p != nil {
+		next.Formats, err = p.Pins(ctx)
+	}
+	return err
+}
+
+// planAgain is like pinAgain with given declarations, but leaves the formats nil, because pinning them may register a
+// schema. It returns either a plan, or the reason why the spec does not compile, or an error that may pass.
+func (c *compiler) planAgain(
+	ctx context.Context, q *catalogue.Query, pins *sqltable.Pins, next *catalogue.Version,
+) (_ *plan.Plan, misfit, err error) {
+	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
+		return nil, nil, err
 	}
 	names := c.names(ctx, nil, q.SchemasOf)
 	names.Existing, names.Semantics, names.Others = true, next.Semantics(), next.Reads
+	if pins != q.SQL { // a view that has been replaced may read other queries
+		names.Others = editedReads{next.Reads, c.others(ctx)}
+	}
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
-	names.SQLTables = q.SQL.Renewed(c.tables.Resolver(ctx, names))
+	names.SQLTables = pins.Renewed(c.tables.Resolver(ctx, names))
 	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
 		next.Tables, next.SQL = q.Tables, q.SQL
 		for i := range next.Reads {
@@ -32,16 +64,22 @@ func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catal
 	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
 		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
 	}
-	plan, _, problems := names.Compile(ctx, q.Spec)
+	p, _, problems := names.Compile(ctx, q.Spec)
 	switch refusal := problems.Fault(); {
 	case refusal == nil:
-		next.Zones, next.Tables, next.StatefulNodes = plan.Zones(), plan.SourceTables(), plan.StatefulNodes()
-		next.SQL = plan.SQLPins()
-		next.Formats, err = plan.Pins(ctx)
 	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
-		return refusal
+		return nil, nil, refusal
+	default:
+		return nil, refusal, nil
 	}
-	return err
+	next.Zones, next.Tables, next.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
+	next.SQL, next.Reads = p.SQLPins(), p.Reads()
+	return p, nil, nil
+}
+
+// checkView returns the error that a SELECT from a view would get while it is bound.
+func (c *compiler) checkView(ctx context.Context, name string) error {
+	return c.tables.CheckView(ctx, c.presentNames(ctx), name)
 }
 
 // currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the

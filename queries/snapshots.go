@@ -26,7 +26,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.Stale}, Moments: m.runner.env.moments,
 		Clock: c.Clock, Options: c.Options,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
-		Budget: m.budget, ZoneBytes: c.ZoneBytes,
+		Budget: m.budget, ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
 	})
 }
 

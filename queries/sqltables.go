@@ -3,10 +3,12 @@ package queries
 import (
 	"context"
 	"encoding/json"
-	"fmt"
+	"slices"
 
+	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
+	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlcatalog"
 	"leat/queries/sql/sqlstate"
@@ -23,6 +25,7 @@ type sqlTablesEnv struct {
 // WithSchemasOf. Their errors are faults, or have a SQLSTATE. It is safe for concurrent use.
 type sqlTables struct {
 	env       sqlTablesEnv
+	topics    Topics
 	tables    *sqlcatalog.Catalog
 	catalogue *catalogue.Catalogue
 	releases  releases
@@ -31,6 +34,16 @@ type sqlTables struct {
 // Tables returns the catalog for one statement. once is sql.Options.Once.
 func (st *sqlTables) Tables(ctx context.Context, once bool) *sqltable.Catalog {
 	return sqltable.NewCatalog(st.env.presentNames(ctx).SQLTables, once)
+}
+
+// Resolve returns one table.
+func (st *sqlTables) Resolve(ctx context.Context, r sqltable.Request) (*sqltable.Definition, error) {
+	return st.tables.Resolver(ctx, st.env.presentNames(ctx)).Resolve(r)
+}
+
+// AwaitTopic returns when this node knows the ends that the partitions of a topic had before the call.
+func (st *sqlTables) AwaitTopic(ctx context.Context, name string) error {
+	return st.topics.Barrier(ctx, bus.MetaShard, name)
 }
 
 // TableNames returns the sorted names of the topics, queries and declarations.
@@ -51,16 +64,12 @@ type StoredStatement struct {
 
 // StatementOf returns the statement of a query. It has no Text if the query has none or cannot be read.
 func (st *sqlTables) StatementOf(ctx context.Context, query string) (s StoredStatement) {
-	var members struct{ SQL, With, Tables any }
-	q, err := st.catalogue.Find(query)
-	if err != nil || checkAccess(ctx, q.Name, touched(q)) != nil || json.Unmarshal(q.Spec, &members) != nil {
+	var members struct{ With, Tables any }
+	q, err := st.Query(ctx, query)
+	if err != nil || json.Unmarshal(q.Spec, &members) != nil {
 		return s
 	}
-	s.Text, _ = members.SQL.(string)
-	lines, _ := members.SQL.([]any)
-	for _, line := range lines {
-		s.Text += fmt.Sprintln(line)
-	}
+	s.Text = spec.SQLOf(q.Spec)
 	if members.With == nil && members.Tables == nil {
 		s.Tables = sqltable.NewCatalog(q.SQL, true)
 	}
@@ -72,12 +81,35 @@ func (st *sqlTables) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q
 	return st.env.presentNames(ctx).CompileSQL(ctx, tables, q)
 }
 
-// Declare stores a table or a view, see sqlcatalog.Catalog.Declare.
-func (st *sqlTables) Declare(ctx context.Context, d sqltable.Definition, replace bool) error {
+// Schemas returns the sorted names of the schemas that CreateSchema has made.
+func (st *sqlTables) Schemas(ctx context.Context) ([]string, error) { return st.tables.Schemas(ctx) }
+
+// CreateSchema stores the marker of a schema.
+func (st *sqlTables) CreateSchema(ctx context.Context, name string) error {
 	if st.releases.beside04(ctx) {
 		return errBeside04(plan.LacksSQL)
 	}
-	return st.tables.Declare(ctx, st.env.presentNames(ctx), &d, replace)
+	return st.tables.CreateSchema(ctx, name)
+}
+
+// DropSchema removes the marker of a schema, if it has one.
+func (st *sqlTables) DropSchema(ctx context.Context, name string) error {
+	return st.tables.DropSchema(ctx, name)
+}
+
+// Queries returns the queries, sorted by name.
+func (st *sqlTables) Queries(ctx context.Context) ([]*catalogue.Query, error) {
+	all, err := st.catalogue.All()
+	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return checkAccess(ctx, q.Name, touched(q)) != nil }), err
+}
+
+// Query returns a query. The error is NotFound "unknown_query" if there is none.
+func (st *sqlTables) Query(ctx context.Context, name string) (*catalogue.Query, error) {
+	q, err := st.catalogue.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	return q, checkAccess(ctx, name, touched(q))
 }
 
 // Declaration returns the declared table or view with a name, nil if there is none.

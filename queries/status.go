@@ -48,6 +48,10 @@ type Status struct {
 	DeadBytes    int64 `json:"dead_letter_bytes"`
 	// ViewWarning says that the view keeps growing with new keys. It is also in Warnings.
 	ViewWarning string `json:"view_warning,omitempty"`
+	// Outdated says that the query runs with an earlier definition of itself or of what it reads. It is also in Warnings.
+	Outdated string `json:"outdated,omitempty"`
+	// NameWarning says that a topic has the name of the query. It is also in Warnings.
+	NameWarning string `json:"name_warning,omitempty"`
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
 	Error      string           `json:"error,omitempty"`
@@ -176,6 +180,7 @@ type statusEnv struct {
 	addStale     func(s *Status, q *catalogue.Query)
 	sinksTo      func(topic string) ([]catalogue.Sink, error) // writers.Index.SinksTo
 	textWarnings func(q *catalogue.Query) []string            // sqlcatalog.Catalog.TextWarnings
+	outdated     func(q *catalogue.Query) string              // sqlcatalog.Catalog.Outdated
 	describeCopy func(id string) CopyStatus                   // ManagerConfig.DescribeCopy; it may be nil
 }
 
@@ -301,6 +306,7 @@ func (sr *statusReader) status(q *catalogue.Query, ages bool) (Status, error) {
 	err = sr.addReads(&s, q)
 	if ages && q.Role == catalogue.Current {
 		sr.env.addStale(&s, q)
+		sr.addDefinitions(&s, q)
 		s.Warnings = append(slices.Clip(s.Warnings), sr.env.textWarnings(q)...)
 	}
 	return s, err

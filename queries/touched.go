@@ -122,3 +122,14 @@ func checkAccess(ctx context.Context, name string, t Touched) error {
 	}
 	return nil
 }
+
+// checkTable is checkAccess for a topic, a namespace or a view.
+func checkTable(ctx context.Context, name string) error {
+	return checkAccess(ctx, name, Touched{Topics: []string{name}, Table: true})
+}
+
+// withoutAccess removes the limits set by WithAccess and WithSchemasOf. It is for the dependents of a change, which
+// have the rights of their own creators.
+func withoutAccess(ctx context.Context) context.Context {
+	return context.WithValue(WithSchemasOf(ctx, nil), accessKey{}, nil)
+}

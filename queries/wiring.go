@@ -57,7 +57,8 @@ func (m *Manager) wireReading() {
 	m.statusReader = &statusReader{
 		env: statusEnv{
 			findRun: findRun, readers: m.Readers, addStale: m.addStale, sinksTo: m.runner.writers.SinksTo,
-			textWarnings: m.tables.TextWarnings, describeCopy: c.DescribeCopy, nodeOf: c.nodeOf,
+			textWarnings: m.tables.TextWarnings, outdated: m.tables.Outdated,
+			describeCopy: c.DescribeCopy, nodeOf: c.nodeOf,
 		},
 		node: node, topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue,
 		progress: progressReader{topics: c.Topics, clock: c.Clock, began: began},
@@ -81,7 +82,7 @@ func (m *Manager) wireReading() {
 	}
 	m.sqlTables = &sqlTables{
 		env:    sqlTablesEnv{presentNames: m.compiler.presentNames, topicReaders: m.TopicReaders},
-		tables: m.tables, catalogue: m.catalogue, releases: c.releases(),
+		topics: c.Topics, tables: m.tables, catalogue: m.catalogue, releases: c.releases(),
 	}
 }
 
@@ -97,6 +98,9 @@ func (m *Manager) wireChanging() {
 	m.editor = &editor{
 		clock: c.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: m.catalogue,
 		compiler: m.compiler, readerGuard: readers, losses: losses, hasFailed: m.statusReader.hasFailed, placer: placer,
+	}
+	m.redefiner = &redefiner{
+		editor: m.editor, compiler: m.compiler, catalogue: m.catalogue, directory: m.directory, status: m.statusReader.status,
 	}
 	m.lifecycle = &lifecycle{
 		env:    lifecycleEnv{findRun: findRun, hasFailed: m.statusReader.hasFailed, pinAgain: m.compiler.pinAgain},
@@ -119,9 +123,7 @@ func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
 	sample := func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.previewer.sampleOf(ctx, draft) }
 	return sqlcatalog.New(sqlcatalog.Config{
 		Topics: c.Topics, Docs: c.Docs, Queries: m.catalogue, Clock: c.Clock, Settings: c.Settings, Preview: sample,
-		Allow: func(ctx context.Context, name string) error {
-			return checkAccess(ctx, name, Touched{Topics: []string{name}, Table: true})
-		},
+		Allow:      checkTable,
 		AllowQuery: func(ctx context.Context, q *catalogue.Query) error { return checkAccess(ctx, q.Name, touched(q)) },
 	})
 }

@@ -27,8 +27,9 @@ const (
 	Query
 	Metrics
 	View // only reads the views of queries
+	Read // like View, and also selects from tables and views with SQL
 
-	Any = Admin | Produce | Consume | KV | Query | Metrics | View
+	Any = Admin | Produce | Consume | KV | Query | Metrics | View | Read
 
 	// Public is the scope of a route that needs no token.
 	Public Scope = 0
@@ -47,7 +48,7 @@ func (s Scope) String() string {
 
 // scopeNames returns the names of the scopes, in the order of their bits.
 func scopeNames() []string {
-	return []string{"admin", "produce", "consume", "kv", "query", "metrics", "view"}
+	return []string{"admin", "produce", "consume", "kv", "query", "metrics", "view", "read"}
 }
 
 // Digest is the hash of a token. Only digests are kept.
@@ -62,10 +63,10 @@ type token struct {
 	grants Grants
 }
 
-// Parse parses tokens in the form token1@scope+scope=prefix:token2:… The scopes admin, produce, consume, kv, query and
-// view apply to all topics or to those with the prefix; metrics has no prefix. A token without @ has all scopes.
-// The literal word "scope" also grants all scopes, with a warning. Errors and warnings name a token by its position
-// only.
+// Parse parses tokens in the form token1@scope+scope=prefix:token2:… The scopes admin, produce, consume, kv, query,
+// view and read apply to all topics or to those with the prefix; metrics has no prefix. A token without @ has all
+// scopes. The literal word "scope" also grants all scopes, with a warning. Errors and warnings name a token by its
+// position only.
 func Parse(text string) (tokens Tokens, warnings []string, err error) {
 	if text == "" {
 		return Tokens{}, nil, nil

@@ -86,7 +86,7 @@ func (h *Handler) Put(req *transport.Request) error {
 			return fault.New(fault.Invalid, "invalid_parameter",
 				"An edit keeps the query on its node; state=rebuild can move it").With("parameter", "node")
 		case err == nil:
-			return h.createSpec(req, written, plain, editing(change))
+			return h.createSpec(req, written, plain, h.editing(change))
 		case !isUnknown(err):
 			return err
 		}
@@ -109,9 +109,11 @@ func onNode(ctx context.Context, req *transport.Request) context.Context {
 type accept func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 
 // editing adapts Edit or Rebuild to the results of Create: existing is always true.
-func editing(change accept) accept {
+func (h *Handler) editing(change accept) accept {
 	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
-		name, warnings, _, err = change(ctx, body)
+		if name, warnings, _, err = change(ctx, body); err == nil {
+			warnings = append(warnings, h.queries.BrokenViews(ctx, name)...)
+		}
 		return name, warnings, true, err
 	}
 }
@@ -265,21 +267,24 @@ type Named struct {
 }
 
 // Delete answers DELETE /queries/{name}.
-func (h *Handler) Delete(req *transport.Request) (Named, error) {
-	return h.change(req, h.queries.Delete)
+func (h *Handler) Delete(req *transport.Request) (a Warned, err error) {
+	if a.Named, err = h.change(req, h.queries.Delete); err == nil {
+		a.Warnings = h.queries.BrokenViews(withLimits(req.Deadline(), req), a.Name)
+	}
+	return a, err
 }
 
 // Pause answers POST /queries/{name}/pause.
 func (h *Handler) Pause(req *transport.Request) (Named, error) { return h.change(req, h.queries.Pause) }
 
-// Started answers a call that resumes or restarts a query.
-type Started struct {
+// Warned answers a call that resumes, restarts or deletes a query.
+type Warned struct {
 	Named
 	Warnings spec.Warnings `json:"warnings,omitempty"`
 }
 
 // Resume answers POST /queries/{name}/resume.
-func (h *Handler) Resume(req *transport.Request) (a Started, err error) {
+func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
 		a.Warnings = h.queries.ResumeWarnings(name)
 		return h.queries.Resume(ctx, name)
@@ -288,7 +293,7 @@ func (h *Handler) Resume(req *transport.Request) (a Started, err error) {
 }
 
 // Restart answers POST /queries/{name}/restart.
-func (h *Handler) Restart(req *transport.Request) (a Started, err error) {
+func (h *Handler) Restart(req *transport.Request) (a Warned, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
 		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
 		return h.queries.Restart(onNode(ctx, req), name)

@@ -25,7 +25,7 @@ import (
 )
 
 // SQLScopes are the scopes of which a token needs one to send statements. Each statement checks its own.
-const SQLScopes = access.Query | access.Produce
+const SQLScopes = access.Query | access.Produce | access.Read
 
 // maxStatementTime is the highest timeout_ms.
 const maxStatementTime = time.Hour
@@ -56,7 +56,8 @@ func (h *SQL) Execute(req *transport.Request) error {
 	ms, other := req.Params.Integer("timeout_ms", 1, maxStatementTime.Milliseconds(), 0)
 	notices, third := req.Params.Choice("notices", "header", "header", "line")
 	awaitSources, fourth := req.Params.Flag("await_sources")
-	if err := cmp.Or(err, other, third, fourth); err != nil {
+	allowLoss, fifth := req.Params.Flag("allow_loss")
+	if err := cmp.Or(err, other, third, fourth, fifth); err != nil {
 		return err
 	}
 	if notices == "line" && format != "ndjson" {
@@ -66,10 +67,10 @@ func (h *SQL) Execute(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	guard := &sqlGuard{grants: req.Grants}
+	guard := newSQLGuard(req.Grants, nil)
 	defer guard.audit(req)
 	r.Guard, r.Timeout = guard, cmp.Or(time.Duration(ms)*time.Millisecond, statements.DefaultTimeout)
-	r.AwaitSources = awaitSources
+	r.AwaitSources, r.AllowLoss = awaitSources, allowLoss
 	if format != "json" {
 		return h.download(req, r, guard, format == "csv", notices == "line")
 	}

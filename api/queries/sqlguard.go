@@ -17,18 +17,36 @@ import (
 // sqlGuard implements statements.Guard with the grants of a token. It is safe for concurrent use.
 type sqlGuard struct {
 	grants access.Grants
+	// adds is access.Read in the result of Reading, where that scope counts as the scope query. It is 0 otherwise.
+	adds    access.Scope
+	reading *sqlGuard
 	// administers is set for a session, whose guard remembers nothing.
 	administers func(name string)
+	*passedChecks
+}
 
+// passedChecks is what the guards of a request remember.
+type passedChecks struct {
 	mu           sync.Mutex
 	passed       map[string]func(access.Grants) error // by what they check, because a script may repeat that often
 	administered []string                             // tables and topics
 }
 
+func newSQLGuard(grants access.Grants, administers func(name string)) *sqlGuard {
+	g := &sqlGuard{grants: grants, administers: administers, passedChecks: &passedChecks{}}
+	reading := *g
+	reading.grants, reading.adds = grants.Adding(access.Query, access.Read), access.Read
+	g.reading, reading.reading = &reading, &reading
+	return g
+}
+
 // SessionGuard returns the guard for all statements of a session. It calls administers at each use of the scope admin.
 func SessionGuard(grants access.Grants, administers func(name string)) statements.Guard {
-	return &sqlGuard{grants: grants, administers: administers}
+	return newSQLGuard(grants, administers)
 }
+
+// Reading implements statements.Guard.
+func (g *sqlGuard) Reading() statements.Guard { return g.reading }
 
 // check applies a check, and remembers it for recheck. what has the values on which its result depends.
 func (g *sqlGuard) check(allow func(access.Grants) error, what ...any) error {
@@ -39,7 +57,9 @@ func (g *sqlGuard) check(allow func(access.Grants) error, what ...any) error {
 		if g.passed == nil {
 			g.passed = map[string]func(access.Grants) error{}
 		}
-		g.passed[fmt.Sprintf("%q", what)] = allow
+		g.passed[fmt.Sprintf("%d %q", g.adds, what)] = func(grants access.Grants) error {
+			return allow(grants.Adding(access.Query, g.adds))
+		}
 	}
 	return err
 }
@@ -89,7 +109,7 @@ func (g *sqlGuard) Check(right statements.Right, name string) error {
 
 // Allows implements statements.Guard.
 func (g *sqlGuard) Allows(right statements.Right, name string) bool {
-	return SessionGuard(g.grants, func(string) {}).Check(right, name) == nil
+	return (&sqlGuard{grants: g.grants, administers: func(string) {}}).Check(right, name) == nil
 }
 
 // CheckTouched implements statements.Guard.

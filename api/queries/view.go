@@ -22,7 +22,7 @@ import (
 )
 
 // ViewScopes are the scopes of which a token needs one to read a view.
-const ViewScopes = access.Query | access.View
+const ViewScopes = access.Query | access.View | access.Read
 
 // offsetHeader is the header of a download of a view that has the offset from which its changes can be followed.
 const offsetHeader = "Leat-Offset"

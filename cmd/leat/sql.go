@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"leat/client"
 	"leat/cmd/internal/output"
@@ -27,10 +28,11 @@ const maxCopyBytes = 12 << 20
 // sqlRun is one run of leat sql.
 type sqlRun struct {
 	*session
-	file, to string
-	params   []string
-	timeout  time.Duration
-	client   *client.Client
+	file, to  string
+	params    []string
+	timeout   time.Duration
+	allowLoss bool
+	client    *client.Client
 }
 
 func newSQL(s *session) *cobra.Command {
@@ -56,10 +58,15 @@ If no data follows the statement, it is read from standard input.`,
 	flags.StringVar(&r.to, "to", "", "file for the rows of the last statement: .parquet, .avro, .ndjson, .csv or .tsv")
 	flags.StringArrayVar(&r.params, "param", nil, "value of $1; once more for $2, and so on")
 	flags.DurationVar(&r.timeout, "timeout", time.Minute, "time after which a statement is cancelled, at most 1h")
+	allowLossFlag(flags, &r.allowLoss)
 	once(flags, "file")
 	once(flags, "to")
 	s.clientFlags(c)
 	return c
+}
+
+func allowLossFlag(flags *pflag.FlagSet, value *bool) {
+	flags.BoolVar(value, "allow-loss", false, "make a change even if records or rows are lost by it")
 }
 
 // streamsRows reports whether a value of --output is one that only leat sql has.
@@ -133,7 +140,7 @@ func (r *sqlRun) readsTerminal() bool {
 }
 
 func (r *sqlRun) statement(piece sqltext.Piece) (s client.Statement, err error) {
-	s = client.Statement{SQL: piece.Text, Data: piece.Data, Timeout: r.timeout}
+	s = client.Statement{SQL: piece.Text, Data: piece.Data, Timeout: r.timeout, AllowLoss: r.allowLoss}
 	for _, param := range r.params {
 		s.Params = append(s.Params, param)
 	}

@@ -4,6 +4,7 @@ package catalogue
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -68,6 +69,27 @@ func New(topics Topics, docs Documents, spaces sink.Namespaces, formats plan.For
 		topics: topics, docs: docs, spaces: spaces, formats: formats, kinds: kinds,
 		known: map[string]*Query{}, turn: make(chan struct{}, 1),
 	}
+}
+
+// Over returns a catalogue of other documents, such as an overlay of its own. Equal versions of a document have to be
+// the same in both, because it takes over the specs that have been parsed.
+func (c *Catalogue) Over(docs Documents) *Catalogue {
+	other := New(c.topics, docs, c.spaces, c.formats, c.kinds)
+	other.Inherit(c)
+	return other
+}
+
+// Inherit takes over the specs that another catalogue has parsed, see Over. It has to be the first call.
+func (c *Catalogue) Inherit(other *Catalogue) {
+	other.mu.Lock()
+	defer other.mu.Unlock()
+	c.known = maps.Clone(other.known)
+}
+
+// Sequence returns a number that changes with each change of the catalogue or of a declaration.
+func (c *Catalogue) Sequence() uint64 {
+	doc, _ := c.docs.Doc(bus.MetaShard, sequenceKey) // after an error, reading the catalogue fails too
+	return doc.Version
 }
 
 // Changed returns a channel that is closed when the catalogue may have changed.

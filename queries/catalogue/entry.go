@@ -19,6 +19,7 @@ import (
 type Entry struct {
 	Name      string `json:"name"`
 	CreatedMs int64  `json:"created_ms"`
+	Claim     *Claim `json:"claim,omitempty"`
 	Paused    bool   `json:"paused,omitempty"`
 	// Resumes is incremented when the query is resumed or edited. That makes the leader start the job again, even if it
 	// did not see the pause.

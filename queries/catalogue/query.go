@@ -57,8 +57,16 @@ func decode(doc bus.Doc, kinds sink.Kinds) (*Query, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseAll(e, doc.Version, doc.UpdatedMs, kinds), nil
+}
+
+// WithEntry returns the query with an entry that has not been stored yet.
+func (q *Query) WithEntry(e Entry) *Query { return parseAll(e, q.Revision, q.ChangedMs, q.kinds) }
+
+// parseAll is like Parse, and also parses the other versions.
+func parseAll(e Entry, revision uint64, changedMs int64, kinds sink.Kinds) *Query {
 	q := Parse(e, kinds)
-	q.Revision, q.ChangedMs = doc.Version, doc.UpdatedMs
+	q.Revision, q.ChangedMs = revision, changedMs
 	if e.Rebuild != nil {
 		q.Rebuild = q.WithVersion(*e.Rebuild, Building)
 	}
@@ -68,7 +76,7 @@ func decode(doc bus.Doc, kinds sink.Kinds) (*Query, error) {
 	for _, v := range e.Discarded {
 		q.Discarded = append(q.Discarded, q.WithVersion(v, Discarded))
 	}
-	return q, nil
+	return q
 }
 
 // WithVersion returns another version of the same query.

@@ -51,21 +51,46 @@ func (q *Query) WriterNames() (names []string) {
 }
 
 // Dependents returns the queries that read a query, directly or through others, each after those that it reads.
-func (c *Catalogue) Dependents(name string) (list []*Query, err error) {
-	seen := map[string]bool{name: true}
-	var visit func(name string) error
-	visit = func(name string) error {
-		readers, err := c.Readers(name)
-		for _, q := range readers {
-			if err == nil && !seen[q.Name] {
-				seen[q.Name] = true
-				err = visit(q.Name)
-				list = append(list, q)
-			}
-		}
-		return err
+func (c *Catalogue) Dependents(name string) ([]*Query, error) {
+	readers, err := c.Readers(name)
+	if err != nil {
+		return nil, err
 	}
-	err = visit(name)
+	return c.withDependents(readers, map[string]bool{name: true})
+}
+
+// WithDependents returns some queries and their Dependents, each after those that it reads.
+func (c *Catalogue) WithDependents(names []string) ([]*Query, error) {
+	list := make([]*Query, len(names))
+	for i, name := range names {
+		var err error
+		if list[i], err = c.Find(name); err != nil {
+			return nil, err
+		}
+	}
+	return c.withDependents(list, map[string]bool{})
+}
+
+func (c *Catalogue) withDependents(first []*Query, seen map[string]bool) (list []*Query, _ error) {
+	var visit func(queries []*Query) error
+	visit = func(queries []*Query) error {
+		for _, q := range queries {
+			if seen[q.Name] {
+				continue
+			}
+			seen[q.Name] = true
+			readers, err := c.Readers(q.Name)
+			if err == nil {
+				err = visit(readers)
+			}
+			if err != nil {
+				return err
+			}
+			list = append(list, q)
+		}
+		return nil
+	}
+	err := visit(first)
 	slices.Reverse(list)
 	return list, err
 }

@@ -70,7 +70,7 @@ func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s checkp
 		if err != nil {
 			return s, err
 		}
-		s.Partitions[i].Offset = start
+		s.Partitions[i].Offset, s.Partitions[i].From = start, start
 		if source.UntilEnd {
 			stop := max(start, p.Acknowledged())
 			s.Partitions[i].Stop = &stop

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/sql/sqltable"
 )
 
@@ -79,4 +80,28 @@ func (p *Plan) continuesStatement(old *Plan) bool {
 	return p.query.IsOneStage() && old.query.IsOneStage() && before.ranked == nil && before.join == nil &&
 		before.rows.Changes == after.rows.Changes && keepsState("filter", before, after, false) &&
 		old.readsSameTables(p) && p.sameSteps(old, except...)
+}
+
+// ComputesLike reports whether a query gives the same results with other declarations of its tables, and stores the
+// same state. old is the plan of the same spec with the earlier ones.
+func (p *Plan) ComputesLike(old *Plan) bool {
+	a, b := p.query.Statement, old.query.Statement
+	before, errBefore := old.statefulNodes()
+	after, errAfter := p.statefulNodes()
+	return errBefore == nil && errAfter == nil && reflect.DeepEqual(before, after) &&
+		slices.Equal(a.Columns, b.Columns) && a.SamePlan(b.Query) && p.sameSteps(old) &&
+		slices.EqualFunc(p.Sources, old.Sources, decodesAlike)
+}
+
+func decodesAlike(a, b Source) bool {
+	return a.Topic == b.Topic && a.Table == b.Table && a.FormatID == b.FormatID && a.EventTime == b.EventTime &&
+		slices.EqualFunc(a.Paths, b.Paths, codecs.Path.Equal) && typedAlike(a, b) &&
+		(a.sqlTable == nil || a.sqlTable.ReadsRecordsLike(b.sqlTable))
+}
+
+// HasPaceOf reports whether a plan that ComputesLike another also has its idle options.
+func (p *Plan) HasPaceOf(old *Plan) bool {
+	return slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
+		return a.sqlTable == nil || a.sqlTable.HasPaceOf(b.sqlTable)
+	})
 }

@@ -3,7 +3,6 @@ package sql
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -169,28 +168,16 @@ func (b *binder) shared(r result) *named {
 
 // table binds the name of a table, a view or a member of WITH.
 func (l *level) table(v *ast.RangeVar) from {
-	at, name := place(v.Location), Name{Schema: v.Schemaname, Table: v.Relname}
-	for outer := l; outer != nil && name.Schema == ""; outer = outer.outer {
-		if cte, defined := outer.with[name.Table]; cte != nil {
+	at := place(v.Location)
+	for outer := l; outer != nil && v.Schemaname == ""; outer = outer.outer {
+		if cte, defined := outer.with[v.Relname]; cte != nil {
 			cte.read = true
-			return l.projected(cte.result).item(name.Table)
+			return l.projected(cte.result).item(v.Relname)
 		} else if defined {
 			at.unsupported("recursion", "Use generate_series() to count, or join the table once for each level.")
 		}
 	}
-	if v.Catalogname != "" {
-		name.Schema = v.Catalogname + "." + name.Schema
-	} else if name.Schema == "public" {
-		name.Schema = ""
-	}
-	t := l.systemTable(v)
-	if t != nil {
-		name.Schema, _, _ = strings.Cut(t.Name, ".")
-	} else {
-		var err error
-		t, err = l.Catalog.Table(name)
-		at.refuse(err)
-	}
+	t, name := l.findTable(v)
 	var r result
 	if t.View != "" {
 		r = l.projected(l.view(t, at).result)

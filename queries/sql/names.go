@@ -69,13 +69,17 @@ func matching(fields []field, name string) (found []int) {
 func (l *level) item(name []string, at place) (*item, *level) {
 	schema, table := strings.Join(name[:len(name)-1], "."), name[len(name)-1]
 	matches := func(it *item) bool { return it.name == table && (schema == "" || it.schema == schema) }
-	for ; l != nil; l = l.outer {
-		if i := slices.IndexFunc(l.names.items, matches); i >= 0 {
-			if slices.ContainsFunc(l.names.items[i+1:], matches) {
+	for owner := l; owner != nil; owner = owner.outer {
+		if i := slices.IndexFunc(owner.names.items, matches); i >= 0 {
+			if slices.ContainsFunc(owner.names.items[i+1:], matches) {
 				at.fail(sqlstate.AmbiguousAlias, "table reference %q is ambiguous", table)
 			}
-			return l.names.items[i], l
+			return owner.names.items[i], owner
 		}
+	}
+	if len(name) == 3 && l.currentPath().isDatabase(name[0]) {
+		l.respell(int(at), "")
+		return l.item(name[1:], at)
 	}
 	return nil, nil
 }

@@ -58,6 +58,9 @@ type Options struct {
 	Conflicts *Table
 	// Settings are those of the session; nil if there is none.
 	Settings *settings.Values
+	Path     Path
+	// Target is the table that a statement changes. The name at its offset means that table, whatever the Path.
+	Target   *Object
 	Literals scalar.Literals
 	// Describe is set in place of Params if only Query.Columns is needed. It has the types of the parameters, and Bind
 	// replaces an Unknown one by the type that its first use implies.
@@ -86,7 +89,9 @@ type Query struct {
 	root    *logical.Node // a Project with a column for each member of the rows
 	timed   *logical.Node // root after chooseOperators, without Early
 	listed  bool          // the statement is VALUES
-	staging staging.Statement
+	// respelled has the names that depend on Options.Path by their offsets, see binder.respell.
+	respelled map[int]string
+	staging   staging.Statement
 	// statement and options are the arguments of Bind.
 	statement *ast.SelectStmt
 	options   Options

@@ -26,7 +26,7 @@ func (p place) limitColumns(list string, length int) {
 // query binds a SELECT. outer is the level whose names it can see, or nil.
 func (b *binder) query(s *ast.SelectStmt, outer *level) (r result) {
 	if into := s.IntoClause; into != nil {
-		place(into.Rel.GetLocation()).unsupported("SELECT INTO", "Write CREATE MATERIALIZED VIEW name AS SELECT …")
+		place(into.Rel.GetLocation()).unsupported("SELECT INTO here", "Send it as a statement of its own.")
 	}
 	if s.LockingClause != nil {
 		startOf(s).unsupported("locking rows with FOR UPDATE or FOR SHARE", "Leave the clause out.")

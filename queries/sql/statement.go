@@ -16,14 +16,17 @@ type Statement struct {
 	// Text is what positions refer to, in Command and in the errors of Bind. Offset is its place in the script.
 	Text   string
 	Offset int
-	// Command is a *Select, *Explain, *CreateTable, *CreateView, *Drop, *Insert, *Update, *Delete or *CopyFrom.
+	// Command is a *Select, an *Explain, or a pointer to one of the commands in the other files whose names begin with
+	// "statement".
 	Command any
 }
 
 // Object is the name of a table or a view, with its offset in the statement.
 type Object struct {
 	Name
-	At int
+	At       int
+	Bare     bool   // it is written without a schema
+	Database string // the part before the schema; "" if there is none
 }
 
 // Explain is EXPLAIN of a *Select, or of a *CreateView that is materialized.
@@ -41,9 +44,9 @@ func parse(pieces iter.Seq[sqltext.Piece], inSession bool) ([]Statement, error) 
 			return nil, sqlstate.At(textTooLong(), piece.Offset)
 		}
 		s := Statement{Text: piece.Text, Offset: piece.Offset}
-		node, err := parseTree(piece.Text)
+		node, form, err := parseExtended(piece.Text)
 		if err == nil {
-			r := reader{Piece: piece, inSession: inSession}
+			r := reader{Piece: piece, inSession: inSession, form: form}
 			if inSession {
 				s.Command = r.sessionCommand(node)
 			} else {
@@ -63,6 +66,7 @@ func parse(pieces iter.Seq[sqltext.Piece], inSession bool) ([]Statement, error) 
 type reader struct {
 	sqltext.Piece
 	inSession bool
+	form      extension
 	err       error
 }
 
@@ -96,11 +100,23 @@ func (r *reader) find(offset int, words ...string) sqltext.Token {
 	return sqltext.Token{}
 }
 
+// tokenAfter returns the first token from an offset on, or the zero Token.
+func (r *reader) tokenAfter(offset int) sqltext.Token {
+	for t := range sqltext.Tokens(r.Text, offset) {
+		return t
+	}
+	return sqltext.Token{}
+}
+
+// endOfElement returns the offset at which the element of a list ends that has another offset.
+func (r *reader) endOfElement(offset int) int {
+	return cmp.Or(r.find(offset, ",", ")").Offset, len(r.Text))
+}
+
 func (r *reader) command(node *ast.Node) any {
 	switch n := node.Node.(type) {
 	case *ast.Node_SelectStmt:
-		r.refuseClause(n.SelectStmt.IntoClause != nil, "INTO", copyTableAdvice)
-		return &Select{node: n.SelectStmt}
+		return r.selectInto(n.SelectStmt)
 	case *ast.Node_ExplainStmt:
 		return r.explain(n.ExplainStmt)
 	case *ast.Node_CreateStmt:
@@ -108,8 +124,22 @@ func (r *reader) command(node *ast.Node) any {
 	case *ast.Node_ViewStmt:
 		return r.createView(n.ViewStmt)
 	case *ast.Node_CreateTableAsStmt:
-		return r.createMaterializedView(n.CreateTableAsStmt)
+		return r.createAs(n.CreateTableAsStmt)
+	case *ast.Node_AlterTableStmt:
+		return r.alterTable(n.AlterTableStmt)
+	case *ast.Node_TruncateStmt:
+		return r.truncate(n.TruncateStmt)
+	case *ast.Node_RefreshMatViewStmt:
+		r.refuseClause(n.RefreshMatViewStmt.SkipData, "NO DATA", noDataAdvice)
+		return &Refresh{r.object(n.RefreshMatViewStmt.Relation)}
+	case *ast.Node_IndexStmt:
+		return r.createIndex(n.IndexStmt)
+	case *ast.Node_CreateSchemaStmt:
+		return r.createSchema(n.CreateSchemaStmt)
 	case *ast.Node_DropStmt:
+		if r.form == showCreate {
+			return r.showCreate(n.DropStmt)
+		}
 		return r.drop(n.DropStmt)
 	case *ast.Node_InsertStmt:
 		return r.insert(n.InsertStmt)
@@ -140,15 +170,9 @@ func insteadOfStatement(node *ast.Node) string {
 	switch node.Node.(type) {
 	case *ast.Node_TransactionStmt:
 		return "Leave it out: there are no transactions, and each statement takes effect by itself."
-	case *ast.Node_IndexStmt:
-		return "A condition on a key needs no index. For other columns, create a materialized view that groups by them."
-	case *ast.Node_AlterTableStmt, *ast.Node_RenameStmt:
-		return `Declare the same records again with CREATE TABLE … WITH (topic = 'name'). ` +
-			`Change a materialized view with "leat query edit".`
-	case *ast.Node_RefreshMatViewStmt:
-		return `Leave it out: a materialized view is kept up to date. "leat query edit NAME --rebuild" computes it again.`
-	case *ast.Node_TruncateStmt:
-		return "Write DELETE FROM for a table with a key, or drop the table and create it again."
+	case *ast.Node_RenameStmt, *ast.Node_AlterObjectSchemaStmt:
+		return "A name is also that of a topic or of a field in its records. Change a view with CREATE OR REPLACE, or " +
+			"give a table and its columns other names in a view."
 	case *ast.Node_MergeStmt:
 		return "Write INSERT … ON CONFLICT, or UPDATE … FROM."
 	case *ast.Node_VariableSetStmt:
@@ -157,12 +181,11 @@ func insteadOfStatement(node *ast.Node) string {
 		return `"leat topic list" and "leat query list" show the tables.`
 	case *ast.Node_GrantStmt, *ast.Node_GrantRoleStmt, *ast.Node_CreateRoleStmt:
 		return "The scopes and prefixes of tokens decide who may use a table."
-	case *ast.Node_CreateSchemaStmt:
-		return "Leave it out: the table shop.orders is the topic of that name, and needs no schema."
 	case *ast.Node_PrepareStmt, *ast.Node_ExecuteStmt:
 		return `Send the values of $1, $2 and so on with the statement: {"sql": …, "params": […]}.`
 	}
-	return "The statements are SELECT, EXPLAIN, INSERT, UPDATE, DELETE, COPY, and CREATE and DROP of tables and views."
+	return "The statements are SELECT, EXPLAIN, INSERT, UPDATE, DELETE, COPY, TRUNCATE, ALTER TABLE, SHOW CREATE, and " +
+		"CREATE and DROP of tables, views and schemas."
 }
 
 func (r *reader) explain(n *ast.ExplainStmt) *Explain {
@@ -172,28 +195,19 @@ func (r *reader) explain(n *ast.ExplainStmt) *Explain {
 				`Write plain EXPLAIN. "leat query plan" shows the figures of a running query.`)
 		}
 	}
-	if n.Query.GetSelectStmt() == nil && n.Query.GetCreateTableAsStmt() == nil {
-		r.refuse(0, "EXPLAIN of this statement", "Explain a SELECT or CREATE MATERIALIZED VIEW.")
+	if n.Query.GetSelectStmt() != nil || n.Query.GetCreateTableAsStmt() != nil {
+		command := r.command(n.Query)
+		if _, copies := command.(*CreateTableAs); !copies {
+			return &Explain{command}
+		}
 	}
-	return &Explain{r.command(n.Query)}
+	r.refuse(0, "EXPLAIN of this statement", "Explain a SELECT or CREATE MATERIALIZED VIEW.")
+	return nil
 }
 
 func (r *reader) object(n *ast.RangeVar) Object {
 	if n.Relpersistence == "t" {
 		r.refuse(int(n.Location), "a temporary table or view", "Leave out TEMPORARY, and drop it when you are done.")
 	}
-	return r.objectAt(int(n.Location), n.Catalogname, n.Schemaname, n.Relname)
-}
-
-// objectAt returns the object whose name has some parts, of which the first ones may be empty.
-func (r *reader) objectAt(at int, parts ...string) Object {
-	last := len(parts) - 1
-	o := Object{Name{Table: parts[last]}, at}
-	if last > 0 && parts[last-1] != "public" {
-		o.Schema = parts[last-1]
-	}
-	if last > 1 && parts[0] != "" {
-		r.refuse(at, "a name of three parts", `Put the whole name in double quotes, as in "a.b.c".`)
-	}
-	return o
+	return objectOf(int(n.Location), n.Catalogname, n.Schemaname, n.Relname)
 }

@@ -13,7 +13,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-const copyTableAdvice = "Write CREATE MATERIALIZED VIEW, or CREATE TABLE with its columns and then INSERT … SELECT."
+const noDataAdvice = `Leave it out. "leat query pause" stops a materialized view.`
 
 // CreateTable is CREATE TABLE.
 type CreateTable struct {
@@ -22,6 +22,16 @@ type CreateTable struct {
 	Columns     []ColumnDefinition
 	Key         []string
 	Options     WithOptions
+	Ignored     []string // a notice for each constraint that is marked NOT ENFORCED
+}
+
+// CreateTableAs is CREATE TABLE … AS, or SELECT INTO.
+type CreateTableAs struct {
+	Object
+	IfNotExists, NoData bool
+	Columns             []string // other names for the first columns
+	Options             WithOptions
+	Select              *Select
 }
 
 // ColumnDefinition is a column of CREATE TABLE.
@@ -87,7 +97,11 @@ func (r *reader) createTable(n *ast.CreateStmt) *CreateTable {
 		}
 	}
 	for _, element := range n.TableElts {
-		if constraint := element.GetConstraint(); constraint != nil {
+		switch constraint := element.GetConstraint(); {
+		case constraint == nil:
+		case r.isUnenforced(int(constraint.Location)):
+			c.Ignored = append(c.Ignored, unenforcedNotice(constraint))
+		default:
 			r.addConstraint(c, constraint, identifiers(constraint.Keys))
 		}
 	}
@@ -103,20 +117,26 @@ func (c *CreateTable) column(name string) int {
 	return slices.IndexFunc(c.Columns, func(d ColumnDefinition) bool { return d.Name == name })
 }
 
-func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
-	at := int(n.Location)
+func (r *reader) columnType(n *ast.ColumnDef) sqltype.Type {
 	t, err := typeOf(n.TypeName)
 	switch {
 	case err != nil && strings.Contains(identifiers(n.TypeName.Names)[0], "serial"):
 		r.refuse(int(n.TypeName.Location), "a serial column", "Write bigint, and give each row its number.")
 	case err != nil:
-		r.fail(at, err)
+		r.fail(int(n.Location), err)
+	case n.CollClause != nil && !slices.Contains(identifiers(n.CollClause.Collname), "C"):
+		r.refuse(int(n.CollClause.Location), "COLLATE", "Leave it out: text sorts by its bytes.")
+	}
+	return t
+}
+
+func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
+	at, t := int(n.Location), r.columnType(n)
+	switch {
 	case len(c.Columns) == maxOutputs:
 		r.fail(at, sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxOutputs))
 	case c.column(n.Colname) >= 0:
 		r.fail(at, sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q specified more than once", n.Colname))
-	case n.CollClause != nil && !slices.Contains(identifiers(n.CollClause.Collname), "C"):
-		r.refuse(int(n.CollClause.Location), "COLLATE", "Leave it out: text sorts by its bytes.")
 	}
 	c.Columns = append(c.Columns, ColumnDefinition{Name: n.Colname, Type: t})
 	column := &c.Columns[len(c.Columns)-1]
@@ -126,6 +146,10 @@ func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
 	}
 	for i, node := range n.Constraints {
 		switch constraint := node.GetConstraint(); {
+		case constraint.Contype == ast.ConstrType_CONSTR_ATTR_NOT_ENFORCED:
+		case constraint.Contype != ast.ConstrType_CONSTR_DEFAULT && i+1 < len(n.Constraints) &&
+			n.Constraints[i+1].GetConstraint().Contype == ast.ConstrType_CONSTR_ATTR_NOT_ENFORCED:
+			c.Ignored = append(c.Ignored, unenforcedNotice(constraint))
 		case constraint.Contype != ast.ConstrType_CONSTR_DEFAULT:
 			r.addConstraint(c, constraint, []string{n.Colname})
 		case column.Default != "":
@@ -133,7 +157,7 @@ func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
 				sqlstate.Errorf(sqlstate.SyntaxError, "multiple default values specified for column %q", n.Colname))
 		default:
 			column.DefaultAt = r.find(int(constraint.Location), "default").End()
-			end := r.find(column.DefaultAt, ",", ")").Offset
+			end := r.endOfElement(column.DefaultAt)
 			if i+1 < len(n.Constraints) {
 				end = int(n.Constraints[i+1].GetConstraint().Location)
 			}
@@ -159,12 +183,12 @@ func (r *reader) addConstraint(c *CreateTable, n *ast.Constraint, columns []stri
 			r.refuse(at, "this form of PRIMARY KEY", "Write only PRIMARY KEY with the columns.")
 		}
 	case ast.ConstrType_CONSTR_UNIQUE:
-		r.refuse(at, "UNIQUE", "Make the columns the PRIMARY KEY, or leave it out.")
+		r.refuse(at, "UNIQUE", "Make the columns the PRIMARY KEY, leave it out, or mark it NOT ENFORCED.")
 	case ast.ConstrType_CONSTR_IDENTITY, ast.ConstrType_CONSTR_GENERATED:
 		r.refuse(at, "a generated column", "Give the value in INSERT, or compute it in a view.")
 	default:
-		r.refuse(at, "this constraint", "Leave it out, because producers can write any record to the topic. "+
-			"A materialized view can list the rows that break the rule.")
+		r.refuse(at, "this constraint", "Leave it out or mark it NOT ENFORCED, because producers can write any record to the "+
+			"topic. A materialized view can list the rows that break the rule.")
 	}
 	for i := 0; i < len(columns) && r.err == nil; i++ {
 		switch found := c.column(columns[i]); {
@@ -186,13 +210,44 @@ func (r *reader) createView(n *ast.ViewStmt) *CreateView {
 	return v
 }
 
-func (r *reader) createMaterializedView(n *ast.CreateTableAsStmt) *CreateView {
-	r.refuseClause(n.Objtype != ast.ObjectType_OBJECT_MATVIEW, "CREATE TABLE AS", copyTableAdvice)
-	r.refuseClause(n.Into.SkipData, "NO DATA", `Leave it out. "leat query pause" stops a materialized view.`)
+// createAs reads CREATE MATERIALIZED VIEW or CREATE TABLE … AS.
+func (r *reader) createAs(n *ast.CreateTableAsStmt) any {
+	if n.Objtype != ast.ObjectType_OBJECT_MATVIEW {
+		r.refuseClause(n.Query.GetSelectStmt() == nil, "EXECUTE", "Write the SELECT.")
+		c := r.tableAs(n.Into, n.Query.GetSelectStmt())
+		c.IfNotExists = n.IfNotExists
+		return c
+	}
+	r.refuseClause(n.Into.SkipData, "NO DATA", noDataAdvice)
 	r.refuseStorage(n.Into.AccessMethod, n.Into.TableSpaceName)
 	v := r.view(n.Into.Rel, n.Into.ColNames, n.Query)
 	v.Materialized, v.IfNotExists, v.Options = true, n.IfNotExists, r.options(n.Into.Options)
+	v.Replace = r.form == replaceMaterialized
+	r.refuseClause(v.Replace && v.IfNotExists, "IF NOT EXISTS together with OR REPLACE", "Leave out one of them.")
 	return v
+}
+
+// selectInto reads a SELECT, whose first branch may have INTO.
+func (r *reader) selectInto(n *ast.SelectStmt) any {
+	first := n
+	for first.Larg != nil {
+		first = first.Larg
+	}
+	into := first.IntoClause
+	if into == nil {
+		return &Select{node: n}
+	}
+	first.IntoClause = nil
+	return r.tableAs(into, n)
+}
+
+func (r *reader) tableAs(into *ast.IntoClause, rows *ast.SelectStmt) *CreateTableAs {
+	r.refuseStorage(into.AccessMethod, into.TableSpaceName)
+	r.refuseClause(into.OnCommit > ast.OnCommitAction_ONCOMMIT_NOOP, "ON COMMIT", "Leave it out.")
+	return &CreateTableAs{
+		Object: r.object(into.Rel), NoData: into.SkipData, Columns: identifiers(into.ColNames),
+		Options: r.options(into.Options), Select: &Select{node: rows},
+	}
 }
 
 func (r *reader) view(name *ast.RangeVar, columns []*ast.Node, query *ast.Node) *CreateView {
@@ -211,7 +266,7 @@ func (r *reader) view(name *ast.RangeVar, columns []*ast.Node, query *ast.Node) 
 	return v
 }
 
-func (r *reader) drop(n *ast.DropStmt) *Drop {
+func (r *reader) drop(n *ast.DropStmt) any {
 	d := &Drop{IfExists: n.MissingOk, Cascade: n.Behavior == ast.DropBehavior_DROP_CASCADE}
 	switch n.RemoveType {
 	case ast.ObjectType_OBJECT_TABLE:
@@ -220,8 +275,12 @@ func (r *reader) drop(n *ast.DropStmt) *Drop {
 		d.Kind = KindView
 	case ast.ObjectType_OBJECT_MATVIEW:
 		d.Kind = KindMaterializedView
+	case ast.ObjectType_OBJECT_SCHEMA:
+		return &DropSchema{identifiers(n.Objects), d.IfExists, d.Cascade}
+	case ast.ObjectType_OBJECT_INDEX:
+		return &DropIndex{}
 	default:
-		r.refuse(0, r.verb(), "Only tables, views and materialized views can be dropped.")
+		r.refuse(0, r.verb(), "Only tables, views, materialized views and schemas can be dropped.")
 		return nil
 	}
 	before := r.find(0, "table", "view")
@@ -229,10 +288,8 @@ func (r *reader) drop(n *ast.DropStmt) *Drop {
 		before = r.find(0, "exists")
 	}
 	for _, name := range n.Objects {
-		for first := range sqltext.Tokens(r.Text, before.End()) {
-			d.Objects = append(d.Objects, r.objectAt(first.Offset, identifiers(name.GetList().Items)...))
-			break
-		}
+		at := r.tokenAfter(before.End()).Offset
+		d.Objects = append(d.Objects, objectOf(at, identifiers(name.GetList().Items)...))
 		before = r.find(before.End(), ",")
 	}
 	return d

@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"leat/queries/sql/copytext"
+	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
 )
@@ -199,7 +200,22 @@ func (r *reader) set(n *ast.VariableSetStmt) *Set {
 		return &Set{"SET", r.modes(n.Args, n.Name == "TRANSACTION")}
 	}
 	s.Value = r.settingValue(n.Args...)
+	if strings.EqualFold(n.Name, "search_path") {
+		s.Value = r.schemaList(n.Args)
+	}
 	return &Set{r.verb(), []Setting{s}}
+}
+
+// schemaList returns the value for SET search_path. A string with a comma or quotes is taken for a list, because no
+// schema can have such a name.
+func (r *reader) schemaList(args []*ast.Node) string {
+	names := make([]string, len(args))
+	for i, arg := range args {
+		if names[i] = r.settingValue(arg); !strings.ContainsAny(names[i], `,"`) {
+			names[i] = scalar.QuoteName(names[i])
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 func (r *reader) settingValue(args ...*ast.Node) string {

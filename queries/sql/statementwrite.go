@@ -93,8 +93,13 @@ func (s *Update) Rows(defaults Defaults, columns []string) *Select {
 
 // TableRows returns the SELECT of some columns of all rows of a table.
 func TableRows(table Object, columns []string) *Select {
+	return DeleteAll(table).Rows(columns)
+}
+
+// DeleteAll returns the DELETE of all rows of a table.
+func DeleteAll(table Object) *Delete {
 	name := &ast.RangeVar{Schemaname: table.Schema, Relname: table.Table, Location: int32(table.At)}
-	return (&Delete{Object: table, from: []*ast.Node{{Node: &ast.Node_RangeVar{RangeVar: name}}}}).Rows(columns)
+	return &Delete{Object: table, from: []*ast.Node{{Node: &ast.Node_RangeVar{RangeVar: name}}}}
 }
 
 func (s *Delete) selecting(values []*ast.Node, columns []string) *Select {

@@ -94,9 +94,11 @@ func (l *level) tableArgument(function string, n *ast.Node) from {
 		placeOf(n).misused(function, "the first argument of %s() must be the name of a table", function)
 	}
 	last := len(path) - 1
-	return l.table(&ast.RangeVar{
-		Schemaname: strings.Join(path[:last], "."), Relname: path[last], Location: int32(placeOf(n)),
-	})
+	v := &ast.RangeVar{Relname: path[last], Location: int32(placeOf(n))}
+	if last > 0 {
+		v.Catalogname, v.Schemaname = strings.Join(path[:last-1], "."), path[last-1]
+	}
+	return l.table(v)
 }
 
 // withWindows adds the bounds of windows to a table. They hide columns with the same names.

@@ -50,7 +50,7 @@ func (s *Session) runQuery(ctx context.Context, p *statements.Prepared, params [
 		return "", err
 	}
 	switch c := p.Command.(type) {
-	case *sql.Select, *sql.Explain:
+	case *sql.Select, *sql.Explain, *sql.ShowCreate:
 		return s.execute(ctx, r, p)
 	case *sql.CopyTo:
 		s.config.Client.CopyOut(c.Format)

@@ -98,8 +98,10 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 	if q.StateWarning != "" {
 		warn(q.StateWarning, fmt.Sprintf(`"leat query top %s" shows which step has the state`, q.Name))
 	}
-	if message, advice, grows := strings.Cut(q.ViewWarning, "; "); grows {
-		warn(message, advice)
+	for _, text := range []string{q.ViewWarning, q.Outdated, q.NameWarning} {
+		if message, advice, ok := strings.Cut(text, "; "); ok {
+			warn(message, advice)
+		}
 	}
 	if s := q.Stale; s != nil {
 		warn(fmt.Sprintf("its result is stale, %v old: %s", s.Age(), s.Message), s.Advice)

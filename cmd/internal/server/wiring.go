@@ -90,7 +90,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	limits.Drain = drainTime
 	executor := statements.New(statements.Config{
 		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks}, Sources: e.sources,
-		Logger: logger.With("component", "queries"),
+		Records: own.Storage, Logger: logger.With("component", "queries"),
 		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	})
 	e.server, err = api.New(api.Config{

@@ -9,8 +9,9 @@ import (
 	"leat/queries/monitor"
 )
 
-// Caveats says which rows a query has left out, and whether it has an outdated plan. It says the same about the queries
-// that it reads, also through others. A caller that has read rows before the call gets all caveats about those rows.
+// Caveats says which rows a query has left out, and whether its plan or its definitions are outdated. It says the same
+// about the queries that it reads, also through others. A caller that has read rows before the call gets all caveats
+// about those rows.
 func (r *Reader) Caveats(name string) (list []monitor.Caveat) {
 	q, err := r.config.Catalogue.Readable(name)
 	if err != nil { // reading its rows fails too
@@ -37,6 +38,12 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 	}
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
+	}
+	if r.config.Outdated == nil {
+		return list
+	}
+	if text := r.config.Outdated(q); text != "" {
+		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "is outdated"})
 	}
 	return list
 }

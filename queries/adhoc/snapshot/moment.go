@@ -53,6 +53,9 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) error {
 	return m.endWithRounds()
 }
 
+// IsBehind reports whether Await has given up on a view, for which there is a notice.
+func (m *Moment) IsBehind() bool { return m.gaveUp }
+
 // Retake is like Fix for a statement that has waited for something else since.
 func (m *Moment) Retake(ctx context.Context) error {
 	m.Close()

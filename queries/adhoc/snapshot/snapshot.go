@@ -48,6 +48,8 @@ type Config struct {
 	ZoneBytes int32
 	// Confirm returns when this node has applied all that a shard had acknowledged before the call.
 	Confirm func(ctx context.Context, shard uint64) error
+	// Outdated is sqlcatalog.Catalog.Outdated. It may be nil.
+	Outdated func(q *catalogue.Query) string
 	// SourceProgress is source.Manager.Progress. It may be nil.
 	SourceProgress func(name string) (source.Progress, error)
 }
@@ -179,6 +181,20 @@ func (t *topics) rowError(letter []byte) error {
 func errChanged(what string) error {
 	return sqlstate.Errorf(sqlstate.SerializationFailure, "%s while the statement was reading", what).
 		WithHint("Run the statement again.")
+}
+
+// CheckVersions returns an error if a query among some tables has been rebuilt or restarted since they were looked up.
+// The statement then has to be bound again.
+func (r *Reader) CheckVersions(tables []Table) error {
+	for _, t := range tables {
+		if t.Kind != sqltable.Query {
+			continue
+		}
+		if _, err := r.version(t.Writer); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // version returns the version of a query to which a statement has been bound.

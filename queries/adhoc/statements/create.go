@@ -5,47 +5,103 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strings"
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries"
 	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
 )
 
 func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
-	d := sqltable.Definition{
-		Name: sqltable.NameOf(c.Name), Kind: sqltable.Declared, Key: c.Key, Changes: c.Key != nil,
-		Options: map[string]json.RawMessage{},
+	o, err := e.locateNew(ctx, c.Object)
+	d := &sqltable.Definition{Name: sqltable.NameOf(o.Name), Kind: sqltable.Declared, Key: c.Key, Changes: c.Key != nil}
+	if err == nil {
+		d.Options, err = optionsOf(c.Options)
 	}
-	for name, value := range c.Options.Members {
-		text, err := codecs.MarshalJSON(value)
-		if err != nil {
-			return errOption(c.Options, name, err.Error())
-		}
-		d.Options[name] = text
+	if err == nil {
+		err = e.administer(d.Name, d.Option("topic"))
 	}
-	if err := e.administer(d.Name, d.Option("topic")); err != nil {
+	if err != nil {
 		return err
 	}
 	for _, given := range c.Columns {
-		column := sqltable.Column{Name: given.Name, Type: given.Type, NotNull: given.NotNull, Default: given.Default}
-		if _, err := e.defaultOf(ctx, column, scalar.LiteralsToStore); err != nil {
-			return sqlstate.At(sqlstate.Moved(err, given.DefaultAt), given.DefaultAt)
+		if slices.ContainsFunc(c.Columns, func(other sql.ColumnDefinition) bool { return other.Name == given.Spelled }) {
+			given.Spelled = ""
 		}
-		if !slices.ContainsFunc(c.Columns, func(other sql.ColumnDefinition) bool { return other.Name == given.Spelled }) {
-			column.Member = given.Spelled // records that do not exist yet cannot show how they spell it
+		column, err := e.columnOf(ctx, given)
+		if err != nil {
+			return err
 		}
-		column.Default = strings.TrimSpace(column.Default)
 		d.Columns = append(d.Columns, column)
 	}
-	return e.created(e.queries.Declare(ctx, d, false), c.Object, c.IfNotExists, c.Options)
+	e.notify(c.Ignored...)
+	if e.converged != nil {
+		return e.created(e.convergeTable(ctx, d), o, false, c.Options)
+	}
+	err = e.redefine(ctx, queries.Redefinition{Name: d.Name, Declare: constant(d), Lenient: true})
+	return e.created(err, o, c.IfNotExists, c.Options)
+}
+
+// convergeTable declares a table, or gives the existing one another declaration.
+func (e *execution) convergeTable(ctx context.Context, d *sqltable.Definition) error {
+	present, err := e.queries.Declaration(ctx, d.Name)
+	if err != nil {
+		return err
+	}
+	if present == nil || present.Kind != sqltable.Declared {
+		d.MadeTopic = e.MadeTopic
+		return e.redefine(ctx, queries.Redefinition{Name: d.Name, Declare: constant(d)})
+	}
+	return e.replaceTable(ctx, d.Name, func(next *sqltable.Definition) error {
+		next.Key, next.Changes, next.Options = d.Key, d.Changes, d.Options
+		if d.Columns != nil { // otherwise they have been inferred
+			next.Columns = d.Columns
+		}
+		return nil
+	})
+}
+
+// constant returns queries.Redefinition.Declare for a declaration that does not depend on the present one.
+func constant(d *sqltable.Definition) func(*sqltable.Definition) (*sqltable.Definition, error) {
+	return func(*sqltable.Definition) (*sqltable.Definition, error) { return d, nil }
+}
+
+// columnOf returns the column for a definition, after it has checked the default.
+func (e *execution) columnOf(ctx context.Context, given sql.ColumnDefinition) (sqltable.Column, error) {
+	column := sqltable.Column{
+		Name: given.Name, Type: given.Type, NotNull: given.NotNull, Default: given.Default,
+		Member: given.Spelled, // records that do not exist yet cannot show how they spell it
+	}
+	_, err := e.defaultOf(ctx, column, scalar.LiteralsToStore)
+	column.Default = strings.TrimSpace(column.Default)
+	return column, sqlstate.At(sqlstate.Moved(err, given.DefaultAt), given.DefaultAt)
+}
+
+// optionsOf returns the options of a table as its declaration stores them.
+func optionsOf(given sql.WithOptions) (map[string]json.RawMessage, error) {
+	options := map[string]json.RawMessage{}
+	for name, value := range given.Members {
+		text, err := codecs.MarshalJSON(value)
+		if err != nil {
+			return nil, errOption(given, name, err.Error())
+		}
+		options[name] = text
+	}
+	return options, nil
+}
+
+func errTaken(name string) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.DuplicateTable, "relation %q already exists", name)
 }
 
 // administer checks the right to create and drop a table. topic is "" if it has the name of the table.
@@ -61,8 +117,7 @@ func errOption(options sql.WithOptions, name, reason string) error {
 // created returns the outcome of a CREATE statement. An error gets the position of its option, or else of the name.
 func (e *execution) created(err error, name sql.Object, ifNotExists bool, options sql.WithOptions) error {
 	if ifNotExists && hasState(err, sqlstate.DuplicateTable) {
-		e.notify(sqlstate.As(err).Message + ", skipping")
-		e.changedNothing()
+		e.ignore(sqlstate.As(err).Message + ", skipping")
 		return nil
 	}
 	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]spec.Problem)
@@ -81,21 +136,23 @@ func (e *execution) created(err error, name sql.Object, ifNotExists bool, option
 }
 
 func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
-	d := sqltable.Definition{Name: sqltable.NameOf(c.Name), Kind: sqltable.View, Select: c.Text}
-	if err := e.Guard.Check(Read, d.Name); err != nil {
+	o, err := e.locateNew(ctx, c.Object)
+	d := &sqltable.Definition{Name: sqltable.NameOf(o.Name), Kind: sqltable.View}
+	if err := cmp.Or(err, e.Guard.Check(Read, d.Name)); err != nil {
 		return err
 	}
-	q, named, err := e.bindView(ctx, c.Select, true)
+	path, replace := sql.PathOf(e.Settings), c.Replace || e.converged != nil
+	q, named, err := e.bindView(ctx, c.Select, path, true)
 	if err == nil && e.Settings.Zone() != nil {
 		_, err = sql.Bind(c.Select, sql.Options{
 			Catalog: e.queries.Tables(ctx, true), System: e.systemCatalog(ctx), Once: true, Now: e.now,
-			Settings: e.Settings, Literals: scalar.LiteralsToStore,
+			Settings: e.Settings, Path: path, Literals: scalar.LiteralsToStore,
 		})
 	}
 	switch {
 	case err != nil:
 		return err
-	case c.Replace && slices.Contains(named, object{sql.KindView, d.Name}):
+	case replace && slices.Contains(named, object{sql.KindView, d.Name}):
 		return sqlstate.At(sqlstate.Errorf(sqlstate.InvalidTableDefinition, "view %q would read itself", d.Name), c.At)
 	case len(c.Columns) > len(q.Columns):
 		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "CREATE VIEW has more column names than columns"), c.At)
@@ -108,16 +165,19 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 	}
 	if err = d.Check(); err == nil {
 		d.Columns = d.Columns[:len(c.Columns)] // the others keep their names, even if a topic gets other members
-		err = e.queries.Declare(ctx, d, c.Replace)
+		d.Select = q.WithFullNames(c.Text, c.TextAt)
+		err = e.redefine(ctx, queries.Redefinition{Name: d.Name, Declare: constant(d), Replace: replace, Lenient: true})
 	}
 	return e.created(err, c.Object, false, c.Options)
 }
 
 // bindView binds a SELECT that is stored, and so has no parameters. named has the objects that it names, directly or
 // through views, also after an error.
-func (e *execution) bindView(ctx context.Context, s *sql.Select, once bool) (q *sql.Query, named []object, err error) {
+func (e *execution) bindView(
+	ctx context.Context, s *sql.Select, path sql.Path, once bool,
+) (q *sql.Query, named []object, err error) {
 	catalog := &namingCatalog{Catalog: e.queries.Tables(ctx, once)}
-	o := sql.Options{Catalog: catalog, Once: once, Now: e.now}
+	o := sql.Options{Catalog: catalog, Once: once, Now: e.now, Path: path}
 	if once {
 		o.System = e.systemCatalog(ctx)
 	}
@@ -141,47 +201,100 @@ func (c *namingCatalog) Table(name sql.Name) (*sql.Table, error) {
 
 // createQuery executes CREATE MATERIALIZED VIEW.
 func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
-	name := sqltable.NameOf(c.Name)
-	body, shift, err := specOf(c)
-	if err := cmp.Or(e.Guard.Check(Read, ""), err); err != nil {
+	o, err := e.locateNew(ctx, c.Object)
+	name, replace := sqltable.NameOf(o.Name), c.Replace || e.converged != nil
+	body, shift, other := specOf(c, name, c.Text)
+	if err := cmp.Or(e.Guard.Check(Read, ""), err, other); err != nil {
 		return err
 	}
 	if err := e.Guard.CheckSpec(body, e.queries.SinkKinds()); err != nil {
 		return err
 	}
-	if e.Settings.Style() != (sqltype.Style{}) { // the query runs with the default settings, and must mean the same
-		catalog := e.queries.Tables(ctx, false)
-		if _, err := sql.Bind(c.Select, sql.Options{Catalog: catalog, Settings: e.Settings}); err != nil {
-			return catalog.Advise(err)
+	exists, err := e.checkQueryName(ctx, c, name, replace)
+	if err != nil {
+		return e.created(err, o, c.IfNotExists && !replace, c.Options)
+	}
+	text, err := e.withFullNames(ctx, c)
+	if err != nil {
+		return err
+	}
+	if text != c.Text { // the positions in it are no longer those of the statement
+		body, _, _ = specOf(c, name, text)
+		shift = math.MinInt32
+	}
+	if exists {
+		err = e.redefine(ctx, queries.Redefinition{Name: name, Spec: body})
+	} else {
+		var warnings spec.Warnings
+		if _, warnings, _, err = e.queries.Create(ctx, body); err == nil {
+			e.notify(warnings...)
+		} else if f := fault.As(err); f != nil && f.Code == "query_exists" {
+			err = errTaken(name)
 		}
 	}
-	taken := sqlstate.Errorf(sqlstate.DuplicateTable, "relation %q already exists", name)
+	if err == nil {
+		e.notify(e.queries.AwaitBegin(ctx, name)...)
+	}
+	return e.created(sqlstate.Moved(sqltable.ErrorOf(err), shift), o, c.IfNotExists && !replace, c.Options)
+}
+
+// checkQueryName returns an error unless a materialized view may have a name. exists says that it replaces a query.
+func (e *execution) checkQueryName(
+	ctx context.Context, c *sql.CreateView, name string, replace bool,
+) (exists bool, _ error) {
 	there, err := e.find(ctx, name, sql.KindMaterializedView)
 	sink, _ := c.Options.Members["sink"].(map[string]any)
 	switch _, isTopic := e.config.Log.Topic(name); {
 	case err != nil:
+		return false, err
+	case there.kind == sql.KindMaterializedView && replace:
+		return true, nil
 	case there.kind == sql.KindMaterializedView:
-		err = taken.WithHint(`Change it with "leat query edit %s", or drop it first.`, name)
+		return false, errTaken(name).WithHint("Change it with CREATE OR REPLACE MATERIALIZED VIEW, or drop it first.")
+	case there.kind != "" && replace:
+		return false, errTaken(name).WithHint("It is a %s, which has to be dropped first.", strings.ToLower(string(there.kind)))
 	case there.kind != "" || isTopic && sink["topic"] != name:
-		err = taken
-	default:
-		var warnings spec.Warnings
-		if _, warnings, _, err = e.queries.Create(ctx, body); err == nil {
-			e.notify(append(warnings, e.queries.AwaitBegin(ctx, name)...)...)
-		} else if f := fault.As(err); f != nil && f.Code == "query_exists" {
-			err = taken
-		}
+		return false, errTaken(name)
 	}
-	return e.created(sqlstate.Moved(sqltable.ErrorOf(err), shift), c.Object, c.IfNotExists, c.Options)
+	return false, nil
 }
 
-// specOf returns the spec of a materialized view. shift turns a position in its SQL into one in the statement.
-func specOf(c *sql.CreateView) (body []byte, shift int, err error) {
-	text, shift := c.Text, c.TextAt
+// withFullNames returns the SELECT of a materialized view as it has to be stored. The query runs with the default
+// settings, and must mean the same as in the session.
+func (e *execution) withFullNames(ctx context.Context, c *sql.CreateView) (string, error) {
+	path := sql.PathOf(e.Settings)
+	ownNames := c.Options.Members["with"] != nil || c.Options.Members["tables"] != nil // these mean what they do in a spec
+	if e.Settings.Style() == (sqltype.Style{}) && (ownNames || path.Schemas == nil && !mayNameDatabase(c.Text)) {
+		return c.Text, nil
+	}
+	catalog := e.queries.Tables(ctx, false)
+	q, err := sql.Bind(c.Select, sql.Options{Catalog: catalog, Settings: e.Settings, Path: path})
+	if err != nil {
+		return "", catalog.Advise(err)
+	}
+	return q.WithFullNames(c.Text, c.TextAt), nil
+}
+
+// mayNameDatabase reports whether a statement has a name of three parts.
+func mayNameDatabase(text string) bool {
+	var recent [2]sqltext.Token
+	for t := range sqltext.Tokens(text, 0) {
+		if t.Text == "." && recent[0].Text == "." {
+			return true
+		}
+		recent = [2]sqltext.Token{recent[1], t}
+	}
+	return false
+}
+
+// specOf returns the spec of a materialized view with a full name and a SELECT. shift turns a position in its SQL into
+// one in the statement.
+func specOf(c *sql.CreateView, fullName, text string) (body []byte, shift int, err error) {
+	shift = c.TextAt
 	if c.Columns != nil {
 		text, shift = withColumnNames(text, c.Columns), shift-len(beforeRenamed)
 	}
-	body = codecs.AppendJSONString([]byte(`{"name":`), sqltable.NameOf(c.Name))
+	body = codecs.AppendJSONString([]byte(`{"name":`), fullName)
 	body = codecs.AppendJSONString(append(body, `,"sql":`...), text)
 	for _, name := range slices.Sorted(maps.Keys(c.Options.Members)) {
 		value, err := codecs.MarshalJSON(c.Options.Members[name])

@@ -28,16 +28,8 @@ func quotedList(names []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-// bareStatement removes the comments and semicolons around a statement, so that other text can follow it.
-func bareStatement(text string) string {
-	for piece := range sqltext.Split(text) {
-		return piece.Text
-	}
-	return ""
-}
-
 func definitionOfView(d *sqltable.Definition) string {
-	text := bareStatement(d.Select)
+	text := sqltext.Bare(d.Select)
 	if len(d.Columns) == 0 {
 		return text
 	}
@@ -47,7 +39,7 @@ func definitionOfView(d *sqltable.Definition) string {
 // definitionOfQuery returns the definition of a materialized view. tables are the present ones.
 func (r *relations) definitionOfQuery(d *sqltable.Definition, tables sql.Catalog) string {
 	stored := r.queries.StatementOf(r.ctx, d.Name)
-	text := bareStatement(stored.Text)
+	text := sqltext.Bare(stored.Text)
 	switch {
 	case text == "":
 		return ""
@@ -57,17 +49,15 @@ func (r *relations) definitionOfQuery(d *sqltable.Definition, tables sql.Catalog
 		return text
 	}
 	// A list of column names applies by position, so the columns have to be chosen before they are renamed.
-	before, after := "", ""
-	if end := strings.LastIndex(text, afterRenamed); end > 0 && strings.HasPrefix(text, beforeRenamed) {
-		if _, err := sql.ParseSelect(text[len(beforeRenamed):end]); err == nil {
-			before, text, after = beforeRenamed, text[len(beforeRenamed):end], text[end:]
-		}
-	}
+	text, names := withoutColumnNames(text)
 	original, present := outputNames(r.outputsOf(text, stored.Tables)), outputNames(r.outputsOf(text, tables))
 	if original != nil && present != nil && !slices.Equal(original, present) {
 		text = "SELECT " + quotedList(original) + " FROM (" + text + ") AS original"
 	}
-	return before + text + after
+	if names != nil {
+		return withColumnNames(text, names)
+	}
+	return text
 }
 
 func outputNames(outputs []sql.Output) (names []string) {

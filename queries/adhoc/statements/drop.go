@@ -3,7 +3,6 @@ package statements
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,43 +10,8 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltext"
 )
-
-// object is what DROP can remove. Its kind is "" for any other table, and if there is none.
-type object struct {
-	kind sql.ObjectKind
-	name string
-}
-
-func (o object) String() string { return fmt.Sprintf("%s %q", strings.ToLower(string(o.kind)), o.name) }
-
-func objectOf(d *sqltable.Definition) object {
-	switch d.Kind {
-	case sqltable.Declared:
-		return object{sql.KindTable, d.Name}
-	case sqltable.View:
-		return object{sql.KindView, d.Name}
-	case sqltable.Query:
-		return object{sql.KindMaterializedView, d.Name}
-	}
-	return object{}
-}
-
-// find returns the object with a name. A query and the table over its sink may share one, so a kind is preferred.
-func (e *execution) find(ctx context.Context, name string, preferred sql.ObjectKind) (object, error) {
-	_, unknown := e.queries.Touched(name)
-	if unknown != nil && fault.KindOf(unknown) != fault.NotFound {
-		return object{}, unknown
-	}
-	switch d, err := e.queries.Declaration(ctx, name); {
-	case unknown == nil && (d == nil || preferred == sql.KindMaterializedView):
-		return object{sql.KindMaterializedView, name}, nil
-	case d == nil:
-		return object{}, err
-	default:
-		return objectOf(d), nil
-	}
-}
 
 // dropping is one DROP statement.
 type dropping struct {
@@ -59,20 +23,24 @@ type dropping struct {
 	ordered  []object // each after those that depend on it
 }
 
+func (e *execution) newDropping(ctx context.Context, cascade bool) (*dropping, error) {
+	declared, err := e.queries.Declarations(ctx)
+	return &dropping{execution: e, cascade: cascade, declared: declared}, cmp.Or(e.Guard.Check(Read, ""), err)
+}
+
 // drop checks all objects of a statement before it drops the first one.
 func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
-	declared, err := e.queries.Declarations(ctx)
-	if err := cmp.Or(e.Guard.Check(Read, ""), err); err != nil {
+	d, err := e.newDropping(ctx, c.Cascade)
+	if err != nil {
 		return err
 	}
-	d := &dropping{execution: e, cascade: c.Cascade, declared: declared}
 	var offsets []int
 	for _, name := range c.Objects {
-		switch o, err := d.resolve(ctx, object{c.Kind, sqltable.NameOf(name.Name)}); {
+		switch o, err := e.existing(ctx, name, c.Kind, "DROP"); {
 		case c.IfExists && hasState(err, sqlstate.UndefinedTable):
 			e.notify(sqlstate.As(err).Message + ", skipping")
 		case err != nil:
-			return sqlstate.At(err, name.At)
+			return err
 		case !slices.Contains(d.named, o):
 			d.named, offsets = append(d.named, o), append(offsets, name.At)
 		}
@@ -85,43 +53,24 @@ func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
 			return sqlstate.At(err, offsets[i])
 		}
 	}
+	return d.dropOrdered(ctx)
+}
+
+// dropOrdered drops the objects that add has checked.
+func (d *dropping) dropOrdered(ctx context.Context) error {
 	for _, o := range d.ordered {
-		remove := e.queries.Undeclare
+		remove := d.queries.Undeclare
 		if o.kind == sql.KindMaterializedView {
-			remove = e.queries.Delete
+			remove = d.queries.Delete
 		}
 		if err := remove(ctx, o.name); err != nil {
 			return err
 		}
 		if !slices.Contains(d.named, o) {
-			e.notify("drop cascades to " + o.String())
+			d.notify("drop cascades to " + o.String())
 		}
 	}
 	return nil
-}
-
-func (d *dropping) resolve(ctx context.Context, want object) (object, error) {
-	if want.kind != sql.KindMaterializedView { // the answer must not tell whether a table of others exists
-		if err := d.Guard.Check(Read, want.name); err != nil {
-			return want, err
-		}
-	}
-	o, err := d.find(ctx, want.name, want.kind)
-	if err == nil && o.kind == "" {
-		missing := sqlstate.Errorf(sqlstate.UndefinedTable, "%s does not exist", want)
-		name, ok := sqltable.Match(want.name, d.queries.TableNames(ctx))
-		if !ok {
-			return o, cmp.Or[error](ctx.Err(), missing)
-		}
-		if o, err = d.find(ctx, name, want.kind); err == nil && o.kind == "" {
-			return o, missing.WithHint(`It is a topic that CREATE TABLE has not declared; "leat topic delete" deletes it.`)
-		}
-	}
-	if err == nil && o.kind != want.kind {
-		err = sqlstate.Errorf(sqlstate.WrongObjectType, "%q is not a %s", o.name, strings.ToLower(string(want.kind))).
-			WithHint("Write DROP %s.", o.kind)
-	}
-	return o, err
 }
 
 // add checks that an object may be dropped, and adds it to the order after all that depend on it.
@@ -191,7 +140,7 @@ func (d *dropping) dependents(ctx context.Context, o object, topic string) (list
 	for _, name := range append(readers, d.queries.QueriesNaming(o.name)...) {
 		list = append(list, object{sql.KindMaterializedView, name})
 	}
-	word := strings.ToLower(o.name[strings.LastIndexByte(o.name, '.')+1:])
+	word := sqltext.LastWord(o.name)
 	for _, other := range d.declared {
 		if topic != "" && other.Topic == topic && other.Name != o.name ||
 			strings.Contains(strings.ToLower(other.Select), word) && d.names(ctx, other, o) {
@@ -207,6 +156,6 @@ func (d *dropping) names(ctx context.Context, view *sqltable.Definition, o objec
 	if err != nil || ctx.Err() != nil {
 		return false
 	}
-	_, named, _ := d.bindView(ctx, s, true)
+	_, named, _ := d.bindView(ctx, s, sql.Path{}, true)
 	return slices.Contains(named, o)
 }

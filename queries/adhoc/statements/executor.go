@@ -5,12 +5,12 @@ package statements
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"leat/internal/fault"
+	"leat/log"
 	"leat/queries"
 	"leat/queries/adhoc/tablewrite"
 	"leat/queries/sql"
@@ -21,15 +21,21 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// Config has what an Executor needs. Queries and Log are required.
+// Config has what an Executor needs. Queries, Log and Records are required.
 type Config struct {
 	Queries *queries.Manager
 	Log     tablewrite.Log
+	Records Records
 	Sources Sources // nil if there are none
 	Limits  Limits
 	Logger  *slog.Logger // for panics, and failed statements about the catalogue; nil = slog.Default
 	// ReadsAll makes scans read every record. Tests compare the rows of other scans with theirs.
 	ReadsAll bool
+}
+
+// Records deletes records for TRUNCATE.
+type Records interface {
+	DeleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (records, freed int64, err error)
 }
 
 // Limits bound what statements may use. A zero field means its default.
@@ -77,6 +83,10 @@ type Request struct {
 	Timeout time.Duration // 0 = DefaultTimeout
 	// AwaitSources makes each statement wait until the sources that it reads have what their databases had committed.
 	AwaitSources bool
+	// AllowLoss is queries.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
+	AllowLoss bool
+	// MadeTopic is for Converge: the ID of the topic that the caller has created for the table of a CREATE TABLE.
+	MadeTopic uint64
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
 	CopyData string
 	Settings *settings.Values // of the session; nil if there is none
@@ -99,6 +109,9 @@ type execution struct {
 	Request
 	queries   *queries.Manager
 	to        Receiver
+	definer   Guard              // that of the request. Guard is its Reading, unless a definition is being changed.
+	converged *queries.Redefined // gets the result of Converge; nil for any other call
+	target    *sql.Object        // the table that the current statement changes, if any
 	place     chan struct{}      // running or writing if it has been admitted, and otherwise nil
 	hasTurn   func() bool        // nil unless the records of a write are being computed
 	now       time.Time          // at which the current statement began
@@ -124,14 +137,15 @@ func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) error {
 func (x *Executor) do(
 	ctx context.Context, r Request, to Receiver, step func(context.Context, *execution) error,
 ) (err error) {
-	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), cmp.Or[Guard](r.Guard, unguarded{})
+	definer := cmp.Or[Guard](r.Guard, unguarded{})
+	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), definer.Reading()
 	ctx = limited(ctx, r.Guard)
 	if !r.endless {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
 		defer cancel()
 	}
-	e := &execution{Executor: x, Request: r, queries: x.config.Queries, to: to}
+	e := &execution{Executor: x, Request: r, queries: x.config.Queries, to: to, definer: definer}
 	defer func() {
 		if p := recover(); fault.LogPanic(x.config.Logger, "a statement", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
@@ -152,7 +166,7 @@ func (x *Executor) do(
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
-	e.now, e.statement, e.system, e.writes, e.current = time.Now(), text, nil, false, nil
+	e.now, e.statement, e.system, e.writes, e.current, e.target = time.Now(), text, nil, false, nil, nil
 	return err
 }
 
@@ -194,15 +208,14 @@ func (e *execution) command(ctx context.Context, command any) (tag string, err e
 		return e.answer(ctx, c)
 	case *sql.Explain:
 		return "EXPLAIN", e.describePlan(ctx, c)
-	case *sql.CreateTable:
-		return "CREATE TABLE", e.createTable(ctx, c)
-	case *sql.CreateView:
-		if c.Materialized {
-			return "CREATE MATERIALIZED VIEW", e.createQuery(ctx, c)
-		}
-		return "CREATE VIEW", e.createView(ctx, c)
-	case *sql.Drop:
-		return "DROP " + string(c.Kind), e.drop(ctx, c)
+	case *sql.ShowCreate:
+		return "SHOW", e.showCreate(ctx, c)
+	case *sql.Refresh:
+		return "REFRESH MATERIALIZED VIEW", e.refresh(ctx, c)
+	case *sql.CreateTableAs:
+		return e.copyTable(ctx, c)
+	case *sql.Truncate:
+		return "TRUNCATE TABLE", e.truncate(ctx, c)
 	case *sql.Insert:
 		return e.write(ctx, "INSERT 0", c.Object, func(w *writer) error { return w.insert(ctx, c) })
 	case *sql.Update:
@@ -212,7 +225,7 @@ func (e *execution) command(ctx context.Context, command any) (tag string, err e
 	case *sql.CopyFrom:
 		return e.write(ctx, "COPY", c.Object, func(w *writer) error { return w.copyFrom(ctx, c) })
 	}
-	return "", fmt.Errorf("unknown command %T", command)
+	return e.define(ctx, command)
 }
 
 // admit waits until the request may do much work. It then may until it ends.
@@ -257,5 +270,17 @@ func (e *execution) changedNothing() {
 func (e *execution) notify(notices ...string) {
 	for _, text := range notices {
 		e.to.Notice(e.audience().Text(text))
+	}
+}
+
+// warn is like notify for warnings.
+func (e *execution) warn(warnings ...string) {
+	to, ok := e.to.(Warner)
+	if !ok {
+		e.notify(warnings...)
+		return
+	}
+	for _, text := range warnings {
+		to.Warn(sqlstate.Errorf(sqlstate.Warning, "%s", e.audience().Text(text)))
 	}
 }

@@ -32,6 +32,8 @@ type Guard interface {
 	CheckSpec(spec []byte, kinds sink.Kinds) error
 	// SchemaPrefixes returns the prefixes for queries.WithSchemasOf; nil if the client may read all schemas.
 	SchemaPrefixes() []string
+	// Reading returns the guard for statements that change no definition. It may give the right Read for more names.
+	Reading() Guard
 }
 
 // limited returns a context in which the manager of queries finds only what a guard allows to be read.
@@ -75,3 +77,4 @@ func (unguarded) Allows(Right, string) bool                  { return true }
 func (unguarded) CheckTouched(string, queries.Touched) error { return nil }
 func (unguarded) CheckSpec([]byte, sink.Kinds) error         { return nil }
 func (unguarded) SchemaPrefixes() []string                   { return nil }
+func (u unguarded) Reading() Guard                           { return u }

@@ -105,6 +105,10 @@ func (e *execution) describe(ctx context.Context, command any) (_ []Column, err 
 	case *sql.Explain:
 		_, err = e.describe(ctx, c.Command)
 		return planColumns(), err
+	case *sql.ShowCreate:
+		return showCreateColumns(), nil
+	case *sql.CreateTableAs:
+		_, err = e.describe(ctx, c.Select)
 	case *sql.Declare:
 		_, err = e.describe(ctx, c.Select)
 	case *sql.CopyTo:

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -97,8 +98,9 @@ func (e *execution) scanTables(
 	ctx context.Context, q bound, tables []snapshot.Table, out *output, notices *snapshot.Notices,
 ) error {
 	plan, err := e.queries.CompileSQL(ctx, q.catalog, q.Query)
-	if err != nil {
-		return sqltable.ErrorOf(err)
+	// The plan reads the present versions of queries, which have to be those that the statement has been bound to.
+	if err := cmp.Or(e.queries.Snapshots().CheckVersions(tables), sqltable.ErrorOf(err)); err != nil {
+		return err
 	}
 	run := snapshot.Run{
 		Plan: plan, Tables: tables, Moment: q.moment, MemoryBytes: e.config.Limits.MemoryBytes, Row: out.addJSON,

@@ -47,9 +47,12 @@ func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Ty
 func (e *execution) bindWith(ctx context.Context, s *sql.Select, o sql.Options) (bound, error) {
 	catalog := e.queries.Tables(ctx, true)
 	o.Catalog, o.System, o.Once, o.Now = catalog, e.systemCatalog(ctx), true, e.now
-	o.Params, o.Describe = e.Params, e.described
+	o.Params, o.Describe, o.Path, o.Target = e.Params, e.described, sql.PathOf(e.Settings), e.target
 	o.Settings, o.Subscribes = e.Settings, e.Settings != nil && o.Assign == nil
 	q, err := sql.Bind(s, o)
+	if err == nil {
+		q.Warnings = append(q.Warnings, catalog.Warnings()...)
+	}
 	return bound{Query: q, catalog: catalog}, catalog.Advise(err)
 }
 
@@ -69,24 +72,59 @@ func (q bound) columns() []Column {
 	return columns
 }
 
-// answer passes the rows of a SELECT to the receiver.
+// answer passes the rows of a SELECT to the receiver. If a view switches to another definition before the first row,
+// the statement is bound again. So the receiver gets the columns only with that row.
 func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ error) {
-	q, err := e.bindAnswer(ctx, s)
-	if err != nil {
-		return "", err
+	for attempt := 1; ; attempt++ {
+		q, err := e.bindAnswer(ctx, s)
+		if err != nil {
+			return "", err
+		}
+		described := false
+		describe := func() error {
+			if described {
+				return nil
+			}
+			described = true
+			return e.to.Columns(q.columns())
+		}
+		count, err := e.answerBound(ctx, q, describe)
+		if err == nil || described || attempt == maxBindings || !e.isReplaced(q) {
+			return "SELECT " + strconv.FormatInt(count, 10), cmp.Or(describe(), err)
+		}
 	}
-	err = e.to.Columns(q.columns())
+}
+
+// maxBindings limits the attempts of answer. Each view that the statement reads may switch at another time.
+const maxBindings = 16
+
+// isReplaced reports whether a view that a SELECT reads has been rebuilt since it was bound.
+func (e *execution) isReplaced(q bound) bool {
+	return hasState(e.queries.Snapshots().CheckVersions(q.tables()), sqlstate.SerializationFailure)
+}
+
+// answerBound calls describe before it gives the receiver anything else.
+func (e *execution) answerBound(ctx context.Context, q bound, describe func() error) (count int64, err error) {
+	if q.Sets == nil && q.Subscription == nil {
+		return e.rows(ctx, q, func(row []codecs.Value) error {
+			if err := describe(); err != nil {
+				return err
+			}
+			return e.to.Row(row)
+		})
+	}
+	err = describe()
 	stream, _ := e.to.(Stream) // the binder allows Sets and a Subscription only in a session
 	for i := 0; i < len(q.Sets) && err == nil; i++ {
 		err = stream.Set(q.Sets[i])
 	}
-	var count int64
-	if err == nil && q.Subscription != nil {
-		count, err = e.subscribe(ctx, q, stream)
-	} else if err == nil {
-		count, err = e.rows(ctx, q, e.to.Row)
+	switch {
+	case err != nil:
+		return 0, err
+	case q.Subscription != nil:
+		return e.subscribe(ctx, q, stream)
 	}
-	return "SELECT " + strconv.FormatInt(count, 10), err
+	return e.rows(ctx, q, e.to.Row)
 }
 
 func (e *execution) await(
@@ -298,7 +336,7 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 	var q bound
 	err := e.Guard.Check(Read, "")
 	if view, continuous := c.Command.(*sql.CreateView); err == nil && continuous {
-		q.Query, _, err = e.bindView(ctx, view.Select, false)
+		q.Query, _, err = e.bindView(ctx, view.Select, sql.PathOf(e.Settings), false)
 	} else if err == nil {
 		q, err = e.bind(ctx, c.Command.(*sql.Select), nil)
 	}

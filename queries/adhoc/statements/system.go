@@ -54,6 +54,12 @@ func (r *relations) List() (list []pgcatalog.Entry) {
 	return list
 }
 
+// Schemas implements pgcatalog.Source.
+func (r *relations) Schemas() []string {
+	names, _ := r.queries.Schemas(r.ctx) // as in List, what cannot be read is left out
+	return names
+}
+
 // Describe implements pgcatalog.Source. A SELECT from the relation reports the errors that it ignores.
 func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
 	tables := r.queries.Tables(r.ctx, true)

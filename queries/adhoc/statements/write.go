@@ -30,6 +30,7 @@ type writer struct {
 	encode  *scalar.RowCoder
 	collect func(*writer) error // gives the writer the rows of the statement
 	awaited bool                // the node has the records of the table that were acknowledged before the statement
+	rebind  bool                // an attempt has failed because a view that it reads has been rebuilt
 	scanned bool                // an attempt has been admitted
 	// yieldedBytes is the memory that its rows had when it last gave up its place.
 	yieldedBytes int64
@@ -59,12 +60,17 @@ func (e *execution) write(
 	}
 	w.collect = collect
 	defer w.release()
-	err = e.writer.Write(ctx, w.topic, w)
+	for attempt := 1; attempt == 1 || w.rebind && attempt <= maxAttempts; attempt++ {
+		w.rebind = false
+		err = e.writer.Write(ctx, w.topic, w)
+	}
 	for _, text := range w.notices {
 		e.to.Notice(text)
 	}
-	if err == nil && w.replaced != "" {
-		w.reportReplaced()
+	if err == nil && w.warns {
+		e.warn(w.replaced)
+	} else if err == nil && w.replaced != "" {
+		e.to.Notice(w.replaced)
 	}
 	if err == nil {
 		e.leaveMoment()
@@ -72,16 +78,13 @@ func (e *execution) write(
 	return fmt.Sprint(verb, " ", w.count), err
 }
 
-func (w *writer) reportReplaced() {
-	if to, ok := w.to.(Warner); ok && w.warns {
-		to.Warn(sqlstate.Errorf(sqlstate.Warning, "%s", w.replaced))
-	} else {
-		w.to.Notice(w.replaced)
-	}
-}
-
 func (e *execution) newWriter(ctx context.Context, name sql.Object) (*writer, error) {
 	e.writes = true
+	name, err := e.locate(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	e.target = &name
 	table, err := e.writable(ctx, name.Name)
 	if err != nil {
 		return nil, sqlstate.At(err, name.At)
@@ -199,6 +202,7 @@ func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) er
 		}
 	}
 	_, err := w.rows(ctx, q, take)
+	w.rebind = err != nil && w.isReplaced(q)
 	return err
 }
 

@@ -15,7 +15,9 @@ type SourceProgress struct {
 
 // PartitionProgress is how far a source partition has been read.
 type PartitionProgress struct {
-	Offset  log.Offset  `json:"offset"`             // of the next record
+	Offset log.Offset `json:"offset"` // of the next record
+	// From is the offset at which the query began. Release 0.5 and older ones do not write it.
+	From    log.Offset  `json:"from,omitempty"`
 	Stop    *log.Offset `json:"stop,omitempty"`     // end of a bounded run
 	Highest *int64      `json:"max_time,omitempty"` // highest event time, absent before the first
 	Idle    *IdleMarker `json:"idle,omitempty"`     // absent if it never was

@@ -18,6 +18,11 @@ func (b *Bus) SQL() StatementLog { return StatementLog{b.Sinks()} }
 // Topic implements tablewrite.Log.
 func (l StatementLog) Topic(name string) (bus.Topic, bool) { return l.bus.Topic(name) }
 
+// DeleteBefore implements statements.Records.
+func (l StatementLog) DeleteBefore(_ context.Context, topic string, p int32, before log.Offset) (_, _ int64, _ error) {
+	return 0, 0, l.bus.Trim(topic, p, before)
+}
+
 // Locate implements tablewrite.Log.
 func (l StatementLog) Locate(topic string, partition int32) (bus.Location, bool) {
 	at, err := l.bus.Partition(topic, partition)

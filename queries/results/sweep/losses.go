@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/results/output"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -65,6 +68,59 @@ func (l Losses) Warnings(q, next *catalogue.Query) (warnings spec.Warnings) {
 	return warnings
 }
 
+// Of says what is lost if next replaces the current version of q, or returns "". That is a record which the current
+// version has read and next cannot read, or the guarantee that a sink gets each row once. The records of the topic
+// erased do not count, because the caller deletes them on purpose.
+func (l Losses) Of(q, next *catalogue.Query, erased string) string {
+	if q.Unreadable != nil || next.Unreadable != nil {
+		return ""
+	}
+	saved, _, _ := checkpoint.Load(l.Docs, q.Shard, q.ID)
+	for _, source := range plan.SourcesOf(next.Parsed) {
+		for i, read := range q.Parsed.Topics() {
+			if read.Topic != source.Topic || read.Topic == erased || i >= len(saved.Sources) {
+				continue
+			}
+			if loss := l.lostOf(&source, saved.Sources[i]); loss != "" {
+				return loss
+			}
+		}
+	}
+	for _, to := range next.Sinks {
+		again := func(s sink.Sink) bool { return s.Log == to.Log && s.String() == to.String() && s.Address == to.Address }
+		if to.Log == output.Results && !to.Keyed() && saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
+			return "its sink has no key, and would get all rows a second time"
+		}
+	}
+	return ""
+}
+
+// lostOf says why a source cannot read the records again that a version has read, or returns "".
+func (l Losses) lostOf(source *plan.Source, read checkpoint.SourceProgress) string {
+	topic, exists := l.Topics.Topic(source.Topic)
+	if !exists || topic.Owned && source.Table { // a source keeps all rows of its table
+		return ""
+	}
+	for p, progress := range read.Partitions {
+		switch at, err := l.Topics.Partition(topic.Name, int32(p)); {
+		case progress.Offset == progress.From:
+		case topic.ID != read.TopicID:
+			return recreated(topic.Name)
+		case source.Start.Kind == spec.StartLatest:
+			return `with "start": "latest" it would not read the earlier records again`
+		case err == nil:
+			if g := l.gapsIn(source, at, progress.From); g != (gaps{}) {
+				return cmp.Or(g.deleted, g.compacted)
+			}
+		}
+	}
+	return ""
+}
+
+func recreated(topic string) string {
+	return fmt.Sprintf("topic %q has been deleted and created again", topic)
+}
+
 // gapsOf returns which of the records that q has read are missing for next. rerun has the gaps of the queries that also
 // run again, by name.
 func (l Losses) gapsOf(q, next *catalogue.Query, rerun map[string]gaps) (g gaps) {
@@ -85,26 +141,26 @@ func (l Losses) gapsOf(q, next *catalogue.Query, rerun map[string]gaps) (g gaps)
 			continue
 		}
 		if i < len(saved.Sources) && saved.Sources[i].TopicID != topic.ID {
-			g.deleted = fmt.Sprintf("topic %q has been deleted and created again", topic.Name)
+			g.deleted = recreated(topic.Name)
 		}
 		for p := range topic.Partitions {
 			if at, err := l.Topics.Partition(topic.Name, p); err == nil {
-				g = g.and(l.gapsIn(&source, at))
+				g = g.and(l.gapsIn(&source, at, 0))
 			}
 		}
 	}
 	return g
 }
 
-// gapsIn returns which records a source no longer finds in a partition.
-func (l Losses) gapsIn(source *plan.Source, at bus.Partition) (g gaps) {
+// gapsIn returns which records a source no longer finds in a partition, from an offset on.
+func (l Losses) gapsIn(source *plan.Source, at bus.Partition, from log.Offset) (g gaps) {
 	if w := source.Writer; w != nil {
-		if at.First > 0 && (!w.Table || w.Windowed) { // otherwise its view has all rows
+		if at.First > from && (!w.Table || w.Windowed) { // otherwise its view has all rows
 			g.deleted = fmt.Sprintf("the first results of query %q have been trimmed", w.Name)
 		}
 		return g
 	}
-	if at.First > source.Start.Offsets[at.Partition] {
+	if at.First > max(from, source.Start.Offsets[at.Partition]) {
 		if start, err := startOf(l.Topics, source, at.Partition); err == nil && start == at.First {
 			g.deleted = fmt.Sprintf("the first records of topic %q have expired or been deleted", source.Topic)
 		}

@@ -3,7 +3,6 @@
 package pgcatalog
 
 import (
-	"cmp"
 	"hash/crc32"
 	"math"
 	"slices"
@@ -55,6 +54,8 @@ type Column struct {
 type Source interface {
 	// List returns them sorted by name.
 	List() []Entry
+	// Schemas returns those that CREATE SCHEMA has made. Any other schema exists as long as it has a relation.
+	Schemas() []string
 	// Describe returns no columns for a relation that cannot be read now, so that the others can still be listed.
 	Describe(Entry) Details
 	// MayCreate reports whether the client may create any table.
@@ -134,6 +135,7 @@ type objects struct {
 	byName      map[[2]string]*relation
 	schemas     map[string]uint32
 	schemaNames map[uint32]string
+	path        []string // the schemas of search_path, after pg_catalog
 }
 
 func (c *Catalog) list() *objects {
@@ -142,6 +144,9 @@ func (c *Catalog) list() *objects {
 		schemas:     map[string]uint32{systemSchema: systemOID, publicSchema: publicOID, standardSchema: standardOID},
 		schemaNames: map[uint32]string{systemOID: systemSchema, publicOID: publicSchema, standardOID: standardSchema},
 	}
+	if o.path = c.settings.SearchPath(); o.path == nil {
+		o.path = []string{publicSchema}
+	}
 	add := func(r *relation) {
 		o.relations, o.byOID[r.oid], o.byName[[2]string{r.schema, r.table}] = append(o.relations, r), r, r
 		o.byType[r.rowType], o.byType[r.arrayType()] = r, r
@@ -149,20 +154,47 @@ func (c *Catalog) list() *objects {
 	for _, r := range systemTables() {
 		add(r)
 	}
+	for _, schema := range c.source.Schemas() {
+		o.addSchema(schema)
+	}
 	for _, e := range c.source.List() {
 		r := &relation{Entry: e, details: sync.OnceValue(func() Details { return c.source.Describe(e) })}
 		if r.schema, r.table, _ = strings.Cut(e.Name, "."); r.table == "" || r.schema == publicSchema || r.isSystem() {
 			r.schema, r.table = publicSchema, e.Name
 		}
-		if o.schemas[r.schema] == 0 {
-			oid := o.freeOID(r.schema + ".")
-			o.schemas[r.schema], o.schemaNames[oid] = oid, r.schema
-		}
+		o.addSchema(r.schema)
 		r.oid = o.freeOID(e.Name)
 		r.rowType = r.oid + ofRowType
 		add(r)
 	}
 	return o
+}
+
+func (o *objects) addSchema(name string) {
+	if o.schemas[name] == 0 {
+		oid := o.freeOID(name + ".")
+		o.schemas[name], o.schemaNames[oid] = oid, name
+	}
+}
+
+// CreationSchema returns the schema of a new table whose name has none: the first of search_path that exists, or else
+// the first. It is "" if search_path is empty.
+func (c *Catalog) CreationSchema() string {
+	path := c.settings.SearchPath()
+	switch {
+	case path == nil:
+		return publicSchema
+	case len(path) == 0:
+		return ""
+	case len(path) == 1:
+		return path[0]
+	}
+	return append(c.objects().existingPath(), path[0])[0]
+}
+
+// existingPath returns the schemas of search_path that exist.
+func (o *objects) existingPath() []string {
+	return slices.DeleteFunc(slices.Clone(o.path), func(schema string) bool { return o.schemas[schema] == 0 })
 }
 
 // freeOID returns the first OID of a block. Clients take OIDs from one statement to the next, and to other nodes, so
@@ -187,7 +219,11 @@ func (o *objects) relation(oid uint32) *relation {
 // named finds a relation as a statement does. schema may be "".
 func (o *objects) named(schema, table string) *relation {
 	if schema == "" {
-		return cmp.Or(o.named(systemSchema, table), o.named(publicSchema, table))
+		r := o.named(systemSchema, table)
+		for i := 0; r == nil && i < len(o.path); i++ {
+			r = o.named(o.path[i], table)
+		}
+		return r
 	}
 	if r := o.byName[[2]string{schema, table}]; r != nil {
 		return r
@@ -229,13 +265,15 @@ func (r *relation) arrayType() uint32 { return r.rowType - 1 }
 
 func (r *relation) isSystem() bool { return r.schema == systemSchema || r.schema == standardSchema }
 
-func (r *relation) isVisible() bool {
-	return r.schema == systemSchema || r.schema == publicSchema && systemTable(systemSchema, r.table) == nil
+// isVisible reports whether the name of a relation means it without its schema.
+func (o *objects) isVisible(r *relation) bool {
+	found := o.named("", r.table)
+	return found != nil && found.oid == r.oid
 }
 
 // spelling returns the name for a statement. If short is set, it has a schema only where it needs one.
-func (r *relation) spelling(short bool) string {
-	if short && r.isVisible() {
+func (o *objects) spelling(r *relation, short bool) string {
+	if short && o.isVisible(r) {
 		return scalar.QuoteName(r.table)
 	}
 	return scalar.QuoteName(r.schema) + "." + scalar.QuoteName(r.table)
@@ -248,9 +286,9 @@ func (r *relation) quotedColumns() (names []string) {
 	return names
 }
 
-func (r *relation) indexDefinition(short bool) string {
-	text := "CREATE UNIQUE INDEX " + scalar.QuoteName(r.table) + " ON " + r.indexed.spelling(short) + " USING btree (" +
-		strings.Join(r.quotedColumns(), ", ") + ")"
+func (o *objects) indexDefinition(r *relation, short bool) string {
+	text := "CREATE UNIQUE INDEX " + scalar.QuoteName(r.table) + " ON " + o.spelling(r.indexed, short) +
+		" USING btree (" + strings.Join(r.quotedColumns(), ", ") + ")"
 	if r.indexed.Kind != Table {
 		text += " NULLS NOT DISTINCT"
 	}

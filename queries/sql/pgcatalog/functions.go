@@ -55,7 +55,10 @@ func sessionFunctions() []function {
 		}},
 		{"current_database current_catalog", "", "name", func(c call) (any, error) { return c.settings.Database(), nil }},
 		{"pg_backend_pid", "", "int4", func(c call) (any, error) { return int(c.settings.ProcessID()), nil }},
-		{"current_schema", "", "name", always(publicSchema)},
+		{"current_schema", "", "name", func(c call) (any, error) {
+			schema := c.CreationSchema()
+			return when(schema != "", schema), nil
+		}},
 		{"current_schemas", "bool", "name[]", currentSchemas},
 		{"pg_client_encoding getdatabaseencoding", "", "name", always(encoding)},
 		{"pg_encoding_to_char", "int4", "name", func(c call) (any, error) {
@@ -81,7 +84,9 @@ func objectFunctions() []function {
 	return []function{
 		{"format_type", "oid int4", "text", formatType},
 		{"pg_get_userbyid", "oid", "name", userName},
-		{"pg_table_is_visible", "oid", "bool", ofRelation(func(r *relation) any { return r.isVisible() })},
+		{"pg_table_is_visible", "oid", "bool", func(c call) (any, error) {
+			return ofRelation(func(r *relation) any { return c.objects().isVisible(r) })(c)
+		}},
 		{"pg_type_is_visible", "oid", "bool", typeIsVisible},
 		{"pg_collation_is_visible pg_function_is_visible pg_opclass_is_visible pg_statistics_obj_is_visible", "oid", "bool",
 			always(true)},
@@ -150,10 +155,14 @@ func ofRelation(f func(*relation) any) evaluator {
 }
 
 func currentSchemas(c call) (any, error) {
-	if c.args[0].Bool() {
-		return []string{systemSchema, publicSchema}, nil
+	path := []string{publicSchema}
+	if c.settings.SearchPath() != nil {
+		path = c.objects().existingPath()
 	}
-	return []string{publicSchema}, nil
+	if c.args[0].Bool() {
+		return append([]string{systemSchema}, path...), nil
+	}
+	return path, nil
 }
 
 func userName(c call) (any, error) {
@@ -187,7 +196,7 @@ func indexDefinition(c call) (any, error) {
 	case r == nil:
 		return nil, nil
 	case len(c.args) == 1 || c.oid(1) == 0:
-		return r.indexDefinition(len(c.args) > 1 && c.args[2].Bool()), nil
+		return c.objects().indexDefinition(r, len(c.args) > 1 && c.args[2].Bool()), nil
 	case c.oid(1) <= uint32(len(r.details().Columns)):
 		return r.quotedColumns()[c.oid(1)-1], nil
 	}

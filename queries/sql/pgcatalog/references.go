@@ -51,7 +51,7 @@ func (c *Catalog) nameOf(of sqltype.Base, oid uint32) string {
 	case of == sqltype.RegType:
 		return c.typeSpelling(oid)
 	case of == sqltype.RegClass && c.objects().relation(oid) != nil:
-		return c.objects().relation(oid).spelling(true)
+		return c.objects().spelling(c.objects().relation(oid), true)
 	case of == sqltype.RegNamespace && c.objects().schemaNames[oid] != "":
 		return scalar.QuoteName(c.objects().schemaNames[oid])
 	case of == sqltype.RegRole && oid == userOID:

@@ -117,7 +117,7 @@ func (b *builder) index(r *relation) {
 		"indisprimary": r.Kind == Table, "indnullsnotdistinct": r.Kind != Table, "indimmediate": true, "indisvalid": true,
 		"indisready": true, "indislive": true, "indkey": key, "indcollation": collations, "indclass": classes,
 		"indoption": make([]int, len(key)), "schemaname": r.schema, "tablename": r.table, "indexname": index.table,
-		"indexdef": index.indexDefinition(false),
+		"indexdef": b.objects().indexDefinition(index, false),
 	})
 }
 

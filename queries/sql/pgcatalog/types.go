@@ -88,7 +88,7 @@ func (c *Catalog) typeSpelling(oid uint32) string {
 	case oid == r.arrayType():
 		return c.typeSpelling(r.rowType) + "[]"
 	}
-	return r.spelling(builtins()["pg_type"].byName[r.table] == nil)
+	return c.objects().spelling(r, builtins()["pg_type"].byName[r.table] == nil)
 }
 
 func typeIsVisible(c call) (any, error) {
@@ -96,7 +96,7 @@ func typeIsVisible(c call) (any, error) {
 		return true, nil
 	}
 	if r := c.objects().byType[c.oid(0)]; r != nil {
-		return r.isVisible() && builtins()["pg_type"].byName[r.table] == nil, nil
+		return c.objects().isVisible(r) && builtins()["pg_type"].byName[r.table] == nil, nil
 	}
 	return nil, nil
 }

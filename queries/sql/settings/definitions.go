@@ -55,7 +55,7 @@ var honoured = []definition{
 	{"quote_all_identifiers", "off", always("off"), false, "Only off is supported."},
 	{"role", "none", oneOf("none"), false, noRoles},
 	{"search_path", `"$user", public`, text(searchPath), false,
-		"Only public is searched. Write other schemas: shop.orders."},
+		"The schemas in which names without one are looked up, separated by commas."},
 	{"server_encoding", "UTF8", constant("string"), true, fixed},
 	{"server_version", Version, constant("string"), true, fixed},
 	{"server_version_num", VersionNumber, constant("integer"), false, fixed},
@@ -105,10 +105,11 @@ var ignored = []definition{
 	{"xmloption", "content", oneOf("content", "document"), false, noEffect},
 }
 
-const awaitSources = "leat.await_sources"
+const allowLoss, awaitSources = "leat.allow_loss", "leat.await_sources"
 
 // own has the settings that Postgres lacks.
 var own = []definition{
+	{allowLoss, "off", boolean, false, "If it is on, a statement may rebuild views although their results lose rows."},
 	{awaitSources, "off", boolean, false, "If it is on, a statement sees what the databases of sources had committed."},
 }
 

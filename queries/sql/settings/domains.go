@@ -103,15 +103,6 @@ func dateStyle(_ *Values, value string) (string, bool) {
 	return "ISO, MDY", len(words(value, ", ", "iso", "mdy", "us")) == 0
 }
 
-// searchPath accepts schemas after public, because a name that only they have is then an error. It also
-// accepts pg_catalog alone, which postgres_fdw sets. public is still searched then, which only finds names that
-// Postgres would refuse.
-func searchPath(_ *Values, value string) (string, bool) {
-	schemas := words(value, `", `, "$user", "pg_temp")
-	others := words(value, `", `, "$user", "pg_temp", "pg_catalog")
-	return value, len(schemas) > 0 && (len(others) == 0 || others[0] == "public")
-}
-
 func timeout(next *Values, value string) (shown string, ok bool) {
 	names, lengths := []string{"ms", "s", "min", "h", "d"}, []int64{1, 1000, 60_000, 3_600_000, 86_400_000}
 	number := strings.TrimRight(value, "dhimns ")

@@ -34,6 +34,7 @@ type Values struct {
 	initial        map[string]string // the part of changed that the client has asked for at its login
 	style          sqltype.Style
 	timeout        time.Duration
+	schemas        []string // see SearchPath
 }
 
 // Setting is a row of SHOW ALL.
@@ -84,6 +85,9 @@ func (v *Values) ReadOnly() bool {
 
 // AwaitsSources returns leat.await_sources.
 func (v *Values) AwaitsSources() bool { return v.orDefaults().changed[awaitSources] == "on" }
+
+// AllowsLoss returns leat.allow_loss.
+func (v *Values) AllowsLoss() bool { return v.orDefaults().changed[allowLoss] == "on" }
 
 // Isolation is an isolation level, as SHOW has it.
 type Isolation string

@@ -14,7 +14,6 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
@@ -47,12 +46,20 @@ type Config struct {
 
 // Catalog has the tables of a node. It is safe for concurrent use.
 type Catalog struct {
-	config Config
-	recent recentQueries
+	config   Config
+	recent   recentQueries
+	outdated outdatedQueries
 }
 
 // New returns a catalog.
 func New(c Config) *Catalog { return &Catalog{config: c} }
+
+// Over returns a catalog of other documents, and of the queries in those.
+func (c *Catalog) Over(docs catalogue.Documents, queries *catalogue.Catalogue) *Catalog {
+	config := c.config
+	config.Docs, config.Queries = docs, queries
+	return New(config)
+}
 
 // lookup implements sqltable.Resolver for one call.
 type lookup struct {
@@ -67,8 +74,8 @@ func (c *Catalog) Resolver(ctx context.Context, names plan.Names) sqltable.Resol
 	return &lookup{c, ctx, names}
 }
 
-// schemas are the prefixes with which a name says what it stands for.
-var schemas = map[string]sqltable.Kind{"kv": sqltable.Namespace, "query": sqltable.Query, "topic": sqltable.Topic}
+// kindPrefixes are the schemas with which a name says what it stands for.
+var kindPrefixes = map[string]sqltable.Kind{"kv": sqltable.Namespace, "query": sqltable.Query, "topic": sqltable.Topic}
 
 // Resolve implements sqltable.Resolver.
 func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
@@ -82,8 +89,8 @@ func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
 		return d, err
 	}
 	written := r.Name
-	if schema, rest, ok := strings.Cut(r.Name, "."); ok && r.Kind == "" && schemas[schema] != "" {
-		r.Name, r.Kind = rest, schemas[schema]
+	if schema, rest, ok := strings.Cut(r.Name, "."); ok && r.Kind == "" && kindPrefixes[schema] != "" {
+		r.Name, r.Kind = rest, kindPrefixes[schema]
 		if d, err := l.exactly(r); d != nil || err != nil {
 			return d, err
 		}
@@ -108,8 +115,8 @@ func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
 	return nil, sqltable.Unknown(written, known)
 }
 
-// exactly returns the table with exactly the requested name, nil if there is none. A declaration comes first. A topic
-// comes before a query, unless it is the sink of that query.
+// exactly returns the table with exactly the requested name, nil if there is none. A declaration comes first. Between
+// a topic and a query, catalogue.Query.WinsName decides.
 func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
 	switch r.Kind {
 	case sqltable.Namespace:
@@ -123,19 +130,38 @@ func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
 	}
 	topic, isTopic := l.config.Topics.Topic(r.Name)
 	isTopic = isTopic && !topic.Internal && r.Kind != sqltable.Query
+	var q *catalogue.Query
 	if r.Kind != sqltable.Topic && r.Name != r.Reader {
-		switch q, err := l.config.Queries.Find(r.Name); {
-		case fault.KindOf(err) == fault.NotFound:
-		case err != nil:
+		var err error
+		if q, err = l.config.Queries.Find(r.Name); err != nil && fault.KindOf(err) != fault.NotFound {
 			return nil, err
-		case !isTopic || writesOwnName(q):
-			return l.query(q, r)
 		}
 	}
-	if !isTopic {
-		return nil, nil
+	switch {
+	case q != nil && isTopic:
+		return l.older(q, topic, r)
+	case q != nil:
+		return l.query(q, r)
+	case isTopic:
+		return l.topic(topic, r.Given)
 	}
-	return l.topic(topic, r.Given)
+	return nil, nil
+}
+
+// older returns the table for a name that both a query and a topic have, with a warning if the caller may read both.
+func (l *lookup) older(q *catalogue.Query, topic bus.Topic, r sqltable.Request) (d *sqltable.Definition, err error) {
+	if q.WinsName(topic) {
+		d, err = l.query(q, r)
+	} else {
+		d, err = l.topic(topic, r.Given)
+	}
+	if d == nil || err != nil || q.NameWarning(topic) == "" ||
+		cmp.Or(l.config.Allow(l.ctx, topic.Name), l.config.AllowQuery(l.ctx, q)) != nil {
+		return d, err
+	}
+	warned := *d
+	warned.Clash = q.NameWarning(topic)
+	return &warned, nil
 }
 
 // TableNames returns the sorted names of the topics, queries and declarations that the caller may read.
@@ -158,8 +184,12 @@ func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	// What cannot be decoded cannot be read either.
 	queries, _ := c.config.Queries.All()
 	for _, q := range queries {
-		if c.config.AllowQuery(ctx, q) == nil && (kinds[q.Name] == "" || writesOwnName(q)) {
+		switch topic, isTopic := c.config.Topics.Topic(q.Name); {
+		case isTopic && !q.WinsName(topic):
+		case c.config.AllowQuery(ctx, q) == nil:
 			kinds[q.Name] = sqltable.Query
+		default:
+			delete(kinds, q.Name)
 		}
 	}
 	declared, _ := c.Declarations(ctx)
@@ -167,8 +197,4 @@ func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 		kinds[d.Name] = d.Kind
 	}
 	return kinds
-}
-
-func writesOwnName(q *catalogue.Query) bool {
-	return slices.ContainsFunc(q.Sinks, func(s sink.Sink) bool { return s.Topic == q.Name })
 }

@@ -1,6 +1,7 @@
 package sqlcatalog
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -110,40 +111,47 @@ func checkName(name string) error {
 		WithHint("A name has 1 to %d of the characters A-Z a-z 0-9 . _ - and does not begin with . or -.", spec.MaxTopicName)
 }
 
-// Declare stores the declaration of a table or a view. It creates the topic of a table if that is missing. With
-// replace, a view takes the place of another one. names is as for Resolver.
-func (c *Catalog) Declare(ctx context.Context, names plan.Names, d *sqltable.Definition, replace bool) error {
+// Prepare checks the declaration of a table or a view, and returns what Put has to store. It creates the topic of a
+// table if that is missing. If the declaration is not stored, that topic remains, and another attempt declares it like
+// any other. With replace, the declaration may take the place of one of its kind. names is as for Resolver.
+func (c *Catalog) Prepare(
+	ctx context.Context, names plan.Names, given *sqltable.Definition, replace bool,
+) (*sqltable.Definition, error) {
+	d := new(*given)
 	if d.Kind == sqltable.Declared {
 		d.Topic = cmp.Or(d.Option("topic"), d.Name)
 	}
 	if err := cmp.Or(checkName(d.Name), checkName(cmp.Or(d.Topic, d.Name)), c.allow(ctx, d), d.Check()); err != nil {
-		return err
+		return nil, err
 	}
 	if len(bus.EncodeDoc(d)) > maxDeclarationBytes {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a declaration has at most %d KiB", maxDeclarationBytes>>10)
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a declaration has at most %d KiB",
+			maxDeclarationBytes>>10)
 	}
-	err := c.config.Topics.Barrier(ctx, bus.MetaShard)
-	if err == nil {
-		err = c.checkFree(d, replace)
+	if err := c.checkFree(d, replace); err != nil || d.Kind != sqltable.Declared {
+		return d, err
 	}
-	if err == nil && d.Kind == sqltable.Declared {
-		d, err = (&lookup{c, ctx, names}).prepareTopic(d)
-	}
-	if err != nil {
+	return (&lookup{c, ctx, names}).prepareTopic(d)
+}
+
+// Put adds a result of Prepare to a change of the catalogue of queries. It adds nothing if that is stored already.
+func (c *Catalog) Put(t *bus.Txn, d *sqltable.Definition, replace bool) error {
+	if err := c.checkFree(d, replace); err != nil {
 		return err
 	}
-	// After a failure here, a topic that has been created remains. Another attempt then declares it like any other.
-	return c.config.Queries.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		t.Puts = []bus.Doc{{Key: declarationPrefix + d.Name, Value: bus.EncodeDoc(document{declarationVersion, *d})}}
-		return false, c.checkFree(d, replace)
-	})
+	doc := bus.Doc{Key: declarationPrefix + d.Name, Value: bus.EncodeDoc(document{declarationVersion, *d})}
+	stored, err := c.config.Docs.Doc(bus.MetaShard, doc.Key)
+	if !bytes.Equal(stored.Value, doc.Value) {
+		t.Puts = append(t.Puts, doc)
+	}
+	return err
 }
 
 // checkFree returns an error if a declaration would hide another table.
 func (c *Catalog) checkFree(d *sqltable.Definition, replace bool) error {
 	taken := sqlstate.Errorf(sqlstate.DuplicateTable, "relation %q already exists", d.Name)
 	switch there, err := c.declaration(d.Name); {
-	case err != nil, there != nil && replace && there.Kind == sqltable.View && d.Kind == sqltable.View:
+	case err != nil, there != nil && replace && there.Kind == d.Kind:
 		return err
 	case there != nil:
 		return taken
@@ -158,7 +166,7 @@ func (c *Catalog) checkFree(d *sqltable.Definition, replace bool) error {
 	if t, _ := c.config.Topics.Topic(d.Topic); t.Owned {
 		return taken.WithHint("The table of a source has the columns of its database.")
 	}
-	if schema, _, ok := strings.Cut(d.Name, "."); ok && schemas[schema] != "" && !isTopic {
+	if schema, _, ok := strings.Cut(d.Name, "."); ok && kindPrefixes[schema] != "" && !isTopic {
 		return sqlstate.Errorf(sqlstate.InvalidSchemaName, "the schema %q is reserved", schema)
 	}
 	docs, err := c.config.Docs.Docs(bus.MetaShard, declarationPrefix)
@@ -180,6 +188,7 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 		return nil, err
 	}
 	found.Name, found.Kind, found.Rows = given.Name, sqltable.Declared, 0
+	found.MadeTopic = given.MadeTopic
 	d, err := found.With(given)
 	if err == nil {
 		err = l.names.CheckTable(l.ctx, d)
@@ -187,16 +196,20 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 	if err != nil || exists {
 		return d, err
 	}
-	var settings bus.TopicSettings
-	if d.Key != nil && d.Options["event_time"] == nil { // as_of needs the earlier versions of a row
-		settings.Retention.Cleanup = bus.CleanupCompact
-	}
-	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, settings)
+	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, topicSettings(d))
 	d.MadeTopic = t.ID
 	if fault.KindOf(err) == fault.Conflict { // somebody else has just created it
 		d.MadeTopic, err = 0, nil
 	}
 	return d, err
+}
+
+// topicSettings returns the settings of the topic that is created for a table.
+func topicSettings(d *sqltable.Definition) (settings bus.TopicSettings) {
+	if d.Key != nil && d.Options["event_time"] == nil { // as_of needs the earlier versions of a row
+		settings.Retention.Cleanup = bus.CleanupCompact
+	}
+	return settings
 }
 
 // takePartitions checks the names of the options of a table, and removes the one that only concerns a new topic.

@@ -69,6 +69,7 @@ const (
 	UndefinedParameter                    = "42P02"
 	DuplicateCursor                       = "42P03"
 	DuplicatePreparedStatement            = "42P05"
+	DuplicateSchema                       = "42P06"
 	DuplicateTable                        = "42P07"
 	AmbiguousAlias                        = "42P09"
 	InvalidColumnReference                = "42P10"

@@ -45,6 +45,7 @@ type Catalog struct {
 	given    map[string]*Definition // by the members of "tables"
 
 	entries map[string]*entry // by the names in the statement; several of them may share one
+	missed  []sql.Name        // those for which Has has returned false
 	failure error             // of the resolver, if it has no SQLSTATE
 }
 
@@ -104,6 +105,34 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	return e.table, nil
 }
 
+// Has reports whether a table exists, and the caller may know that. After any other error it returns true, so that
+// Table reports the error.
+func (c *Catalog) Has(n sql.Name) bool {
+	if slices.Contains(c.missed, n) {
+		return false
+	}
+	before := c.failure
+	_, err := c.Table(n)
+	e := sqlstate.As(err)
+	missing := e != nil && strings.HasPrefix(e.Message, unknownPrefix) ||
+		c.failure != before && fault.KindOf(c.failure) == fault.Forbidden
+	if missing {
+		c.missed, c.failure = append(c.missed, n), before
+	}
+	return !missing
+}
+
+// Warnings returns the Clash of each table that has been looked up, sorted.
+func (c *Catalog) Warnings() (texts []string) {
+	for _, e := range c.entries {
+		if e.found.Clash != "" {
+			texts = append(texts, e.found.Clash)
+		}
+	}
+	slices.Sort(texts)
+	return texts
+}
+
 // HoldsIn reports whether the names that c has resolved, for a statement that runs once, have the same tables in a
 // newer catalog. The estimates of their rows may differ.
 func (c *Catalog) HoldsIn(newer *Catalog) bool {
@@ -121,7 +150,7 @@ func (c *Catalog) HoldsIn(newer *Catalog) bool {
 			e.found = found // a resolver often returns the same pointer again
 		}
 	}
-	return true
+	return !slices.ContainsFunc(c.missed, newer.Has)
 }
 
 // WithoutChanges returns a copy of the catalog of a statement that has been bound. In the copy, some tables have a row
@@ -158,7 +187,9 @@ func (c *Catalog) tableOf(d *Definition) *sql.Table {
 }
 
 // HasOnly reports whether c has resolved a name and no other.
-func (c *Catalog) HasOnly(name string) bool { return len(c.entries) == 1 && c.entries[name] != nil }
+func (c *Catalog) HasOnly(name string) bool {
+	return len(c.entries) == 1 && c.entries[name] != nil && c.missed == nil
+}
 
 func (c *Catalog) entryOf(t *sql.Table) *entry {
 	for _, e := range c.entries {

@@ -71,6 +71,8 @@ type Definition struct {
 	Described *spec.SourceTable `json:"-"`
 	// Origins is sql.Table.Origins. It is not stored, because it affects only warnings.
 	Origins map[string]sqltype.Origin `json:"-"`
+	// Clash is a warning that the name by which the table has been found belongs to both a query and a topic.
+	Clash string `json:"-"`
 }
 
 // Column is a column of a table.
@@ -115,9 +117,11 @@ func Match(name string, names []string) (found string, ok bool) {
 	return found, ok
 }
 
+const unknownPrefix = "relation "
+
 // Unknown returns the error for a table that does not exist. known are the names of those that do.
 func Unknown(name string, known []string) *sqlstate.Error {
-	err := sqlstate.Errorf(sqlstate.UndefinedTable, "relation %q does not exist", name)
+	err := sqlstate.Errorf(sqlstate.UndefinedTable, unknownPrefix+"%q does not exist", name)
 	near := slices.DeleteFunc(slices.Clone(known), func(other string) bool { return !strings.HasSuffix(other, "."+name) })
 	if near = append(near, codecs.NearestNames(name, known)...); len(near) > 0 {
 		return err.WithHint("Did you mean %s?", spec.QuotedList(near[:min(len(near), 3)]))

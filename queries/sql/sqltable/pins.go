@@ -1,8 +1,6 @@
 package sqltable
 
 import (
-	"bytes"
-	"encoding/json"
 	"maps"
 	"slices"
 
@@ -10,6 +8,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltext"
 )
 
 // Pins has all that the plan of a statement depends on besides its spec. The catalogue stores it with a query. It is
@@ -24,7 +23,7 @@ func (c *Catalog) Pins() *Pins {
 	p := &Pins{Planner: c.planner, Tables: map[string]*Definition{}}
 	for name, e := range c.entries {
 		stored := *e.found
-		stored.Writer, stored.Described, stored.Origins = nil, nil, nil
+		stored.Writer, stored.Described, stored.Origins, stored.Clash = nil, nil, nil, ""
 		if stored.Kind == Stage {
 			name = stored.Name
 		}
@@ -232,9 +231,8 @@ func (p *Pins) Widened(present *Pins) *Pins {
 
 // ReadAlike reports whether two versions of a query read the same tables in the same way, apart from their columns.
 func (p *Pins) ReadAlike(other *Pins) bool {
-	sameOption := func(a, b json.RawMessage) bool { return bytes.Equal(a, b) }
 	return maps.EqualFunc(p.Tables, other.Tables, func(a, b *Definition) bool {
 		return a.Name == b.Name && a.Topic == b.Topic && a.Changes == b.Changes && slices.Equal(a.Key, b.Key) &&
-			a.Select == b.Select && maps.EqualFunc(a.Options, b.Options, sameOption)
+			sqltext.Same(a.Select, b.Select) && maps.EqualFunc(a.Options, b.Options, sameOption)
 	})
 }

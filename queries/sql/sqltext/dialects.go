@@ -48,7 +48,7 @@ var foreignSyntax = []struct{ phrases, advice string }{
 	{"create stream", "Write CREATE TABLE for a topic, or CREATE MATERIALIZED VIEW for a continuous query."},
 	{"create source", `Write CREATE TABLE for a topic. To follow a database, use "leat source create".`},
 	{"create sink", "Write CREATE MATERIALIZED VIEW … WITH (sink.topic = 'name') AS …"},
-	{"replace materialized", `Edit the "sql" of the query with "leat query edit", or drop the view and create it again.`},
+	{"replace table", "Change a table with ALTER TABLE, or keep its CREATE TABLE in a folder for \"leat apply\"."},
 	{"append only", "Leave out APPEND ONLY: rows are only appended to a table without a PRIMARY KEY."},
 	{"select top", "Write LIMIT at the end of the statement."},
 	{"by all", "List the columns, or their positions as in GROUP BY 1, 2."},

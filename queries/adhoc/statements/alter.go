@@ -1,0 +1,265 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// alterTable executes ALTER TABLE.
+func (e *execution) alterTable(ctx context.Context, c *sql.AlterTable) error {
+	o, err := e.existing(ctx, c.Object, sql.KindTable, "ALTER")
+	if c.IfExists && hasState(err, sqlstate.UndefinedTable) {
+		e.ignore(sqlstate.As(err).Message + ", skipping")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var notices []string
+	var options sql.WithOptions // for the position of an error
+	err = e.replaceTable(ctx, o.name, func(d *sqltable.Definition) error {
+		notices = slices.Clone(c.Ignored)
+		for _, change := range c.Changes {
+			skipped, err := e.applyChange(ctx, d, change)
+			if err != nil {
+				return sqlstate.At(err, change.At)
+			}
+			if skipped != "" {
+				notices = append(notices, skipped+", skipping")
+			}
+			if change.Action == sql.SetOptions {
+				options = change.Options
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		e.notify(notices...)
+	}
+	return e.created(err, c.Object, false, options)
+}
+
+// applyChange applies an action to a declaration. skipped says why an optional one has no effect.
+func (e *execution) applyChange(
+	ctx context.Context, d *sqltable.Definition, change sql.TableChange,
+) (skipped string, err error) {
+	given := change.Column
+	column := d.Column(given.Name)
+	var problem *sqlstate.Error
+	switch {
+	case change.Action == sql.SetOptions || change.Action == sql.ResetOptions:
+		return "", changeOptions(d, change)
+	case change.Action == sql.AddColumn && column != nil:
+		problem = sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q of relation %q already exists", given.Name, d.Name)
+	case change.Action != sql.AddColumn && column == nil:
+		problem = sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", given.Name, d.Name)
+	}
+	if problem != nil && change.Optional {
+		return problem.Message, nil
+	} else if problem != nil {
+		return "", problem
+	}
+	switch change.Action {
+	case sql.AddColumn:
+		added, err := e.columnOf(ctx, given)
+		d.Columns = append(d.Columns, added)
+		return "", err
+	case sql.DropColumn:
+		name := column.Name
+		d.Columns = slices.DeleteFunc(d.Columns, func(c sqltable.Column) bool { return c.Name == name })
+		if len(d.Columns) == 0 { // they would be inferred
+			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "the last column of a table cannot be dropped")
+		}
+	case sql.SetNotNull:
+		if !given.NotNull && slices.Contains(d.Key, column.Name) {
+			return "", sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column %q is in a primary key", column.Name)
+		}
+		column.NotNull = given.NotNull
+	case sql.SetType:
+		column.Type, column.Inferred = given.Type, false
+		_, err = e.defaultOf(ctx, *column, scalar.StoredLiterals)
+		return "", sqlstate.Moved(err, -len(column.Default)-1)
+	case sql.SetDefault:
+		given.Type = column.Type
+		checked, err := e.columnOf(ctx, given)
+		column.Default = checked.Default
+		return "", err
+	}
+	return "", nil
+}
+
+func changeOptions(d *sqltable.Definition, change sql.TableChange) error {
+	if change.Options.Members["partitions"] != nil {
+		return errOption(change.Options, "partitions", `it belongs to the topic, which "leat topic update" changes`)
+	}
+	options, err := optionsOf(change.Options)
+	if change.Action == sql.SetOptions {
+		maps.Copy(d.Options, options)
+		return err
+	}
+	for name := range options {
+		if !slices.Contains(spec.TableOptions(), name) {
+			return errOption(change.Options, name, "a table has no such option")
+		}
+		delete(d.Options, name)
+	}
+	return err
+}
+
+// replaceTable gives a declared table the declaration that edit makes of its present one.
+func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sqltable.Definition) error) error {
+	declare := func(present *sqltable.Definition) (*sqltable.Definition, error) {
+		if present == nil || present.Kind != sqltable.Declared {
+			return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "table %q has just been dropped", name)
+		}
+		if err := e.administer(name, present.Topic); err != nil {
+			return nil, err
+		}
+		next := present.AsGiven()
+		if err := edit(next); err != nil {
+			return nil, err
+		}
+		hasRecords, err := e.hasRecords(ctx, present.Topic)
+		if err = cmp.Or(err, present.CheckAlteration(next, hasRecords)); err != nil || !hasRecords {
+			return next, err
+		}
+		return next, e.checkRecords(ctx, present, next)
+	}
+	return e.redefine(ctx, queries.Redefinition{Name: name, Declare: declare, Replace: true})
+}
+
+// partitionsOf returns the partitions of a topic with all records that have been acknowledged.
+func (e *execution) partitionsOf(ctx context.Context, name string) (list []bus.Partition, _ error) {
+	if err := e.queries.AwaitTopic(ctx, name); err != nil {
+		return nil, err
+	}
+	topic, _ := e.config.Log.Topic(name) // one that has been deleted has no partitions
+	for number := range topic.Partitions {
+		p, err := e.config.Log.Partition(name, number)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, p)
+	}
+	return list, nil
+}
+
+func (e *execution) hasRecords(ctx context.Context, topic string) (bool, error) {
+	partitions, err := e.partitionsOf(ctx, topic)
+	return slices.ContainsFunc(partitions, func(p bus.Partition) bool { return p.End() > p.First }), err
+}
+
+// checkRecords returns an error if the table has a row that could be read so far, and does not fit the next columns.
+func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.Definition) error {
+	stricter := present.Stricter(next)
+	if stricter == nil {
+		return nil
+	}
+	before, err := e.queries.Resolve(ctx, sqltable.Request{Name: present.Name})
+	if err != nil {
+		return err
+	}
+	after := *before
+	after.Columns = slices.Clone(before.Columns)
+	var existing []string
+	for _, name := range stricter {
+		c, changed := after.Column(name), next.Column(name)
+		if c == nil {
+			after.Columns = append(after.Columns, *changed)
+			continue
+		}
+		c.Type, c.NotNull, c.Inferred, existing = changed.Type, changed.NotNull, false, append(existing, name)
+	}
+	misfit := sqlstate.As(e.readColumns(ctx, &after, stricter))
+	if misfit == nil || existing != nil && isAboutRow(misfit) && isAboutRow(sqlstate.As(e.readColumns(ctx, before, existing))) {
+		return ctx.Err()
+	}
+	return misfit
+}
+
+// isAboutRow reports whether an error, which may be nil, is a data exception or the violation of a constraint.
+func isAboutRow(e *sqlstate.Error) bool {
+	return e != nil && (e.Code[:2] == "22" || e.Code[:2] == "23")
+}
+
+// readColumns decodes some columns in all rows of a table.
+func (e *execution) readColumns(ctx context.Context, d *sqltable.Definition, columns []string) error {
+	defer e.leave()
+	outputs := make([]string, len(columns))
+	for i, name := range columns {
+		outputs[i] = "max(octet_length(" + scalar.QuoteName(name) + "::text))"
+	}
+	s, err := sql.ParseSelect("SELECT " + strings.Join(outputs, ", ") + " FROM t")
+	if err != nil {
+		return err
+	}
+	only := sqltable.ResolverFunc(func(sqltable.Request) (*sqltable.Definition, error) { return d, nil })
+	q := bound{catalog: sqltable.NewCatalog(only, true)}
+	if q.Query, err = sql.Bind(s, sql.Options{Catalog: q.catalog, Once: true, Now: e.now}); err == nil {
+		e.writes = true // it has to see the newest rows, even in a transaction
+		_, err = e.rows(ctx, q, func([]codecs.Value) error { return nil })
+	}
+	if err != nil {
+		return sqlstate.Moved(e.explain(ctx, err), math.MinInt32)
+	}
+	return nil
+}
+
+// truncate executes TRUNCATE. Each table is emptied by itself.
+func (e *execution) truncate(ctx context.Context, c *sql.Truncate) error {
+	for _, name := range c.Tables {
+		o, err := e.locate(ctx, name)
+		if err != nil {
+			return err
+		}
+		table, err := e.writable(ctx, o.Name)
+		if err == nil && table.Key != nil {
+			_, err = e.write(ctx, "DELETE", o, func(w *writer) error { return w.delete(ctx, sql.DeleteAll(o)) })
+		} else if err == nil {
+			err = e.erase(ctx, table)
+		}
+		if err != nil {
+			return sqlstate.At(err, o.At)
+		}
+	}
+	return nil
+}
+
+// erase deletes the records of a table without a key, and rebuilds the queries that read its topic.
+func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error {
+	if err := e.administer(table.Name, table.Topic); err != nil {
+		return err
+	}
+	partitions, err := e.partitionsOf(ctx, table.Topic)
+	if err != nil || !slices.ContainsFunc(partitions, func(p bus.Partition) bool { return p.End() > 0 }) {
+		return err
+	}
+	for _, p := range partitions {
+		if p.Delayed > 0 {
+			return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was deleted, because an open transaction withholds "+
+				"records of %q", table.Name).
+				WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
+		}
+	}
+	erase := func() (err error) {
+		for i := 0; i < len(partitions) && err == nil; i++ {
+			_, _, err = e.config.Records.DeleteBefore(ctx, table.Topic, int32(i), partitions[i].Next)
+		}
+		return err
+	}
+	defer e.leaveMoment()
+	return e.redefine(limited(ctx, e.definer), queries.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
+}

@@ -1,0 +1,136 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"strings"
+
+	"leat/codecs"
+	"leat/queries/catalogue"
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltext"
+	"leat/queries/sql/sqltype"
+)
+
+func showCreateColumns() []Column {
+	text := sqltype.Of(sqltype.Text)
+	return []Column{{"name", "name", text}, {"create_sql", "create_sql", text}}
+}
+
+// showCreate executes SHOW CREATE.
+func (e *execution) showCreate(ctx context.Context, c *sql.ShowCreate) error {
+	name, text, err := e.statementOf(ctx, c)
+	if err != nil {
+		return sqlstate.At(err, c.At)
+	}
+	if err := e.to.Columns(showCreateColumns()); err != nil {
+		return err
+	}
+	return e.to.Row([]codecs.Value{codecs.StringValue(name), codecs.StringValue(text)})
+}
+
+func (e *execution) statementOf(ctx context.Context, c *sql.ShowCreate) (name, text string, _ error) {
+	o, err := e.existing(ctx, c.Object, c.Kind, "SHOW CREATE")
+	if c.Kind == sql.KindTable && hasState(err, sqlstate.UndefinedTable) {
+		return e.statementOfTopic(ctx, c.Object)
+	}
+	if err != nil {
+		return "", "", err
+	}
+	if o.kind == sql.KindMaterializedView {
+		text, err = e.statementOfQuery(ctx, o.name)
+		return o.name, text, err
+	}
+	switch d, err := e.queries.Declaration(ctx, o.name); {
+	case d == nil:
+		return "", "", cmp.Or(err, error(sqltable.Unknown(o.name, nil)))
+	case d.Kind == sqltable.View:
+		return d.Name, d.CreateView(), nil
+	default:
+		topic, _ := e.config.Log.Topic(d.Topic)
+		return d.Name, d.CreateTable(topic.Partitions), nil
+	}
+}
+
+// statementOfTopic returns the statement that declares the columns which a topic has now.
+func (e *execution) statementOfTopic(ctx context.Context, o sql.Object) (name, text string, err error) {
+	if o, err = e.locate(ctx, o); err != nil {
+		return "", "", err
+	}
+	d, err := e.queries.Resolve(ctx, sqltable.Request{Name: sqltable.NameOf(o.Name)})
+	if err != nil {
+		return "", "", err
+	}
+	if d.Kind != sqltable.Topic {
+		return "", "", sqlstate.Errorf(sqlstate.WrongObjectType, "%q belongs to a %s, and no statement creates it", d.Name,
+			d.Kind).WithHint(`information_schema.columns lists its columns, and "leat source show" has the spec of a source.`)
+	}
+	e.notify("no CREATE TABLE has declared this topic, so the statement has the columns of its schema or its newest records")
+	topic, _ := e.config.Log.Topic(d.Topic)
+	return d.Name, d.CreateTable(topic.Partitions), nil
+}
+
+func (e *execution) statementOfQuery(ctx context.Context, name string) (string, error) {
+	q, err := e.queries.Query(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	v := cmp.Or(q.Rebuild, q)
+	if v.Sinks != nil || v.Unreadable != nil { // the address of a sink may be a secret, which dashboards must not get
+		if _, err := e.queries.Query(limited(ctx, e.definer), name); err != nil {
+			return "", err
+		}
+	}
+	text, _ := StatementOf(v)
+	if text == "" {
+		return "", sqlstate.Errorf(sqlstate.WrongObjectType, "query %q is not written in SQL", name).
+			WithHint(`"leat query show %s" has its spec.`, name)
+	}
+	return text, nil
+}
+
+// StatementOf returns the CREATE MATERIALIZED VIEW for a version of a query, or "" if its spec has no "sql". exact says
+// that the statement gives the very same spec.
+func StatementOf(v *catalogue.Query) (statement string, exact bool) {
+	var members map[string]json.RawMessage
+	text := spec.SQLOf(v.Spec)
+	if text == "" || json.Unmarshal(v.Spec, &members) != nil {
+		return "", false
+	}
+	maps.DeleteFunc(members, func(name string, value json.RawMessage) bool {
+		return name == "name" || name == "sql" || string(value) == "null"
+	})
+	text, columns := withoutColumnNames(sqltext.Bare(text))
+	statement = sqltable.CreateMaterializedView(v.Name, columns, members, text)
+	list, err := sql.Parse(statement)
+	if err != nil {
+		return statement, false
+	}
+	c := list[0].Command.(*sql.CreateView)
+	again, _, err := specOf(c, v.Name, c.Text)
+	return statement, err == nil && spec.Differences(again, v.Spec) == nil
+}
+
+// withoutColumnNames reverses withColumnNames. It returns any other SELECT as it is, without names.
+func withoutColumnNames(text string) (inner string, names []string) {
+	end := strings.LastIndex(text, afterRenamed)
+	if end < 0 || !strings.HasPrefix(text, beforeRenamed) {
+		return text, nil
+	}
+	inner = text[len(beforeRenamed):end]
+	for t := range sqltext.Tokens(text, end+len(afterRenamed)) {
+		if parts, _ := scalar.SplitName(t.Text); parts != nil {
+			names = append(names, parts[0])
+		}
+	}
+	if _, err := sql.ParseSelect(inner); err != nil || withColumnNames(inner, names) != text {
+		return text, nil
+	}
+	return inner, names
+}

@@ -1,0 +1,213 @@
+package queries
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// A view gives the rows that a new view would give under the present definitions. So the change of a definition also
+// changes the queries that depend on it:
+//
+//  1. The change is applied to a forecast. Each dependent is planned there, after those that it reads, see cascade.go.
+//  2. If one breaks or would lose rows, the change is refused. A lenient change leaves that dependent as it is.
+//  3. One transaction stores the definition, and the rebuilds that can begin now. A query that reads one of these is
+//     rebuilt when that has switched, see rebuilder.followWriters, and then takes the present declarations too.
+//
+// The transaction conflicts with any other change of the catalogue, so no dependent is created unseen. A change that is
+// repeated starts only the rebuilds that are missing or have failed.
+
+// Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
+type Redefinition struct {
+	Name string
+	// Declare returns the declaration, given the present one or nil. It may be called several times, and so may Erase.
+	// If Replace is not set, the name has to be free.
+	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
+	Replace bool
+	// Spec is the new spec of an existing query.
+	Spec []byte
+	// Erase deletes the records of Topic. It is called when the queries that read them have been checked.
+	Erase func() error
+	Topic string
+
+	// Lenient turns a dependent that cannot follow into a warning.
+	Lenient bool
+	// AllowLoss permits rebuilds that cannot compute all rows again, or that write them to a sink a second time.
+	AllowLoss bool
+}
+
+// Redefined is the result of a Redefinition. Its lists name only queries that the caller may read, each after those
+// that it reads.
+type Redefined struct {
+	Rebuilt []string // the queries that are computed again because of the change
+	// Awaited also has those whose rebuilds had begun before. The change is complete when they have switched.
+	Awaited  []string
+	Warnings spec.Warnings
+}
+
+// redefiner changes definitions together with their dependents. It has no state of its own.
+type redefiner struct {
+	editor    *editor
+	compiler  *compiler
+	catalogue *catalogue.Catalogue
+	directory *directory
+	status    func(q *catalogue.Query, ages bool) (Status, error)
+}
+
+// Redefine changes a definition and starts the rebuilds that follow from it. It does not wait for them, see Rebuilding.
+// Errors are faults, or have a SQLSTATE: DependentObjectsStillExist if a dependent would break, and
+// ObjectNotInPrerequisiteState if one would lose rows.
+func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
+	if change.Declare != nil && r.compiler.releases.beside04(ctx) {
+		return result, errBeside04(plan.LacksSQL)
+	}
+	var declared, basis *sqltable.Definition // basis is the declaration from which the other has been made
+	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
+		c := &cascade{redefiner: r, ctx: ctx, change: &change, txn: t, ids: ids}
+		switch {
+		case change.Declare != nil:
+			if basis, declared, err = r.declare(ctx, &change, basis, declared); err == nil {
+				err = c.declare(declared)
+			}
+		case change.Spec != nil:
+			err = c.respecify()
+		default:
+			if err = c.run(); err == nil {
+				err = change.Erase()
+			}
+		}
+		result = c.result
+		return len(t.Puts) == 0, err
+	}
+	if change.Erase != nil {
+		return result, r.catalogue.ChangeSlowly(ctx, prepare)
+	}
+	if change.Declare != nil { // the topic is created outside the transaction, for which other changes may wait
+		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
+			return result, err
+		}
+		if basis, declared, err = r.declare(ctx, &change, nil, nil); err != nil {
+			return result, err
+		}
+	}
+	err = r.catalogue.Change(ctx, prepare)
+	return result, err
+}
+
+// declare returns the present declaration and the one to be stored. basis and declared are its earlier results, or nil.
+func (r *redefiner) declare(
+	ctx context.Context, change *Redefinition, basis, declared *sqltable.Definition,
+) (present, next *sqltable.Definition, err error) {
+	if change.Replace {
+		present, err = r.compiler.tables.Declaration(ctx, change.Name)
+	}
+	if err != nil || declared != nil && bytes.Equal(bus.EncodeDoc(present), bus.EncodeDoc(basis)) {
+		return basis, declared, err
+	}
+	if next, err = change.Declare(present); err == nil {
+		next, err = r.compiler.tables.Prepare(ctx, r.compiler.presentNames(ctx), next, change.Replace)
+	}
+	return present, next, err
+}
+
+// declare stores a declaration, and makes its dependents follow.
+func (c *cascade) declare(d *sqltable.Definition) error {
+	if err := c.compiler.tables.Put(c.txn, d, c.change.Replace); err != nil {
+		return err
+	}
+	if _, isTopic := c.compiler.topics.Topic(d.Name); !c.change.Replace && (!isTopic || d.MadeTopic != 0) {
+		return nil // the name has meant nothing so far
+	}
+	return c.run()
+}
+
+// respecify gives a query another spec, and makes its dependents follow.
+func (c *cascade) respecify() error {
+	body := c.change.Spec
+	q, err := c.catalogue.Find(c.change.Name)
+	if err != nil {
+		return err
+	}
+	if err := checkAccess(c.ctx, q.Name, touched(q)); err != nil {
+		return err
+	}
+	var compact bytes.Buffer
+	if reader, root := spec.NewReader(usertext.PlainJSON(body)); root == nil || reader.Found() > 0 ||
+		json.Compact(&compact, usertext.PlainJSON(body)) != nil {
+		_, _, _, err := c.compiler.compile(c.ctx, body) // it describes the problem
+		return err
+	}
+	e, err := c.entryWithSpec(q, compact.Bytes())
+	if err != nil {
+		return err
+	}
+	cmp.Or(e.Rebuild, &e.Version).Text = writtenText(body)
+	if e.Resumes != q.Resumes { // it has been edited, together with its readers
+		return catalogue.Put(c.txn, e)
+	}
+	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
+	return c.run()
+}
+
+// entryWithSpec returns the entry of a query whose newest version has a spec. It computes as little as it can.
+func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.Entry, err error) {
+	reworded := func(v *catalogue.Query) (_ []byte, same bool) {
+		own := spec.Reworded(v.Spec, text)
+		return own, spec.Differences(own, text) == nil
+	}
+	if own, same := reworded(newest(q)); same {
+		e = q.Entry
+		if e.Rebuild != nil {
+			e.Rebuild = new(*e.Rebuild)
+		}
+		cmp.Or(e.Rebuild, &e.Version).Spec = own
+		return e, nil
+	}
+	e = c.editor.withoutRebuild(c.txn, q)
+	own, same := reworded(q)
+	if same { // the rebuild with another spec is cancelled
+		e.Spec = own
+		return e, nil
+	}
+	next, text, warnings, err := c.compiler.compile(c.ctx, c.change.Spec)
+	if err == nil {
+		err = c.compiler.checkRebuildsOfWriters(c.ctx, next, text)
+	}
+	if err != nil {
+		return e, err
+	}
+	c.result.Warnings = warnings
+	if q.Rebuild == nil && c.compiler.tables.Outdated(q) == "" && spec.DiffersInLimits(own, text) {
+		if edited, err := c.edit(q, text); fault.KindOf(err) != fault.Conflict {
+			return edited, err
+		}
+	}
+	v, err := c.compiler.versionOf(c.ctx, next, text)
+	v.ID, v.Shard = c.ids.Next(), q.Shard
+	e.Rebuild, c.rootPlan = &v, next
+	return e, err
+}
+
+// edit gives a query a spec with other limits, and keeps its state. The error is Conflict if it has to be rebuilt.
+func (c *cascade) edit(q *catalogue.Query, text []byte) (catalogue.Entry, error) {
+	e := q.Entry
+	if err := c.editor.edit(c.ctx, q, &e, text); err != nil {
+		return e, err
+	}
+	before := len(c.txn.Puts)
+	err := c.editor.readerGuard.editReaders(c.ctx, c.txn, q.WithEntry(e))
+	if err != nil {
+		c.txn.Puts = slices.Clip(c.txn.Puts[:before])
+	}
+	return e, err
+}

@@ -1,0 +1,50 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	"leat/queries/sql/sqltext"
+)
+
+// Reworded returns a stored spec with the member "sql" of another one, if the two statements differ only in comments,
+// white space and the case of words. Otherwise it returns the stored spec itself. Both have to be valid.
+func Reworded(stored, other []byte) []byte {
+	left, _ := readDocument(stored)
+	right, _ := readDocument(other)
+	a, b := left.root.Member("sql"), right.root.Member("sql")
+	if a == nil || b == nil || !sqltext.Same(a.lines(), b.lines()) {
+		return stored
+	}
+	return slices.Concat(stored[:a.start], []byte(right.excerpt(b)), stored[a.start+len(left.excerpt(a)):])
+}
+
+// SQLOf returns the statement of a valid spec, "" if it has none.
+func SQLOf(text []byte) string {
+	doc, _ := readDocument(text)
+	if n := doc.root.Member("sql"); n != nil {
+		return n.lines()
+	}
+	return ""
+}
+
+// lines returns a text, or the texts in a list.
+func (n *Node) lines() string {
+	var lines []string
+	for _, line := range n.oneOrMore() {
+		lines = append(lines, line.Value.Str)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// IsPace reports whether a member of a source only decides how the watermark moves from now on.
+func IsPace(member string) bool { return slices.Contains(paceMembers, member) }
+
+// DiffersInLimits reports whether two valid specs differ at most in their limits, their idle options and "emit".
+func DiffersInLimits(a, b []byte) bool {
+	left, _ := readDocument(a)
+	right, _ := readDocument(b)
+	return !slices.ContainsFunc(ChangedButForPace(left.root, right.root), func(member string) bool {
+		return !slices.Contains([]string{"results", "max_state_bytes", "max_disk_bytes", "emit"}, member)
+	})
+}
