@@ -24,23 +24,24 @@ type Config struct {
 	Transactions Transactions
 	// Forwarding is the same node as Node, but forwards writes to the leader instead of returning NotLeader. It is used
 	// for requests whose body the client may not be able to send twice. If nil, Node is used.
-	Forwarding node.Services
-	Queries    queries.Service
-	Statements queries.Statements
-	Sources    sources.Service
-	Browser    queries.Browser
-	Schemas    schemas.Registry
-	Formats    oneshot.Decoders // nil: one-shot queries and joins read JSON only
-	Readiness  Readiness
-	Freezes    gate.Freezes  // nil = none are noticed
-	Tokens     access.Tokens // empty = no token is required, unless Dev
-	Origins    []string      // of web pages that may call this node, see access.ParseOrigins
-	Limits     node.Limits
-	URL        string      // at which clients reach this node; "" = the address of the listener
-	TLS        *tls.Config // of the connections of clients; nil = they are not encrypted
-	Version    string      // of the program, "" = not shown
-	NodeID     string      // the name of a lone node, or of this one among the members; "1" if empty
-	Dev        bool        // accept the token "dev"
+	Forwarding  node.Services
+	Queries     queries.Service
+	Statements  queries.Statements
+	Definitions queries.Definer
+	Sources     sources.Service
+	Browser     queries.Browser
+	Schemas     schemas.Registry
+	Formats     oneshot.Decoders // nil: one-shot queries and joins read JSON only
+	Readiness   Readiness
+	Freezes     gate.Freezes  // nil = none are noticed
+	Tokens      access.Tokens // empty = no token is required, unless Dev
+	Origins     []string      // of web pages that may call this node, see access.ParseOrigins
+	Limits      node.Limits
+	URL         string      // at which clients reach this node; "" = the address of the listener
+	TLS         *tls.Config // of the connections of clients; nil = they are not encrypted
+	Version     string      // of the program, "" = not shown
+	NodeID      string      // the name of a lone node, or of this one among the members; "1" if empty
+	Dev         bool        // accept the token "dev"
 	// Backups reports on the scheduled backups; nil if the node makes none.
 	Backups func() BackupStatus
 	// AutoCreate makes a produce request create its topic if that does not exist.

@@ -13,25 +13,26 @@ import (
 
 // handlers has the handler of each resource. The documentation of the routes is generated from the zero value.
 type handlers struct {
-	pages     *pageHandler
-	health    *healthHandler
-	metrics   *metricsHandler
-	cluster   *clusterHandler
-	members   *memberHandler
-	topics    *topicHandler
-	groups    *groupHandler
-	retention *retentionHandler
-	produce   *produceHandler
-	consume   *consumeHandler
-	share     *shareHandler
-	queue     *queueHandler
-	browse    *queries.Browse
-	once      *queries.Once
-	sql       *queries.SQL
-	keys      *keys.Handler
-	queries   *queries.Handler
-	sources   *sources.Handler
-	schemas   *schemas.Handler
+	pages       *pageHandler
+	health      *healthHandler
+	metrics     *metricsHandler
+	cluster     *clusterHandler
+	members     *memberHandler
+	topics      *topicHandler
+	groups      *groupHandler
+	retention   *retentionHandler
+	produce     *produceHandler
+	consume     *consumeHandler
+	share       *shareHandler
+	queue       *queueHandler
+	browse      *queries.Browse
+	once        *queries.Once
+	sql         *queries.SQL
+	definitions *queries.Definitions
+	keys        *keys.Handler
+	queries     *queries.Handler
+	sources     *sources.Handler
+	schemas     *schemas.Handler
 
 	transactions *transactionHandler
 }
@@ -168,6 +169,12 @@ func routeTable(h handlers) []route {
 		{"POST", "/sql", queries.SQLScopes, []string{"format", "timeout_ms", "notices", "await_sources", "allow_loss"},
 			sends[queries.SQLAnswer](h.sql.Execute).reads(queries.SQLRequest{}).or("application/x-ndjson text/csv"),
 			"Run SQL statements once."},
+
+		{"GET", "/definitions", access.Admin, []string{"prefix"}, answers(h.definitions.Export),
+			"Export the definitions of tables, views, queries, sources, topics and subjects as files."},
+		{"POST", "/definitions", access.Admin, []string{"prefix", "dry_run", "prune", "allow_loss", "wait_ms"},
+			answers(h.definitions.Apply).reads(queries.DefinitionFiles{}),
+			"Compare the definitions with files, and make them match."},
 
 		{"POST", "/queries", access.Query, []string{"node"},
 			sends[queries.Created](h.queries.Create).reads(querySpec{}).creates(),

@@ -18,7 +18,7 @@ const beginTime = 3 * time.Second
 // result is a warning. AwaitBegin returns at once for other queries, and for those that are paused.
 func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings {
 	q, err := lc.catalogue.Find(name)
-	if err != nil || q.Paused {
+	if err != nil || q.Paused || lc.runsNoJobs {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, beginTime)

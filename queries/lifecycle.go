@@ -23,12 +23,13 @@ type lifecycleEnv struct {
 // lifecycle implements the calls that pause, resume and restart a query without changing its spec. It changes only the
 // catalogue, and may wait until the runner has followed. It is safe for concurrent use.
 type lifecycle struct {
-	env       lifecycleEnv
-	topics    Topics
-	docs      Documents
-	catalogue *catalogue.Catalogue
-	losses    sweep.Losses
-	placer    *placer
+	env        lifecycleEnv
+	topics     Topics
+	docs       Documents
+	catalogue  *catalogue.Catalogue
+	losses     sweep.Losses
+	placer     *placer
+	runsNoJobs bool // it belongs to a Trial
 }
 
 // Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query

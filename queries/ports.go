@@ -24,6 +24,10 @@ type Topics interface {
 // Documents are the replicated documents. Errors are faults.
 type Documents interface {
 	catalogue.Documents
+	shards
+}
+
+type shards interface {
 	// UsableShards returns the shards that may get the logs and the checkpoint of a new query. There is at least one.
 	UsableShards() []uint64
 	// DataShards returns all data shards.

@@ -13,13 +13,17 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// Rebuilding returns those of some queries that have yet to switch to a new version. Each has to come after the queries
-// that it reads. A query that is paused or has been deleted does not count. If a rebuild has failed, the error has the
-// state ObjectNotInPrerequisiteState.
+// Rebuilding returns those of some queries that have yet to switch to a new version, each after those that it reads. A
+// query that is paused or has been deleted does not count. If a rebuild has failed, the error has the state
+// ObjectNotInPrerequisiteState.
 func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
-	for _, name := range names {
-		q, err := r.catalogue.Find(name)
-		if fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
+	list, err := r.inOrder(names)
+	if err != nil {
+		return nil, err
+	}
+	// A writer is looked at before its readers, so a switch in between is seen in one of them.
+	for _, q := range list {
+		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
 			continue
 		} else if err != nil {
 			return nil, err
@@ -32,14 +36,30 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 			slices.ContainsFunc(q.WriterNames(), func(writer string) bool { return slices.Contains(pending, writer) })
 		if q.Rebuild != nil && !follows {
 			if s, err := r.status(q.Rebuild, false); err == nil && s.State == stateFailed {
-				return nil, errRebuildFailed(name, s.Error)
+				return nil, errRebuildFailed(q.Name, s.Error)
 			}
 		}
 		if follows || r.editor.rebuildOf(q) != nil {
-			pending = append(pending, name)
+			pending = append(pending, q.Name)
 		}
 	}
 	return pending, nil
+}
+
+// inOrder returns those of some queries that exist, each after those that it reads.
+func (r *redefiner) inOrder(names []string) ([]*catalogue.Query, error) {
+	wanted := map[string]bool{}
+	for _, name := range names {
+		wanted[name] = true
+	}
+	list, err := r.catalogue.WithDependents(names)
+	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return !wanted[q.Name] }), err
+}
+
+// IsSettled reports whether a query runs with the present definitions of itself and of all that it reads directly.
+func (r *redefiner) IsSettled(q *catalogue.Query) bool {
+	writer, err := r.catalogue.Outdated(q)
+	return err == nil && writer == "" && q.Rebuild == nil && r.compiler.tables.Outdated(q) == ""
 }
 
 func errRebuildFailed(name, cause string) error {

@@ -41,6 +41,8 @@ func Table() []Entry {
 		{"incompatible_schema", "409", "The rows of a query do not fit the schemas of the topic.",
 			"Change the topic, the rows or the compatibility level."},
 		{"internal", "500", "The call has hit a bug in Leat.", "Report it with the lines of the log."},
+		{"invalid_definitions", "422", "A file of definitions is wrong, or asks for a change that is refused.",
+			"`problems` has the file, the line and a hint for each."},
 		{"invalid_envelope", "400",
 			"A line that was sent with `envelope=1` is not a valid envelope.",
 			"`line` names it."},

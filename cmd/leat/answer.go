@@ -37,6 +37,11 @@ type failure struct {
 
 func (f *failure) Error() string { return f.text }
 
+// exitWith is the result of a command that has printed its answer, and has nothing to add but an exit code.
+type exitWith int
+
+func (e exitWith) Error() string { return fmt.Sprint("exit code ", int(e)) }
+
 // usage returns an error about the command line.
 func usage(format string, args ...any) error {
 	return &failure{exit: exitUsage, code: "usage", text: fmt.Sprintf(format, args...)}

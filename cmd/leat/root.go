@@ -45,6 +45,9 @@ func run(ctx context.Context, sh *shell, args []string) int {
 	if err == nil || interrupted && s.endless {
 		return exitOK
 	}
+	if code, ok := err.(exitWith); ok {
+		return int(code)
+	}
 	if interrupted {
 		err = &failure{exit: exitFailure, code: "interrupted",
 			text: strings.ReplaceAll(err.Error(), context.Canceled.Error(), "interrupted")}
@@ -112,7 +115,8 @@ Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 	configurable(flags, "output", "LEAT_OUTPUT")
 	configurable(flags, configFlag, "LEAT_CONFIG")
 	root.AddCommand(newServe(s), newDemo(s), newTopic(s), newProduce(s), newConsume(s), newGroupCommands(s),
-		newQueue(s), newQuery(s), newSQL(s), newSource(s), newSchema(s), newKV(s), newCluster(s), newBackup(s),
+		newQueue(s), newQuery(s), newSQL(s), newExport(s), newDiff(s), newApply(s),
+		newSource(s), newSchema(s), newKV(s), newCluster(s), newBackup(s),
 		newTransactions(s), newBench(s), newDoctor(s), newCompletion(s), newMan(), newVersion(s))
 	addVersionFlag(root)
 	s.arguments(root)

@@ -107,3 +107,6 @@ type Draft struct {
 	// Reads reports whether the sender of the draft may read a subject; nil = all subjects.
 	Reads func(subject string) bool
 }
+
+// Over returns a registry with the same limits that stores its data in other documents.
+func (r *Registry) Over(docs Documents) *Registry { return New(docs, r.limits) }

@@ -59,12 +59,13 @@ func (c *Catalogue) Dependents(name string) ([]*Query, error) {
 	return c.withDependents(readers, map[string]bool{name: true})
 }
 
-// WithDependents returns some queries and their Dependents, each after those that it reads.
+// WithDependents returns those of some queries that exist, and their Dependents, each after those that it reads.
 func (c *Catalogue) WithDependents(names []string) ([]*Query, error) {
-	list := make([]*Query, len(names))
-	for i, name := range names {
-		var err error
-		if list[i], err = c.Find(name); err != nil {
+	var list []*Query
+	for _, name := range names {
+		if q, err := c.Find(name); err == nil {
+			list = append(list, q)
+		} else if fault.KindOf(err) != fault.NotFound {
 			return nil, err
 		}
 	}

@@ -50,7 +50,7 @@ func (d sortedDocs) Doc(_ uint64, key string) (bus.Doc, error) {
 
 func (m *Manager) status(e *entry) Status {
 	s := Status{
-		Name: e.Spec.Name, Kind: e.Spec.Kind, Connection: e.Spec.Connection, Spec: e.Spec.written(),
+		Name: e.Spec.Name, Kind: e.Spec.Kind, Connection: e.Spec.Connection, Spec: e.Spec.Written(),
 		Shard: m.catalogue.shardOf(e), CreatedMs: e.CreatedMs, Tables: []TableStatus{},
 	}
 	if e.Deletion != nil {

@@ -69,8 +69,8 @@ func ValidName(name string) bool {
 	return len(name) <= MaxName && bus.ValidTopic(name) && !strings.Contains(name, ".")
 }
 
-// written returns the spec as a user would write it.
-func (s *Spec) written() json.RawMessage {
+// Written returns the spec as a user would write it.
+func (s *Spec) Written() json.RawMessage {
 	out := fmt.Appendf(nil, `{"name":%s,%s:%s`, bus.EncodeDoc(s.Name), bus.EncodeDoc(s.Kind), bus.EncodeDoc(s.Connection))
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
 		out = fmt.Appendf(out, ",%s:%s", bus.EncodeDoc(name), bus.EncodeDoc(s.Options[name]))

@@ -20,6 +20,7 @@ import (
 	"leat/queries/adhoc/browse"
 	"leat/queries/adhoc/oneshot"
 	"leat/queries/adhoc/statements"
+	"leat/queries/definitions"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
@@ -93,13 +94,18 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Records: own.Storage, Logger: logger.With("component", "queries"),
 		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	})
+	definer := definitions.New(definitions.Config{
+		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
+		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return newSchemaFormats(r) },
+		Sources: e.sources, MaxPartitions: int32(limits.WithDefaults().Partitions),
+	})
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
 		Queries: e.manager, Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
-		Statements:  executor,
+		Statements: executor, Definitions: definer,
 		Freezes:     e.node.Freezes,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Logger: logger.With("component", "api"),
@@ -121,6 +127,12 @@ type statementLog struct {
 	*cluster.Topics
 	*cluster.Documents
 	*cluster.Locks
+}
+
+// topicsWithSettings combines the services through which definitions change topics.
+type topicsWithSettings struct {
+	*cluster.Topics
+	*cluster.Storage
 }
 
 // asNode combines the services of a cluster node to the interface that package api needs.

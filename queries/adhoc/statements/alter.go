@@ -261,5 +261,5 @@ func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error
 		return err
 	}
 	defer e.leaveMoment()
-	return e.redefine(limited(ctx, e.definer), queries.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
+	return e.redefine(Limited(ctx, e.definer), queries.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
 }

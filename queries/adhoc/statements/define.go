@@ -22,7 +22,7 @@ import (
 func (e *execution) define(ctx context.Context, command any) (tag string, _ error) {
 	defer func(reading Guard) { e.Guard = reading }(e.Guard)
 	e.Guard = e.definer
-	ctx = limited(ctx, e.Guard)
+	ctx = Limited(ctx, e.Guard)
 	switch c := command.(type) {
 	case *sql.CreateTable:
 		return "CREATE TABLE", e.createTable(ctx, c)

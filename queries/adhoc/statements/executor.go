@@ -139,7 +139,7 @@ func (x *Executor) do(
 ) (err error) {
 	definer := cmp.Or[Guard](r.Guard, unguarded{})
 	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), definer.Reading()
-	ctx = limited(ctx, r.Guard)
+	ctx = Limited(ctx, r.Guard)
 	if !r.endless {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.Timeout)

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 
 	"leat/queries"
@@ -36,8 +37,9 @@ type Guard interface {
 	Reading() Guard
 }
 
-// limited returns a context in which the manager of queries finds only what a guard allows to be read.
-func limited(ctx context.Context, g Guard) context.Context {
+// Limited returns a context in which the manager of queries finds only what a guard allows to be read. g may be nil.
+func Limited(ctx context.Context, g Guard) context.Context {
+	g = cmp.Or[Guard](g, unguarded{})
 	if prefixes := g.SchemaPrefixes(); prefixes != nil {
 		ctx = queries.WithSchemasOf(ctx, prefixes)
 	}

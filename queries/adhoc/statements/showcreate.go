@@ -83,7 +83,7 @@ func (e *execution) statementOfQuery(ctx context.Context, name string) (string, 
 	}
 	v := cmp.Or(q.Rebuild, q)
 	if v.Sinks != nil || v.Unreadable != nil { // the address of a sink may be a secret, which dashboards must not get
-		if _, err := e.queries.Query(limited(ctx, e.definer), name); err != nil {
+		if _, err := e.queries.Query(Limited(ctx, e.definer), name); err != nil {
 			return "", err
 		}
 	}

@@ -196,7 +196,8 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 	if err != nil || exists {
 		return d, err
 	}
-	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, topicSettings(d))
+	settings := bus.TopicSettings{Retention: bus.Retention{Cleanup: CleanupFor(d.Key != nil, d.Options["event_time"] != nil)}}
+	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, settings)
 	d.MadeTopic = t.ID
 	if fault.KindOf(err) == fault.Conflict { // somebody else has just created it
 		d.MadeTopic, err = 0, nil
@@ -204,12 +205,12 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 	return d, err
 }
 
-// topicSettings returns the settings of the topic that is created for a table.
-func topicSettings(d *sqltable.Definition) (settings bus.TopicSettings) {
-	if d.Key != nil && d.Options["event_time"] == nil { // as_of needs the earlier versions of a row
-		settings.Retention.Cleanup = bus.CleanupCompact
+// CleanupFor returns the policy of the topic that is created for a table.
+func CleanupFor(hasKey, hasEventTime bool) bus.Cleanup {
+	if hasKey && !hasEventTime { // as_of needs the earlier versions of a row
+		return bus.CleanupCompact
 	}
-	return settings
+	return ""
 }
 
 // takePartitions checks the names of the options of a table, and removes the one that only concerns a new topic.

@@ -135,7 +135,7 @@ func (p *Pins) Extended(present Resolver) Resolver {
 			return nil, err
 		}
 		both := d.clone()
-		both.addColumns(now)
+		both.AddColumns(now)
 		both.Origins = now.Origins
 		return both, nil
 	})
@@ -150,8 +150,8 @@ func (d *Definition) again(r Request) Request {
 	return r
 }
 
-// addColumns adds the columns that only another definition has.
-func (d *Definition) addColumns(other *Definition) {
+// AddColumns adds the columns that only another definition has.
+func (d *Definition) AddColumns(other *Definition) {
 	for _, c := range other.Columns {
 		if d.index(c.Name) < 0 && len(d.Columns) < MaxColumns {
 			d.Columns = append(d.Columns, c)

@@ -1,0 +1,114 @@
+package queries
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"leat/api/access"
+	"leat/api/httperror"
+	"leat/api/node"
+	"leat/api/transport"
+	"leat/internal/fault"
+	"leat/queries/definitions"
+)
+
+// Definer exports and applies definitions, see definitions.Service.
+type Definer interface {
+	Export(ctx context.Context, scope definitions.Scope) (definitions.Exported, error)
+	Apply(ctx context.Context, request definitions.Request) (definitions.Result, error)
+}
+
+// Definitions answers the requests for all definitions at once.
+type Definitions struct {
+	definer Definer
+	limits  node.Limits
+}
+
+// NewDefinitions returns the handler for definitions.
+func NewDefinitions(d Definer, limits node.Limits) *Definitions { return &Definitions{d, limits} }
+
+// definitionTime limits a request for definitions, apart from its wait for rebuilds.
+const definitionTime = 10 * time.Minute
+
+// ExportedDefinitions answers GET /definitions.
+type ExportedDefinitions struct {
+	OK transport.OK `json:"ok"`
+	definitions.Exported
+}
+
+// DefinitionFiles is the body of POST /definitions.
+type DefinitionFiles struct {
+	Files []definitions.File `json:"files"`
+}
+
+// AppliedDefinitions answers POST /definitions.
+type AppliedDefinitions struct {
+	OK transport.OK `json:"ok"`
+	definitions.Result
+}
+
+// scopeOf returns the objects that a request is about. The token has to administer them all.
+func scopeOf(req *transport.Request) (definitions.Scope, error) {
+	prefix, _ := req.Params.Get("prefix")
+	if !req.Grants.Allow(access.Admin, prefix) {
+		return definitions.Scope{}, fault.New(fault.Forbidden, "forbidden", "The token lacks the scope admin for the names "+
+			"that begin with %q; give its own prefix with --prefix or the parameter prefix", httperror.Clip(prefix)).
+			With("scope", access.Admin.String())
+	}
+	// The route is in the audit log already.
+	return definitions.Scope{Prefix: strings.Clone(prefix), Guard: SessionGuard(req.Grants, func(string) {})}, nil
+}
+
+// Export answers GET /definitions.
+func (h *Definitions) Export(req *transport.Request) (a ExportedDefinitions, _ error) {
+	scope, err := scopeOf(req)
+	if err == nil {
+		a.Exported, err = h.definer.Export(req.WhileConnected(req.Timeout(definitionTime)), scope)
+	}
+	return a, err
+}
+
+// Apply answers POST /definitions.
+func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ error) {
+	req.HideBody() // the options of a sink may have a secret
+	var r definitions.Request
+	var errs [5]error
+	var waitMs int64
+	r.Scope, errs[0] = scopeOf(req)
+	r.DryRun, errs[1] = req.Params.Flag("dry_run")
+	r.Prune, errs[2] = req.Params.Flag("prune")
+	r.AllowLoss, errs[3] = req.Params.Flag("allow_loss")
+	waitMs, errs[4] = req.Params.Integer("wait_ms", 0, maxStatementTime.Milliseconds(), time.Minute.Milliseconds())
+	err := cmp.Or(errs[:]...)
+	if err == nil {
+		r.Files, err = readFiles(req, h.limits.BodyBytes)
+	}
+	if err != nil {
+		return a, err
+	}
+	r.Wait = time.Duration(waitMs) * time.Millisecond
+	a.Result, err = h.definer.Apply(req.WhileConnected(req.Timeout(definitionTime+r.Wait)), r)
+	return a, err
+}
+
+func readFiles(req *transport.Request, limit int) ([]definitions.File, error) {
+	body, err := req.ReadBody(limit, "body_too_large")
+	if err := cmp.Or(err, req.Reserve(3*int64(len(body)))); err != nil {
+		return nil, err
+	}
+	var sent struct { // so that the answer to GET can be sent as it is
+		DefinitionFiles
+		OK, Warnings json.RawMessage
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&sent); err != nil {
+		return nil, fault.New(fault.Invalid, "invalid_json", `The body has to be {"files": [{"path": "…", "text": "…"}]}: %s`,
+			httperror.Clip(err.Error()))
+	}
+	return sent.Files, nil
+}

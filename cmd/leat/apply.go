@@ -1,0 +1,186 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/output"
+	"leat/internal/usertext"
+)
+
+// applyRun is one run of leat diff or leat apply.
+type applyRun struct {
+	*session
+	options client.ApplyOptions
+	client  *client.Client
+	folder  string
+	files   []client.DefinitionFile
+}
+
+func newDiff(s *session) *cobra.Command {
+	r := &applyRun{session: s, options: client.ApplyOptions{DryRun: true}}
+	return r.command(r.diff, &cobra.Command{
+		Use:   "diff DIR",
+		Short: "Show what applying a folder of definitions would change",
+		Long: `Compare the definitions in a folder with those of the cluster, and check all changes without making
+them. The list includes the queries that are rebuilt because they depend on a change.
+
+The exit code is 0 without changes, 4 with changes, and 1 if the changes would be refused.`,
+		Example: "  leat diff definitions",
+	})
+}
+
+func newApply(s *session) *cobra.Command {
+	r := &applyRun{session: s}
+	return r.command(r.apply, &cobra.Command{
+		Use:   "apply DIR",
+		Short: "Make the cluster match a folder of definitions",
+		Long: `Create and change the objects that a folder defines, and wait until all rebuilds have finished. Nothing
+is changed unless all changes pass their checks. If the command is interrupted, rebuilds go on, and
+running it again continues. Tables, topics, sources and subjects are never dropped.`,
+		Example: "  leat apply definitions --prune",
+	})
+}
+
+func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *cobra.Command {
+	c.RunE = r.asking(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+		r.client, r.folder = c, args[0]
+		if r.files, err = readFolder(r.folder); err != nil {
+			return err
+		}
+		return r.withProblems(run(cmd.Context()))
+	})
+	c.Flags().StringVar(&r.options.Prefix, "prefix", "", prefixUsage)
+	c.Flags().BoolVar(&r.options.Prune, "prune", false, "drop the views and queries that have no file")
+	allowLossFlag(c.Flags(), &r.options.AllowLoss)
+	r.clientFlags(c)
+	return c
+}
+
+func (r *applyRun) diff(ctx context.Context) error {
+	planned, err := r.client.ApplyDefinitions(ctx, r.files, r.options)
+	r.warn(planned.Warnings...)
+	if len(planned.Rebuilding) > 0 {
+		r.warn("earlier changes are still being computed for " + strings.Join(planned.Rebuilding, ", "))
+	}
+	err = r.answer(planned.JSON(), err, func(w io.Writer) error { return drawChanges(w, planned.Changes) })
+	if err == nil && len(planned.Changes) > 0 {
+		return exitWith(exitConflict)
+	}
+	return err
+}
+
+func (r *applyRun) apply(ctx context.Context) error {
+	r.options.Wait = time.Second
+	first, err := r.client.ApplyDefinitions(ctx, r.files, r.options)
+	if err != nil {
+		return err
+	}
+	r.warn(first.Warnings...)
+	if r.format == output.FormatTable {
+		err = drawChanges(r.text(), first.Changes)
+	}
+	for last := first; err == nil && len(last.Rebuilding) > 0; {
+		if err = r.awaitSwitch(ctx, last.Rebuilding); err == nil {
+			last, err = r.client.ApplyDefinitions(ctx, r.files, r.options)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	done := map[string]any{"ok": true, "changes": first.Changes, "warnings": first.Warnings}
+	return r.show(done, func(w io.Writer) error {
+		if len(first.Changes) == 0 {
+			return nil
+		}
+		return line("applied %s", plural(len(first.Changes), "change"))(w)
+	})
+}
+
+// awaitSwitch reports the progress of rebuilds until one of them has finished or failed. The node decides whether a
+// query still has to follow another one, so this returns after some time in any case.
+func (r *applyRun) awaitSwitch(ctx context.Context, names []string) error {
+	const pause, looks = 500 * time.Millisecond, 60
+	seen, reportEvery := map[string]bool{}, 10
+	for look := range looks {
+		for _, name := range names {
+			q, err := r.client.Queries().Get(ctx, name)
+			next := q.Rebuild
+			switch {
+			case err != nil || q.State == "paused" || next == nil && (seen[name] || len(seen) == 0 && look > 0):
+				return ctx.Err()
+			case next == nil: // it waits for a query that it reads
+				continue
+			case next.State == "failed" && name == names[0]: // a later one may only lack the new version of its input
+				return fmt.Errorf("the rebuild of %s has failed: %v; it keeps running with its earlier definition", name, next.Error)
+			case look%reportEvery == 0:
+				fmt.Fprintf(r.err, "rebuilding %s: %s\n", name, rebuildProgress(next))
+			}
+			seen[name] = true
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func rebuildProgress(next *client.Query) string {
+	text := fmt.Sprintf("%s rows read, %s records left", usertext.Thousands(next.Rows.In), usertext.Thousands(next.Lag()))
+	if len(next.Waiting) > 0 {
+		text += "; " + next.Waiting[0].Message
+	}
+	return text
+}
+
+func drawChanges(w io.Writer, changes []client.DefinitionChange) error {
+	if len(changes) == 0 {
+		return line("no changes")(w)
+	}
+	var b strings.Builder
+	for _, c := range changes {
+		fmt.Fprintf(&b, "%s %s %s", c.Action, c.Kind, c.Name)
+		if c.Unchecked {
+			b.WriteString(" (checked when its source has been applied)")
+		}
+		b.WriteString("\n")
+		for text := range strings.Lines(c.Diff) {
+			b.WriteString("    " + text)
+		}
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// withProblems gives a refusal of definitions a line for each problem, which begins with its place.
+func (r *applyRun) withProblems(err error) error {
+	refused, ok := errors.AsType[*client.Error](err)
+	var body struct{ Problems []client.DefinitionProblem }
+	if !ok || refused.Code != "invalid_definitions" || json.Unmarshal(refused.JSON, &body) != nil {
+		return err
+	}
+	f := classify(err)
+	f.text = "the definitions are refused (invalid_definitions)"
+	for _, p := range body.Problems {
+		f.text += "\n"
+		if p.File != "" {
+			f.text += fmt.Sprintf("%s:%d: ", filepath.Join(r.folder, p.File), p.Line)
+		}
+		f.text += p.Message
+		if p.Hint != "" {
+			f.text += "\n  hint: " + p.Hint
+		}
+	}
+	return f
+}

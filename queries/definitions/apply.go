@@ -1,0 +1,182 @@
+package definitions
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"leat/codecs/registry"
+	"leat/internal/fault"
+	"leat/queries/sql/sqltable"
+)
+
+// Request asks that a cluster match some files.
+type Request struct {
+	Scope
+	Files  []File
+	DryRun bool // only the trial is made
+	// Prune drops the views and queries in the scope that have no file.
+	Prune bool
+	// AllowLoss permits changes that delete records, and rebuilds that lose rows.
+	AllowLoss bool
+	// Wait is how long the call waits for rebuilds.
+	Wait time.Duration
+}
+
+// Result describes the changes that the files ask for.
+type Result struct {
+	Changes  []Change `json:"changes"`
+	Warnings []string `json:"warnings"`
+	// Rebuilding has the queries that have yet to switch to their new definitions. If there are any after a call that is
+	// no dry run, some changes may wait for them, and the request has to be sent again.
+	Rebuilding []string `json:"rebuilding"`
+}
+
+// stepTime limits a statement. It may have to check all records of a table.
+const stepTime = time.Hour
+
+// run is one call of Apply.
+type run struct {
+	Request
+	config *Config
+	result Result
+
+	implied func() (map[string]*sqltable.Definition, error) // site.impliedTables of the cluster
+	// numbers has the number that each version in a file of a subject has in the registry.
+	numbers map[registry.Reference]int
+	// later has the words of the objects that the trial cannot know: the tables of changed sources, and their readers.
+	later   map[string]bool
+	changed map[identity]int // indexes of result.Changes
+}
+
+// Apply makes the cluster match some files. It changes nothing unless the trial succeeds. It is not atomic, but sending
+// the request again continues it. Errors are faults, among them Unprocessable "invalid_definitions" with the
+// "problems".
+func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
+	if len(request.Files) == 0 {
+		return Result{}, refusal([]Problem{{Message: "there are no files with definitions"}})
+	}
+	cluster, ctx, err := s.cluster(ctx, request.Scope)
+	if err != nil {
+		return Result{}, err
+	}
+	r := &run{
+		Request: request, config: &s.config, result: Result{Changes: []Change{}, Warnings: []string{}},
+		numbers: map[registry.Reference]int{}, later: map[string]bool{}, changed: map[identity]int{},
+	}
+	r.implied = sync.OnceValues(func() (map[string]*sqltable.Definition, error) { return cluster.impliedTables(ctx) })
+	steps, awaited, err := s.plan(ctx, r, cluster)
+	switch {
+	case err != nil:
+	case r.DryRun:
+		r.result.Rebuilding, _ = cluster.queries.Rebuilding(awaited) // the changes include a rebuild that has failed
+	default:
+		r.result.Rebuilding, err = r.execute(ctx, cluster, steps)
+	}
+	r.result.Rebuilding = append([]string{}, r.result.Rebuilding...)
+	return r.result, err
+}
+
+// plan returns the steps that have something to do, in an order in which they succeed, and the queries that they await.
+func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, awaited []string, _ error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, nil, fault.New(fault.Unavailable, "overloaded", "other definitions are being checked; try again")
+	}
+	steps, err := r.readFiles()
+	if err == nil && r.Prune {
+		steps, err = r.withDrops(ctx, cluster, steps)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	t := &trial{run: r, site: s.newTrial(r.Scope)}
+	err = t.try(ctx, ordered(steps))
+	return t.needed, t.awaited, err
+}
+
+// execute runs the steps on the cluster, and returns the queries that are still being rebuilt when the wait ends. It
+// starts each step as early as it can. A step that needs the new version of a query fails until that has switched.
+func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pending []string, err error) {
+	patience, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	for len(steps) > 0 {
+		s := steps[0]
+		result, failure := s.apply(ctx, cluster)
+		if failure == nil {
+			steps, pending = steps[1:], append(pending, result.Awaited...)
+			if s.identity().kind == Query && s.file != nil { // it is rebuilt when a query that it reads has switched
+				pending = append(pending, s.name)
+			}
+			if s.unchecked {
+				r.warnOf(s, result.Warnings)
+			}
+			continue
+		}
+		if pending == nil || isTemporary(ctx, failure) {
+			return nil, errPartial(ctx, s, failure)
+		}
+		before := len(pending)
+		if pending, err = cluster.queries.AwaitSwitch(patience, pending); err != nil {
+			return nil, errPartial(ctx, &step{}, err)
+		}
+		if len(pending) == before {
+			return pending, ctx.Err()
+		}
+	}
+	for len(pending) > 0 {
+		if pending, err = cluster.queries.AwaitSwitch(patience, pending); err != nil {
+			return nil, errPartial(ctx, &step{}, err)
+		}
+		if patience.Err() != nil {
+			break
+		}
+	}
+	return pending, ctx.Err()
+}
+
+// isTemporary reports whether an error says nothing about the definitions.
+func isTemporary(ctx context.Context, err error) bool {
+	f := fault.As(err)
+	return ctx.Err() != nil || f != nil && (fault.Retryable(f) || f.Kind == fault.Timeout || f.Kind == fault.DiskFull) &&
+		f.Code != "database_error"
+}
+
+// errPartial returns the error for a step that has failed on the cluster, after earlier ones may have succeeded.
+func errPartial(ctx context.Context, s *step, err error) error {
+	if isTemporary(ctx, err) {
+		return temporary(ctx, err)
+	}
+	p := problemOf(s, err)
+	p.Hint = strings.TrimSpace(p.Hint + " The changes before this one have been made.")
+	return refusal([]Problem{p})
+}
+
+// temporary returns the fault for an error of which isTemporary is true.
+func temporary(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fault.New(fault.Timeout, "unknown_outcome", "the time for the definitions is over; sending them again continues")
+	}
+	if f := fault.As(err); f != nil {
+		return f
+	}
+	return ctx.Err()
+}
+
+func (r *run) warn(text string) {
+	if !slices.Contains(r.result.Warnings, text) {
+		r.result.Warnings = append(r.result.Warnings, text)
+	}
+}
+
+func (r *run) warnOf(s *step, warnings []string) {
+	for _, text := range warnings {
+		r.warn(fmt.Sprintf("%s %q: %s", s.kind, s.name, text))
+	}
+}

@@ -1,0 +1,149 @@
+// Package definitions exports the definitions of a cluster as files, and makes a cluster match such files.
+//
+// Each object in the files is a step that creates or changes it. The steps first run in a trial, on overlays of the
+// catalogue, the topics and the registry, with the same code that later changes the cluster. The trial finds an order
+// in which all steps succeed, and what each of them changes. There is no other record of what has been applied, so a
+// run that was interrupted is continued by the next one.
+package definitions
+
+import (
+	"context"
+	"strings"
+
+	"leat/codecs/registry"
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/adhoc/statements"
+	"leat/queries/catalogue/overlay"
+	"leat/queries/plan"
+	"leat/queries/source"
+)
+
+// File is a file of definitions.
+type File struct {
+	Path string `json:"path"` // within the folder, with slashes
+	Text string `json:"text"`
+}
+
+// The folders of an export. SQL may be in any folder.
+const (
+	sqlFolder     = "sql"
+	queryFolder   = "queries"
+	sourceFolder  = "sources"
+	topicFolder   = "topics"
+	subjectFolder = "subjects"
+)
+
+// Kind is the kind of an object.
+type Kind string
+
+// The kinds.
+const (
+	Subject          Kind = "subject"
+	Topic            Kind = "topic"
+	Source           Kind = "source"
+	Schema           Kind = "schema"
+	Table            Kind = "table"
+	View             Kind = "view"
+	MaterializedView Kind = "materialized view"
+	Query            Kind = "query" // one that is exported as a spec
+)
+
+// Topics creates and changes topics. Errors are faults.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	ListTopics() []bus.Topic
+	Partition(topic string, p int32) (bus.Partition, error)
+	// Settings returns those that a topic has itself, or for "*" those of all topics without their own.
+	Settings(topic string) (bus.TopicSettings, error)
+	CreateTopicWith(
+		ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
+	) (bus.Topic, error)
+	GrowTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
+	ChangeSettings(ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error) error
+}
+
+// Sources has the methods of source.Manager.
+type Sources interface {
+	Parse(body []byte, name string) (source.Spec, error)
+	Validate(ctx context.Context, s source.Spec) (source.Accepted, error)
+	Put(ctx context.Context, s source.Spec, force bool) (source.Accepted, error)
+	Get(name string) (source.Status, error)
+	List() ([]source.Status, error)
+}
+
+// Config has the parts of a node that a Service uses. All are required.
+type Config struct {
+	Queries    *queries.Manager
+	Statements *statements.Executor
+	Topics     interface {
+		Topics
+		overlay.StoredTopics
+	}
+	Docs     overlay.StoredDocuments
+	Subjects *registry.Registry
+	// Formats returns the formats of records with the schemas of a registry.
+	Formats       func(*registry.Registry) plan.Formats
+	Sources       Sources
+	MaxPartitions int32 // of a topic
+}
+
+// Service exports and applies definitions. It is safe for concurrent use.
+type Service struct {
+	config Config
+	turn   chan struct{} // has an element during a trial, because that may take much memory
+}
+
+// New returns a service.
+func New(c Config) *Service { return &Service{config: c, turn: make(chan struct{}, 1)} }
+
+// Scope says which objects a call is about.
+type Scope struct {
+	// Prefix begins the names of the objects. The caller has to have checked that the client may administer them.
+	Prefix string
+	Guard  statements.Guard // nil allows everything
+}
+
+// has reports whether an object is in the scope. A schema and a source are if all of their tables are.
+func (s Scope) has(kind Kind, name string) bool {
+	switch kind {
+	case Schema, Source:
+		name += "."
+	case Subject:
+		name = registry.Topic(name)
+	}
+	return strings.HasPrefix(name, s.Prefix)
+}
+
+// site is where steps read and change definitions: the cluster, or a trial.
+type site struct {
+	Scope
+	queries    *queries.Manager
+	statements *statements.Executor
+	topics     Topics
+	subjects   *registry.Registry
+	sources    Sources
+	trial      *queries.Trial    // nil for the cluster
+	madeTopics map[string]uint64 // the IDs of the topics that steps have created
+}
+
+// cluster returns the site of the cluster, and a context with the rights of the client.
+func (s *Service) cluster(ctx context.Context, scope Scope) (*site, context.Context, error) {
+	c := &s.config
+	return &site{
+		Scope: scope, queries: c.Queries, statements: c.Statements, topics: c.Topics, subjects: c.Subjects,
+		sources: c.Sources, madeTopics: map[string]uint64{},
+	}, statements.Limited(ctx, scope.Guard), c.Topics.Barrier(ctx, bus.MetaShard)
+}
+
+// newTrial returns a site that begins with the definitions of the cluster.
+func (s *Service) newTrial(scope Scope) *site {
+	c := &s.config
+	docs, topics := overlay.NewDocuments(c.Docs), overlay.NewTopics(c.Topics)
+	subjects := c.Subjects.Over(docs)
+	trial := c.Queries.Trial(docs, topics, c.Formats(subjects))
+	return &site{
+		Scope: scope, queries: trial.Manager, statements: c.Statements.Over(trial.Manager, topics), topics: topics,
+		subjects: subjects, sources: c.Sources, trial: &trial, madeTopics: map[string]uint64{},
+	}
+}

@@ -1,0 +1,216 @@
+package definitions
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"leat/codecs/registry"
+	"leat/queries/adhoc/statements"
+	"leat/queries/catalogue"
+	"leat/queries/sink"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltable"
+)
+
+// Exported has the files of an export, sorted by path. Equal definitions give equal files.
+type Exported struct {
+	Files    []File   `json:"files"`
+	Warnings []string `json:"warnings"`
+}
+
+// export collects files.
+type export struct {
+	*site
+	texts    map[string]string // by path
+	warnings []string
+}
+
+// Export returns the definitions of the objects in a scope. Errors are faults.
+func (s *Service) Export(ctx context.Context, scope Scope) (Exported, error) {
+	cluster, ctx, err := s.cluster(ctx, scope)
+	x := &export{site: cluster, texts: map[string]string{}, warnings: []string{}}
+	for _, add := range []func(context.Context) error{x.addTables, x.addQueries, x.addTopics, x.addSubjects, x.addSources} {
+		if err == nil {
+			err = add(ctx)
+		}
+	}
+	result := Exported{Files: []File{}, Warnings: x.warnings}
+	for _, path := range slices.Sorted(maps.Keys(x.texts)) {
+		result.Files = append(result.Files, File{path, x.texts[path]})
+	}
+	return result, err
+}
+
+// add adds the text of an object. A schema, a table and a materialized view that have the same name share a file.
+func (x *export) add(folder, name, text string) {
+	const maxName = 200 // file systems allow 255 bytes
+	file, extension := url.QueryEscape(name), ".json"
+	if len(file) > maxName || strings.HasPrefix(file, ".") { // the object has its name in the text too
+		file = fmt.Sprintf("%08x-%.*s", crc32.ChecksumIEEE([]byte(name)), maxName, file)
+	}
+	if folder == sqlFolder {
+		extension = ".sql"
+	}
+	x.texts[folder+"/"+file+extension] += text
+}
+
+func (x *export) warn(format string, args ...any) {
+	x.warnings = append(x.warnings, fmt.Sprintf(format, args...))
+}
+
+// addTables adds the schemas, the tables and the views.
+func (x *export) addTables(ctx context.Context) error {
+	schemas, err := x.queries.Schemas(ctx)
+	declared, other := x.queries.Declarations(ctx)
+	implied, third := x.impliedTables(ctx)
+	for _, name := range schemas {
+		if x.has(Schema, name) {
+			x.add(sqlFolder, name, schemaText(name))
+		}
+	}
+	for _, d := range slices.AppendSeq(declared, maps.Values(implied)) {
+		if x.has(Table, d.Name) {
+			x.add(sqlFolder, d.Name, x.declarationText(d))
+		}
+	}
+	return cmp.Or(err, other, third)
+}
+
+func schemaText(name string) string { return "CREATE SCHEMA " + scalar.QuoteName(name) + ";\n" }
+
+func (s *site) declarationText(d *sqltable.Definition) string {
+	if d.Kind == sqltable.View {
+		return withUnixLines(d.CreateView() + ";\n")
+	}
+	topic, _ := s.topics.Topic(d.Topic)
+	return withUnixLines(d.CreateTable(topic.Partitions) + ";\n")
+}
+
+func (x *export) addQueries(ctx context.Context) error {
+	all, err := x.queries.Queries(ctx)
+	for _, q := range all {
+		if !x.has(Query, q.Name) {
+			continue
+		}
+		kind, text := x.queryText(ctx, q)
+		folder, v := queryFolder, cmp.Or(q.Rebuild, q)
+		if kind == MaterializedView {
+			folder = sqlFolder
+		}
+		x.add(folder, q.Name, text)
+		if slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.Address != "" }) {
+			x.warn("the file of query %q has the address of its sink, which may contain a secret", q.Name)
+		}
+		if writer := inferredWriter(v); writer != "" {
+			x.warn("query %q reads columns of query %q whose types are inferred from its results, so it can be created only "+
+				`where that has results; declare them in "tables" of a spec`, q.Name, writer)
+		}
+	}
+	return err
+}
+
+// queryText returns the definition of the newest version of a query. It is a statement if that gives the same spec, and
+// if CREATE MATERIALIZED VIEW would get the name. Otherwise it is the spec as it was written.
+func (s *site) queryText(ctx context.Context, q *catalogue.Query) (Kind, string) {
+	v := cmp.Or(q.Rebuild, q)
+	topic, isTopic := s.topics.Topic(q.Name)
+	declared, _ := s.queries.Declaration(ctx, q.Name) // after an error, the spec is right too
+	if statement, exact := statements.StatementOf(v); exact && v.Text == "" && declared == nil &&
+		(!isTopic || q.WinsName(topic)) {
+		return MaterializedView, withUnixLines(statement + ";\n")
+	}
+	if v.Text != "" {
+		return Query, withUnixLines(strings.TrimRight(v.Text, "\r\n") + "\n")
+	}
+	return Query, indented(v.Spec)
+}
+
+// inferredWriter returns the first query whose columns a version has inferred, or "".
+func inferredWriter(v *catalogue.Query) string {
+	if v.SQL == nil {
+		return ""
+	}
+	isInferred := func(c sqltable.Column) bool { return c.Inferred }
+	for _, name := range slices.Sorted(maps.Keys(v.SQL.Tables)) {
+		d := v.SQL.Tables[name]
+		if d.Kind == sqltable.Query && (d.Sampled || slices.ContainsFunc(d.Columns, isInferred)) &&
+			!declaresColumns(v, name) {
+			return d.Name
+		}
+	}
+	return ""
+}
+
+func (x *export) addTopics(ctx context.Context) error {
+	for _, t := range x.topics.ListTopics() {
+		if t.Internal || t.Owned || !x.has(Topic, t.Name) {
+			continue
+		}
+		if q, err := x.queries.Query(ctx, t.Name); err == nil && q.WinsName(t) && !q.WritesOwnName() {
+			x.warn("topic %q is left out, because its name means the query that had it first", t.Name)
+			continue
+		}
+		text, err := x.topicText(t.Name)
+		if err != nil {
+			return err
+		}
+		x.add(topicFolder, t.Name, text)
+	}
+	return nil
+}
+
+func (x *export) addSubjects(ctx context.Context) error {
+	names, err := x.subjects.Subjects(ctx, x.Prefix, registry.WithoutDeleted)
+	for _, name := range names {
+		if !x.has(Subject, name) {
+			continue
+		}
+		f, err := x.subjectFile(ctx, name)
+		if err != nil {
+			return err
+		}
+		x.add(subjectFolder, name, textOf(f))
+		if last := len(f.Versions); last > 0 && f.Versions[last-1].Version != last {
+			x.warn("versions of subject %q have been deleted, so another cluster gives the others new numbers", name)
+		}
+	}
+	return err
+}
+
+func (x *export) addSources(context.Context) error {
+	all, err := x.sources.List()
+	for i := range all {
+		if x.has(Source, all[i].Name) {
+			x.add(sourceFolder, all[i].Name, indented(all[i].Spec))
+		}
+	}
+	return err
+}
+
+// indented returns valid JSON as the text of a file.
+func indented(value []byte) string {
+	var b bytes.Buffer
+	_ = json.Indent(&b, value, "", "  ") // it is valid
+	return b.String() + "\n"
+}
+
+// textOf returns the text of the file for a value.
+func textOf(value any) string {
+	var b strings.Builder
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	_ = e.Encode(value) // the types of this package can always be encoded
+	return b.String()
+}
+
+// withUnixLines makes a text independent of the system on which it was written or checked out.
+func withUnixLines(text string) string { return strings.ReplaceAll(text, "\r\n", "\n") }

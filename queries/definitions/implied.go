@@ -1,0 +1,104 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/queries/catalogue"
+	"leat/queries/sql"
+	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltext"
+)
+
+// A view may read a topic of JSON whose columns are inferred from its records. An empty cluster could not create that
+// view, so the export has a CREATE TABLE for the topic. Where the topic is not declared, that very statement counts as
+// no change.
+
+// impliedTables returns these declarations by name. A materialized view gives the columns that it was created with, and
+// any other view those of the newest records.
+func (s *site) impliedTables(ctx context.Context) (map[string]*sqltable.Definition, error) {
+	all, err := s.queries.Queries(ctx)
+	declared, other := s.queries.Declarations(ctx)
+	kinds, words := s.queries.TableKinds(ctx), map[string]bool{}
+	for name, kind := range kinds {
+		if kind == sqltable.Topic {
+			words[sqltext.LastWord(name)] = true
+		}
+	}
+	implied := map[string]*sqltable.Definition{}
+	add := func(name string, d *sqltable.Definition) {
+		if d.Kind != sqltable.Topic || d.HasSchema || len(d.Columns) == 0 || kinds[d.Name] != sqltable.Topic ||
+			!strings.EqualFold(name, d.Name) {
+			return
+		}
+		table := cmp.Or(implied[d.Name], &sqltable.Definition{Name: d.Name, Kind: sqltable.Declared, Topic: d.Topic})
+		table.AddColumns(d)
+		implied[d.Name] = table
+	}
+	for _, q := range all {
+		v := cmp.Or(q.Rebuild, q)
+		for name, d := range tablesOf(v.SQL) {
+			if !declaresColumns(v, name) {
+				add(name, d)
+			}
+		}
+	}
+	for _, view := range declared {
+		if mentionsAny(wordsOf(view.Select), words) {
+			for name, d := range tablesOf(s.bind(ctx, view)) {
+				add(name, d)
+			}
+		}
+	}
+	return implied, cmp.Or(err, other, ctx.Err())
+}
+
+// bind returns the tables that a view names. One that no longer works names what comes before its error.
+func (s *site) bind(ctx context.Context, view *sqltable.Definition) *sqltable.Pins {
+	tables := s.queries.Tables(ctx, true)
+	if parsed, err := sql.ParseSelect(view.Select); err == nil {
+		_, _ = sql.Bind(parsed, sql.Options{Catalog: tables, Once: true, Now: time.Now()})
+	}
+	return tables.Pins()
+}
+
+// tablesOf yields the tables of a statement in the order of their names. pins may be nil.
+func tablesOf(pins *sqltable.Pins) iter.Seq2[string, *sqltable.Definition] {
+	return func(yield func(string, *sqltable.Definition) bool) {
+		tables := cmp.Or(pins, &sqltable.Pins{}).Tables
+		for _, name := range slices.Sorted(maps.Keys(tables)) {
+			if !yield(name, tables[name]) {
+				return
+			}
+		}
+	}
+}
+
+// declaresColumns reports whether the member "tables" of a spec has the columns of a table.
+func declaresColumns(v *catalogue.Query, table string) bool {
+	var members struct {
+		Tables map[string]struct{ Columns any }
+	}
+	_ = json.Unmarshal(v.Spec, &members) // a stored spec is valid
+	name, _ := sqltable.Match(table, slices.Collect(maps.Keys(members.Tables)))
+	return members.Tables[name].Columns != nil
+}
+
+// wordsOf returns sqltext.LastWord of all that may be a name in a statement or a spec.
+func wordsOf(text string) (words []string) {
+	for word := range sqltext.Mentions(text) {
+		words = append(words, sqltext.LastWord(word))
+	}
+	slices.Sort(words)
+	return slices.Compact(words)
+}
+
+func mentionsAny(words []string, set map[string]bool) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return set[word] })
+}

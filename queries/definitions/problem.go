@@ -1,0 +1,75 @@
+package definitions
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"leat/codecs/jsoncodec"
+	"leat/internal/fault"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
+)
+
+// Problem is a reason why definitions are refused.
+type Problem struct {
+	File     string `json:"file,omitempty"` // absent if an object cannot be dropped
+	Line     int    `json:"line,omitempty"`
+	Message  string `json:"message"`
+	SQLState string `json:"sqlstate,omitempty"`
+	Hint     string `json:"hint,omitempty"`
+}
+
+// maxProblems limits the problems of an error, because one mistake makes all steps fail that depend on it.
+const maxProblems = 20
+
+// problemOf describes the error of a step.
+func problemOf(s *step, err error) Problem {
+	p := Problem{Message: err.Error()}
+	offset, state := s.at, sqlstate.As(err)
+	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]spec.Problem)
+	syntax, isSyntax := errors.AsType[*jsoncodec.SyntaxError](err)
+	switch {
+	case state != nil:
+		p.Message, p.SQLState, p.Hint = state.Message, state.Code, state.Hint
+		if state.Position > 0 && s.kind != Query {
+			offset = state.Position - 1
+		}
+	case len(problems) > 0:
+		p.Message, p.Line = problems[0].Message, problems[0].Line
+	case isSyntax:
+		p.Line = syntax.Line
+	}
+	if p.SQLState == sqlstate.DependentObjectsStillExist && s.file != nil {
+		p.Hint += " To rename a column that is in use, add the new one and change its readers first, and remove the old " +
+			"one in a second run."
+	}
+	if s.file != nil {
+		p.File, p.Line = s.file.Path, cmp.Or(p.Line, 1+strings.Count(s.file.Text[:min(offset, len(s.file.Text))], "\n"))
+	}
+	return p
+}
+
+// String returns the problem as a compiler would print it.
+func (p Problem) String() string {
+	if p.File == "" {
+		return p.Message
+	}
+	return fmt.Sprintf("%s:%d: %s", p.File, p.Line, p.Message)
+}
+
+// refusal returns the error for some problems, nil if there are none.
+func refusal(problems []Problem) error {
+	if problems == nil {
+		return nil
+	}
+	return fault.New(fault.Unprocessable, "invalid_definitions", "%s", problems[0]).
+		With("problems", problems[:min(len(problems), maxProblems)])
+}
+
+// errLoss returns the error for a change that deletes records.
+func errLoss(format string, args ...any) error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, args...).
+		WithHint("To make the change anyway, use the flag --allow-loss or the parameter allow_loss=1.")
+}

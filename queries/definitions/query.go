@@ -1,0 +1,62 @@
+package definitions
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"leat/codecs/jsoncodec"
+	"leat/internal/fault"
+	"leat/internal/usertext"
+	"leat/queries"
+	"leat/queries/spec"
+)
+
+// querySpec is the object of a file with the spec of a query.
+type querySpec struct {
+	*run
+	name string
+	body []byte
+}
+
+func (in *reader) readQuery(f *File) error {
+	var named struct{ Name any }
+	plain := usertext.PlainJSON([]byte(f.Text))
+	if err := jsoncodec.Valid(plain); err != nil {
+		return err
+	}
+	_ = json.Unmarshal(plain, &named) // anything but an object has no name
+	name, _ := named.Name.(string)
+	if name == "" {
+		return errors.New(`a query is an object with a "name"`)
+	}
+	mentions := wordsOf(string(plain))
+	if _, root := spec.NewReader(plain); root != nil {
+		mentions = append(mentions, wordsOf(spec.SQLOf(plain))...)
+	}
+	in.add(&step{
+		kind: Query, name: name, file: f, text: f.Text, mentions: mentions, object: &querySpec{in.run, name, []byte(f.Text)},
+	})
+	return nil
+}
+
+func (q *querySpec) show(ctx context.Context, at *site) (text string, settled bool, err error) {
+	return at.showQuery(ctx, q.name)
+}
+
+func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
+	if at.Guard != nil {
+		if err := at.Guard.CheckSpec(usertext.PlainJSON(q.body), at.queries.SinkKinds()); err != nil {
+			return result, err
+		}
+	}
+	if _, err = at.queries.Query(ctx, q.name); fault.KindOf(err) == fault.NotFound {
+		_, result.Warnings, _, err = at.queries.Create(ctx, q.body)
+	} else if err == nil {
+		result, err = at.queries.Redefine(ctx, queries.Redefinition{Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss})
+	}
+	if err == nil {
+		result.Warnings = append(result.Warnings, at.queries.AwaitBegin(ctx, q.name)...)
+	}
+	return result, err
+}

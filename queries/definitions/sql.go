@@ -1,0 +1,125 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"leat/internal/fault"
+	"leat/queries"
+	"leat/queries/adhoc/statements"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// statement is the object of a CREATE or a DROP.
+type statement struct {
+	*run
+	sql.Statement
+	kind Kind
+	name string
+	// topic and partitions are those of a CREATE TABLE. partitions is 0 if it has no such option, or if the topic has a
+	// file.
+	topic      string
+	partitions int32
+}
+
+func (in *reader) readSQL(f *File) error {
+	list, err := sql.Parse(f.Text)
+	for _, parsed := range list {
+		s := &statement{run: in.run, Statement: parsed}
+		switch c := parsed.Command.(type) {
+		case *sql.CreateSchema:
+			s.kind, s.name = Schema, c.Name
+		case *sql.CreateTable:
+			s.kind, s.name = Table, sqltable.NameOf(c.Name)
+			s.topic, _ = c.Options.Members["topic"].(string)
+			n, _ := strconv.ParseInt(fmt.Sprintf("%s", c.Options.Members["partitions"]), 10, 32) // the statement checks it
+			s.topic, s.partitions = cmp.Or(s.topic, s.name), int32(n)
+		case *sql.CreateView:
+			s.kind, s.name = View, sqltable.NameOf(c.Name)
+			if c.Materialized {
+				s.kind = MaterializedView
+			}
+		case *sql.CreateIndex:
+			in.warn("CREATE INDEX has no effect")
+			continue
+		default:
+			return sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"a file of definitions can only create schemas, tables, views and materialized views").
+				WithHint(`Write each object as it is meant to be, and run other statements with "leat sql".`), parsed.Offset)
+		}
+		in.add(&step{
+			kind: s.kind, name: s.name, file: f, at: parsed.Offset, text: parsed.Text + ";\n", mentions: wordsOf(parsed.Text),
+			object: s,
+		})
+	}
+	return err
+}
+
+// dropStep returns the step that drops a view or a query.
+func (r *run) dropStep(kind Kind, name string) *step {
+	drop := &sql.Drop{Kind: sql.KindMaterializedView, Objects: []sql.Object{{Name: sql.Name{Table: name}}}}
+	if kind == View {
+		drop.Kind = sql.KindView
+	}
+	return &step{kind: kind, name: name, object: &statement{run: r, Statement: sql.Statement{Command: drop}, kind: kind, name: name}}
+}
+
+func (s *statement) show(ctx context.Context, at *site) (text string, settled bool, err error) {
+	switch s.kind {
+	case Schema:
+		schemas, err := at.queries.Schemas(ctx)
+		if slices.Contains(schemas, s.name) {
+			text = schemaText(s.name)
+		}
+		return text, true, err
+	case MaterializedView, Query:
+		return at.showQuery(ctx, s.name)
+	}
+	d, err := at.queries.Declaration(ctx, s.name)
+	if d != nil {
+		return at.declarationText(d), true, nil
+	}
+	if _, isTopic := at.topics.Topic(s.name); isTopic && err == nil && at.madeTopics[s.name] == 0 {
+		implied, err := s.implied()
+		if d := implied[s.name]; d != nil && at.declarationText(d) == s.Text+";\n" {
+			return s.Text + ";\n", true, err
+		}
+	}
+	return "", true, err
+}
+
+func (s *statement) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
+	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, Timeout: stepTime}
+	if s.topic == s.name {
+		request.MadeTopic = at.madeTopics[s.topic]
+	}
+	if result, err = at.statements.Converge(ctx, request, s.Statement); err != nil {
+		return result, err
+	}
+	switch topic, _ := at.topics.Topic(s.topic); {
+	case s.partitions > topic.Partitions:
+		result.Warnings = append(result.Warnings, growthWarning(s.topic))
+		_, err = at.topics.GrowTopic(ctx, s.topic, s.partitions)
+	case s.partitions > 0 && s.partitions < topic.Partitions:
+		result.Warnings = append(result.Warnings,
+			fmt.Sprintf("topic %q keeps its %d partitions, because it can only get more", s.topic, topic.Partitions))
+	}
+	return result, err
+}
+
+// showQuery is object.show for a query.
+func (s *site) showQuery(ctx context.Context, name string) (text string, settled bool, _ error) {
+	q, err := s.queries.Query(ctx, name)
+	if fault.KindOf(err) == fault.NotFound {
+		return "", true, nil
+	} else if err != nil {
+		return "", false, err
+	}
+	_, text = s.queryText(ctx, q)
+	return text, s.queries.IsSettled(q), nil
+}

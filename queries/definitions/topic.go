@@ -1,0 +1,198 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlcatalog"
+)
+
+// topicFile is the file of a topic. Its limits have the meanings of POST /broker/retention: 0 keeps records for ever,
+// and without a limit the policy for all topics applies.
+type topicFile struct {
+	Name string `json:"name"`
+	// A topic that exists keeps the next three if they are absent.
+	Partitions int32       `json:"partitions"`
+	KeyHash    string      `json:"key_hash"`
+	Cleanup    bus.Cleanup `json:"cleanup"`
+
+	TTLMs       *int64            `json:"ttl_ms,omitempty"`
+	MaxBytes    *int64            `json:"max_bytes,omitempty"`
+	DeletionsMs int64             `json:"deletions_ms,omitempty"`
+	Kafka       bus.NamedSettings `json:"kafka,omitempty"`
+}
+
+// topicSpec is the object of a topicFile.
+type topicSpec struct {
+	*run
+	topicFile
+	table *statement // that has the topic's name; nil if there is none
+}
+
+func (s *site) topicText(name string) (string, error) {
+	t, exists := s.topics.Topic(name)
+	if !exists {
+		return "", nil
+	}
+	own, err := s.topics.Settings(name)
+	written := func(bound int64) *int64 {
+		if bound == 0 {
+			return nil
+		}
+		return new(max(bound, 0))
+	}
+	return textOf(topicFile{
+		Name: name, Partitions: t.Partitions, KeyHash: t.KeyHash.String(),
+		Cleanup: cmp.Or(own.Retention.Cleanup, bus.CleanupDelete), TTLMs: written(own.Retention.TTLMs),
+		MaxBytes: written(own.Retention.MaxBytes), DeletionsMs: own.Retention.DeletionsMs, Kafka: own.Named,
+	}), err
+}
+
+func (in *reader) readTopic(f *File) error {
+	t := &topicSpec{run: in.run, topicFile: topicFile{Name: baseName(f)}}
+	if err := decodeFile(f, &t.topicFile); err != nil {
+		return err
+	}
+	_, knownHash := bus.ParseKeyHash(t.KeyHash)
+	cleanups := []bus.Cleanup{"", bus.CleanupDelete, bus.CleanupCompact, bus.CleanupBoth, bus.CleanupNone}
+	switch most := in.config.MaxPartitions; {
+	case !bus.ValidTopic(t.Name):
+		return fmt.Errorf("%.140q is not a valid name of a topic", t.Name)
+	case t.Partitions < 0 || t.Partitions > most:
+		return fmt.Errorf(`"partitions" is a number from 1 to %d`, most)
+	case t.KeyHash != "" && !knownHash:
+		return errors.New(`"key_hash" is "xxhash", "murmur2" or "crc32"`)
+	case !slices.Contains(cleanups, t.Cleanup):
+		return errors.New(`"cleanup" is "delete", "compact", "compact,delete" or "none"`)
+	case min(*cmp.Or(t.TTLMs, new(int64)), *cmp.Or(t.MaxBytes, new(int64)), t.DeletionsMs) < 0:
+		return errors.New("a limit cannot be negative; 0 keeps records for ever")
+	}
+	in.add(&step{kind: Topic, name: t.Name, file: f, text: f.Text, object: t})
+	return nil
+}
+
+// checkPartitions connects the tables with the files of their topics, which decide the number of partitions.
+func (in *reader) checkPartitions() {
+	topics := map[string]*topicSpec{}
+	for _, s := range in.steps {
+		if t, is := s.object.(*topicSpec); is {
+			topics[s.name] = t
+		}
+	}
+	for _, s := range in.steps {
+		table, is := s.object.(*statement)
+		if !is || topics[table.topic] == nil {
+			continue
+		}
+		t := topics[table.topic]
+		if table.name == t.Name {
+			t.table = table
+		}
+		if t.Partitions == 0 {
+			t.Partitions = table.partitions
+		} else if table.partitions > t.Partitions {
+			in.problems = append(in.problems, problemOf(s, fmt.Errorf("the table has %d partitions, but the file of topic %q "+
+				"has %d: change both", table.partitions, t.Name, t.Partitions)))
+		}
+		table.partitions = 0
+	}
+}
+
+func (t *topicSpec) show(_ context.Context, at *site) (text string, settled bool, err error) {
+	text, err = at.topicText(t.Name)
+	return text, true, err
+}
+
+// settings returns those of the file. cleanup is for a file without one.
+func (t *topicSpec) settings(cleanup bus.Cleanup) bus.TopicSettings {
+	stored := func(bound *int64) int64 {
+		if bound == nil {
+			return 0
+		}
+		return cmp.Or(*bound, bus.NoBound)
+	}
+	if t.Cleanup != "" && t.Cleanup != cmp.Or(cleanup, bus.CleanupDelete) {
+		cleanup = t.Cleanup
+	}
+	return bus.TopicSettings{Named: t.Kafka, Retention: bus.Retention{
+		TTLMs: stored(t.TTLMs), MaxBytes: stored(t.MaxBytes), Cleanup: cleanup, DeletionsMs: t.DeletionsMs,
+	}}
+}
+
+func (t *topicSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
+	present, exists := at.topics.Topic(t.Name)
+	switch {
+	case !exists:
+		return result, t.create(ctx, at)
+	case present.Owned || present.Internal:
+		return result, fmt.Errorf("topic %q belongs to a source, so it has no file", t.Name)
+	case t.KeyHash != "" && t.KeyHash != present.KeyHash.String():
+		return result, fmt.Errorf("topic %q has the key hash %s, which cannot be changed", t.Name, present.KeyHash)
+	case t.Partitions != 0 && t.Partitions < present.Partitions:
+		return result, fmt.Errorf("topic %q has %d partitions, and can only get more", t.Name, present.Partitions)
+	}
+	general, err := at.topics.Settings("*")
+	if err != nil {
+		return result, err
+	}
+	err = at.topics.ChangeSettings(ctx, t.Name, bus.AnyPartition, func(own *bus.TopicSettings) error {
+		next := t.settings(own.Retention.Cleanup)
+		if loss := lossBy(own.Retention, next.Retention, general.Retention); loss != "" && !t.AllowLoss {
+			return errLoss("topic %q would lose records, because it would %s", t.Name, loss)
+		}
+		*own = next
+		return nil
+	})
+	if err == nil && t.Partitions > present.Partitions {
+		result.Warnings = append(result.Warnings, growthWarning(t.Name))
+		_, err = at.topics.GrowTopic(ctx, t.Name, t.Partitions)
+	}
+	return result, err
+}
+
+func (t *topicSpec) create(ctx context.Context, at *site) error {
+	var cleanup bus.Cleanup
+	if t.table != nil {
+		c := t.table.Command.(*sql.CreateTable)
+		cleanup = sqlcatalog.CleanupFor(c.Key != nil, c.Options.Members["event_time"] != nil)
+	}
+	hash, _ := bus.ParseKeyHash(cmp.Or(t.KeyHash, bus.XXHash.String()))
+	created, err := at.topics.CreateTopicWith(ctx, t.Name, cmp.Or(t.Partitions, 1), hash, t.settings(cleanup))
+	at.madeTopics[t.Name] = created.ID
+	return err
+}
+
+func growthWarning(topic string) string {
+	return fmt.Sprintf("topic %q gets more partitions, so new records of a key may go to another one than the earlier", topic)
+}
+
+// lossBy says how the next policy of a topic deletes records that the present one keeps, or returns "".
+func lossBy(present, next, general bus.Retention) string {
+	limits := func(r bus.Retention) (ttlMs, maxBytes int64) {
+		limit := func(bound int64) int64 {
+			if bound <= 0 || !r.Cleanup.Deletes() {
+				return math.MaxInt64
+			}
+			return bound
+		}
+		return limit(cmp.Or(r.TTLMs, general.TTLMs)), limit(cmp.Or(r.MaxBytes, general.MaxBytes))
+	}
+	ttlMs, maxBytes := limits(present)
+	nextTTLMs, nextMaxBytes := limits(next)
+	switch {
+	case next.Cleanup.Compacts() && !present.Cleanup.Compacts():
+		return "be compacted"
+	case nextTTLMs < ttlMs:
+		return "keep them for a shorter time"
+	case nextMaxBytes < maxBytes:
+		return "keep fewer bytes"
+	}
+	return ""
+}
