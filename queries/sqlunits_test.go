@@ -34,7 +34,7 @@ const (
 // declareSeconds declares the table t, with two rows that are a minute apart.
 func (s *sourceScene) declareSeconds() {
 	s.fill("t", `{"ts":946000810}`, `{"ts":946000870}`)
-	s.check(s.Declare(s.t.Context(), sqltable.Definition{
+	s.check(s.declare(sqltable.Definition{
 		Name: "t", Kind: sqltable.Declared, Columns: []sqltable.Column{{Name: "ts", Type: sqltype.Of(sqltype.Int8)}},
 		Options: map[string]json.RawMessage{"event_time": []byte(`"ts"`), "event_time_unit": []byte(`"s"`)},
 	}, false))

@@ -42,7 +42,7 @@ func withTypedViews(t *testing.T, test func(t *testing.T, s *sourceScene, query 
 				d := sqltable.Definition{Name: "t", Kind: sqltable.Declared, Columns: []sqltable.Column{{Name: "v"}, {Name: "n"}}}
 				s.check(d.Columns[0].Type.UnmarshalText([]byte(c.name)))
 				s.check(d.Columns[1].Type.UnmarshalText([]byte("integer")))
-				s.check(s.Declare(t.Context(), d, false))
+				s.check(s.declare(d, false))
 				for n, v := range c.values {
 					s.produce("t", fmt.Sprintf(`{"v":%s,"n":%d}`, v, n))
 				}

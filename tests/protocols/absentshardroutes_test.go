@@ -158,6 +158,9 @@ func queryTrials() []routeTrial {
 			CREATE TABLE gates (id int PRIMARY KEY) WITH (partitions = 4);
 			CREATE MATERIALIZED VIEW open_gates AS SELECT count(*) AS n FROM gates; INSERT INTO gates VALUES (1), (2), (3);
 			DELETE FROM gates WHERE id = 2; TABLE open_gates; DROP TABLE gates CASCADE`, own: true},
+		{request: "GET /definitions?prefix=delays", has: "queries/delays.json"},
+		{request: "POST /definitions?dry_run=1", has: `"action":"create"`,
+			body: `{"files":[{"path":"a.sql","text":"CREATE MATERIALIZED VIEW copied AS TABLE delays"}]}`},
 		{request: "GET /queries/{query}/open", has: "United"},
 		{request: "GET /queries/{query}/late", has: `"offset":3`},
 		{request: "GET /queries/{query}/dead-letters", has: `"offset":4`},

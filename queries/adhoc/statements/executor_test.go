@@ -84,7 +84,7 @@ func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*que
 		f(&config)
 	}
 	m := queries.NewManager(config)
-	return &node{New(Config{Queries: m, Log: b.SQL(), Limits: limits}), t, b, m}
+	return &node{New(Config{Queries: m, Log: b.SQL(), Records: b.SQL(), Limits: limits}), t, b, m}
 }
 
 // outcome describes the last statement of a request: its rows or its tag and then its notices, or else the code of the

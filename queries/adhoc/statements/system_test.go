@@ -12,6 +12,8 @@ import (
 // shopReader may read the names that begin with "shop.", and write to shop.visits.
 type shopReader struct{ unguarded }
 
+func (g shopReader) Reading() Guard { return g }
+
 func (shopReader) Allows(right Right, name string) bool {
 	return right == Write && name == "shop.visits"
 }

@@ -1,0 +1,324 @@
+package statements
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"leat/queries"
+	"leat/queries/sql/sqlstate"
+)
+
+// versions returns the ID of the current version of each query, followed by that of its rebuild.
+func (n *node) versions() map[string]string {
+	all, err := n.manager.Queries(n.t.Context())
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	ids := map[string]string{}
+	for _, q := range all {
+		for _, v := range q.Jobs() {
+			ids[q.Name] += v.ID + " "
+		}
+	}
+	return ids
+}
+
+// wantRebuilt runs a script like want, and checks which queries have another version afterwards.
+func (n *node) wantRebuilt(script, outcome string, rebuilt ...string) {
+	n.t.Helper()
+	before := n.versions()
+	n.want(script, outcome)
+	after := n.versions()
+	maps.DeleteFunc(after, func(name, id string) bool { return before[name] == id })
+	if got := slices.Sorted(maps.Keys(after)); !slices.Equal(got, rebuilt) {
+		n.t.Errorf("%s\nhas rebuilt %q, want %q", script, got, rebuilt)
+	}
+}
+
+// wantNamed checks that the outcome of a request, with the message of its error, has some texts.
+func (n *node) wantNamed(r Request, parts ...string) {
+	n.t.Helper()
+	got, err := n.outcome(n.t.Context(), r)
+	for _, part := range parts {
+		if text := fmt.Sprint(got, " ", err); !strings.Contains(text, part) {
+			n.t.Errorf("%s\n got %s\nlacks %s", r.SQL, text, part)
+		}
+	}
+}
+
+func (n *node) trim(topic string) {
+	n.t.Helper()
+	if err := n.bus.Trim(topic, 0, 1); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// withDiamond starts a node on which "pair" reads the view "kept" both directly and through "sums".
+func withDiamond(t *testing.T) *node {
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int, unused text); INSERT INTO s VALUES (1), (10); CREATE VIEW kept AS SELECT v FROM s;
+		CREATE MATERIALIZED VIEW sums AS SELECT sum(v) AS total FROM kept;
+		CREATE MATERIALIZED VIEW pair AS SELECT total, (SELECT count(*) FROM kept) AS n FROM sums;
+		CREATE MATERIALIZED VIEW twice AS SELECT 2 * total AS total FROM sums;
+		CREATE MATERIALIZED VIEW apart AS SELECT max(v) FROM s; SELECT * FROM pair, twice, apart`, "11|2|22|10")
+	return n
+}
+
+func TestReplacingRebuildsDependents(t *testing.T) {
+	t.Parallel()
+	n := withDiamond(t)
+	n.wantRebuilt(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5`, `CREATE VIEW; the change rebuilds "sums"…`,
+		"pair", "sums", "twice")
+	n.want(`SELECT * FROM pair, twice`, "10|1|20")
+	n.wantRebuilt(`CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT 0 AS first, sum(v) + 1 AS total FROM kept`,
+		"CREATE MATERIALIZED VIEW; the change rebuilds…", "pair", "sums", "twice")
+	n.want(`SELECT * FROM pair, twice`, "11|1|22")
+	n.wantRebuilt(`CREATE OR REPLACE VIEW kept AS SELECT max AS v FROM apart`, "CREATE VIEW…", "pair", "sums", "twice")
+	n.want(`INSERT INTO s VALUES (20); SELECT * FROM pair, twice`, "21|1|42")
+	n.want(`DROP MATERIALIZED VIEW apart`, "2BP01 at apart")
+	n.wantRebuilt(`ALTER TABLE s ALTER v TYPE bigint`, "ALTER TABLE…", "apart", "pair", "sums", "twice")
+	n.want(`INSERT INTO s VALUES (5000000000); SELECT * FROM pair`, "5000000001|1")
+	n.want(`CREATE OR REPLACE MATERIALIZED VIEW fresh AS TABLE twice; TABLE fresh`, "10000000002")
+}
+
+func TestUnchangedPlanComputesNothing(t *testing.T) {
+	t.Parallel()
+	n := withDiamond(t)
+	for _, c := range [][2]string{
+		{"CREATE OR REPLACE VIEW kept AS select V -- all\nfrom s", "CREATE VIEW"},
+		{`CREATE OR REPLACE VIEW kept AS SELECT v, unused FROM s`, "CREATE VIEW"},
+		{`CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT sum(v) AS total FROM kept`, "CREATE MATERIALIZED VIEW"},
+		{`create or replace materialized view sums as select SUM( v ) as total /* new */ from kept`, "CREATE MATERIALIZED VIEW"},
+		{`SHOW CREATE MATERIALIZED VIEW sums`,
+			"sums|CREATE MATERIALIZED VIEW sums AS\nselect SUM( v ) as total /* new */ from kept"},
+		{`CREATE OR REPLACE MATERIALIZED VIEW sums WITH (max_disk_bytes = 100000000) AS SELECT sum(v) AS total FROM kept`,
+			"CREATE MATERIALIZED VIEW"},
+		{`ALTER TABLE s ADD note text, ALTER v SET DEFAULT 7, ALTER unused TYPE varchar`, "ALTER TABLE"},
+		{`ALTER TABLE s DROP note, SET (idle_timeout = '9s')`, "ALTER TABLE"},
+		{`INSERT INTO s DEFAULT VALUES; SELECT * FROM pair, twice`, "18|3|36"}, // and none of them is outdated
+	} {
+		n.wantRebuilt(c[0], c[1])
+	}
+	n.wantRebuilt(`CREATE OR REPLACE MATERIALIZED VIEW twice AS SELECT 2 * total AS "Total" FROM sums`,
+		"CREATE MATERIALIZED VIEW", "twice")
+}
+
+func TestBrokenDependents(t *testing.T) {
+	t.Parallel()
+	n := withDiamond(t)
+	n.want(`CREATE VIEW doubled AS SELECT total FROM twice; CREATE VIEW texts AS SELECT unused FROM s`, "CREATE VIEW")
+	before := n.versions()
+	for statement, dependent := range map[string]string{
+		`ALTER TABLE s DROP unused`:       `view "texts"`,
+		`ALTER TABLE s ALTER v TYPE text`: `materialized view "sums"`,
+		`CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT sum(v) AS other FROM kept`: `materialized view "`,
+		`CREATE OR REPLACE MATERIALIZED VIEW twice AS SELECT total AS other FROM sums`: `view "doubled"`,
+	} {
+		n.wantNamed(Request{SQL: statement}, "2BP01", dependent)
+	}
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE MATERIALIZED VIEW sums AS TABLE twice`}, "cycle")
+	n.want(`CREATE OR REPLACE MATERIALIZED VIEW kept AS SELECT 1`, "42P07 at kept")
+	if after := n.versions(); !maps.Equal(before, after) {
+		t.Errorf("refused statements have changed the versions from %v to %v", before, after)
+	}
+	// The plain form succeeds, and says what no longer fits.
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW kept AS SELECT v AS w FROM s WHERE v > 5`}, "CREATE VIEW",
+		`materialized view "sums" does not work with the new definition`)
+	n.want(`INSERT INTO s VALUES (2); TABLE sums`, `13; view "sums" is outdated, because it runs with an earlier definition of view "kept"…`)
+	if status, _ := n.manager.Get(t.Context(), "sums"); status.Outdated == "" {
+		t.Errorf("the status has only the warnings %q", status.Warnings)
+	}
+	n.want(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5; SELECT * FROM sums, pair`, "10|10|1")
+	if err := n.manager.Delete(t.Context(), "twice"); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.manager.BrokenViews(t.Context(), "twice"); len(got) != 1 || !strings.Contains(got[0], `view "doubled"`) {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestRebuildThatWouldLoseRows(t *testing.T) {
+	t.Parallel()
+	n := withDiamond(t)
+	n.trim("s")
+	const replace = `CREATE OR REPLACE MATERIALIZED VIEW apart AS SELECT min(v) FROM s`
+	n.wantNamed(Request{SQL: replace}, "55000", `the first records of topic "s"`)
+	n.wantNamed(Request{SQL: `ALTER TABLE s ALTER v TYPE bigint`}, "55000")
+	n.wantRebuilt(`ALTER TABLE s ADD note text`, "ALTER TABLE")
+	n.wantRebuilt(`CREATE OR REPLACE MATERIALIZED VIEW twice AS SELECT 3 * total AS total FROM sums`,
+		"CREATE MATERIALIZED VIEW", "twice") // its own input is complete
+	n.wantOf(Request{SQL: replace + "; TABLE apart", AllowLoss: true}, "10")
+	// The new version has never read the deleted record.
+	n.want(`CREATE OR REPLACE MATERIALIZED VIEW apart AS SELECT count(v) FROM s; TABLE apart`, "1")
+
+	const view = `CREATE OR REPLACE VIEW kept AS SELECT v + 1 AS v FROM s`
+	n.wantRebuilt(view, `CREATE VIEW; materialized view "sums" keeps the earlier definition…`)
+	n.want(`TABLE sums`, `11; view "sums" is outdated…`)
+	n.wantOf(Request{SQL: view + "; TABLE pair", AllowLoss: true}, "11|1")
+}
+
+// TestSinkWithoutKeyHoldsItsWriters: a view that would make its reader write all rows again keeps its definition too.
+func TestSinkWithoutKeyHoldsItsWriters(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (10); CREATE VIEW kept AS TABLE s;
+		CREATE MATERIALIZED VIEW first AS TABLE kept; CREATE MATERIALIZED VIEW beside AS SELECT sum(v) FROM kept;
+		CREATE MATERIALIZED VIEW sent WITH (sink.topic = 'out') AS TABLE first; SELECT count(*) FROM sent`, "2")
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE MATERIALIZED VIEW first AS SELECT v + 1 AS v FROM kept`}, "55000", `"sent"`,
+		"a second time")
+	n.wantNamed(Request{SQL: `TRUNCATE s`}, "55000")
+	n.wantRebuilt(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5`, "CREATE VIEW…", "beside")
+	n.want(`SELECT count(*) FROM s`, "2")
+}
+
+func TestForeignDependent(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE shop.t (v int); CREATE TABLE pay (v int); CREATE VIEW shop.v AS TABLE shop.t;
+		CREATE MATERIALIZED VIEW secret AS SELECT count(*) FROM shop.v JOIN pay USING (v)`, "CREATE MATERIALIZED VIEW")
+	before := n.versions()
+	for statement, want := range map[string]string{
+		`ALTER TABLE shop.t ALTER v TYPE bigint`:                         "42501",
+		`CREATE OR REPLACE VIEW shop.v AS SELECT v + 1 AS v FROM shop.t`: "CREATE VIEW; a materialized view that the token",
+		`CREATE OR REPLACE VIEW shop.v AS SELECT v AS other FROM shop.t`: "CREATE VIEW; a materialized view that the token",
+	} {
+		n.want(`CREATE OR REPLACE VIEW shop.v AS TABLE shop.t`, "CREATE VIEW")
+		got, err := n.outcome(t.Context(), Request{SQL: statement, Guard: prefixed{}})
+		if text := fmt.Sprint(got, err); !strings.HasPrefix(text, want) || strings.Contains(text, "secret") {
+			t.Errorf("%s: %s", statement, text)
+		}
+	}
+	if after := n.versions(); !maps.Equal(before, after) {
+		t.Errorf("the versions have changed from %v to %v", before, after)
+	}
+}
+
+func TestFailedRebuild(t *testing.T) {
+	t.Parallel()
+	n := withDiamond(t)
+	const failing = `CREATE OR REPLACE MATERIALIZED VIEW apart WITH (on_error = 'stop') AS SELECT max(10 / (v - 1)) FROM s`
+	for range 2 {
+		n.wantNamed(Request{SQL: failing}, "55000", `the rebuild of materialized view "apart" has failed`, "division by zero")
+	}
+	n.want(`INSERT INTO s VALUES (12); TABLE apart`, "12")
+	if status, _ := n.manager.Get(t.Context(), "apart"); status.Outdated == "" {
+		t.Errorf("the status has only the warnings %q", status.Warnings)
+	}
+	running, _, _ := strings.Cut(n.versions()["apart"], " ")
+	n.want(`CREATE OR REPLACE MATERIALIZED VIEW apart AS SELECT max(v) FROM s`, "CREATE MATERIALIZED VIEW")
+	if got := n.versions()["apart"]; got != running+" " {
+		t.Errorf("going back has left the versions %s, want only %s", got, running)
+	}
+}
+
+func TestRepeatedStatementWaitsAgain(t *testing.T) {
+	t.Parallel()
+	n := withDiamond(t)
+	n.want(`CREATE TABLE other (v int)`, "CREATE TABLE")
+	end, err := n.bus.Begin("open", "other", 0, []byte(`{"v":5}`)) // a rebuild waits for it
+	if err != nil {
+		t.Fatal(err)
+	}
+	const replace = `CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT sum(v) AS total FROM other`
+	n.wantNamed(Request{SQL: replace, Timeout: time.Second}, "57014", "the change is stored")
+	started := n.versions()
+	n.wantNamed(Request{SQL: replace, Timeout: time.Second}, "57014", "the change is stored")
+	if again := n.versions(); !maps.Equal(started, again) {
+		t.Errorf("the repetition has changed the versions from %v to %v", started, again)
+	}
+	n.want(`TABLE twice`, "22")
+	end(true)
+	n.want(replace+"; TABLE twice", "10")
+}
+
+// TestReadsDuringSwitches: each read has the rows of one definition, although the columns change too.
+func TestReadsDuringSwitches(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{Running: 8})
+	n.want(`CREATE TABLE s (k int, v int); INSERT INTO s SELECT i, 1 FROM generate_series(1, 50) i; CREATE TABLE copy (v bigint);
+		CREATE MATERIALIZED VIEW rows AS SELECT k, v FROM s; CREATE MATERIALIZED VIEW groups AS SELECT k, max(v) AS v FROM rows GROUP BY k;
+		SELECT count(*) FROM groups`, "50")
+	ctx, stop := context.WithCancel(t.Context())
+	var readers sync.WaitGroup
+	for statement, want := range map[string]string{
+		`SELECT count(*), count(DISTINCT v) FROM rows`: "50|1", `SELECT count(*), count(DISTINCT v) FROM groups`: "50|1",
+		`SELECT count(*) FROM rows JOIN groups USING (k)`: "50", `SELECT k FROM groups WHERE k = 7`: "7",
+		`SELECT * FROM rows WHERE k = 7`: "7|", `INSERT INTO copy SELECT max(v) FROM groups`: "INSERT 0 1",
+	} {
+		readers.Go(func() {
+			for ctx.Err() == nil {
+				if got, err := n.outcome(t.Context(), Request{SQL: statement}); !strings.HasPrefix(got, want) {
+					t.Errorf("%s: %s (%v)", statement, got, err)
+					return
+				}
+			}
+		})
+	}
+	for i := range 4 {
+		n.want(fmt.Sprintf(`CREATE OR REPLACE MATERIALIZED VIEW rows AS SELECT k, v + %d AS v, 0 AS c%[1]d FROM s`, i),
+			"CREATE MATERIALIZED VIEW…")
+	}
+	stop()
+	readers.Wait()
+}
+
+// TestStatementIsBoundAgain: a view switches after the SELECT has been bound, and before it has read a row.
+func TestStatementIsBoundAgain(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][2]string{{`SELECT * FROM m, gate`, "2|3|0"}, {`INSERT INTO copy SELECT a FROM m, gate; TABLE copy`, "2"}} {
+		n := start(t, Limits{Wait: time.Minute})
+		n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE TABLE copy (a int); CREATE TABLE slow (v int);
+			CREATE MATERIALIZED VIEW m AS SELECT max(v) AS a FROM s; CREATE MATERIALIZED VIEW gate AS SELECT max(v) FROM slow;
+			SELECT * FROM m, gate`, "1|NULL")
+		waiting, release := make(chan struct{}), make(chan struct{})
+		n.bus.before.Store(new(func(topic string) {
+			if topic == "slow" {
+				<-release
+			}
+		}))
+		n.produce("slow", nil, `{"v":0}`)
+		bound := sync.OnceFunc(func() { close(waiting) })
+		var reader sync.WaitGroup
+		reader.Go(func() { n.wantOf(Request{SQL: c[0], Guard: watchedGuard{unguarded{}, &bound}}, c[1]) })
+		<-waiting
+		n.want(`CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT max(v) + 1 AS a, 3 AS b FROM s`, "CREATE MATERIALIZED VIEW")
+		close(release)
+		reader.Wait()
+	}
+}
+
+// watchedGuard calls a function when the view "gate" is looked up.
+type watchedGuard struct {
+	unguarded
+	seen *func()
+}
+
+func (g watchedGuard) Reading() Guard { return g }
+
+func (g watchedGuard) CheckTouched(name string, _ queries.Touched) error {
+	if name == "gate" {
+		(*g.seen)()
+	}
+	return nil
+}
+
+func TestSubscriptionEndsWithAReplacement(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE MATERIALIZED VIEW v AS SELECT sum(v) FROM s; TABLE v`, "1")
+	cursor := n.follow("").cursor
+	_, err := cursor.Columns(t.Context())
+	n.want(`CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT max(v) AS sum FROM s`, "CREATE MATERIALIZED VIEW")
+	for i := 0; i < 10 && err == nil; i++ {
+		_, _, err = cursor.Fetch(t.Context(), 1, rowStream(func() {}))
+	}
+	if e := sqlstate.As(err); e == nil || !strings.Contains(e.Message, "rebuilt") {
+		t.Errorf("the subscription has ended with %v", err)
+	}
+}
