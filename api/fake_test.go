@@ -538,6 +538,8 @@ func (f *fakeQueries) RestartWarnings(_ context.Context, name string) spec.Warni
 	return nil
 }
 
+func (f *fakeQueries) BrokenViews(context.Context, string) spec.Warnings { return nil }
+
 func (f *fakeQueries) AwaitBegin(_ context.Context, name string) spec.Warnings {
 	if name == "lossy" {
 		return spec.Warnings{"not begun"}

@@ -17,7 +17,7 @@ services:
     restart: unless-stopped
     stop_grace_period: 10s
     environment:
-      LEAT_TOKENS: "${LEAT_TOKEN:?set LEAT_TOKEN}:${LEAT_METRICS_TOKEN:?set LEAT_METRICS_TOKEN}@metrics+view${LEAT_SQL_TOKEN:+:${LEAT_SQL_TOKEN}@query}"
+      LEAT_TOKENS: "${LEAT_TOKEN:?set LEAT_TOKEN}:${LEAT_METRICS_TOKEN:?set LEAT_METRICS_TOKEN}@metrics+view${LEAT_SQL_TOKEN:+:${LEAT_SQL_TOKEN}@read}"
       LEAT_URL: http://127.0.0.1:1109
       LEAT_KAFKA_PORT: "9092"
       LEAT_SQL_PORT: "5433"

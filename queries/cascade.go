@@ -30,11 +30,11 @@ type cascade struct {
 	rootPlan    *plan.Plan // of the rebuild that the change starts; nil if there is none
 
 	held map[string]bool // the queries that a lenient change leaves as they are
-	pass
+	round
 }
 
-// pass is one walk over the dependents. A lenient change makes another one after it has held queries back.
-type pass struct {
+// round is one walk over the dependents. A lenient change makes another one after it has held queries back.
+type round struct {
 	future    *forecast
 	rerun     map[string]bool // the queries that have another version in the forecast
 	caused    map[string]bool // those of them that get it because of the change
@@ -105,9 +105,9 @@ func (c *cascade) affected() ([]*catalogue.Query, error) {
 	return list, err
 }
 
-// walk makes a pass.
+// walk makes a round.
 func (c *cascade) walk(affected []*catalogue.Query) error {
-	c.pass = pass{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
+	c.round = round{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
 	if err := c.future.apply(c.ctx, *c.txn); err != nil {
 		return err
 	}

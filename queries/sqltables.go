@@ -100,7 +100,8 @@ func (st *sqlTables) DropSchema(ctx context.Context, name string) error {
 // Queries returns the queries, sorted by name.
 func (st *sqlTables) Queries(ctx context.Context) ([]*catalogue.Query, error) {
 	all, err := st.catalogue.All()
-	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return checkAccess(ctx, q.Name, touched(q)) != nil }), err
+	isForeign := func(q *catalogue.Query) bool { return checkAccess(ctx, q.Name, touched(q)) != nil }
+	return slices.DeleteFunc(all, isForeign), err
 }
 
 // Query returns a query. The error is NotFound "unknown_query" if there is none.

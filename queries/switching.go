@@ -63,9 +63,9 @@ func (r *redefiner) IsSettled(q *catalogue.Query) bool {
 }
 
 func errRebuildFailed(name, cause string) error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the rebuild of materialized view %q has failed: %s", name,
-		cause).WithHint("The view keeps running with its earlier definition. Remove the cause and repeat the change, or " +
-		"go back to the earlier definition.")
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the rebuild of materialized view %q has failed: %s",
+		name, cause).WithHint("The view keeps running with its earlier definition. Remove the cause and repeat the " +
+		"change, or go back to the earlier definition.")
 }
 
 // AwaitSwitch waits until fewer of some queries are Rebuilding, and returns the remaining ones. If ctx ends first, it

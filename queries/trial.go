@@ -20,7 +20,8 @@ type trialDocuments struct {
 // Trial returns a manager over overlays of the documents and the topics of m. formats has to read the schemas in docs.
 func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats plan.Formats) Trial {
 	c := m.config
-	c.Docs, c.Topics, c.Sinks, c.Settings, c.Formats = trialDocuments{docs, c.Docs}, topics, topics, topics.Settings, formats
+	c.Docs, c.Formats = trialDocuments{docs, c.Docs}, formats
+	c.Topics, c.Sinks, c.Settings = topics, topics, topics.Settings
 	c.Stores, c.Crashes = nil, nil
 	trial := NewManager(c)
 	trial.catalogue.Inherit(m.catalogue)

@@ -175,8 +175,11 @@ func TestPreparedLookupFollowsItsView(t *testing.T) {
 	other.want(`UPDATE orders SET amount = 8 WHERE id = 2`, "[]")
 	c.want(strings.Repeat(`EXECUTE p('west');`, 4), "[[8]]")
 	var hash bus.KeyHash
-	must(n.bus.CreateTopicWith(t.Context(), "totals", 1, hash, bus.TopicSettings{})) // which comes before the view
+	must(n.bus.CreateTopicWith(t.Context(), "totals", 1, hash, bus.TopicSettings{})) // the view is older, and keeps the name
+	c.want(`EXECUTE p('west')`, "[[8]]")
+	other.want(`CREATE TABLE totals (n int)`, "[]") // which comes before the view
 	c.want(`EXECUTE p('west')`, "42703")
+	other.want(`DROP TABLE totals`, "[]")
 	must(0, n.bus.DeleteTopic(t.Context(), "totals"))
 	c.want(strings.Repeat(`EXECUTE p('west');`, 4), "[[8]]")
 	other.want(`DROP MATERIALIZED VIEW totals; CREATE VIEW totals AS SELECT 'west' AS region, 'text' AS sum`, "[]")

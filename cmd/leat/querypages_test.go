@@ -22,13 +22,14 @@ func TestQueryPages(t *testing.T) {
 	}
 	data := filepath.Join(manualPages, "queries", "data.md")
 	pages = append([]string{data}, slices.DeleteFunc(pages, func(page string) bool { return page == data })...)
-	pages = append(pages, filepath.Join(manualPages, "sql", "README.md"), filepath.Join(manualPages, "sql", "statements.md"))
+	pages = append(pages, filepath.Join(manualPages, "sql", "README.md"), filepath.Join(manualPages, "sql", "statements.md"),
+		filepath.Join(manualPages, "sql", "definitions.md"), filepath.Join(manualPages, "deploying.md"))
 	w := newWorkplace(t)
 	w.asClone(t)
 	blocks := map[string]int{}
 	for _, page := range pages {
 		spec := ""
-		for _, b := range blocksOf(readPage(t, filepath.Join(filepath.Base(filepath.Dir(page)), filepath.Base(page)))) {
+		for _, b := range blocksOf(readPage(t, strings.TrimPrefix(page, filepath.Clean(manualPages)))) {
 			blocks[b.language]++
 			switch b.language {
 			case "sh":

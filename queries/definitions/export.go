@@ -37,7 +37,8 @@ type export struct {
 func (s *Service) Export(ctx context.Context, scope Scope) (Exported, error) {
 	cluster, ctx, err := s.cluster(ctx, scope)
 	x := &export{site: cluster, texts: map[string]string{}, warnings: []string{}}
-	for _, add := range []func(context.Context) error{x.addTables, x.addQueries, x.addTopics, x.addSubjects, x.addSources} {
+	parts := []func(context.Context) error{x.addTables, x.addQueries, x.addTopics, x.addSubjects, x.addSources}
+	for _, add := range parts {
 		if err == nil {
 			err = add(ctx)
 		}

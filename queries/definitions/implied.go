@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"leat/queries/catalogue"
 	"leat/queries/sql"
@@ -63,7 +62,7 @@ func (s *site) impliedTables(ctx context.Context) (map[string]*sqltable.Definiti
 func (s *site) bind(ctx context.Context, view *sqltable.Definition) *sqltable.Pins {
 	tables := s.queries.Tables(ctx, true)
 	if parsed, err := sql.ParseSelect(view.Select); err == nil {
-		_, _ = sql.Bind(parsed, sql.Options{Catalog: tables, Once: true, Now: time.Now()})
+		_, _ = sql.Bind(parsed, sql.Options{Catalog: tables, Once: true})
 	}
 	return tables.Pins()
 }

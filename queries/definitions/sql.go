@@ -66,7 +66,8 @@ func (r *run) dropStep(kind Kind, name string) *step {
 	if kind == View {
 		drop.Kind = sql.KindView
 	}
-	return &step{kind: kind, name: name, object: &statement{run: r, Statement: sql.Statement{Command: drop}, kind: kind, name: name}}
+	dropping := &statement{run: r, Statement: sql.Statement{Command: drop}, kind: kind, name: name}
+	return &step{kind: kind, name: name, object: dropping}
 }
 
 func (s *statement) show(ctx context.Context, at *site) (text string, settled bool, err error) {

@@ -57,7 +57,8 @@ func (s *site) subjectFile(ctx context.Context, name string) (subjectFile, error
 	f.Compatibility = level
 	versions, err := s.subjects.Every(name)
 	for _, v := range versions {
-		if schema := v.Schema; !v.Deleted {
+		schema := v.Schema
+		if !v.Deleted {
 			f.Versions = append(f.Versions, subjectVersion{v.Number, schema.Type, schemaSource(schema.Text), schema.References})
 		}
 	}

@@ -43,7 +43,7 @@ var doors = map[string]string{
 	"github.com/HdrHistogram":           "cmd/leat",
 	"github.com/ncruces/go-sqlite3":     "(tests)",
 	"github.com/anishathalye/porcupine": "(tests)",
-	"github.com/rogpeppe/go-internal":   "(tests)",
+	"github.com/rogpeppe/go-internal":   "queries/definitions",
 }
 
 // Any package may use a hash function, and ask what instructions the processor has.

@@ -34,7 +34,7 @@ func TestSQLPortWithTLS(t *testing.T) {
 	t.Parallel()
 	port := testenv.Ports(t, 1)
 	ca, cert, key := nodetest.Tested.Certificates(t, t.TempDir(), "127.0.0.1")
-	launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=secret:grafana@query"}, "--sql-port", strconv.Itoa(port),
+	launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=secret:grafana@read"}, "--sql-port", strconv.Itoa(port),
 		"--tls-cert", cert, "--tls-key", key).Ready(t)
 	dashboard, err := os.ReadFile("../../deploy/grafana/dashboards/sql.json")
 	if err != nil {
@@ -45,6 +45,7 @@ func TestSQLPortWithTLS(t *testing.T) {
 	for _, c := range [][3]string{
 		{"password=secret", "SELECT 1", "accepts only TLS"},
 		{login + "secret", "CREATE MATERIALIZED VIEW v AS SELECT sum(i) FROM generate_series(1, 3) i", "[]"},
+		{login + "grafana", "DROP MATERIALIZED VIEW v", "lacks the scope query"},
 		{login + "grafana", selects[0], "[[v]]"},
 		{login + "grafana", strings.Replace(selects[1], "${view:doublequote}", `"v"`, 1), "[[6]]"},
 	} {

@@ -183,15 +183,17 @@ func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.De
 		}
 		c.Type, c.NotNull, c.Inferred, existing = changed.Type, changed.NotNull, false, append(existing, name)
 	}
-	misfit := sqlstate.As(e.readColumns(ctx, &after, stricter))
-	if misfit == nil || existing != nil && isAboutRow(misfit) && isAboutRow(sqlstate.As(e.readColumns(ctx, before, existing))) {
-		return ctx.Err()
+	misfit := e.readColumns(ctx, &after, stricter)
+	if isAboutRow(misfit) && existing != nil && isAboutRow(e.readColumns(ctx, before, existing)) {
+		return nil
 	}
 	return misfit
 }
 
 // isAboutRow reports whether an error, which may be nil, is a data exception or the violation of a constraint.
-func isAboutRow(e *sqlstate.Error) bool {
+func isAboutRow(err error) bool {
+	e := sqlstate.As(err)
+
 	return e != nil && (e.Code[:2] == "22" || e.Code[:2] == "23")
 }
 
@@ -212,10 +214,7 @@ func (e *execution) readColumns(ctx context.Context, d *sqltable.Definition, col
 		e.writes = true // it has to see the newest rows, even in a transaction
 		_, err = e.rows(ctx, q, func([]codecs.Value) error { return nil })
 	}
-	if err != nil {
-		return sqlstate.Moved(e.explain(ctx, err), math.MinInt32)
-	}
-	return nil
+	return sqlstate.Moved(err, math.MinInt32)
 }
 
 // truncate executes TRUNCATE. Each table is emptied by itself.

@@ -252,7 +252,8 @@ func (e *execution) checkQueryName(
 	case there.kind == sql.KindMaterializedView:
 		return false, errTaken(name).WithHint("Change it with CREATE OR REPLACE MATERIALIZED VIEW, or drop it first.")
 	case there.kind != "" && replace:
-		return false, errTaken(name).WithHint("It is a %s, which has to be dropped first.", strings.ToLower(string(there.kind)))
+		return false, errTaken(name).
+			WithHint("It is a %s, which has to be dropped first.", strings.ToLower(string(there.kind)))
 	case there.kind != "" || isTopic && sink["topic"] != name:
 		return false, errTaken(name)
 	}

@@ -63,14 +63,21 @@ func (d *dropping) dropOrdered(ctx context.Context) error {
 		if o.kind == sql.KindMaterializedView {
 			remove = d.queries.Delete
 		}
-		if err := remove(ctx, o.name); err != nil {
+		switch err := remove(ctx, o.name); {
+		case isGone(err):
+		case err != nil:
 			return err
-		}
-		if !slices.Contains(d.named, o) {
+		case !slices.Contains(d.named, o):
 			d.notify("drop cascades to " + o.String())
 		}
 	}
 	return nil
+}
+
+// isGone reports whether an error says that another statement has just dropped the object.
+func isGone(err error) bool {
+	f := fault.As(err)
+	return hasState(err, sqlstate.UndefinedTable) || f != nil && f.Code == "unknown_query"
 }
 
 // add checks that an object may be dropped, and adds it to the order after all that depend on it.
@@ -88,7 +95,9 @@ func (d *dropping) add(ctx context.Context, o object) error {
 		touched, unknown := d.queries.Touched(o.name)
 		err = cmp.Or(unknown, d.Guard.CheckTouched(o.name, touched))
 	}
-	if err != nil {
+	if isGone(err) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	dependents, err := d.dependents(ctx, o, topic)

@@ -32,3 +32,19 @@ func TestCreateAndDrop(t *testing.T) {
 	n.want(`DROP TABLE "in"`, `42P01 at "in"`)
 	n.want(`CREATE TABLE "in" (a int); INSERT INTO "in" VALUES (1); DROP TABLE "in"; TABLE "in"`, "1")
 }
+
+// TestDropsWithASharedDependent: both statements drop it, as the threads of dbt do.
+func TestDropsWithASharedDependent(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.bus.commitTime.Store(int64(5 * time.Millisecond)) // so that both have found the dependents before one is gone
+	for range 3 {
+		n.want(`CREATE TABLE IF NOT EXISTS t (id int); CREATE VIEW a AS TABLE t; CREATE VIEW b AS TABLE t;
+			CREATE MATERIALIZED VIEW m AS TABLE a UNION ALL TABLE b; CREATE VIEW v AS SELECT a.id FROM a, b`, "CREATE VIEW")
+		var sessions sync.WaitGroup
+		for _, name := range []string{"a", "b"} {
+			sessions.Go(func() { n.want("DROP VIEW "+name+" CASCADE", "DROP VIEW…") })
+		}
+		sessions.Wait()
+	}
+}

@@ -102,5 +102,7 @@ func (e *execution) checkDroppable(ctx context.Context, schema string, marked, c
 }
 
 func (e *execution) tablesIn(ctx context.Context, schema string) []string {
-	return slices.DeleteFunc(e.queries.TableNames(ctx), func(name string) bool { return !strings.HasPrefix(name, schema+".") })
+	return slices.DeleteFunc(e.queries.TableNames(ctx), func(name string) bool {
+		return !strings.HasPrefix(name, schema+".")
+	})
 }

@@ -158,7 +158,7 @@ func (c *Catalog) checkFree(d *sqltable.Definition, replace bool) error {
 	}
 	_, isTopic := c.config.Topics.Topic(d.Name)
 	if _, err := c.config.Queries.Find(d.Name); err == nil && !isTopic {
-		return taken.WithHint("It is a query.")
+		return taken.WithHint("It is a query, which DROP MATERIALIZED VIEW removes.")
 	}
 	if isTopic && d.Topic != d.Name {
 		return taken.WithHint("It is a topic.")
@@ -196,7 +196,8 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 	if err != nil || exists {
 		return d, err
 	}
-	settings := bus.TopicSettings{Retention: bus.Retention{Cleanup: CleanupFor(d.Key != nil, d.Options["event_time"] != nil)}}
+	var settings bus.TopicSettings
+	settings.Retention.Cleanup = CleanupFor(d.Key != nil, d.Options["event_time"] != nil)
 	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, settings)
 	d.MadeTopic = t.ID
 	if fault.KindOf(err) == fault.Conflict { // somebody else has just created it

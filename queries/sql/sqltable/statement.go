@@ -70,7 +70,9 @@ func CreateMaterializedView(name string, columns []string, options map[string]js
 	return createView(sql.KindMaterializedView, name, columns, options, text)
 }
 
-func createView(kind sql.ObjectKind, name string, columns []string, with map[string]json.RawMessage, text string) string {
+func createView(
+	kind sql.ObjectKind, name string, columns []string, with map[string]json.RawMessage, text string,
+) string {
 	head := "CREATE " + string(kind) + " " + QuoteTable(name)
 	if columns != nil {
 		head += " " + nameList(columns)
