@@ -1,0 +1,64 @@
+{% materialization view, adapter='leat' %}
+  {{ return(leat_define_view('view')) }}
+{% endmaterialization %}
+
+{% materialization materialized_view, adapter='leat' %}
+  {{ return(leat_define_view('materialized_view')) }}
+{% endmaterialization %}
+
+{% materialization table, adapter='leat' %}
+  {{ return(leat_define_view('materialized_view')) }}
+{% endmaterialization %}
+
+{% materialization incremental, adapter='leat' %}
+  {% do exceptions.raise_compiler_error(
+    "Leat has no incremental models. Use materialized='materialized_view', which Leat updates as records arrive, "
+    ~ "and remove the is_incremental() condition.") %}
+{% endmaterialization %}
+
+{% materialization snapshot, adapter='leat' %}
+  {% do exceptions.raise_compiler_error(
+    "Leat has no snapshots: they need transactions of several writes. Take them in another database.") %}
+{% endmaterialization %}
+
+{# Leat compares the statement with the stored one, and rebuilds what a change affects. So it is sent in every run. #}
+{% macro leat_define_view(type) %}
+  {% set relation = this.incorporate(type=type) %}
+  {% set existing = load_cached_relation(this) %}
+  {% set materialized = type == 'materialized_view' %}
+  {% set definition %}
+    {{ relation }} {{ adapter.with_options(config.get('options')) if materialized }} as
+{{ sql }}
+  {% endset %}
+
+  {% if existing and existing.is_table and not should_full_refresh() %}
+    {% do exceptions.raise_compiler_error(
+      relation ~ " is a table. Give the model another name, or run it with --full-refresh to delete the table's rows.") %}
+  {% endif %}
+
+  {% do leat_run_hooks(pre_hooks, [false, true]) %}
+  {% if config.get('sql_header') %}
+    {% do run_query(config.get('sql_header')) %}
+  {% endif %}
+  {% if config.get('contract').enforced %}
+    {% do get_assert_columns_equivalent(sql) %}
+  {% endif %}
+
+  {% if existing and (existing.type != type or should_full_refresh()) %}
+    {# Nothing can undo the drop, so a mistake in the model has to show before it. #}
+    {% do run_query('explain ' ~ ('create materialized view ' ~ definition if materialized else sql)) %}
+    {% do adapter.drop_relation(existing) %}
+  {% endif %}
+
+  {% call statement('main') -%}
+    create or replace {{ 'materialized view' if materialized else 'view' }} {{ definition | trim }}
+  {% endcall %}
+  {% if materialized %}
+    {# A new view computes its rows after CREATE has returned. Tests must not see only a part of them. #}
+    {% do run_query('refresh materialized view ' ~ relation) %}
+  {% endif %}
+
+  {% do leat_warn_of_ignored_configs() %}
+  {% do leat_run_hooks(post_hooks, [true, false]) %}
+  {{ return({'relations': [relation]}) }}
+{% endmacro %}
