@@ -97,7 +97,7 @@ console: ## build the web console from its sources, with npm
 	cd console && npx openapi-typescript openapi.json -o src/api/schema.d.ts && rm openapi.json && npm run build
 
 .PHONY: check
-check: ## format, modules, vet, static analysis, the rules in tests/arch, a build for arm64, and the console's types and lint (needs Node.js, or skips them with the reason)
+check: ## format, modules, vet, static analysis, the rules in tests/arch, a build for arm64, and the types and lint of the console and the dbt adapter (need Node.js and Python, or skips them with the reason)
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
@@ -105,6 +105,7 @@ check: ## format, modules, vet, static analysis, the rules in tests/arch, a buil
 	$(GO) test -vet=off ./tests/arch
 	GOOS=linux GOARCH=arm64 $(GO) build ./...
 	console/check
+	client/dbt/check
 
 # Random tests have fixed seeds unless LEAT_SEED is set, so that make test has the same result in every run.
 faults migrations fuzz seeds: export LEAT_SEED ?= fresh
@@ -159,7 +160,7 @@ migrations: ## MIGRATIONS=1000 random migrations under a source, on Postgres 14 
 	done
 
 .PHONY: clients
-clients: ## run each client of Postgres and each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
+clients: ## run dbt, each client of Postgres and each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
 	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'KafkaClient|SQLClient' -count=1 -timeout 15m -v
 
 .PHONY: kafka
