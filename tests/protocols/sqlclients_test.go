@@ -24,8 +24,15 @@ import (
 // startForSQLClient starts a node with the tables that the clients read. It returns its URL and a connection.
 func startForSQLClient(t *testing.T) (url string, conn *pgx.Conn) {
 	t.Helper()
+	_, url, conn = startWithSQLTables(t)
+	return url, conn
+}
+
+// startWithSQLTables is startForSQLClient for tests that also call the node over HTTP.
+func startWithSQLTables(t *testing.T) (node *nodetest.Node, url string, conn *pgx.Conn) {
+	t.Helper()
 	port := strconv.Itoa(testenv.Ports(t, 1))
-	start(t, t.TempDir(), "--sql-port", port)
+	node = start(t, t.TempDir(), "--sql-port", port)
 	url = "postgresql://127.0.0.1:" + port + "/postgres?user=postgres"
 	tables, err := os.ReadFile("testdata/sqlclients/tables.sql")
 	if err == nil {
@@ -38,7 +45,7 @@ func startForSQLClient(t *testing.T) (url string, conn *pgx.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return url, conn
+	return node, url, conn
 }
 
 // wantOutput runs a command in the folder of the file with its output.

@@ -1,0 +1,1 @@
+select id, region, amount from {{ source('shop', 'orders') }} where amount > 0
