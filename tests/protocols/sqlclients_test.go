@@ -81,7 +81,7 @@ func TestSQLClientPython(t *testing.T) {
 	packages := pip("python")
 	packages.command = append(packages.command, "--no-compile") // most of pandas is never imported
 	c := downloadKafkaClients(t, "sqlclients", packages)
-	for _, name := range []string{"with_psycopg", "with_asyncpg", "with_sqlalchemy", "with_adbc", "with_pgcli"} {
+	for _, name := range []string{"with_psycopg", "with_asyncpg", "with_sqlalchemy", "with_pandas", "with_adbc", "with_pgcli"} {
 		t.Run(name, func(t *testing.T) {
 			url, _ := startForSQLClient(t)
 			c.wantOutput(t, "python/"+name+".out", "python3", name+".py", url)
