@@ -1,6 +1,10 @@
 package statements
 
-import "testing"
+import (
+	"sync"
+	"testing"
+	"time"
+)
 
 func TestCreateAndDrop(t *testing.T) {
 	t.Parallel()

@@ -12,6 +12,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
+	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 )
 
@@ -133,7 +134,9 @@ func (k *keptPlan) answer(ctx context.Context, e *execution) (tag string, err er
 		}
 	}
 	var notices snapshot.Notices
-	if _, err := e.await(ctx, k.table[:], &notices); err != nil {
+	if _, err := e.await(ctx, k.table[:], &notices); hasState(err, sqlstate.SerializationFailure) {
+		return "", nil // the view has just been rebuilt
+	} else if err != nil {
 		return "", err
 	}
 	rows, found, err := e.queries.Snapshots().Lookup(ctx, table, nil)
