@@ -13,6 +13,8 @@
 //  1. Two cuts for the same moment agree on every input that both have.
 //  2. A cut has no part of a transaction, and no part of a round in the results of a query.
 //  3. A pinned moment is after the log time that its holder had seen, so it has the writes that were acknowledged then.
+//  4. A query that is in step belongs to no cut in which a table that it reads is not whole, see bus.TopicCut. For the
+//     tables that the caller reads itself, the caller has to check that.
 package moments
 
 import (

@@ -236,6 +236,7 @@ func (s *search) placeByInputs(w writer) {
 			reached = false
 			continue
 		}
+		reached = reached && !s.isLeftOut(topic)
 		for p, end := range ends {
 			var at log.Offset // in a partition that the job has not found yet
 			if p < len(read.Partitions) {
@@ -262,6 +263,13 @@ func (s *search) endsOf(name string) ([]log.Offset, uint64) {
 		return []log.Offset{s.cut.Sources[topic.Source()].Topics[topic.ID].End}, topic.ID
 	}
 	return s.cut.Offsets[name], topic.ID
+}
+
+// isLeftOut reports whether a topic has a table that is not part of the cut of its source. Its end is then that of an
+// earlier cut, so a query that has read up to there may lack changes that belong with those of the other tables.
+func (s *search) isLeftOut(name string) bool {
+	topic, _ := s.Topics.Topic(name)
+	return topic.Owned && !s.cut.Sources[topic.Source()].Topics[topic.ID].Whole
 }
 
 // placeByTime checks that the results which a query had committed before the moment end with a round.
