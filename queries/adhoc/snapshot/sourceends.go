@@ -24,7 +24,8 @@ import (
 //  1. Usually that is its end in the newest cut, unless the statement reads a column that a backfill is rewriting.
 //  2. A table that has left the cut still has its last complete state, because compaction stops there. That state is
 //     used if it has the present columns. It is older than the other tables of the source, so a statement that also
-//     reads one of those waits for the end of the copy. There is nothing to wait for if the table has stopped.
+//     reads one of those, or a view over one, waits for the end of the copy. There is nothing to wait for if the table
+//     has stopped.
 //
 // In all other cases the statement gets an incompleteError.
 
@@ -50,11 +51,12 @@ func IsIncomplete(err error) bool {
 	return ok && !e.lasts
 }
 
-// AwaitComplete returns when the tables of sources in a plan can be read. If they still cannot at the time until, it
+// AwaitComplete returns when the tables of sources in a run can be read. If they still cannot at the time until, it
 // fails with SQLSTATE 55000.
-func (r *Reader) AwaitComplete(ctx context.Context, p *plan.Plan, until time.Time) error {
+func (r *Reader) AwaitComplete(ctx context.Context, run Run, until time.Time) error {
+	run.Moment = nil // its cut stays the same
 	for pause := time.Millisecond; ; pause = min(2*pause, longestLook) {
-		_, err := r.sourceEnds(p, nil, new(Notices))
+		_, err := r.sourceEnds(run, new(Notices))
 		if !IsIncomplete(err) || time.Now().After(until) {
 			return err
 		}
@@ -73,12 +75,13 @@ type sourceTable struct {
 	cut    bus.TopicCut
 	stored store.Table
 	next   log.Offset // of the topic, as far as this node can read it
-	joined bool       // the plan also reads another table of the source
+	joined bool       // it is not whole, and the plan also reads another table of the source
 }
 
-// sourceEnds returns, by their topics, the offsets up to which a plan reads the tables of sources.
-func (r *Reader) sourceEnds(p *plan.Plan, m *Moment, notices *Notices) (map[string]log.Offset, error) {
-	tables, err := r.sourceTables(p, m)
+// sourceEnds returns, by their topics, the offsets up to which a run reads the tables of sources.
+func (r *Reader) sourceEnds(run Run, notices *Notices) (map[string]log.Offset, error) {
+	m := run.Moment
+	tables, err := r.sourceTables(run)
 	if err != nil {
 		return nil, err
 	}
@@ -104,8 +107,8 @@ func (r *Reader) sourceEnds(p *plan.Plan, m *Moment, notices *Notices) (map[stri
 }
 
 // sourceTables reads the cut of each source only once, so that its tables are at the same one.
-func (r *Reader) sourceTables(p *plan.Plan, m *Moment) (tables []sourceTable, _ error) {
-	cuts := map[string]bus.Cut{}
+func (r *Reader) sourceTables(run Run) (tables []sourceTable, _ error) {
+	p, cuts := run.Plan, map[string]bus.Cut{}
 	for i := range p.Sources {
 		topic, _ := r.config.Topics.Topic(p.Sources[i].Topic)
 		if !topic.Owned {
@@ -114,7 +117,7 @@ func (r *Reader) sourceTables(p *plan.Plan, m *Moment) (tables []sourceTable, _ 
 		at, err := r.config.Topics.Partition(topic.Name, 0)
 		cut, known := cuts[topic.Source()]
 		if err == nil && !known {
-			cut, err = r.cutOf(m, at.Shard, topic.Source())
+			cut, err = r.cutOf(run.Moment, at.Shard, topic.Source())
 			cuts[topic.Source()] = cut
 		}
 		t := sourceTable{input: &p.Sources[i], topic: topic, cut: cut.Topics[topic.ID]}
@@ -131,11 +134,20 @@ func (r *Reader) sourceTables(p *plan.Plan, m *Moment) (tables []sourceTable, _ 
 		tables = append(tables, t)
 	}
 	for i, t := range tables {
-		tables[i].joined = slices.ContainsFunc(tables, func(other sourceTable) bool {
-			return other.topic.ID != t.topic.ID && other.topic.Source() == t.topic.Source()
-		})
+		tables[i].joined = !t.cut.Whole && r.readsOtherTable(run, t.topic)
 	}
 	return tables, nil
+}
+
+// readsOtherTable reports whether a run reads another table of the source that owns a topic, also through queries.
+func (r *Reader) readsOtherTable(run Run, of bus.Topic) bool {
+	isOther := func(name string) bool {
+		other, _ := r.config.Topics.Topic(name)
+		return other.Owned && other.ID != of.ID && other.Source() == of.Source()
+	}
+	isOverOther := func(t Table) bool { return t.Writer != nil && slices.ContainsFunc(t.Writer.Topics, isOther) }
+	return slices.ContainsFunc(run.Plan.Sources, func(s plan.Source) bool { return isOther(s.Topic) }) ||
+		slices.ContainsFunc(run.Tables, isOverOther)
 }
 
 // check returns nil if the table can be read up to its end in the cut.

@@ -59,7 +59,7 @@ type servedTopic struct {
 }
 
 func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, error) {
-	ends, err := r.sourceEnds(run.Plan, run.Moment, notices)
+	ends, err := r.sourceEnds(run, notices)
 	if err != nil {
 		return nil, err
 	}

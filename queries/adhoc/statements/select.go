@@ -235,7 +235,7 @@ func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snap
 			return err
 		}
 		e.leave()
-		if err := reader.AwaitComplete(ctx, run.Plan, until); err != nil {
+		if err := reader.AwaitComplete(ctx, run, until); err != nil {
 			return err
 		}
 		if err := run.Moment.Retake(ctx); err != nil {
