@@ -22,7 +22,8 @@ import (
 // its results. So it passes them while it has a large backlog, or if there has been none for some time.
 //
 // Compaction may remove a record before the job's cut because of a later record with the same key. So a cut does not
-// count if a reader has passed a gap since it was taken, and compaction may be the cause.
+// count if a reader has passed a gap since it was taken, and compaction may be the cause. The cut of a moment
+// may be older than a gap that has been passed before, so it does not count if compaction is already beyond it.
 //
 // Invariants:
 //
@@ -184,6 +185,11 @@ func (c *cuts) moveTo(cut *moments.Cut) error {
 		if m.of != nil {
 			m.limit = m.of.limitOf(m)
 		}
+		if cut.Ms != 0 && !m.finished() {
+			if err := c.checkCompaction(m); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -200,13 +206,22 @@ func (c *cuts) moveToEnds() {
 func (c *cuts) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
 		if m := c.members[i]; m.gap && m.of == nil {
-			p, err := c.topics.Partition(m.topic, m.partition)
-			if err != nil {
-				return fmt.Errorf("look at %s: %w", m, err)
+			if err := c.checkCompaction(m); err != nil {
+				return err
 			}
-			m.gap = p.CompactedTo > m.limit // or they are aborted records, or were replaced before the cut
 		}
 	}
+	return nil
+}
+
+// checkCompaction sets m.gap to whether records from the limit of a reader on may have replaced earlier ones. Otherwise
+// its gaps are aborted records, or those that were replaced before the cut.
+func (c *cuts) checkCompaction(m *cutMember) error {
+	p, err := c.topics.Partition(m.topic, m.partition)
+	if err != nil {
+		return fmt.Errorf("look at %s: %w", m, err)
+	}
+	m.gap = p.CompactedTo > m.limit
 	return nil
 }
 

@@ -149,6 +149,8 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	j.recomputation.takeOutput(o)
 	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
 		j.epoch.counted, j.catchUp.unaligned = true, j.rounds != nil
+		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
+		j.changes.pending = j.changes.pending || r.gap && j.store.saved.Inputs != nil
 	}
 	j.flow.sources.cover(source)
 	ended, err := j.flow.sources.endReadAgain(source)

@@ -26,7 +26,7 @@ type partitionReader struct {
 	until      *log.Offset // where a recomputation ends; nil if there is none
 	compacted  bool        // bus.Partition.Compacted at the last check
 	withheld   bool        // an open transaction withheld records at the last check
-	gap        bool        // it has passed offsets without records since limit was set
+	gap        bool        // it has passed offsets without records since limit was set, or may have: see cuts
 	first      log.Offset  // first offset of the partition at the last check
 	end        log.Offset  // end of the partition at the last check
 	cursor     log.Cursor  // unprocessed records that have been read, from next on
