@@ -37,8 +37,9 @@ func logsOf(id string) []string {
 // cleanupTime limits how long cleaning up may delay other queries if a shard has no quorum.
 const cleanupTime = 5 * time.Second
 
-// cleanUp deletes what remains of deleted queries. list has the existing ones.
-func (cl *cleaner) cleanUp(ctx context.Context, list []*catalogue.Query) error {
+// cleanUp deletes what remains of deleted queries. list has the existing ones, as of a sequence of the catalogue. If
+// the catalogue changes, cleanUp returns early, so that jobs start and stop first; that change leads to another call.
+func (cl *cleaner) cleanUp(ctx context.Context, list []*catalogue.Query, sequence uint64) error {
 	wanted := map[string]bool{}
 	for _, q := range list {
 		for _, v := range q.WithDiscarded() {
@@ -54,6 +55,9 @@ func (cl *cleaner) cleanUp(ctx context.Context, list []*catalogue.Query) error {
 		}
 		if err := cl.cleanUpOne(ctx, doc); err != nil {
 			failed = err
+		}
+		if cl.catalogue.Sequence() != sequence {
+			break
 		}
 	}
 	return failed

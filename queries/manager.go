@@ -110,7 +110,8 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 //
 // It consists of parts with one job each, which wiring.go connects. No part has a reference to the manager. A part that
 // needs another one is given only the functions that it calls. The exceptions are the compiler, the readerGuard
-// and the placer: they change nothing, so the parts that use them hold a pointer. The redefiner builds on the editor.
+// and the placer: they change nothing, so the parts that use them hold a pointer. The redefiner holds the
+// editor, because replacing a definition is an edit or a rebuild of several queries.
 //
 // The parts share the catalogue, which orders all changes of queries. Other state has one owner:
 //
@@ -190,10 +191,11 @@ func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
 // reconcile starts and stops jobs so that each query has one, and then cleans up. A document that
 // cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {
+	sequence := m.catalogue.Sequence()
 	list, failed := m.catalogue.All()
 	m.ageReader.views.keep(list)
 	m.runner.apply(ctx, list)
-	if err := m.cleaner.cleanUp(ctx, list); err != nil {
+	if err := m.cleaner.cleanUp(ctx, list, sequence); err != nil {
 		failed = err
 	}
 	return errors.Join(failed, m.cleaner.cleanUpDiscarded(ctx, list))
