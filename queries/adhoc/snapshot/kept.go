@@ -60,13 +60,21 @@ func (k *Kept) Release() bool {
 }
 
 // withEarlier notes the inputs of a statement, and returns them together with those of the earlier ones.
-func (k *Kept) withEarlier(inputs []spec.Input) []spec.Input {
+// The moment is lost if one of those has read another version of a query, which may have another definition.
+func (k *Kept) withEarlier(inputs []spec.Input) ([]spec.Input, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, in := range inputs {
+		isOtherVersion := func(earlier spec.Input) bool {
+			return in.Writer != nil && earlier.Writer != nil && earlier.Writer.Name == in.Writer.Name &&
+				earlier.Writer.ID != in.Writer.ID
+		}
+		if slices.ContainsFunc(k.inputs, isOtherVersion) {
+			return nil, errMomentLost("a query has been rebuilt or deleted")
+		}
 		k.inputs = withInput(k.inputs, in)
 	}
-	return slices.Clone(k.inputs)
+	return slices.Clone(k.inputs), nil
 }
 
 func errMomentLost(why string) error {

@@ -29,7 +29,7 @@ type Moment struct {
 // Fix chooses a cut of the tables that Await was called with. If kept is not nil, that is the cut of its moment.
 // Otherwise Fix waits for one as long as Await would, and then adds a notice and takes the newest rows of each table.
 // The caller has to call Close.
-func (m *Moment) Fix(ctx context.Context, kept *Kept) error {
+func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 	m.kept = kept
 	inputs := inputsOf(m.tables)
 	topics := make([]string, len(inputs))
@@ -37,7 +37,9 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) error {
 		topics[i] = in.Topic
 	}
 	if kept != nil && inputs != nil {
-		inputs = kept.withEarlier(inputs)
+		if inputs, err = kept.withEarlier(inputs); err != nil {
+			return err
+		}
 	}
 	for _, text := range spec.OutOfStep(inputs) {
 		m.notices.add("%s", text)

@@ -121,6 +121,9 @@ func TestTransactionKeepsItsMoment(t *testing.T) {
 	n.want(`CREATE MATERIALIZED VIEW later AS SELECT sum(moves) FROM third; TABLE later`, "4")
 	inside(`TABLE later`, "2")
 
+	n.want(`CREATE OR REPLACE MATERIALIZED VIEW later AS SELECT 2 * sum(moves) FROM third`, "CREATE MATERIALIZED VIEW")
+	inside(`TABLE later`, "40001")
+
 	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 1`, "UPDATE 1; the write is stored at once…")
 	inside(`SELECT moves FROM total`, "14")
 	if err := n.bus.Trim("entries", 0, 3); err != nil {
