@@ -220,7 +220,7 @@ func (w *workplace) showsAll(t *testing.T, transcript string) (commands int) {
 	for _, example := range strings.Split("\n"+transcript, "\n$ ")[1:] {
 		command, want, _ := strings.Cut(example, "\n")
 		if strings.HasSuffix(command, "<<'END'") {
-			command, want, _ = strings.Cut(example, "\nEND\n")
+			command, want, _ = strings.Cut(example+"\n", "\nEND\n") // the command may print nothing
 			command += "\nEND\n"
 		}
 		w.shows(t, command, want)
