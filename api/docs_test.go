@@ -20,7 +20,9 @@ func TestHTTPDocExamples(t *testing.T) {
 	t.Parallel()
 	pages := []string{"http", "http/topics", "http/consume", "http/kv", "http/queries", "http/sql", "http/one-time",
 		"http/cluster"}
-	docExamples(t, pages, 25, func(r *route) bool { return !schemas.Owns(r.path) && !needsRealNode(r) })
+	docExamples(t, pages, 25, func(r *route) bool { // the tests of cmd/leat run the page about definitions
+		return !schemas.Owns(r.path) && !aboutSources(r) && r.path != "/definitions"
+	})
 }
 
 // So are those of docs/schemas.md, which is about the registry's calls.
@@ -29,9 +31,8 @@ func TestSchemaDocExamples(t *testing.T) {
 	docExamples(t, []string{"schemas"}, 10, func(r *route) bool { return schemas.Owns(r.path) })
 }
 
-// needsRealNode is true for the routes whose pages the tests of cmd/leat run.
-func needsRealNode(r *route) bool {
-	return strings.HasPrefix(r.path, "/sources") || strings.HasPrefix(r.path, "/connections") || r.path == "/definitions"
+func aboutSources(r *route) bool {
+	return strings.HasPrefix(r.path, "/sources") || strings.HasPrefix(r.path, "/connections")
 }
 
 // docExamples runs the examples of some pages, in order and against one server. Together, the pages

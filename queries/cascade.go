@@ -11,7 +11,6 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
-	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 )
 
@@ -28,6 +27,8 @@ type cascade struct {
 	root        *catalogue.Query
 	rootChanged bool
 	rootPlan    *plan.Plan // of the rebuild that the change starts; nil if there is none
+
+	repeated bool // the change is already stored, so that only its rebuilds may be missing
 
 	held map[string]bool // the queries that a lenient change leaves as they are
 	round
@@ -49,21 +50,13 @@ type update struct {
 	plan  *plan.Plan // of entry.Rebuild if that is new, and otherwise nil
 }
 
-// obstacle is a dependent that cannot follow the change.
-type obstacle struct {
-	query string // "" for a view that is not materialized
-	err   error  // for a strict change; nil if the dependent has had the problem before
-	// warning is for a lenient change, or if there is no err.
-	warning string
-}
-
 // run adds the entries of the dependents to the transaction, which has the change itself.
 func (c *cascade) run() error {
 	affected, err := c.affected()
 	if err != nil {
 		return err
 	}
-	c.held = map[string]bool{}
+	c.held, c.repeated = map[string]bool{}, len(c.txn.Puts) == 0 && !c.rootChanged && c.change.Erase == nil
 	for heldBefore := -1; len(c.held) > heldBefore; {
 		heldBefore = len(c.held)
 		if err := c.walk(affected); err != nil {
@@ -81,13 +74,14 @@ func (c *cascade) run() error {
 	}
 	for _, q := range affected {
 		c.report(q)
+		c.markTruncated(q)
 	}
 	return c.store()
 }
 
 // affected returns the queries that depend on the changed object, each after those that it reads.
 func (c *cascade) affected() ([]*catalogue.Query, error) {
-	names := c.directory.QueriesNaming(c.change.Name)
+	names := append(c.directory.QueriesNaming(c.change.Name), c.directory.queriesSpelling(c.change.Name)...)
 	switch {
 	case c.root != nil:
 		names = []string{c.root.Name}
@@ -120,6 +114,9 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 			names = append(names, q.Name)
 		}
 	}
+	if c.repeated && len(names) == 1 { // the forecast has nothing new
+		return nil
+	}
 	return c.checkViews(names)
 }
 
@@ -144,32 +141,57 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	reads := func(set map[string]bool) bool {
 		return slices.ContainsFunc(v.Reads, func(w spec.Writer) bool { return set[w.Name] })
 	}
-	forced := c.readsErased(v) || q.Rebuild != nil && c.editor.hasFailed(q.Rebuild)
+	failed := q.Rebuild != nil && c.editor.hasFailed(q.Rebuild)
+	needed := c.readsErased(v) || failed && c.retries(q)
 	if outdated != "" || reads(c.rerun) { // the rebuilder starts this rebuild when its writer has switched
-		_, _, err := c.replan(q, pins, changed != nil || forced || reads(c.caused))
+		_, _, err := c.replan(q, pins, changed != nil || needed || reads(c.caused))
 		return err
 	}
-	e, updates := q.Entry, false
-	if changed != nil && !forced {
-		e, updates = c.withPins(q, pins)
-		forced = !updates
-	}
-	if forced {
-		next, p, err := c.replan(q, pins, true)
-		if p != nil {
-			e.Rebuild = next
-			c.updates = append(c.updates, update{q, e, p})
+	switch {
+	case needed:
+	case changed == nil:
+		return c.keep(q, q.Entry, failed)
+	default:
+		if e, continues := c.withPins(q, pins); continues {
+			c.updates = append(c.updates, update{q, e, nil})
+			return c.keep(q, e, failed)
 		}
-		return err
 	}
-	if updates {
-		c.updates = append(c.updates, update{q, e, nil})
+	next, p, err := c.replan(q, pins, true)
+	if p != nil {
+		e := q.Entry
+		e.Rebuild = next
+		c.updates = append(c.updates, update{q, e, p})
 	}
-	if e.Rebuild == nil && !updates && q != c.root {
+	return err
+}
+
+// retries reports whether the change starts the failed rebuild of a query again, although its plan stays the same. It
+// does not if the query has failed with a new spec of its own, or because of another change.
+func (c *cascade) retries(q *catalogue.Query) bool {
+	return q == c.root || c.repeated && spec.Differences(q.Spec, q.Rebuild.Spec) == nil
+}
+
+// keep gives the forecast the entry of a query that needs no new version. A rebuild in that entry is awaited, unless it
+// has failed.
+func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error {
+	if failed {
 		return nil
 	}
 	c.rerun[q.Name] = e.Rebuild != nil
 	return c.future.switchTo(c.ctx, q, *cmp.Or(e.Rebuild, &e.Version))
+}
+
+// markTruncated marks the current version of a query if it has read the records that the change deletes.
+func (c *cascade) markTruncated(q *catalogue.Query) {
+	if !c.readsErased(q) || slices.Contains(q.Truncated, c.change.Topic) {
+		return
+	}
+	at := slices.IndexFunc(c.updates, func(u update) bool { return u.query == q })
+	if at < 0 {
+		at, c.updates = len(c.updates), append(c.updates, update{q, q.Entry, nil})
+	}
+	c.updates[at].entry.Truncated = append(slices.Clip(q.Truncated), c.change.Topic)
 }
 
 func (c *cascade) readsErased(v *catalogue.Query) bool {
@@ -209,6 +231,9 @@ func (c *cascade) replan(
 	v, ctx := newest(q), withoutAccess(c.ctx)
 	next := successor(v, c.ids.Next())
 	p, misfit, err := c.future.planAgain(ctx, v, pins, next)
+	if misfit != nil && err == nil && c.change.Erase != nil { // it is outdated, and still has to lose the rows
+		p, misfit, err = c.future.planAgain(ctx, v, v.SQL, next)
+	}
 	if misfit != nil && err == nil {
 		err = c.noteBroken(q, misfit)
 	}
@@ -262,19 +287,19 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 func (c *cascade) checkViews(names []string) error {
 	views, err := c.future.tables.ViewsMentioning(names...)
 	all := withoutAccess(c.ctx)
-	for _, d := range views {
-		misfit := c.future.checkView(all, d.Name)
+	for _, view := range views {
+		misfit := c.future.checkView(all, view)
 		if misfit == nil {
 			continue
 		}
 		if fault.Retryable(misfit) || c.ctx.Err() != nil {
 			return cmp.Or(c.ctx.Err(), misfit)
 		}
-		o := c.broken(fmt.Sprintf("view %q", d.Name), misfit)
-		if fault.KindOf(c.future.checkView(c.ctx, d.Name)) == fault.Forbidden {
+		o := c.broken(fmt.Sprintf("view %q", view), misfit)
+		if fault.KindOf(c.future.checkView(c.ctx, view)) == fault.Forbidden {
 			o = c.foreignObstacle("a view", "no longer works")
 		}
-		if c.compiler.checkView(all, d.Name) == nil {
+		if c.compiler.checkView(all, view) == nil {
 			c.obstacles = append(c.obstacles, o)
 		}
 	}
@@ -283,52 +308,6 @@ func (c *cascade) checkViews(names []string) error {
 
 func (c *cascade) covers(q *catalogue.Query) bool {
 	return checkAccess(c.ctx, q.Name, touched(q)) == nil
-}
-
-func (c *cascade) broken(dependent string, misfit error) obstacle {
-	reason := reasonOf(misfit)
-	return obstacle{
-		err: sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
-			c.change.Name, dependent, reason).WithHint("First change %s so that it fits both definitions, or drop it.", dependent),
-		warning: fmt.Sprintf("%s does not work with the new definition of %q: %s", dependent, c.change.Name, reason),
-	}
-}
-
-// reasonOf returns the message of an error of a statement or a spec.
-func reasonOf(misfit error) string {
-	if e := sqlstate.As(sqltable.ErrorOf(misfit)); e != nil {
-		return e.Message
-	}
-	return misfit.Error()
-}
-
-// LossAdvice says how a change is permitted that loses rows.
-const LossAdvice = `"SET leat.allow_loss = on", the flag --allow-loss or the parameter allow_loss=1`
-
-func (c *cascade) losing(q *catalogue.Query, loss string) obstacle {
-	return obstacle{
-		query: q.Name,
-		err: sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
-			"materialized view %q would have to be rebuilt, but %s", q.Name, loss).
-			WithHint("Nothing has been changed. To rebuild it anyway, use %s.", LossAdvice),
-		warning: fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because it would have to be rebuilt "+
-			"and %s; to rebuild it anyway, repeat the statement with %s", q.Name, c.change.Name, loss, LossAdvice),
-	}
-}
-
-func (c *cascade) foreign(q *catalogue.Query) obstacle {
-	o := c.foreignObstacle("a materialized view", "keeps the earlier definition")
-	o.query = q.Name
-	return o
-}
-
-func (c *cascade) foreignObstacle(dependent, outcome string) obstacle {
-	const problem = "%s that the token does not cover depends on %q"
-	return obstacle{
-		err: fault.New(fault.Forbidden, "forbidden", problem+": ask an administrator to make the change", dependent,
-			c.change.Name).With("scope", "query"),
-		warning: fmt.Sprintf(problem+", and %s", dependent, c.change.Name, outcome),
-	}
 }
 
 // hold leaves a query as it is. The queries that it reads have to stay too, or it would have to follow them.

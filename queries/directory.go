@@ -60,6 +60,17 @@ func (d *directory) QueriesNaming(name string) (names []string) {
 	return names
 }
 
+// queriesSpelling returns the queries whose SQL has a name that has been taken for a table with another case.
+func (d *directory) queriesSpelling(name string) (names []string) {
+	all, _ := d.catalogue.All() // as in QueriesNaming
+	for _, q := range all {
+		if pins := newest(q).SQL; pins != nil && pins.Tables[name] != nil && pins.Tables[name].Name != name {
+			names = append(names, q.Name)
+		}
+	}
+	return names
+}
+
 // Touched returns what a query reads and writes, nothing if its spec can no longer be parsed. If there is no such
 // query, the error is NotFound "unknown_query".
 func (d *directory) Touched(name string) (Touched, error) {

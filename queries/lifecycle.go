@@ -134,7 +134,7 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		e := q.Entry
 		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
-		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted = nil, nil, "", nil, true
+		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
 		if err := lc.env.pinAgain(ctx, q, &e.Version); err != nil {
 			return true, err
 		}

@@ -176,9 +176,9 @@ func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 }
 
 // followWriters starts a rebuild of a query with the same spec if one of the queries that it reads has been rebuilt or
-// restarted. A rebuild that is under way begins again.
+// restarted, or if one of its tables has been truncated. A rebuild that is under way begins again.
 func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
-	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" {
+	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
 		return false, err
 	}
 	return true, rb.rebuildAgain(ctx, q)

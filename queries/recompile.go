@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/internal/fault"
 	"leat/queries/catalogue"
@@ -72,9 +73,28 @@ func (c *compiler) planAgain(
 	default:
 		return nil, refusal, nil
 	}
+	if pins != q.SQL && q.SchemasOf != nil {
+		parsed, _ := names.Parse(q.Spec) // it has just been compiled
+		if misfit := checkCreatorMayRead(q, touchedBy(parsed, nil)); misfit != nil {
+			return nil, misfit, nil
+		}
+	}
 	next.Zones, next.Tables, next.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
 	next.SQL, next.Reads = p.SQLPins(), p.Reads()
 	return p, nil, nil
+}
+
+// checkCreatorMayRead returns an error if a query whose creator was limited to some prefixes would begin to read a
+// topic outside them. Otherwise a view that someone else replaces could send foreign rows to the sink of that query.
+func checkCreatorMayRead(q *catalogue.Query, next Touched) error {
+	present := touchedByVersion(q).Topics
+	for _, topic := range next.Topics {
+		covers := func(prefix string) bool { return strings.HasPrefix(topic, prefix) }
+		if !slices.Contains(present, topic) && !slices.ContainsFunc(q.SchemasOf, covers) {
+			return fmt.Errorf("it would read topic %q, which the token that has created it does not cover", topic)
+		}
+	}
+	return nil
 }
 
 // checkView returns the error that a SELECT from a view would get while it is bound.

@@ -13,6 +13,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 )
 
@@ -34,6 +35,8 @@ type Redefinition struct {
 	// If Replace is not set, the name has to be free.
 	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
 	Replace bool
+	// Check, if it is set, is called with Declare in each attempt. No other change takes effect between it and the commit.
+	Check func() error
 	// Spec is the new spec of an existing query.
 	Spec []byte
 	// Erase deletes the records of Topic. It is called when the queries that read them have been checked.
@@ -71,26 +74,31 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	if change.Declare != nil && r.compiler.releases.beside04(ctx) {
 		return result, errBeside04(plan.LacksSQL)
 	}
-	var declared, basis *sqltable.Definition // basis is the declaration from which the other has been made
+	var basis, declared *sqltable.Definition // the declaration that is replaced, and the new one
+	erased := false
 	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
 		c := &cascade{redefiner: r, ctx: ctx, change: &change, txn: t, ids: ids}
 		switch {
 		case change.Declare != nil:
 			if basis, declared, err = r.declare(ctx, &change, basis, declared); err == nil {
-				err = c.declare(declared)
+				err = c.declare(declared, basis == nil)
 			}
 		case change.Spec != nil:
 			err = c.respecify()
 		default:
 			if err = c.run(); err == nil {
-				err = change.Erase()
+				erased, err = true, change.Erase()
 			}
 		}
 		result = c.result
 		return len(t.Puts) == 0, err
 	}
 	if change.Erase != nil {
-		return result, r.catalogue.ChangeSlowly(ctx, prepare)
+		if err = r.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
+			err = sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "records of %q may have been deleted, but its "+
+				"materialized views may still have their rows: %s", change.Name, reasonOf(err)).WithHint("Repeat the statement.")
+		}
+		return result, err
 	}
 	if change.Declare != nil { // the topic is created outside the transaction, for which other changes may wait
 		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
@@ -104,7 +112,8 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	return result, err
 }
 
-// declare returns the present declaration and the one to be stored. basis and declared are its earlier results, or nil.
+// declare returns the present declaration and the one to be stored. basis and declared are the results of the previous
+// call, or nil. They are returned again if the present declaration has not changed since.
 func (r *redefiner) declare(
 	ctx context.Context, change *Redefinition, basis, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {
@@ -120,12 +129,18 @@ func (r *redefiner) declare(
 	return present, next, err
 }
 
-// declare stores a declaration, and makes its dependents follow.
-func (c *cascade) declare(d *sqltable.Definition) error {
+// declare stores a declaration, and makes its dependents follow. isNew says that it replaces none.
+func (c *cascade) declare(d *sqltable.Definition, isNew bool) error {
+	if c.change.Check != nil {
+		if err := c.change.Check(); err != nil {
+			return err
+		}
+	}
 	if err := c.compiler.tables.Put(c.txn, d, c.change.Replace); err != nil {
 		return err
 	}
-	if _, isTopic := c.compiler.topics.Topic(d.Name); !c.change.Replace && (!isTopic || d.MadeTopic != 0) {
+	_, isTopic := c.compiler.topics.Topic(d.Name)
+	if isNew && (!isTopic || d.MadeTopic != 0) && c.directory.queriesSpelling(d.Name) == nil {
 		return nil // the name has meant nothing so far
 	}
 	return c.run()

@@ -1,9 +1,11 @@
 package queries
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
 )
@@ -77,4 +79,21 @@ func roleOf(e relation.Expr, groups relation.Aggregate) string {
 		return relation.WindowEnd
 	}
 	return role
+}
+
+// addDefinitions adds what the status says about the definitions and the name of the current version of a query.
+func (sr *statusReader) addDefinitions(s *Status, q *catalogue.Query) {
+	s.Outdated = sr.env.outdated(q)
+	if s.Outdated == "" && s.Rebuild != nil && s.Rebuild.State == stateFailed && q.SQL != nil {
+		s.Outdated = fmt.Sprintf(`view %q is outdated, because its rebuild has failed; "rebuild" in its status has the error`,
+			q.Name)
+	}
+	if topic, exists := sr.topics.Topic(q.Name); exists && !topic.Internal && !sr.env.isDeclared(q.Name) {
+		s.NameWarning = q.NameWarning(topic)
+	}
+	for _, text := range []string{s.Outdated, s.NameWarning} {
+		if text != "" {
+			s.Warnings = append(slices.Clip(s.Warnings), text)
+		}
+	}
 }

@@ -180,8 +180,9 @@ type statusEnv struct {
 	addStale     func(s *Status, q *catalogue.Query)
 	sinksTo      func(topic string) ([]catalogue.Sink, error) // writers.Index.SinksTo
 	textWarnings func(q *catalogue.Query) []string            // sqlcatalog.Catalog.TextWarnings
-	outdated     func(q *catalogue.Query) string              // sqlcatalog.Catalog.Outdated
-	describeCopy func(id string) CopyStatus                   // ManagerConfig.DescribeCopy; it may be nil
+	isDeclared   func(name string) bool
+	outdated     func(q *catalogue.Query) string // sqlcatalog.Catalog.Outdated
+	describeCopy func(id string) CopyStatus      // ManagerConfig.DescribeCopy; it may be nil
 }
 
 // statusReader makes the status of a query from its documents and logs, and from its run if that is on this node. It is

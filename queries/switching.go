@@ -2,14 +2,12 @@ package queries
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -32,7 +30,7 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		follows := outdated != "" ||
+		follows := outdated != "" || newest(q).Truncated != nil ||
 			slices.ContainsFunc(q.WriterNames(), func(writer string) bool { return slices.Contains(pending, writer) })
 		if q.Rebuild != nil && !follows {
 			if s, err := r.status(q.Rebuild, false); err == nil && s.State == stateFailed {
@@ -46,6 +44,23 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	return pending, nil
 }
 
+// WithWriters returns the name of a query, and those of the queries that it reads directly or through others.
+func (r *redefiner) WithWriters(name string) []string {
+	names := []string{name}
+	for i := 0; i < len(names); i++ {
+		q, err := r.catalogue.Find(names[i])
+		if err != nil { // it has been deleted, and so is not rebuilt
+			continue
+		}
+		for _, writer := range q.WriterNames() {
+			if !slices.Contains(names, writer) {
+				names = append(names, writer)
+			}
+		}
+	}
+	return names
+}
+
 // inOrder returns those of some queries that exist, each after those that it reads.
 func (r *redefiner) inOrder(names []string) ([]*catalogue.Query, error) {
 	wanted := map[string]bool{}
@@ -56,10 +71,42 @@ func (r *redefiner) inOrder(names []string) ([]*catalogue.Query, error) {
 	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return !wanted[q.Name] }), err
 }
 
+// Unsettled returns the names of the queries that do not run with the present definitions yet, and those of all
+// queries, views and tables on which they depend.
+func (r *redefiner) Unsettled() (map[string]bool, error) {
+	all, err := r.catalogue.All()
+	byName, names := map[string]*catalogue.Query{}, map[string]bool{}
+	for _, q := range all {
+		byName[q.Name] = q
+	}
+	var add func(q *catalogue.Query)
+	add = func(q *catalogue.Query) {
+		if q == nil {
+			return
+		}
+		delete(byName, q.Name)
+		names[q.Name] = true
+		if pins := newest(q).SQL; pins != nil {
+			for _, d := range pins.Tables {
+				names[d.Name] = true
+			}
+		}
+		for _, writer := range q.WriterNames() {
+			add(byName[writer])
+		}
+	}
+	for _, q := range all {
+		if !r.IsSettled(q) {
+			add(byName[q.Name])
+		}
+	}
+	return names, err
+}
+
 // IsSettled reports whether a query runs with the present definitions of itself and of all that it reads directly.
 func (r *redefiner) IsSettled(q *catalogue.Query) bool {
 	writer, err := r.catalogue.Outdated(q)
-	return err == nil && writer == "" && q.Rebuild == nil && r.compiler.tables.Outdated(q) == ""
+	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && r.compiler.tables.Outdated(q) == ""
 }
 
 func errRebuildFailed(name, cause string) error {
@@ -85,50 +132,6 @@ func (r *redefiner) AwaitSwitch(ctx context.Context, names []string) (pending []
 		case <-r.editor.clock.After(failureCheck + time.Duration(len(names))*time.Millisecond):
 		case <-ctx.Done():
 			return pending, nil
-		}
-	}
-}
-
-// BrokenViews returns a warning for each view that mentions a query, and does not work with the newest version of that
-// query or without it. It leaves out the names that the caller may not read.
-func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
-	views, _ := r.compiler.tables.ViewsMentioning(query) // the change has been made, so an error is no reason to fail
-	if views == nil {
-		return nil
-	}
-	future := r.compiler.forecast()
-	if q, err := r.catalogue.Find(query); err == nil && future.switchTo(ctx, q, newest(q).Version) != nil {
-		return nil
-	}
-	for _, d := range views {
-		misfit := future.checkView(withoutAccess(ctx), d.Name)
-		if misfit == nil || fault.Retryable(misfit) || ctx.Err() != nil {
-			continue
-		}
-		text := fmt.Sprintf("view %q no longer works: %s; replace it or drop it", d.Name, reasonOf(misfit))
-		if fault.KindOf(future.checkView(ctx, d.Name)) == fault.Forbidden {
-			text = "a view that the token does not cover no longer works"
-		}
-		if !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
-	}
-	return warnings
-}
-
-// addDefinitions adds what the status says about the definitions and the name of the current version of a query.
-func (sr *statusReader) addDefinitions(s *Status, q *catalogue.Query) {
-	s.Outdated = sr.env.outdated(q)
-	if s.Outdated == "" && s.Rebuild != nil && s.Rebuild.State == stateFailed && q.SQL != nil {
-		s.Outdated = fmt.Sprintf(`view %q is outdated, because its rebuild has failed; "rebuild" in its status has the error`,
-			q.Name)
-	}
-	if topic, exists := sr.topics.Topic(q.Name); exists && !topic.Internal {
-		s.NameWarning = q.NameWarning(topic)
-	}
-	for _, text := range []string{s.Outdated, s.NameWarning} {
-		if text != "" {
-			s.Warnings = append(slices.Clip(s.Warnings), text)
 		}
 	}
 }

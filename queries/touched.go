@@ -128,8 +128,8 @@ func checkTable(ctx context.Context, name string) error {
 	return checkAccess(ctx, name, Touched{Topics: []string{name}, Table: true})
 }
 
-// withoutAccess removes the limits set by WithAccess and WithSchemasOf. It is for the dependents of a change, which
-// have the rights of their own creators.
+// withoutAccess removes the limits set by WithAccess and WithSchemasOf. It is for the dependents of a change, to
+// which the limits of the caller do not apply. checkCreatorMayRead applies their own.
 func withoutAccess(ctx context.Context) context.Context {
 	return context.WithValue(WithSchemasOf(ctx, nil), accessKey{}, nil)
 }

@@ -57,7 +57,7 @@ func (m *Manager) wireReading() {
 	m.statusReader = &statusReader{
 		env: statusEnv{
 			findRun: findRun, readers: m.Readers, addStale: m.addStale, sinksTo: m.runner.writers.SinksTo,
-			textWarnings: m.tables.TextWarnings, outdated: m.tables.Outdated,
+			textWarnings: m.tables.TextWarnings, outdated: m.tables.Outdated, isDeclared: m.tables.IsDeclared,
 			describeCopy: c.DescribeCopy, nodeOf: c.nodeOf,
 		},
 		node: node, topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue,

@@ -93,6 +93,9 @@ type Version struct {
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`
+	// Truncated has the topics of the version whose records TRUNCATE has deleted. The query is then rebuilt, even if the
+	// rebuild that the statement has started is cancelled.
+	Truncated []string `json:"truncated,omitempty"`
 	// Sweep says whether the keys that only this version has written are still in its sink. It is absent in the current
 	// version, and in those that release 0.3 or an older one has replaced.
 	Sweep SweepState `json:"sweep,omitempty"`

@@ -193,7 +193,6 @@ func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.De
 // isAboutRow reports whether an error, which may be nil, is a data exception or the violation of a constraint.
 func isAboutRow(err error) bool {
 	e := sqlstate.As(err)
-
 	return e != nil && (e.Code[:2] == "22" || e.Code[:2] == "23")
 }
 
@@ -215,50 +214,4 @@ func (e *execution) readColumns(ctx context.Context, d *sqltable.Definition, col
 		_, err = e.rows(ctx, q, func([]codecs.Value) error { return nil })
 	}
 	return sqlstate.Moved(err, math.MinInt32)
-}
-
-// truncate executes TRUNCATE. Each table is emptied by itself.
-func (e *execution) truncate(ctx context.Context, c *sql.Truncate) error {
-	for _, name := range c.Tables {
-		o, err := e.locate(ctx, name)
-		if err != nil {
-			return err
-		}
-		table, err := e.writable(ctx, o.Name)
-		if err == nil && table.Key != nil {
-			_, err = e.write(ctx, "DELETE", o, func(w *writer) error { return w.delete(ctx, sql.DeleteAll(o)) })
-		} else if err == nil {
-			err = e.erase(ctx, table)
-		}
-		if err != nil {
-			return sqlstate.At(err, o.At)
-		}
-	}
-	return nil
-}
-
-// erase deletes the records of a table without a key, and rebuilds the queries that read its topic.
-func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error {
-	if err := e.administer(table.Name, table.Topic); err != nil {
-		return err
-	}
-	partitions, err := e.partitionsOf(ctx, table.Topic)
-	if err != nil || !slices.ContainsFunc(partitions, func(p bus.Partition) bool { return p.End() > 0 }) {
-		return err
-	}
-	for _, p := range partitions {
-		if p.Delayed > 0 {
-			return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was deleted, because an open transaction withholds "+
-				"records of %q", table.Name).
-				WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
-		}
-	}
-	erase := func() (err error) {
-		for i := 0; i < len(partitions) && err == nil; i++ {
-			_, _, err = e.config.Records.DeleteBefore(ctx, table.Topic, int32(i), partitions[i].Next)
-		}
-		return err
-	}
-	defer e.leaveMoment()
-	return e.redefine(Limited(ctx, e.definer), queries.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
 }

@@ -72,7 +72,48 @@ func TestTruncate(t *testing.T) {
 		n.want(`INSERT INTO plain VALUES (5); SELECT * FROM a, c, rows, plain`, "0|1|5|5")
 	}
 	n.want(`CREATE OR REPLACE MATERIALIZED VIEW b AS SELECT sum(v) AS count FROM plain; TABLE c`, "5") // nothing is lost
-	n.want(`TRUNCATE b`, "42809 at b")
+	n.want(`TRUNCATE plain, b`, "42809 at b")
+	n.want(`CREATE TABLE few (v int) WITH (topic = 'plain', filter = 'v = 1'); TRUNCATE few`, "0A000…")
+	n.want(`TABLE plain`, "5")
+}
+
+func TestTruncateRebuildsAnOutdatedView(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (3); CREATE VIEW kept AS TABLE s;
+		CREATE MATERIALIZED VIEW m AS SELECT sum(v) FROM kept; CREATE MATERIALIZED VIEW sent WITH (sink.topic = 'out') AS TABLE s;
+		SELECT * FROM m, sent`, "3|3")
+	n.want(`CREATE OR REPLACE VIEW kept AS SELECT v AS other FROM s; TRUNCATE s; CREATE OR REPLACE VIEW kept AS TABLE s;
+		INSERT INTO s VALUES (10); TABLE m`, "10")
+}
+
+// TestNewTableTakesAName: views follow when one of their names gets another meaning.
+func TestNewTableTakesAName(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE "Orders" (v int); INSERT INTO "Orders" VALUES (1); CREATE VIEW kept AS SELECT v FROM orders;
+		CREATE MATERIALIZED VIEW m AS SELECT sum(v) AS v FROM kept; CREATE MATERIALIZED VIEW above AS SELECT max(v) FROM m;
+		TABLE above`, "1")
+	n.want(`CREATE TABLE orders (v int); INSERT INTO orders VALUES (50); SELECT * FROM kept, above`, "50|50")
+	if err := n.bus.CreateTopic("m", 1); err != nil {
+		t.Fatal(err)
+	}
+	n.want(`CREATE TABLE m (v int); INSERT INTO m VALUES (99); SELECT * FROM m, above`, "99|99")
+}
+
+func TestTruncateOutlastsACancelledRebuild(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const count = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT count(*) FROM s`
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (2); `+count+`; TABLE m`, "2")
+	if err := n.manager.Pause(t.Context(), "m"); err != nil {
+		t.Fatal(err)
+	}
+	n.want(`TRUNCATE s; `+count+` WHERE v > 0; `+count, "CREATE MATERIALIZED VIEW…")
+	if err := n.manager.Resume(t.Context(), "m"); err != nil {
+		t.Fatal(err)
+	}
+	n.want(`REFRESH MATERIALIZED VIEW m; TABLE m`, "0")
 }
 
 func TestCreateTableAs(t *testing.T) {

@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"leat/codecs"
@@ -17,6 +18,20 @@ const undoTime = 10 * time.Second
 
 // copyTable executes CREATE TABLE … AS.
 func (e *execution) copyTable(ctx context.Context, c *sql.CreateTableAs) (tag string, err error) {
+	for range maxBindings {
+		if tag, err = e.copyOnce(ctx, c); !errors.Is(err, errReplaced) {
+			return tag, err
+		}
+	}
+	return "", sqlstate.Errorf(sqlstate.SerializationFailure, "%v", errReplaced)
+}
+
+// errReplaced has no SQLSTATE, so that the writer does not try again with the same SELECT.
+var errReplaced = errors.New("a view was rebuilt while the statement was reading it")
+
+// copyOnce returns errReplaced, and leaves no table, if a view that it reads is rebuilt after the SELECT has been
+// bound.
+func (e *execution) copyOnce(ctx context.Context, c *sql.CreateTableAs) (tag string, err error) {
 	const withoutRows = "CREATE TABLE AS"
 	o, err := e.locateNew(ctx, c.Object)
 	d := &sqltable.Definition{Name: sqltable.NameOf(o.Name), Kind: sqltable.Declared}
@@ -41,10 +56,14 @@ func (e *execution) copyTable(ctx context.Context, c *sql.CreateTableAs) (tag st
 	}
 	o.At = -1 // no name in the SELECT means the new table
 	tag, err = e.write(ctx, "SELECT", o, func(w *writer) error {
-		return w.read(ctx, q, func(row []codecs.Value) error {
+		err := w.read(ctx, q, func(row []codecs.Value) error {
 			_, err := w.put(row)
 			return err
 		})
+		if w.rebind {
+			w.rebind, err = false, errReplaced
+		}
+		return err
 	})
 	if err != nil {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)

@@ -166,7 +166,13 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 	if err = d.Check(); err == nil {
 		d.Columns = d.Columns[:len(c.Columns)] // the others keep their names, even if a topic gets other members
 		d.Select = q.WithFullNames(c.Text, c.TextAt)
-		err = e.redefine(ctx, queries.Redefinition{Name: d.Name, Declare: constant(d), Replace: replace, Lenient: true})
+		stillBinds := func() error { // its tables may have been changed since
+			_, _, err := e.bindView(ctx, c.Select, path, true)
+			return err
+		}
+		err = e.redefine(ctx, queries.Redefinition{
+			Name: d.Name, Declare: constant(d), Check: stillBinds, Replace: replace, Lenient: true,
+		})
 	}
 	return e.created(err, c.Object, false, c.Options)
 }
@@ -266,6 +272,9 @@ func (e *execution) withFullNames(ctx context.Context, c *sql.CreateView) (strin
 	path := sql.PathOf(e.Settings)
 	ownNames := c.Options.Members["with"] != nil || c.Options.Members["tables"] != nil // these mean what they do in a spec
 	if e.Settings.Style() == (sqltype.Style{}) && (ownNames || path.Schemas == nil && !mayNameDatabase(c.Text)) {
+		if path.Schemas != nil {
+			e.warn(`search_path does not apply to a materialized view with the option "tables" or "with"`)
+		}
 		return c.Text, nil
 	}
 	catalog := e.queries.Tables(ctx, false)

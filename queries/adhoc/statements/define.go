@@ -8,14 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"leat/log/bus"
 	"leat/queries"
-	"leat/queries/adhoc/snapshot"
-	"leat/queries/adhoc/tablewrite"
-	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // define executes a statement that changes definitions. The right to read alone counts for nothing in these.
@@ -48,43 +43,6 @@ func (e *execution) define(ctx context.Context, command any) (tag string, _ erro
 	return "", fmt.Errorf("unknown command %T", command)
 }
 
-// Converge executes a CREATE or a DROP. If the object of a CREATE exists, it gets that definition, and a dependent that
-// cannot follow is an error. Converge does not wait for rebuilds. The warnings of its result are the notices.
-func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (result queries.Redefined, err error) {
-	var to collector
-	err = x.doStatement(ctx, r, &s, &to, func(ctx context.Context, e *execution) error {
-		e.converged = &result
-		_, err := e.define(ctx, s.Command)
-		return err
-	})
-	result.Warnings = to.current.Notices
-	return result, err
-}
-
-// Over returns an executor for Converge that changes the definitions of another manager, which has other topics.
-func (x *Executor) Over(m *queries.Manager, topics KnownTopics) *Executor {
-	c := x.config
-	c.Queries, c.Log = m, logOver{c.Log, topics}
-	return New(c)
-}
-
-// KnownTopics are the topics of Executor.Over.
-type KnownTopics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, partition int32) (bus.Partition, error)
-}
-
-type logOver struct {
-	tablewrite.Log
-	topics KnownTopics
-}
-
-func (l logOver) Topic(name string) (bus.Topic, bool) { return l.topics.Topic(name) }
-
-func (l logOver) Partition(topic string, p int32) (bus.Partition, error) {
-	return l.topics.Partition(topic, p)
-}
-
 // redefine makes a change, and waits until the views that depend on it have switched.
 func (e *execution) redefine(ctx context.Context, change queries.Redefinition) error {
 	change.AllowLoss = e.AllowLoss || e.Settings.AllowsLoss()
@@ -99,7 +57,7 @@ func (e *execution) redefine(ctx context.Context, change queries.Redefinition) e
 		return nil
 	}
 	if others := slices.DeleteFunc(result.Rebuilt, func(n string) bool { return n == change.Name }); len(others) > 0 {
-		e.notify("the change rebuilds " + spec.QuotedList(others))
+		e.notify("the change rebuilds " + listed(others))
 	}
 	err = e.awaitSwitch(ctx, result.Awaited)
 	if s := sqlstate.As(err); s != nil && change.Lenient {
@@ -107,6 +65,16 @@ func (e *execution) redefine(ctx context.Context, change queries.Redefinition) e
 		return nil
 	}
 	return err
+}
+
+// listed returns some names for a message, and the number of the others.
+func listed(names []string) string {
+	const most = 10
+	shown := `"` + strings.Join(names[:min(len(names), most)], `", "`) + `"`
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", shown, len(names)-most)
+	}
+	return shown
 }
 
 // beforeTimeout returns a context that ends early enough for the statement to say what it has been waiting for.
@@ -130,56 +98,8 @@ func (e *execution) awaitSwitch(ctx context.Context, names []string) (err error)
 		return cmp.Or(err, ctx.Err())
 	}
 	return sqlstate.Errorf(sqlstate.QueryCanceled, "the change is stored, but the rebuild of %s has not finished within %v",
-		spec.QuotedList(names), e.Timeout).WithHint(`It continues, and the view has its earlier rows until then. `+
+		listed(names), e.Timeout).WithHint(`It continues, and the view has its earlier rows until then. `+
 		`Repeat the statement to wait again; "leat query show %s" has the progress.`, names[0])
-}
-
-// refresh executes REFRESH MATERIALIZED VIEW.
-func (e *execution) refresh(ctx context.Context, c *sql.Refresh) error {
-	e.changedNothing()
-	o, err := e.existing(ctx, c.Object, sql.KindMaterializedView, "REFRESH")
-	if err == nil {
-		err = e.awaitSwitch(ctx, []string{o.name})
-	}
-	patience, cancel := e.beforeTimeout(ctx)
-	defer cancel()
-	for err == nil {
-		var behind bool
-		var notices snapshot.Notices
-		if behind, err = e.isBehind(ctx, o.name, &notices); err != nil || !behind {
-			e.notify(notices...)
-			break
-		}
-		why := strings.Join(notices, "; ")
-		if status, _ := e.queries.Get(ctx, o.name); status.State == "paused" || status.State == "failed" {
-			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "%s", why)
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-patience.Done():
-			return cmp.Or(ctx.Err(), error(sqlstate.Errorf(sqlstate.QueryCanceled, "%s has not caught up within %v: %s", o,
-				e.Timeout, why)))
-		}
-	}
-	return err
-}
-
-// isBehind waits a short time for a materialized view, and reports whether it still lacks earlier writes.
-func (e *execution) isBehind(ctx context.Context, name string, notices *snapshot.Notices) (bool, error) {
-	d, err := e.queries.Resolve(ctx, sqltable.Request{Name: name, Kind: sqltable.Query})
-	if err != nil {
-		return false, err
-	}
-	tables := []snapshot.Table{{Definition: d}}
-	patience := snapshot.Patience{Most: min(time.Second, e.Timeout/20)}
-	if err := e.awaitSources(ctx, tables); err != nil {
-		return false, err
-	}
-	moment, err := e.queries.Snapshots().Await(ctx, tables, patience, notices)
-	if hasState(err, sqlstate.SerializationFailure) { // it has just been rebuilt
-		return true, nil
-	}
-	return moment.IsBehind(), err
 }
 
 // createIndex only checks that the table exists.

@@ -107,9 +107,10 @@ const DefaultTimeout = time.Minute
 type execution struct {
 	*Executor
 	Request
-	queries   *queries.Manager
-	to        Receiver
-	definer   Guard              // that of the request. Guard is its Reading, unless a definition is being changed.
+	queries *queries.Manager
+	to      Receiver
+	// definer is the guard as the request has given it. Guard is definer.Reading(), except while a definition is changed.
+	definer   Guard
 	converged *queries.Redefined // gets the result of Converge; nil for any other call
 	target    *sql.Object        // the table that the current statement changes, if any
 	place     chan struct{}      // running or writing if it has been admitted, and otherwise nil

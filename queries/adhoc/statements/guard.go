@@ -47,14 +47,17 @@ func Limited(ctx context.Context, g Guard) context.Context {
 }
 
 // audience returns what the client may be told about objects that it has not named itself.
-func (e *execution) audience() *queries.Audience {
-	if e.Guard.CheckTouched("", queries.Touched{}) == nil { // only a token without a prefix covers this
+func (e *execution) audience() *queries.Audience { return AudienceOf(e.Guard, e.queries) }
+
+// AudienceOf returns the audience of a client with a guard, which may be nil.
+func AudienceOf(g Guard, m *queries.Manager) *queries.Audience {
+	if g == nil || g.CheckTouched("", queries.Touched{}) == nil { // only a token without a prefix covers this
 		return nil
 	}
 	return &queries.Audience{
-		Touched:     e.queries.Touched,
-		CoversQuery: func(t queries.Touched) bool { return e.Guard.CheckTouched("", t) == nil },
-		CoversName:  func(name string) bool { return e.Guard.Allows(Read, name) || e.Guard.Allows(Write, name) },
+		Touched:     m.Touched,
+		CoversQuery: func(t queries.Touched) bool { return g.CheckTouched("", t) == nil },
+		CoversName:  func(name string) bool { return g.Allows(Read, name) || g.Allows(Write, name) },
 	}
 }
 

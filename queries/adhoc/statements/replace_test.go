@@ -175,6 +175,9 @@ func TestSinkWithoutKeyHoldsItsWriters(t *testing.T) {
 	n.wantNamed(Request{SQL: `TRUNCATE s`}, "55000")
 	n.wantRebuilt(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5`, "CREATE VIEW…", "beside")
 	n.want(`SELECT count(*) FROM s`, "2")
+	const byKey = `CREATE OR REPLACE MATERIALIZED VIEW events WITH (sink.topic = 'spread', sink.key = 'v') AS SELECT v FROM s`
+	n.want(byKey+`; SELECT count(*) FROM events`, "2")
+	n.wantNamed(Request{SQL: byKey + ` WHERE v > 0`}, "55000", "a second time")
 }
 
 func TestForeignDependent(t *testing.T) {
@@ -217,6 +220,49 @@ func TestFailedRebuild(t *testing.T) {
 	}
 }
 
+// TestFailedRebuildOfADependent: only the change that has caused a failed rebuild starts it again.
+func TestFailedRebuildOfADependent(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const strict, failing = "WITH (on_error = 'stop') AS SELECT max(10 / v) FROM", "CREATE OR REPLACE VIEW kept AS TABLE s"
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (0), (5); CREATE VIEW kept AS SELECT v FROM s WHERE v > 0;
+		CREATE MATERIALIZED VIEW own AS SELECT max(v) FROM s; CREATE MATERIALIZED VIEW led `+strict+` kept; TABLE led`, "2")
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE MATERIALIZED VIEW own ` + strict + ` s`}, "55000")
+	n.wantNamed(Request{SQL: failing}, "division by zero")
+	n.wantRebuilt(failing, "CREATE VIEW; the change rebuilds…", "led")
+	n.wantRebuilt(`ALTER TABLE s ALTER v SET DEFAULT 1`, "ALTER TABLE")
+	n.wantNamed(Request{SQL: `REFRESH MATERIALIZED VIEW own`}, "55000", "division by zero")
+	n.wantOf(Request{SQL: `REFRESH MATERIALIZED VIEW own`, Guard: prefixed{}}, "42501…")
+}
+
+// limitedCreator is a token that may read only the names that begin with "shop.".
+type limitedCreator struct{ prefixed }
+
+func (limitedCreator) SchemaPrefixes() []string { return []string{"shop."} }
+
+func TestDependentKeepsTheLimitsOfItsCreator(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE shop.a (v int); CREATE TABLE shop.b (v int); CREATE TABLE pay (v int); INSERT INTO shop.b VALUES (2);
+		INSERT INTO pay VALUES (900); CREATE VIEW shop.v AS TABLE shop.a`, "CREATE VIEW")
+	n.wantOf(Request{SQL: `CREATE MATERIALIZED VIEW shop.m AS SELECT max(v) FROM shop.v`, Guard: limitedCreator{}},
+		"CREATE MATERIALIZED VIEW")
+	n.wantRebuilt(`CREATE OR REPLACE VIEW shop.v AS TABLE shop.b`, "CREATE VIEW…", "shop.m")
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW shop.v AS TABLE pay`}, "the token that has created it does not cover")
+	if err := n.manager.Restart(t.Context(), "shop.m"); err != nil {
+		t.Fatal(err)
+	}
+	n.want(`TABLE shop.m`, "2…")
+}
+
+func TestViewIsCreatedWhileItsInputChanges(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int, note text)`, "CREATE TABLE")
+	change := sync.OnceFunc(func() { n.want(`ALTER TABLE s DROP note`, "ALTER TABLE") })
+	n.wantOf(Request{SQL: `CREATE VIEW gate AS SELECT note FROM s`, Guard: watchedGuard{unguarded{}, &change}}, "42703…")
+}
+
 func TestRepeatedStatementWaitsAgain(t *testing.T) {
 	t.Parallel()
 	n := withDiamond(t)
@@ -233,6 +279,7 @@ func TestRepeatedStatementWaitsAgain(t *testing.T) {
 		t.Errorf("the repetition has changed the versions from %v to %v", started, again)
 	}
 	n.want(`TABLE twice`, "22")
+	n.wantNamed(Request{SQL: `REFRESH MATERIALIZED VIEW twice`, Timeout: time.Second / 4}, "57014")
 	end(true)
 	n.want(replace+"; TABLE twice", "10")
 }
@@ -271,7 +318,10 @@ func TestReadsDuringSwitches(t *testing.T) {
 // TestStatementIsBoundAgain: a view switches after the SELECT has been bound, and before it has read a row.
 func TestStatementIsBoundAgain(t *testing.T) {
 	t.Parallel()
-	for _, c := range [][2]string{{`SELECT * FROM m, gate`, "2|3|0"}, {`INSERT INTO copy SELECT a FROM m, gate; TABLE copy`, "2"}} {
+	for _, c := range [][2]string{
+		{`SELECT * FROM m, gate`, "2|3|0"}, {`INSERT INTO copy SELECT a FROM m, gate; TABLE copy`, "2"},
+		{`CREATE TABLE made AS SELECT * FROM m, gate; TABLE made`, "2|3|0"},
+	} {
 		n := start(t, Limits{Wait: time.Minute})
 		n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE TABLE copy (a int); CREATE TABLE slow (v int);
 			CREATE MATERIALIZED VIEW m AS SELECT max(v) AS a FROM s; CREATE MATERIALIZED VIEW gate AS SELECT max(v) FROM slow;

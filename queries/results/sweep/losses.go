@@ -70,15 +70,22 @@ func (l Losses) Warnings(q, next *catalogue.Query) (warnings spec.Warnings) {
 
 // Of says what is lost if next replaces the current version of q, or returns "". That is a record which the current
 // version has read and next cannot read, or the guarantee that a sink gets each row once. The records of the topic
-// erased do not count, because the caller deletes them on purpose.
+// erased do not count, because the caller deletes them on purpose. Unlike Warnings, it reports what it cannot read.
 func (l Losses) Of(q, next *catalogue.Query, erased string) string {
 	if q.Unreadable != nil || next.Unreadable != nil {
 		return ""
 	}
-	saved, _, _ := checkpoint.Load(l.Docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
+	if err != nil {
+		return unknownLoss(err)
+	}
+	isKept := func(s *spec.Source) bool { return s.Topic != erased && !slices.Contains(q.Truncated, s.Topic) }
+	if !slices.ContainsFunc(q.Parsed.Topics(), isKept) {
+		return ""
+	}
 	for _, source := range plan.SourcesOf(next.Parsed) {
 		for i, read := range q.Parsed.Topics() {
-			if read.Topic != source.Topic || read.Topic == erased || i >= len(saved.Sources) {
+			if read.Topic != source.Topic || !isKept(read) || i >= len(saved.Sources) {
 				continue
 			}
 			if loss := l.lostOf(&source, saved.Sources[i]); loss != "" {
@@ -88,8 +95,9 @@ func (l Losses) Of(q, next *catalogue.Query, erased string) string {
 	}
 	for _, to := range next.Sinks {
 		again := func(s sink.Sink) bool { return s.Log == to.Log && s.String() == to.String() && s.Address == to.Address }
-		if to.Log == output.Results && !to.Keyed() && saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
-			return "its sink has no key, and would get all rows a second time"
+		appends := !to.Keyed() || to.Topic != "" && !next.Parsed.Rows.HasView() // the key of an event replaces nothing
+		if to.Log == output.Results && appends && saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
+			return "its sink appends rows, and would get all of them a second time"
 		}
 	}
 	return ""
@@ -108,13 +116,19 @@ func (l Losses) lostOf(source *plan.Source, read checkpoint.SourceProgress) stri
 			return recreated(topic.Name)
 		case source.Start.Kind == spec.StartLatest:
 			return `with "start": "latest" it would not read the earlier records again`
-		case err == nil:
+		case err != nil:
+			return unknownLoss(err)
+		default:
 			if g := l.gapsIn(source, at, progress.From); g != (gaps{}) {
 				return cmp.Or(g.deleted, g.compacted)
 			}
 		}
 	}
 	return ""
+}
+
+func unknownLoss(err error) string {
+	return fmt.Sprintf("it is not known whether its records still exist (%v)", err)
 }
 
 func recreated(topic string) string {

@@ -49,16 +49,19 @@ type Catalog struct {
 	config   Config
 	recent   recentQueries
 	outdated outdatedQueries
+	words    *viewWords // shared with the results of Over
 }
 
 // New returns a catalog.
-func New(c Config) *Catalog { return &Catalog{config: c} }
+func New(c Config) *Catalog {
+	return &Catalog{config: c, words: &viewWords{byKey: map[string]*wordsOfView{}}}
+}
 
 // Over returns a catalog of other documents, and of the queries in those.
 func (c *Catalog) Over(docs catalogue.Documents, queries *catalogue.Catalogue) *Catalog {
 	config := c.config
 	config.Docs, config.Queries = docs, queries
-	return New(config)
+	return &Catalog{config: config, words: c.words}
 }
 
 // lookup implements sqltable.Resolver for one call.

@@ -1,7 +1,6 @@
 package sqlcatalog
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -10,13 +9,11 @@ import (
 	"strings"
 	"sync"
 
-	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/sqltable"
-	"leat/queries/sql/sqltext"
 )
 
 // This file finds what a changed declaration means for the views and the queries that name it.
@@ -31,10 +28,7 @@ func (c *Catalog) Redeclared(v *catalogue.Query) (pins *sqltable.Pins, changed [
 	pins = v.SQL
 	for _, name := range slices.Sorted(maps.Keys(v.SQL.Tables)) {
 		stored := v.SQL.Tables[name]
-		if stored.Kind != sqltable.Declared && stored.Kind != sqltable.View && !mayBeDeclared(v, name, stored) {
-			continue
-		}
-		present, err := c.declaration(stored.Name)
+		present, err := c.declarationInPlaceOf(v, name)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -53,11 +47,29 @@ func (c *Catalog) Redeclared(v *catalogue.Query) (pins *sqltable.Pins, changed [
 	return pins, changed, nil
 }
 
-// mayBeDeclared reports whether a name that has meant a topic would now mean the declaration of that topic. It would
-// not if the statement has written topic.NAME, or if the spec declares its own tables.
-func mayBeDeclared(v *catalogue.Query, name string, stored *sqltable.Definition) bool {
-	return stored.Kind == sqltable.Topic && strings.EqualFold(name, stored.Name) && v.Parsed != nil &&
-		v.Parsed.At.Member("tables") == nil
+// declarationInPlaceOf returns the declaration that a name in the statement of a version would mean now, or nil. A new
+// declaration takes the name from a topic or a query, and from a table whose name differs from it in case.
+func (c *Catalog) declarationInPlaceOf(v *catalogue.Query, name string) (*sqltable.Definition, error) {
+	stored := v.SQL.Tables[name]
+	isDeclared := stored.Kind == sqltable.Declared || stored.Kind == sqltable.View
+	// topic.NAME and query.NAME keep their meaning, and so do the names of a spec that declares its own tables.
+	mayBeTaken := (stored.Kind == sqltable.Topic || stored.Kind == sqltable.Query) && strings.EqualFold(name, stored.Name) &&
+		v.Parsed != nil && v.Parsed.At.Member("tables") == nil
+	if !isDeclared && !mayBeTaken {
+		return nil, nil
+	}
+	if name != stored.Name {
+		if d, err := c.declaration(name); d != nil || err != nil {
+			return d, err
+		}
+	}
+	return c.declaration(stored.Name)
+}
+
+// IsDeclared reports whether a table or a view has a name.
+func (c *Catalog) IsDeclared(name string) bool {
+	d, err := c.declaration(name)
+	return d != nil || err != nil
 }
 
 // outdatedQueries keeps the results of Outdated until the catalogue changes.
@@ -93,37 +105,23 @@ func (c *Catalog) describeOutdated(name string) string {
 		return ""
 	}
 	_, changed, _ := c.Redeclared(cmp.Or(q.Rebuild, q)) // a declaration that cannot be read has its own error
-	if changed == nil {
+	if changed == nil || c.awaitsWriter(q, map[string]bool{}) {
 		return ""
 	}
 	return fmt.Sprintf(`view %q is outdated, because it runs with an earlier definition of %s %q; `+
-		`"leat query edit %[1]s --rebuild" computes it with the present one`, name, changed[0].Kind, changed[0].Name)
+		`running its CREATE OR REPLACE MATERIALIZED VIEW again computes it with the present one`, name, changed[0].Kind, changed[0].Name)
 }
 
-// ViewsMentioning returns the views that may read one of some tables or queries, directly or through other views. It
-// goes by their words, and checks no access.
-func (c *Catalog) ViewsMentioning(names ...string) (views []*sqltable.Definition, _ error) {
-	docs, err := c.config.Docs.Docs(bus.MetaShard, declarationPrefix)
-	byWord := map[string][]*sqltable.Definition{}
-	for _, doc := range docs {
-		if !bytes.Contains(doc.Value, []byte(`"select":`)) {
-			continue
+// awaitsWriter reports whether a query is going to be rebuilt, because one that it depends on is.
+func (c *Catalog) awaitsWriter(q *catalogue.Query, seen map[string]bool) bool {
+	return slices.ContainsFunc(q.WriterNames(), func(name string) bool {
+		writer, err := c.config.Queries.Find(name)
+		if err != nil || seen[name] {
+			return false
 		}
-		if d, bad := decode(doc); bad == nil { // one that cannot be decoded cannot be read either
-			for word := range sqltext.Mentions(d.Select) {
-				byWord[sqltext.LastWord(word)] = append(byWord[sqltext.LastWord(word)], d)
-			}
-		}
-	}
-	found := map[*sqltable.Definition]bool{}
-	for todo := slices.Clone(names); len(todo) > 0; todo = todo[1:] {
-		for _, d := range byWord[sqltext.LastWord(todo[0])] {
-			if !found[d] {
-				found[d], views, todo = true, append(views, d), append(todo, d.Name)
-			}
-		}
-	}
-	return views, err
+		seen[name] = true
+		return writer.Rebuild != nil || c.awaitsWriter(writer, seen)
+	})
 }
 
 // CheckView returns the error that a SELECT from a view would get while it is bound. names is as for Resolver.

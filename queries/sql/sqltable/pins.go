@@ -101,7 +101,7 @@ type ResolverFunc func(Request) (*Definition, error)
 func (f ResolverFunc) Resolve(r Request) (*Definition, error) { return f(r) }
 
 // Renewed returns the tables for a query that is computed again with the same spec. It follows the types that
-// databases and other queries have now. Declarations, views, inferred types and the planner stay as they are.
+// databases and other queries have now. Declarations, views, inferred types and the planner stay as p has them.
 func (p *Pins) Renewed(present Resolver) Resolver {
 	return p.withPlanner(present, func(r Request) (*Definition, error) {
 		d := p.find(r)

@@ -74,8 +74,8 @@ func Mentions(statement string) iter.Seq[string] {
 	}
 }
 
-// LastWord returns what Mentions has for a statement that names a table, with or without its schema. The word may also
-// be the end of a mention in quotes, to which LastWord has to be applied too.
+// LastWord returns the part of a name after its last dot, in lower case. A statement can only name a table if one of
+// its Mentions has the same LastWord, as orders, shop.orders and "shop.orders" do.
 func LastWord(name string) string { return strings.ToLower(name[strings.LastIndexByte(name, '.')+1:]) }
 
 // Bare removes the comments and semicolons around a statement or an expression, so that other text can follow it.

@@ -1,0 +1,47 @@
+package statements
+
+import (
+	"context"
+
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/adhoc/tablewrite"
+	"leat/queries/sql"
+)
+
+// Converge executes a CREATE or a DROP. If the object of a CREATE exists, it gets that definition, and a dependent that
+// cannot follow is an error. Converge does not wait for rebuilds. The warnings of its result are the notices.
+func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (result queries.Redefined, err error) {
+	var to collector
+	err = x.doStatement(ctx, r, &s, &to, func(ctx context.Context, e *execution) error {
+		e.converged = &result
+		_, err := e.define(ctx, s.Command)
+		return err
+	})
+	result.Warnings = to.current.Notices
+	return result, err
+}
+
+// Over returns an executor for Converge that changes the definitions of another manager, which has other topics.
+func (x *Executor) Over(m *queries.Manager, topics KnownTopics) *Executor {
+	c := x.config
+	c.Queries, c.Log = m, logOver{c.Log, topics}
+	return New(c)
+}
+
+// KnownTopics are the topics of Executor.Over.
+type KnownTopics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, partition int32) (bus.Partition, error)
+}
+
+type logOver struct {
+	tablewrite.Log
+	topics KnownTopics
+}
+
+func (l logOver) Topic(name string) (bus.Topic, bool) { return l.topics.Topic(name) }
+
+func (l logOver) Partition(topic string, p int32) (bus.Partition, error) {
+	return l.topics.Partition(topic, p)
+}

@@ -1,0 +1,72 @@
+package statements
+
+import (
+	"context"
+	"slices"
+
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// truncate executes TRUNCATE. It checks all names first, and then empties each table by itself.
+func (e *execution) truncate(ctx context.Context, c *sql.Truncate) (err error) {
+	names, tables := slices.Clone(c.Tables), make([]*sqltable.Definition, len(c.Tables))
+	for i, name := range c.Tables {
+		if names[i], err = e.locate(ctx, name); err == nil {
+			tables[i], err = e.truncatable(ctx, names[i].Name)
+		}
+		if err != nil {
+			return sqlstate.At(err, name.At)
+		}
+	}
+	for i, o := range names {
+		if tables[i].Key != nil {
+			_, err = e.write(ctx, "DELETE", o, func(w *writer) error { return w.delete(ctx, sql.DeleteAll(o)) })
+		} else {
+			err = e.erase(ctx, tables[i])
+		}
+		if err != nil {
+			return sqlstate.At(err, o.At)
+		}
+	}
+	return nil
+}
+
+// truncatable finds a table that the client may empty.
+func (e *execution) truncatable(ctx context.Context, name sql.Name) (*sqltable.Definition, error) {
+	table, err := e.writable(ctx, name)
+	switch {
+	case err != nil || table.Key != nil:
+		return table, err
+	case table.Options["filter"] != nil:
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "TRUNCATE would also delete the records that the filter "+
+			"of %q leaves out", table.Name).WithHint(`To delete all records, truncate a table without a filter.`)
+	}
+	return table, e.administer(table.Name, table.Topic)
+}
+
+// erase deletes the records of a table without a key, and rebuilds the queries that read its topic.
+func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error {
+	partitions, err := e.partitionsOf(ctx, table.Topic)
+	if err != nil || !slices.ContainsFunc(partitions, func(p bus.Partition) bool { return p.End() > 0 }) {
+		return err
+	}
+	for _, p := range partitions {
+		if p.Delayed > 0 {
+			return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was deleted, because an open transaction withholds "+
+				"records of %q", table.Name).
+				WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
+		}
+	}
+	erase := func() (err error) {
+		for i := 0; i < len(partitions) && err == nil; i++ {
+			_, _, err = e.config.Records.DeleteBefore(ctx, table.Topic, int32(i), partitions[i].Next)
+		}
+		return err
+	}
+	defer e.leaveMoment()
+	return e.redefine(Limited(ctx, e.definer), queries.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
+}
