@@ -68,8 +68,8 @@ type DefinitionProblem struct {
 	Hint     string `json:"hint"`
 }
 
-// ApplyDefinitions makes the cluster match some files. If the Error has the code "invalid_definitions", see
-// DefinitionProblem.
+// ApplyDefinitions makes the cluster match some files. If the Error has the code "invalid_definitions" or
+// "partly_applied", see DefinitionProblem.
 func (c *Client) ApplyDefinitions(
 	ctx context.Context, files []DefinitionFile, o ApplyOptions,
 ) (AppliedDefinitions, error) {

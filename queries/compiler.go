@@ -31,6 +31,7 @@ type compiler struct {
 	driver    func(to *sink.Target) sink.Driver
 	tables    *sqlcatalog.Catalog
 	writers   plan.WriterCheck
+	planned   plannedTables // nil outside a Trial
 }
 
 // names returns what every compilation needs. pins and schemasOf are those of plan.Names.
@@ -43,7 +44,11 @@ func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Nam
 
 // presentTables returns the tables of sources as they are now.
 func (c *compiler) presentTables(ctx context.Context) spec.SourceTables {
-	return catalogue.SourceTables{Topics: c.topics, Docs: c.docs, Fresh: ctx}
+	present := catalogue.SourceTables{Topics: c.topics, Docs: c.docs, Fresh: ctx}
+	if len(c.planned) > 0 {
+		return tablesOfTrial{c.planned, present}
+	}
+	return present
 }
 
 // others returns the queries that a spec may read.

@@ -96,15 +96,15 @@ func (r *redefiner) Unsettled() (map[string]bool, error) {
 		}
 	}
 	for _, q := range all {
-		if !r.IsSettled(q) {
+		if !r.isSettled(q) {
 			add(byName[q.Name])
 		}
 	}
 	return names, err
 }
 
-// IsSettled reports whether a query runs with the present definitions of itself and of all that it reads directly.
-func (r *redefiner) IsSettled(q *catalogue.Query) bool {
+// isSettled reports whether a query runs with the present definitions of itself and of all that it reads directly.
+func (r *redefiner) isSettled(q *catalogue.Query) bool {
 	writer, err := r.catalogue.Outdated(q)
 	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && r.compiler.tables.Outdated(q) == ""
 }

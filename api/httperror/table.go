@@ -123,6 +123,8 @@ func Table() []Entry {
 			"Change the table in the database, or the source."},
 		{"partition_closed", "503", "The topic is being deleted, or the node is stopping.", "Try again."},
 		{"partition_moving", "503", "The partition, namespace or query is still moving to another shard.", "Try again."},
+		{"partly_applied", "422", "A definition or its rebuild has failed after other changes were stored.",
+			"`changes` lists these. Correct the `problems`, and apply the files again."},
 		{"precondition_failed", "412", "`If-Match` or `If-None-Match` does not hold.", "Read the key and decide again."},
 		{"query_exists", "409", "A query with this name already exists, with a different spec.",
 			"Change it with `PUT /queries/NAME`, or choose another name."},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -41,6 +42,26 @@ func (s *Server) edit(topic *bus.TopicSettings, changes []change) (warnings map[
 		}
 	}
 	return e.warnings, nil
+}
+
+// CheckNamed checks the named settings of a topic that a client gives at once, beside its retention policy. It refuses
+// what AlterConfigs refuses.
+func CheckNamed(topic bus.TopicSettings, recordBytes int) (warnings []string, _ error) {
+	known := topicSettings(Limits{RecordBytes: recordBytes})
+	for _, name := range slices.Sorted(maps.Keys(topic.Named)) {
+		edited := bus.TopicSettings{Retention: topic.Retention, Named: bus.NamedSettings{}}
+		e := editor{known, recordBytes, &edited, map[string]string{}}
+		if err := e.apply(change{name: name, value: new(topic.Named[name])}); err != nil {
+			return nil, fmt.Errorf("the setting %.100q cannot be %.100q: %w", name, topic.Named[name], err)
+		}
+		if edited.Retention != topic.Retention {
+			e.warnings[name] = "it has no effect, because the retention policy of the topic decides"
+		}
+		if reason := e.warnings[name]; reason != "" {
+			warnings = append(warnings, fmt.Sprintf("setting %q: %s", name, reason))
+		}
+	}
+	return warnings, nil
 }
 
 func (e *editor) apply(c change) error {

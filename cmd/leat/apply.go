@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,7 +90,8 @@ func (r *applyRun) apply(ctx context.Context) error {
 	if r.format == output.FormatTable {
 		err = drawChanges(r.text(), first.Changes)
 	}
-	for last := first; err == nil && len(last.Rebuilding) > 0; {
+	last := first
+	for err == nil && len(last.Rebuilding) > 0 {
 		if err = r.awaitSwitch(ctx, last.Rebuilding); err == nil {
 			last, err = r.client.ApplyDefinitions(ctx, r.files, r.options)
 		}
@@ -97,12 +99,21 @@ func (r *applyRun) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, text := range last.Warnings {
+		if !slices.Contains(first.Warnings, text) {
+			r.warn(text)
+			first.Warnings = append(first.Warnings, text)
+		}
+	}
 	done := map[string]any{"ok": true, "changes": first.Changes, "warnings": first.Warnings}
 	return r.show(done, func(w io.Writer) error {
-		if len(first.Changes) == 0 {
-			return nil
+		switch {
+		case len(first.Changes) > 0:
+			return line("applied %s", plural(len(first.Changes), "change"))(w)
+		case len(first.Rebuilding) > 0:
+			return line("the rebuilds have finished")(w)
 		}
-		return line("applied %s", plural(len(first.Changes), "change"))(w)
+		return nil
 	})
 }
 
@@ -166,12 +177,21 @@ func drawChanges(w io.Writer, changes []client.DefinitionChange) error {
 // withProblems gives a refusal of definitions a line for each problem, which begins with its place.
 func (r *applyRun) withProblems(err error) error {
 	refused, ok := errors.AsType[*client.Error](err)
-	var body struct{ Problems []client.DefinitionProblem }
-	if !ok || refused.Code != "invalid_definitions" || json.Unmarshal(refused.JSON, &body) != nil {
+	var body struct {
+		Problems []client.DefinitionProblem
+		Changes  []client.DefinitionChange
+	}
+	if !ok || json.Unmarshal(refused.JSON, &body) != nil || body.Problems == nil {
 		return err
 	}
 	f := classify(err)
 	f.text = "the definitions are refused (invalid_definitions)"
+	if refused.Code == "partly_applied" {
+		f.text = "the definitions have been applied only in part (partly_applied)"
+	}
+	for _, c := range body.Changes {
+		f.text += fmt.Sprintf("\nstored: %s %s %s", c.Action, c.Kind, c.Name)
+	}
 	for _, p := range body.Problems {
 		f.text += "\n"
 		if p.File != "" {

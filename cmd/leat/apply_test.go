@@ -1,12 +1,15 @@
 package main
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // deployment is a node with a folder of definitions.
@@ -52,6 +55,17 @@ func (d deployment) want(exit int, text string, args ...string) {
 	if got.exit != exit || !strings.Contains(shown, text) {
 		d.t.Errorf("leat %q exits with %d and prints\n%s\nwant %d and %s", args, got.exit, shown, exit, text)
 	}
+}
+
+// await runs a statement until its output has a text.
+func (d deployment) await(statement, text string) {
+	d.t.Helper()
+	testenv.Succeeds(d.t, statement, func() error {
+		if got := leat(d.t.Context(), "", d.environment, "sql", "-o", "csv", statement); !strings.Contains(got.out+got.err, text) {
+			return errors.New(got.out + got.err)
+		}
+		return nil
+	})
 }
 
 func (d deployment) files(folder string) map[string]string {
@@ -127,6 +141,7 @@ func TestRefusedDefinitions(t *testing.T) {
 		{"topics/raw.json", `{"partitions": 1}`, "can only get more", false},
 		{"topics/raw.json", `{"key_hash": "crc32"}`, "cannot be changed", false},
 		{"topics/raw.json", `{"ttl": 1}`, `unknown member "ttl"`, false},
+		{"topics/raw.json", `{"ttl_ms": 60000, "kafka": {"typo": "1"}}`, "it is not known", false},
 		{"subjects/s.json", `{"versions": [{"schema": "{"}]}`, `version 1 of subject "s"`, false},
 		{"topics/raw.json", `{"ttl_ms": 59000}`, "for a shorter time", true},
 		{"topics/raw.json", `{"ttl_ms": 60000, "cleanup": "compact"}`, "be compacted", true},
@@ -140,6 +155,57 @@ func TestRefusedDefinitions(t *testing.T) {
 		d.write(c.path, before[c.path])
 	}
 	d.want(0, "no changes", "diff", "DIR")
+	d.write("other/package.json", "{}", "nested/queries/q.json", perHour)
+	d.want(1, "none of the files has a definition", "diff", "DIR/other", "--prune")
+	d.want(1, "its query dropped", "diff", "DIR", "--prune")
+}
+
+// TestApplyAwaitsDependents: the changed view has the form of an export, and its reader has no file.
+func TestApplyAwaitsDependents(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.want(0, "", "sql", `CREATE TABLE s (v int); INSERT INTO s VALUES (0), (5); CREATE VIEW kept AS SELECT v FROM s WHERE v > 0;
+		CREATE MATERIALIZED VIEW m WITH (on_error = 'stop') AS SELECT max(10 / v) FROM kept`)
+	d.write("kept.sql", "CREATE VIEW kept AS\nSELECT v FROM s;\n")
+	for range 2 {
+		d.want(1, "division by zero", "apply", "DIR")
+	}
+	d.write("m.sql", "CREATE MATERIALIZED VIEW m AS SELECT max(10 / v) FROM kept")
+	d.want(0, "has left out rows with errors", "apply", "DIR")
+}
+
+func TestApplySource(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	database := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off")
+	database.Query(t, `create table orders (id int primary key, amount int); create table customers (id int primary key);
+		insert into orders values (1, 7), (2, 8)`)
+	d := newDeployment(t, "--postgres=pg="+database.Address)
+	const source = `{"name": "pg", "postgres": "pg", "tables": ["orders"]}`
+	d.write("sources/pg.json", source, "a.sql", `CREATE MATERIALIZED VIEW total AS SELECT sum(amount) FROM large;
+		CREATE VIEW large AS SELECT amount FROM pg.orders WHERE amount > 5`)
+	d.want(4, "create view large (checked when its source has been applied)", "diff", "DIR")
+	d.want(0, "applied 3", "apply", "DIR")
+	d.await("TABLE total", "sum\n15\n")
+	d.want(0, "no changes", "diff", "DIR")
+	d.want(0, "wrote 3 files", "export", "DIR/.out")
+	d.want(0, "no changes", "diff", "DIR/.out")
+
+	d.write("sources/pg.json", strings.Replace(source, `"orders"`, `"orders", "customers"`, 1),
+		"b.sql", ordersFile+"CREATE VIEW wrong AS SELECT amont FROM shop.orders")
+	d.want(1, `column "amont" does not exist`, "diff", "DIR")
+	d.write("b.sql", "", "sources/pg.json", strings.Replace(source, `"orders"`, `"customers"`, 1))
+	d.want(1, "would no longer follow table", "apply", "DIR")
+	d.want(1, `would break query "total"`, "apply", "DIR", "--allow-loss")
+	d.write("sources/pg.json", strings.Replace(source, `"orders"`, `{"table": "orders", "exclude": ["amount"]}`, 1))
+	d.want(1, `would break query "total"`, "apply", "DIR")
+	d.write("a.sql", "CREATE VIEW large AS SELECT amount FROM pg.orders")
+	d.want(1, `would break view "large"`, "apply", "DIR", "--prune")
+	d.write("a.sql", "CREATE VIEW large AS SELECT id FROM pg.orders")
+	d.want(0, "applied 3", "apply", "DIR", "--prune")
+	d.await("SELECT amount FROM pg.orders", "42703")
+	d.write("sources/pg.json", source, "a.sql", "CREATE VIEW large AS SELECT amount FROM pg.orders")
+	d.want(0, "applied 2", "apply", "DIR")
 }
 
 func TestExport(t *testing.T) {

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
+	"leat/queries/adhoc/statements"
+	"leat/queries/monitor"
 	"leat/queries/sql/sqltable"
 )
 
@@ -48,14 +49,15 @@ type run struct {
 	implied func() (map[string]*sqltable.Definition, error) // site.impliedTables of the cluster
 	// numbers has the number that each version in a file of a subject has in the registry.
 	numbers map[registry.Reference]int
-	// later has the words of the objects that the trial cannot know: the tables of changed sources, and their readers.
-	later   map[string]bool
+	// later has the names of the objects that the trial cannot know: the new tables of sources, and their readers.
+	later   []string
+	defined []string         // the queries that the files define
 	changed map[identity]int // indexes of result.Changes
 }
 
 // Apply makes the cluster match some files. It changes nothing unless the trial succeeds. It is not atomic, but sending
 // the request again continues it. Errors are faults, among them Unprocessable "invalid_definitions" with the
-// "problems".
+// "problems", and "partly_applied", which also has the "changes" that have been made.
 func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	if len(request.Files) == 0 {
 		return Result{}, refusal([]Problem{{Message: "there are no files with definitions"}})
@@ -66,7 +68,7 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	}
 	r := &run{
 		Request: request, config: &s.config, result: Result{Changes: []Change{}, Warnings: []string{}},
-		numbers: map[registry.Reference]int{}, later: map[string]bool{}, changed: map[identity]int{},
+		numbers: map[registry.Reference]int{}, changed: map[identity]int{},
 	}
 	r.implied = sync.OnceValues(func() (map[string]*sqltable.Definition, error) { return cluster.impliedTables(ctx) })
 	steps, awaited, err := s.plan(ctx, r, cluster)
@@ -76,6 +78,9 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 		r.result.Rebuilding, _ = cluster.queries.Rebuilding(awaited) // the changes include a rebuild that has failed
 	default:
 		r.result.Rebuilding, err = r.execute(ctx, cluster, steps)
+	}
+	if err == nil {
+		r.warnOfQueries(ctx, cluster)
 	}
 	r.result.Rebuilding = append([]string{}, r.result.Rebuilding...)
 	return r.result, err
@@ -97,7 +102,9 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, a
 		return nil, nil, err
 	}
 	t := &trial{run: r, site: s.newTrial(r.Scope)}
-	err = t.try(ctx, ordered(steps))
+	if t.unsettled, err = cluster.queries.Unsettled(); err == nil {
+		err = t.try(ctx, ordered(steps))
+	}
 	return t.needed, t.awaited, err
 }
 
@@ -106,11 +113,15 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, a
 func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pending []string, err error) {
 	patience, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
+	made := []Change{}
 	for len(steps) > 0 {
 		s := steps[0]
 		result, failure := s.apply(ctx, cluster)
 		if failure == nil {
 			steps, pending = steps[1:], append(pending, result.Awaited...)
+			if at, changes := r.changed[s.identity()]; changes {
+				made = append(made, Change{Action: r.result.Changes[at].Action, Kind: s.kind, Name: s.name})
+			}
 			if s.identity().kind == Query && s.file != nil { // it is rebuilt when a query that it reads has switched
 				pending = append(pending, s.name)
 			}
@@ -120,11 +131,11 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 			continue
 		}
 		if pending == nil || isTemporary(ctx, failure) {
-			return nil, errPartial(ctx, s, failure)
+			return nil, errPartial(ctx, s, failure, made)
 		}
 		before := len(pending)
 		if pending, err = cluster.queries.AwaitSwitch(patience, pending); err != nil {
-			return nil, errPartial(ctx, &step{}, err)
+			return nil, errPartial(ctx, &step{}, err, made)
 		}
 		if len(pending) == before {
 			return pending, ctx.Err()
@@ -132,13 +143,30 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 	}
 	for len(pending) > 0 {
 		if pending, err = cluster.queries.AwaitSwitch(patience, pending); err != nil {
-			return nil, errPartial(ctx, &step{}, err)
+			return nil, errPartial(ctx, &step{}, err, made)
 		}
 		if patience.Err() != nil {
 			break
 		}
 	}
 	return pending, ctx.Err()
+}
+
+// warnOfQueries adds a warning for each query of the files that has failed or has left out rows.
+func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
+	audience := statements.AudienceOf(r.Guard, cluster.queries)
+	for _, name := range r.defined {
+		status, err := cluster.queries.Get(ctx, name)
+		switch {
+		case err != nil || audience.Hides(name): // a dry run has not created it
+		case status.State == "failed":
+			r.warn(audience.Text(fmt.Sprintf("query %q has failed: %s", name, status.Error)))
+		case status.Rebuild == nil:
+			for _, text := range monitor.Messages(monitor.LeftOut(name, &status.Rows)) {
+				r.warn(text)
+			}
+		}
+	}
 }
 
 // isTemporary reports whether an error says nothing about the definitions.
@@ -148,14 +176,13 @@ func isTemporary(ctx context.Context, err error) bool {
 		f.Code != "database_error"
 }
 
-// errPartial returns the error for a step that has failed on the cluster, after earlier ones may have succeeded.
-func errPartial(ctx context.Context, s *step, err error) error {
+// errPartial returns the error for a step that has failed on the cluster, after some changes have been made.
+func errPartial(ctx context.Context, s *step, err error, made []Change) error {
 	if isTemporary(ctx, err) {
 		return temporary(ctx, err)
 	}
 	p := problemOf(s, err)
-	p.Hint = strings.TrimSpace(p.Hint + " The changes before this one have been made.")
-	return refusal([]Problem{p})
+	return fault.New(fault.Unprocessable, "partly_applied", "%s", p).With("problems", []Problem{p}).With("changes", made)
 }
 
 // temporary returns the fault for an error of which isTemporary is true.

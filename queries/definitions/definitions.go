@@ -9,6 +9,7 @@ package definitions
 import (
 	"context"
 	"strings"
+	"time"
 
 	"leat/codecs/registry"
 	"leat/log/bus"
@@ -23,6 +24,11 @@ import (
 type File struct {
 	Path string `json:"path"` // within the folder, with slashes
 	Text string `json:"text"`
+}
+
+// line returns the number of the line with an offset.
+func (f *File) line(offset int) int {
+	return 1 + strings.Count(f.Text[:min(offset, len(f.Text))], "\n")
 }
 
 // The folders of an export. SQL may be in any folder.
@@ -86,6 +92,8 @@ type Config struct {
 	Formats       func(*registry.Registry) plan.Formats
 	Sources       Sources
 	MaxPartitions int32 // of a topic
+	// CheckKafka checks the settings of a topic that have Kafka's names.
+	CheckKafka func(bus.TopicSettings) (warnings []string, _ error)
 }
 
 // Service exports and applies definitions. It is safe for concurrent use.
@@ -129,11 +137,14 @@ type site struct {
 
 // cluster returns the site of the cluster, and a context with the rights of the client.
 func (s *Service) cluster(ctx context.Context, scope Scope) (*site, context.Context, error) {
+	const patience = 10 * time.Second // as for other requests; the call itself may take much longer
 	c := &s.config
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	return &site{
 		Scope: scope, queries: c.Queries, statements: c.Statements, topics: c.Topics, subjects: c.Subjects,
 		sources: c.Sources, madeTopics: map[string]uint64{},
-	}, statements.Limited(ctx, scope.Guard), c.Topics.Barrier(ctx, bus.MetaShard)
+	}, statements.Limited(ctx, scope.Guard), c.Topics.Barrier(limited, bus.MetaShard)
 }
 
 // newTrial returns a site that begins with the definitions of the cluster.

@@ -36,9 +36,8 @@ type step struct {
 // object is the part of a step that depends on its kind. Its methods are called for the trial, and then for the
 // cluster.
 type object interface {
-	// show returns the present definition as an export has it, "" if there is none. settled is false if the step has to
-	// run even if that is the wanted one.
-	show(ctx context.Context, at *site) (text string, settled bool, err error)
+	// show returns the present definition as an export has it, "" if there is none.
+	show(ctx context.Context, at *site) (text string, err error)
 	// apply may be called again after it has failed.
 	apply(ctx context.Context, at *site) (queries.Redefined, error)
 }
@@ -59,6 +58,9 @@ func (r *run) readFiles() ([]*step, error) {
 		f.Text = withUnixLines(strings.TrimPrefix(f.Text, "\ufeff"))
 		in.read(&f)
 	}
+	if in.steps == nil && in.problems == nil && in.outside == 0 {
+		return nil, refusal([]Problem{{Message: "none of the files has a definition; " + whereDefinitionsAre}})
+	}
 	in.checkDistinct()
 	in.checkPartitions()
 	if in.outside > 0 {
@@ -67,6 +69,9 @@ func (r *run) readFiles() ([]*step, error) {
 	}
 	return in.steps, refusal(in.problems)
 }
+
+const whereDefinitionsAre = "definitions are in files *.sql, and in files *.json in the top-level folders " +
+	queryFolder + ", " + sourceFolder + ", " + topicFolder + " and " + subjectFolder
 
 func (in *reader) read(f *File) {
 	folder, _, _ := strings.Cut(f.Path, "/")
@@ -82,9 +87,10 @@ func (in *reader) read(f *File) {
 		err = in.readSubject(f)
 	case extension == ".json" && folder == sourceFolder:
 		err = in.readSource(f)
+	case in.Prune && strings.Contains(f.Path, "/"+queryFolder+"/"):
+		err = errors.New("the file would be left out, and its query dropped; " + whereDefinitionsAre)
 	default:
-		in.warn(fmt.Sprintf("file %q is left out: definitions are in files *.sql, and in files *.json in the folders %s, "+
-			"%s, %s and %s", fault.Clip(f.Path, 200), queryFolder, sourceFolder, topicFolder, subjectFolder))
+		in.warn(fmt.Sprintf("file %q is left out; %s", fault.Clip(f.Path, 200), whereDefinitionsAre))
 	}
 	if err != nil {
 		in.problems = append(in.problems, problemOf(&step{file: f}, err))
@@ -98,6 +104,9 @@ func (in *reader) add(s *step) {
 	}
 	s.word = cmp.Or(s.word, sqltext.LastWord(s.name))
 	in.steps = append(in.steps, s)
+	if s.identity().kind == Query {
+		in.defined = append(in.defined, s.name)
+	}
 }
 
 // identity is equal for two steps if they cannot both have their way.
@@ -120,7 +129,8 @@ func (in *reader) checkDistinct() {
 	first := map[identity]*step{}
 	for _, s := range in.steps {
 		if other := first[s.identity()]; other != nil {
-			in.problems = append(in.problems, problemOf(s, fmt.Errorf("%q is defined in %s too", s.name, other.file.Path)))
+			in.problems = append(in.problems, problemOf(s, fmt.Errorf("%q is defined in %s too, at line %d", s.name,
+				other.file.Path, other.file.line(other.at))))
 		}
 		first[s.identity()] = s
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
@@ -41,12 +40,17 @@ func problemOf(s *step, err error) Problem {
 	case isSyntax:
 		p.Line = syntax.Line
 	}
-	if p.SQLState == sqlstate.DependentObjectsStillExist && s.file != nil {
+	switch {
+	case p.SQLState == sqlstate.DependentObjectsStillExist && s.file == nil:
+		p.Hint = "Add a file for it, or remove the file of what depends on it."
+	case p.SQLState == sqlstate.DependentObjectsStillExist:
 		p.Hint += " To rename a column that is in use, add the new one and change its readers first, and remove the old " +
 			"one in a second run."
+	case p.SQLState == sqlstate.DuplicateTable && (s.kind == View || s.kind == MaterializedView):
+		p.Hint = "With --prune, a view or a query of another kind is dropped first."
 	}
 	if s.file != nil {
-		p.File, p.Line = s.file.Path, cmp.Or(p.Line, 1+strings.Count(s.file.Text[:min(offset, len(s.file.Text))], "\n"))
+		p.File, p.Line = s.file.Path, cmp.Or(p.Line, s.file.line(offset))
 	}
 	return p
 }

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries"
+	"leat/queries/adhoc/statements"
 	"leat/queries/spec"
 )
 
@@ -40,7 +41,7 @@ func (in *reader) readQuery(f *File) error {
 	return nil
 }
 
-func (q *querySpec) show(ctx context.Context, at *site) (text string, settled bool, err error) {
+func (q *querySpec) show(ctx context.Context, at *site) (text string, err error) {
 	return at.showQuery(ctx, q.name)
 }
 
@@ -58,5 +59,7 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefin
 	if err == nil {
 		result.Warnings = append(result.Warnings, at.queries.AwaitBegin(ctx, q.name)...)
 	}
-	return result, err
+	audience := statements.AudienceOf(at.Guard, at.queries)
+	result.Warnings = audience.Texts(result.Warnings)
+	return result, audience.Error(err)
 }

@@ -1,25 +1,25 @@
 package definitions
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
+	"time"
 
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/source"
-	"leat/queries/sql/sqltext"
+	"leat/queries/source/store"
 )
 
-// sourceSpec is the object of a file with the spec of a source. A trial only validates it, because the columns of its
-// tables are known once it runs. Views over these tables are checked when the cluster has the source.
+// sourceSpec is the object of a file with the spec of a source. A trial knows only the tables that the source has
+// already. Views over its new tables are checked when the cluster has them.
 type sourceSpec struct {
 	*run
 	spec      source.Spec
 	validated bool
+	tables    map[string]store.Table // see source.Accepted.Tables
 }
 
 func (in *reader) readSource(f *File) error {
@@ -32,15 +32,15 @@ func (in *reader) readSource(f *File) error {
 	return err
 }
 
-func (s *sourceSpec) show(_ context.Context, at *site) (text string, settled bool, _ error) {
+func (s *sourceSpec) show(_ context.Context, at *site) (text string, _ error) {
 	if s.validated {
-		return indented(s.spec.Written()), true, nil
+		return indented(s.spec.Written()), nil
 	}
 	status, err := at.sources.Get(s.spec.Name)
 	if fault.KindOf(err) == fault.NotFound {
-		return "", true, nil
+		return "", nil
 	}
-	return indented(status.Spec), true, err
+	return indented(status.Spec), err
 }
 
 func (s *sourceSpec) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
@@ -50,12 +50,14 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result queries.Redefi
 		}
 	}
 	if at.trial == nil {
-		_, err = at.sources.Put(ctx, s.spec, false)
+		if _, err = at.sources.Put(ctx, s.spec, false); err == nil {
+			s.awaitColumns(ctx, at)
+		}
 		return result, err
 	}
 	accepted, err := at.sources.Validate(ctx, s.spec)
 	if err == nil {
-		err = s.checkRemoved(at, accepted.Topics)
+		err = s.changeTables(ctx, at, accepted)
 	}
 	if err != nil {
 		return result, err
@@ -64,26 +66,52 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result queries.Redefi
 		result.Warnings = append(result.Warnings, w.Message)
 	}
 	for _, topic := range accepted.Topics {
-		s.later[sqltext.LastWord(topic)] = true
+		if _, exists := at.topics.Topic(topic); !exists {
+			s.later = append(s.later, topic)
+		}
 	}
-	s.validated = true
+	s.validated, s.tables = true, accepted.Tables
 	return result, nil
 }
 
-// checkRemoved checks the tables that the source has, and will no longer have.
-func (s *sourceSpec) checkRemoved(at *site, kept []string) error {
+// changeTables gives a trial the tables that the source has now, as they will be.
+func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source.Accepted) error {
 	status, _ := at.sources.Get(s.spec.Name) // a new source has no tables
+	next := map[string]*store.Table{}
 	for _, table := range status.Tables {
-		if slices.Contains(kept, table.Topic) {
-			continue
-		}
-		if !s.AllowLoss {
+		switch found, described := accepted.Tables[table.Topic]; {
+		case described:
+			next[table.Topic] = &found
+		case slices.Contains(accepted.Topics, table.Topic):
+		case !s.AllowLoss:
 			return errLoss("source %q would no longer follow table %s, and topic %q would be deleted", s.spec.Name, table.Name,
 				table.Topic)
-		}
-		if readers, err := at.queries.TopicReaders([]string{table.Topic}); readers != nil || err != nil {
-			return cmp.Or(err, fmt.Errorf("source %q cannot give up table %s, because a query reads it", s.spec.Name, table.Name))
+		default:
+			next[table.Topic] = nil
 		}
 	}
-	return nil
+	return at.trial.ChangeTables(ctx, s.spec.Name, next)
+}
+
+// awaitColumns waits until the running source has the columns that the trial has expected. If it does not get them in
+// time, as when it is paused, the step that needs one reports that.
+func (s *sourceSpec) awaitColumns(ctx context.Context, at *site) {
+	const most, pause = 30 * time.Second, 50 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	lacksColumn := func(table source.TableStatus) bool {
+		return slices.ContainsFunc(s.tables[table.Topic].Columns, func(wanted store.Column) bool {
+			return !slices.ContainsFunc(table.Columns, func(c store.Column) bool { return c.Name == wanted.Name })
+		})
+	}
+	for ctx.Err() == nil {
+		status, err := at.sources.Get(s.spec.Name)
+		if err != nil || status.State == source.Paused || !slices.ContainsFunc(status.Tables, lacksColumn) {
+			return
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
 }

@@ -48,9 +48,11 @@ func (in *reader) readSQL(f *File) error {
 			in.warn("CREATE INDEX has no effect")
 			continue
 		default:
-			return sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			refused := sqlstate.Errorf(sqlstate.FeatureNotSupported,
 				"a file of definitions can only create schemas, tables, views and materialized views").
-				WithHint(`Write each object as it is meant to be, and run other statements with "leat sql".`), parsed.Offset)
+				WithHint(`Write each object as it is meant to be, and run other statements with "leat sql".`)
+			in.problems = append(in.problems, problemOf(&step{file: f, at: parsed.Offset}, refused))
+			continue
 		}
 		in.add(&step{
 			kind: s.kind, name: s.name, file: f, at: parsed.Offset, text: parsed.Text + ";\n", mentions: wordsOf(parsed.Text),
@@ -70,28 +72,28 @@ func (r *run) dropStep(kind Kind, name string) *step {
 	return &step{kind: kind, name: name, object: dropping}
 }
 
-func (s *statement) show(ctx context.Context, at *site) (text string, settled bool, err error) {
+func (s *statement) show(ctx context.Context, at *site) (text string, err error) {
 	switch s.kind {
 	case Schema:
 		schemas, err := at.queries.Schemas(ctx)
 		if slices.Contains(schemas, s.name) {
 			text = schemaText(s.name)
 		}
-		return text, true, err
+		return text, err
 	case MaterializedView, Query:
 		return at.showQuery(ctx, s.name)
 	}
 	d, err := at.queries.Declaration(ctx, s.name)
 	if d != nil {
-		return at.declarationText(d), true, nil
+		return at.declarationText(d), nil
 	}
 	if _, isTopic := at.topics.Topic(s.name); isTopic && err == nil && at.madeTopics[s.name] == 0 {
 		implied, err := s.implied()
 		if d := implied[s.name]; d != nil && at.declarationText(d) == s.Text+";\n" {
-			return s.Text + ";\n", true, err
+			return s.Text + ";\n", err
 		}
 	}
-	return "", true, err
+	return "", err
 }
 
 func (s *statement) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
@@ -114,13 +116,13 @@ func (s *statement) apply(ctx context.Context, at *site) (result queries.Redefin
 }
 
 // showQuery is object.show for a query.
-func (s *site) showQuery(ctx context.Context, name string) (text string, settled bool, _ error) {
+func (s *site) showQuery(ctx context.Context, name string) (text string, _ error) {
 	q, err := s.queries.Query(ctx, name)
 	if fault.KindOf(err) == fault.NotFound {
-		return "", true, nil
+		return "", nil
 	} else if err != nil {
-		return "", false, err
+		return "", err
 	}
 	_, text = s.queryText(ctx, q)
-	return text, s.queries.IsSettled(q), nil
+	return text, nil
 }

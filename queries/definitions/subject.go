@@ -83,20 +83,21 @@ func (in *reader) readSubject(f *File) error {
 	return nil
 }
 
-func (s *subjectSpec) show(ctx context.Context, at *site) (text string, settled bool, _ error) {
+func (s *subjectSpec) show(ctx context.Context, at *site) (text string, _ error) {
 	f, err := at.subjectFile(ctx, s.Name)
 	if f.Versions == nil {
-		return "", true, err
+		return "", err
 	}
-	return textOf(f), true, err
+	return textOf(f), err
 }
 
 // apply registers the versions that the subject lacks. The first ones of a new subject are not checked for
-// compatibility, because the level may have been another when they were written.
+// compatibility, because the level may have been another when they were written. The subject has the level NONE until
+// all are registered, so a run that was interrupted can continue.
 func (s *subjectSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
 	present, err := at.subjectFile(ctx, s.Name)
 	level := s.Compatibility
-	if present.Versions == nil && len(s.Versions) > 1 {
+	if (present.Versions == nil || present.Compatibility == registry.LevelNone) && len(s.Versions) > 1 {
 		level = registry.LevelNone
 	}
 	if err == nil && level != present.Compatibility {
@@ -111,8 +112,8 @@ func (s *subjectSpec) apply(ctx context.Context, at *site) (result queries.Redef
 		s.numbers[registry.Reference{Subject: s.Name, Version: cmp.Or(s.Versions[i].Version, i+1)}] = registered.Number
 		result.Warnings = append(result.Warnings, registered.Warnings...)
 	}
-	if level != s.Compatibility {
-		err = cmp.Or(err, setLevel(ctx, at, s.Name, s.Compatibility))
+	if level != s.Compatibility && err == nil {
+		err = setLevel(ctx, at, s.Name, s.Compatibility)
 	}
 	return result, err
 }

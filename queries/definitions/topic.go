@@ -105,9 +105,9 @@ func (in *reader) checkPartitions() {
 	}
 }
 
-func (t *topicSpec) show(_ context.Context, at *site) (text string, settled bool, err error) {
+func (t *topicSpec) show(_ context.Context, at *site) (text string, err error) {
 	text, err = at.topicText(t.Name)
-	return text, true, err
+	return text, err
 }
 
 // settings returns those of the file. cleanup is for a file without one.
@@ -127,8 +127,12 @@ func (t *topicSpec) settings(cleanup bus.Cleanup) bus.TopicSettings {
 }
 
 func (t *topicSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
+	warnings, err := t.config.CheckKafka(t.settings(""))
+	result.Warnings = warnings
 	present, exists := at.topics.Topic(t.Name)
 	switch {
+	case err != nil:
+		return result, fmt.Errorf(`"kafka": %w`, err)
 	case !exists:
 		return result, t.create(ctx, at)
 	case present.Owned || present.Internal:

@@ -10,6 +10,7 @@ import (
 
 	"leat/queries"
 	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltext"
 )
 
 // Action is what happens to an object.
@@ -40,6 +41,8 @@ type trial struct {
 	site    *site
 	needed  []*step
 	awaited []string
+	// unsettled is queries.Manager.Unsettled of the cluster.
+	unsettled map[string]bool
 }
 
 // withDrops adds a step for each view and query in the scope that no other step defines.
@@ -121,8 +124,8 @@ func (t *trial) try(ctx context.Context, steps []*step) error {
 }
 
 func (t *trial) tryOne(ctx context.Context, s *step) error {
-	before, settled, err := s.show(ctx, t.site)
-	if err != nil || settled && before == s.text {
+	before, err := s.show(ctx, t.site)
+	if err != nil || before == s.text && !t.awaits(s) {
 		return err
 	}
 	result, err := s.apply(ctx, t.site)
@@ -132,7 +135,7 @@ func (t *trial) tryOne(ctx context.Context, s *step) error {
 	if err != nil {
 		return err
 	}
-	after, _, err := s.show(ctx, t.site)
+	after, err := s.show(ctx, t.site)
 	if before != after || result.Awaited != nil {
 		t.needed, t.awaited = append(t.needed, s), append(t.awaited, result.Awaited...)
 	}
@@ -144,16 +147,31 @@ func (t *trial) tryOne(ctx context.Context, s *step) error {
 	return err
 }
 
+// awaits reports whether a step has to run even if its definition is stored, because rebuilds that follow from it may
+// be missing, failed or under way.
+func (t *trial) awaits(s *step) bool {
+	return t.unsettled[s.name] && slices.Contains([]Kind{Table, View, MaterializedView, Query}, s.kind)
+}
+
+// needsLater reports whether a step names an object that the trial cannot know.
+func (t *trial) needsLater(s *step) bool {
+	text := strings.ToLower(strings.ReplaceAll(s.text, `"`, ""))
+	return slices.ContainsFunc(t.later, func(name string) bool {
+		return slices.Contains(s.mentions, sqltext.LastWord(name)) && strings.Contains(text, strings.ToLower(name))
+	})
+}
+
 // postpone keeps the failed steps that may need a source for the cluster, and returns the problems of the others.
 func (t *trial) postpone(ctx context.Context, failed []*step, errs []error) error {
 	for found := true; found; {
 		found = false
 		for _, s := range failed {
-			if s.unchecked || s.kind == Table || !mentionsAny(s.mentions, t.later) {
+			if s.unchecked || s.kind == Table || !t.needsLater(s) {
 				continue
 			}
-			before, _, _ := s.show(ctx, t.site) // an error would have been that of the step
-			s.unchecked, t.later[s.word], found, t.needed = true, true, true, append(t.needed, s)
+			before, _ := s.show(ctx, t.site) // an error would have been that of the step
+			s.unchecked, found = true, true
+			t.later, t.needed = append(t.later, s.name), append(t.needed, s)
 			t.note(s, before, s.text)
 		}
 	}

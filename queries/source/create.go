@@ -22,6 +22,8 @@ type Accepted struct {
 	// Notes is advice that needs no action now, such as what a later migration has to observe. Nearly every spec gets
 	// some, so they are not warnings. Only Validate has any.
 	Notes []Problem `json:"notes,omitempty"`
+	// Tables has the columns and keys that the tables will have, by their topics. Only Validate has any.
+	Tables map[string]store.Table `json:"-"`
 	// Existed means that there was a source of this name before the call.
 	Existed bool `json:"-"`
 }
@@ -57,7 +59,7 @@ func (m *Manager) Validate(ctx context.Context, s Spec) (Accepted, error) {
 		return Accepted{}, err
 	}
 	a := c.accepted(old != nil)
-	a.Notes = c.notes
+	a.Notes, a.Tables = c.notes, c.found
 	return a, nil
 }
 

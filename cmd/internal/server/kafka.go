@@ -9,6 +9,7 @@ import (
 	"leat/api/access"
 	"leat/api/kafka"
 	"leat/cluster"
+	"leat/log/bus"
 )
 
 // Kafka has the settings of the listener for Kafka's protocol.
@@ -83,4 +84,9 @@ func asKafkaNode(s cluster.Services, l *cluster.Leaders) kafka.Node {
 		kafka.Transactions
 		*cluster.Leaders
 	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, s.Transactions, l}
+}
+
+// kafkaSettingsCheck returns definitions.Config.CheckKafka for a node with a limit on records.
+func kafkaSettingsCheck(recordBytes int) func(bus.TopicSettings) ([]string, error) {
+	return func(s bus.TopicSettings) ([]string, error) { return kafka.CheckNamed(s, recordBytes) }
 }

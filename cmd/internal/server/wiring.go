@@ -98,6 +98,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
 		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return newSchemaFormats(r) },
 		Sources: e.sources, MaxPartitions: int32(limits.WithDefaults().Partitions),
+		CheckKafka: kafkaSettingsCheck(limits.WithDefaults().RecordBytes),
 	})
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,

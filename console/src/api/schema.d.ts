@@ -13,7 +13,7 @@ export interface paths {
         };
         /**
          * A page with links.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get"];
         put?: never;
@@ -760,6 +760,30 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/definitions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export the definitions of tables, views, queries, sources, topics and subjects as files.
+         * @description Needs a token with the scope admin, unless the server has no tokens.
+         */
+        get: operations["get_definitions"];
+        put?: never;
+        /**
+         * Compare the definitions with files, and make them match.
+         * @description Needs a token with the scope admin, unless the server has no tokens.
+         */
+        post: operations["post_definitions"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/docs": {
         parameters: {
             query?: never;
@@ -769,7 +793,7 @@ export interface paths {
         };
         /**
          * A page about the calls.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get_docs"];
         put?: never;
@@ -789,7 +813,7 @@ export interface paths {
         };
         /**
          * The list of error codes.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get_docs_errors"];
         put?: never;
@@ -809,7 +833,7 @@ export interface paths {
         };
         /**
          * What one error code means.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get_docs_errors_code"];
         put?: never;
@@ -954,7 +978,7 @@ export interface paths {
         };
         /**
          * The nodes and the leader of the metadata shard.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get_metrics_ha"];
         put?: never;
@@ -1030,7 +1054,7 @@ export interface paths {
         };
         /**
          * The calls as an OpenAPI document.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get_openapi_json"];
         put?: never;
@@ -1322,7 +1346,7 @@ export interface paths {
         };
         /**
          * Read, export or follow the latest rows of groups.
-         * @description Needs a token with the scope query or view, unless the server has no tokens.
+         * @description Needs a token with the scope query or view or read, unless the server has no tokens.
          */
         get: operations["get_queries_query_view"];
         put?: never;
@@ -1613,7 +1637,7 @@ export interface paths {
         put?: never;
         /**
          * Run SQL statements once.
-         * @description Needs a token with the scope produce or query, unless the server has no tokens.
+         * @description Needs a token with the scope produce or query or read, unless the server has no tokens.
          */
         post: operations["post_sql"];
         delete?: never;
@@ -1763,7 +1787,7 @@ export interface paths {
         };
         /**
          * The scopes of the token.
-         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view, unless the server has no tokens.
+         * @description Needs a token with the scope admin or produce or consume or kv or query or metrics or view or read, unless the server has no tokens.
          */
         get: operations["get_token"];
         put?: never;
@@ -1950,11 +1974,13 @@ export interface components {
             error?: string;
             late_bytes: number;
             name: string;
+            name_warning?: string;
             node?: string;
             now?: {
                 due_ms?: number;
                 time_ms: number;
             };
+            outdated?: string;
             partitions: components["schemas"]["QueryProgress"][];
             readers?: string[];
             rebuild?: components["schemas"]["QueryStatus"];
@@ -4202,6 +4228,101 @@ export interface operations {
             };
         };
     };
+    get_definitions: {
+        parameters: {
+            query?: {
+                prefix?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Export the definitions of tables, views, queries, sources, topics and subjects as files. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        files: {
+                            path: string;
+                            text: string;
+                        }[];
+                        /** @constant */
+                        ok: true;
+                        warnings: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_definitions: {
+        parameters: {
+            query?: {
+                prefix?: string;
+                dry_run?: string;
+                prune?: string;
+                allow_loss?: string;
+                wait_ms?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    files: {
+                        path: string;
+                        text: string;
+                    }[];
+                };
+            };
+        };
+        responses: {
+            /** @description Compare the definitions with files, and make them match. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        changes: {
+                            action: string;
+                            diff?: string;
+                            kind: string;
+                            name: string;
+                            unchecked?: boolean;
+                        }[];
+                        /** @constant */
+                        ok: true;
+                        rebuilding: string[];
+                        warnings: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
     get_docs: {
         parameters: {
             query?: never;
@@ -5184,6 +5305,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        warnings?: string[];
                     };
                 };
             };
@@ -6255,6 +6377,7 @@ export interface operations {
                 timeout_ms?: number;
                 notices?: "header" | "line";
                 await_sources?: "0" | "1" | "false" | "true";
+                allow_loss?: string;
             };
             header?: never;
             path?: never;
