@@ -53,8 +53,8 @@ func (c *Catalog) declarationInPlaceOf(v *catalogue.Query, name string) (*sqltab
 	stored := v.SQL.Tables[name]
 	isDeclared := stored.Kind == sqltable.Declared || stored.Kind == sqltable.View
 	// topic.NAME and query.NAME keep their meaning, and so do the names of a spec that declares its own tables.
-	mayBeTaken := (stored.Kind == sqltable.Topic || stored.Kind == sqltable.Query) && strings.EqualFold(name, stored.Name) &&
-		v.Parsed != nil && v.Parsed.At.Member("tables") == nil
+	mayBeTaken := (stored.Kind == sqltable.Topic || stored.Kind == sqltable.Query) &&
+		strings.EqualFold(name, stored.Name) && v.Parsed != nil && v.Parsed.At.Member("tables") == nil
 	if !isDeclared && !mayBeTaken {
 		return nil, nil
 	}
