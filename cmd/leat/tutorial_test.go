@@ -62,6 +62,7 @@ type learner struct {
 	test *testing.T // the node runs until this test ends
 	data string
 	node *nodetest.Node
+	port string // for SQL, in place of the page's 5433
 }
 
 // restart replaces the node by one that is started with a command of the page.
@@ -77,8 +78,9 @@ func TestFirstHour(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
-	node := start(t, data)
-	l := &learner{workplaceOf(t, node), t, data, node}
+	port := strconv.Itoa(testenv.Ports(t, 1))
+	node := start(t, data, "--sql-port", port)
+	l := &learner{workplaceOf(t, node), t, data, node, port}
 	l.asClone(t)
 	l.followReadme(t)
 	alone, rest, _ := strings.Cut(readPage(t, "tutorial.md"), "\n## Follow a table of Postgres\n")
@@ -98,7 +100,7 @@ func (l *learner) followPostgres(t *testing.T, page string) {
 	database := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off")
 	// The windows are shorter than on the page, so that the test does not wait ten seconds for the first one.
 	page, cleanUp, _ := strings.Cut(strings.Replace(page, `"10s"`, `"1s"`, 1), "\n### Delete the source\n")
-	places := strings.NewReplacer("postgres:///bikes", database.Address, "bikes/lake", filepath.Join(l.dir, "lake"))
+	places := strings.NewReplacer("postgres:///bikes", database.Address, "bikes/lake", filepath.Join(l.dir, "lake"), "5433", l.port)
 	l.follow(t, page, func(b block) {
 		if b.language == "sql" {
 			database.Query(t, b.text)
@@ -120,12 +122,8 @@ func (l *learner) followPostgres(t *testing.T, page string) {
 
 func (l *learner) followPsql(t *testing.T, page string) {
 	testenv.Tool(t, "psql")
-	l.follow(t, strings.ReplaceAll(page, "5433", strconv.Itoa(testenv.Ports(l.test, 1))), func(b block) {
-		if strings.HasPrefix(b.text, "./leat serve") {
-			l.restart(b.text)
-		} else {
-			l.shows(t, strings.Replace(b.text, `\watch 1`, ";", 1), "INSERT 0 2")
-		}
+	l.follow(t, strings.ReplaceAll(page, "5433", l.port), func(b block) {
+		l.shows(t, strings.Replace(b.text, `\watch 1`, ";", 1), "INSERT 0 2")
 	})
 	l.shows(t, "leat sql 'SELECT DISTINCT station FROM available WHERE bikes > 0 ORDER BY 1' -o csv", "station\npark\nquay")
 	l.needsNoHand(t)
