@@ -2,28 +2,26 @@ import type { EditorState } from '@codemirror/state'
 import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { call, curl, isPassing, Refusal } from '../api/client'
 import { inlineJson, isObject, memberOf, type Json } from '../api/json'
-import { payloadOf, textMember, type Failures } from '../api/logs'
+import { textMember } from '../api/logs'
 import { loadCalls } from '../editor/calls'
 import type { Field, Knowledge } from '../editor/complete'
-import { keepDraft } from '../editor/draft'
+import { keepChange, storedChange } from '../editor/draft'
 import { Editor } from '../editor/editor'
 import { examples, starter } from '../editor/examples'
 import { specLanguage } from '../editor/language'
+import { loadPreview, PreviewRows, type Preview } from '../editor/preview'
 import { diagnosticOf, type Problem as SpecProblem } from '../editor/problems'
 import { loadFlights } from '../flights'
 import { useLive } from '../live'
-import { allFail, withIdleTimeout } from '../queries'
+import { withIdleTimeout } from '../queries'
 import { go, link, route } from '../route'
 import { may } from '../session'
 import { loadSources } from '../sources'
 import { count, plural } from '../ui/format'
 import { ask, CopyCurl, Name, Panel, Problem, tell } from '../ui/parts'
-import { columnsOf, RowTable, Value } from '../ui/rows'
-import { Warnings } from '../ui/warnings'
+import { columnsOf } from '../ui/rows'
 import { parseSpec, writtenSpec } from '../written'
 
-type Counts = Failures & { in: number; used: number; filtered: number; late: number; out: number }
-type Preview = { rows: Json[]; counts: Counts; truncated: boolean; warnings?: string[]; dead_letters: Json[]; late: Json[] }
 /** What the node says of a text. A spec without problems can be started, whatever its preview says. */
 type Judgement = { text: string; valid: boolean; problems: SpecProblem[]; warnings: string[]; preview?: Preview | undefined; refused?: unknown }
 
@@ -85,7 +83,7 @@ function useJudgement(text: string): Judgement | undefined {
         if (signal.aborted) return
         setJudged((before) => ({ ...found, preview: found.valid ? before?.preview : undefined }))
         if (!found.valid) return
-        const preview = (await call('post', '/queries/preview', { body: text, query: { records: previewed, limit: 100 }, signal })) as unknown as Preview
+        const preview = await loadPreview(text, signal)
         if (signal.aborted) return
         setJudged({ ...found, preview })
         if (preview.truncated && preview.rows.length === 0 && ++tries < 4) timer = setTimeout(() => void check(), 1000) // the node is busy
@@ -104,22 +102,13 @@ function useJudgement(text: string): Judgement | undefined {
   return judged
 }
 
-/** An unfinished text outlasts other pages and a reload. `of` is the spec that it changes. */
-type Draft = { of: string; text: string }
-
-function storedDraft(key: string, of: string): string | undefined {
-  const stored = sessionStorage.getItem(key)
-  const draft = stored === null ? undefined : (JSON.parse(stored) as Draft)
-  return draft?.of === of ? draft.text : undefined
-}
-
 /** The editor of a new query, or of one that there is. */
 export function Edit({ name }: { name?: string }) {
   const { params } = route.value
   const topic = params.get('table') ?? params.get('topic') ?? ''
   const draftKey = `leat-draft/${name === undefined ? `new/${topic}` : `edit/${name}`}`
   const [original, setOriginal] = useState(topic === '' ? '' : starter(topic, params.has('table')))
-  const [text, setText] = useState(() => (name === undefined ? storedDraft(draftKey, original) : undefined) ?? original)
+  const [text, setText] = useState(() => (name === undefined ? storedChange(draftKey, original) : undefined) ?? original)
   const [choosing, setChoosing] = useState(name === undefined && text === '')
   const [written, setWritten] = useState(0) // counts the texts that the reader has not typed
   const [error, setError] = useState<unknown>()
@@ -139,13 +128,12 @@ export function Edit({ name }: { name?: string }) {
     if (loaded.data === undefined) return
     const stored = writtenSpec(loaded.data)
     setOriginal(stored)
-    write(params.get('fix') === 'idle_timeout' ? withIdleTimeout(stored) : (storedDraft(draftKey, stored) ?? stored))
+    write(params.get('fix') === 'idle_timeout' ? withIdleTimeout(stored) : (storedChange(draftKey, stored) ?? stored))
   }, [loaded.data])
   // A plain effect waits for the next frame, and does not run if the reader leaves the page before that.
   useLayoutEffect(() => {
     if (name !== undefined && loaded.data === undefined) return
-    if (text === original) sessionStorage.removeItem(draftKey)
-    else keepDraft(draftKey, JSON.stringify({ of: original, text } satisfies Draft))
+    keepChange(draftKey, original, text)
   }, [text, original])
 
   const ready = judged?.text === text && judged.valid
@@ -267,53 +255,14 @@ function Findings({ judged }: { judged: Judgement | undefined }) {
   )
 }
 
-const previewed = 10_000 // records
-
 function PreviewPanel({ judged, text }: { judged: Judgement | undefined; text: string }) {
   const { preview, refused, problems = none } = judged ?? {}
-  const failed = preview?.dead_letters ?? []
   const waiting = text.trim() !== '' && (judged?.text !== text || (judged.valid && !preview && refused === undefined))
   return (
     <Panel title="Preview" aside={preview ? `of the last ${plural(preview.counts.in, 'row')}` : undefined} end={<span class="quiet small">{waiting ? 'Checking…' : ''}</span>}>
       {!preview && <p class="empty">{problems.length > 0 ? 'Rows appear when the spec has no problem.' : waiting ? 'Trying the spec with the last records.' : refused !== undefined ? 'There is no preview.' : 'Rows appear as you type.'}</p>}
-      {preview && (
-        <div class="stack">
-          <p class="small" data-counts>
-            <b>{count(preview.counts.in)}</b> in = <b>{count(preview.counts.used)}</b> used + <b>{count(preview.counts.filtered)}</b> filtered + <b>{count(preview.counts.late)}</b> late +{' '}
-            <b>{count(preview.counts.dead_lettered)}</b> dead-lettered
-            {(preview.counts.failed_panes ?? 0) > 0 && <>, and <b>{count(preview.counts.failed_panes ?? 0)}</b> failed {preview.counts.failed_panes === 1 ? 'row' : 'rows'} of groups or joins</>}
-          </p>
-          <Warnings texts={preview.warnings?.filter((warning) => !judged?.warnings.includes(warning))} />
-          {failed.length > 0 && (
-            <ul class="stack">
-              {failed.slice(0, 3).map((letter, i) => (
-                <Failure key={i} letter={letter} />
-              ))}
-            </ul>
-          )}
-          {preview.rows.length > 0 ? <RowTable rows={preview.rows} label="Preview" /> : <p class="empty">{nothing(preview.counts)}</p>}
-        </div>
-      )}
+      {preview && <PreviewRows preview={preview} told={judged?.warnings} />}
     </Panel>
-  )
-}
-
-function nothing(counts: Counts): string {
-  if (counts.in === 0) return 'There are no records yet.'
-  if (allFail(counts)) return 'Every row fails, for the reasons above.'
-  return counts.filtered === counts.in ? 'The filter drops every row.' : 'No row comes out.'
-}
-
-/** A record that fails, and why. */
-function Failure({ letter }: { letter: Json }) {
-  if (!isObject(letter)) return null
-  return (
-    <li class="note red">
-      {textMember(letter, 'operator')}: {textMember(letter, 'reason')}
-      <div class="mono small">
-        <Value value={payloadOf(textMember(letter, 'value_b64')).value} />
-      </div>
-    </li>
   )
 }
 

@@ -1,23 +1,21 @@
-import type { EditorState } from '@codemirror/state'
 import type { EditorView } from '@codemirror/view'
-import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { curl, Refusal } from '../api/client'
-import { numberMember, textMember } from '../api/logs'
+import { numberMember } from '../api/logs'
 import { keepDraft } from '../editor/draft'
 import { Editor } from '../editor/editor'
 import { go, link } from '../route'
 import { Catalogue, type SqlTable } from '../sql/catalogue'
-import { hasStatement, isOneSelect, markAt, sqlLanguage } from '../sql/language'
+import { Failed, useMarks, type Failure } from '../sql/failure'
+import { hasStatement, isOneSelect, sqlLanguage } from '../sql/language'
 import { SqlResult } from '../sql/result'
 import { runSql, type Result } from '../sql/run'
 import { Tables } from '../sql/tables'
-import { plural, sentence } from '../ui/format'
-import { CopyCurl, Problem, submits, tell, tellWarning } from '../ui/parts'
+import { sentence } from '../ui/format'
+import { CopyCurl, submits, tell, tellWarning } from '../ui/parts'
 
 const draftKey = 'leat-draft/sql'
 
-/** `position` counts the characters of `text` from 1. It is less than 1 if the error has no place in that text. */
-type Failure = { error: unknown; text: string; position: number }
 /** `runs` counts the scripts that have ended. */
 type Outcome = { runs: number; result?: Result; failure?: Failure; cancelled?: boolean }
 
@@ -51,15 +49,6 @@ function useRunner(catalogue: Catalogue) {
     return next.result
   }
   return { outcome, running, run, cancel }
-}
-
-/** Marks a failure as long as the editor has the text that failed. */
-function useMarks(failure: Failure | undefined, text: string) {
-  const marked = failure?.text === text && failure.position > 0 ? failure : undefined
-  return useCallback(
-    (state: EditorState) => (marked ? [markAt(state, marked.position, (marked.error as Error).message)] : []),
-    [marked],
-  )
 }
 
 function openStarted(name: string, created: Result): void {
@@ -200,28 +189,5 @@ function Ended({ outcome: { result, failure, cancelled } }: { outcome: Outcome }
       <br />
       Numbers that are grouped by a time or a name are also plotted.
     </p>
-  )
-}
-
-function Failed({ error, text, position }: Failure) {
-  if (!(error instanceof Refusal) || !('sqlstate' in error.detail)) return <Problem error={error} />
-  const lines = Array.from(text)
-    .slice(0, position - 1)
-    .join('')
-    .split('\n')
-  const completed = numberMember(error.detail, 'completed')
-  return (
-    <div class="note red" role="alert">
-      <p>
-        {position > 0 && (
-          <span class="mono small">
-            {lines.length}:{Array.from(lines.at(-1)!).length + 1}{' '}
-          </span>
-        )}
-        {sentence(error.message)} <span class="mono small">({textMember(error.detail, 'sqlstate')})</span>
-      </p>
-      <p>{textMember(error.detail, 'hint')}</p>
-      {completed !== undefined && <p>{plural(completed, 'statement')} before it took effect.</p>}
-    </div>
   )
 }
