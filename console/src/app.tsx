@@ -3,6 +3,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import { locked, lostSince } from './api/client'
 import { Calls } from './pages/calls'
 import { Cluster } from './pages/cluster'
+import { EditQuery, NewQuery } from './pages/editquery'
 import { Flow } from './pages/flow'
 import { Groups } from './pages/groups'
 import { Keys } from './pages/keys'
@@ -133,10 +134,10 @@ function Content({ path: [section, name, part] }: { path: string[] }) {
       return <Flow />
     case 'new':
       if (name === 'source') return <NewSource />
-      return <Later<Edited> key="new" load={editor} props={{}} />
+      return <NewQuery />
     case 'queries':
       if (name === undefined) return <Queries />
-      if (part === 'edit') return <Later<Edited> key={`edit ${name}`} load={editor} props={{ name }} />
+      if (part === 'edit') return <EditQuery key={name} name={name} />
       return <Query key={name} name={name} />
     case 'sql':
       return <Later key="sql" load={sql} props={{}} />
@@ -160,6 +161,3 @@ function Content({ path: [section, name, part] }: { path: string[] }) {
 }
 
 const sql = (): Promise<ComponentType> => import('./pages/sql').then((module) => module.Sql)
-
-type Edited = { name?: string }
-const editor = (): Promise<ComponentType<Edited>> => import('./pages/edit').then((module) => module.Edit)

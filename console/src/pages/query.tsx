@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { address, call, curl, type QueryStatus } from '../api/client'
 import { isStale, loadHistory, record, rateOf, samplesOf } from '../api/history'
-import { isObject, type Json, type JsonObject } from '../api/json'
+import { inlineJson, isObject, type Json, type JsonObject } from '../api/json'
 import { deadOf, numberMember, payloadOf, resultPages, tailOf, textMember, type LogName, type Tail } from '../api/logs'
 import { Answer } from '../answer/answer'
 import { ExportButtons } from '../answer/exportbuttons'
@@ -9,6 +9,7 @@ import { shapeOf, shapeOfSql } from '../answer/shape'
 import { useLive } from '../live'
 import { hasEventTime, holdingBack, isWindowed, lagMsOf, lagOf, shownState, specOf, troublesOf, type Trouble } from '../queries'
 import { go, link, route, setParams } from '../route'
+import { isView, loadDefinition, newestSpec } from '../sql/definition'
 import { Course } from '../ui/course'
 import { bytes, duration, percent, plural, rate, sentence, short } from '../ui/format'
 import { Ledger } from '../ui/ledger'
@@ -55,7 +56,7 @@ export function Query({ name }: { name: string }) {
           ['results', `Newest rows`],
           ...(hasEventTime(query) || show === 'late' ? [['late', `Late rows ${short(query.rows.late)}`] as [Show, string]] : []),
           ['dead', `Dead letters ${short(deadOf(query.rows))}`],
-          ['spec', 'Spec'],
+          ['spec', isView(query) ? 'SQL' : 'Spec'],
         ]}
       >
         {show === 'spec' ? (
@@ -113,9 +114,10 @@ export function Query({ name }: { name: string }) {
 function Rebuild({ query }: { query: QueryStatus }) {
   const next = query['rebuild'] as QueryStatus | undefined
   if (!next) return null
+  const what = isView(query) ? 'definition' : 'spec'
   return (
     <p class={`note ${next.error ? 'red' : ''}`} style={{ marginBottom: '12px' }}>
-      {next.error ? `The new spec cannot take over: ${next.error}` : `The new spec takes over once it has caught up: ${plural(lagOf(next), 'record')} left to read. Until then this is the old one.`}
+      {next.error ? `The new ${what} cannot take over: ${next.error}` : `The new ${what} takes over once it has caught up: ${plural(lagOf(next), 'record')} left to read. Until then this is the old one.`}
     </p>
   )
 }
@@ -356,17 +358,22 @@ function lateBy(row: JsonObject): string {
 }
 
 function Spec({ query }: { query: QueryStatus }) {
-  const text = writtenSpec(query)
+  const view = isView(query)
+  const spec = newestSpec(query)
+  const definition = useLive(async (signal) => (view ? await loadDefinition(query.name, signal) : undefined), inlineJson(spec), 0)
+  // A token that may not see the options of a view still gets its SELECT.
+  const text = view ? (definition.data ?? (definition.error === undefined ? undefined : textMember(spec, 'sql'))) : writtenSpec(query)
+  if (text === undefined) return <p class="empty">Loading…</p>
   // The head of the page already says what the query waits for, and why its result is stale.
   const causes = [query.stale, ...(query.waiting ?? [])]
   const warnings = (query.warnings ?? []).filter((warning) => !causes.some((cause) => cause && warning.startsWith(cause.message)))
   return (
     <>
       <div class="row" style={{ justifyContent: 'flex-end' }}>
-        <button type="button" class="plain" onClick={() => void copy(text, 'Spec')}>
+        <button type="button" class="plain" onClick={() => void copy(text, view ? 'Statement' : 'Spec')}>
           Copy
         </button>
-        <button type="button" class="plain" onClick={() => void copy(curl('post', 'queries', text), 'Command')}>
+        <button type="button" class="plain" onClick={() => void copy(curl('post', view ? 'sql' : 'queries', text), 'Command')}>
           Copy as curl
         </button>
       </div>

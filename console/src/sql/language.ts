@@ -103,6 +103,9 @@ function namesAround({ state, pos }: CompletionContext): Set<string> {
 export const hasStatement = (script: string): boolean =>
   dialect.language.parser.parse(script).topNode.getChild('Statement') !== null
 
+export const isOneStatement = (script: string): boolean =>
+  dialect.language.parser.parse(script).topNode.getChildren('Statement').length === 1
+
 /** Whether a script is a single statement of a kind that a materialized view can have. */
 export function isOneSelect(script: string): boolean {
   const statements = dialect.language.parser.parse(script).topNode.getChildren('Statement')

@@ -1,0 +1,144 @@
+// Materialized views: their editor, and what their pages show.
+import assert from 'node:assert/strict'
+import { becomes, caller, launch, layoutFaults, openPage, runChecks, startNode } from './browser.mjs'
+
+const [folder] = process.argv.slice(2)
+const checks = []
+const check = (name, run) => checks.push({ name, run })
+
+const node = await startNode(folder, 'views:analyst@query+consume', '0', 'views')
+process.on('exit', () => node.kill())
+const call = caller(node, 'views')
+const sql = (text) => call('POST', '/sql', text)
+const rowsOf = async (text) => (await sql(text)).rows
+const browser = await launch()
+const { page, complaints } = await openPage(browser)
+await page.addInitScript(() => sessionStorage.getItem('leat-token') ?? sessionStorage.setItem('leat-token', 'views'))
+
+const open = (path) => page.goto(`${node.address}/#${path}`)
+const button = (name) => page.getByRole('button', { name, exact: true })
+const heading = (name) => page.getByRole('heading', { name, level: 1, exact: true })
+const editor = page.getByRole('textbox', { name: 'SQL statement' })
+const texts = (selector) => async () =>
+  (await page.locator(selector).allInnerTexts()).map((text) => text.replace(/\s+/g, ' ').trim())
+const rebuilds = texts('.dependents > p, .dependents a > :last-child')
+
+async function write(text) {
+  await editor.press('Control+A')
+  await page.keyboard.press('Delete')
+  await page.keyboard.insertText(text)
+}
+
+async function signIn(token) {
+  await page.evaluate((secret) => sessionStorage.setItem('leat-token', secret), token)
+  await page.reload()
+}
+
+const head = 'CREATE OR REPLACE MATERIALIZED VIEW shop."Takings" AS'
+const takings = (where) => `${head}\nSELECT city, sum(amount) AS total FROM sales WHERE ${where} GROUP BY city`
+const editTakings = '/queries/shop.Takings/edit'
+const dependents = ['A change that rebuilds shop.Takings also rebuilds the queries that depend on it:', 'best', 'doubled']
+
+await sql(`CREATE TABLE sales (id int PRIMARY KEY, at timestamptz, city text, amount int);
+  INSERT INTO sales VALUES (1, '2024-01-01 10:00Z', 'York', 3), (2, '2024-01-01 10:00:07.25Z', 'York', 40);
+  ${takings('amount > 0')};
+  CREATE MATERIALIZED VIEW best AS SELECT max(total) AS total FROM shop."Takings";
+  CREATE MATERIALIZED VIEW doubled AS SELECT 2 * total AS total FROM best`)
+
+check('a view is shown and edited as SQL, with a preview and the queries that a change rebuilds', async () => {
+  await open('/queries/shop.Takings')
+  await page.getByRole('tab', { name: 'SQL' }).click()
+  await becomes(() => page.locator('pre').allInnerTexts(), [takings('amount > 0').replace('OR REPLACE ', '')])
+  await page.getByRole('link', { name: 'Edit', exact: true }).click()
+  await becomes(async () => (await texts('.cm-line')()).join('\n'), takings('amount > 0'))
+  await becomes(rebuilds, dependents)
+  await write(takings('amount  >  0 /* all */'))
+  await becomes(rebuilds, ['Saving rebuilds nothing.'])
+  await write(`-- <b>large</b>\n${takings('amount > 5')};`)
+  await page.reload() // the draft stays
+  await becomes(rebuilds, ['Saving rebuilds shop.Takings, and then:', 'best', 'doubled'])
+  await becomes(texts('[aria-label="Preview"] td'), ['York', '40'])
+  assert.deepEqual(await layoutFaults(page), [])
+  await button('Save').click()
+  await heading('shop.Takings').waitFor()
+  await becomes(() => rowsOf('TABLE doubled'), [{ total: 80 }])
+})
+
+check('a change with an error, or one that breaks a dependent, is refused with its reason', async () => {
+  await open(editTakings)
+  await write(takings(`'😀' <> citty`))
+  await button('Save').click()
+  await becomes(texts('.cm-lintRange-error'), ['citty'])
+  await write(`${head} SELECT city FROM sales`)
+  await page.locator('.dependents .note.red', { hasText: 'would break materialized view "best"' }).waitFor()
+  await button('Save').click()
+  await page.getByRole('alert').filter({ hasText: '2BP01' }).waitFor()
+  await button('Discard changes').click()
+  await becomes(async () => (await texts('.cm-line')()).join('\n'), takings('amount > 5'))
+})
+
+check('the editor of a view runs no other statement', async () => {
+  for (const text of [`${takings('true')}; DROP TABLE sales`, takings('true').replace('"Takings"', 'Takings'), 'TABLE sales']) {
+    await write(text)
+    await page.getByText('This page saves one').waitFor()
+    assert.equal(await button('Save').isDisabled(), true)
+    await button('Discard changes').click()
+    await page.getByText('This page saves one').waitFor({ state: 'hidden' })
+  }
+})
+
+check('without the scope admin, all dependents are listed, and a change by somebody else is not overwritten unasked', async () => {
+  await signIn('analyst')
+  await write(takings('amount < 5'))
+  await becomes(texts('[aria-label="Preview"] td'), ['York', '3'])
+  await becomes(rebuilds, dependents)
+  await sql(takings('amount > 1'))
+  await page.keyboard.press('Control+Enter')
+  await button('Replace').click()
+  await heading('shop.Takings').waitFor()
+  await becomes(() => rowsOf('TABLE doubled'), [{ total: 6 }])
+  await signIn('views')
+})
+
+check('a rebuild that loses rows needs consent, and the options of the view stay', async () => {
+  await sql(`CREATE TABLE visits (page text);
+    CREATE MATERIALIZED VIEW seen WITH (sink.topic = 'seen_pages') AS SELECT page FROM visits;
+    INSERT INTO visits VALUES ('a'), ('b'); REFRESH MATERIALIZED VIEW seen`)
+  await open('/queries/seen/edit')
+  await editor.press('Control+End')
+  await page.keyboard.insertText(` WHERE page = 'a'`)
+  await page.locator('.dependents .note.amber', { hasText: 'would have to be rebuilt' }).waitFor()
+  await page.getByText('Saving rebuilds only seen.').waitFor()
+  await button('Save').click()
+  await button('Cancel').click()
+  assert.equal((await rowsOf('TABLE seen')).length, 2)
+  await button('Save').click()
+  await button('Rebuild anyway').click()
+  await heading('seen').waitFor()
+  await becomes(() => rowsOf('TABLE seen'), [{ page: 'a' }])
+  assert.deepEqual((await call('GET', '/queries/seen')).spec.sink, { topic: 'seen_pages' })
+})
+
+check('a save that runs out of time counts only if the definition is stored', async () => {
+  let stores = false
+  await page.route('**/sql?timeout_ms=*', async (route) => {
+    if (stores) await route.fetch()
+    await route.fulfill({ status: 422, json: { error: 'statement_failed', message: 'out of time', sqlstate: '57014' } })
+  })
+  await open(editTakings)
+  await write(takings('amount > 2'))
+  await button('Save').click()
+  await page.getByRole('alert').filter({ hasText: '57014' }).waitFor()
+  stores = true
+  await button('Save').click()
+  await page.getByText('is saved, and the rebuilds continue').waitFor()
+  await heading('shop.Takings').waitFor()
+  await page.unrouteAll()
+})
+
+check('the browser has no complaint', () => assert.deepEqual(complaints, []))
+
+const failed = await runChecks('views', checks, page)
+await browser.close()
+await node.stop()
+process.exit(failed === 0 ? 0 : 1)
