@@ -136,6 +136,26 @@ check('a save that runs out of time counts only if the definition is stored', as
   await page.unrouteAll()
 })
 
+check('the reason for an empty view is above all panels, once, until it has rows', async () => {
+  await sql(`CREATE TABLE clicks (at timestamptz) WITH (event_time = 'at'); INSERT INTO clicks VALUES ('2024-01-01 10:00Z');
+    CREATE MATERIALIZED VIEW hourly AS
+      SELECT window_start, count(*) FROM tumble(clicks, at, interval '1 hour') GROUP BY window_start, window_end;
+    CREATE MATERIALIZED VIEW refunds AS SELECT city, count(*) FROM sales WHERE amount < 0 GROUP BY city`)
+  const reason = page.locator('.no-rows')
+  const isOnTop = async () => (await reason.boundingBox()).y < (await page.locator('.panel').first().boundingBox()).y
+  for (const [path, words] of [['hourly', 'window'], ['refunds?show=dead', 'none has passed'], ['refunds', 'none has passed']]) {
+    await open(`/queries/${path}`)
+    await reason.filter({ hasText: words }).waitFor()
+    assert.equal(await isOnTop(), true)
+  }
+  assert.deepEqual(await layoutFaults(page), [])
+  await sql(`INSERT INTO sales VALUES (3, NULL, 'Hull', -1)`)
+  await reason.waitFor({ state: 'hidden' })
+  await sql('DELETE FROM sales WHERE id = 3')
+  await reason.filter({ hasText: 'withdrawn' }).waitFor()
+  await becomes(isOnTop, true)
+})
+
 check('the browser has no complaint', () => assert.deepEqual(complaints, []))
 
 const failed = await runChecks('views', checks, page)

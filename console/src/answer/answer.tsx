@@ -5,7 +5,6 @@ import { useLive } from '../live'
 import { route, setParams } from '../route'
 import { Choice } from '../ui/choice'
 import { count, plural } from '../ui/format'
-import { NoRows } from '../ui/norows'
 import { Panel, Problem, Time } from '../ui/parts'
 import { Chart } from './chart'
 import { loadCharted, type Charted } from './charted'
@@ -86,7 +85,7 @@ function OverTime({ query, shape }: { query: QueryStatus; shape: Shape }) {
   }, [most, comparing])
   const data = live.data ?? live.old
   if (!data) return live.error === undefined ? <Panel title="Windows">Loading…</Panel> : <Problem error={live.error} />
-  if (data.closed.size + data.open.size === 0) return <NoRows query={query} panel />
+  if (data.closed.size + data.open.size === 0) return null // the top of the page says why
   const newest = [...data.closed.values()].slice(-20).concat([...data.open.values()])
   const values = valuesOf(newest.flatMap((groups) => [...groups.values()]), shape)
   if (values.length === 0) return null
@@ -121,7 +120,6 @@ function OverTime({ query, shape }: { query: QueryStatus; shape: Shape }) {
     >
       {live.error !== undefined && <Problem error={live.error} />}
       <Lines drawn={drawn} dots={shape.sessions} name={`${member} of ${query.name}`} before={comparing ? before : undefined} over={plural(drawn.starts.length, 'window')} when={when} />
-      {query.rows.out === 0 && <NoRows query={query} />}
     </Panel>
   )
 }

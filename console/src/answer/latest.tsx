@@ -56,7 +56,11 @@ export function LatestRows({ query, shape, time }: { query: QueryStatus; shape: 
   const descending = order.startsWith('-')
   const by = order.replace(/^-/, '')
   if (!found) return live.error === undefined || isPassing(live.error) ? null : <Problem error={live.error} />
-  if (found.rows.length === 0 && wanted === '') return null // the plot, or the counters, say why
+  if (found.rows.length === 0 && wanted === '') {
+    // The node explains only results that are empty, and these have the changes that led here.
+    const emptied = query.changes === true && shape.start === '' && (seen.current?.out ?? 0) > 0
+    return emptied ? <p class="note no-rows"><b>No rows.</b> All that the query has written have since been withdrawn or have expired.</p> : null
+  }
   const [title, one] = shape.aggregates.length > 0 ? ['Newest row of each group', 'group'] : ['Current rows', 'row']
   const last = found.whole && found.rows.length <= (page + 1) * perPage
   return (

@@ -29,13 +29,17 @@ export function Query({ name }: { name: string }) {
   const show: Show = asked === 'late' || asked === 'dead' || asked === 'spec' ? asked : 'results'
   const known = useRef<number | undefined>(undefined) // the query whose history is loaded
   const caveats = useRef<string[] | undefined>(undefined) // of the results and the view; they stay on other tabs
+  const expired = useRef(false) // rows were written, but the results have none; it stays on other tabs too
   const live = useLive(async (signal) => {
     const query = await call('get', '/queries/{query}', { path: { query: name }, signal })
     if (isStale(name) || known.current !== query.created_ms) await loadHistory(name, signal)
     known.current = query.created_ms
     record(query)
     const tail = show === 'spec' ? undefined : await tailOf(show, query, shownRows, signal)
-    if (show === 'results') caveats.current = tail?.warnings
+    if (show === 'results') {
+      caveats.current = tail?.warnings
+      expired.current = query.rows.out > 0 && tail?.rows.length === 0
+    }
     return { query, tail, of: show }
   }, `query/${name}/${show}`)
   // The page does not wait for the plan, which needs a majority of the nodes. If it fails, the status says what is wrong.
@@ -78,6 +82,7 @@ export function Query({ name }: { name: string }) {
       {troublesOf(query).map((trouble, i) => (
         <TroubleNote key={i} trouble={trouble} name={name} reload={live.reload} />
       ))}
+      {(query.rows.out === 0 || expired.current) && <NoRows query={query} />}
       {caveats.current && (
         <div class="stack" style={{ marginBottom: '12px' }}>
           <Warnings texts={caveats.current} />
@@ -277,6 +282,8 @@ function Figures({ query }: { query: QueryStatus }) {
   )
 }
 
+const emptyLogs: Record<LogName, string> = { results: 'There are no rows.', late: 'No row was late.', dead: 'Nothing has failed.' }
+
 /** The newest rows of a log. They change only while the reader is at the top. */
 function Log({ log, query, tail }: { log: LogName; query: QueryStatus; tail: Tail | undefined }) {
   const region = useRef<HTMLDivElement>(null)
@@ -288,7 +295,7 @@ function Log({ log, query, tail }: { log: LogName; query: QueryStatus; tail: Tai
   if (!shown) return <p class="empty">Loading…</p>
   const fresh = (tail?.first ?? 0) - shown.first
   const command = () => curl('get', address(shown.path, { query: query.name }, { offset: Math.max(0, shown.first + 1 - shown.rows.length), limit: shownRows }))
-  if (shown.rows.length === 0) return log === 'results' ? <NoRows query={query} /> : <p class="empty">{log === 'late' ? 'No row was late.' : 'Nothing has failed.'}</p>
+  if (shown.rows.length === 0) return <p class="empty">{emptyLogs[log]}</p>
   return (
     <div ref={region}>
       <div class="row" style={{ justifyContent: 'space-between', marginBottom: '6px' }}>

@@ -4,23 +4,25 @@ import { capital } from '../queries'
 import { link } from '../route'
 import { Time } from './parts'
 
-/** Why a query has no rows and what helps, as the node explains it. */
-export function NoRows({ query, panel }: { query: QueryStatus; panel?: boolean }) {
+/** Why a query has no rows and what helps, as the node explains it. It does not repeat what the status says. */
+export function NoRows({ query }: { query: QueryStatus }) {
   const { name } = query
   const live = useLive(
     (signal) => call('get', '/queries/{query}/results', { path: { query: name }, query: { offset: query.results_from ?? 0, limit: 1 }, signal }),
     `norows/${name}/${query.created_ms}/${query.results_from ?? 0}`,
   )
   const why = live.data?.no_rows
+  const told = [query.stale, ...(query.waiting ?? [])].some((cause) => cause?.message === why?.message)
+  if (!why || told || query.state === 'failed') return null
   return (
-    <div class={panel ? 'no-rows panel empty' : 'no-rows empty'}>
-      <p>{why ? withTimes(`${capital(why.message)}.`) : 'There are no rows yet.'}</p>
-      {why && (
-        <p>
-          {withCommands(capital(why.advice))}.{' '}
-          {why.advice.includes(`"leat query edit ${name}`) && <a class="nowrap" href={link(['queries', name, 'edit'])}>Edit the query</a>}
-        </p>
-      )}
+    <div class="note no-rows">
+      <p>
+        <b>No rows.</b> {withTimes(`${capital(why.message)}.`)}
+      </p>
+      <p>
+        {withCommands(capital(why.advice))}.{' '}
+        {why.advice.includes(`"leat query edit ${name}`) && <a class="nowrap" href={link(['queries', name, 'edit'])}>Edit the query</a>}
+      </p>
     </div>
   )
 }
