@@ -117,6 +117,23 @@ check('spaces, bytes and jsonb strings are shown as in psql', async () => {
   await becomes(() => page.locator('td').allInnerTexts(), [' a  b', '\\x0aff', '"1"'])
 })
 
+check('times lose the zeros at their end, but not in a text or in a download', async () => {
+  await run(`SELECT t, t + interval '10 s', t + interval '0.25 s', t + interval '10.000001 s', timestamp '2000-10-10',
+    time '10:00', ARRAY[t], '2024-01-01T10:00:00.000000Z' FROM (SELECT timestamptz '2024-01-01 10:00Z' AS t) one`)
+  await becomes(texts('td'), [
+    '2024-01-01 10:00Z',
+    '2024-01-01 10:00:10Z',
+    '2024-01-01 10:00:00.25Z',
+    '2024-01-01 10:00:10.000001Z',
+    '2000-10-10 00:00',
+    '10:00',
+    '["2024-01-01 10:00Z"]',
+    '2024-01-01T10:00:00.000000Z',
+  ])
+  const [download] = await Promise.all([page.waitForEvent('download'), button('CSV').click()])
+  assert.match(readFileSync(await download.path(), 'utf8'), /\n2024-01-01T10:00:00\.000000Z,/)
+})
+
 check('a warning that follows many rows is shown', async () => {
   await run(`CREATE TABLE ticks (k int, at timestamptz) WITH (event_time = 'at', max_out_of_orderness = '1s');
     INSERT INTO ticks VALUES (1, '2024-01-02Z'), (2, '2024-01-01Z');
@@ -157,7 +174,7 @@ check('names are plotted as bars, and times of each kind as a line', async () =>
     ['day::timestamptz', ['2024-02-02 19:00', 'sum 27.50']],
     [`to_char(day, 'YYYY-MM')`, ['2024-02', 'sum 27.50']],
     ['extract(year FROM day) AS year', ['2024', 'sum 122.50']],
-    [`time '09:00' + id * interval '1 hour'`, ['13:00:00', 'sum 7.00']],
+    [`time '09:00' + id * interval '1 hour'`, ['13:00', 'sum 7.00']],
     ['id + 8 AS hour', ['12', 'sum 7.00']],
     [`nullif(day, '2024-02-03')`, ['2024-01-02', 'sum 5.00']],
   ]) {

@@ -156,6 +156,15 @@ check('the reason for an empty view is above all panels, once, until it has rows
   await becomes(isOnTop, true)
 })
 
+check('the times of a view have no needless zeros, and are found as they are shown', async () => {
+  await sql('CREATE MATERIALIZED VIEW moments AS SELECT at, sum(amount) AS total FROM sales GROUP BY at')
+  await open('/queries/moments')
+  const times = texts('[aria-label="Newest row of each group"] td:first-child')
+  await becomes(times, ['2024-01-01 10:00:07.25Z', '2024-01-01 10:00Z'])
+  await page.getByRole('searchbox').fill('01 10:00Z')
+  await becomes(times, ['2024-01-01 10:00Z'])
+})
+
 check('the browser has no complaint', () => assert.deepEqual(complaints, []))
 
 const failed = await runChecks('views', checks, page)

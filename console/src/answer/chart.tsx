@@ -1,7 +1,7 @@
 import { useMemo, useState } from 'preact/hooks'
 import type { JsonObject } from '../api/json'
 import { Choice } from '../ui/choice'
-import { count, plural } from '../ui/format'
+import { count, plural, shortTimes } from '../ui/format'
 import { Panel, Time } from '../ui/parts'
 import { timeOf, type Axes } from './axes'
 import { Bars } from './bars'
@@ -68,7 +68,7 @@ function TimeLine({
   }, [rows, axes, member])
   const when = (at: number) => {
     const [row] = points.get(at)?.values() ?? []
-    return !row ? 'no rows' : time.unit === 'instant' ? <Time ms={at} /> : labelOf(row, [time.member])
+    return !row ? 'no rows' : time.unit === 'instant' ? <Time ms={at} /> : shortTimes(labelOf(row, [time.member]))
   }
   return (
     <>

@@ -5,7 +5,7 @@ import { mostRows, viewPages } from '../api/logs'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
 import { Choice } from '../ui/choice'
-import { count, plural } from '../ui/format'
+import { count, isTimestamp, plural, shortTimes } from '../ui/format'
 import { Pager } from '../ui/pager'
 import { CopyCurl, Panel, Problem } from '../ui/parts'
 import { RowTable } from '../ui/rows'
@@ -17,7 +17,10 @@ import { labelOf, valuesOf } from './windows'
 const perPage = 10
 const path = '/queries/{query}/view'
 
-const holds = (row: Json, wanted: string): boolean => (isObject(row) ? Object.values(row) : [row]).some((value) => (typeof value === 'string' ? value : inlineJson(value)).toLowerCase().includes(wanted))
+/** A timestamp is found as the table shows it, and as the node writes it. */
+const textsOf = (value: Json): string[] => (isTimestamp(value) ? [value, shortTimes(value)] : [typeof value === 'string' ? value : inlineJson(value)])
+
+const holds = (row: Json, wanted: string): boolean => (isObject(row) ? Object.values(row) : [row]).flatMap(textsOf).some((text) => text.toLowerCase().includes(wanted))
 
 /**
  * Rows of all groups in an order, of which only those with a text count. It reads on until a page is full, so that a

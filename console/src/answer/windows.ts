@@ -1,5 +1,6 @@
 import { Exact, inlineJson, isObject, type Json, type JsonObject } from '../api/json'
 import type { Shape, Together } from './shape'
+import { isTimestamp, shortTimes } from '../ui/format'
 
 /** Rows by the start of their window, then by their group. */
 export type Windows = Map<number, Map<string, JsonObject>>
@@ -14,7 +15,7 @@ export const boundOf = (value: Json | undefined): number | null => (typeof value
 
 /** What people call a group. */
 export const labelOf = (row: JsonObject, groups: string[]): string =>
-  groups.map((name) => (typeof row[name] === 'string' ? row[name] : row[name] === undefined || row[name] === null ? 'none' : inlineJson(row[name]))).join(' · ') || (groups.length > 0 ? '""' : 'all rows')
+  groups.map((name) => (isTimestamp(row[name]) ? shortTimes(row[name]) : typeof row[name] === 'string' ? row[name] : row[name] === undefined || row[name] === null ? 'none' : inlineJson(row[name]))).join(' · ') || (groups.length > 0 ? '""' : 'all rows')
 
 /** Adds rows in the order of the results: a later row of the same window and group takes the place of the earlier one. */
 export function addRows(windows: Windows, rows: Json[], shape: Shape): void {

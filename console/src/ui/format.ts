@@ -71,9 +71,18 @@ export function exactTime(ms: number): string {
   return rest > 0 ? `${localTime(ms)}.${pad(rest, 3)}` : localTime(ms)
 }
 
+/** Whether a value is a timestamp as the node writes it, with six digits after the seconds. */
+export const isTimestamp = (value: unknown): value is string => typeof value === 'string' && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z?$/.test(value)
+
+/** The times in a text without the zeros at their end: 2024-01-01T10:00:00.000000Z becomes 2024-01-01 10:00Z. */
+export const shortTimes = (text: string): string =>
+  text
+    .replace(/(?<=\d)T(?=\d)/g, ' ')
+    .replace(/(\d\d:\d\d)(:\d\d(?:\.\d+)?)/g, (_time, minute: string, seconds: string) => minute + seconds.replace(/\.0+$|(?<=\.\d*)0+$/, '').replace(/^:00$/, ''))
+
 export function utcTime(ms: number): string {
   const d = new Date(ms)
-  return Number.isNaN(d.getTime()) ? String(ms) : d.toISOString().replace('T', ' ').replace('Z', ' UTC')
+  return Number.isNaN(d.getTime()) ? String(ms) : shortTimes(d.toISOString()).replace('Z', ' UTC')
 }
 
 const figures = new Intl.NumberFormat('en', { maximumSignificantDigits: 5 })

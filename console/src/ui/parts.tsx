@@ -2,13 +2,13 @@ import { signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { Refusal } from '../api/client'
-import { exactTime, localTime, utcTime } from './format'
+import { exactTime, localTime, shortTimes, utcTime } from './format'
 
 /** A time in the reader's zone; the tooltip has it in UTC and, with `raw`, the number. */
 export function Time({ ms, raw }: { ms: number; raw?: boolean }) {
   return (
     <time dateTime={isoOf(ms)} title={raw ? `${utcTime(ms)}: ${ms}` : utcTime(ms)} class="nowrap">
-      {raw ? exactTime(ms) : localTime(ms)}
+      {raw ? shortTimes(exactTime(ms)) : localTime(ms)}
     </time>
   )
 }

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { Exact, inlineJson, isObject, memberOf, type Json } from '../api/json'
+import { isTimestamp, shortTimes } from './format'
 import { Time } from './parts'
 
 const earliestTime = Date.UTC(1990)
@@ -18,6 +19,10 @@ export function hasTimes(name: string, rows: Json[]): boolean {
   return values.length > 0 && values.every((value) => Number.isInteger(value) && value >= earliestTime && value <= latestTime && (named || value % 1000 === 0))
 }
 
+/** Whether a column without a declared type has only timestamps as the node writes them. */
+const hasTimestamps = (name: string, rows: Json[]): boolean =>
+  rows.some((row) => isObject(row) && isTimestamp(row[name])) && rows.every((row) => !isObject(row) || isTimestamp(row[name]) || (row[name] ?? null) === null)
+
 const longestText = 400 // of a cell
 
 export function Value({ value, isTime }: { value: Json | undefined; isTime?: boolean | undefined }) {
@@ -25,7 +30,8 @@ export function Value({ value, isTime }: { value: Json | undefined; isTime?: boo
   if (value === null) return <span class="null">null</span>
   if (isTime && typeof value === 'number') return <Time ms={value} raw />
   if (isNumber(value)) return <>{inlineJson(value)}</>
-  const text = typeof value === 'string' ? value : inlineJson(value)
+  const written = typeof value === 'string' ? value : inlineJson(value)
+  const text = isTime ? shortTimes(written) : written
   const shown = text.length > longestText ? `${text.slice(0, longestText)}…` : text
   return text.length > 50 ? <span title={shown}>{shown}</span> : <>{text}</>
 }
@@ -61,7 +67,8 @@ const roomyColumn = 220 // pixels; a few columns that are spread over a whole pa
 export function RowTable(props: TableProps) {
   const { rows, lead = [], pick, sort, declared } = props
   const columns = useMemo(() => (declared ? [...declared.keys()] : columnsOf(rows)), [rows, declared])
-  const times = useMemo(() => new Set(columns.filter((name) => !declared && hasTimes(name, rows))), [rows, columns])
+  const isTime = (name: string): boolean => (declared ? declared.get(name)!.type.startsWith('time') : hasTimes(name, rows) || hasTimestamps(name, rows))
+  const times = useMemo(() => new Set(columns.filter(isTime)), [rows, columns])
   const numeric = useMemo(() => new Set(columns.filter((name) => !times.has(name) && rows.some((row) => isObject(row) && isNumber(row[name])))), [rows, columns])
   const few = lead.length === 0 && numeric.size > 0 && columns.length <= 3
   const plain = rows.some((row) => !isObject(row))
