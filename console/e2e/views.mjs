@@ -165,6 +165,35 @@ check('the times of a view have no needless zeros, and are found as they are sho
   await becomes(times, ['2024-01-01 10:00Z'])
 })
 
+/** The numbers in the first row of a table, of which a reader sees all digits, and those of which only some. */
+function visibleNumbers(region) {
+  region.scrollIntoView()
+  const seen = { whole: [], cut: [] }
+  for (const cell of region.querySelectorAll('tbody tr:first-child td.right')) {
+    const digits = document.createRange()
+    digits.selectNodeContents(cell)
+    const { left, right, top, height } = digits.getBoundingClientRect()
+    const ends = [left + 2, right - 2].filter((x) => cell.contains(document.elementFromPoint(x, top + height / 2)))
+    if (ends.length > 0) seen[ends.length === 2 ? 'whole' : 'cut'].push(cell.textContent)
+  }
+  return seen
+}
+
+check('a phone shows a number whole or not at all, and scrolling reaches each', async () => {
+  const numbers = [1, 2, 3, 4, 5, 6].map((n) => `${n}234567890`)
+  await sql(`CREATE MATERIALIZED VIEW wide AS SELECT id, at, ${numbers.map((n) => `${n} AS n${n[0]}`).join()} FROM sales WHERE id = 1`)
+  await page.setViewportSize({ width: 390, height: 900 })
+  await open('/queries/wide')
+  const region = page.getByRole('region', { name: 'Current rows' })
+  const reached = new Set()
+  for (let left = 0; left <= 500; left += 25) {
+    await region.evaluate((element, x) => element.scrollTo(x, 0), left)
+    await becomes(async () => (await region.evaluate(visibleNumbers)).cut, [])
+    for (const number of (await region.evaluate(visibleNumbers)).whole) reached.add(number)
+  }
+  assert.deepEqual([...reached], ['1', ...numbers])
+})
+
 check('the browser has no complaint', () => assert.deepEqual(complaints, []))
 
 const failed = await runChecks('views', checks, page)

@@ -3,6 +3,7 @@ import { useMemo } from 'preact/hooks'
 import { Exact, inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { isTimestamp, shortTimes } from './format'
 import { Time } from './parts'
+import { Scroll } from './scroll'
 
 const earliestTime = Date.UTC(1990)
 const latestTime = Date.UTC(2100)
@@ -73,7 +74,7 @@ export function RowTable(props: TableProps) {
   const few = lead.length === 0 && numeric.size > 0 && columns.length <= 3
   const plain = rows.some((row) => !isObject(row))
   return (
-    <div class="scroll tall" tabIndex={0} role="region" aria-label={props.label}>
+    <Scroll label={props.label} tall>
       <table style={few ? { width: `min(100%, ${columns.length * roomyColumn}px)` } : {}}>
         <thead>
           <tr>
@@ -124,6 +125,6 @@ export function RowTable(props: TableProps) {
           ))}
         </tbody>
       </table>
-    </div>
+    </Scroll>
   )
 }

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact'
+import { Scroll } from './scroll'
 
 /** The heading of a column: its title, a title with CSS classes, or false for a column that is left out. */
 type Column = string | { title: ComponentChildren; class?: string } | false
@@ -10,7 +11,7 @@ export const right = (title: string): Column => ({ title, class: 'right' })
 export function Table(props: { label: string; columns: Column[]; tall?: boolean; class?: string; children: ComponentChildren }) {
   const columns = props.columns.filter((c) => c !== false).map((c) => (typeof c === 'string' ? { title: c } : c))
   return (
-    <div class={props.tall ? 'scroll tall' : 'scroll'} tabIndex={0} role="region" aria-label={props.label}>
+    <Scroll label={props.label} tall={props.tall}>
       <table class={props.class}>
         <thead>
           <tr>
@@ -21,6 +22,6 @@ export function Table(props: { label: string; columns: Column[]; tall?: boolean;
         </thead>
         <tbody>{props.children}</tbody>
       </table>
-    </div>
+    </Scroll>
   )
 }
