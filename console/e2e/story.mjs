@@ -346,6 +346,9 @@ check('a changed value is stored as it is written, and still expires', async () 
 check('the calls are listed for a token too', async () => {
   await press(page, page.getByRole('link', { name: 'API', exact: true }))
   await page.getByText('GET /queries/{query}/results').waitFor()
+  await page.getByRole('searchbox', { name: 'Search calls' }).fill('post /sql')
+  await becomes(() => page.getByRole('heading', { level: 2 }).allInnerTexts(), ['SQL and definitions'])
+  await page.getByText(/^Scope: .*query/).first().waitFor()
 })
 
 check('pages continue after a restart of the node', async () => {
