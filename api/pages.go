@@ -10,6 +10,7 @@ import (
 	"leat/api/httperror"
 	"leat/api/transport"
 	"leat/codecs"
+	"leat/console"
 	"leat/internal/fault"
 	"leat/queries/sink"
 )
@@ -46,9 +47,10 @@ func makeHome() string {
 	return b.String()
 }
 
-// sendPage answers with HTML whose Content-Security-Policy forbids it to load or run anything.
+// sendPage answers with HTML whose Content-Security-Policy forbids it to run anything, and to load anything but the
+// styles of this node.
 func (h *pageHandler) sendPage(req *transport.Request, page string) error {
-	req.SetHeader("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	req.SetHeader("Content-Security-Policy", "default-src 'none'; style-src 'self'; frame-ancestors 'none'")
 	return req.Send(http.StatusOK, "text/html; charset=utf-8", append(req.Out(), page...))
 }
 
@@ -80,27 +82,28 @@ func (h *pageHandler) openAPI(req *transport.Request) error {
 // docs answers GET /docs with an HTML list of the routes.
 func (h *pageHandler) docs(req *transport.Request) error { return h.sendPage(req, h.docsPage()) }
 
+// docsHead follows the link to the styles. Its classes, and those of the calls, are in console/src/style.css.
+const docsHead = `<header class=top><a class=brand href="/">Leat</a></header><main><div class=head><h1>API</h1>` +
+	`<div class=end><a class=button href="/openapi.json">OpenAPI document</a>` +
+	`<a class=button href="/docs/errors">Error codes</a></div></div><div class=panel><dl class=calls>`
+
 func makeDocs() string {
 	var b strings.Builder
-	b.WriteString(`<!doctype html><html lang=en><meta charset=utf-8><title>Leat: the calls</title><h1>The calls</h1>` +
-		`<p><a href="/openapi.json">OpenAPI document</a> · <a href="/docs/errors">Error codes</a><dl>`)
+	b.WriteString(`<!doctype html><html lang=en><meta charset=utf-8><title>API · Leat</title>` +
+		`<meta name=viewport content="width=device-width, initial-scale=1">` +
+		`<link rel=stylesheet href="/console/` + console.Stylesheet() + `">` + docsHead)
 	for _, r := range routeTable(handlers{}) {
-		b.WriteString("<dt><code>" + html.EscapeString(r.name()) + "</code>")
-		for i, name := range r.named() {
-			separator := "&"
-			if i == 0 {
-				separator = "?"
-			}
-			b.WriteString("<code>" + html.EscapeString(separator+strings.TrimSuffix(name, transport.Repeated)+"=") + "</code>")
-		}
-		b.WriteString("<dd>" + html.EscapeString(r.summary))
+		parameters := strings.ReplaceAll(strings.Join(r.named(), ", "), transport.Repeated, "")
+		b.WriteString("<div><dt><code>" + html.EscapeString(r.name()) + "</code>")
+		b.WriteString(`<code class=quiet>` + html.EscapeString(parameters) + "</code><dd>" + html.EscapeString(r.summary))
 		if r.scope != access.Public {
 			scopes := r.scope.String()
 			scopes = strings.Replace(scopes, " or ", ", ", strings.Count(scopes, " or ")-1)
-			b.WriteString(" Scope: " + html.EscapeString(scopes) + ".")
+			b.WriteString(`<dd class="quiet small">Scope: ` + html.EscapeString(scopes))
 		}
+		b.WriteString("</div>")
 	}
-	b.WriteString("</dl></html>\n")
+	b.WriteString("</dl></div></main></html>\n")
 	return b.String()
 }
 

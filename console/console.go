@@ -28,6 +28,12 @@ type File struct {
 // Page is the name of the page that loads the other files.
 const Page = "index.html"
 
+// Stylesheet returns the name of the file with the styles of the console, for other pages that are to look like it.
+func Stylesheet() string {
+	names, _ := fs.Glob(built, "dist/console/index-*.css") // the pattern is valid, and a build has one such file
+	return path.Base(names[0])
+}
+
 // Files returns all files by name: the built files, the list of functions, and the example data as NAME.ndjson.gz. The
 // names of the built files, except that of the page, change with their content. Files compresses them, so a
 // server should keep the result. sinks are the kinds that the editor completes.

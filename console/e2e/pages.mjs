@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
-import { axeFaults, becomes, caller, launch, openPage, runChecks, startNode } from './browser.mjs'
+import { axeFaults, becomes, caller, launch, layoutFaults, openPage, runChecks, startNode } from './browser.mjs'
 
 const [folder] = process.argv.slice(2)
 const checks = []
@@ -63,6 +63,17 @@ async function fits(width, colorScheme) {
 
 check('every page is fit for all at 390 pixels, dark', () => fits(390, 'dark'))
 check('every page is fit for all at 1600 pixels, light', () => fits(1600, 'light'))
+
+check('the page /docs has the look of the console', async () => {
+  const { page, complaints } = await openPage(browser, { colorScheme: 'dark', extraHTTPHeaders: { Authorization: 'Bearer pages' } })
+  const look = async (path) => {
+    await page.goto(node.address + path)
+    return page.locator('.panel').first().evaluate((panel) => ['backgroundColor', 'color', 'fontFamily'].map((name) => getComputedStyle(panel)[name]))
+  }
+  assert.deepEqual(await look('/#/api'), await look('/docs'))
+  assert.deepEqual([...(await layoutFaults(page)), ...complaints], [])
+  await page.context().close()
+})
 
 check('the types of the console are those of the API', async () => {
   writeFileSync(`${folder}/openapi.json`, JSON.stringify(await call('GET', '/openapi.json')))
