@@ -26,7 +26,7 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 	case err != nil, s.State == stateCompleted && s.Rows.Out > 0:
 		return nil
 	case s.State == stateFailed:
-		return new(monitor.FailedWait(name, s.Error))
+		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == statePaused:
 		return new(monitor.PausedWait(name))
 	case held >= 0:
@@ -37,8 +37,9 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 		return nil
 	}
 	p := &monitor.Progress{
-		Name: name, Plan: compiled, Completed: s.State == stateCompleted, Rows: s.Rows, CatchingUp: s.CatchingUp != nil,
+		Subject: monitor.SubjectOf(q), Plan: compiled, Completed: s.State == stateCompleted, Rows: s.Rows,
 		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: rr.clock.Now(),
+		CatchingUp:   s.CatchingUp != nil,
 		Draining:     s.draining,
 		ShowsOpen:    hasWindows(q) && s.StateBytes <= maxOpenBytes,
 		Transaction:  rr.env.awaitedTransaction(q, &s).wait(),

@@ -51,7 +51,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
 	}
 	if q.Parsed.MayCombineRows() && !saved.Completed {
-		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
+		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(q, s.Partitions)...)
 	}
 }
 
@@ -106,15 +106,14 @@ func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Wa
 
 // ahead warns of watermarks that are more than a day ahead of the log, because rows with correct
 // event times are then late.
-func (r *progressReader) ahead(partitions []PartitionStatus) (warnings spec.Warnings) {
+func (r *progressReader) ahead(q *catalogue.Query, partitions []PartitionStatus) (warnings spec.Warnings) {
 	limit := r.clock.Now().UnixMilli() + (24 * time.Hour).Milliseconds()
 	for _, p := range partitions {
 		if p.Watermark != nil && *p.Watermark > limit && len(warnings) < engine.MaxWarnings {
 			warnings = append(warnings, fmt.Sprintf(
 				`the watermark of topic %q, partition %d, is more than a day ahead of the log, at %s: records with `+
-					`earlier event times are late; add "max_ahead" to the source, so that such records do not move it, and `+
-					`rebuild the query ("leat query edit --rebuild"), because a watermark never goes back`,
-				p.Topic, p.Partition, spec.InstantText(*p.Watermark)))
+					`earlier event times are late; %s`,
+				p.Topic, p.Partition, spec.InstantText(*p.Watermark), monitor.SubjectOf(q).AheadAdvice(p.Topic)))
 		}
 	}
 	return warnings

@@ -50,7 +50,7 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *q
 		read: read, markRead: sync.OnceFunc(func() { close(read) }),
 		Group: g, query: q, ended: make(chan struct{}), state: stateRunning,
 		admitted: make(chan struct{}), blamed: make(chan struct{}, 1),
-		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(q.Name, clock),
+		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(monitor.SubjectOf(q), clock),
 	}
 }
 

@@ -148,7 +148,7 @@ func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind
 		return monitor.PausedCause(q.Name)
 	}
 	if f, _ := failureOf(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
-		return monitor.FailedCause(q.Name, f.Error)
+		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
 	}
 	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status has the error
 	if report.Held && len(report.Waits) > 0 {
@@ -295,7 +295,7 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 		}
 		a.follows, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
 		if problem := whyFailed(g.docs, in.query.Rebuild); problem != "" {
-			a.addCause(misfitCause(g.topics, g.docs, in.query.Name, writer, problem), "")
+			a.addCause(misfitCause(g.topics, g.docs, in.query, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
 		}

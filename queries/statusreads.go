@@ -28,7 +28,7 @@ func (sr *statusReader) addReads(s *Status, q *catalogue.Query) (err error) {
 		switch {
 		case s.State == stateCompleted:
 		case w.ID != q.Reads[i].ID && s.Rebuild != nil && s.Rebuild.State == stateFailed:
-			cause := misfitCause(sr.topics, sr.docs, q.Name, w, s.Rebuild.Error)
+			cause := misfitCause(sr.topics, sr.docs, q, w, s.Rebuild.Error)
 			s.Warnings = append(slices.Clip(s.Warnings), cause.Message+"; "+cause.Advice)
 		case w.ID != q.Reads[i].ID:
 			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +

@@ -61,8 +61,9 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 			return true, err
 		}
 	} else if hasStoredFailure(tf.docs, q.Rebuild) {
-		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
-			`"leat query edit %[1]s --rebuild"`, q.Name)
+		subject := monitor.SubjectOf(q)
+		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the %s with %s`,
+			q.Name, subject.Definition(), subject.Rebuild())
 	} else if v.Shard != q.Shard && tf.env.findRun(v.ID) == nil {
 		advice = fmt.Sprintf(`it is being rebuilt on another node, and "leat query show %s" says how that goes`, q.Name)
 	}
@@ -85,20 +86,20 @@ func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query
 		return "", err
 	}
 	change := old.ChangeOfTables(present, false)
-	obstacle := "it names that value"
+	obstacle, subject := "it names that value", monitor.SubjectOf(q)
 	switch {
 	case change.Effect == tablechange.Unaffected: // it has been undone
 		return "", nil
 	case change.MixesLabels:
-		return fmt.Sprintf(`it reads old records too, which keep their label, so name both labels in the spec with `+
-			`"leat query edit %s --rebuild"`, q.Name), nil
+		return fmt.Sprintf("it reads old records too, which keep their label, so name both labels in the %s with %s",
+			subject.Definition(), subject.Rebuild()), nil
 	case change.Effect != tablechange.Relabeled:
 		if obstacle, err = tf.followColumns(ctx, q, old, present, change); obstacle == "" {
 			return "", err
 		}
 	}
-	return fmt.Sprintf(`undo that change, or adapt the spec with "leat query edit %s --rebuild"; the query does not `+
-		`follow by itself, because %s`, q.Name, obstacle), nil
+	return fmt.Sprintf("undo that change, or adapt the %s with %s; the query does not follow by itself, because %s",
+		subject.Definition(), subject.Rebuild(), obstacle), nil
 }
 
 // followColumns makes the newest version of a query follow a change of columns or keys, or returns the reason why it
@@ -183,7 +184,7 @@ func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 }
 
 // misfitCause describes a reader that cannot be rebuilt for the new version of its writer.
-func misfitCause(topics Topics, docs Documents, reader string, writer *catalogue.Query, problem string) monitor.Wait {
+func misfitCause(topics Topics, docs Documents, reader, writer *catalogue.Query, problem string) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {
 		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)
@@ -196,7 +197,7 @@ func misfitCause(topics Topics, docs Documents, reader string, writer *catalogue
 			}
 		}
 	}
-	return monitor.MisfitCause(reader, writer.Name, problem, renames)
+	return monitor.MisfitCause(monitor.SubjectOf(reader), writer.Name, problem, renames)
 }
 
 // tablesOf returns a text that identifies the keys and columns of the tables that a version reads at cuts, directly or

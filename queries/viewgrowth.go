@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"leat/queries/catalogue"
+	"leat/queries/monitor"
 	"leat/queries/results/retention"
 )
 
@@ -18,6 +19,10 @@ func (u *runner) viewWarning(q *catalogue.Query) string {
 	if keep := retention.Policy(q, u.results); q.Parsed.DropLatest != nil && (keep.TTLMs > 0 || keep.MaxBytes > 0) {
 		return ""
 	}
-	return fmt.Sprintf(`%s, and many keys have had no row for a long time; to delete rows from the view and the results `+
-		`after a day, set "results": {"ttl": "1d", "keep_latest": false} with "leat query edit %s"`, growingView, q.Name)
+	subject, options := monitor.SubjectOf(q), `"results": {"ttl": "1d", "keep_latest": false}`
+	if subject.IsSQL {
+		options = "results.ttl = '1d', results.keep_latest = false"
+	}
+	return fmt.Sprintf("%s, and many keys have had no row for a long time; to delete rows from the view and the results "+
+		"after a day, set %s with %s", growingView, options, subject.Edit())
 }

@@ -40,12 +40,12 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 	case p.Rows.Out == 0 && newest >= leastSeconds && newest < mostSeconds:
 		return Wait{noRowsTimeUnit, fmt.Sprintf("event time has only reached %s, so the records seem to have seconds, "+
 			"and not milliseconds", spec.InstantText(newest)),
-			`add "event_time_unit": "s" to the source with ` + p.rebuild()}, true
+			p.addToSource(source.Topic, Option{"event_time_unit", "s"})}, true
 	case slowest.Transaction != nil:
 		w = *slowest.Transaction
 	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
 		!slowest.Idle && slowest.Lag == 0 && highest.Minus(span) > slowest.Watermark:
-		w = holdWait(p.Name, activity.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
+		w = holdWait(p.Subject, activity.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
 			IdleMs: source.IdleTimeout, Guided: slowest.Guided})
 	default:
 		w = p.needsNewerRecord(slowest, highest.Plus(span))
@@ -82,29 +82,32 @@ func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait 
 		w.Message += fmt.Sprintf(`, which "max_out_of_orderness" and "allowed_lateness" keep %s behind the newest one`,
 			spec.FormatDuration(delay))
 	}
-	sources := p.Plan.Sources
-	where := "the source"
-	if len(sources) > 1 {
+	sources, topics := p.Plan.Sources, streams(p.Plan)
+	where := p.source(topics...)
+	if len(sources) > 1 && p.pins == nil {
 		where = "each source that reads a topic"
 	}
 	// Old event times are those of a file or a backfill, which has an end. A rebuild has to read the same records again.
 	historic := int64(due) < p.Now.UnixMilli()-futureMs && !slices.ContainsFunc(sources, func(s plan.Source) bool {
 		return s.Start.Kind == spec.StartLatest || s.EventTime < 0 && !s.Apart
 	})
+	idle := idleOptions(!slices.ContainsFunc(sources, func(s plan.Source) bool {
+		return s.IdleTimeout == 0 && s.Writer == nil
+	}))
 	switch {
 	case !slices.ContainsFunc(sources, func(s plan.Source) bool { return !s.IdleAdvance && !s.Apart && s.Writer == nil }):
 		w.Advice = fmt.Sprintf("the rows come by themselves, because event time goes on with the clock after %s without "+
 			"a record", spec.FormatDuration(slowest.Source.IdleTimeout))
+	case historic && p.IsSQL:
+		w.Advice = "add a newer row; if none will come, run " + p.closeAll(topics)
 	case historic:
 		w.Advice = fmt.Sprintf(`produce a newer record; if none will come, add "until": "end" to %s with %s`,
-			where, p.rebuild())
+			where, p.Rebuild())
+	case p.IsSQL:
+		w.Advice = "add a newer row; to let the clock move event time on, run " + p.Alter(idle, topics...)
 	default:
-		members := `"idle_advance": true`
-		if slices.ContainsFunc(sources, func(s plan.Source) bool { return s.IdleTimeout == 0 && s.Writer == nil }) {
-			members = `"idle_timeout": "5s", ` + members
-		}
-		w.Advice = fmt.Sprintf(`produce a newer record; to let the clock move event time on, add %s to %s with `+
-			`"leat query edit %s"`, members, where, p.Name)
+		w.Advice = fmt.Sprintf("produce a newer record; to let the clock move event time on, add %s to %s with %s",
+			p.spell(idle), where, p.Edit())
 	}
 	return w
 }

@@ -35,7 +35,7 @@ type Clock interface{ Now() time.Time }
 
 // Monitor records what the job and the sinks of a run are doing. It is safe for concurrent use.
 type Monitor struct {
-	query    string
+	query    Subject
 	clock    Clock
 	records  atomic.Pointer[recordWatch] // may be nil
 	warnings atomic.Pointer[[]string]    // see Warn
@@ -66,7 +66,7 @@ type waitingSink struct {
 }
 
 // New returns the monitor of a run that is starting now.
-func New(query string, clock Clock) *Monitor {
+func New(query Subject, clock Clock) *Monitor {
 	return &Monitor{query: query, clock: clock, phaseSince: clock.Now(), sinks: map[string]waitingSink{}}
 }
 
@@ -201,7 +201,7 @@ func (m *Monitor) Report() (r Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	hold, held := m.activity.Hold, now.Sub(m.holdSince)
-	slow, isSlow := phaseWait(m.query, m.activity.Phase, now.Sub(m.phaseSince))
+	slow, isSlow := phaseWait(m.query.Name, m.activity.Phase, now.Sub(m.phaseSince))
 	source, lacksCut := sourceWait(m.activity.Cut, now.Sub(m.cutSince))
 	r.Restoring = m.activity.Phase == activity.Restoring && !m.ended && !m.failed
 	switch {
@@ -225,8 +225,9 @@ func (m *Monitor) Report() (r Report) {
 	if len(r.Waits) > 0 && r.Waits[0].Reason == waitSource {
 		r.Held = cut.PendingColumns != "" || cut.State == "" // the state of the table does not explain the wait
 	}
-	if text, ok := lullWarning(m.query, m.activity.Lull, now, now.Sub(m.lullSince)); ok && !m.ended && r.Waits == nil {
-		r.Warnings = append(r.Warnings, text)
+	lull, isLull := lullWarning(m.query, m.Plan(), m.activity.Lull, now, now.Sub(m.lullSince))
+	if isLull && !m.ended && r.Waits == nil {
+		r.Warnings = append(r.Warnings, lull)
 	}
 	if m.viewWarning != "" && !m.ended {
 		r.Warnings = append(r.Warnings, m.viewWarning)

@@ -33,7 +33,7 @@ const (
 
 // Progress is what NoRows needs to know about a query that is running or has completed.
 type Progress struct {
-	Name       string
+	Subject
 	Plan       *plan.Plan
 	Completed  bool
 	Rows       checkpoint.RowCounts
@@ -70,10 +70,10 @@ type Partition struct {
 }
 
 // FailedWait explains that a query has no new rows because it has failed.
-func FailedWait(query, reason string) Wait {
+func FailedWait(query Subject, reason string) Wait {
 	return Wait{noRowsFailed, "the query has failed: " + output.Truncate(reason, maxWaitErrorBytes),
 		fmt.Sprintf(`remove the cause, then run "leat query pause %s" and "leat query resume %[1]s"; or correct the `+
-			`spec with "leat query edit %[1]s --rebuild"`, query)}
+			`%s with %s`, query.Name, query.Definition(), query.Rebuild())}
 }
 
 // PausedWait explains that a query has no new rows because it is paused.
@@ -108,13 +108,13 @@ func NoRows(p *Progress) Wait {
 	case rows.Out == 0 && rows.Late > rows.Used:
 		return p.late()
 	case p.Gap != nil:
-		return Wait{noRowsFiltered, p.Gap.Cause, p.Gap.Remedy + ", and run " + p.rebuild()}
+		return Wait{noRowsFiltered, p.Gap.Cause, p.Gap.Remedy + ", and run " + p.Rebuild()}
 	case rows.Out == 0 && rows.Used == 0:
 		return p.dropped()
 	}
 	if w := p.Plan.Window; w != nil && w.Running && w.TTLMs == 0 && !p.Plan.Changes && !p.Plan.Sources[0].UntilEnd {
 		return Wait{noRowsEmit, `the row of a group is written when the group ends, and without "window" or "ttl" none does`,
-			`add "emit": "changes" to the query with ` + p.rebuild()}
+			fmt.Sprintf("add %s to the query with %s", p.spell([]Option{{"emit", "changes"}}), p.Rebuild())}
 	}
 	if w, ok := p.eventTime(); ok {
 		return w
@@ -129,7 +129,7 @@ func NoRows(p *Progress) Wait {
 			"it needs no new record for that"}
 	case p.Plan.ChangesEveryMs > time.Second.Milliseconds() && !p.Completed:
 		return Wait{noRowsEmit, "the query writes its changes only every " + spec.FormatDuration(p.Plan.ChangesEveryMs),
-			fmt.Sprintf(`wait, or shorten "every" in "emit" with "leat query edit %s"`, p.Name)}
+			fmt.Sprintf("wait, or shorten %s in %s with %s", p.option("every"), p.option("emit"), p.Edit())}
 	case rows.Out == 0:
 		return p.dropped()
 	case p.Transaction != nil:
@@ -155,7 +155,15 @@ func counted(n int64, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-func (p *Progress) rebuild() string { return fmt.Sprintf(`"leat query edit %s --rebuild"`, p.Name) }
+// streams returns the topics that the query reads and for whose watermark rows may wait.
+func streams(p *plan.Plan) (topics []string) {
+	for i := range p.Sources {
+		if s := &p.Sources[i]; !s.Apart && s.Writer == nil {
+			topics = append(topics, s.Topic)
+		}
+	}
+	return topics
+}
 
 // topics names what the query reads.
 func (p *Progress) topics() string {
@@ -195,16 +203,23 @@ func (p *Progress) writer(s *plan.Source) (w Wait, ok bool) {
 func (p *Progress) nothingRead() Wait {
 	for _, part := range p.Partitions {
 		if part.Offset > 0 && part.Source.Start.Kind != spec.StartEarliest {
+			change := `remove "start" with ` + p.Rebuild()
+			if p.IsSQL {
+				change = "run " + p.Alter([]Option{{"start", "earliest"}}, part.Source.Topic)
+			}
 			return Wait{noRowsSkipped, fmt.Sprintf(`no record has arrived in topic %q after the "start" of the query`,
-				part.Source.Topic), `produce a record, or remove "start" with ` + p.rebuild() + " to read the earlier ones"}
+				part.Source.Topic), "produce a record, or " + change + " to read the earlier ones"}
 		}
 	}
 	if p.Completed {
 		return Wait{noRowsEmpty, "the query has ended, and there were no records in " + p.topics(),
 			fmt.Sprintf(`produce records, then run "leat query restart %s"`, p.Name)}
 	}
-	return p.orWriter(Wait{noRowsEmpty, "there are no records in " + p.topics(),
-		`produce some, for example with "leat produce"`})
+	advice := `produce some, for example with "leat produce"`
+	if p.IsSQL {
+		advice = `add some, for example with INSERT or "leat produce"`
+	}
+	return p.orWriter(Wait{noRowsEmpty, "there are no records in " + p.topics(), advice})
 }
 
 func (p *Progress) allFailed() Wait {
@@ -216,7 +231,7 @@ func (p *Progress) allFailed() Wait {
 		message += ", the first because of: " + output.Truncate(reason, maxWaitErrorBytes)
 	}
 	return Wait{noRowsDead, message, fmt.Sprintf(`"leat query dead-letters %s" shows the records; correct the query `+
-		`with %s`, p.Name, p.rebuild())}
+		`with %s`, p.Name, p.Rebuild())}
 }
 
 func (p *Progress) dropped() Wait {
@@ -225,7 +240,7 @@ func (p *Progress) dropped() Wait {
 		message = fmt.Sprintf("the query has read %s, and has filtered out all of them", counted(p.Rows.In, "row"))
 	}
 	return Wait{noRowsFiltered, message, fmt.Sprintf(`"leat query top %s --once" shows which step drops them; if that `+
-		`is not intended, correct it with %s`, p.Name, p.rebuild())}
+		`is not intended, correct it with %s`, p.Name, p.Rebuild())}
 }
 
 // futureMs is how far a watermark has to be ahead of the clock to be taken for the effect of a wrong clock.
@@ -246,9 +261,13 @@ func (p *Progress) late() Wait {
 	if part := p.wrongClock(); part != nil {
 		return Wait{noRowsLate, fmt.Sprintf("%s, because a record from the future has moved the watermark of topic %q "+
 			"to %s", message, part.Source.Topic, spec.InstantText(int64(part.Watermark))),
-			`add "max_ahead": "5m" and "max_out_of_orderness": "5m" to the source with ` + p.rebuild()}
+			p.addToSource(part.Source.Topic, aheadOptions()...)}
+	}
+	topics := streams(p.Plan)
+	change := fmt.Sprintf(`set "max_out_of_orderness" in %s to at least that with %s`, p.source(topics...), p.Rebuild())
+	if p.IsSQL {
+		change = "wait at least that long for them, as with " + p.Alter([]Option{{"max_out_of_orderness", "1h"}}, topics...)
 	}
 	return Wait{noRowsLate, message + ", because records with later event times were before them",
-		fmt.Sprintf(`"leat query late %s" shows how far they are behind; set "max_out_of_orderness" in the source to at `+
-			`least that with %s`, p.Name, p.rebuild())}
+		fmt.Sprintf(`"leat query late %s" shows how far they are behind; %s`, p.Name, change)}
 }

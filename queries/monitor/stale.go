@@ -148,7 +148,9 @@ func TableCause(name, topic string, t *store.Table, left time.Duration) Wait {
 func PausedCause(query string) Wait { return PausedWait(query).because(stalePaused) }
 
 // FailedCause describes a query that has failed.
-func FailedCause(query, reason string) Wait { return FailedWait(query, reason).because(staleFailed) }
+func FailedCause(query Subject, reason string) Wait {
+	return FailedWait(query, reason).because(staleFailed)
+}
 
 // RebuiltCause describes a reader whose results stay as they are until it has been rebuilt after its writer.
 func RebuiltCause(query, writer string) Wait {
@@ -157,11 +159,11 @@ func RebuiltCause(query, writer string) Wait {
 }
 
 // MisfitCause describes a reader whose rebuild after its writer has failed. notes add to the error of that rebuild.
-func MisfitCause(query, writer, problem string, notes []string) Wait {
+func MisfitCause(query Subject, writer, problem string, notes []string) Wait {
 	text := fmt.Sprintf("the query keeps its last result, because it could not be rebuilt for the new rows of query %q%s",
 		writer, detail(problem))
 	return Wait{staleChanged, strings.Join(append([]string{text}, notes...), "; "),
-		fmt.Sprintf(`adapt the spec with "leat query edit %s --rebuild"`, query)}
+		fmt.Sprintf("adapt the %s with %s", query.Definition(), query.Rebuild())}
 }
 
 // BehindCause says why a running query has not applied changes that were stored long ago.

@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
+	"leat/queries/plan"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/source/store"
@@ -56,7 +57,7 @@ func errorText(err error) string { return output.Truncate(err.Error(), maxWaitEr
 const checkCluster = `"leat cluster status" shows nodes that are down and shards without a leader`
 
 // holdWait describes a partition that the query waits for.
-func holdWait(query string, h activity.Hold) Wait {
+func holdWait(query Subject, h activity.Hold) Wait {
 	w := Wait{Reason: waitPartition}
 	if h.Query != "" {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the watermark of query %q does not move", h.Query)
@@ -66,9 +67,13 @@ func holdWait(query string, h activity.Hold) Wait {
 	if h.Guided {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the query that writes topic %q may still "+
 			"write older rows", h.Topic)
-		w.Advice = fmt.Sprintf(`the status of that query shows what holds its watermark, and an "idle_timeout" there `+
-			`limits the wait; or add "idle_timeout" to the source of this one, which makes such rows late; `+
-			`"leat query edit %s" keeps the state`, query)
+		change := fmt.Sprintf(`add "idle_timeout" to %s of this one, which makes such rows late; %s keeps the state`,
+			query.source(h.Topic), query.Edit())
+		if query.IsSQL {
+			change = "run " + query.Alter([]Option{{"idle_timeout", "5s"}}, h.Topic) + ", which makes such rows late"
+		}
+		w.Advice = `the status of that query shows what holds its watermark, and an "idle_timeout" there limits the ` +
+			"wait; or " + change
 		return w
 	}
 	w.Message = fmt.Sprintf("partition %d of topic %q has no records with an event time", h.Partition, h.Topic)
@@ -81,13 +86,23 @@ func holdWait(query string, h activity.Hold) Wait {
 	} else {
 		w.Message = "rows wait for event time to pass, because " + w.Message
 	}
-	change := `add "idle_timeout" to the source that reads it`
-	if h.IdleMs > 0 {
-		change = fmt.Sprintf(`wait for the "idle_timeout" of %s, or shorten it`, spec.FormatDuration(h.IdleMs))
-	}
-	w.Advice = fmt.Sprintf(`produce a newer record to that partition, or %s; "leat query edit %s" keeps the state`,
-		change, query)
+	w.Advice = "produce a newer record to that partition, or " + idleAdvice(query, h)
 	return w
+}
+
+// idleAdvice says how to limit the wait for a partition.
+func idleAdvice(query Subject, h activity.Hold) string {
+	wait := fmt.Sprintf("wait for the %s of %s, or shorten it", query.option("idle_timeout"),
+		spec.FormatDuration(h.IdleMs))
+	switch {
+	case query.IsSQL && h.IdleMs > 0:
+		return wait + " with " + query.Alter([]Option{{"idle_timeout", "…"}}, h.Topic)
+	case query.IsSQL:
+		return "run " + query.Alter([]Option{{"idle_timeout", "5s"}}, h.Topic)
+	case h.IdleMs > 0:
+		return fmt.Sprintf("%s; %s keeps the state", wait, query.Edit())
+	}
+	return fmt.Sprintf(`add "idle_timeout" to %s that reads it; %s keeps the state`, query.source(h.Topic), query.Edit())
 }
 
 // sourceWait describes a source that has no newer cut for the query. ok is false if there is none, or if the time that
@@ -145,20 +160,26 @@ func (r Report) ExplainToReader(query string) (text string, ok bool) {
 
 // lullWarning says what will release the last rows of a query whose sources have no new records. ok is false during
 // an ordinary pause between records. A pause is ordinary if the clock has not passed the time at which the rows are
-// due, or if a query without "idle_timeout" has emitted other rows.
-func lullWarning(query string, l activity.Lull, now time.Time, lasted time.Duration) (text string, ok bool) {
+// due, or if a query without "idle_timeout" has emitted other rows. p is nil if the plan is not known.
+func lullWarning(
+	query Subject, p *plan.Plan, l activity.Lull, now time.Time, lasted time.Duration,
+) (text string, ok bool) {
 	overdue := int64(l.Due) < now.UnixMilli()
 	if !l.Waits || l.Idle && !l.NoRows && !overdue || !l.Idle && (!l.NoRows || !overdue || lasted < holdReportedAfter) {
 		return "", false
+	}
+	text = fmt.Sprintf("all records have been read, and the last rows wait for event time to pass %s: a newer record "+
+		"moves it on; ", spec.InstantText(int64(l.Watermark)))
+	if query.IsSQL && p != nil {
+		return text + fmt.Sprintf("after %s it goes on with the clock; if no more records will come, run %s",
+			query.Alter(idleOptions(l.Idle), streams(p)...), query.closeAll(streams(p))), true
 	}
 	advance := `"idle_advance": true`
 	if !l.Idle {
 		advance = `"idle_timeout" and ` + advance
 	}
-	return fmt.Sprintf(`all records have been read, and the last rows wait for event time to pass %s: a newer record `+
-		`moves it on; with %s in each source it goes on with the clock ("leat query edit %s"); if no more records will `+
-		`come, "until": "end" closes all windows at once ("leat query edit %[3]s --rebuild")`,
-		spec.InstantText(int64(l.Watermark)), advance, query), true
+	return text + fmt.Sprintf(`with %s in each source it goes on with the clock (%s); if no more records will come, `+
+		`"until": "end" closes all windows at once (%s)`, advance, query.Edit(), query.Rebuild()), true
 }
 
 // ErrorWait describes the error after which a job is started again.

@@ -7,6 +7,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
+	"leat/queries/spec"
 )
 
 // Caveats says which rows a query has left out, and whether its plan or its definitions are outdated. It says the same
@@ -46,6 +47,17 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "is outdated"})
 	}
 	return list
+}
+
+// HasWritten reports whether a version of a query has ever written a row. It is true if that cannot be found out.
+func (r *Reader) HasWritten(w *spec.Writer) bool {
+	q, err := r.version(w)
+	if err != nil {
+		return true
+	}
+	activity, _ := r.config.Jobs.Activity(q)
+	saved, err := r.checkpointOf(q)
+	return err != nil || saved != nil && latest(saved, &activity).Rows.Out > 0
 }
 
 // checkpointOf returns the checkpoint of a query, see checkpoint.Cache.Load.

@@ -146,6 +146,9 @@ func (k *keptPlan) answer(ctx context.Context, e *execution) (tag string, err er
 	if err := e.to.Columns(k.columns); err != nil {
 		return "", err
 	}
+	if rows.Count == 0 {
+		e.explainEmptyViews(ctx, k.table[:], &notices)
+	}
 	e.notify(k.Warnings...)
 	e.notify(notices...)
 	if err := k.project.addRecords(table.Definition, rows, k.out); err != nil && !errors.Is(err, errEnough) {

@@ -180,6 +180,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 			err = out.finish(ctx)
 		}
 		if err == nil || errors.Is(err, errEnough) {
+			e.explainEmptyViews(ctx, tables, &notices)
 			notify()
 			return out.count, nil
 		}

@@ -33,7 +33,7 @@ func TestSubscriptionFailsWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := start(t, Limits{})
-		n.want(`CREATE TABLE t (k int PRIMARY KEY); CREATE MATERIALIZED VIEW v AS TABLE t; TABLE v`, "SELECT 0")
+		n.want(`CREATE TABLE t (k int PRIMARY KEY); CREATE MATERIALIZED VIEW v AS TABLE t; TABLE v`, "SELECT 0…")
 		parsed, err := sql.Parse("SELECT * FROM subscribe(v) LIMIT 5")
 		if err != nil {
 			t.Fatal(err)
@@ -53,7 +53,7 @@ func TestHeartbeatsWhileOtherQueriesChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := start(t, Limits{})
-		n.want(`CREATE TABLE t (k int PRIMARY KEY); CREATE MATERIALIZED VIEW v AS TABLE t; TABLE v`, "SELECT 0")
+		n.want(`CREATE TABLE t (k int PRIMARY KEY); CREATE MATERIALIZED VIEW v AS TABLE t; TABLE v`, "SELECT 0…")
 		parsed, err := sql.Parse("SELECT * FROM subscribe(v)")
 		if err != nil {
 			t.Fatal(err)
@@ -66,7 +66,7 @@ func TestHeartbeatsWhileOtherQueriesChange(t *testing.T) {
 		}()
 		for i := range 2 {
 			time.Sleep(heartbeat * 2 / 3)
-			n.want(fmt.Sprintf("CREATE MATERIALIZED VIEW other%d AS TABLE t; TABLE v", i), "SELECT 0")
+			n.want(fmt.Sprintf("CREATE MATERIALIZED VIEW other%d AS TABLE t; TABLE v", i), "SELECT 0…")
 		}
 		cancel()
 		err = <-ended

@@ -42,7 +42,7 @@ func TestSelectDoesNotWaitForATurn(t *testing.T) {
 		for i := range 20 {
 			one.want(`INSERT INTO t VALUES (1)`, "INSERT 0 1")
 			began := time.Now()
-			nodes[i%2].want(`SELECT n, (SELECT count(*) FROM alarm) FROM above`, fmt.Sprint(i+1, "|0"))
+			nodes[i%2].want(`SELECT n, (SELECT count(*) FROM alarm) FROM above`, fmt.Sprint(i+1, `|0; view "alarm" is empty…`))
 			if took := time.Since(began); took > 10*time.Millisecond {
 				t.Errorf("statement %d took %v", i, took)
 			}
