@@ -222,23 +222,28 @@ func (sr *statusReader) List(ctx context.Context) []Status {
 	queries, _ := sr.catalogue.All() // reconcile reports entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
-		s, err := sr.fullStatus(ctx, q)
-		switch {
-		case fault.KindOf(err) == fault.Unavailable:
-			s.Error = err.Error()
-			if s.State == stateRunning {
-				s.Waiting = []monitor.Wait{monitor.ErrorWait(err)}
-			}
-		case err != nil:
-			s.State, s.Error = stateFailed, err.Error()
-		}
-		s.Text = ""
-		if s.Rebuild != nil {
-			s.Rebuild.Text = ""
-		}
-		list = append(list, s)
+		list = append(list, sr.Listed(ctx, q))
 	}
 	return list
+}
+
+// Listed returns the element of List for a query.
+func (sr *statusReader) Listed(ctx context.Context, q *catalogue.Query) Status {
+	s, err := sr.fullStatus(ctx, q)
+	switch {
+	case fault.KindOf(err) == fault.Unavailable:
+		s.Error = err.Error()
+		if s.State == stateRunning {
+			s.Waiting = []monitor.Wait{monitor.ErrorWait(err)}
+		}
+	case err != nil:
+		s.State, s.Error = stateFailed, err.Error()
+	}
+	s.Text = ""
+	if s.Rebuild != nil {
+		s.Rebuild.Text = ""
+	}
+	return s
 }
 
 // status returns the status of a query. LagMs and Stale are only set if ages is true, because they require reading

@@ -162,8 +162,10 @@ func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
 		case status.State == "failed":
 			r.warn(audience.Text(fmt.Sprintf("query %q has failed: %s", name, status.Error)))
 		case status.Rebuild == nil:
-			for _, text := range monitor.Messages(monitor.LeftOut(name, &status.Rows)) {
-				r.warn(text)
+			if q, err := cluster.queries.Query(ctx, name); err == nil { // otherwise it has just been dropped
+				for _, text := range monitor.Messages(monitor.LeftOut(monitor.SubjectOf(q), &status.Rows)) {
+					r.warn(text)
+				}
 			}
 		}
 	}

@@ -19,16 +19,19 @@ type Caveat struct {
 }
 
 // LeftOut returns a Caveat for each kind of row that a query has left out.
-func LeftOut(query string, rows *checkpoint.RowCounts) (list []Caveat) {
+func LeftOut(query Subject, rows *checkpoint.RowCounts) (list []Caveat) {
+	if rows.DeadLettered+rows.FailedPanes+rows.Late+rows.LateWindows == 0 { // each lookup in a view gets here
+		return nil
+	}
 	add := func(count int64, what, advice string) {
 		if count > 0 {
-			message := fmt.Sprintf("view %[1]q %[2]s (%[3]s since it began); "+advice, query, what, usertext.Thousands(count))
-			list = append(list, Caveat{query, message, what})
+			message := fmt.Sprintf("view %q %s (%s since it began); %s", query.Name, what, usertext.Thousands(count), advice)
+			list = append(list, Caveat{query.Name, message, what})
 		}
 	}
 	const await = "max_out_of_orderness of a table or source says how long they are awaited"
-	add(rows.DeadLettered+rows.FailedPanes, "has left out rows with errors", `"leat query dead-letters %[1]s" shows them`)
-	add(rows.Late, "has left out late rows", `"leat query late %[1]s" shows them, and `+await)
+	add(rows.DeadLettered+rows.FailedPanes, "has left out rows with errors", query.showDead()+" shows them")
+	add(rows.Late, "has left out late rows", query.showLate()+" shows them, and "+await)
 	add(rows.LateWindows, "has left out late rows from some of their windows", await)
 	return list
 }

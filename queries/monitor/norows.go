@@ -230,8 +230,7 @@ func (p *Progress) allFailed() Wait {
 	if reason := p.FirstFailure(); reason != "" {
 		message += ", the first because of: " + output.Truncate(reason, maxWaitErrorBytes)
 	}
-	return Wait{noRowsDead, message, fmt.Sprintf(`"leat query dead-letters %s" shows the records; correct the query `+
-		`with %s`, p.Name, p.Rebuild())}
+	return Wait{noRowsDead, message, p.showDead() + " shows the records; correct the query with " + p.Rebuild()}
 }
 
 func (p *Progress) dropped() Wait {
@@ -269,5 +268,5 @@ func (p *Progress) late() Wait {
 		change = "wait at least that long for them, as with " + p.Alter([]Option{{"max_out_of_orderness", "1h"}}, topics...)
 	}
 	return Wait{noRowsLate, message + ", because records with later event times were before them",
-		fmt.Sprintf(`"leat query late %s" shows how far they are behind; %s`, p.Name, change)}
+		p.showLate() + " shows how far they are behind; " + change}
 }

@@ -84,6 +84,18 @@ func (s Subject) Definition() string {
 	return "spec"
 }
 
+// rejects says how to see the late rows or the dead letters of the query. command is that of "leat query", and view the
+// one in leat_catalog.
+func (s Subject) rejects(command, view string) string {
+	if s.IsSQL {
+		return fmt.Sprintf("SELECT * FROM leat_catalog.%s WHERE name = '%s'", view, s.Name)
+	}
+	return fmt.Sprintf(`"leat query %s %s"`, command, s.Name)
+}
+
+func (s Subject) showLate() string { return s.rejects("late", "late_rows") }
+func (s Subject) showDead() string { return s.rejects("dead-letters", "dead_letters") }
+
 // source returns the part of a spec that says how some topics are read.
 func (s Subject) source(topics ...string) string {
 	if s.tablesOf(topics...) != nil {

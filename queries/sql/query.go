@@ -76,6 +76,7 @@ type Query struct {
 	// Limit is the number of rows after which the caller has to stop, or -1. Other limits are a part of the plan.
 	Limit      int64
 	Uses       []Use    // the tables that are read
+	Named      []*Table // the tables and views in the text itself, whether or not they are read
 	Namespaces []string // those in which keys are looked up
 	Warnings   []string
 	// Strings has the quoted literals, including those of the views that are read. It is not set with Options.Once.

@@ -110,8 +110,14 @@ func (b *binder) findTable(v *ast.RangeVar) (*Table, Name) {
 		p, probes := b.Catalog.(prober)
 		return system != nil || probes && p.Has(n)
 	})
+	isTarget := b.viewDepth == 0 && b.Target != nil && b.Target.At == o.At
+	if system == nil && !isTarget {
+		if t, name := b.leatView(o, name); t != nil {
+			return t, name
+		}
+	}
 	switch {
-	case b.viewDepth == 0 && b.Target != nil && b.Target.At == o.At:
+	case isTarget:
 		name = b.Target.Name
 	case !ok:
 		place(o.At).refuse(ErrEmptyPath(o))
@@ -125,6 +131,9 @@ func (b *binder) findTable(v *ast.RangeVar) (*Table, Name) {
 	}
 	t, err := b.Catalog.Table(name)
 	place(o.At).refuse(err)
+	if b.viewDepth == 0 {
+		b.bound.Named = append(b.bound.Named, t)
+	}
 	return t, name
 }
 

@@ -1,9 +1,12 @@
 package sql
 
 import (
+	"slices"
+
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"leat/queries/sql/logical"
+	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )
@@ -16,6 +19,25 @@ func (b *binder) systemTable(v *ast.RangeVar) *Table {
 		b.constantTables++
 	}
 	return t
+}
+
+// leatView returns the view of leat_catalog that an object means, or nil. chosen is the result of Path.Choose. Users
+// may have tables in a schema of that name, so a view is found only where the name would otherwise be an error.
+func (b *binder) leatView(o Object, chosen Name) (*Table, Name) {
+	names := b.currentPath().Candidates(o)
+	at := slices.IndexFunc(names, func(n Name) bool { return pgcatalog.IsLeatView(n.Schema, n.Table) })
+	if p, probes := b.Catalog.(prober); at < 0 || !probes || p.Has(chosen) {
+		return nil, chosen
+	}
+	t, err := b.System.LeatView(pgcatalog.LeatView(o.Table))
+	place(o.At).refuse(err)
+	b.constantTables++
+	if o.Bare {
+		b.respell(o.At, names[at].Schema+".")
+	} else if o.Database != "" {
+		b.respell(o.At, "")
+	}
+	return t, names[at]
 }
 
 // castTo is scalar.Cast, and also looks up the object for a cast to regclass and the like.

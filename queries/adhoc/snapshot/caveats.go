@@ -35,7 +35,7 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 	activity, _ := r.config.Jobs.Activity(q)
 	saved, _ := r.checkpointOf(q) // the status has the error
 	if saved != nil {
-		list = monitor.LeftOut(q.Name, &latest(saved, &activity).Rows)
+		list = monitor.LeftOut(monitor.SubjectOf(q), &latest(saved, &activity).Rows)
 	}
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})

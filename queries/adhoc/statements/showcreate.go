@@ -47,15 +47,19 @@ func (e *execution) statementOf(ctx context.Context, c *sql.ShowCreate) (name, t
 		text, err = e.statementOfQuery(ctx, o.name)
 		return o.name, text, err
 	}
-	switch d, err := e.queries.Declaration(ctx, o.name); {
-	case d == nil:
+	d, err := e.queries.Declaration(ctx, o.name)
+	if d == nil {
 		return "", "", cmp.Or(err, error(sqltable.Unknown(o.name, nil)))
-	case d.Kind == sqltable.View:
-		return d.Name, d.CreateView(), nil
-	default:
-		topic, _ := e.config.Log.Topic(d.Topic)
-		return d.Name, d.CreateTable(topic.Partitions), nil
 	}
+	return d.Name, e.statementOfDeclared(d), nil
+}
+
+func (e *execution) statementOfDeclared(d *sqltable.Definition) string {
+	if d.Kind == sqltable.View {
+		return d.CreateView()
+	}
+	topic, _ := e.config.Log.Topic(d.Topic)
+	return d.CreateTable(topic.Partitions)
 }
 
 // statementOfTopic returns the statement that declares the columns which a topic has now.

@@ -16,12 +16,14 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// systemCatalog returns pg_catalog and information_schema for the binding of a statement.
+// systemCatalog returns pg_catalog, information_schema and leat_catalog for the binding of a statement.
 func (e *execution) systemCatalog(ctx context.Context) *pgcatalog.Catalog {
 	if e.keeping { // such a plan cannot be kept, and without the values of its parameters it would need all rows
 		return nil
 	}
-	e.system = pgcatalog.New(&relations{execution: e, ctx: ctx}, e.Settings)
+	source := &relations{execution: e, ctx: ctx}
+	e.system = pgcatalog.New(source, e.Settings)
+	e.system.Inspect(source.inspect)
 	return e.system
 }
 
@@ -86,6 +88,14 @@ func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
 
 // outputsOf returns the columns that a stored SELECT has now, or nil if it cannot be bound.
 func (r *relations) outputsOf(text string, tables sql.Catalog) []sql.Output {
+	if q := r.bindStored(text, tables); q != nil {
+		return q.Columns
+	}
+	return nil
+}
+
+// bindStored binds a stored SELECT that will not be run. It returns nil if that fails.
+func (r *relations) bindStored(text string, tables sql.Catalog) *sql.Query {
 	s, err := sql.ParseSelect(text)
 	if err != nil {
 		return nil
@@ -97,7 +107,7 @@ func (r *relations) outputsOf(text string, tables sql.Catalog) []sql.Output {
 	if err != nil {
 		return nil
 	}
-	return q.Columns
+	return q
 }
 
 func (r *relations) columnsOfView(d *sqltable.Definition, tables sql.Catalog) (columns []pgcatalog.Column) {

@@ -1,5 +1,6 @@
-// Package pgcatalog has the schemas pg_catalog and information_schema, and the functions that read them. Their tables
-// are constants that are computed for one statement, so the engine answers any statement about them.
+// Package pgcatalog has the schemas pg_catalog and information_schema, the functions that read them, and the views of
+// leat_catalog. Their tables are constants that are computed for one statement, so the engine answers any statement
+// about them.
 package pgcatalog
 
 import (
@@ -72,6 +73,9 @@ type Catalog struct {
 	objects  func() *objects
 	asked    bool
 	cells    int // that have been computed
+
+	inspector Inspector // may be nil
+	textBytes int       // in the rows that it has added
 }
 
 // New returns the catalogue for a statement. session may be nil.

@@ -187,6 +187,8 @@ func valueOf(value any) codecs.Value {
 		return codecs.StringValue(string(v))
 	case int:
 		return codecs.IntValue(int64(v))
+	case int64:
+		return codecs.IntValue(v)
 	case uint32:
 		return codecs.IntValue(int64(v))
 	case []int:

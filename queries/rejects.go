@@ -1,0 +1,60 @@
+package queries
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/results"
+	"leat/queries/results/output"
+)
+
+// Reject is a late row or a dead letter.
+type Reject struct {
+	Topic string `json:"topic"`
+	// Partition and Offset are nil if the row is a group or has been joined. Record is then the row as JSON.
+	Partition *int64 `json:"partition"`
+	Offset    *int64 `json:"offset"`
+	Record    []byte `json:"value_b64"`
+	Reason    string `json:"reason"` // of a dead letter
+	// EventTime and Watermark are those of a late row, in milliseconds.
+	EventTime int64 `json:"event_time"`
+	Watermark int64 `json:"watermark"`
+}
+
+// NewestRejects calls take with the last rows of the log output.Late or output.Dead, oldest first. It leaves out those
+// of earlier versions, as the counts in the status do. It checks no access.
+func (rr *resultReader) NewestRejects(q *catalogue.Query, of output.Log, limit int, take func(*Reject) error) error {
+	topic := of.Topic(q.ID)
+	if _, exists := rr.topics.Topic(topic); !exists {
+		return nil
+	}
+	p, err := rr.topics.Partition(topic, 0)
+	if fault.KindOf(err) == fault.NotFound { // the log is being created or deleted
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("find the end of the %s log of query %q: %w", of, q.Name, err)
+	}
+	for at := max(p.First, p.Next-log.Offset(limit)); at < p.Next; {
+		rows, err := results.ReadLog(rr.topics, topic, at, int(p.Next-at))
+		if err != nil {
+			return fmt.Errorf("read the %s log of query %q: %w", of, q.Name, err)
+		}
+		if len(rows.Rows) == 0 {
+			break
+		}
+		for _, row := range rows.Rows {
+			var r Reject
+			if err := json.Unmarshal(row, &r); err != nil {
+				return fmt.Errorf("decode the %s log of query %q: %w", of, q.Name, err)
+			}
+			if err := take(&r); err != nil {
+				return err
+			}
+		}
+		at = rows.Next
+	}
+	return nil
+}
