@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
@@ -25,7 +26,9 @@ type epochOutput struct {
 	rows                checkpoint.RowCounts // totals of the query, including this epoch
 	read                int                  // rows since the last epoch
 	counted             bool                 // rows or an offset has changed since the last epoch
-	steps               stepWork             // since the last epoch
+	steps               stepWork             // since the last epoch, unless summed is set
+	// summed has the steps of a plan that runs once. No checkpoint gets their work, so it is kept over all epochs.
+	summed []dataflow.Step
 }
 
 func (e *epochOutput) bytes() int {
@@ -85,7 +88,9 @@ func (e *epochOutput) next(pending int) {
 		b.Reset()
 	}
 	e.read, e.counted = 0, false
-	e.steps.reset()
+	if e.summed == nil {
+		e.steps.reset()
+	}
 }
 
 // shrink frees the buffers that only overlapping commits need. No commit may be pending.

@@ -95,7 +95,11 @@ func (j *Job) build(ctx context.Context) error {
 		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
 	}
 	j.upstream = j.following.newUpstream(j.flow.sources, &j.store.saved)
-	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.flow.graph.Steps()))}
+	steps := j.flow.graph.Steps()
+	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(steps))}
+	if j.plan.IsOnce() {
+		j.epoch.summed = steps
+	}
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
 	j.changes.pending = true

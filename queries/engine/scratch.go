@@ -20,6 +20,9 @@ type Output struct {
 	Committed func() error
 	// Warned, if not nil, is called at the end of the run if there are warnings.
 	Warned func(spec.Warnings)
+	// Steps, if not nil, gets the work of the steps by their names when a result of Plan.Once has run, also after an
+	// error.
+	Steps func(map[string]StepTotal)
 }
 
 func (o *Output) of(topic string) func([]byte) error {
@@ -49,7 +52,7 @@ func RunScratch(
 		s.now = func() int64 { return *c.NowMs }
 	}
 	c.ID, c.Owner, c.Topics, c.Docs, c.Transient = scratchID, scratchID, s, s, true
-	err = runRecovered(ctx, c)
+	err = runRecovered(ctx, c, out.Steps)
 	last, _, lost := checkpoint.Load(s, 0, scratchID)
 	if err == nil {
 		err = lost
@@ -57,13 +60,18 @@ func RunScratch(
 	return last, err
 }
 
-func runRecovered(ctx context.Context, c Config) (err error) {
+func runRecovered(ctx context.Context, c Config, steps func(map[string]StepTotal)) (err error) {
 	defer func() {
 		if p := recover(); fault.LogPanic(c.Options.Logger, "a run without logs", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
 	}()
-	return NewJob(c).Run(ctx)
+	j := NewJob(c)
+	err = j.Run(ctx)
+	if steps != nil {
+		steps(j.epoch.steps.totals(j.epoch.summed))
+	}
+	return err
 }
 
 // scratch implements Topics and Documents for a job that stores nothing. It keeps only the

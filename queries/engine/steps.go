@@ -36,6 +36,21 @@ func (w *stepWork) take(o *stepWork, atOnce int) {
 	o.reset()
 }
 
+// StepTotal is the work of a step in a whole run. Time in which several workers have run it counts once.
+type StepTotal struct {
+	In, Out int64
+	Busy    time.Duration
+}
+
+// totals returns the work by the names of the steps.
+func (w *stepWork) totals(steps []dataflow.Step) map[string]StepTotal {
+	totals := map[string]StepTotal{}
+	for i := 1; i < len(steps); i++ {
+		totals[steps[i].Name] = StepTotal{w.passed[i].In, w.passed[i].Out, w.busy[i]}
+	}
+	return totals
+}
+
 // stepClock measures the time of each step while a graph runs.
 type stepClock struct {
 	clock Clock

@@ -50,7 +50,7 @@ func TestRefusedStatements(t *testing.T) {
 		"UPDATE t SET ^a[1] = 2":                                 "whole column",
 		"^COPY t FROM 'rows.csv'":                                "FROM STDIN",
 		"COPY t FROM STDIN (^FORMAT binary)":                     "text or csv",
-		"EXPLAIN (^ANALYZE) SELECT 1":                            "plain EXPLAIN",
+		"EXPLAIN (ANALYZE, ^WAL) SELECT 1":                       "plain EXPLAIN",
 	} {
 		before, after, _ := strings.Cut(marked, "^")
 		_, err := Parse(before + after)

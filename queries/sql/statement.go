@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -30,7 +31,10 @@ type Object struct {
 }
 
 // Explain is EXPLAIN of a *Select, or of a *CreateView that is materialized.
-type Explain struct{ Command any }
+type Explain struct {
+	Command any
+	Analyze bool // Command is a *Select, which has to be run
+}
 
 // Parse parses the statements of a script, and refuses those that Leat cannot execute. The position in an error refers
 // to the script.
@@ -189,20 +193,43 @@ func insteadOfStatement(node *ast.Node) string {
 }
 
 func (r *reader) explain(n *ast.ExplainStmt) *Explain {
+	analyze := false
 	for _, node := range n.Options {
-		if o := node.GetDefElem(); o.Defname != "verbose" && o.Defname != "costs" {
-			r.refuse(int(o.Location), "EXPLAIN with "+strings.ToUpper(o.Defname),
-				`Write plain EXPLAIN. "leat query plan" shows the figures of a running query.`)
+		switch o := node.GetDefElem(); o.Defname {
+		case "verbose", "costs":
+		case "analyze":
+			analyze = r.isOn(o)
+		default:
+			r.refuse(int(o.Location), "EXPLAIN with "+strings.ToUpper(o.Defname), "Write plain EXPLAIN, or EXPLAIN ANALYZE.")
 		}
+	}
+	if analyze && n.Query.GetSelectStmt() == nil {
+		r.refuse(0, "EXPLAIN ANALYZE of this statement",
+			`Analyze a SELECT. "leat query plan" shows the figures of a materialized view.`)
 	}
 	if n.Query.GetSelectStmt() != nil || n.Query.GetCreateTableAsStmt() != nil {
 		command := r.command(n.Query)
 		if _, copies := command.(*CreateTableAs); !copies {
-			return &Explain{command}
+			return &Explain{command, analyze}
 		}
 	}
 	r.refuse(0, "EXPLAIN of this statement", "Explain a SELECT or CREATE MATERIALIZED VIEW.")
 	return nil
+}
+
+// isOn returns the value of a boolean option of EXPLAIN.
+func (r *reader) isOn(o *ast.DefElem) bool {
+	text := strings.ToLower(o.Arg.GetString_().GetSval())
+	if number := o.Arg.GetInteger(); number != nil {
+		text = strconv.Itoa(int(number.Ival))
+	}
+	switch {
+	case o.Arg == nil || text == "true" || text == "on" || text == "1":
+		return true
+	case text != "false" && text != "off" && text != "0":
+		r.refuse(int(o.Location), "this value of "+strings.ToUpper(o.Defname), "Write true or false.")
+	}
+	return false
 }
 
 func (r *reader) object(n *ast.RangeVar) Object {

@@ -120,6 +120,8 @@ type Run struct {
 	Alone bool
 	// Row gets each row of the result as JSON, which is valid during the call. An error ends the run.
 	Row func(row []byte) error
+	// Steps is engine.Output.Steps. It may be nil.
+	Steps func(map[string]engine.StepTotal)
 }
 
 // Run runs a plan over the present rows of its tables. The first row that fails ends it with a *sqlstate.Error. The
@@ -138,7 +140,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	}
 	last, err := engine.RunScratch(ctx, engine.Config{
 		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
-	}, topics, engine.Output{Results: run.Row, DeadLetters: topics.rowError})
+	}, topics, engine.Output{Results: run.Row, DeadLetters: topics.rowError, Steps: run.Steps})
 	for _, warning := range append(run.Plan.MissingVersions(topics), last.RecordWarnings()...) {
 		notices.add("%s", warning)
 	}

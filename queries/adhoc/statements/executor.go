@@ -121,6 +121,7 @@ type execution struct {
 	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
 	writes    bool               // the current statement changes rows
 	current   []uint64           // the IDs of the topics whose sources the current statement has waited for
+	analysis  *analysis          // nil unless it is EXPLAIN ANALYZE
 	keeping   bool               // it is being bound for a keptPlan
 }
 

@@ -155,6 +155,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	if err != nil || q.Limit == 0 {
 		return 0, err
 	}
+	began := e.analysis.now()
 	moment, err := e.await(ctx, slices.DeleteFunc(slices.Clone(tables), q.changed.has), &notices)
 	if err != nil {
 		return 0, err
@@ -164,6 +165,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	if err := moment.Fix(ctx, e.keptMoment()); err != nil {
 		return 0, err
 	}
+	e.analysis.waitedSince(began)
 	// Notices precede the rows as far as they are known by then.
 	notified := 0
 	notify := func() {
@@ -177,7 +179,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	for attempt := 1; ; attempt++ {
 		out := newOutput(q.Query, notifyAndTake, e.holdRows("Add a LIMIT, select fewer columns, or leave out ORDER BY."))
 		if err = e.compute(ctx, q, tables, out, &notices); err == nil {
-			err = out.finish(ctx)
+			err = e.analysis.finish(ctx, out)
 		}
 		if err == nil || errors.Is(err, errEnough) {
 			e.explainEmptyViews(ctx, tables, &notices)
@@ -229,6 +231,7 @@ func (e *execution) compute(
 // other statements may take its place.
 func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snapshot.Notices) error {
 	reader, until := e.queries.Snapshots(), time.Now().Add(e.patience())
+	e.analysis.watch(&run)
 	for {
 		run.Alone = len(e.running)+len(e.writing) == 1
 		err := reader.Run(ctx, run, notices)
@@ -334,6 +337,9 @@ func (p *projection) add(out *output) (err error) {
 
 // describePlan executes EXPLAIN.
 func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
+	if c.Analyze {
+		return e.analyze(ctx, c.Command.(*sql.Select))
+	}
 	var q bound
 	err := e.Guard.Check(Read, "")
 	if view, continuous := c.Command.(*sql.CreateView); err == nil && continuous {
@@ -345,8 +351,13 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 		return err
 	}
 	e.notify(q.Warnings...)
-	err = e.to.Columns(planColumns())
-	for line := range strings.Lines(q.Explain()) {
+	return e.sendPlan(q.Explain())
+}
+
+// sendPlan gives the receiver a row for each line of a text.
+func (e *execution) sendPlan(text string) error {
+	err := e.to.Columns(planColumns())
+	for line := range strings.Lines(text) {
 		if err == nil {
 			err = e.to.Row([]codecs.Value{codecs.StringValue(strings.TrimSuffix(line, "\n"))})
 		}
