@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
 	"leat/queries/sink"
+	"leat/queries/spec"
 )
 
 // startSinks starts a goroutine for each target that the versions of a query write to. The goroutine first copies the
@@ -69,6 +70,9 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 	}
 	for _, s := range v.Parsed.Topics() {
 		config.Sources = append(config.Sources, s.Topic)
+		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil { // a sink may need its partitions
+			_ = u.awaitWriters(r.Context(), spec.Pinned{*s.Writer}) // the job reports a writer that is gone
+		}
 	}
 	r.monitor.SinkWaits(to, nil)
 	defer r.monitor.SinkWorks(to)
