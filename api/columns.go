@@ -5,6 +5,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/node"
+	"leat/api/records"
 	"leat/api/transport"
 	"leat/codecs/recordfile"
 	"leat/log/bus"
@@ -19,6 +20,8 @@ type declarations interface {
 type declaredColumn struct {
 	Name string `json:"name"` // in the records
 	Type string `json:"type"` // as Postgres spells it
+	// Format is "text" or "csv" if the records of its table are lines.
+	Format string `json:"format,omitempty"`
 }
 
 type columnsAnswer struct {
@@ -35,7 +38,7 @@ func (h *produceHandler) columns(req *transport.Request) (columnsAnswer, error) 
 	}
 	members, err := h.declaredMembers(req, topic)
 	for _, m := range members {
-		a.Columns = append(a.Columns, declaredColumn{m.Name, m.Type.String()})
+		a.Columns = append(a.Columns, declaredColumn{m.Name, m.Type.String(), m.Format})
 	}
 	return a, err
 }
@@ -45,12 +48,13 @@ func (h *produceHandler) declaredMembers(req *transport.Request, topic string) (
 	return h.tables.DeclaredMembers(topic)
 }
 
-// declaredCells returns how a file for a topic is read. The declarations are looked up only for a file with columns;
+// declare says how a file for a topic is read. The declarations are not looked up for a file of JSON objects;
 // failure is set if that fails.
-func (h *produceHandler) declaredCells(req *transport.Request, topic string, failure *error) recordfile.Declared {
+func (h *produceHandler) declare(req *transport.Request, topic string, o *records.File, failure *error) {
 	members := sync.OnceValue(func() (list []sqltable.Member) {
 		list, *failure = h.declaredMembers(req, topic)
 		return list
 	})
-	return func(column string) recordfile.Cells { return sqltable.CellsOf(members(), column) }
+	o.Declared = func(column string) recordfile.Cells { return sqltable.CellsOf(members(), column) }
+	o.Unchanged = func() func([]byte) bool { return sqltable.LinesOf(members()) }
 }

@@ -159,7 +159,7 @@ func (h *produceHandler) produceFile(req *transport.Request, p produceOptions, f
 	block := h.block()
 	defer h.giveBlock(block)
 	var undeclared error
-	file.Declared = h.declaredCells(req, p.topic.Name, &undeclared)
+	h.declare(req, p.topic.Name, file, &undeclared)
 	p.warnings, err = p.common.File(req.WhileConnected(req.UntilShutdown()), block, file,
 		batchShare*h.limits.BodyBytes, h.files, req.Reserve)
 	if err := cmp.Or(undeclared, err); err != nil {

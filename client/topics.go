@@ -16,10 +16,16 @@ type Created struct {
 	Warnings   []string `json:"warnings"`
 }
 
+// DeclaredColumn is a column of a table, with the name that it has in the records.
+type DeclaredColumn struct {
+	SQLColumn
+	Format string `json:"format"` // "text" or "csv" if the records of its table are lines
+}
+
 // DeclaredColumns returns the columns that CREATE TABLE has declared for a topic, with the names that its records have.
 // Nodes of release 0.5 answer with the status 404.
-func (c *Client) DeclaredColumns(ctx context.Context, topic string) ([]SQLColumn, error) {
-	found, err := get[struct{ Columns []SQLColumn }](ctx, c, Path("broker", "topics", topic, "columns"), nil)
+func (c *Client) DeclaredColumns(ctx context.Context, topic string) ([]DeclaredColumn, error) {
+	found, err := get[struct{ Columns []DeclaredColumn }](ctx, c, Path("broker", "topics", topic, "columns"), nil)
 	return found.Columns, err
 }
 

@@ -15,6 +15,28 @@ type Decode struct {
 	first    int              // source of partition 0
 	meta     []dataflow.MetaColumn
 	keeps    func(record []byte) bool // see KeepTombstones; nil = none
+	records  bool                     // see UseRecords
+}
+
+// RecordDecoder is a decoder whose rows may depend on the keys, headers, times and positions of the records.
+type RecordDecoder interface {
+	// DecodeRecords is like codecs.Decoder.Decode for the Values and the Columns of a source batch.
+	DecodeRecords(b *dataflow.Batch) []codecs.RowError
+}
+
+// UseRecords makes the operator give whole batches to those decoders that implement RecordDecoder.
+func (d *Decode) UseRecords() { d.records = true }
+
+func (d *Decode) decode(b *dataflow.Batch) []codecs.RowError {
+	if d.records {
+		if whole, is := d.decoders[b.Source].(RecordDecoder); is {
+			return whole.DecodeRecords(b)
+		}
+	}
+	if b.Decoded {
+		return b.Bad
+	}
+	return d.decoders[b.Source].Decode(b.Values, &b.Columns)
 }
 
 // NewDecode returns a Decode, which takes ownership of the decoders. There is one decoder for each source partition of
@@ -30,11 +52,8 @@ func (d *Decode) KeepTombstones(is func(record []byte) bool) { d.keeps = is }
 
 // Process implements dataflow.Operator. It sets Columns and Selected.
 func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	bad := b.Bad
-	if !b.Decoded {
-		bad = d.decoders[b.Source].Decode(b.Values, &b.Columns)
-	}
 	b.Partition = int32(b.Source - d.first)
+	bad := d.decode(b)
 	b.AppendMeta(d.meta)
 	b.Selected = codecs.Resize(b.Selected, b.Rows)[:0]
 	empty := 0

@@ -125,6 +125,9 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", `release 0.5 has no "keep_latest", and not all `+
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
+	if p.NeedsAfter05() && c.releases.beside05(ctx) {
+		return nil, nil, nil, errRecordsBeside05()
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)

@@ -50,7 +50,8 @@ becomes a JSON record.
 
 Text may be UTF-8 or UTF-16, and files may be compressed with gzip or zstd. The layout and the
 column types of CSV and TSV are detected. If they are ambiguous, a warning says which flag to set.
-Columns that CREATE TABLE has declared as text or jsonb are read as such.
+Columns that CREATE TABLE has declared as text or jsonb are read as such. For a table with the
+format text or csv, lines are sent unchanged, except for a header with the names of its columns.
 
 -f also accepts a folder, or a quoted pattern such as 'lake/**/*.parquet'. A subfolder with a name
 like city=York adds the column city to the rows of its files.
@@ -307,7 +308,7 @@ func (u *upload) open(ctx context.Context, in input, hints recordfile.Hints) (*r
 		u.declared = newDeclaredColumns(ctx, u.client, u.topic)
 	}
 	if u.format.IsPlain() && !u.envelope { // a schema has types of its own
-		o.Declared = u.declared.cells
+		o.Declared, o.Unchanged = u.declared.cells, u.declared.lines
 	}
 	if u.envelope { // the lines are not rows
 		in.path = ""

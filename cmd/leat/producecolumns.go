@@ -12,8 +12,8 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// declaredColumns has the columns that tables declare for a topic. It asks the node only when a file turns out to have
-// columns. It is safe for concurrent use.
+// declaredColumns has the columns that tables declare for a topic. It asks the node only for a file that does not
+// consist of JSON objects. It is safe for concurrent use.
 type declaredColumns struct {
 	load func() ([]sqltable.Member, error)
 
@@ -33,7 +33,7 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 			return nil, fmt.Errorf("read the declared columns of %q: %w", topic, err)
 		}
 		for _, column := range columns {
-			m := sqltable.Member{Name: column.Name}
+			m := sqltable.Member{Name: column.Name, Format: column.Format}
 			if m.Type.UnmarshalText([]byte(column.Type)) == nil { // a later release may have more types
 				members = append(members, m)
 			}
@@ -42,14 +42,22 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 	})}
 }
 
-// cells implements recordfile.Declared. The rows of a file must not be sent if err reports a failure afterwards.
-func (d *declaredColumns) cells(column string) recordfile.Cells {
+// members returns the columns. The rows of a file must not be sent if err reports a failure afterwards.
+func (d *declaredColumns) members() []sqltable.Member {
 	members, err := d.load()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.failure = err
-	return sqltable.CellsOf(members, column)
+	return members
 }
+
+// cells implements recordfile.Declared.
+func (d *declaredColumns) cells(column string) recordfile.Cells {
+	return sqltable.CellsOf(d.members(), column)
+}
+
+// lines implements recordfile.Options.Unchanged.
+func (d *declaredColumns) lines() func([]byte) bool { return sqltable.LinesOf(d.members()) }
 
 func (d *declaredColumns) err() error {
 	d.mu.Lock()

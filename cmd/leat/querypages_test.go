@@ -23,7 +23,8 @@ func TestQueryPages(t *testing.T) {
 	data := filepath.Join(manualPages, "queries", "data.md")
 	pages = append([]string{data}, slices.DeleteFunc(pages, func(page string) bool { return page == data })...)
 	pages = append(pages, filepath.Join(manualPages, "sql", "README.md"), filepath.Join(manualPages, "sql", "statements.md"),
-		filepath.Join(manualPages, "sql", "definitions.md"), filepath.Join(manualPages, "deploying.md"))
+		filepath.Join(manualPages, "sql", "definitions.md"), filepath.Join(manualPages, "sql", "records.md"),
+		filepath.Join(manualPages, "deploying.md"))
 	w := newWorkplace(t)
 	w.asClone(t)
 	blocks := map[string]int{}

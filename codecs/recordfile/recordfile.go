@@ -56,6 +56,9 @@ type Options struct {
 	Texts []string
 	// Declared is called only for the columns of tables and folders. It may be nil.
 	Declared Declared
+	// Unchanged is called for a text that does not begin with an object; it may be nil. Unless it returns nil, every line
+	// is a record, except for a first one that is a header.
+	Unchanged func() (isHeader func(line []byte) bool)
 	// Fits reports whether rows may get a member from a folder. nil means that they may get any.
 	Fits func(member string) bool
 	// MarkDeletions adds "__deleted": "true" to the deletions among the changes of a sink or an export, so that they
@@ -146,6 +149,11 @@ func open(in io.Reader, o Options) (*Reader, error) {
 		o.Pauses = func() bool { return raw == r && r.Buffered() == 0 && wait() }
 		pauses = func() bool { return text.err == nil && len(bytes.TrimSpace(text.ahead())) == 0 && o.Pauses() }
 	}
+	var isHeader func(line []byte) bool
+	if c, _, _ := text.peekText(0); o.Unchanged != nil && c != '{' {
+		isHeader = o.Unchanged()
+		o.Lines = o.Lines || isHeader != nil
+	}
 	if !o.Lines {
 		table, err := openTable(text, o)
 		if err != nil {
@@ -155,7 +163,7 @@ func open(in io.Reader, o Options) (*Reader, error) {
 			return &Reader{records: table, pauses: pauses}, nil
 		}
 	}
-	file := &Reader{records: &textRecords{in: text, options: o}, pauses: pauses}
+	file := &Reader{records: &textRecords{in: text, options: o, isHeader: isHeader}, pauses: pauses}
 	if c, _, _ := text.peekText(0); !o.Lines && c != '{' && c != '[' {
 		file.notes = doubtLines(text, &o.Hints)
 	}

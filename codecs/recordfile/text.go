@@ -17,6 +17,8 @@ const recordSeparator = 0x1e
 // textRecords reads the records of a text. Records are lines, except for JSON objects that span several lines and the
 // elements of JSON arrays.
 type textRecords struct {
+	isHeader func(line []byte) bool // see Options.Unchanged; nil after the first line
+
 	in      *lookahead
 	options Options
 	started bool // a record has been read
@@ -77,7 +79,12 @@ func (t *textRecords) next() ([]byte, error) {
 		if err != nil {
 			return nil, t.located(err)
 		}
-		return t.plain(n)
+		record, err := t.plain(n)
+		isHeader := err == nil && t.isHeader != nil && t.isHeader(record)
+		t.isHeader = nil
+		if !isHeader {
+			return record, err
+		}
 	}
 }
 

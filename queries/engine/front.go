@@ -120,6 +120,10 @@ func (f *front) decode(ctx context.Context, a *ahead) bool {
 	if d.Decoder == nil {
 		d.Decoder, d.framed = a.reader.source.Decoder()
 	}
+	if a.reader.source.DecodesRecords() { // the graph decodes them, but its copy cannot load schemas
+		f.batch.Bad, f.batch.Decoded = nil, false
+		return d.framed == nil
+	}
 	if d.framed != nil && d.framed.Prepare(ctx, f.values) != nil {
 		return false
 	}

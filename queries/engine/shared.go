@@ -86,6 +86,9 @@ func (s *sources) join(cache *feeds.Cache, topics Topics, saved *checkpoint.Chec
 			if r.source.Writer != nil { // the job changes the decoded columns, see operators.ResultKeys
 				continue
 			}
+			if r.source.DecodesRecords() {
+				continue
+			}
 			r.sharesFrom = o.SharedBacklog
 			r.feed = cache.Join(feeds.Partition{
 				Log: topics, Source: r.source, TopicID: of.TopicID, Number: r.partition, Next: r.next,

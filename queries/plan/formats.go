@@ -18,6 +18,12 @@ func (c *catalog) format(s *topicSource) {
 	if s.topic.Name == "" {
 		return // the problem has been reported
 	}
+	if s.spec.Lines != nil {
+		f := *s.spec.Lines
+		f.Typed = s.sqlTable == nil && !c.describesTable // the columns of a table have their own types
+		s.Format, s.fields.Format, s.FormatID, s.hasLines = &f, &f, fmt.Sprint(f.String(), f.Typed), true
+		return
+	}
 	if c.Formats == nil {
 		if format := s.spec.At.Member("format"); format != nil && s.spec.Format != codecs.FormatJSON {
 			c.Unsupported(format, `"format"`)
@@ -46,7 +52,7 @@ func (c *catalog) format(s *topicSource) {
 
 // keyFormat resolves the format of the record keys of a source that is a table of either kind.
 func (c *catalog) keyFormat(s *topicSource) {
-	if s.Format == nil {
+	if s.Format == nil || s.hasLines {
 		return
 	}
 	// Without a schema of its own, the format reads each key with the schema that its frame identifies.
@@ -91,11 +97,14 @@ func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) { return s.Dec
 
 // DecoderOf makes a decoder for other members of the records.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
-	d, framed := s.rowDecoder(paths)
 	if !s.convertsColumns() {
-		return d, framed
+		return s.rowDecoder(paths)
 	}
-	d = s.sqlTable.Converting(d, paths, s.columnZone)
+	var framed codecs.FramedDecoder
+	d := s.sqlTable.Decoding(func(read []codecs.Path) (plain codecs.Decoder) {
+		plain, framed = s.rowDecoder(read)
+		return plain
+	}, paths, s.columnZone)
 	if framed == nil {
 		return d, nil
 	}
@@ -119,6 +128,9 @@ func (s *Source) envelopeDecoder(paths []codecs.Path) (codecs.Decoder, codecs.Fr
 		return jsoncodec.New(paths), nil
 	}
 	d := s.Format.Decoder(paths)
+	if s.hasLines {
+		return d, nil
+	}
 	return d, d
 }
 

@@ -44,7 +44,7 @@ func TestBindFormats(t *testing.T) {
 		{`,"schema":{"type":"record","name":"R","fields":[{"name":"x","type":"long"}]}`, `,"filter":"delay > 15"`, "/filter", fault.Invalid, `no field "delay"`},
 		{`,"schema":"{\"type\":\"recrd\"}"`, ``, "/source/schema", fault.Invalid, `unknown type "recrd"; did you mean`},
 		{`,"schema":"flights-value:9"`, ``, "/source/schema", fault.Invalid, `there is no version 9 of the subject "flights-value"`},
-		{`,"format":"csv"`, ``, "/source/format", fault.Invalid, `"format" is "json", "avro" or "protobuf"`},
+		{`,"format":"xml"`, ``, "/source/format", fault.Invalid, `"format" is "json", "avro", "protobuf", "csv" or "text"`},
 		{`,"format":"json","schema":"flights-value"`, ``, "/source/schema", fault.Invalid, `JSON has none`},
 		{`,"format":"protobuf"`, ``, "/source/format", fault.Invalid, `the format is "protobuf"`},
 	} {

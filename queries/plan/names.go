@@ -65,6 +65,8 @@ type Names struct {
 	// Existing is for a stored query. An older release may have accepted what is now refused, such as a filter that never
 	// holds.
 	Existing bool
+
+	describesTable bool // the plan only serves to find the columns of a table
 }
 
 // SinkCheck decides where a query may write.

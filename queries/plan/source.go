@@ -43,6 +43,8 @@ type Source struct {
 	// hold back the watermark of the query.
 	Apart bool
 
+	generatedFrom []dataflow.MetaColumn // see sqltable.Definition.RecordParts
+
 	index        int // in Plan.Sources
 	topic        bus.Topic
 	keyFormat    codecs.Format        // of the record keys of a table; nil = they are text
@@ -53,6 +55,7 @@ type Source struct {
 	namesKey     bool                 // its "table" has a "key"
 	sinkDigits   int                  // the least precision with which a sink stores a decimal; 0 if none has a limit
 	readerDigits func() int           // the same for the sinks of the queries that read the results; may be nil
+	hasLines     bool                 // its Format is a linerecord.Format
 	isStage      bool                 // it reads stages instead of a topic
 	isTable      bool                 // of either kind: keys and headers of records say which rows they replace or delete
 	gained       map[int]string       // by column: the text of what its steps have added
@@ -61,13 +64,24 @@ type Source struct {
 
 // ReadsHeaders reports whether the query uses headers of the records.
 func (s *Source) ReadsHeaders() bool {
-	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsHeaders)
+	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.recordParts(), dataflow.MetaColumn.ReadsHeaders)
 }
 
 // ReadsKeys reports whether the query uses the keys of the records.
 func (s *Source) ReadsKeys() bool {
-	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys)
+	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.recordParts(), dataflow.MetaColumn.ReadsKeys)
 }
+
+func (s *Source) recordParts() []dataflow.MetaColumn {
+	if s.generatedFrom == nil {
+		return s.Meta
+	}
+	return slices.Concat(s.Meta, s.generatedFrom)
+}
+
+// DecodesRecords reports whether the rows depend on more than the values of the records. Only operators.Decode can then
+// decode them.
+func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
 
 // SourcesOf returns the topics that a query reads, without their formats and columns.
 func SourcesOf(q *Query) (list []Source) {

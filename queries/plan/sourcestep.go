@@ -206,6 +206,9 @@ func (s *source) buildTopic(b *building) error {
 	if from.Writer != nil {
 		return s.buildResults(b)
 	}
+	if from.DecodesRecords() {
+		decode.UseRecords()
+	}
 	if from.isTable {
 		decode.KeepTombstones(debezium.IsTombstone)
 	}

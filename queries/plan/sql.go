@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,13 @@ func (n Names) fallbackFor(q *Query) (_ Names, ok bool) {
 // Names.SQLTables, the spec gets the same plan again.
 func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
 
+// NeedsAfter05 reports whether the plan reads records in a way that release 0.5 does not know.
+func (p *Plan) NeedsAfter05() bool {
+	return slices.ContainsFunc(p.Sources, func(s Source) bool {
+		return s.hasLines || s.sqlTable != nil && s.sqlTable.NeedsAfter05()
+	})
+}
+
 // convertsColumns reports whether the decoder gives the values the types of SQL.
 func (s *Source) convertsColumns() bool { return s.sqlTable != nil && s.described == nil }
 
@@ -60,6 +68,7 @@ func (s *Source) FormatIDOf(paths []codecs.Path) string {
 // typeColumns tells expressions the types that the decoder gives to the columns of a table of SQL.
 func (s *topicSource) typeColumns() {
 	d, fields := s.sqlTable, &s.fields
+	s.generatedFrom = d.RecordParts()
 	s.columnZone, fields.Zone = s.spec.Instants.Zone, cmp.Or(fields.Zone, time.UTC)
 	if c := d.TimeColumn(); c != nil && c.Type.IsTime() { // the decoder has applied the unit and the zone
 		s.Instants = codecs.Instants{Zone: time.UTC}
@@ -84,8 +93,8 @@ func (f columnFormat) TypeAt(path codecs.Path) (t *codecs.Type, err error) {
 	if f.Format != nil {
 		t, err = f.Format.TypeAt(path)
 	}
-	if c := f.table.ColumnAt(path); c != nil && err == nil {
-		t = f.table.CellType(c).WithExtra(codecs.Kinds(codecs.Missing))
+	if c := f.table.ColumnAt(path); c != nil && (err == nil || c.Generated != "") {
+		return f.table.CellType(c).WithExtra(codecs.Kinds(codecs.Missing)), nil
 	}
 	return t, err
 }

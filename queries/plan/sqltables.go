@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -17,6 +18,7 @@ import (
 
 // compileReader compiles a query that only reads the table with a name.
 func (n Names) compileReader(ctx context.Context, name string, reader spec.Draft) (*Plan, error) {
+	n.describesTable = true
 	p, _, problems := n.CompileDraft(ctx, reader)
 	switch f := problems.Fault(); {
 	case f == nil:
@@ -36,7 +38,8 @@ func (n Names) DescribeTopic(ctx context.Context, d, given *sqltable.Definition,
 		return err
 	}
 	d.SetColumns(p.Row)
-	if d.HasSchema = !d.Sampled; d.HasSchema {
+	d.HasSchema = !d.Sampled && !p.Sources[0].hasLines
+	if !d.Sampled {
 		return nil
 	}
 	var rows [][]byte
@@ -73,16 +76,33 @@ func (n Names) StageTable(
 func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
 	n.Topics = assumedTopics{n.Topics}
 	for _, versioned := range []bool{false, true} { // a table with a key has event times only as a versioned one
-		p, err := n.compileReader(ctx, d.Name, spec.OfTable(d.Reading(versioned)))
+		reading := d.Reading(versioned)
+		if c := d.TimeColumn(); c != nil && c.Generated != "" { // the records do not have it
+			if _, err := n.compileReader(ctx, d.Name, spec.OfTable(asJSON(reading))); err != nil {
+				return err
+			}
+			reading.Timeless, reading.Versioned = true, false
+		}
+		p, err := n.compileReader(ctx, d.Name, spec.OfTable(reading))
 		if err != nil {
 			return err
 		}
-		d.HasSchema = p.Row.Fields != nil
+		d.HasSchema = p.Row.Fields != nil && !d.HasLines()
 		if err := d.CheckRows(p.Row); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// asJSON returns a reading of records that may have any field.
+func asJSON(r spec.Reading) spec.Reading {
+	r.Options = maps.Clone(r.Options)
+	for _, name := range []string{"schema", "columns", "delimiter"} {
+		delete(r.Options, name)
+	}
+	r.Options["format"] = codecs.AppendJSONString(nil, codecs.FormatJSON)
+	return r
 }
 
 // assumedTopics has a topic of each name.

@@ -2,8 +2,10 @@ package spec
 
 import (
 	"slices"
+	"strings"
 
 	"leat/codecs"
+	"leat/queries/sql/linerecord"
 )
 
 var formatNames = []string{codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf}
@@ -11,8 +13,17 @@ var formatNames = []string{codecs.FormatJSON, codecs.FormatAvro, codecs.FormatPr
 // formatOf reads the format of a source's records.
 func (p *Reader) formatOf(n *Node, s *Source) {
 	format, schema := n.Member("format"), n.Member("schema")
+	if format != nil && format.Kind == codecs.String && linerecord.IsFormat(format.Value.Str) {
+		s.Format, s.Lines = format.Value.Str, p.lines(n)
+		return
+	}
+	for _, name := range []string{"columns", "delimiter"} {
+		if m := n.Member(name); m != nil {
+			p.Invalid(m, `%q goes with the formats "csv" and "text"`, name)
+		}
+	}
 	if format != nil {
-		s.Format = p.FormatName(format)
+		s.Format = p.formatName(format, append(slices.Clip(formatNames), linerecord.CSV, linerecord.Text))
 	}
 	if schema != nil {
 		s.Schema = p.SchemaOf(schema)
@@ -22,11 +33,50 @@ func (p *Reader) formatOf(n *Node, s *Source) {
 	}
 }
 
-// FormatName reads the name of a format of records; "" after a problem.
-func (p *Reader) FormatName(n *Node) string {
+// maxLineColumns limits the columns of CSV, as sqltable.MaxColumns does for a table.
+const maxLineColumns = 1000
+
+// lines reads the format of a source whose records are lines.
+func (p *Reader) lines(n *Node) *linerecord.Format {
+	f := &linerecord.Format{Name: n.Member("format").Value.Str, Columns: []string{linerecord.DefaultColumn}, Typed: true}
+	for _, m := range []*Node{n.Member("schema"), n.Member("envelope"), n.Member("table").Member("envelope")} {
+		if m != nil {
+			p.Invalid(m, "%q does not go with the format %q", m.Name, f.Name)
+		}
+	}
+	if m := n.Member("delimiter"); m != nil {
+		text, ok := p.Text(m)
+		if f.Delimiter = strings.Replace(text, `\t`, "\t", 1); ok && !linerecord.ValidDelimiter(f.Delimiter) {
+			p.Invalid(m, `"delimiter" is one ASCII character, like ";" or "\t"`)
+		} else if f.Name != linerecord.CSV {
+			p.Invalid(m, `"delimiter" goes with the format "csv"`)
+		}
+	}
+	columns := n.Member("columns")
+	if columns == nil {
+		if f.Name == linerecord.CSV {
+			p.Invalid(n.Member("format"), `the format "csv" needs the names of its columns: in a spec as "columns", `+
+				`like ["id", "city"], and in SQL as the columns of the table`)
+		}
+		return f
+	}
+	f.Columns = p.TextList(columns)
+	switch distinct := slices.Compact(slices.Sorted(slices.Values(f.Columns))); {
+	case len(f.Columns) == 0 || len(f.Columns) > maxLineColumns || len(distinct) < len(f.Columns):
+		p.Invalid(columns, `"columns" has 1 to %d different names`, maxLineColumns)
+	case f.Name == linerecord.Text && len(f.Columns) > 1:
+		p.Invalid(columns, `the format "text" puts each record into one column; other columns have to be generated from it`)
+	}
+	return f
+}
+
+// FormatName reads the name of a format in which records are written; "" after a problem.
+func (p *Reader) FormatName(n *Node) string { return p.formatName(n, formatNames) }
+
+func (p *Reader) formatName(n *Node, known []string) string {
 	text, ok := p.Text(n)
-	if ok && !slices.Contains(formatNames, text) {
-		p.Invalid(n, `"format" is %s`, QuotedList(formatNames))
+	if ok && !slices.Contains(known, text) {
+		p.Invalid(n, `"format" is %s`, QuotedList(known))
 		return ""
 	}
 	return text

@@ -25,7 +25,11 @@ type Reading struct {
 }
 
 // TableOptions returns the members of a source that the declaration of a table may have.
-func TableOptions() []string { return append([]string{"table"}, sourceMembers...) }
+// "bad_records" concerns only the decoder of the table, and the columns are not an option.
+func TableOptions() []string {
+	all := append([]string{"table", "bad_records"}, sourceMembers...)
+	return slices.DeleteFunc(all, func(name string) bool { return name == "columns" })
+}
 
 // timeMembers are the members of a source that only a stream or a versioned table has.
 var timeMembers = []string{"event_time", "event_time_unit", "max_out_of_orderness", "max_ahead", "idle_advance"}

@@ -7,6 +7,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
+	"leat/queries/sql/linerecord"
 )
 
 // Query is a query as written in the spec. Its syntax has been checked and defaults are set, but names are not resolved
@@ -78,17 +79,18 @@ type Source struct {
 	LatenessMs        int64 // the largest "allowed_lateness" of the stages that judge its rows
 	Start             Start
 	UntilEnd          bool
-	Filter            *Filter         // of records, before anything else; nil = every one
-	Steps             map[string]any  // by member: what Step.Read has returned
-	EventTime         *Field          // nil = append time
-	Instants          codecs.Instants // how event times are written
-	MaxAhead          int64           // ms; 0 = any distance
-	MaxOutOfOrderness int64           // ms
-	IdleTimeout       int64           // ms; 0 = there is none
-	IdleAdvance       bool            // event time advances with the clock while all partitions are idle
-	Format            string          // "" = that of the schema, or JSON
-	Schema            string          // a subject, subject:version, or text; "" = the topic's
-	Envelope          string          // EnvelopeDebezium or EnvelopeConnect; "" = none
+	Filter            *Filter            // of records, before anything else; nil = every one
+	Steps             map[string]any     // by member: what Step.Read has returned
+	EventTime         *Field             // nil = append time
+	Instants          codecs.Instants    // how event times are written
+	MaxAhead          int64              // ms; 0 = any distance
+	MaxOutOfOrderness int64              // ms
+	IdleTimeout       int64              // ms; 0 = there is none
+	IdleAdvance       bool               // event time advances with the clock while all partitions are idle
+	Format            string             // "" = that of the schema, or JSON
+	Schema            string             // a subject, subject:version, or text; "" = the topic's
+	Lines             *linerecord.Format // nil unless Format is one of that package
+	Envelope          string             // EnvelopeDebezium or EnvelopeConnect; "" = none
 
 	Table *Table // nil = a stream
 

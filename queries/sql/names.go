@@ -113,6 +113,7 @@ func (l *level) star(n *ast.Node) (fields []field, ok bool) {
 	if ref == nil || ref.Fields[len(ref.Fields)-1].GetAStar() == nil {
 		return nil, false
 	}
+	l.bound.HasStar = true
 	fields, owner, at := l.names.fields, l, place(ref.Location)
 	if len(ref.Fields) > 1 {
 		fields, owner = l.qualified(identifiers(ref.Fields), at)

@@ -82,6 +82,7 @@ type Query struct {
 	// Strings has the quoted literals, including those of the views that are read. It is not set with Options.Once.
 	Strings []string
 
+	HasStar      bool          // a list of outputs has * or name.*
 	Subscription *Subscription // nil unless the statement reads subscribe()
 	Sets         []Setting     // the calls of set_config(), which the caller has to apply
 	Momentary    bool          // the plan has values that hold only now, such as that of now()
@@ -176,6 +177,7 @@ func bindVersion(s *Select, o Options) (_ *Query, err error) {
 	}
 	q.checkSubscription()
 	q.warnAboutTexts()
+	q.warnAboutInferred()
 	if b.nowAt >= 0 && q.Uses == nil { // such a query would end at once
 		place(b.nowAt).unsupported("now() in a continuous query without tables",
 			"Use CREATE VIEW, or store the rows in a table.")

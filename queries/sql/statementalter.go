@@ -37,11 +37,13 @@ const (
 	SetType
 	SetDefault
 	SetNotNull
+	SetExpression
 	SetOptions
 	ResetOptions
 )
 
-const alterAdvice = "ALTER TABLE adds and drops columns, changes their TYPE, DEFAULT and NOT NULL, and sets options."
+const alterAdvice = "ALTER TABLE adds and drops columns, changes their TYPE, DEFAULT, NOT NULL and EXPRESSION, " +
+	"and sets options."
 
 func (r *reader) alterTable(n *ast.AlterTableStmt) *AlterTable {
 	if n.Objtype != ast.ObjectType_OBJECT_TABLE {
@@ -86,6 +88,9 @@ func (r *reader) addAction(s *AlterTable, n *ast.AlterTableCmd, at int) {
 		}
 	case ast.AlterTableType_AT_SetNotNull, ast.AlterTableType_AT_DropNotNull:
 		c.Action, c.Column.NotNull = SetNotNull, n.Subtype == ast.AlterTableType_AT_SetNotNull
+	case ast.AlterTableType_AT_SetExpression:
+		c.Action = SetExpression
+		r.readGenerated(&c.Column, at)
 	case ast.AlterTableType_AT_SetRelOptions:
 		c.Action, c.Options = SetOptions, r.options(n.Def.GetList().GetItems())
 	case ast.AlterTableType_AT_ResetRelOptions:

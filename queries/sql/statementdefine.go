@@ -42,6 +42,8 @@ type ColumnDefinition struct {
 	NotNull   bool
 	Default   string // an expression; "" if there is none
 	DefaultAt int
+	// Generated is the expression of a generated column, at DefaultAt.
+	Generated string
 }
 
 // CreateView is CREATE VIEW or CREATE MATERIALIZED VIEW.
@@ -147,6 +149,8 @@ func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
 	for i, node := range n.Constraints {
 		switch constraint := node.GetConstraint(); {
 		case constraint.Contype == ast.ConstrType_CONSTR_ATTR_NOT_ENFORCED:
+		case constraint.Contype == ast.ConstrType_CONSTR_GENERATED:
+			r.readGenerated(column, int(constraint.Location))
 		case constraint.Contype != ast.ConstrType_CONSTR_DEFAULT && i+1 < len(n.Constraints) &&
 			n.Constraints[i+1].GetConstraint().Contype == ast.ConstrType_CONSTR_ATTR_NOT_ENFORCED:
 			c.Ignored = append(c.Ignored, unenforcedNotice(constraint))
@@ -164,6 +168,13 @@ func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
 			column.Default = r.Text[column.DefaultAt:end]
 		}
 	}
+}
+
+// readGenerated reads the expression in the first parentheses from an offset on.
+func (r *reader) readGenerated(column *ColumnDefinition, offset int) {
+	first := r.tokenAfter(r.find(offset, "(").End())
+	column.DefaultAt = first.Offset
+	column.Generated = sqltext.Bare(r.Text[first.Offset:r.find(first.Offset, ")").Offset])
 }
 
 // addConstraint refuses every constraint that would not be enforced.
@@ -184,8 +195,8 @@ func (r *reader) addConstraint(c *CreateTable, n *ast.Constraint, columns []stri
 		}
 	case ast.ConstrType_CONSTR_UNIQUE:
 		r.refuse(at, "UNIQUE", "Make the columns the PRIMARY KEY, leave it out, or mark it NOT ENFORCED.")
-	case ast.ConstrType_CONSTR_IDENTITY, ast.ConstrType_CONSTR_GENERATED:
-		r.refuse(at, "a generated column", "Give the value in INSERT, or compute it in a view.")
+	case ast.ConstrType_CONSTR_IDENTITY:
+		r.refuse(at, "an identity column", "Give the value in INSERT, or compute it in a view.")
 	default:
 		r.refuse(at, "this constraint", "Leave it out or mark it NOT ENFORCED, because producers can write any record to the "+
 			"topic. A materialized view can list the rows that break the rule.")

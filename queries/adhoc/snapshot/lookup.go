@@ -105,7 +105,8 @@ func pathOf(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.M
 
 // hasPlainRecords reports whether the row of a key is the JSON in its newest record.
 func (t Table) hasPlainRecords() bool {
-	return t.Key != nil && (t.Kind == sqltable.Source || t.Writable() == nil) &&
+	return t.Key != nil && (t.Kind == sqltable.Source || t.Writable() == nil) && !t.HasLines() && !t.SkipsBadRecords() &&
+		t.RecordParts() == nil &&
 		t.Options["start"] == nil && t.Options["table"] == nil && t.Options["filter"] == nil
 }
 

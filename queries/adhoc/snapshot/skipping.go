@@ -30,7 +30,8 @@ type Times struct {
 // records of a row have the same time. That is only known of the windows of a query.
 func (t Table) TimeColumns() (columns []int) {
 	isResults := t.Kind == sqltable.Query && !t.IsServed()
-	if !isResults && (t.Changes || t.Key != nil || t.Kind != sqltable.Declared && t.Kind != sqltable.Topic) {
+	if t.RecordParts() != nil ||
+		!isResults && (t.Changes || t.Key != nil || t.Kind != sqltable.Declared && t.Kind != sqltable.Topic) {
 		return nil
 	}
 	for i := range t.Columns {

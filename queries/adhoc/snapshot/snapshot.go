@@ -3,8 +3,8 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -89,6 +89,7 @@ type Table struct {
 	// Present means that the table has a key, but that the plan takes each record for a row. So it gets only the records
 	// of the present rows. MayBeIndexed has to be true for the table as it is declared.
 	Present bool
+	Starred bool // the statement may select all columns with *
 	// Ends has offsets at which some partitions of the topic are taken to end. None is above the stable offset.
 	Ends map[int32]log.Offset
 }
@@ -138,9 +139,18 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	if !run.Alone {
 		options.Workers = 1
 	}
+	bad := newBadRecords(topics, run.Tables)
+	out := bad.output(run.Row)
+	out.Steps = run.Steps
 	last, err := engine.RunScratch(ctx, engine.Config{
 		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
-	}, topics, engine.Output{Results: run.Row, DeadLetters: topics.rowError, Steps: run.Steps})
+	}, topics, out)
+	if ctx.Err() == nil { // also after Row has ended the run, because it has got enough rows
+		err = cmp.Or(bad.finish(ctx, notices), err)
+	}
+	for _, w := range topics.watches {
+		w.report(notices)
+	}
 	for _, warning := range append(run.Plan.MissingVersions(topics), last.RecordWarnings()...) {
 		notices.add("%s", warning)
 	}
@@ -157,26 +167,6 @@ func explainDeleted(err error) error {
 		return errChanged("records were deleted")
 	}
 	return err
-}
-
-// rowError returns the error that a dead letter describes.
-func (t *topics) rowError(letter []byte) error {
-	var dead struct {
-		Topic, Reason     string
-		Partition, Offset *int64
-	}
-	if err := json.Unmarshal(letter, &dead); err != nil {
-		return fmt.Errorf("decode a dead letter: %w", err)
-	}
-	e := sqlstate.OfRow(dead.Reason)
-	if e.Hint == "" && dead.Offset != nil && bus.ValidTopic(dead.Topic) {
-		if list := t.present[dead.Topic]; list != nil {
-			c := list[*dead.Partition].seek(log.Offset(*dead.Offset))
-			*dead.Offset = int64(c.offset())
-		}
-		return e.WithHint("The row is in topic %q, partition %d, at offset %d.", dead.Topic, *dead.Partition, *dead.Offset)
-	}
-	return e
 }
 
 // errChanged says that the rows with which a statement began are no longer there.

@@ -23,6 +23,7 @@ type topics struct {
 	// These have the frozen topics of which the run gets only some records.
 	skippers map[string]*skipper
 	present  map[string][]presentPartition
+	watches  []*fieldWatch
 }
 
 // frozenTopic is a topic of the log.
@@ -97,6 +98,9 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 			return o.Definition != table.Definition && o.Topic == table.Topic
 		}) {
 			table.Needed = nil
+		}
+		if w := newFieldWatch(table); w != nil {
+			t.watches = append(t.watches, w)
 		}
 		if err := cmp.Or(r.serve(ctx, t, table, run), r.addSkipper(ctx, t, run.Plan, table)); err != nil {
 			r.close(t)
@@ -239,6 +243,11 @@ func (t *topics) reader(topic string, p int32) readFunc {
 			now, err = t.SourceTopics.Partition(topic, p)
 			if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
 				err = errCompacted(topic)
+			}
+		}
+		for _, w := range t.watches {
+			if w.table.Topic == topic && err == nil {
+				w.look(frames, from)
 			}
 		}
 		return frames, err

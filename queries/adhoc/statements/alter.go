@@ -31,6 +31,7 @@ func (e *execution) alterTable(ctx context.Context, c *sql.AlterTable) error {
 	var notices []string
 	var options sql.WithOptions // for the position of an error
 	err = e.replaceTable(ctx, o.name, func(d *sqltable.Definition) error {
+		var given []sql.ColumnDefinition
 		notices = slices.Clone(c.Ignored)
 		for _, change := range c.Changes {
 			skipped, err := e.applyChange(ctx, d, change)
@@ -43,8 +44,9 @@ func (e *execution) alterTable(ctx context.Context, c *sql.AlterTable) error {
 			if change.Action == sql.SetOptions {
 				options = change.Options
 			}
+			given = append(given, change.Column)
 		}
-		return nil
+		return checkGenerated(d, given)
 	})
 	if err == nil {
 		e.notify(notices...)
@@ -88,6 +90,12 @@ func (e *execution) applyChange(
 			return "", sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column %q is in a primary key", column.Name)
 		}
 		column.NotNull = given.NotNull
+	case sql.SetExpression:
+		if column.Generated == "" {
+			return "", sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+				"column %q of relation %q is not a generated column", column.Name, d.Name)
+		}
+		column.Generated = given.Generated
 	case sql.SetType:
 		column.Type, column.Inferred = given.Type, false
 		_, err = e.defaultOf(ctx, *column, scalar.StoredLiterals)
@@ -173,15 +181,15 @@ func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.De
 		return err
 	}
 	after := *before
-	after.Columns = slices.Clone(before.Columns)
+	after.Columns, after.Options = slices.Clone(next.Columns), next.Options
 	var existing []string
-	for _, name := range stricter {
-		c, changed := after.Column(name), next.Column(name)
-		if c == nil {
-			after.Columns = append(after.Columns, *changed)
-			continue
+	for i := range after.Columns {
+		if c := before.Column(after.Columns[i].Name); c != nil {
+			after.Columns[i].Member = c.Member
+			if slices.Contains(stricter, c.Name) {
+				existing = append(existing, c.Name)
+			}
 		}
-		c.Type, c.NotNull, c.Inferred, existing = changed.Type, changed.NotNull, false, append(existing, name)
 	}
 	misfit := e.readColumns(ctx, &after, stricter)
 	if isAboutRow(misfit) && existing != nil && isAboutRow(e.readColumns(ctx, before, existing)) {

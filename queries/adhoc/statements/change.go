@@ -71,7 +71,10 @@ func (w *writer) assign(ctx context.Context, list []sql.AssignedColumn) (a assig
 	for _, c := range list {
 		name, exists := sqltable.Match(c.Name, names)
 		column := slices.Index(names, name)
-		if !exists {
+		if !exists && w.declared.Column(c.Name) != nil {
+			return a, sqlstate.At(sqlstate.Errorf(sqlstate.GeneratedAlways,
+				"column %q is generated, so it cannot be given a value", c.Name), c.At)
+		} else if !exists {
 			return a, sqlstate.At(sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q of relation %q does not exist%s", c.Name,
 				w.table.Name, codecs.Meant(c.Name, names)), c.At)
 		} else if slices.Contains(a.columns, column) {

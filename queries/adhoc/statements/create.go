@@ -44,6 +44,9 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 		}
 		d.Columns = append(d.Columns, column)
 	}
+	if err := checkGenerated(d, c.Columns); err != nil {
+		return sqlstate.At(err, c.At)
+	}
 	e.notify(c.Ignored...)
 	if e.converged != nil {
 		return e.created(e.convergeTable(ctx, d), o, false, c.Options)
@@ -79,12 +82,26 @@ func constant(d *sqltable.Definition) func(*sqltable.Definition) (*sqltable.Defi
 // columnOf returns the column for a definition, after it has checked the default.
 func (e *execution) columnOf(ctx context.Context, given sql.ColumnDefinition) (sqltable.Column, error) {
 	column := sqltable.Column{
-		Name: given.Name, Type: given.Type, NotNull: given.NotNull, Default: given.Default,
+		Name: given.Name, Type: given.Type, NotNull: given.NotNull, Default: given.Default, Generated: given.Generated,
 		Member: given.Spelled, // records that do not exist yet cannot show how they spell it
 	}
 	_, err := e.defaultOf(ctx, column, scalar.LiteralsToStore)
 	column.Default = strings.TrimSpace(column.Default)
 	return column, sqlstate.At(sqlstate.Moved(err, given.DefaultAt), given.DefaultAt)
+}
+
+// checkGenerated checks the generated columns of a table. given has those that the statement has defined.
+func checkGenerated(d *sqltable.Definition, given []sql.ColumnDefinition) error {
+	wrong, err := d.CheckGenerated()
+	for _, c := range given {
+		if wrong != nil && c.Generated == wrong.Generated {
+			return sqlstate.At(sqlstate.Moved(err, c.DefaultAt), c.DefaultAt)
+		}
+	}
+	if err != nil {
+		return Within(err, "generated column %q", wrong.Name)
+	}
+	return nil
 }
 
 // optionsOf returns the options of a table as its declaration stores them.

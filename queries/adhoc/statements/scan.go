@@ -23,7 +23,7 @@ import (
 func (q bound) tables() []snapshot.Table {
 	tables := make([]snapshot.Table, len(q.Uses))
 	for i, use := range q.Uses {
-		tables[i].Definition = q.catalog.Definition(use.Table)
+		tables[i].Definition, tables[i].Starred = q.catalog.Definition(use.Table), q.HasStar
 		if !slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true}) { // that needs the old rows too
 			tables[i].Needed = q.Equalities(use.Table)
 		}

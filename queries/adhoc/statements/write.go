@@ -23,15 +23,16 @@ import (
 // have been computed, so that an error in a row changes nothing, and the statement does not read its own rows.
 type writer struct {
 	*execution
-	table   *sqltable.Definition
-	name    sql.Object
-	topic   bus.Topic
-	types   []sqltype.Type // of its columns
-	encode  *scalar.RowCoder
-	collect func(*writer) error // gives the writer the rows of the statement
-	awaited bool                // the node has the records of the table that were acknowledged before the statement
-	rebind  bool                // an attempt has failed because a view that it reads has been rebuilt
-	scanned bool                // an attempt has been admitted
+	table    *sqltable.Definition // without its generated columns
+	declared *sqltable.Definition // with them
+	name     sql.Object
+	topic    bus.Topic
+	types    []sqltype.Type // of its columns
+	encode   *scalar.RowCoder
+	collect  func(*writer) error // gives the writer the rows of the statement
+	awaited  bool                // the node has the records of the table that were acknowledged before the statement
+	rebind   bool                // an attempt has failed because a view that it reads has been rebuilt
+	scanned  bool                // an attempt has been admitted
 	// yieldedBytes is the memory that its rows had when it last gave up its place.
 	yieldedBytes int64
 
@@ -93,8 +94,8 @@ func (e *execution) newWriter(ctx context.Context, name sql.Object) (*writer, er
 	if !exists {
 		return nil, sqlstate.At(sqltable.Unknown(table.Topic, nil), name.At)
 	}
-	w := &writer{execution: e, table: table, name: name, topic: topic}
-	for _, c := range table.Columns {
+	w := &writer{execution: e, table: table.Stored(), declared: table, name: name, topic: topic}
+	for _, c := range w.table.Columns {
 		w.types = append(w.types, c.Type)
 	}
 	w.encode = scalar.NewRowEncoder(w.types)

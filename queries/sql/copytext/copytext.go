@@ -75,6 +75,9 @@ func (f Format) withDefaults() Format {
 	return f
 }
 
+// Reset makes the reader continue with other data.
+func (r *Reader) Reset(data string) { r.rest = data }
+
 // Left returns the number of bytes that have not been read.
 func (r *Reader) Left() int { return len(r.rest) }
 

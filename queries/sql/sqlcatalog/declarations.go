@@ -23,7 +23,7 @@ import (
 // queries, so that it conflicts with a query or another declaration that takes its name at the same time.
 const (
 	declarationPrefix  = "sql-table/"
-	declarationVersion = 1
+	declarationVersion = 2 // 1 is written unless the declaration NeedsAfter05
 )
 
 // document is the stored form of a declaration.
@@ -139,7 +139,11 @@ func (c *Catalog) Put(t *bus.Txn, d *sqltable.Definition, replace bool) error {
 	if err := c.checkFree(d, replace); err != nil {
 		return err
 	}
-	doc := bus.Doc{Key: declarationPrefix + d.Name, Value: bus.EncodeDoc(document{declarationVersion, *d})}
+	version := 1
+	if d.NeedsAfter05() {
+		version = declarationVersion
+	}
+	doc := bus.Doc{Key: declarationPrefix + d.Name, Value: bus.EncodeDoc(document{version, *d})}
 	stored, err := c.config.Docs.Doc(bus.MetaShard, doc.Key)
 	if !bytes.Equal(stored.Value, doc.Value) {
 		t.Puts = append(t.Puts, doc)

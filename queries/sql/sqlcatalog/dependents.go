@@ -35,7 +35,7 @@ func (c *Catalog) Redeclared(v *catalogue.Query) (pins *sqltable.Pins, changed [
 		if present == nil || sqltable.SameDeclaration(stored, present) {
 			continue
 		}
-		if topic, exists := c.config.Topics.Topic(present.Topic); exists && present.Writable() == nil {
+		if topic, exists := c.config.Topics.Topic(present.Topic); exists && present.Writable() == nil && !present.HasLines() {
 			present.MatchMembers(c.first(topic))
 		}
 		if changed == nil {

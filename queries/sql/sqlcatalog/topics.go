@@ -63,7 +63,7 @@ func (l *lookup) declared(d *sqltable.Definition) (*sqltable.Definition, error) 
 			WithHint("Create the topic again, or DROP TABLE.")
 	}
 	d.Rows = l.rows(t)
-	if d.Writable() == nil {
+	if d.Writable() == nil && !d.HasLines() {
 		d.MatchMembers(l.first(t))
 	}
 	return d, nil

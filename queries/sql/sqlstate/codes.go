@@ -74,6 +74,8 @@ const (
 	AmbiguousAlias                        = "42P09"
 	InvalidColumnReference                = "42P10"
 	InvalidTableDefinition                = "42P16"
+	InvalidObjectDefinition               = "42P17"
+	GeneratedAlways                       = "428C9"
 	IndeterminateDatatype                 = "42P18"
 	WindowingError                        = "42P20"
 	InsufficientResources                 = "53000"

@@ -9,6 +9,7 @@ import (
 
 	"leat/queries/spec"
 	"leat/queries/sql"
+	"leat/queries/sql/linerecord"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
@@ -19,7 +20,9 @@ func sameOption(a, b json.RawMessage) bool { return bytes.Equal(a, b) }
 // SameDeclaration reports whether two declarations give a continuous query the same rows. Defaults do not count,
 // because they apply when rows are written.
 func SameDeclaration(a, b *Definition) bool {
-	sameColumn := func(x, y Column) bool { return x.Name == y.Name && x.Type == y.Type && x.NotNull == y.NotNull }
+	sameColumn := func(x, y Column) bool {
+		return x.Name == y.Name && x.Type == y.Type && x.NotNull == y.NotNull && sqltext.Same(x.Generated, y.Generated)
+	}
 	return a.Kind == b.Kind && a.ReadsRecordsLike(b) && a.HasPaceOf(b) && sqltext.Same(a.Select, b.Select) &&
 		slices.EqualFunc(a.Columns, b.Columns, sameColumn)
 }
@@ -76,6 +79,12 @@ func (d *Definition) CheckAlteration(next *Definition, hasRecords bool) error {
 			return sql.ErrOtherKey(d.Name)
 		}
 	}
+	before, after := d.storedMembers(), next.storedMembers()
+	if hasRecords && d.Option("format") == linerecord.CSV && next.Option("format") == linerecord.CSV &&
+		!slices.Equal(before, after) {
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "the records of table %q are CSV with the columns %s, in this order",
+			d.Name, nameList(before)).WithHint("Only generated columns can be added and dropped while it has records.")
+	}
 	for _, c := range next.Columns {
 		if hasRecords && d.index(c.Name) < 0 && c.Default != "" {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
@@ -96,9 +105,13 @@ func isVaryingText(c *Column) bool { return c.Type.IsText() && c.Type.Base != sq
 
 // Stricter returns the names of the columns in which next may refuse records that d accepts.
 func (d *Definition) Stricter(next *Definition) (names []string) {
+	if next.SkipsBadRecords() {
+		return nil
+	}
 	for _, c := range next.Columns {
 		before := cmp.Or(d.Column(c.Name), &Column{Type: c.Type})
-		if wider, ok := before.Type.Widened(c.Type); !ok || wider != c.Type || c.NotNull && !before.NotNull {
+		if wider, ok := before.Type.Widened(c.Type); !ok || wider != c.Type || c.NotNull && !before.NotNull ||
+			c.Generated != before.Generated {
 			names = append(names, c.Name)
 		}
 	}

@@ -1,9 +1,12 @@
 package sqltable
 
 import (
+	"slices"
 	"strings"
+	"unicode"
 
 	"leat/codecs/recordfile"
+	"leat/queries/sql/linerecord"
 	"leat/queries/sql/sqltype"
 )
 
@@ -11,14 +14,41 @@ import (
 type Member struct {
 	Name string
 	Type sqltype.Type
+	// Format is that of the table if it HasLines.
+	Format string
 }
 
 // Members returns the members that the columns of a table read.
 func (d *Definition) Members() (members []Member) {
-	for i := range d.Columns {
-		members = append(members, Member{d.Columns[i].member(), d.Columns[i].Type})
+	for _, c := range d.Stored().Columns {
+		m := Member{Name: c.member(), Type: c.Type}
+		if d.HasLines() {
+			m.Format = d.Option("format")
+		}
+		members = append(members, m)
 	}
 	return members
+}
+
+// LinesOf returns nil unless all tables over a topic read lines. The result then finds the header of CSV, which has the
+// names of the members, apart from case and punctuation.
+func LinesOf(declared []Member) (isHeader func(line []byte) bool) {
+	if len(declared) == 0 || slices.ContainsFunc(declared, func(m Member) bool { return m.Format == "" }) {
+		return nil
+	}
+	letters := func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
+			return unicode.ToLower(r)
+		}
+		return -1
+	}
+	var header string
+	for _, m := range declared {
+		if m.Format == linerecord.CSV {
+			header += strings.Map(letters, m.Name)
+		}
+	}
+	return func(line []byte) bool { return header != "" && strings.Map(letters, string(line)) == header }
 }
 
 // CellsOf returns how a column of a CSV file is read, so that declared members get the values that COPY would give

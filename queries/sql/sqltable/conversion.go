@@ -24,6 +24,7 @@ type conversion struct {
 	notNull      bool
 	keepsNumbers bool // see Definition.millisecondColumn
 	isEventTime  bool
+	hasJSON      bool // the cells are texts, in which JSON stands for its value
 	unit         codecs.TimeUnit
 	zone         *time.Location
 
@@ -37,6 +38,7 @@ const firstSecond, endSecond = -62_135_596_800, 253_402_300_800
 // to half-1.
 func (c *conversion) usual() (kinds codecs.KindSet, half uint64) {
 	switch t := c.Type; {
+	case c.hasJSON:
 	case t.Is(sqltype.JSONB):
 		kinds = codecs.AnyKind.Values()
 	case t.Is(sqltype.Bool):
@@ -59,7 +61,12 @@ func (c *conversion) usual() (kinds codecs.KindSet, half uint64) {
 }
 
 // value converts a cell that is not a usual one.
-func (c *conversion) value(v codecs.Value) (codecs.Value, error) {
+func (c *conversion) value(v codecs.Value) (_ codecs.Value, err error) {
+	if c.hasJSON && !v.IsNull() && (!c.Type.Array || strings.HasPrefix(v.Str, "[")) {
+		if v, err = embeddedJSON(c.Type, v); err != nil || v.IsNull() && !c.notNull {
+			return v, err
+		}
+	}
 	switch t := c.Type; {
 	case v.IsNull():
 		return v, sqlstate.Errorf(sqlstate.NotNullViolation, "null value violates not-null constraint")

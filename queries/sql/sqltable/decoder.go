@@ -54,7 +54,7 @@ func (d *Definition) RowType() *codecs.Type {
 	return row
 }
 
-// Decoder returns a decoder for rows of the table in plain JSON.
+// Decoder returns a decoder for the records of a table without a schema and an envelope.
 func (d *Definition) Decoder(paths []codecs.Path) codecs.Decoder {
 	if d.Described != nil {
 		return jsoncodec.NewTyped(paths, d.Described.Row)
@@ -63,38 +63,57 @@ func (d *Definition) Decoder(paths []codecs.Path) codecs.Decoder {
 	if name := d.Option("time_zone"); name != "" {
 		zone, _ = codecs.ParseZone(name) // it has been checked with the declaration
 	}
-	return d.Converting(jsoncodec.New(paths), paths, zone)
+	return d.Decoding(func(read []codecs.Path) codecs.Decoder {
+		if d.HasLines() {
+			return d.lineFormat().Decoder(read)
+		}
+		return jsoncodec.New(read)
+	}, paths, zone)
 }
 
-// Converting returns a decoder that gives the cells of another one the types of their columns. A record is refused if a
-// value at one of the paths does not fit. zone is that of times which name none; nil = UTC.
-func (d *Definition) Converting(plain codecs.Decoder, paths []codecs.Path, zone *time.Location) codecs.Decoder {
+// converting returns a decoder that gives the cells of another one the types of their columns. A record is refused if a
+// value at one of the paths does not fit.
+func (d *Definition) converting(plain codecs.Decoder, paths []codecs.Path, zone *time.Location) *decoder {
 	dec := &decoder{plain: plain, table: d}
 	for i, path := range paths {
 		within, _ := debezium.Column(path)
-		c := d.ColumnAt(within)
-		if c == nil || slices.Contains(path.Steps(), debezium.AsSent) {
-			continue
+		if c := d.ColumnAt(within); c != nil && !slices.Contains(path.Steps(), debezium.AsSent) {
+			dec.columns = append(dec.columns, d.conversionOf(c, i, zone))
 		}
-		to := conversion{Column: c, cells: i, notNull: d.refusesNull(c), keepsNumbers: c == d.millisecondColumn()}
-		to.zone, to.isEventTime = cmp.Or(zone, time.UTC), c == d.TimeColumn()
-		if to.isEventTime {
-			to.unit, _ = codecs.ParseTimeUnit(d.Option("event_time_unit"))
-		}
-		dec.columns = append(dec.columns, to)
 	}
 	return dec
+}
+
+func (d *Definition) conversionOf(c *Column, cells int, zone *time.Location) conversion {
+	to := conversion{Column: c, cells: cells, notNull: d.refusesNull(c), keepsNumbers: c == d.millisecondColumn()}
+	to.zone, to.isEventTime = cmp.Or(zone, time.UTC), c == d.TimeColumn()
+	to.hasJSON = (c.Type.Array || c.Type.Is(sqltype.JSONB)) && c.Generated == "" && d.HasLines()
+	if to.isEventTime {
+		to.unit, _ = codecs.ParseTimeUnit(d.Option("event_time_unit"))
+	}
+	return to
 }
 
 // Signature returns a text that is equal for two tables if their decoders convert and refuse the same values.
 func (d *Definition) Signature(paths []codecs.Path) string {
 	var parts []string
-	for _, c := range d.Converting(nil, paths, nil).(*decoder).columns {
+	paths = d.wholePaths(paths)
+	for _, c := range d.converting(nil, paths, nil).columns {
+		if c.Generated != "" {
+			parts = append(parts, fmt.Sprintf("%q as %q of %q", c.Name, c.Generated, d.Stored().Signature(d.Stored().paths())))
+		}
 		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull,
 			c.keepsNumbers, c.isEventTime, c.unit))
 	}
 	slices.Sort(parts)
 	return fmt.Sprintf("%q %q %s", d.Name, d.Option("time_zone"), strings.Join(parts, ", "))
+}
+
+func (d *Definition) paths() (paths []codecs.Path) {
+	for i := range d.Columns {
+		paths = append(paths, codecs.MemberPath(d.Columns[i].member()))
+	}
+	return paths
 }
 
 // decoder implements codecs.Decoder.
@@ -115,13 +134,19 @@ func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	if len(d.bad) == len(undecoded) {
 		return d.bad
 	}
-	// The reason is part of the order, so that it does not depend on the order of the paths.
-	slices.SortFunc(d.bad, func(a, b codecs.RowError) int { return cmp.Or(a.Row-b.Row, cmp.Compare(a.Reason, b.Reason)) })
-	d.bad = slices.CompactFunc(d.bad, func(a, b codecs.RowError) bool { return a.Row == b.Row })
-	for _, e := range d.bad {
-		into.ClearRow(e.Row)
-	}
+	d.bad = firstOfEachRow(d.bad, into)
 	return d.bad
+}
+
+// firstOfEachRow sorts errors, keeps one for each row, and clears these rows.
+func firstOfEachRow(bad []codecs.RowError, rows *codecs.Columns) []codecs.RowError {
+	// The reason is part of the order, so that it does not depend on the order of the paths.
+	slices.SortFunc(bad, func(a, b codecs.RowError) int { return cmp.Or(a.Row-b.Row, cmp.Compare(a.Reason, b.Reason)) })
+	bad = slices.CompactFunc(bad, func(a, b codecs.RowError) bool { return a.Row == b.Row })
+	for _, e := range bad {
+		rows.ClearRow(e.Row)
+	}
+	return bad
 }
 
 // convert converts the cells of one column, except in the rows that could not be decoded.

@@ -81,6 +81,8 @@ type Column struct {
 	Type    sqltype.Type `json:"type,omitzero"`
 	NotNull bool         `json:"not_null,omitempty"`
 	Default string       `json:"default,omitempty"` // an expression in SQL
+	// Generated is an expression in SQL that computes the column when a record is read.
+	Generated string `json:"generated,omitempty"`
 	// Member is the name in the records, if that has capital letters which Name lacks.
 	Member string `json:"member,omitempty"`
 	// Inferred means that Type is only that of a sample. A value of another type is then refused instead of converted.
@@ -175,11 +177,26 @@ func (d *Definition) TimeColumn() *Column {
 
 // FormatOptions returns the options that say how records are decoded. d may be nil.
 func (d *Definition) FormatOptions() map[string]json.RawMessage {
-	options := maps.Clone(cmp.Or(d, &Definition{}).Options)
+	options := maps.Clone(cmp.Or(d, &Definition{}).sourceOptions())
 	maps.DeleteFunc(options, func(name string, _ json.RawMessage) bool {
-		return name != "format" && name != "schema" && name != "envelope"
+		return !slices.Contains([]string{"format", "schema", "envelope", "columns", "delimiter"}, name)
 	})
 	return options
+}
+
+// sourceOptions returns the members of the source that reads the table.
+func (d *Definition) sourceOptions() map[string]json.RawMessage {
+	if !d.HasLines() || len(d.Columns) == 0 {
+		return d.Options
+	}
+	options := maps.Clone(d.Options)
+	options["columns"], _ = codecs.MarshalJSON(d.storedMembers()) // strings can always be encoded
+	return options
+}
+
+// NeedsAfter05 reports whether release 0.5 would not read the records as the table says.
+func (d *Definition) NeedsAfter05() bool {
+	return d.HasLines() || d.hasGenerated() || d.Options["bad_records"] != nil
 }
 
 // IsServed reports whether the topic is one that the caller provides, see NamespacePrefix.
@@ -226,6 +243,13 @@ func (d *Definition) Check() error {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q appears twice in the key of %q", name, d.Name)
 		}
 	}
+	switch policy := d.Option("bad_records"); {
+	case d.Options["bad_records"] != nil && policy != "fail" && policy != "skip":
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `"bad_records" is 'fail' or 'skip'`)
+	case policy == "skip" && d.Kind != Declared && d.Kind != Topic:
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `"bad_records" is an option of a topic, and %q is a %s`,
+			d.Name, d.Kind)
+	}
 	name := d.Option("event_time")
 	if name != "" && codecs.FieldName(name) == name && d.TimeColumn() == nil && len(d.Columns) > 0 {
 		return sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q named as the event time of %q does not exist%s", name,
@@ -236,8 +260,8 @@ func (d *Definition) Check() error {
 
 // CheckRows returns an error if rows of a type cannot have one of the columns.
 func (d *Definition) CheckRows(row *codecs.Type) error {
-	for i := range d.Columns {
-		if _, err := row.At(codecs.MemberPath(d.Columns[i].member())); err != nil {
+	for _, path := range d.Stored().paths() {
+		if _, err := row.At(path); err != nil {
 			return sqlstate.Errorf(sqlstate.UndefinedColumn, "%v", err)
 		}
 	}
@@ -246,7 +270,7 @@ func (d *Definition) CheckRows(row *codecs.Type) error {
 
 // Reading returns how a query reads the table. versioned is sql.Use.Versioned.
 func (d *Definition) Reading(versioned bool) spec.Reading {
-	r := spec.Reading{Topic: d.Topic, Options: d.Options, Table: d.Changes, Versioned: versioned, Described: d.Described}
+	r := spec.Reading{Topic: d.Topic, Options: d.sourceOptions(), Table: d.Changes, Versioned: versioned, Described: d.Described}
 	switch d.Kind {
 	case Query:
 		if d.Topic == "" {

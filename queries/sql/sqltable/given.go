@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/spec"
+	"leat/queries/sql/linerecord"
 	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -117,6 +118,9 @@ func (d *Definition) With(given *Definition) (*Definition, error) {
 			both.dropUnknownKey()
 		}
 	}
+	if both.Columns == nil && both.Option("format") == linerecord.Text {
+		both.Columns = []Column{{Name: linerecord.DefaultColumn, Type: sqltype.Of(sqltype.Text)}}
+	}
 	if err := both.takeKey(given); err != nil {
 		return nil, err
 	}
@@ -131,6 +135,9 @@ func (d *Definition) matchColumns(records *Definition) {
 	names := records.names()
 	for i := range d.Columns {
 		c := &d.Columns[i]
+		if c.Generated != "" {
+			continue
+		}
 		name, ok := Match(c.member(), names)
 		if !ok {
 			name, ok = Match(c.Name, names)

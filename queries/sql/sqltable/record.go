@@ -20,7 +20,7 @@ func (d *Definition) Writable() error {
 		return refuse(sqlstate.WrongObjectType, "it is a namespace", `Use "leat kv".`)
 	case d.Kind != Declared && d.Kind != Topic:
 		return refuse(sqlstate.WrongObjectType, "it is a "+string(d.Kind), "Change the tables that it reads.")
-	case d.HasSchema, format != "" && format != codecs.FormatJSON, d.Options["envelope"] != nil:
+	case d.HasSchema, format != "" && format != codecs.FormatJSON && !d.HasLines(), d.Options["envelope"] != nil:
 		return refuse(sqlstate.FeatureNotSupported, "its records are not plain JSON", "Produce records to its topic.")
 	case d.Changes && d.Key == nil:
 		return refuse(sqlstate.ObjectNotInPrerequisiteState, "the columns of its key are not known",
@@ -29,8 +29,8 @@ func (d *Definition) Writable() error {
 	return nil
 }
 
-// Record returns the record for a row, which has a value for each column as scalar.Encode gives it. key is nil if the
-// table has none.
+// Record returns the record for a row, which has a value for each column as scalar.Encode gives it. The table has to be
+// a result of Stored. key is nil if the table has none.
 func (d *Definition) Record(row []codecs.Value) (key, value []byte, err error) {
 	value = append(make([]byte, 0, 24*len(row)+2), '{')
 	for i := range d.Columns {
@@ -44,7 +44,11 @@ func (d *Definition) Record(row []codecs.Value) (key, value []byte, err error) {
 		}
 		value = codecs.AppendJSON(append(codecs.AppendJSONString(value, c.member()), ':'), row[i])
 	}
-	return d.RecordKey(row), append(value, '}'), nil
+	value = append(value, '}')
+	if d.HasLines() {
+		value, err = d.line(row)
+	}
+	return d.RecordKey(row), value, err
 }
 
 // RecordKey returns the key of the record for a row, nil if the table has no key. Rows with equal keys get the same

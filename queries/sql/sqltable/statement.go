@@ -35,6 +35,9 @@ func (d *Definition) CreateTable(partitions int32) string {
 		if c.NotNull {
 			text += " NOT NULL"
 		}
+		if c.Generated != "" {
+			text += " GENERATED ALWAYS AS (" + c.Generated + ")"
+		}
 		if c.Default != "" {
 			text += " DEFAULT " + sqltext.Bare(c.Default)
 		}
@@ -48,6 +51,15 @@ func (d *Definition) CreateTable(partitions int32) string {
 		options["partitions"] = strconv.AppendInt(nil, int64(partitions), 10)
 	}
 	return "CREATE TABLE " + QuoteTable(d.Name) + " " + block(elements) + withClause(options)
+}
+
+// CreateTableLine returns CreateTable on one line, for a message about a topic without a declaration.
+func (d *Definition) CreateTableLine() string {
+	own := d.clone()
+	if d.Changes && d.Key == nil {
+		own.Options["table"] = []byte("true")
+	}
+	return strings.NewReplacer("(\n  ", "(", ",\n  ", ", ", "\n)", ")").Replace(own.CreateTable(1))
 }
 
 // spelling returns the name of a column for CREATE TABLE, which keeps mixed case without quotes as that of its member.

@@ -1,0 +1,198 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"leat/internal/usertext"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/results/output"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// badRecords gets the dead letters of a run. The first one ends the run, with two exceptions for records that cannot be
+// decoded: a table may skip them, and in a table with a key a later record may replace them.
+type badRecords struct {
+	topics  *topics
+	tables  []Table
+	skipped map[string]int64 // by table
+	// pending has the newest bad record of each record key.
+	pending map[topicPartition]map[string]badRecord
+	count   int   // of the records in pending
+	ended   error // of the receiver of the rows, see output
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+type badRecord struct {
+	offset log.Offset
+	err    error
+}
+
+// maxPendingRecords limits the memory for bad records that may turn out to be replaced.
+const maxPendingRecords = 100_000
+
+func newBadRecords(t *topics, tables []Table) *badRecords {
+	return &badRecords{
+		topics: t, tables: tables, skipped: map[string]int64{}, pending: map[topicPartition]map[string]badRecord{},
+	}
+}
+
+// output returns the output of a run whose rows go to a function. If that ends the run, as LIMIT does, the dead letters
+// of the epoch still come, because a bad record may have replaced one of the rows.
+func (b *badRecords) output(row func([]byte) error) engine.Output {
+	if !slices.ContainsFunc(b.tables, func(t Table) bool { return t.Changes }) {
+		return engine.Output{Results: row, DeadLetters: b.add}
+	}
+	untilEnded := func(result []byte) error {
+		if b.ended == nil {
+			b.ended = row(result)
+		}
+		return nil
+	}
+	return engine.Output{Results: untilEnded, DeadLetters: b.add, Committed: func() error { return b.ended }}
+}
+
+// add returns the error that a dead letter describes, or nil if the run goes on.
+func (b *badRecords) add(letter []byte) error {
+	var dead struct {
+		Topic, Operator, Reason string
+		Partition               int32
+		Offset                  *log.Offset
+	}
+	if err := json.Unmarshal(letter, &dead); err != nil {
+		return fmt.Errorf("decode a dead letter: %w", err)
+	}
+	e := sqlstate.OfRow(dead.Reason)
+	table := b.tableOf(dead.Topic)
+	isUnread := dead.Operator == "decode" && table != nil
+	switch {
+	case b.ended != nil && !(isUnread && table.Changes):
+		return nil
+	case dead.Offset == nil || !bus.ValidTopic(dead.Topic):
+		return e
+	}
+	offset, isPresent := *dead.Offset, b.topics.served[dead.Topic] != nil
+	if list := b.topics.present[dead.Topic]; list != nil {
+		c := list[dead.Partition].seek(offset)
+		offset, isPresent = c.offset(), true
+	}
+	if isUnread && table.SkipsBadRecords() {
+		b.skipped[table.Name]++
+		return nil
+	}
+	if e.Hint != "" && !isUnread {
+		return e
+	}
+	hint := fmt.Sprintf("The row is in topic %q, partition %d, at offset %d.", dead.Topic, dead.Partition, offset)
+	if e.Hint != "" {
+		hint = e.Hint + " " + hint
+	}
+	if !isUnread {
+		return e.WithHint("%s", hint)
+	}
+	err := e.WithHint("%s", hint+skipAdvice(table))
+	if !table.Changes || isPresent {
+		return err
+	}
+	return b.postpone(topicPartition{dead.Topic, dead.Partition}, badRecord{offset, err})
+}
+
+// tableOf returns the table over a topic. Of several, it prefers one that does not skip records. It returns nil for the
+// table of a source, and for the results of a query.
+func (b *badRecords) tableOf(topic string) (found *sqltable.Definition) {
+	for _, t := range b.tables {
+		if t.Topic == topic && (t.Kind == sqltable.Declared || t.Kind == sqltable.Topic) &&
+			(found == nil || !t.SkipsBadRecords()) {
+			found = t.Definition
+		}
+	}
+	return found
+}
+
+func skipAdvice(table *sqltable.Definition) string {
+	const option = "(bad_records = 'skip')"
+	if table.Kind == sqltable.Declared {
+		return fmt.Sprintf(" To skip such records, run: ALTER TABLE %s SET %s", sqltable.QuoteTable(table.Name), option)
+	}
+	return fmt.Sprintf(" To skip such records, run: CREATE TABLE %s () WITH %s", sqltable.QuoteTable(table.Name), option)
+}
+
+// postpone keeps a record for finish. It returns the error of the record if no later one can replace it.
+func (b *badRecords) postpone(at topicPartition, bad badRecord) error {
+	frames, err := b.topics.reader(at.topic, at.partition)(bad.offset, 1, nil)
+	if err != nil {
+		return err
+	}
+	records := frames.Records(bad.offset)
+	r, ok := records.Next()
+	if !ok || r.Offset != bad.offset || len(r.Key) == 0 || b.count == maxPendingRecords {
+		return bad.err
+	}
+	if b.pending[at] == nil {
+		b.pending[at] = map[string]badRecord{}
+	}
+	earlier, known := b.pending[at][string(r.Key)]
+	if !known {
+		b.count++
+	}
+	if !known || earlier.offset < bad.offset {
+		b.pending[at][string(r.Key)] = bad
+	}
+	return nil
+}
+
+// finish returns the error of a record that has not been replaced, and adds notices about those that were skipped.
+func (b *badRecords) finish(ctx context.Context, notices *Notices) error {
+	for at, pending := range b.pending {
+		if err := b.checkReplaced(ctx, at, pending); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.skipped)) {
+		notices.add("records of table %q were skipped because they cannot be read (%s in all)", name,
+			usertext.Thousands(b.skipped[name]))
+	}
+	return nil
+}
+
+// checkReplaced reads the rest of a partition, and removes each bad record from pending whose key comes again.
+func (b *badRecords) checkReplaced(ctx context.Context, at topicPartition, pending map[string]badRecord) error {
+	first := func() badRecord {
+		byOffset := func(x, y badRecord) int { return cmp.Compare(x.offset, y.offset) }
+		return slices.MinFunc(slices.Collect(maps.Values(pending)), byOffset)
+	}
+	end, err := b.topics.stored(at.topic, at.partition)
+	var frames log.Frames
+	for next := first().offset; err == nil && next < end.Next && len(pending) > 0; err = cmp.Or(err, ctx.Err()) {
+		from := next
+		if frames, err = b.topics.reader(at.topic, at.partition)(from, output.ReadBytes, frames.Bytes()); err != nil {
+			return err
+		}
+		records := frames.Records(from)
+		for r, ok := records.Next(); ok && r.Offset < end.Next; r, ok = records.Next() {
+			if bad, known := pending[string(r.Key)]; known && bad.offset < r.Offset {
+				delete(pending, string(r.Key))
+			}
+			next = r.Offset + 1
+		}
+		err = records.Err()
+		if next == from {
+			break
+		}
+	}
+	if err != nil || len(pending) == 0 {
+		return err
+	}
+	return first().err
+}
