@@ -3194,6 +3194,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         columns: {
+                            format?: string;
                             name: string;
                             type: string;
                         }[];

@@ -29,7 +29,9 @@ const source: Member[] = [
   m('event_time_unit', 'unit of numeric times', '"${ms}"', { values: ['s', 'ms', 'us', 'ns'] }),
   m('time_zone', 'of times without a zone', '"${Europe/Berlin}"', { values: ['@zones'] }),
   m('max_ahead', 'how far a record may move the watermark', '"${1h}"', { values: durations }),
-  m('format', 'of records without a schema id', '"${json}"', { values: formats }),
+  m('format', 'of records without a schema id', '"${json}"', { values: [...formats, 'text', 'csv'] }),
+  m('columns', 'the names of the cells of CSV', '["${}"]'),
+  m('delimiter', 'between the cells of CSV', '"${;}"'),
   m('schema', 'a subject, or the schema itself', '"${}"'),
 ]
 
