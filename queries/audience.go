@@ -37,11 +37,22 @@ func (a *Audience) Hides(query string) bool {
 
 var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?) ("(?:[^"\\]|\\.)*")`)
 
+// command matches the name of a query in a statement or a command that a message advises.
+var command = regexp.MustCompile(
+	`(MATERIALIZED VIEW |leat query [a-z-]+ |WHERE name = ')((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+))`)
+
 // Text returns a message with words such as "another query" in place of foreign names.
 func (a *Audience) Text(message string) string {
 	if a == nil {
 		return message
 	}
+	message = command.ReplaceAllStringFunc(message, func(found string) string {
+		parts := command.FindStringSubmatch(found)
+		if a.Hides(strings.ReplaceAll(parts[2], `"`, "")) {
+			return parts[1] + "NAME"
+		}
+		return found
+	})
 	return mention.ReplaceAllStringFunc(message, func(found string) string {
 		parts := mention.FindStringSubmatch(found)
 		kind := parts[1]

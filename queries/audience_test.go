@@ -34,7 +34,8 @@ func TestAudienceOfAStatus(t *testing.T) {
 		s := Status{
 			Readers: []string{prefix + "reader"}, Partitions: []PartitionStatus{{HeldBy: hold}}, Error: wait.Message,
 			Waiting: []monitor.Wait{wait}, Warnings: []string{wait.Message},
-			Stale: &monitor.Stale{Wait: monitor.Wait{Advice: fmt.Sprintf("query %q reads its results", prefix+"reader")}},
+			Stale: &monitor.Stale{Wait: monitor.Wait{Advice: fmt.Sprintf(
+				`query %q reads its results; run "leat query edit %[1]s" or CREATE OR REPLACE MATERIALIZED VIEW %[1]s.`, prefix+"reader")}},
 		}
 		s.Rebuild = new(s)
 		before := string(bus.EncodeDoc(s))

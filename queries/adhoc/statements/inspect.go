@@ -217,7 +217,8 @@ func (in *inspection) rejects(q *catalogue.Query, of logs.Log) error {
 				spec.InstantText(r.EventTime), spec.InstantText(r.Watermark))
 		}
 		row := map[string]any{
-			"name": q.Name, "reason": asText(r.Reason), "record": func() any { return asText(string(r.Record)) },
+			"name": q.Name, "reason": asText(in.audience.Text(r.Reason)),
+			"record": func() any { return asText(string(r.Record)) },
 		}
 		if writer := writers[r.Topic]; r.Topic != "" && (writer == "" || !in.audience.Hides(writer)) {
 			row["topic"] = cmp.Or(writer, r.Topic)
