@@ -56,5 +56,5 @@ func (h *produceHandler) declare(req *transport.Request, topic string, o *record
 		return list
 	})
 	o.Declared = func(column string) recordfile.Cells { return sqltable.CellsOf(members(), column) }
-	o.Unchanged = func() func([]byte) bool { return sqltable.LinesOf(members()) }
+	o.Unchanged = func() recordfile.LineCheck { return sqltable.LinesOf(members()) }
 }

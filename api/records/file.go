@@ -31,7 +31,7 @@ type File struct {
 	Hints    recordfile.Hints
 	Declared recordfile.Declared // may be nil
 	// Unchanged is recordfile.Options.Unchanged.
-	Unchanged func() (isHeader func(line []byte) bool)
+	Unchanged func() recordfile.LineCheck
 }
 
 // Turns limits how many compressed files are read at the same time; the others wait. However small such a file is, its

@@ -57,7 +57,7 @@ func (d *declaredColumns) cells(column string) recordfile.Cells {
 }
 
 // lines implements recordfile.Options.Unchanged.
-func (d *declaredColumns) lines() func([]byte) bool { return sqltable.LinesOf(d.members()) }
+func (d *declaredColumns) lines() recordfile.LineCheck { return sqltable.LinesOf(d.members()) }
 
 func (d *declaredColumns) err() error {
 	d.mu.Lock()

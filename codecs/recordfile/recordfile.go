@@ -57,8 +57,8 @@ type Options struct {
 	// Declared is called only for the columns of tables and folders. It may be nil.
 	Declared Declared
 	// Unchanged is called for a text that does not begin with an object; it may be nil. Unless it returns nil, every line
-	// is a record, except for a first one that is a header.
-	Unchanged func() (isHeader func(line []byte) bool)
+	// is a record, except for blank ones and a first one that is a header.
+	Unchanged func() LineCheck
 	// Fits reports whether rows may get a member from a folder. nil means that they may get any.
 	Fits func(member string) bool
 	// MarkDeletions adds "__deleted": "true" to the deletions among the changes of a sink or an export, so that they
@@ -69,6 +69,9 @@ type Options struct {
 
 	ofSink bool // the file is a table that a sink has written
 }
+
+// LineCheck reports whether the first line of a file is a header. It returns an error if a line cannot be a record.
+type LineCheck func(line []byte, first bool) (isHeader bool, _ error)
 
 func (o *Options) isText(column string) bool {
 	return slices.Contains(o.Hints.Text, column) || slices.Contains(o.Texts, column) ||
@@ -149,10 +152,10 @@ func open(in io.Reader, o Options) (*Reader, error) {
 		o.Pauses = func() bool { return raw == r && r.Buffered() == 0 && wait() }
 		pauses = func() bool { return text.err == nil && len(bytes.TrimSpace(text.ahead())) == 0 && o.Pauses() }
 	}
-	var isHeader func(line []byte) bool
+	var check LineCheck
 	if c, _, _ := text.peekText(0); o.Unchanged != nil && c != '{' {
-		isHeader = o.Unchanged()
-		o.Lines = o.Lines || isHeader != nil
+		check = o.Unchanged()
+		o.Lines = o.Lines || check != nil
 	}
 	if !o.Lines {
 		table, err := openTable(text, o)
@@ -163,7 +166,7 @@ func open(in io.Reader, o Options) (*Reader, error) {
 			return &Reader{records: table, pauses: pauses}, nil
 		}
 	}
-	file := &Reader{records: &textRecords{in: text, options: o, isHeader: isHeader}, pauses: pauses}
+	file := &Reader{records: &textRecords{in: text, options: o, check: check}, pauses: pauses}
 	if c, _, _ := text.peekText(0); !o.Lines && c != '{' && c != '[' {
 		file.notes = doubtLines(text, &o.Hints)
 	}

@@ -17,7 +17,7 @@ const recordSeparator = 0x1e
 // textRecords reads the records of a text. Records are lines, except for JSON objects that span several lines and the
 // elements of JSON arrays.
 type textRecords struct {
-	isHeader func(line []byte) bool // see Options.Unchanged; nil after the first line
+	check LineCheck // see Options.Unchanged; may be nil
 
 	in      *lookahead
 	options Options
@@ -79,11 +79,15 @@ func (t *textRecords) next() ([]byte, error) {
 		if err != nil {
 			return nil, t.located(err)
 		}
+		first := !t.started
 		record, err := t.plain(n)
-		isHeader := err == nil && t.isHeader != nil && t.isHeader(record)
-		t.isHeader = nil
-		if !isHeader {
+		if err != nil || t.check == nil {
 			return record, err
+		}
+		if isHeader, err := t.check(record, first); err != nil {
+			return nil, fmt.Errorf("line %d: %w", t.line, err)
+		} else if !isHeader {
+			return record, nil
 		}
 	}
 }

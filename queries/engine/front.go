@@ -120,7 +120,8 @@ func (f *front) decode(ctx context.Context, a *ahead) bool {
 	if d.Decoder == nil {
 		d.Decoder, d.framed = a.reader.source.Decoder()
 	}
-	if a.reader.source.DecodesRecords() { // the graph decodes them, but its copy cannot load schemas
+	if a.reader.source.DecodesRecords() {
+		// The copy of the graph decodes them. It cannot load schemas, so records that may need one are left to the job.
 		f.batch.Bad, f.batch.Decoded = nil, false
 		return d.framed == nil
 	}

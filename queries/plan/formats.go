@@ -8,7 +8,9 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
+	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/operators"
 	"leat/queries/spec"
 )
 
@@ -147,6 +149,23 @@ func (s *Source) decode(ctx context.Context, paths []codecs.Path, records [][]by
 	columns := &codecs.Columns{}
 	decoder.Decode(records, columns)
 	return columns
+}
+
+// decodeRecords is like decode for the Paths of the source, and for a batch that has all parts of its records.
+func (s *Source) decodeRecords(ctx context.Context, b *dataflow.Batch) *codecs.Columns {
+	if !s.DecodesRecords() {
+		return s.decode(ctx, s.Paths, b.Values)
+	}
+	decoder, framed := s.Decoder()
+	whole, is := decoder.(operators.RecordDecoder)
+	if !is {
+		return s.decode(ctx, s.Paths, b.Values)
+	}
+	if framed != nil && framed.Prepare(ctx, b.Values) != nil {
+		return nil
+	}
+	whole.DecodeRecords(b)
+	return &b.Columns
 }
 
 // formatText returns the name of the format of the source's records.

@@ -101,7 +101,7 @@ func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Rec
 		e := from.layout.expr(c.expr)
 		value, reads = e.Value(), e.Columns()
 	}
-	columns := s.decode(ctx, s.Paths, b.Values)
+	columns := s.decodeRecords(ctx, b)
 	if columns == nil || slices.ContainsFunc(reads, func(c int) bool { return c >= len(s.Paths)+len(s.Meta) }) {
 		return nil
 	}

@@ -9,37 +9,53 @@ import (
 )
 
 // warnAboutInferred adds a warning if the statement divides a column that is an integer only because no record with a
-// fraction has been seen. One such record would change the quotients of all rows.
+// fraction has been seen. One such record would change the quotients of all rows. A continuous query keeps its types.
 func (q *Query) warnAboutInferred() {
-	if !slices.ContainsFunc(q.Uses, func(u Use) bool { return u.Table.Declaration != "" }) {
+	if !q.options.Once || !slices.ContainsFunc(q.Uses, func(u Use) bool { return u.Table.Declaration != "" }) {
 		return
 	}
-	nodes, tables := q.root.Nodes(), map[scalar.ColumnID]*Table{}
-	for _, n := range nodes {
-		if scan, is := n.Op.(logical.Scan); is && scan.Table.Declaration != "" {
-			for _, c := range scan.Columns {
-				tables[c.Column] = scan.Table
-			}
-		}
+	type origin struct {
+		table  *Table
+		column string
 	}
-	var warned []*Table
-	warn := func(operand *scalar.Expr) {
-		if t := tables[operand.Column]; operand.Op == scalar.OpColumn && t != nil && operand.Type.IsInteger() &&
-			!slices.Contains(warned, t) {
-			warned = append(warned, t)
-			q.Warnings = append(q.Warnings, fmt.Sprintf("a division of integers drops the remainder, and column %q of %q is "+
-				"an integer only because its newest records have no fractions; to settle the types, run: %s", operand.Name,
-				t.Name, t.Declaration))
-		}
-	}
-	for _, n := range nodes {
-		for _, e := range logical.Exprs(n.Op) {
-			e.Walk(func(e *scalar.Expr) {
-				if e.Op == scalar.OpCall && e.Name == "/" && e.Type.IsInteger() {
-					warn(e.Args[0])
-					warn(e.Args[1])
+	origins := map[scalar.ColumnID]origin{} // of the integers that depend on such a column
+	originOf := func(e *scalar.Expr) (found origin) {
+		if e.Type.IsInteger() {
+			e.Walk(func(part *scalar.Expr) {
+				if part.Op == scalar.OpColumn && found.table == nil {
+					found = origins[part.Column]
 				}
 			})
+		}
+		return found
+	}
+	var warned []*Table
+	check := func(e *scalar.Expr) {
+		if e.Op != scalar.OpCall || e.Name != "/" {
+			return
+		}
+		if o := originOf(e); o.table != nil && !slices.Contains(warned, o.table) {
+			warned = append(warned, o.table)
+			q.Warnings = append(q.Warnings, fmt.Sprintf("a division of integers drops the remainder, and column %q of %q is "+
+				"an integer only because its newest records have no fractions; to settle the types, run: %s", o.column,
+				o.table.Name, o.table.Declaration))
+		}
+	}
+	for _, n := range q.root.Nodes() {
+		switch op := n.Op.(type) {
+		case logical.Scan:
+			for _, c := range op.Columns {
+				if op.Table.Declaration != "" && c.Type.IsInteger() {
+					origins[c.Column] = origin{op.Table, c.Name}
+				}
+			}
+		case logical.Project:
+			for _, o := range op.Outputs {
+				origins[o.Column.Column] = originOf(o.Expr)
+			}
+		}
+		for _, e := range logical.Exprs(n.Op) {
+			e.Walk(check)
 		}
 	}
 }

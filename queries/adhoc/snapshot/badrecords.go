@@ -1,12 +1,14 @@
 package snapshot
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"leat/internal/usertext"
 	"leat/log"
@@ -25,8 +27,9 @@ type badRecords struct {
 	skipped map[string]int64 // by table
 	// pending has the newest bad record of each record key.
 	pending map[topicPartition]map[string]badRecord
-	count   int   // of the records in pending
-	ended   error // of the receiver of the rows, see output
+	count   int                                 // of the records in pending
+	rowKeys map[string]func(*log.Record) []byte // by topic, for the tables with a primary key
+	ended   error                               // the error with which the receiver of the rows has ended the run
 }
 
 type topicPartition struct {
@@ -45,6 +48,7 @@ const maxPendingRecords = 100_000
 func newBadRecords(t *topics, tables []Table) *badRecords {
 	return &badRecords{
 		topics: t, tables: tables, skipped: map[string]int64{}, pending: map[topicPartition]map[string]badRecord{},
+		rowKeys: map[string]func(*log.Record) []byte{},
 	}
 }
 
@@ -74,7 +78,7 @@ func (b *badRecords) add(letter []byte) error {
 		return fmt.Errorf("decode a dead letter: %w", err)
 	}
 	e := sqlstate.OfRow(dead.Reason)
-	table := b.tableOf(dead.Topic)
+	table := b.tableOf(dead.Topic, dead.Reason)
 	isUnread := dead.Operator == "decode" && table != nil
 	switch {
 	case b.ended != nil && !(isUnread && table.Changes):
@@ -101,42 +105,59 @@ func (b *badRecords) add(letter []byte) error {
 	if !isUnread {
 		return e.WithHint("%s", hint)
 	}
-	err := e.WithHint("%s", hint+skipAdvice(table))
-	if !table.Changes || isPresent {
+	err := e.WithHint("%s", hint+" "+SkipAdvice(table.Definition))
+	if !table.Changes || table.Versioned || isPresent || table.Key != nil && table.Writable() != nil {
 		return err
 	}
-	return b.postpone(topicPartition{dead.Topic, dead.Partition}, badRecord{offset, err})
+	return b.postpone(table, topicPartition{dead.Topic, dead.Partition}, badRecord{offset, err})
 }
 
-// tableOf returns the table over a topic. Of several, it prefers one that does not skip records. It returns nil for the
-// table of a source, and for the results of a query.
-func (b *badRecords) tableOf(topic string) (found *sqltable.Definition) {
-	for _, t := range b.tables {
-		if t.Topic == topic && (t.Kind == sqltable.Declared || t.Kind == sqltable.Topic) &&
-			(found == nil || !t.SkipsBadRecords()) {
-			found = t.Definition
+// tableOf returns the table that has refused a record of a topic. If the reason names none of several, it prefers one
+// that does not skip records. It returns nil for the table of a source, and for the results of a query.
+func (b *badRecords) tableOf(topic, reason string) (found *Table) {
+	for i := range b.tables {
+		switch t := &b.tables[i]; {
+		case t.Topic != topic || t.Kind != sqltable.Declared && t.Kind != sqltable.Topic:
+		case strings.Contains(reason, fmt.Sprintf(" of %q: ", t.Name)):
+			return t
+		case found == nil || !t.SkipsBadRecords():
+			found = t
 		}
 	}
 	return found
 }
 
-func skipAdvice(table *sqltable.Definition) string {
+// SkipAdvice returns a sentence that says how statements can get past a bad record in the table of a topic.
+func SkipAdvice(table *sqltable.Definition) string {
 	const option = "(bad_records = 'skip')"
-	if table.Kind == sqltable.Declared {
-		return fmt.Sprintf(" To skip such records, run: ALTER TABLE %s SET %s", sqltable.QuoteTable(table.Name), option)
+	if table.Changes || table.Key != nil {
+		return "A later record with its key, or a deletion, replaces it."
 	}
-	return fmt.Sprintf(" To skip such records, run: CREATE TABLE %s () WITH %s", sqltable.QuoteTable(table.Name), option)
+	if table.Kind == sqltable.Declared {
+		return fmt.Sprintf("To skip such records, run: ALTER TABLE %s SET %s", sqltable.QuoteTable(table.Name), option)
+	}
+	return fmt.Sprintf("To skip such records, run: CREATE TABLE %s () WITH %s", sqltable.QuoteTable(table.Name), option)
+}
+
+// hasKeyOfRow reports whether the key of a record is that of its row, as far as the row can be read. Otherwise records
+// with the same key need not replace each other.
+func (b *badRecords) hasKeyOfRow(topic string, r *log.Record) bool {
+	rowKey := b.rowKeys[topic]
+	return rowKey == nil || bytes.Equal(rowKey(r), r.Key)
 }
 
 // postpone keeps a record for finish. It returns the error of the record if no later one can replace it.
-func (b *badRecords) postpone(at topicPartition, bad badRecord) error {
+func (b *badRecords) postpone(table *Table, at topicPartition, bad badRecord) error {
+	if table.Key != nil && b.rowKeys[at.topic] == nil {
+		b.rowKeys[at.topic] = RowKeys(table.Definition)
+	}
 	frames, err := b.topics.reader(at.topic, at.partition)(bad.offset, 1, nil)
 	if err != nil {
 		return err
 	}
 	records := frames.Records(bad.offset)
 	r, ok := records.Next()
-	if !ok || r.Offset != bad.offset || len(r.Key) == 0 || b.count == maxPendingRecords {
+	if !ok || r.Offset != bad.offset || len(r.Key) == 0 || !b.hasKeyOfRow(at.topic, &r) || b.count == maxPendingRecords {
 		return bad.err
 	}
 	if b.pending[at] == nil {
@@ -181,7 +202,7 @@ func (b *badRecords) checkReplaced(ctx context.Context, at topicPartition, pendi
 		}
 		records := frames.Records(from)
 		for r, ok := records.Next(); ok && r.Offset < end.Next; r, ok = records.Next() {
-			if bad, known := pending[string(r.Key)]; known && bad.offset < r.Offset {
+			if bad, known := pending[string(r.Key)]; known && bad.offset < r.Offset && b.hasKeyOfRow(at.topic, &r) {
 				delete(pending, string(r.Key))
 			}
 			next = r.Offset + 1

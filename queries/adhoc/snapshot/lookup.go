@@ -103,9 +103,10 @@ func (r *Reader) lookupInView(ctx context.Context, t Table, m *Moment) (rows log
 
 func pathOf(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.Member, c.Name)) }
 
-// hasPlainRecords reports whether the row of a key is the JSON in its newest record.
+// hasPlainRecords reports whether the row of a key is the JSON in its newest record. It is not if a column
+// needs more of the record than its value.
 func (t Table) hasPlainRecords() bool {
-	return t.Key != nil && (t.Kind == sqltable.Source || t.Writable() == nil) && !t.HasLines() && !t.SkipsBadRecords() &&
+	return t.Key != nil && (t.Kind == sqltable.Source || t.Writable() == nil) && !t.HasLines() &&
 		t.RecordParts() == nil &&
 		t.Options["start"] == nil && t.Options["table"] == nil && t.Options["filter"] == nil
 }

@@ -88,8 +88,9 @@ type Table struct {
 	Times *Times // nil if the statement may need rows with any times
 	// Present means that the table has a key, but that the plan takes each record for a row. So it gets only the records
 	// of the present rows. MayBeIndexed has to be true for the table as it is declared.
-	Present bool
-	Starred bool // the statement may select all columns with *
+	Present   bool
+	Versioned bool // the statement needs the earlier versions of its rows too
+	Starred   bool // the statement may select all columns with *
 	// Ends has offsets at which some partitions of the topic are taken to end. None is above the stable offset.
 	Ends map[int32]log.Offset
 }
@@ -125,8 +126,8 @@ type Run struct {
 	Steps func(map[string]engine.StepTotal)
 }
 
-// Run runs a plan over the present rows of its tables. The first row that fails ends it with a *sqlstate.Error. The
-// memory of the run goes to continuous queries if they need it, and the run then fails.
+// Run runs a plan over the present rows of its tables. The first row that fails ends it with a *sqlstate.Error, except
+// as badRecords says. The memory of the run goes to continuous queries if they need it, and the run then fails.
 func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	c := &r.config
 	topics, err := r.open(ctx, run, notices)

@@ -170,7 +170,8 @@ func (e *execution) hasRecords(ctx context.Context, topic string) (bool, error) 
 	return slices.ContainsFunc(partitions, func(p bus.Partition) bool { return p.End() > p.First }), err
 }
 
-// checkRecords returns an error if the table has a row that could be read so far, and does not fit the next columns.
+// checkRecords returns an error if the table has a row that could be read so far, and does not fit the next columns, or
+// makes a generated one fail.
 func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.Definition) error {
 	stricter := present.Stricter(next)
 	if stricter == nil {

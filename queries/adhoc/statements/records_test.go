@@ -37,6 +37,13 @@ func TestLinesOfText(t *testing.T) {
 	n.want(`INSERT INTO access VALUES ('[01/Jan/2027:00:00:00 +0000] x'); SELECT max(at)::date::text FROM access`, "2027-01-01…")
 	n.want(`INSERT INTO access (status) VALUES (1)`, "428C9 at status)")
 	n.want(`INSERT INTO access VALUES ('')`, "22000")
+	n.want(`INSERT INTO access VALUES (e'[01/Jan/2027:00:00:00 +0000]\n')`, "22000")
+	n.want(`INSERT INTO access VALUES ('junk')`, "23502")
+	n.want(`CREATE TABLE raw (line text) WITH (topic = 'access', format = 'text');
+		SELECT count(*) FROM (SELECT line FROM raw UNION ALL SELECT line FROM access) AS twice`, "9; records of table…")
+	n.want(`ALTER TABLE raw ADD long text GENERATED ALWAYS AS (repeat(line, 1000))`, "54000 at raw")
+	n.want(`ALTER TABLE access ALTER at DROP NOT NULL; SELECT count(*) FROM access`, "4; records of table…")
+	n.want(`SELECT column_name FROM information_schema.columns WHERE is_generated = 'ALWAYS' ORDER BY 1`, "at; host; status")
 }
 
 func TestRowsOfCSV(t *testing.T) {
@@ -67,6 +74,11 @@ func TestRecordFunctions(t *testing.T) {
 		CREATE MATERIALIZED VIEW one AS SELECT max(place) FROM t; CREATE MATERIALIZED VIEW other AS SELECT min(place) FROM t;
 		SELECT * FROM one, other`, "0/1|0/0")
 	n.want(`SELECT name, place, at IS NOT NULL FROM t ORDER BY at, place`, "A?|0/0|t; B?|0/1|t")
+	n.want(`CREATE TABLE keyed (id int PRIMARY KEY, at timestamptz NOT NULL GENERATED ALWAYS AS (record_time()));
+		INSERT INTO keyed VALUES (1), (2)`, "INSERT 0 2")
+	n.produce("keyed", []byte("1"), `{"id":1,"__deleted":"true"}`)
+	n.want(`SELECT id FROM keyed WHERE at IS NOT NULL`, "2")
+	n.want(`ALTER TABLE keyed SET (bad_records = 'skip')`, "0A000…")
 	n.want(`SELECT record_key() FROM t`, "42883 at record_key()")
 }
 
@@ -105,7 +117,7 @@ func TestReplacedBadRecord(t *testing.T) {
 	for _, bad := range []string{`{"id":2,"ms":"fast"}`, `not JSON`} {
 		n.produce("t", []byte("2"), bad)
 		for _, statement := range statements {
-			n.wantNamed(Request{SQL: statement}, "bad_records")
+			n.wantNamed(Request{SQL: statement}, "at offset", "replaces it")
 		}
 		n.produce("t", []byte("2"), `{"id":2,"ms":7}`)
 		for i, want := range []string{"12", "12", "7"} {
@@ -115,6 +127,9 @@ func TestReplacedBadRecord(t *testing.T) {
 	n.produce("t", []byte("3"), `{"id":3,"ms":[]}`)
 	n.produce("t", []byte("3"), ``)
 	n.want(statements[1], "12")
+	n.produce("t", []byte("customer"), `{"id":4,"ms":"fast"}`) // the next record has its key, but not that of its row
+	n.produce("t", []byte("customer"), `{"id":5,"ms":1}`)
+	n.want(statements[0], "22P02")
 }
 
 func TestInferredColumnsWarn(t *testing.T) {
@@ -127,6 +142,7 @@ func TestInferredColumnsWarn(t *testing.T) {
 	n.wantNamed(Request{SQL: `SELECT * FROM "in" WHERE id = 0`}, `leaves out the field "error"`,
 		`CREATE TABLE "in" (id bigint, error text)`)
 	n.wantNamed(Request{SQL: `SELECT max(id / 3) FROM "in"`}, "333; a division", `CREATE TABLE "in" (id bigint)`)
+	n.wantNamed(Request{SQL: `SELECT max(n * 100 / 7) FROM (SELECT id + 1 AS n FROM "in" LIMIT 5) s`}, "a division")
 	n.want(`SELECT max(id / 2.0)::int FROM "in"`, "500")
 	n.produce("in", nil, `stray`)
 	n.wantNamed(Request{SQL: `SELECT count(*) FROM "in"`}, `CREATE TABLE "in" () WITH (bad_records = 'skip')`)

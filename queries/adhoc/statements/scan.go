@@ -24,7 +24,8 @@ func (q bound) tables() []snapshot.Table {
 	tables := make([]snapshot.Table, len(q.Uses))
 	for i, use := range q.Uses {
 		tables[i].Definition, tables[i].Starred = q.catalog.Definition(use.Table), q.HasStar
-		if !slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true}) { // that needs the old rows too
+		tables[i].Versioned = slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true})
+		if !tables[i].Versioned {
 			tables[i].Needed = q.Equalities(use.Table)
 		}
 		if q.changed.has(tables[i]) {
@@ -126,11 +127,13 @@ func (e *execution) scanLeading(
 	for _, times := range ranges {
 		table.Times = &snapshot.Times{Column: l.Column, TimeRange: times}
 		run.Tables = []snapshot.Table{table}
+		earlier := len(*notices)
 		err := e.runPlan(ctx, run, notices)
 		if err == nil && out.hasFirstRows(ctx, l.Limit, times) {
 			return true, nil
 		}
 		out.forgetSorted()
+		*notices = (*notices)[:earlier] // the next attempt counts again
 		if ctx.Err() != nil || hasState(err, sqlstate.SerializationFailure) {
 			return false, err
 		}

@@ -299,7 +299,11 @@ func (p *projection) addRecord(table *sqltable.Definition, row []byte, out *outp
 		p.decoder = table.Decoder(p.paths)
 	}
 	if bad := p.decoder.Decode([][]byte{row}, &p.batch.Columns); len(bad) > 0 {
-		return sqlstate.OfRow(bad[0].Reason)
+		e := sqlstate.OfRow(bad[0].Reason)
+		if table.Kind == sqltable.Declared {
+			e = e.WithHint("%s", snapshot.SkipAdvice(table))
+		}
+		return e
 	}
 	return p.add(out)
 }

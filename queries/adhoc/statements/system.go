@@ -77,8 +77,9 @@ func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
 	}
 	details := pgcatalog.Details{Key: t.Key, Rows: t.Rows, Writable: d.Writable() == nil && r.Guard.Allows(Write, d.Topic)}
 	for i, c := range t.Columns {
-		details.Columns = append(details.Columns,
-			pgcatalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Default: d.Columns[i].Default})
+		details.Columns = append(details.Columns, pgcatalog.Column{
+			Name: c.Name, Type: c.Type, NotNull: c.NotNull, Default: d.Columns[i].Default, Generated: d.Columns[i].Generated,
+		})
 	}
 	if d.Kind == sqltable.Query {
 		details.Definition = sync.OnceValue(func() string { return r.definitionOfQuery(d, tables) })

@@ -23,16 +23,17 @@ import (
 // have been computed, so that an error in a row changes nothing, and the statement does not read its own rows.
 type writer struct {
 	*execution
-	table    *sqltable.Definition // without its generated columns
-	declared *sqltable.Definition // with them
-	name     sql.Object
-	topic    bus.Topic
-	types    []sqltype.Type // of its columns
-	encode   *scalar.RowCoder
-	collect  func(*writer) error // gives the writer the rows of the statement
-	awaited  bool                // the node has the records of the table that were acknowledged before the statement
-	rebind   bool                // an attempt has failed because a view that it reads has been rebuilt
-	scanned  bool                // an attempt has been admitted
+	table          *sqltable.Definition // without its generated columns
+	declared       *sqltable.Definition // with them
+	checkGenerated func(record []byte) error
+	name           sql.Object
+	topic          bus.Topic
+	types          []sqltype.Type // of its columns
+	encode         *scalar.RowCoder
+	collect        func(*writer) error // gives the writer the rows of the statement
+	awaited        bool                // the node has the records of the table that were acknowledged before the statement
+	rebind         bool                // an attempt has failed because a view that it reads has been rebuilt
+	scanned        bool                // an attempt has been admitted
 	// yieldedBytes is the memory that its rows had when it last gave up its place.
 	yieldedBytes int64
 
@@ -98,7 +99,7 @@ func (e *execution) newWriter(ctx context.Context, name sql.Object) (*writer, er
 	for _, c := range w.table.Columns {
 		w.types = append(w.types, c.Type)
 	}
-	w.encode = scalar.NewRowEncoder(w.types)
+	w.encode, w.checkGenerated = scalar.NewRowEncoder(w.types), table.GeneratedCheck()
 	return w, nil
 }
 
@@ -222,12 +223,16 @@ func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
 }
 
 // record returns the record of a row of SQL values.
-func (w *writer) record(row []codecs.Value) (key, value []byte, _ error) {
+func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	cells, err := w.encode.Convert(row)
 	if err != nil {
 		return nil, nil, err
 	}
-	return w.table.Record(cells)
+	key, value, err = w.table.Record(cells)
+	if err == nil {
+		err = w.checkGenerated(value)
+	}
+	return key, value, err
 }
 
 // put adds the record of a row of SQL values, and returns its key.

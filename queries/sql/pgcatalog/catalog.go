@@ -45,10 +45,11 @@ type Details struct {
 
 // Column is a column of a relation.
 type Column struct {
-	Name    string
-	Type    sqltype.Type
-	NotNull bool
-	Default string
+	Name      string
+	Type      sqltype.Type
+	NotNull   bool
+	Default   string
+	Generated string // the expression of a generated column
 }
 
 // Source has the relations that the client of a statement may read. It must be safe for concurrent use.

@@ -87,6 +87,9 @@ func columnRows(r *relation) (rows []row) {
 			"udt_name": typeName(c.Type), "dtd_identifier": strconv.Itoa(i + 1), "is_self_referencing": no, "is_identity": no,
 			"identity_cycle": no, "is_generated": "NEVER", "is_updatable": updatable,
 		}
+		if c.Generated != "" {
+			own["is_generated"], own["generation_expression"] = "ALWAYS", c.Generated
+		}
 		maps.Copy(own, measuresOf(c.Type))
 		rows = append(rows, own)
 	}

@@ -82,7 +82,8 @@ func (b *builder) attributes(r *relation) {
 		b.add(row{
 			"attrelid": r.oid, "attname": c.Name, "attnum": i + 1, "atttypid": c.Type.OID(), "attlen": int(c.Type.Length()),
 			"atttypmod": int(c.Type.Modifier()), "attndims": when(c.Type.Array, 1), "attnotnull": c.NotNull,
-			"atthasdef": c.Default != "", "attislocal": true, "attstattarget": -1, "attcacheoff": -1,
+			"atthasdef": c.Default != "" || c.Generated != "", "attgenerated": when(c.Generated != "", "s"),
+			"attislocal": true, "attstattarget": -1, "attcacheoff": -1,
 			"attstorage": t["typstorage"], "attcollation": t["typcollation"], "attbyval": t["typbyval"],
 			"attalign": t["typalign"],
 		})
@@ -94,9 +95,9 @@ func (b *builder) defaults(r *relation) {
 		return
 	}
 	for i, c := range r.details().Columns {
-		if c.Default != "" {
+		if c.Default != "" || c.Generated != "" {
 			oid := b.objects().freeOID(r.Name + " " + c.Name)
-			b.add(row{"oid": oid, "adrelid": r.oid, "adnum": i + 1, "adbin": c.Default})
+			b.add(row{"oid": oid, "adrelid": r.oid, "adnum": i + 1, "adbin": c.Default + c.Generated})
 		}
 	}
 }

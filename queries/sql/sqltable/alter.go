@@ -103,7 +103,8 @@ func keepsKeys(before, after *Column) bool {
 
 func isVaryingText(c *Column) bool { return c.Type.IsText() && c.Type.Base != sqltype.Char }
 
-// Stricter returns the names of the columns in which next may refuse records that d accepts.
+// Stricter returns the names of the columns in which next may refuse records that d accepts. There are none if
+// next skips such records.
 func (d *Definition) Stricter(next *Definition) (names []string) {
 	if next.SkipsBadRecords() {
 		return nil
@@ -111,7 +112,7 @@ func (d *Definition) Stricter(next *Definition) (names []string) {
 	for _, c := range next.Columns {
 		before := cmp.Or(d.Column(c.Name), &Column{Type: c.Type})
 		if wider, ok := before.Type.Widened(c.Type); !ok || wider != c.Type || c.NotNull && !before.NotNull ||
-			c.Generated != before.Generated {
+			c.Generated != before.Generated || c.Generated != "" && !TypedAlike(d, next, d.Stored().paths()) {
 			names = append(names, c.Name)
 		}
 	}

@@ -1,6 +1,8 @@
 package sqltable
 
 import (
+	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"unicode"
@@ -14,7 +16,7 @@ import (
 type Member struct {
 	Name string
 	Type sqltype.Type
-	// Format is that of the table if it HasLines.
+	// Format is "text" or "csv" if the records of the table are lines, and otherwise "".
 	Format string
 }
 
@@ -30,25 +32,60 @@ func (d *Definition) Members() (members []Member) {
 	return members
 }
 
-// LinesOf returns nil unless all tables over a topic read lines. The result then finds the header of CSV, which has the
-// names of the members, apart from case and punctuation.
-func LinesOf(declared []Member) (isHeader func(line []byte) bool) {
+// LinesOf returns nil unless all tables over a topic read lines.
+func LinesOf(declared []Member) recordfile.LineCheck {
 	if len(declared) == 0 || slices.ContainsFunc(declared, func(m Member) bool { return m.Format == "" }) {
 		return nil
 	}
-	letters := func(r rune) rune {
+	var names []string
+	for _, m := range declared {
+		if m.Format == linerecord.CSV {
+			names = append(names, lettersOf(m.Name))
+		}
+	}
+	return func(line []byte, first bool) (isHeader bool, _ error) {
+		switch {
+		case names == nil:
+		case bytes.Count(line, []byte(`"`))%2 == 1 && slices.ContainsFunc(cellsOf(line), beginsWithQuote):
+			return false, errors.New("a quoted cell does not end in this line, but each line would be a record of the table; " +
+				"if the cell has a line break, load the file with: leat sql 'COPY NAME FROM STDIN CSV HEADER' <FILE")
+		case first:
+			return checkHeader(line, names)
+		}
+		return false, nil
+	}
+}
+
+// checkHeader reports whether a line has some names, apart from case and punctuation. Another order is an error.
+func checkHeader(line []byte, names []string) (isHeader bool, _ error) {
+	if lettersOf(string(line)) == strings.Join(names, "") {
+		return true, nil
+	}
+	cells := cellsOf(line)
+	for i := range cells {
+		cells[i] = lettersOf(cells[i])
+	}
+	if slices.Equal(slices.Sorted(slices.Values(cells)), slices.Sorted(slices.Values(names))) {
+		return false, errors.New("the header has the columns of the table in another order, but the cells would fill them " +
+			"in the order of the table; load the file with COPY and a list of its columns")
+	}
+	return false, nil
+}
+
+// cellsOf splits a line at the usual delimiters, also within quotes.
+func cellsOf(line []byte) []string {
+	return strings.FieldsFunc(string(line), func(r rune) bool { return strings.ContainsRune(",;|\t", r) })
+}
+
+func beginsWithQuote(cell string) bool { return cell[0] == '"' }
+
+func lettersOf(text string) string {
+	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {
 			return unicode.ToLower(r)
 		}
 		return -1
-	}
-	var header string
-	for _, m := range declared {
-		if m.Format == linerecord.CSV {
-			header += strings.Map(letters, m.Name)
-		}
-	}
-	return func(line []byte) bool { return header != "" && strings.Map(letters, string(line)) == header }
+	}, text)
 }
 
 // CellsOf returns how a column of a CSV file is read, so that declared members get the values that COPY would give

@@ -24,7 +24,8 @@ type conversion struct {
 	notNull      bool
 	keepsNumbers bool // see Definition.millisecondColumn
 	isEventTime  bool
-	hasJSON      bool // the cells are texts, in which JSON stands for its value
+	inLine       bool // the record is a line, so a number is a text too
+	hasJSON      bool // the cells come from CSV, so an object or an array is a text that has to be parsed
 	unit         codecs.TimeUnit
 	zone         *time.Location
 
@@ -145,7 +146,7 @@ func (c *conversion) text(t sqltype.Type, v codecs.Value) (codecs.Value, error) 
 // and then what the event time of a spec does.
 func (c *conversion) otherNotation(t sqltype.Type, v codecs.Value) (codecs.Value, error) {
 	number, isNumber := codecs.ParseNumber(strings.TrimSpace(v.Str))
-	isNumber = isNumber && c.isEventTime
+	isNumber = isNumber && (c.isEventTime || c.inLine)
 	// Postgres would take some of these numbers for dates: 1767600101 is the first of January 176760.
 	if isNumber && codecs.PlausibleUnit(number) == cmp.Or(c.unit, codecs.Milliseconds) {
 		return c.timeOfNumber(t, number)

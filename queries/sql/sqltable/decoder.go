@@ -20,7 +20,8 @@ import (
 // refusesNull reports whether no row has null in a column. A change in an envelope may lack any column.
 func (d *Definition) refusesNull(c *Column) bool {
 	isKey := (d.Kind == Declared || d.Kind == Topic) && slices.Contains(d.Key, c.Name)
-	return (c.NotNull || isKey) && d.Options["envelope"] == nil && d.Kind != Query && d.Kind != Stage
+	isNeededTime := d.SkipsBadRecords() && c == d.TimeColumn() // a continuous query cannot use the row without it
+	return (c.NotNull || isKey || isNeededTime) && d.Options["envelope"] == nil && d.Kind != Query && d.Kind != Stage
 }
 
 // millisecondColumn returns the column in which numbers remain milliseconds, or nil. It is that of the event time,
@@ -87,7 +88,8 @@ func (d *Definition) converting(plain codecs.Decoder, paths []codecs.Path, zone 
 func (d *Definition) conversionOf(c *Column, cells int, zone *time.Location) conversion {
 	to := conversion{Column: c, cells: cells, notNull: d.refusesNull(c), keepsNumbers: c == d.millisecondColumn()}
 	to.zone, to.isEventTime = cmp.Or(zone, time.UTC), c == d.TimeColumn()
-	to.hasJSON = (c.Type.Array || c.Type.Is(sqltype.JSONB)) && c.Generated == "" && d.HasLines()
+	to.inLine = d.HasLines()
+	to.hasJSON = (c.Type.Array || c.Type.Is(sqltype.JSONB)) && c.Generated == "" && to.inLine
 	if to.isEventTime {
 		to.unit, _ = codecs.ParseTimeUnit(d.Option("event_time_unit"))
 	}

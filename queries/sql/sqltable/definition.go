@@ -246,6 +246,10 @@ func (d *Definition) Check() error {
 	switch policy := d.Option("bad_records"); {
 	case d.Options["bad_records"] != nil && policy != "fail" && policy != "skip":
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `"bad_records" is 'fail' or 'skip'`)
+	case policy == "skip" && d.Changes:
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, `"bad_records" cannot be 'skip' for %q, whose records replace `+
+			"each other", d.Name).WithHint("A row would keep an earlier value until compaction removes it. Replace or " +
+			"delete the bad record instead.")
 	case policy == "skip" && d.Kind != Declared && d.Kind != Topic:
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `"bad_records" is an option of a topic, and %q is a %s`,
 			d.Name, d.Kind)
@@ -270,7 +274,9 @@ func (d *Definition) CheckRows(row *codecs.Type) error {
 
 // Reading returns how a query reads the table. versioned is sql.Use.Versioned.
 func (d *Definition) Reading(versioned bool) spec.Reading {
-	r := spec.Reading{Topic: d.Topic, Options: d.sourceOptions(), Table: d.Changes, Versioned: versioned, Described: d.Described}
+	r := spec.Reading{
+		Topic: d.Topic, Options: d.sourceOptions(), Table: d.Changes, Versioned: versioned, Described: d.Described,
+	}
 	switch d.Kind {
 	case Query:
 		if d.Topic == "" {

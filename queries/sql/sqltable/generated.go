@@ -47,7 +47,7 @@ func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
 
 // recordCall is a call such as record_key().
 type recordCall struct {
-	sql.Column // that takes its place
+	sql.Column // stands for the call in the expression
 	part       dataflow.MetaColumn
 }
 
@@ -162,7 +162,7 @@ func (d *Definition) CheckGenerated() (*Column, error) {
 		case d.Options["envelope"] != nil:
 			err = refuse(`cannot be in a table with an "envelope"`)
 		case len(d.Stored().Columns) == 0:
-			err = refuse("needs a column beside it that is not generated")
+			err = refuse("is in a table that has only generated columns")
 		default:
 			_, err = d.formulaOf(c)
 		}
@@ -171,4 +171,19 @@ func (d *Definition) CheckGenerated() (*Column, error) {
 		}
 	}
 	return nil, nil
+}
+
+// GeneratedCheck returns a function that gives an error if a generated column fails for a record that is about to be
+// written. It passes over the columns with record functions, and is not safe for concurrent use.
+func (d *Definition) GeneratedCheck() func(record []byte) error {
+	if !d.hasGenerated() {
+		return func([]byte) error { return nil }
+	}
+	decoder, cells := d.Decoder(d.paths()), &codecs.Columns{}
+	return func(record []byte) error {
+		if bad := decoder.Decode([][]byte{record}, cells); len(bad) > 0 {
+			return sqlstate.OfRow(bad[0].Reason)
+		}
+		return nil
+	}
 }

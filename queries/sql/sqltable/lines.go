@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/linerecord"
@@ -44,11 +45,19 @@ func (d *Definition) line(row []codecs.Value) ([]byte, error) {
 		}
 	}
 	line := d.lineFormat().Append(nil, fields)
-	if len(line) == 0 {
-		return nil, sqlstate.Errorf(sqlstate.DataException,
-			"the row would be an empty record, which %q does not read", d.Name)
+	problem := ""
+	switch text := string(line); {
+	case text == "":
+		problem = "be empty"
+	case strings.HasPrefix(text, "\ufeff") || strings.TrimRight(text, "\r\n") != text:
+		problem = "begin with a byte-order mark or end with a line break"
+	case d.Changes && debezium.IsTombstone(line):
+		problem = "be a deletion"
+	default:
+		return line, nil
 	}
-	return line, nil
+	return nil, sqlstate.Errorf(sqlstate.DataException, "the row cannot be stored in %q, because its record would %s",
+		d.Name, problem)
 }
 
 // embeddedJSON returns the value of a cell of a line that is JSON. The value refers to memory of its own.

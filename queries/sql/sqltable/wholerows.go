@@ -2,6 +2,7 @@ package sqltable
 
 import (
 	"cmp"
+	"encoding/hex"
 	"slices"
 	"strings"
 	"time"
@@ -30,9 +31,14 @@ type wholeDecoder struct {
 
 type computedColumn struct {
 	conversion
-	expr dataflow.Expr
-	text strings.Builder // owns the strings of the batch
+	expr        dataflow.Expr
+	needsRecord bool            // it calls a record function
+	text        strings.Builder // owns the strings of the batch
 }
+
+// The length of a generated value is limited by that of its record, so that a batch has memory in proportion to its
+// records.
+const generatedBytes, generatedPerByte = 4 << 10, 8
 
 // SkipsBadRecords reports whether a record is left out if one of its columns cannot be read.
 func (d *Definition) SkipsBadRecords() bool { return d.Option("bad_records") == "skip" }
@@ -110,17 +116,18 @@ func (w *wholeDecoder) compile(formulas []formula, read []codecs.Path) []codecs.
 			return slices.IndexFunc(read, path.Equal)
 		}
 	}
-	for _, f := range formulas { // the parts have their numbers only when all inputs are known
+	// The parts follow the inputs in the batch, so a first pass only collects the inputs.
+	for _, f := range formulas {
 		scalar.Compile(f.expr, columnOf(f))
 	}
 	w.computed = make([]computedColumn, len(formulas))
 	for i, f := range formulas {
-		w.computed[i].expr = scalar.Compile(f.expr, columnOf(f)).Value()
+		w.computed[i].expr, w.computed[i].needsRecord = scalar.Compile(f.expr, columnOf(f)).Value(), f.calls != nil
 	}
 	return read
 }
 
-// Decode implements codecs.Decoder. The record functions give null.
+// Decode implements codecs.Decoder. It leaves out the columns that call record functions, and does not check them.
 func (w *wholeDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
 	return w.decode(values, nil, into)
 }
@@ -145,7 +152,9 @@ func (w *wholeDecoder) decode(values [][]byte, records *dataflow.Batch, into *co
 	w.addParts(records)
 	own.Columns.Widen(len(own.Columns.Cols) + len(w.computed))
 	for i := range w.computed {
-		w.compute(&w.computed[i], undecoded)
+		if records != nil || !w.computed[i].needsRecord {
+			w.compute(&w.computed[i], values, undecoded)
+		}
 	}
 	for k, at := range w.outputs {
 		into.Cols[k].Copy(&own.Columns.Cols[at])
@@ -167,15 +176,15 @@ func (w *wholeDecoder) addParts(records *dataflow.Batch) {
 	own.AppendMeta(w.parts)
 	for _, cells := range own.Columns.Cols[first:] {
 		for row, text := range cells.Strs {
-			if !utf8.ValidString(text) { // keys and headers may have any bytes
-				cells.Strs[row] = strings.ToValidUTF8(text, "\ufffd")
+			if !utf8.ValidString(text) || strings.Contains(text, "\x00") { // keys and headers may have any bytes
+				cells.Strs[row] = `\x` + hex.EncodeToString([]byte(text))
 			}
 		}
 	}
 }
 
 // compute sets the cells of a generated column, except in the rows that could not be decoded.
-func (w *wholeDecoder) compute(c *computedColumn, undecoded []codecs.RowError) {
+func (w *wholeDecoder) compute(c *computedColumn, values [][]byte, undecoded []codecs.RowError) {
 	cells, failed := &w.batch.Columns.Cols[c.cells], slices.Clone(undecoded)
 	c.text.Reset()
 	for row := range w.batch.Rows {
@@ -185,6 +194,10 @@ func (w *wholeDecoder) compute(c *computedColumn, undecoded []codecs.RowError) {
 		}
 		w.batch.BeginRow()
 		v, err := c.expr.Eval(&w.batch, row)
+		if most := generatedBytes + generatedPerByte*len(values[row]); err == nil && len(v.Str) > most {
+			err = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the value has more than %d bytes, which is too long for "+
+				"its record", most)
+		}
 		if err != nil {
 			e := codecs.RowError{Row: row, Reason: w.checker.misfit(c.Column, sqlstate.OfRow(err.Error())).Error()}
 			failed, w.bad = append(failed, e), append(w.bad, e)
