@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -138,8 +139,9 @@ func (s *itemScene) wantStopped(rows, reason string) {
 	if got := s.result("q"); got != rows {
 		s.t.Errorf("the query has\n%s\nwant\n%s", got, rows)
 	}
+	rebuilds := regexp.MustCompile(`leat query edit \w+ --rebuild|CREATE OR REPLACE MATERIALIZED VIEW \w`)
 	if stale := s.status("q").Stale; stale == nil || stale.Reason != "table_changed" ||
-		!strings.Contains(stale.Message+stale.Advice, reason) || !strings.Contains(stale.Advice, "--rebuild") {
+		!strings.Contains(stale.Message+stale.Advice, reason) || !rebuilds.MatchString(stale.Advice) {
 		s.t.Errorf("the result has the age %+v, want the cause %q", stale, reason)
 	}
 }
