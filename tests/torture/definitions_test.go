@@ -172,12 +172,17 @@ func exportFiles(t *testing.T, c *client) []definitionFile {
 func answerOf(t *testing.T, c *client, statement string) (text string) {
 	t.Helper()
 	testenv.Succeeds(t, statement, func() error {
-		var result struct{ Rows, Notices json.RawMessage }
+		var result struct {
+			Rows    json.RawMessage
+			Notices []string
+		}
 		a := c.call(t.Context(), "POST", "/sql", nil, statement)
-		if a.status != 200 || a.read(&result) != nil || strings.Contains(string(result.Notices), "behind") {
+		if a.status != 200 || a.read(&result) != nil || strings.Contains(fmt.Sprint(result.Notices), "behind") {
 			return fmt.Errorf("%d %s, %v", a.status, a.body, a.err)
 		}
-		text = string(result.Rows) + string(result.Notices)
+		// Why a view is empty depends on the changes that it has seen, and so on the time at which it began.
+		isAboutEmpty := func(notice string) bool { return strings.Contains(notice, " is empty: ") }
+		text = fmt.Sprintf("%s%q", result.Rows, slices.DeleteFunc(result.Notices, isAboutEmpty))
 		return nil
 	})
 	return text
