@@ -57,6 +57,8 @@ func TestExamplesOfHelpRun(t *testing.T) {
 			switch {
 			case c.Annotations[clusterAnnotation] != "" || c.Parent().Name() == "source":
 				// TestMembersByCommand, TestRejoinByCommand and TestSourcePage run these.
+			case c.Name() == "apply" || c.Name() == "diff": // they need the folder, and export needs it to be missing
+				w.runExample(t, "leat export definitions && "+line+" && rm -r definitions")
 			case c.Name() == "demo":
 				released.runExample(t, line)
 			default:
