@@ -123,11 +123,7 @@ func (s Subject) tablesOf(topics ...string) (tables []*sqltable.Definition) {
 func (s Subject) Alter(options []Option, topics ...string) string {
 	var statements []string
 	for _, d := range s.tablesOf(topics...) {
-		format := "ALTER TABLE %s SET (%s)"
-		if d.Kind != sqltable.Declared {
-			format = "CREATE TABLE %s () WITH (%s)"
-		}
-		statements = append(statements, fmt.Sprintf(format, sqltable.QuoteTable(d.Name), s.spell(options)))
+		statements = append(statements, d.SetOptions(s.spell(options)))
 	}
 	if statements == nil { // it reads other views, which have no such options
 		return fmt.Sprintf("ALTER TABLE … SET (%s) for the table from which the rows come", s.spell(options))

@@ -105,7 +105,7 @@ func (b *badRecords) add(letter []byte) error {
 	if !isUnread {
 		return e.WithHint("%s", hint)
 	}
-	err := e.WithHint("%s", hint+" "+SkipAdvice(table.Definition))
+	err := e.WithHint("%s", hint+" "+BadRecordAdvice(table.Definition))
 	if !table.Changes || table.Versioned || isPresent || table.Key != nil && table.Writable() != nil {
 		return err
 	}
@@ -127,16 +127,12 @@ func (b *badRecords) tableOf(topic, reason string) (found *Table) {
 	return found
 }
 
-// SkipAdvice returns a sentence that says how statements can get past a bad record in the table of a topic.
-func SkipAdvice(table *sqltable.Definition) string {
-	const option = "(bad_records = 'skip')"
+// BadRecordAdvice returns a sentence that says how statements can get past a bad record in the table of a topic.
+func BadRecordAdvice(table *sqltable.Definition) string {
 	if table.Changes || table.Key != nil {
 		return "A later record with its key, or a deletion, replaces it."
 	}
-	if table.Kind == sqltable.Declared {
-		return fmt.Sprintf("To skip such records, run: ALTER TABLE %s SET %s", sqltable.QuoteTable(table.Name), option)
-	}
-	return fmt.Sprintf("To skip such records, run: CREATE TABLE %s () WITH %s", sqltable.QuoteTable(table.Name), option)
+	return "To skip such records, run: " + table.SetOptions("bad_records = 'skip'")
 }
 
 // hasKeyOfRow reports whether the key of a record is that of its row, as far as the row can be read. Otherwise records

@@ -301,7 +301,7 @@ func (p *projection) addRecord(table *sqltable.Definition, row []byte, out *outp
 	if bad := p.decoder.Decode([][]byte{row}, &p.batch.Columns); len(bad) > 0 {
 		e := sqlstate.OfRow(bad[0].Reason)
 		if table.Kind == sqltable.Declared {
-			e = e.WithHint("%s", snapshot.SkipAdvice(table))
+			e = e.WithHint("%s", snapshot.BadRecordAdvice(table))
 		}
 		return e
 	}

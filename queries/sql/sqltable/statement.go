@@ -62,6 +62,15 @@ func (d *Definition) CreateTableLine() string {
 	return strings.NewReplacer("(\n  ", "(", ",\n  ", ", ", "\n)", ")").Replace(own.CreateTable(1))
 }
 
+// SetOptions returns the statement that gives the table of a topic some options, which are written as in WITH (…). It
+// declares the topic if that has no declaration yet.
+func (d *Definition) SetOptions(options string) string {
+	if d.Kind == Declared {
+		return "ALTER TABLE " + QuoteTable(d.Name) + " SET (" + options + ")"
+	}
+	return "CREATE TABLE " + QuoteTable(d.Name) + " () WITH (" + options + ")"
+}
+
 // spelling returns the name of a column for CREATE TABLE, which keeps mixed case without quotes as that of its member.
 func (c *Column) spelling() string {
 	name := scalar.QuoteName(c.Name)
