@@ -32,23 +32,24 @@ func (d *Definition) Writable() error {
 // Record returns the record for a row, which has a value for each column as scalar.Encode gives it. The table has to be
 // a result of Stored. key is nil if the table has none.
 func (d *Definition) Record(row []codecs.Value) (key, value []byte, err error) {
-	value = append(make([]byte, 0, 24*len(row)+2), '{')
 	for i := range d.Columns {
-		c := &d.Columns[i]
-		if row[i].IsNull() && d.refusesNull(c) {
+		if c := &d.Columns[i]; row[i].IsNull() && d.refusesNull(c) {
 			return nil, nil, sqlstate.Errorf(sqlstate.NotNullViolation,
 				"null value in column %q of relation %q violates not-null constraint", c.Name, d.Name)
 		}
+	}
+	if d.HasLines() {
+		value, err = d.line(row)
+		return d.RecordKey(row), value, err
+	}
+	value = append(make([]byte, 0, 24*len(row)+2), '{')
+	for i := range d.Columns {
 		if i > 0 {
 			value = append(value, ',')
 		}
-		value = codecs.AppendJSON(append(codecs.AppendJSONString(value, c.member()), ':'), row[i])
+		value = codecs.AppendJSON(append(codecs.AppendJSONString(value, d.Columns[i].member()), ':'), row[i])
 	}
-	value = append(value, '}')
-	if d.HasLines() {
-		value, err = d.line(row)
-	}
-	return d.RecordKey(row), value, err
+	return d.RecordKey(row), append(value, '}'), nil
 }
 
 // RecordKey returns the key of the record for a row, nil if the table has no key. Rows with equal keys get the same
