@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -46,8 +47,8 @@ func (w *fieldWatch) look(frames log.Frames, from log.Offset) {
 		if !ok {
 			return
 		}
-		_ = visitor.Each(value, note)
-		if other != "" { // the run reports a record that is not an object
+		_ = visitor.Each(value, note) // the run reports a record that is not an object
+		if other != "" {
 			sample := &sqltable.Definition{Sampled: true}
 			sample.Infer([][]byte{value})
 			if sample.Column(other) != nil {
@@ -65,7 +66,7 @@ func (w *fieldWatch) report(notices *Notices) {
 		return
 	}
 	wider := *w.table
-	wider.Columns = append(wider.Columns[:len(wider.Columns):len(wider.Columns)], *c)
+	wider.Columns = append(slices.Clip(wider.Columns), *c)
 	notices.add("* leaves out the field %q, because the columns of %q are inferred from its newest records; to read it, "+
 		"run: %s", c.Name, wider.Name, wider.CreateTableLine())
 }

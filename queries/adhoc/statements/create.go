@@ -90,7 +90,8 @@ func (e *execution) columnOf(ctx context.Context, given sql.ColumnDefinition) (s
 	return column, sqlstate.At(sqlstate.Moved(err, given.DefaultAt), given.DefaultAt)
 }
 
-// checkGenerated checks the generated columns of a table. given has those that the statement has defined.
+// checkGenerated checks the generated columns of a table. An error gets a position if its column is among given, the
+// column definitions in the statement.
 func checkGenerated(d *sqltable.Definition, given []sql.ColumnDefinition) error {
 	wrong, err := d.CheckGenerated()
 	for _, c := range given {
@@ -241,7 +242,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 	if err != nil {
 		return err
 	}
-	if text != c.Text { // the positions in it are no longer those of the statement
+	if text != c.Text { // offsets in this text differ from those in the statement, so errors get none
 		body, _, _ = specOf(c, name, text)
 		shift = math.MinInt32
 	}

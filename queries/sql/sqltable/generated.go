@@ -32,9 +32,9 @@ func (d *Definition) hasGenerated() bool {
 	return slices.ContainsFunc(d.Columns, func(c Column) bool { return c.Generated != "" })
 }
 
-// RecordParts returns what the generated columns need of a record besides its value. d may be nil.
+// RecordParts returns what the generated columns need of a record besides its value.
 func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
-	for i := 0; d != nil && i < len(d.Columns); i++ {
+	for i := range d.Columns {
 		if text := d.Columns[i].Generated; text != "" {
 			_, calls := withoutRecordCalls(text)
 			for _, call := range calls {
