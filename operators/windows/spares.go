@@ -47,6 +47,13 @@ func (s *spares) take(list *aggregates.List) *part {
 	return p
 }
 
+// drop frees the memory of all parts.
+func (s *spares) drop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list, s.bytes = nil, 0
+}
+
 // oversized has parts that have inherited much more memory from spares than they use. That memory does not count as
 // state, so it is freed when it adds up to more than maxSpareBytes.
 type oversized map[*part]struct{}

@@ -127,6 +127,7 @@ func (a *Aggregate) Spill() {
 			s.changed, s.dirty = false, false
 		}
 	}
+	a.spares.drop() // they do not count as state, and would keep the memory that has just been saved
 	for _, o := range a.owners {
 		if o != nil {
 			o.closing.empty()
