@@ -197,10 +197,14 @@ func (c *copying) copy(ctx context.Context, l *lifeline) {
 		if err != nil {
 			panic(err) // the options are constant
 		}
+		// A client whose context has ended fails its buffered records only when it is closed. ProduceSync waits for that.
+		closeSession := sync.OnceFunc(session.Close)
+		stopWatching := context.AfterFunc(l.life, closeSession)
 		for err == nil && ctx.Err() == nil {
 			err = copyOnce(ctx, session)
 		}
-		session.Close()
+		stopWatching()
+		closeSession()
 	}
 }
 
