@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/aggregates"
 	"leat/operators/internal/operatortest"
+	"leat/operators/internal/statetest"
 )
 
 // TestSessionsWithdrawTheirStarts: the row of a session that has become part of one that
@@ -55,3 +56,36 @@ func TestSessionsWithdrawTheirStarts(t *testing.T) {
 type always struct{}
 
 func (always) Eval(*dataflow.Batch, int) (codecs.Value, error) { return codecs.BoolValue(true), nil }
+
+// TestChangesOfAKeyThatIsReadBack: a session that spills before its change has been emitted still gets its row, even if
+// the end of an earlier session has meanwhile brought the last key back from disk.
+func TestChangesOfAKeyThatIsReadBack(t *testing.T) {
+	t.Parallel()
+	rig := statetest.New(t, func() *Aggregate {
+		count := []aggregates.Spec{{Fn: "count", Text: "count()"}}
+		a, err := New(Config{GapMs: 10, Keys: []int{0}, Aggregates: count, Partitions: 1, Changes: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	})
+	rig.Ordered = true
+	var out operatortest.Changelog
+	rows := []sessionRow{{key: 1, t: 20, value: codecs.IntValue(0)}, {key: 1, t: 50, value: codecs.IntValue(0)}}
+	err := rig.Op.Process(0, batchOfSessions(0, rows), &out)
+	if err == nil && !rig.Spill() {
+		t.Fatal("the sessions have not spilled")
+	}
+	for done := false; !done && err == nil; {
+		done, err = rig.Op.OnWatermark(40, &out)
+	}
+	for done := false; !done && err == nil; {
+		done, err = rig.Op.OnChanges(&out)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(out.Lines) != 2 || out.Lines[1] != "upsert 1 at 50" {
+		t.Errorf("the rows are %q, want the final one at 20 and the present one at 50", out.Lines)
+	}
+}

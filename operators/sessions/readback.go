@@ -192,12 +192,17 @@ func (d *disk) hasChanges() bool {
 	return found || d.emitted != d.output
 }
 
-// discardChanges shortens the list of changes if no key is on disk, and reports whether it has.
-func (d *disk) discardChanges() (some bool) {
-	return !d.hasTimers() && !d.lists.IsEmpty() && d.changes.Discard(func([]byte) bool { return true })
+// dissolveChanges shortens the list of changes if no key is on disk, and reports whether it has. The listed keys that
+// still have sessions are marked in memory instead.
+func (a *Aggregate) dissolveChanges() (some bool) {
+	d := &a.disk
+	return !d.hasTimers() && !d.lists.IsEmpty() && d.changes.Discard(func(key []byte) bool {
+		a.markChanged(key)
+		return true
+	})
 }
 
-// readBackChanges reads some of these keys back, and marks their sessions as changed.
+// readBackChanges reads some of the keys with such changes back, and marks their sessions as changed.
 func (a *Aggregate) readBackChanges() {
 	d := &a.disk
 	if !d.hasChanges() {
@@ -215,12 +220,17 @@ func (a *Aggregate) readBackChanges() {
 	}
 	d.keys.Fetch(slices.Values(keys))
 	for _, key := range keys {
-		o, hash := a.readBackKey(key)
-		o.seek(hash, key)
-		for _, c := range o.cursors {
-			for c.cells.Dirty.Add(c.at); c.at != c.newest; c.cells.Dirty.Add(c.at) {
-				c.at = c.slots[c.at].newer
-			}
+		a.markChanged(key)
+	}
+}
+
+// markChanged makes OnChanges emit all sessions of a key.
+func (a *Aggregate) markChanged(key []byte) {
+	o, hash := a.readBackKey(key)
+	o.seek(hash, key)
+	for _, c := range o.cursors {
+		for c.cells.Dirty.Add(c.at); c.at != c.newest; c.cells.Dirty.Add(c.at) {
+			c.at = c.slots[c.at].newer
 		}
 	}
 }
