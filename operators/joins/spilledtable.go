@@ -1,6 +1,8 @@
 package joins
 
 import (
+	"slices"
+
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/operators/internal/blocks"
@@ -37,7 +39,17 @@ func (m *spilledTable) spaces() []*keyed.Space {
 
 func (m *spilledTable) isBusy() bool { return false }
 
-func (m *spilledTable) add(rows []rowView) { m.disk.addByTime(m.due, rows) }
+// add takes the right rows before the progress at once, because no left row is still to be joined before them. So the
+// table is not written twice, and its size does not change until the watermark rises.
+func (m *spilledTable) add(rows []rowView) {
+	slices.SortFunc(rows, compareRows)
+	for passed := m.complete(m.progress.t); len(rows) > 0 && rows[0].t < passed; rows = rows[1:] {
+		if rows[0].lane.side == Right {
+			m.apply(&rows[0])
+		}
+	}
+	m.disk.addByTime(m.due, rows)
+}
 
 func (m *spilledTable) complete(final dataflow.Time) dataflow.Time {
 	return min(final, firstTime(m.due))
