@@ -212,17 +212,23 @@ type spillStatus struct {
 	ResultsBytes int64                 `json:"results_bytes"`
 	LateBytes    int64                 `json:"late_bytes"`
 	Checkpoint   struct {
+		Epoch      int64
 		Generation int64
 		LogBytes   int64 `json:"state_log_bytes"`
 	}
 }
 
+func (s spillStatus) isAheadOf(before spillStatus) bool {
+	return s.Rows.In > before.Rows.In || s.Rows.Out > before.Rows.Out || s.Checkpoint.Epoch > before.Checkpoint.Epoch
+}
+
 // awaitSpill returns the first status of a query for which a condition holds. It fails the test if the query fails, or
-// neither reads nor writes for testenv.Patience.
+// neither reads, writes nor commits for testenv.Patience. Commits count because "over" first stores all rows that a
+// watermark releases, and writes none in that time.
 func awaitSpill(t *testing.T, c *client, name, what string, holds func(spillStatus) bool) (s spillStatus) {
 	t.Helper()
 	for held := false; !held; {
-		rows := s.Rows
+		before := s
 		testenv.Succeeds(t, name+" "+what, func() error {
 			a := c.call(t.Context(), http.MethodGet, "/queries/"+name, nil, "")
 			if a.status != http.StatusOK {
@@ -232,7 +238,8 @@ func awaitSpill(t *testing.T, c *client, name, what string, holds func(spillStat
 			if err := a.read(&s); err != nil || s.State == "failed" || s.State == "paused" {
 				t.Fatalf("%s is %s: %s, %v", name, s.State, s.Error, err)
 			}
-			if held = holds(s); !held && s.Rows.In <= rows.In && s.Rows.Out <= rows.Out {
+			held = holds(s)
+			if !held && !s.isAheadOf(before) {
 				return fmt.Errorf("%s", a.body)
 			}
 			return nil
