@@ -23,7 +23,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 	}
 	return snapshot.NewReader(snapshot.Config{
 		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
-		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.Stale}, Moments: m.runner.env.moments,
+		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.staleOf}, Moments: m.runner.env.moments,
 		Clock: c.Clock, Options: c.Options,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
 		Budget: m.budget, ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
@@ -34,10 +34,10 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 type reportedJobs struct {
 	docs    Documents
 	findRun func(id string) *queryRun
-	stale   func(name string) *monitor.Stale
+	stale   func(*catalogue.Query) *monitor.Stale
 }
 
-func (j reportedJobs) Stale(name string) *monitor.Stale { return j.stale(name) }
+func (j reportedJobs) Stale(q *catalogue.Query) *monitor.Stale { return j.stale(q) }
 
 func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local bool) {
 	if r := j.findRun(q.ID); r != nil {

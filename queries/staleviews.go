@@ -41,9 +41,14 @@ func (ar *ageReader) Stale(name string) *monitor.Stale {
 	if err != nil {
 		return nil
 	}
-	entry, ok := ar.views.byName.Load(name)
+	return ar.staleOf(q)
+}
+
+// staleOf is Stale for a query that has been looked up.
+func (ar *ageReader) staleOf(q *catalogue.Query) *monitor.Stale {
+	entry, ok := ar.views.byName.Load(q.Name)
 	if !ok {
-		entry, _ = ar.views.byName.LoadOrStore(name, &viewAge{})
+		entry, _ = ar.views.byName.LoadOrStore(q.Name, &viewAge{})
 	}
 	v, now := entry.(*viewAge), ar.node.Clock.Now()
 	last := v.last.Load()

@@ -109,6 +109,8 @@ type Query struct {
 	version  uint64 // of its checkpoint
 }
 
+func (q Query) checkpoint() docVersion { return docVersion{q.Shard, checkpoint.Key(q.ID), q.version} }
+
 // docVersion is a document on which a cut depends.
 type docVersion struct {
 	shard   uint64

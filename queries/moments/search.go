@@ -11,7 +11,6 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
-	"leat/queries/spec"
 )
 
 // Newest returns the present end of each topic by itself: for a source that is its last cut, and for the results of a
@@ -19,24 +18,6 @@ import (
 func (f *Finder) Newest(topics []string) (*Cut, error) {
 	s := search{Finder: f, cut: &Cut{logMs: math.MaxInt64}}
 	return s.run(topics, f.unalignedEnds)
-}
-
-// Backlog returns how far a query has to read its inputs to have what is in them now: the ends of Newest, by input and
-// partition. They are nil for an input that does not exist.
-func (f *Finder) Backlog(inputs []*spec.Source) ([][]log.Offset, error) {
-	topics := make([]string, len(inputs))
-	for i, input := range inputs {
-		topics[i] = input.Topic
-	}
-	s := search{Finder: f, cut: &Cut{}}
-	if _, err := s.run(topics, f.unalignedEnds); err != nil {
-		return nil, err
-	}
-	ends := make([][]log.Offset, len(topics))
-	for i, name := range topics {
-		ends[i], _ = s.endsOf(name)
-	}
-	return ends, nil
 }
 
 // CutOf returns the newest cut of a source, which must not be changed.
@@ -157,23 +138,34 @@ func (s *search) add(topic string) error {
 
 func (s *search) isInStep(w writer) bool { return s.aligns && w.saved.Inputs != nil }
 
-// load reads the checkpoint of a query.
-func (s *search) load(id, topic string) (w writer, _ error) {
+// load reads the checkpoint of a query, on which the cut then depends.
+func (s *search) load(id, topic string) (writer, error) {
+	w, err := s.writerOf(id, topic)
+	if w.saved != nil {
+		w.noted = w.saved.EndAt(s.cut.Ms)
+	}
+	if err == nil && w.Shard != 0 {
+		s.cut.docs = append(s.cut.docs, w.checkpoint())
+	}
+	return w, err
+}
+
+// writerOf reads the checkpoint of the query whose results are in a topic.
+func (f *Finder) writerOf(id, topic string) (w writer, _ error) {
 	w = writer{Query: Query{ID: id}, topic: topic}
-	at, err := s.Topics.Partition(topic, 0)
+	at, err := f.Topics.Partition(topic, 0)
 	if fault.KindOf(err) == fault.NotFound {
 		return w, nil
 	} else if err == nil {
 		w.Shard = at.Shard
-		w.saved, err = s.Checkpoints.Load(s.Docs, at.Shard, id)
+		w.saved, err = f.Checkpoints.Load(f.Docs, at.Shard, id)
 	}
 	if err != nil {
 		return w, fmt.Errorf("find the last round in %s: %w", topic, err)
 	}
 	if w.saved != nil {
-		w.Name, w.version, w.noted = w.saved.Query, w.saved.Version, w.saved.EndAt(s.cut.Ms)
+		w.Name, w.version = w.saved.Query, w.saved.Version
 	}
-	s.cut.docs = append(s.cut.docs, docVersion{w.Shard, checkpoint.Key(id), w.version})
 	return w, nil
 }
 

@@ -15,6 +15,8 @@ const (
 	minLead, maxLead = 5 * time.Millisecond, 2 * time.Second
 	// A wait looks at its cut again after a quarter of the time that it has lasted, within these limits.
 	minPause, maxPause = time.Millisecond, time.Second
+	// These are the limits for an urgent wait. A job that comes to rest changes no document that could end the pause.
+	minUrgentPause, maxUrgentPause = 250 * time.Microsecond, 50 * time.Millisecond
 	// listenTime is how long a wait also wakes at each change of a document. A shard may have many other queries.
 	listenTime = time.Second
 	// stalledAfter is the time without a new checkpoint after which a query that is behind counts as stopped. It is no
@@ -30,6 +32,8 @@ type Seeker struct {
 	Finder *Finder
 	Topics []string
 	Clock  Clock
+	// Urgent means that a client waits. The queries that are behind are then woken at once, and for as long as it does.
+	Urgent bool
 
 	since    time.Time // when the wait began; zero if there is none
 	woken    time.Time // when the queries that are behind were last woken
@@ -100,16 +104,22 @@ func (s *Seeker) Waited() time.Duration {
 // closed, or after the pause. A pause of 0 means that the cut is already outdated.
 func (s *Seeker) Await(ctx context.Context, c *Cut) (changes []<-chan struct{}, pause time.Duration, err error) {
 	now := s.Clock.Now()
-	if s.since.IsZero() {
+	isFirst := s.since.IsZero()
+	if isFirst {
 		s.since, s.woken, s.moved = now, now, now
 	}
 	waited := now.Sub(s.since)
 	pause = min(max(waited/4, minPause), maxPause)
-	if now.Sub(s.woken) >= pause && !s.isStalled() {
+	if s.Urgent {
+		pause = min(max(waited/4, minUrgentPause), maxUrgentPause)
+	}
+	// A job may be woken before its node has the records, and then wait for its next turn. So this is repeated.
+	if isDue := now.Sub(s.woken) >= pause; s.Urgent && (isFirst || isDue) || isDue && !s.isStalled() {
 		s.woken = now
 		s.Finder.wake(ctx, c.Behind)
 	}
-	if waited < listenTime {
+	listens := s.Urgent || waited < listenTime
+	if listens {
 		var outdated bool
 		if changes, outdated, err = s.Finder.Changes(c); outdated || err != nil {
 			return nil, 0, err
@@ -117,7 +127,7 @@ func (s *Seeker) Await(ctx context.Context, c *Cut) (changes []<-chan struct{}, 
 	}
 	for _, shard := range c.Undecided {
 		advanced := s.Finder.Log.Advance(shard, c.undecidedMs, c.logMs)
-		if waited < listenTime {
+		if listens {
 			changes = append(changes, advanced)
 		}
 	}

@@ -115,10 +115,7 @@ func (m *Monitor) Settled(epoch uint64) bool {
 func (m *Monitor) Latest(stored checkpoint.Checkpoint) checkpoint.Checkpoint {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if u := m.activity.Unsaved; u != nil && u.Generation == stored.Generation && u.Epoch >= stored.Epoch {
-		return *u
-	}
-	return stored
+	return *m.activity.Latest(&stored)
 }
 
 // Activity returns what the job has last reported.

@@ -5,24 +5,18 @@ import (
 	"slices"
 	"time"
 
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 )
 
-const (
-	// A job that comes to rest changes no document, so a wait also looks at it at intervals between these.
-	firstLook, longestLook = 250 * time.Microsecond, 50 * time.Millisecond
-	// firstEpochTime is how long a job on another node gets for the rows that follow from no record, such as a count of 0.
-	firstEpochTime = 500 * time.Millisecond
-	// delayedPatience limits the wait for a view that is stale although its query runs. Often that query needs only a
-	// moment, as after it has been resumed, or when a transaction holds back only one of its inputs.
-	delayedPatience = 500 * time.Millisecond
-)
+// delayedPatience limits the wait for a view that is stale although its query runs. Often that query needs only a
+// moment, as after it has been resumed, or when a transaction holds back only one of its inputs.
+const delayedPatience = 500 * time.Millisecond
 
 // waiting is one call of Await.
 type waiting struct {
@@ -72,19 +66,7 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
 		case sqltable.Query:
-			stale := r.config.Jobs.Stale(t.Writer.Name)
-			w.noticeStale(t.Writer.Name, stale)
-			if stale != nil && stale.Delays() && !p.Writes {
-				w.until = began.Add(min(p.Most, delayedPatience))
-			}
-			w.futile = stale != nil && stale.Stalled
-			if !p.Past {
-				err = w.awaitView(ctx, t.Writer)
-			}
-			w.futile = false
-			for _, c := range r.Caveats(t.Writer.Name) {
-				notices.add("%s", c.Message)
-			}
+			err = w.awaitTable(ctx, t.Writer, began)
 		default:
 			topic, _ := r.config.Topics.Topic(t.Topic)
 			if !p.Past {
@@ -98,6 +80,31 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 	}
 	w.until = began.Add(p.Most)
 	return m, nil
+}
+
+// awaitTable waits for a view that the statement reads itself, and adds the notices about it.
+func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Time) error {
+	q, err := w.version(of)
+	if err != nil {
+		if w.patience.Past { // Fix says that the moment is lost
+			return nil
+		}
+		return err
+	}
+	stale := w.config.Jobs.Stale(q)
+	w.noticeStale(q.Name, stale)
+	if stale != nil && stale.Delays() && !w.patience.Writes {
+		w.until = began.Add(min(w.patience.Most, delayedPatience))
+	}
+	if !w.patience.Past {
+		w.futile = stale != nil && stale.Stalled
+		err = w.awaitView(ctx, q)
+		w.futile = false
+	}
+	for _, c := range w.caveatsOf(q) {
+		w.notices.add("%s", c.Message)
+	}
+	return err
 }
 
 // noticeStale does nothing if stale is nil.
@@ -186,17 +193,13 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 }
 
 // awaitView waits for the queries that a view reads, and then for its own.
-func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
-	call := awaitedView{of.ID, w.futile}
+func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) error {
+	call := awaitedView{q.ID, w.futile}
 	if slices.Contains(w.awaited, call) {
 		return nil
 	}
 	w.awaited = append(w.awaited, call)
-	q, err := w.version(of)
-	if err == nil {
-		err = w.confirm(ctx, q.Shard)
-	}
-	if err != nil {
+	if err := w.confirm(ctx, q.Shard); err != nil {
 		return err
 	}
 	w.futile = w.futile || q.Paused
@@ -209,47 +212,40 @@ func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
 			return err
 		}
 	}
-	goal, err := w.config.Moments.Backlog(inputs)
+	goal, err := w.config.Moments.NewGoal(moments.Query{ID: q.ID, Name: q.Name, Shard: q.Shard}, inputs, w.config.Clock)
 	if err != nil {
 		return err
 	}
 	// A query that reads a stopped one together with other inputs cannot go on.
 	w.futile = w.futile || w.gaveUp && len(inputs) > 1 && q.Parsed.Rows.IsTable() && w.isInStep(q)
-	return w.awaitGoal(ctx, q, goal)
+	return w.awaitGoal(ctx, q, &goal)
 }
 
 // isInStep reports whether a query reads its inputs only up to cuts, see checkpoint.Checkpoint.Inputs.
 func (w *waiting) isInStep(q *catalogue.Query) bool {
-	saved, _ := w.checkpointOf(q) // hasReached returns the error
+	saved, _ := w.checkpointOf(q) // Goal.Try returns the error
 	return saved != nil && saved.Inputs != nil
 }
 
-// awaitGoal waits until a query has processed its inputs up to goal.
-func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal [][]log.Offset) error {
-	var changed <-chan struct{}
-	var woken time.Time
-	for pause := firstLook; ; pause = min(2*pause, longestLook) {
-		if reached, err := w.hasReached(q, goal); reached || err != nil {
+// awaitGoal waits until a query has reached a goal, or adds a notice that says why it has not.
+func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal *moments.Goal) error {
+	for {
+		job, local := w.config.Jobs.Activity(q)
+		progress, err := goal.Try(&job, local)
+		if progress == moments.Ending || progress == moments.Ended {
+			w.notices.add("view %q lacks the newest changes, because a rebuild is replacing its query", q.Name)
+			w.gaveUp = true
+		}
+		if err != nil || progress == moments.Reached || progress == moments.Ended {
 			return err
 		}
 		if w.givesUp(q) {
 			w.gaveUp = true
 			return w.checkPopulated(q)
 		}
-		// The job may be woken before its node has the records, and then wait for its next turn. So this is repeated.
-		if time.Since(woken) >= pause {
-			w.config.Moments.Wake(ctx, q.ID, q.Shard)
-			woken = time.Now()
+		if err := goal.Wait(ctx); err != nil {
+			return err
 		}
-		if changed != nil {
-			select {
-			case <-changed:
-			case <-time.After(pause):
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-		}
-		changed = w.config.Docs.DocsChanged(q.Shard)
 	}
 }
 
@@ -263,7 +259,8 @@ func (w *waiting) awaitInput(ctx context.Context, q *catalogue.Query, input *spe
 		}
 		return w.awaitTopic(ctx, topic)
 	}
-	if _, err := w.version(input.Writer); err != nil {
+	writer, err := w.version(input.Writer)
+	if err != nil {
 		w.notices.add("view %q lacks the newest changes until it has been rebuilt with the new results of query %q", q.Name,
 			input.Writer.Name)
 		w.gaveUp, w.futile = true, true
@@ -271,7 +268,7 @@ func (w *waiting) awaitInput(ctx context.Context, q *catalogue.Query, input *spe
 	}
 	w.readers = append(w.readers, q)
 	defer func() { w.readers = w.readers[:len(w.readers)-1] }()
-	return w.awaitView(ctx, input.Writer)
+	return w.awaitView(ctx, writer)
 }
 
 // whyHopeless says why a query will not process its inputs in time, or returns "".
@@ -295,7 +292,7 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 	case w.futile, w.readsUnpopulated(q), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed): // waiting is of no use
 		why = "is behind"
 	default:
-		stale := w.config.Jobs.Stale(q.Name) // it may have become stale during the wait
+		stale := w.config.Jobs.Stale(q) // it may have become stale during the wait
 		if stale == nil || !stale.Stalled {
 			return false
 		}
@@ -314,7 +311,7 @@ func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
 		if err != nil { // awaitInput has added a notice
 			continue
 		}
-		saved, _ := w.checkpointOf(writer) // hasReached has returned the error
+		saved, _ := w.checkpointOf(writer) // Goal.Try has returned the error
 		if saved != nil && saved.CatchUp == nil {
 			continue
 		}
@@ -352,21 +349,4 @@ func (w *waiting) checkPopulated(q *catalogue.Query) error {
 		}
 	}
 	return nil
-}
-
-// hasReached reports whether a query has processed its inputs up to goal.
-func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, error) {
-	activity, local := w.config.Jobs.Activity(q)
-	saved, err := w.checkpointOf(q)
-	if saved == nil {
-		return false, err
-	}
-	c := latest(saved, &activity)
-	begun := c.Epoch > 0 || activity.Settled != nil ||
-		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.WrittenMs)) > firstEpochTime
-	if saved.Ends != nil && !c.HasEmitted(goal) {
-		w.notices.add("view %q lacks the newest changes, because a rebuild is replacing its query", q.Name)
-		w.gaveUp = true
-	}
-	return saved.Completed || begun && c.HasEmitted(goal), nil
 }

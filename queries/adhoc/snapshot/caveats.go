@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"leat/queries/catalogue"
-	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/spec"
@@ -13,11 +12,15 @@ import (
 // Caveats says which rows a query has left out, and whether its plan or its definitions are outdated. It says the same
 // about the queries that it reads, also through others. A caller that has read rows before the call gets all caveats
 // about those rows.
-func (r *Reader) Caveats(name string) (list []monitor.Caveat) {
+func (r *Reader) Caveats(name string) []monitor.Caveat {
 	q, err := r.config.Catalogue.Readable(name)
 	if err != nil { // reading its rows fails too
 		return nil
 	}
+	return r.caveatsOf(q)
+}
+
+func (r *Reader) caveatsOf(q *catalogue.Query) (list []monitor.Caveat) {
 	found := []*catalogue.Query{q}
 	for i := 0; i < len(found); i++ {
 		list = append(list, r.ownCaveats(found[i])...)
@@ -35,7 +38,7 @@ func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
 	activity, _ := r.config.Jobs.Activity(q)
 	saved, _ := r.checkpointOf(q) // the status has the error
 	if saved != nil {
-		list = monitor.LeftOut(monitor.SubjectOf(q), &latest(saved, &activity).Rows)
+		list = monitor.LeftOut(monitor.SubjectOf(q), &activity.Latest(&saved.Checkpoint).Rows)
 	}
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
@@ -57,18 +60,10 @@ func (r *Reader) HasWritten(w *spec.Writer) bool {
 	}
 	activity, _ := r.config.Jobs.Activity(q)
 	saved, err := r.checkpointOf(q)
-	return err != nil || saved != nil && latest(saved, &activity).Rows.Out > 0
+	return err != nil || saved != nil && activity.Latest(&saved.Checkpoint).Rows.Out > 0
 }
 
 // checkpointOf returns the checkpoint of a query, see checkpoint.Cache.Load.
 func (r *Reader) checkpointOf(q *catalogue.Query) (*checkpoint.Stored, error) {
 	return r.config.Moments.Checkpoints.Load(r.config.Docs, q.Shard, q.ID)
-}
-
-// latest returns a checkpoint, or the progress that its job on this node has made since.
-func latest(c *checkpoint.Stored, a *activity.Activity) *checkpoint.Checkpoint {
-	if u := a.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
-		return u
-	}
-	return &c.Checkpoint
 }

@@ -113,7 +113,7 @@ func (m *Moment) seek(ctx context.Context, topics []string) error {
 	if err := m.holdViews(ctx); err != nil {
 		return err
 	}
-	seeker := moments.Seeker{Finder: m.config.Moments, Topics: topics, Clock: m.config.Clock}
+	seeker := moments.Seeker{Finder: m.config.Moments, Topics: topics, Clock: m.config.Clock, Urgent: true}
 	defer seeker.Done()
 	for {
 		cut, err := seeker.Try(ctx)
@@ -172,7 +172,7 @@ func (m *Moment) futility(cut *moments.Cut) string {
 		if why := m.whyHopeless(q); why != "" {
 			return fmt.Sprintf(`the query of view %q %s; "leat query show %[1]s" says more`, q.Name, why)
 		}
-		if stale := m.config.Jobs.Stale(q.Name); stale != nil && stale.Stalled {
+		if stale := m.config.Jobs.Stale(q); stale != nil && stale.Stalled {
 			return fmt.Sprintf("view %q is stale: %s; %s", q.Name, stale.Message, stale.Advice)
 		}
 	}
@@ -213,7 +213,7 @@ func (m *Moment) fixKept(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	seeker := moments.Seeker{Finder: m.config.Moments, Clock: m.config.Clock}
+	seeker := moments.Seeker{Finder: m.config.Moments, Clock: m.config.Clock, Urgent: true}
 	for m.until = time.Now().Add(m.patience.Most); ; {
 		cut, err := m.config.Moments.At(ctx, topics, momentMs)
 		switch {

@@ -58,7 +58,7 @@ type Jobs interface {
 	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
 	Activity(q *catalogue.Query) (a activity.Activity, local bool)
 	HasFailed(q *catalogue.Query) bool
-	Stale(name string) *monitor.Stale
+	Stale(q *catalogue.Query) *monitor.Stale
 }
 
 // Reader reads the tables of statements. It is safe for concurrent use.

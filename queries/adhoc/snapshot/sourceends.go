@@ -54,8 +54,9 @@ func IsIncomplete(err error) bool {
 // AwaitComplete returns when the tables of sources in a run can be read. If they still cannot at the time until, it
 // fails with SQLSTATE 55000.
 func (r *Reader) AwaitComplete(ctx context.Context, run Run, until time.Time) error {
+	const longestPause = 50 * time.Millisecond
 	run.Moment = nil // its cut stays the same
-	for pause := time.Millisecond; ; pause = min(2*pause, longestLook) {
+	for pause := time.Millisecond; ; pause = min(2*pause, longestPause) {
 		_, err := r.sourceEnds(run, new(Notices))
 		if !IsIncomplete(err) || time.Now().After(until) {
 			return err

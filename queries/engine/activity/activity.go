@@ -35,6 +35,14 @@ type Activity struct {
 	Unsaved *checkpoint.Checkpoint
 }
 
+// Latest returns a stored checkpoint, or the progress that the job has made since.
+func (a *Activity) Latest(stored *checkpoint.Checkpoint) *checkpoint.Checkpoint {
+	if u := a.Unsaved; u != nil && u.Generation == stored.Generation && u.Epoch >= stored.Epoch {
+		return u
+	}
+	return stored
+}
+
 // Lull describes a job that has read all records of all partitions, while rows wait for a watermark that only another
 // record can bring.
 type Lull struct {
