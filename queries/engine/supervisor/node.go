@@ -54,16 +54,22 @@ func (n Node) Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Repeat calls round at once, and again an interval after each call, until ctx ends. It logs the error of a round with
-// the message, unless the previous round has failed too, so that a lasting error does not flood the log.
+// Repeat calls round at once, and again at most an interval after each call, until ctx ends. It logs the error of a
+// round with the message, unless the previous round has failed too, so that a lasting error does not flood the log.
 func (n Node) Repeat(ctx context.Context, every time.Duration, level slog.Level, message string, round func() error) {
-	for failing := false; ctx.Err() == nil; n.Sleep(ctx, every) {
+	for failing := false; ctx.Err() == nil; n.Sleep(ctx, sharedPause(n.Clock.Now(), every)) {
 		err := round()
 		if err != nil && !failing && ctx.Err() == nil {
 			n.Logger.Log(ctx, level, message, "err", err)
 		}
 		failing = err != nil
 	}
+}
+
+// sharedPause shortens a pause by at most an eighth, so that it ends together with others of the same length. Waking an
+// idle process costs more than most rounds do, and there may be a loop for each of a thousand queries.
+func sharedPause(now time.Time, pause time.Duration) time.Duration {
+	return now.Add(pause).Truncate(pause / 8).Sub(now)
 }
 
 // Recover has to be deferred. It stops a panic, logs it with its stack, and sets *err to an Internal fault. name

@@ -247,3 +247,20 @@ func TestRepeatLogsTheFirstErrorOfEachSeries(t *testing.T) {
 		}
 	})
 }
+
+func TestLoopsWakeTogether(t *testing.T) {
+	t.Parallel()
+	const every = 2 * time.Second
+	ends := map[time.Time]bool{}
+	for ms := range 2000 {
+		now := time.UnixMilli(int64(ms))
+		pause := sharedPause(now, every)
+		if pause > every || pause < every-every/8 {
+			t.Fatalf("the pause at %d ms is %v", ms, pause)
+		}
+		ends[now.Add(pause)] = true
+	}
+	if len(ends) != 8 {
+		t.Errorf("the loops wake at %d times in an interval, want 8", len(ends))
+	}
+}
