@@ -102,7 +102,7 @@ func (c *Cache) leave(r *Reader) {
 // removePassed removes the chunks that all readers nearby have passed.
 func (c *Cache) removePassed(f *feed) {
 	for i := len(f.chunks) - 1; i >= 0; i-- {
-		if chunk := f.chunks[i]; chunk.users == 0 && f.distance(chunk) > maxDistance {
+		if chunk := f.chunks[i]; chunk.users == 0 && !f.isAwaited(chunk) {
 			c.remove(f, i)
 		}
 	}
@@ -161,4 +161,11 @@ func (f *feed) distance(chunk *Chunk) log.Offset {
 		}
 	}
 	return nearest
+}
+
+// isAwaited reports whether the distance of a chunk is at most maxDistance. It stops at the first such reader.
+func (f *feed) isAwaited(chunk *Chunk) bool {
+	return slices.ContainsFunc(f.readers, func(r *Reader) bool {
+		return r.next < chunk.next && chunk.next-r.next <= maxDistance
+	})
 }

@@ -160,7 +160,7 @@ func (r *Reader) Release(c *Chunk, next log.Offset) {
 	case c.users > 0:
 	case c.removed:
 		r.cache.recycle(r.feed, c)
-	case r.feed.distance(c) > maxDistance:
+	case !r.feed.isAwaited(c):
 		r.cache.remove(r.feed, slices.Index(r.feed.chunks, c))
 	}
 }
