@@ -17,22 +17,33 @@ import (
 // Strays are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard
 // may create a log or copy a checkpoint after the query was deleted. Another cleanup is scheduled for them.
 
-// strayEvery is the interval at which a node looks for strays.
-const strayEvery = 2 * time.Second
+const (
+	// strayEvery is the shortest interval at which a node looks for strays.
+	strayEvery = 2 * time.Second
+	// strayVersions is the number of stored versions that make the interval longer by strayEvery. A search reads the
+	// documents of them all, so this keeps its cost per second the same on a node with many queries.
+	strayVersions = 100
+)
 
 // runStrays looks for strays in the shards that this node leads, until ctx ends.
 func (cl *cleaner) runStrays(ctx context.Context) {
 	cl.node.Sleep(ctx, strayEvery)
 	cl.node.Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
-		func() error { return cl.scheduleStrays(ctx) })
+		func() error {
+			stored, err := cl.versionsWithData()
+			if err != nil {
+				return err
+			}
+			pause := time.Duration(len(stored)/strayVersions) * strayEvery
+			if err = cl.scheduleStrays(ctx, stored); pause > 0 {
+				cl.node.Sleep(ctx, pause)
+			}
+			return err
+		})
 }
 
-// scheduleStrays writes a cleanup record for each deleted version that has something in a shard that this node leads.
-func (cl *cleaner) scheduleStrays(ctx context.Context) error {
-	stored, err := cl.versionsWithData()
-	if err != nil {
-		return err
-	}
+// scheduleStrays writes a cleanup record for each of some versions that has been deleted.
+func (cl *cleaner) scheduleStrays(ctx context.Context, stored []catalogue.Cleanup) (err error) {
 	if stored, err = cl.onlyDeleted(stored); err != nil || len(stored) == 0 {
 		return err
 	}
