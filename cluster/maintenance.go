@@ -48,9 +48,12 @@ func (m *maintenance) run(ctx context.Context) error {
 		m.config.Logger.Warn("an incomplete write was cut off the raft log: this is normal after a power cut, and "+
 			"otherwise the disk may have lost the last records", "file", torn)
 	}
+	var pace checkpointPace
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		if err := m.checkpoint(); err != nil {
-			return err
+		if pace.next(m.partitionSyncs()) || m.disk.Low() { // a checkpoint removes obsolete files
+			if err := m.checkpoint(); err != nil {
+				return err
+			}
 		}
 		for _, s := range m.shards.here() {
 			s.machine.ComputeDigests()
@@ -83,6 +86,14 @@ func (m *maintenance) checkpoint() error {
 		}
 	}
 	return nil
+}
+
+// partitionSyncs returns the sum of fsm.Machine.PartitionSyncs.
+func (m *maintenance) partitionSyncs() (total int64) {
+	for _, s := range m.shards.here() {
+		total += s.machine.PartitionSyncs()
+	}
+	return total
 }
 
 // compact requests a snapshot of every shard from raft, which then removes older entries from its log. For a state

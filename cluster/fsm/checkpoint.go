@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -21,7 +22,10 @@ type checkpointer struct {
 	images *images
 	boot   string
 
-	mu sync.Mutex // one checkpoint at a time
+	mu     sync.Mutex                          // one checkpoint at a time
+	points map[state.PartitionID]log.SyncPoint // of the last one
+
+	syncs atomic.Int64 // see Machine.PartitionSyncs
 }
 
 // cut is a consistent cut of a shard that is not durable yet.
@@ -76,6 +80,7 @@ func (c *checkpointer) save(now *cut) error {
 	if err := c.syncPartitions(now); err != nil {
 		return err
 	}
+	c.countSyncs(now)
 	if err := durable.WriteTwice(c.dir.fs, c.dir.checkpoint(), now.encode()); err != nil {
 		return err
 	}
@@ -107,6 +112,18 @@ func (c *checkpointer) syncPartitions(now *cut) error {
 		})
 	}
 	return syncs.Wait()
+}
+
+// countSyncs counts the partitions that have changed since the last checkpoint. Syncing any other one costs nothing.
+func (c *checkpointer) countSyncs(now *cut) {
+	points := make(map[state.PartitionID]log.SyncPoint, len(now.partitions))
+	for _, p := range now.partitions {
+		if before, known := c.points[p.id]; known && before != p.point {
+			c.syncs.Add(1)
+		}
+		points[p.id] = p.point
+	}
+	c.points = points
 }
 
 // removeObsolete removes the files that are no longer needed after the checkpoint now. While a snapshot is being

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -151,5 +152,26 @@ func TestSnapshotDuringRemoval(t *testing.T) {
 	}))
 	if records != 60 {
 		t.Errorf("the snapshot has %d records, not 60", records)
+	}
+}
+
+func TestOnlyChangedPartitionsCountAsSynced(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: log.OS(), SegmentBytes: 4 << 10, BootID: "boot"})
+	_, err := m.Open(nil)
+	must(t, err)
+	defer m.Close()
+	fed := &comparedMachine{Machine: m, t: t}
+	fed.feed(1, entryOf(proposal.EncodeOpen(nil, 1, []int32{0, 1, 2})))
+	must(t, m.Sync())
+	for _, changed := range [][]int32{{0, 2, 2}, {}, {1}} {
+		before := m.PartitionSyncs()
+		for _, p := range changed {
+			fed.feed(1, entryOf(appendOf(p, "record")))
+		}
+		must(t, m.Sync())
+		if got, want := m.PartitionSyncs()-before, len(slices.Compact(changed)); got != int64(want) {
+			t.Errorf("%d syncs are counted, want %d", got, want)
+		}
 	}
 }

@@ -168,6 +168,9 @@ func (m *Machine) Sync() error {
 	return nil
 }
 
+// PartitionSyncs returns how often checkpoints have synced a partition that had changed since the one before.
+func (m *Machine) PartitionSyncs() int64 { return m.checkpoints.syncs.Load() }
+
 // CheckpointDue reports whether there are new entries or a new image since the last checkpoint, or files that it kept
 // for a snapshot.
 func (m *Machine) CheckpointDue() bool {
