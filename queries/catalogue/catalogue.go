@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -59,6 +60,7 @@ type Catalogue struct {
 	mu    sync.Mutex
 	known map[string]*Query // by the key of the document
 
+	all     atomic.Pointer[listing]
 	readers atomic.Pointer[readerIndex]
 	turn    chan struct{} // has an element while a call of Change has its turn
 }
@@ -123,9 +125,27 @@ func (c *Catalogue) Readable(name string) (*Query, error) {
 	return q, err
 }
 
-// All returns the queries, sorted by name. If a document cannot be decoded, it returns the other
-// queries and an error.
-func (c *Catalogue) All() (list []*Query, err error) {
+// listing is a result of All. It is at least as new as its sequence.
+type listing struct {
+	sequence uint64
+	queries  []*Query
+}
+
+// All returns the queries, sorted by name, in a slice that the caller may change. If a document cannot be decoded, it
+// returns the other queries and an error.
+func (c *Catalogue) All() ([]*Query, error) {
+	sequence := c.Sequence()
+	if last := c.all.Load(); last != nil && last.sequence == sequence {
+		return slices.Clone(last.queries), nil
+	}
+	list, err := c.readAll()
+	if err == nil && sequence != 0 {
+		c.all.Store(&listing{sequence, slices.Clone(list)})
+	}
+	return list, err
+}
+
+func (c *Catalogue) readAll() (list []*Query, err error) {
 	docs, err := c.docs.Docs(bus.MetaShard, EntryPrefix)
 	if err != nil {
 		return nil, err

@@ -47,6 +47,42 @@ func TestStoredSpecsAreParsedOnce(t *testing.T) {
 	}
 }
 
+// listedDocuments counts how often documents are listed.
+type listedDocuments struct {
+	Documents
+	listings int
+}
+
+func (d *listedDocuments) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
+	d.listings++
+	return d.Documents.Docs(shard, prefix)
+}
+
+func TestQueriesAreListedOnceForEachChange(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, nil)
+	docs := &listedDocuments{Documents: b}
+	reader, writer := New(b, docs, nil, nil, nil), New(b, b, nil, nil, nil)
+	for changes, name := range []string{"a", "b"} {
+		err := writer.Change(t.Context(), func(txn *bus.Txn, ids *IDs) (bool, error) {
+			return false, Put(txn, Entry{Name: name, Version: Version{ID: ids.Next(), Spec: []byte(`{}`)}})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			list, err := reader.All()
+			if err != nil || len(list) != changes+1 || list[changes] == nil || list[changes].Name != name {
+				t.Fatalf("after creating %q, the queries are %v, %v", name, list, err)
+			}
+			clear(list)
+		}
+		if docs.listings != changes+1 {
+			t.Errorf("after creating %q, the documents have been listed %d times", name, docs.listings)
+		}
+	}
+}
+
 // slowDocuments counts transactions. Each takes a millisecond of synctest's clock, so that all callers overlap.
 type slowDocuments struct {
 	Documents
