@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/term"
@@ -17,6 +18,9 @@ import (
 )
 
 func main() {
+	// Go samples allocations in any program that can write a heap profile, which takes up to 1 % of a busy node's time.
+	// Only --pprof needs the samples.
+	runtime.MemProfileRate = 0
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// Restore the default behavior after the first signal, so that a second one ends the process at once.
 	context.AfterFunc(ctx, stop)

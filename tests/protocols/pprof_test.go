@@ -15,7 +15,9 @@ func TestPprof(t *testing.T) {
 	t.Parallel()
 	n := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=s3cret"}, "--pprof")
 	url := strings.Replace(n.Ready(t), "://", "://:s3cret@", 1) + "/debug/pprof/"
-	for path, want := range map[string]string{"profile?seconds=1": "Type: cpu", "goroutine": "leat/cluster"} {
+	for path, want := range map[string]string{
+		"profile?seconds=1": "Type: cpu", "goroutine": "leat/cluster", "heap?gc=1": "leat/",
+	} {
 		cmd := exec.CommandContext(t.Context(), "go", "tool", "pprof", "-top", url+path)
 		cmd.Env = append(os.Environ(), "PPROF_TMPDIR="+t.TempDir())
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {

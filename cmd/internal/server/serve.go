@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"time"
 )
 
@@ -50,6 +51,9 @@ func openUntil(ctx context.Context, open func() (*runningNode, error)) (*running
 // Serve runs a node until ctx ends, or the terminal hangs up. It calls ready with the URL of the node once the node can
 // serve requests.
 func Serve(ctx context.Context, c Settings, o Environment, ready func(url string) error) error {
+	if c.Pprof {
+		runtime.MemProfileRate = 512 << 10 // Go's default, which the main function has turned off
+	}
 	defer carryBallast(o.Getenv, c.StateBytes)()
 	defer runDuringSyncs(o.Getenv)()
 	manager := serviceManager{o.Getenv("NOTIFY_SOCKET"), o.Logger}
