@@ -1,26 +1,50 @@
 package queries
 
 import (
+	"context"
 	"slices"
 
 	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
 )
 
 // SourceTopics returns the topics of sources that a query reads, also through other queries. One may be listed twice.
 func (m *Manager) SourceTopics(of *spec.Writer) (topics []bus.Topic, _ error) {
+	err := m.eachSourceTopic(of, func(_ *catalogue.Query, topic bus.Topic) { topics = append(topics, topic) })
+	return topics, err
+}
+
+// HasToFollow reports whether a query, or one that it reads, has yet to follow a change of the table of a source. It
+// leaves out paused queries, and those that cannot be examined.
+func (m *Manager) HasToFollow(ctx context.Context, of *spec.Writer) bool {
+	var readers []*catalogue.Query
+	_ = m.eachSourceTopic(of, func(q *catalogue.Query, _ bus.Topic) { readers = append(readers, q) })
+	return slices.ContainsFunc(slices.Compact(readers), func(q *catalogue.Query) bool {
+		p, err := m.catalogue.Compile(ctx, q)
+		if err != nil || q.Paused {
+			return false
+		}
+		present, err := p.PresentTables(m.compiler.presentTables(ctx))
+		return err == nil && p.ChangeOfTables(present, false).Effect != tablechange.Unaffected
+	})
+}
+
+// eachSourceTopic calls take with each of SourceTopics, and the query that names it.
+func (m *Manager) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, bus.Topic)) error {
 	for names, i := []string{of.Name}, 0; i < len(names); i++ {
 		q, err := m.catalogue.Readable(names[i])
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, input := range q.Parsed.Topics() {
 			if topic, _ := m.config.Topics.Topic(input.Topic); topic.Owned {
-				topics = append(topics, topic)
+				take(q, topic)
 			} else if input.Writer != nil && !slices.Contains(names, input.Writer.Name) {
 				names = append(names, input.Writer.Name)
 			}
 		}
 	}
-	return topics, nil
+	return nil
 }

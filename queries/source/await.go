@@ -3,6 +3,8 @@ package source
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"leat/log/bus"
@@ -55,6 +57,60 @@ func (m *Manager) Await(ctx context.Context, name string, topics []bus.Topic) er
 		}
 		changed = m.config.Docs.DocsChanged(p.Shard)
 	}
+}
+
+// AwaitTable waits for the topic of a table that the database has in a followed schema, but that its source has yet to
+// discover. It returns at once if there is no such table. It works on any node, and its errors are those of Await.
+func (m *Manager) AwaitTable(ctx context.Context, topic string) error {
+	name, _, _ := strings.Cut(topic, ".")
+	topic, err := m.comingTopic(ctx, name, topic)
+	if topic == "" || err != nil {
+		return err
+	}
+	for !m.described(topic) {
+		if _, err := m.runningProgress(name); err != nil {
+			return err
+		}
+		if !m.node.Sleep(ctx, lookEvery) {
+			return errNotCurrent(name, "has not added table %q yet", topic)
+		}
+	}
+	return nil
+}
+
+// comingTopic returns the topic that a source has or will add, and whose name is topic in any case. It returns "" if
+// there is none.
+func (m *Manager) comingTopic(ctx context.Context, name, topic string) (string, error) {
+	e, err := m.catalogue.find(name)
+	if err != nil || !e.live() {
+		return "", err
+	}
+	for _, t := range e.Tables {
+		if strings.EqualFold(t.Topic, topic) {
+			return t.Topic, nil
+		}
+	}
+	if e.Spec.Schemas == nil {
+		return "", nil
+	}
+	known, _, err := m.withLastDiscovery(e)
+	if err != nil {
+		return "", err
+	}
+	found, err := m.askDatabase(ctx, known, len(e.Tables))
+	if err != nil {
+		return "", errNotCurrent(name, "cannot ask its database for new tables: %s", oneLine(err))
+	}
+	admitted, problems := m.admit(e, e, found)
+	if slices.ContainsFunc(problems, func(p Problem) bool { return !p.Warning }) { // discovery adds no table then
+		return "", nil
+	}
+	for _, f := range admitted {
+		if coming := bus.SourceTopic(name, topicPart(f.Short)); strings.EqualFold(coming, topic) {
+			return coming, nil
+		}
+	}
+	return "", nil
 }
 
 // present asks the database of a source where it is.

@@ -33,7 +33,8 @@ type analysis struct {
 func (e *execution) analyze(ctx context.Context, s *sql.Select) error {
 	defer func() { e.analysis = nil }()
 	for attempt := 1; ; attempt++ {
-		began := time.Now()
+		a, began := new(analysis), time.Now()
+		e.analysis = a
 		q, err := e.bindAnswer(ctx, s)
 		if err != nil {
 			return err
@@ -42,10 +43,9 @@ func (e *execution) analyze(ctx context.Context, s *sql.Select) error {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "EXPLAIN ANALYZE of subscribe() or set_config() is not "+
 				"supported").WithHint("Write plain EXPLAIN, or select from the view itself.")
 		}
-		a := &analysis{planning: time.Since(began)}
-		e.analysis, began = a, time.Now()
+		a.planning = time.Since(began) - a.waiting
 		a.rows, err = e.rows(ctx, q, func([]codecs.Value) error { return nil })
-		a.execution = time.Since(began)
+		a.execution = time.Since(began) - a.planning
 		if err != nil && attempt < maxBindings && e.isReplaced(q) {
 			continue
 		} else if err != nil {
@@ -67,10 +67,10 @@ func (a *analysis) now() (t time.Time) {
 	return t
 }
 
-// waitedSince records the wait for the tables, which began at a result of now.
+// waitedSince records a wait for the tables, which began at a result of now.
 func (a *analysis) waitedSince(began time.Time) {
 	if a != nil {
-		a.waiting = time.Since(began)
+		a.waiting += time.Since(began)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,31 +13,110 @@ import (
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/source"
 	"leat/queries/spec"
+	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 )
 
-// Sources waits for sources, see source.Manager.Await.
+// Sources waits for sources, see source.Manager.
 type Sources interface {
 	Await(ctx context.Context, name string, topics []bus.Topic) error
+	AwaitTable(ctx context.Context, topic string) error
 }
 
-// awaitSources implements Request.AwaitSources. It waits once for each topic, however often a write is attempted. It
-// does not wait in a transaction that has its moment already.
+// A commit in a database may change the columns of a table, or create one. So a statement has to be bound after it has
+// waited, but only binding it shows what it has to wait for. It is therefore bound again after each wait.
+
+// awaitsSources reports whether Request.AwaitSources applies. It is too late in a transaction that has its moment.
+func (e *execution) awaitsSources() bool {
+	return e.AwaitSources && e.config.Sources != nil && !e.keptMoment().IsChosen()
+}
+
+// awaitBound waits for the tables that a binding has looked up in a catalog, and after a failure also for those that it
+// has not found. again means that there was something to wait for, so that the binding may be outdated.
+func (e *execution) awaitBound(ctx context.Context, catalog *sqltable.Catalog, failed bool) (again bool, _ error) {
+	defer e.analysis.waitedSince(e.analysis.now())
+	var tables []snapshot.Table
+	for _, d := range catalog.Found() {
+		tables = append(tables, snapshot.Table{Definition: d})
+	}
+	before := len(e.current) + len(e.sought)
+	err := e.awaitSources(ctx, tables)
+	if err == nil && len(e.current)+len(e.sought) > before {
+		e.awaitFollowers(ctx, tables)
+	}
+	if err == nil && failed {
+		err = e.awaitNewTables(ctx, catalog.Absent())
+	}
+	return err == nil && len(e.current)+len(e.sought) > before, err
+}
+
+// awaitFollowers waits until the queries among some tables have followed the migrations of their sources, which may
+// give them other columns. It waits only briefly, because a query may need an edit. Reading it then gives a notice.
+func (e *execution) awaitFollowers(ctx context.Context, tables []snapshot.Table) {
+	ctx, cancel := context.WithTimeout(ctx, e.patience())
+	defer cancel()
+	for _, t := range tables {
+		for t.Writer != nil && e.queries.HasToFollow(ctx, t.Writer) {
+			select {
+			case <-time.After(50 * time.Millisecond):
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// awaitViewSources precedes the binding of a view's definition. It leaves the errors of the SELECT to that binding.
+func (e *execution) awaitViewSources(ctx context.Context, c *sql.CreateView) (err error) {
+	for again := e.awaitsSources(); again; {
+		catalog := e.queries.Tables(ctx, !c.Materialized)
+		o := sql.Options{Catalog: catalog, Once: !c.Materialized, Now: e.now, Path: sql.PathOf(e.Settings)}
+		if o.Once {
+			o.System = e.systemCatalog(ctx)
+		}
+		_, failure := sql.Bind(c.Select, o)
+		again, err = e.awaitBound(ctx, catalog, failure != nil)
+	}
+	return err
+}
+
+// sourcePatience ends a little before the statement's time, so that the error can say what was missing.
+func (e *execution) sourcePatience(ctx context.Context) (context.Context, context.CancelFunc) {
+	left := e.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		left = time.Until(deadline)
+	}
+	return context.WithTimeout(ctx, left-min(left/10, time.Second))
+}
+
+// awaitNewTables waits for those of some unknown tables that sources are about to add. It asks once for each name.
+func (e *execution) awaitNewTables(ctx context.Context, names []string) error {
+	ctx, cancel := e.sourcePatience(ctx)
+	defer cancel()
+	for _, name := range names {
+		of, _, qualified := strings.Cut(name, ".")
+		if !qualified || slices.Contains(e.sought, name) {
+			continue
+		}
+		e.sought = append(e.sought, name)
+		if err := e.config.Sources.AwaitTable(ctx, name); err != nil {
+			return sourceError(ctx, of, err)
+		}
+	}
+	return nil
+}
+
+// awaitSources waits for the sources of some tables. It waits once for each topic, however often a statement is bound.
 func (e *execution) awaitSources(ctx context.Context, tables []snapshot.Table) error {
-	if !e.AwaitSources || e.config.Sources == nil || e.keptMoment().IsChosen() {
+	if !e.awaitsSources() {
 		return nil
 	}
 	bySource, err := e.sourcesToAwait(tables)
 	if err != nil {
 		return err
 	}
-	// The wait ends a little before the statement's time, so that the error can say what was missing.
-	left := e.Timeout
-	if deadline, ok := ctx.Deadline(); ok {
-		left = time.Until(deadline)
-	}
-	ctx, cancel := context.WithTimeout(ctx, left-min(left/10, time.Second))
+	ctx, cancel := e.sourcePatience(ctx)
 	defer cancel()
 	for _, name := range slices.Sorted(maps.Keys(bySource)) {
 		if err := e.config.Sources.Await(ctx, name, bySource[name]); err != nil {

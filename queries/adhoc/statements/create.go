@@ -161,6 +161,9 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 	if err := cmp.Or(err, e.Guard.Check(Read, d.Name)); err != nil {
 		return err
 	}
+	if err := e.awaitViewSources(ctx, c); err != nil {
+		return err
+	}
 	path, replace := sql.PathOf(e.Settings), c.Replace || e.converged != nil
 	q, named, err := e.bindView(ctx, c.Select, path, true)
 	if err == nil && e.Settings.Zone() != nil {
@@ -239,6 +242,9 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 	exists, err := e.checkQueryName(ctx, c, name, replace)
 	if err != nil {
 		return e.created(err, o, c.IfNotExists && !replace, c.Options)
+	}
+	if err := e.awaitViewSources(ctx, c); err != nil {
+		return err
 	}
 	text, err := e.withFullNames(ctx, c)
 	if err != nil {

@@ -123,6 +123,7 @@ type execution struct {
 	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
 	writes    bool               // the current statement changes rows
 	current   []uint64           // the IDs of the topics whose sources the current statement has waited for
+	sought    []string           // the unknown tables that it has waited for
 	analysis  *analysis          // nil unless it is EXPLAIN ANALYZE
 	keeping   bool               // it is being bound for a keptPlan
 }
@@ -170,7 +171,8 @@ func (x *Executor) do(
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
-	e.now, e.statement, e.system, e.writes, e.current, e.target = time.Now(), text, nil, false, nil, nil
+	e.now, e.statement, e.system, e.writes, e.target = time.Now(), text, nil, false, nil
+	e.current, e.sought = nil, nil
 	return err
 }
 

@@ -108,6 +108,7 @@ func (e *execution) describe(ctx context.Context, command any) (_ []Column, err 
 	case *sql.ShowCreate:
 		return showCreateColumns(), nil
 	case *sql.CreateTableAs:
+		e.writes = true
 		_, err = e.describe(ctx, c.Select)
 	case *sql.Declare:
 		_, err = e.describe(ctx, c.Select)

@@ -46,6 +46,19 @@ func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Ty
 
 // bindWith is like bind. It adds the options of the execution to o.
 func (e *execution) bindWith(ctx context.Context, s *sql.Select, o sql.Options) (bound, error) {
+	if !e.awaitsSources() || s.Subscribes() {
+		return e.bindNow(ctx, s, o)
+	}
+	for given := slices.Clone(e.described); ; copy(e.described, given) { // each binding infers the types anew
+		q, failure := e.bindNow(ctx, s, o)
+		if again, err := e.awaitBound(ctx, q.catalog, failure != nil); !again {
+			return q, cmp.Or(err, failure)
+		}
+	}
+}
+
+// bindNow is like bindWith, but does not wait for sources.
+func (e *execution) bindNow(ctx context.Context, s *sql.Select, o sql.Options) (bound, error) {
 	catalog := e.queries.Tables(ctx, true)
 	o.Catalog, o.System, o.Once, o.Now = catalog, e.systemCatalog(ctx), true, e.now
 	o.Params, o.Describe, o.Path, o.Target = e.Params, e.described, sql.PathOf(e.Settings), e.target
@@ -145,9 +158,6 @@ func (e *execution) answerBound(
 func (e *execution) await(
 	ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices,
 ) (snapshot.Moment, error) {
-	if err := e.awaitSources(ctx, tables); err != nil {
-		return snapshot.Moment{}, err
-	}
 	if err := e.awaitMomentSources(ctx, tables); err != nil {
 		return snapshot.Moment{}, err
 	}
@@ -385,7 +395,9 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 	var q bound
 	err := e.Guard.Check(Read, "")
 	if view, continuous := c.Command.(*sql.CreateView); err == nil && continuous {
-		q.Query, _, err = e.bindView(ctx, view.Select, sql.PathOf(e.Settings), false)
+		if err = e.awaitViewSources(ctx, view); err == nil {
+			q.Query, _, err = e.bindView(ctx, view.Select, sql.PathOf(e.Settings), false)
+		}
 	} else if err == nil {
 		q, err = e.bind(ctx, c.Command.(*sql.Select), nil)
 	}

@@ -291,6 +291,7 @@ func TestSelectWaitsForABackfill(t *testing.T) {
 type awaitFunc func(context.Context) error
 
 func (f awaitFunc) Await(ctx context.Context, _ string, _ []bus.Topic) error { return f(ctx) }
+func (awaitFunc) AwaitTable(context.Context, string) error                   { return nil }
 
 // TestMomentWaitsForAllSources: the first SELECT of a transaction reads no source, and the second one does.
 func TestMomentWaitsForAllSources(t *testing.T) {
@@ -317,5 +318,49 @@ func TestMomentWaitsForAllSources(t *testing.T) {
 			s.commit()
 			return nil
 		}, "35")
+	})
+}
+
+// TestStatementIsBoundAfterItsWait: the column v becomes w while the statement waits for its source.
+func TestStatementIsBoundAfterItsWait(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]string{
+		`SELECT w FROM shop.t WHERE k = 1`:                                 "10",
+		`SELECT * FROM shop.t WHERE k = 1`:                                 "1|10",
+		`SELECT v FROM shop.t WHERE k = 1`:                                 "42703 at v",
+		`SELECT v FROM shop.t LIMIT 0`:                                     "42703 at v",
+		`SELECT (SELECT max(w) FROM shop.t), (SELECT min(w) FROM shop.u)`:  "20|10",
+		`INSERT INTO kept SELECT w FROM shop.t`:                            "INSERT 0 2",
+		`CREATE TABLE c AS TABLE shop.t; SELECT sum(w) FROM c`:             "30",
+		`CREATE VIEW p AS SELECT w FROM shop.t`:                            "CREATE VIEW",
+		`CREATE MATERIALIZED VIEW m AS SELECT sum(w) FROM shop.t; TABLE m`: "30",
+		`EXPLAIN CREATE MATERIALIZED VIEW m AS SELECT v FROM shop.t`:       "42703 at v",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := startShop(t)
+			s.fill("v")
+			s.want(`CREATE TABLE kept (n bigint)`, "CREATE TABLE")
+			s.config.Sources = awaitFunc(func(context.Context) error {
+				s.fill("w")
+				return nil
+			})
+			s.wantOf(Request{SQL: script, AwaitSources: true}, want)
+		})
+	}
+}
+
+// TestMomentWaitsLongForItsOwnSource: only the sources that the first SELECT does not name get a brief wait.
+func TestMomentWaitsLongForItsOwnSource(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, txn := startShop(t), new(Transaction)
+		defer txn.End()
+		s.fill("v")
+		s.config.Sources = awaitFunc(func(ctx context.Context) error {
+			time.Sleep(2 * s.config.Limits.Wait)
+			return ctx.Err()
+		})
+		s.wantOf(Request{SQL: `TABLE shop.t LIMIT 0`, Transaction: txn, AwaitSources: true}, "SELECT 0")
+		s.wantOf(Request{SQL: `SELECT sum(v) FROM shop.t`, Transaction: txn, AwaitSources: true}, "30")
 	})
 }

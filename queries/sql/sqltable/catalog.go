@@ -48,6 +48,7 @@ type Catalog struct {
 
 	entries map[string]*entry // by the names in the statement; several of them may share one
 	missed  []sql.Name        // those for which Has has returned false
+	absent  []string          // see Absent
 	failure error             // of the resolver, if it has no SQLSTATE
 }
 
@@ -88,6 +89,9 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		e.whole, err = e.found.With(r.Given)
 	}
 	if err != nil {
+		if state := sqlstate.As(err); state != nil && state.NoSuchTable || fault.KindOf(err) == fault.Unavailable {
+			c.absent = append(c.absent, name)
+		}
 		if sqlstate.As(err) == nil {
 			c.failure, err = err, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "%v", err)
 		}
@@ -122,6 +126,17 @@ func (c *Catalog) Has(n sql.Name) bool {
 	}
 	return !missing
 }
+
+// Found returns the tables that have been looked up, in any order.
+func (c *Catalog) Found() (tables []*Definition) {
+	for _, e := range c.entries {
+		tables = append(tables, e.whole)
+	}
+	return tables
+}
+
+// Absent returns the names that have been looked up, and whose tables do not exist or are not ready.
+func (c *Catalog) Absent() []string { return c.absent }
 
 // Warnings returns the Clash of each table that has been looked up, sorted.
 func (c *Catalog) Warnings() (texts []string) {
