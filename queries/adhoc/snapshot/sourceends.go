@@ -92,7 +92,7 @@ func (r *Reader) sourceEnds(run Run, notices *Notices) (map[string]log.Offset, e
 				return nil, errMomentLost(fmt.Sprintf("the columns of table %q have changed", t.topic.Name))
 			}
 			r.addSourceCause(e)
-			e.lasts = e.lasts || m != nil && m.kept != nil // its cut stays the same
+			e.lasts = e.lasts || m != nil && m.patience.Past // earlier statements have read at its cut
 			return nil, e
 		}
 	}

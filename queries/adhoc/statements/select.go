@@ -278,6 +278,9 @@ func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snap
 			return err
 		}
 		e.leave()
+		if kept := e.keptMoment(); kept != nil { // this statement has chosen it, and nothing has been read at it
+			kept.Release()
+		}
 		if err := reader.AwaitComplete(ctx, run, until); err != nil {
 			return err
 		}

@@ -364,3 +364,20 @@ func TestMomentWaitsLongForItsOwnSource(t *testing.T) {
 		s.wantOf(Request{SQL: `SELECT sum(v) FROM shop.t`, Transaction: txn, AwaitSources: true}, "30")
 	})
 }
+
+// TestFirstSelectWaitsForABackfill: a transaction can take a later moment as long as it has read nothing.
+func TestFirstSelectWaitsForABackfill(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, first, later := startShop(t), new(Transaction), new(Transaction)
+		defer first.End()
+		defer later.End()
+		s.fill("v")
+		s.describe(tableT, store.Following, "v", "v")
+		s.commit()
+		s.wantOf(Request{SQL: `SELECT 1`, Transaction: later}, "1")
+		time.AfterFunc(time.Second, func() { s.fill("v") })
+		s.wantOf(Request{SQL: `SELECT sum(v) FROM shop.t`, Transaction: first}, "30")
+		s.wantOf(Request{SQL: `SELECT sum(v) FROM shop.t`, Transaction: later}, "55000")
+	})
+}
