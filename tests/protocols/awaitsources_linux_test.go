@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
@@ -126,4 +128,70 @@ func (c followers) checkFailures(t *testing.T, admin *nodetest.Client) {
 	c.want(t, 2, "TABLE total", "17")
 	c.database.Crash(t)
 	c.want(t, 2, "TABLE total", "SQLSTATE 55000")
+}
+
+// TestAwaitMigrations changes tables in Postgres, and at once reads them in sessions that are already open.
+func TestAwaitMigrations(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := startFollowers(t)
+	c.database.Query(t, `GRANT CREATE ON SCHEMA public TO app; SET ROLE app; CREATE TABLE t (id int PRIMARY KEY);
+		INSERT INTO t SELECT generate_series(1, 5000)`)
+	admin := nodetest.Dial(t, c.urls[0])
+	admin.MustPost(t, "/sources", map[string]any{
+		"name": "shop", "postgres": "db", "schemas": []string{"public"}, "except": []string{"other"},
+	})
+	c.want(t, 0, "SELECT count(*) FROM shop.t", "5000")
+	admin.MustPost(t, "/queries", map[string]any{
+		"name": "passed", "source": map[string]any{"topic": "shop.t", "table": true},
+	})
+	var sessions [3]*pgconn.PgConn
+	for i := range sessions {
+		address := fmt.Sprintf("host=127.0.0.1 port=%d user=ann sslmode=disable leat.await_sources=yes", c.sqlPort+i)
+		session, err := pgconn.Connect(nodetest.Deadline(t), address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer session.Close(t.Context())
+		sessions[i] = session
+	}
+	const all, repeatable = "SELECT * FROM shop.t WHERE id = 1", "BEGIN ISOLATION LEVEL REPEATABLE READ; "
+	for i, step := range [][3]string{
+		{"ALTER TABLE t ADD a int DEFAULT 7", all, "[[1 7]]"},
+		{"ALTER TABLE t RENAME a TO b", "SELECT b FROM shop.t WHERE id = 1", "[[7]]"},
+		{"ALTER TABLE t ALTER b TYPE text USING b || 'x'", all, "[[1 7x]]"},
+		{"ALTER TABLE t DROP b", all, "[[1]]"},
+		{"ALTER TABLE t ADD c int DEFAULT 8", repeatable + all, "[[1 8]]"},
+		{"ALTER TABLE t RENAME c TO d", repeatable + "SELECT max(d) FROM shop.t", "[[8]]"},
+		{"ALTER TABLE t ADD e int DEFAULT 9", "CREATE MATERIALIZED VIEW m AS SELECT max(e) FROM shop.t; TABLE m", "[[9]]"},
+		{"ALTER TABLE t DROP d", "PREPARE p AS " + all + "; EXECUTE p; EXECUTE p; EXECUTE p", "[[1 9]]"},
+		{"SELECT 1", "TABLE shop.missing", "SQLSTATE 42P01"},
+		{"SET ROLE app; CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (3)", "TABLE shop.u", "[[3]]"},
+		{"ALTER TABLE t ADD f int DEFAULT 2", "EXECUTE p", "[[1 9 2]]"},
+		{"SELECT 1", "SELECT * FROM passed WHERE id = 1", "[[1 9 2]]"},
+		{"ALTER TABLE t RENAME f TO g", "SELECT g FROM passed WHERE id = 1", "[[2]]"},
+		{"ALTER TABLE t ADD h int DEFAULT 5", "SELECT * FROM passed WHERE id = 1", "[[1 9 2 5]]"},
+		{"ALTER TABLE t ALTER e TYPE bigint USING e + 1", "TABLE m", "[[10]]"},
+	} {
+		c.database.Query(t, step[0])
+		session := sessions[i%3]
+		results, err := session.Exec(nodetest.Deadline(t), step[1]).ReadAll()
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprintf("%s", results[len(results)-1].Rows)
+		}
+		if !strings.Contains(got, step[2]) {
+			t.Errorf("after %s, %s gives %s, want %s", step[0], step[1], got, step[2])
+		}
+		if _, err := session.Exec(nodetest.Deadline(t), "ROLLBACK").ReadAll(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// With the extended protocol, the columns and the types of the parameters are fixed before the execution.
+	c.database.Query(t, "ALTER TABLE u ALTER id TYPE text USING 'k' || id, ADD n int DEFAULT 4")
+	r := sessions[0].ExecParams(nodetest.Deadline(t), "SELECT * FROM shop.u WHERE id = $1", [][]byte{[]byte("k3")},
+		nil, nil, nil).Read()
+	if got := fmt.Sprintf("%s", r.Rows); r.Err != nil || got != "[[k3 4]]" {
+		t.Errorf("a statement with a parameter gives %s, %v", got, r.Err)
+	}
 }
