@@ -64,16 +64,17 @@ func (w *writer) eachPresent(
 	})
 }
 
-// checkKey notes the first ambiguous key among the rows that the statement reads or proposes for a write.
+// checkKey notes a key for the warning, among the rows that the statement changes or proposes. Any of them may collide
+// with a stored one, as 'b' does with 'b ', so each counts. One that is ambiguous by itself is the better example.
 func (w *writer) checkKey(cells []codecs.Value) {
-	if w.checksKeys && w.ambiguous == nil && w.table.HasAmbiguousKey(cells) {
+	if w.checksKeys && (w.ambiguous == nil || w.table.HasAmbiguousKey(cells)) {
 		w.ambiguous = w.table.RecordKey(cells)
 	}
 }
 
 func (w *writer) warnOfAmbiguousKey() {
 	if w.ambiguous != nil {
-		w.warn(fmt.Sprintf("the key %s is ambiguous in the records of %q, so its row may be confused with another or "+
+		w.warn(fmt.Sprintf("the key %q may be ambiguous in the records of %q, so a row may be lost at compaction or "+
 			"stored twice; when all nodes are upgraded, copy the rows to a new table with INSERT … SELECT",
 			shownKey(string(w.ambiguous)), w.table.Name))
 	}

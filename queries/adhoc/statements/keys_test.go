@@ -87,10 +87,16 @@ func TestTopicsKeepTheirRecordKeys(t *testing.T) {
 		c.After05 = func(context.Context) bool { return upgraded.Load() }
 	})
 	n.run()
-	const warning = `; the key 1 is ambiguous in the records of "old"…`
+	const warning = `; the key "1" may be ambiguous in the records of "old"…`
+	n.want(`CREATE TABLE padded (k bpchar PRIMARY KEY); INSERT INTO padded VALUES ('a'), ('b ')`,
+		`INSERT 0 2; the key "b " may be…`)
+	n.want(`CREATE TABLE sized (k char(2) PRIMARY KEY); INSERT INTO sized VALUES ('b ')`, "INSERT 0 1")
 	n.want(`CREATE TABLE old (k jsonb PRIMARY KEY); INSERT INTO old VALUES ('"1"')`, "INSERT 0 1"+warning)
 	upgraded.Store(true)
-	n.want(`ALTER TABLE old ADD n int; INSERT INTO old VALUES ('2'), ('"a"')`, "INSERT 0 2")
+	n.want(`ALTER TABLE old ADD n int; INSERT INTO old VALUES ('2'), ('"a"')`, `INSERT 0 2; the key "2" may be…`)
+	n.want(`INSERT INTO padded VALUES ('b') ON CONFLICT DO NOTHING`, `INSERT 0 1; the key "b" may be…`)
+	n.want(`INSERT INTO old VALUES ('1')`, "INSERT 0 1"+warning)
+	n.want(`DELETE FROM old WHERE k = '1'; INSERT INTO old VALUES ('"1"')`, "INSERT 0 1"+warning)
 	n.want(`DELETE FROM old WHERE k = '"1"'`, "DELETE 1"+warning)
 	n.want(`CREATE TABLE fresh (k jsonb PRIMARY KEY); ALTER TABLE fresh ADD n int; INSERT INTO fresh VALUES ('1'), ('"1"');
 		CREATE TABLE same (k jsonb PRIMARY KEY) WITH (topic = 'fresh'); DELETE FROM same WHERE k = '"1"'`, "DELETE 1")

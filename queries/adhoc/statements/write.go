@@ -51,7 +51,7 @@ type attempt struct {
 	// replaced is a notice about rows that replace others. The client gets it only if the records are stored.
 	replaced string
 	warns    bool // replaced is a warning
-	// ambiguous is a record key for which Definition.HasAmbiguousKey is true, or nil.
+	// ambiguous is the record key that the warning about ambiguous keys shows, or nil if there is no warning.
 	ambiguous []byte
 }
 
