@@ -154,8 +154,19 @@ func (r *reader) command(node *ast.Node) any {
 	case *ast.Node_CopyStmt:
 		return r.copyFrom(n.CopyStmt)
 	}
-	r.refuse(0, r.verb(), insteadOfStatement(node))
+	r.refuse(0, r.verb()+formOf(node), insteadOfStatement(node))
 	return nil
+}
+
+// formOf returns what has to follow the verb of a refused statement, because other statements begin with that too.
+func formOf(node *ast.Node) string {
+	switch node.Node.(type) {
+	case *ast.Node_RenameStmt:
+		return " … RENAME"
+	case *ast.Node_AlterObjectSchemaStmt:
+		return " … SET SCHEMA"
+	}
+	return ""
 }
 
 // verb returns the words that name the kind of the statement, such as "CREATE INDEX".

@@ -2,6 +2,7 @@ package statements
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -201,4 +202,17 @@ func TestShowCreateRecreates(t *testing.T) {
 	n.want(`SHOW CREATE TABLE missing`, "42P01 at missing")
 	n.want(`SHOW CREATE TABLE s, v`, "42601 at SHOW")
 	n.want(`SHOW CREATE TABLE s s`, "42601 at s")
+}
+
+func TestRefusalNamesTheFormOfAlterTable(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	for action, form := range map[string]string{
+		"RENAME TO u": "RENAME", "RENAME a TO b": "RENAME", "RENAME CONSTRAINT a TO b": "RENAME", "SET SCHEMA s": "SET SCHEMA",
+	} {
+		_, err := n.Run(t.Context(), Request{SQL: "ALTER TABLE t " + action})
+		if want := "ALTER TABLE … " + form + " is not supported"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s gives %v, want %s", action, err, want)
+		}
+	}
 }
