@@ -15,6 +15,7 @@ func (r releases) beside05(ctx context.Context) bool {
 }
 
 func errRecordsBeside05() error {
-	return fault.New(fault.Unavailable, "not_ready", "release 0.5 has no generated columns, no bad_records and no formats "+
-		"text and csv, and not all nodes are known to have a later one: finish the upgrade of the cluster first")
+	return fault.New(fault.Unavailable, "not_ready", "release 0.5 has no generated columns, no bad_records, no formats "+
+		"text and csv, and no unambiguous record keys for jsonb and bpchar, and not all nodes are known to have a later "+
+		"one: finish the upgrade of the cluster first")
 }
