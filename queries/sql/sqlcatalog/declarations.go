@@ -216,7 +216,7 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 // hasCanonicalKeys returns CanonicalKeys for a table. All tables over a topic have to give a row the same record key,
 // so a stored declaration decides if there is one. A topic that exists without one may have records with any keys.
 func (c *Catalog) hasCanonicalKeys(given *sqltable.Definition, topicExists bool) (bool, error) {
-	if !topicExists && !given.CanonicalKeys {
+	if given.Key == nil || !topicExists && !given.CanonicalKeys {
 		return false, nil
 	}
 	docs, err := c.config.Docs.Docs(bus.MetaShard, declarationPrefix)
