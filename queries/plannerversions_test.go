@@ -116,6 +116,21 @@ func TestViewsKeepTheRulesOfTheirPlanner(t *testing.T) {
 	}
 }
 
+// TestDigitsInJSONBOfSource has two numbers with the same nearest float. The views read the same records.
+func TestDigitsInJSONBOfSource(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const statement = "SELECT count(DISTINCT j) AS n FROM shop.t"
+		s := newSourceScene(t, idKey, idColumn, store.Column{Name: "j", Type: store.JSON, Declared: "jsonb"})
+		s.create(sqlSpec("q", statement))
+		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 4 })
+		s.create(sqlSpec("fresh", statement))
+		s.commit(`1={"id":1,"j":[0.33333333333333333333]}`, `2={"id":2,"j":[0.33333333333333333334]}`)
+		s.wantTable("q", `{"n":1}`)
+		s.wantTable("fresh", `{"n":2}`)
+	})
+}
+
 // TestStateThatDoesNotFitItsPlan gives views the plans that they would get if a rule did not depend on the version.
 func TestStateThatDoesNotFitItsPlan(t *testing.T) {
 	const misfit = "does not fit its plan (%s"

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
+	"leat/codecs/exact"
 )
 
 // AppendReadings appends the values that the key may give to the fields of a row at some paths. Each reading is one
@@ -27,6 +28,9 @@ func (k Key) AppendReadings(dst []codecs.Value, paths []codecs.Path) (readings [
 		return dst, true
 	case len(paths) == 1:
 		if v, is := scalarOf(k.text); is && k.form == plain {
+			if k.exact {
+				v = exact.Numbers(v)
+			}
 			dst = append(dst, v)
 		}
 		fits = k.form != plain || utf8.ValidString(k.text) && (k.text == "" || k.text[0] != 0)

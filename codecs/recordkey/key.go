@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"leat/codecs"
+	"leat/codecs/exact"
 	"leat/codecs/internal/jsontext"
 )
 
@@ -16,6 +17,7 @@ type Key struct {
 	text  string       // as it is stored
 	value codecs.Value // text itself if it has no structure
 	form  form
+	exact bool // see Exact
 }
 
 // form says how much the text of a key tells about the types of its values.
@@ -39,6 +41,12 @@ func (k Key) IsPlain() bool { return k.form == plain }
 
 // HasMembers reports whether the key names its fields, as the keys of Kafka Connect do.
 func (k Key) HasMembers() bool { return k.value.Kind == codecs.Object }
+
+// Exact returns the key with the long numbers in its name and its readings as decimals, see exact.Numbers.
+func (k Key) Exact() Key {
+	k.value, k.exact = exact.Numbers(k.value), true
+	return k
+}
 
 // AppendName appends a text that is the same for all keys with the same value. A key without structure is its own name,
 // so 1 and 01 are different keys.

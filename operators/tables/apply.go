@@ -89,7 +89,7 @@ func (t *Table) upsert(r *record) (reason string) {
 	reason = t.computeKey(r, patched)
 	var waiting *carryover
 	if r.kind == insertion && r.key.Exists() {
-		r.oldKey = keyInHeader(r.Batch, r.row, debezium.OldKeyHeader)
+		r.oldKey = t.reader.keyInHeader(r.Batch, r.row, debezium.OldKeyHeader)
 	}
 	if unchanged != nil {
 		waiting = t.inherit(r, unchanged)

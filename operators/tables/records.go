@@ -25,6 +25,8 @@ type Records struct {
 	OfSource bool
 	// Rewritten says that a row is deleted if its member debezium.DeletedMember is true.
 	Rewritten bool
+	// ExactKeys says that all digits of the numbers in the keys of records count, see recordkey.Key.Exact.
+	ExactKeys bool
 	// Rows makes a decoder for further fields of the rows, and Envelopes one for members of the envelope. The second
 	// result is the same decoder if it has to be prepared.
 	Rows, Envelopes func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)
@@ -151,16 +153,23 @@ func (r *reader) key(b *dataflow.Batch, row int) recordkey.Key {
 	if row >= len(b.RecordKeys) {
 		return recordkey.Key{}
 	}
-	return r.keys.Read(b.RecordKeys[row])
+	return r.withDigits(r.keys.Read(b.RecordKeys[row]))
+}
+
+func (r *reader) withDigits(key recordkey.Key) recordkey.Key {
+	if r.ExactKeys {
+		return key.Exact()
+	}
+	return key
 }
 
 // keyInHeader returns the key of another record that a header of a record has.
-func keyInHeader(b *dataflow.Batch, row int, name string) recordkey.Key {
+func (r *reader) keyInHeader(b *dataflow.Batch, row int, name string) recordkey.Key {
 	if row >= len(b.Headers) || len(b.Headers[row]) == 0 {
 		return recordkey.Key{}
 	}
 	if text, ok := b.Headers[row].Get([]byte(name)); ok {
-		return recordkey.Parse(string(text))
+		return r.withDigits(recordkey.Parse(string(text)))
 	}
 	return recordkey.Key{}
 }

@@ -89,7 +89,7 @@ func (p *routed) prepare(r *record, e *edit) (plain bool) {
 		return p.prepareDeletion(r, e)
 	case p.reader.mayHaveUnchanged(r.Batch, r.row), p.looksWithdrawn(r), p.computeKey(r, false) != "",
 		len(p.before) > 0 && !bytes.Equal(p.before, p.key),
-		r.kind == insertion && keyInHeader(r.Batch, r.row, debezium.OldKeyHeader).Exists():
+		r.kind == insertion && p.reader.keyInHeader(r.Batch, r.row, debezium.OldKeyHeader).Exists():
 		return false
 	}
 	from := len(p.texts)
@@ -100,7 +100,7 @@ func (p *routed) prepare(r *record, e *edit) (plain bool) {
 
 // prepareDeletion is prepare for a record that deletes a row. It follows Table.delete and Table.deletedBy.
 func (p *routed) prepareDeletion(r *record, e *edit) (plain bool) {
-	if keyInHeader(r.Batch, r.row, debezium.NewKeyHeader).Exists() {
+	if p.reader.keyInHeader(r.Batch, r.row, debezium.NewKeyHeader).Exists() {
 		return false
 	}
 	if p.ByRecord {

@@ -222,7 +222,7 @@ func (t *Table) depart(r *record, old version) {
 	if len(old.cells) == 0 {
 		return
 	}
-	newKey := keyInHeader(r.Batch, r.row, debezium.NewKeyHeader)
+	newKey := t.reader.keyInHeader(r.Batch, r.row, debezium.NewKeyHeader)
 	if !newKey.Exists() {
 		return
 	}

@@ -174,7 +174,7 @@ func (v *Versions) row(s *versions, b, rows *dataflow.Batch, row int) *dataflow.
 		for c, value := range values {
 			rows.Columns.Cols[c].Set(row, value)
 		}
-		v.noteUnchanged(s, &e, keyInHeader(b, row, debezium.OldKeyHeader))
+		v.noteUnchanged(s, &e, s.reader.keyInHeader(b, row, debezium.OldKeyHeader))
 	}
 	s.edits = append(s.edits, e)
 	return rows

@@ -99,14 +99,20 @@ func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) { return s.Dec
 
 // DecoderOf makes a decoder for other members of the records.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
-	if !s.convertsColumns() {
+	var d codecs.Decoder
+	var framed codecs.FramedDecoder
+	plain := func(read []codecs.Path) (rows codecs.Decoder) {
+		rows, framed = s.rowDecoder(read)
+		return rows
+	}
+	switch {
+	case s.convertsColumns():
+		d = s.sqlTable.Decoding(plain, paths, s.columnZone)
+	case s.exactPaths() != nil:
+		d = s.sqlTable.Exact(plain(paths), paths)
+	default:
 		return s.rowDecoder(paths)
 	}
-	var framed codecs.FramedDecoder
-	d := s.sqlTable.Decoding(func(read []codecs.Path) (plain codecs.Decoder) {
-		plain, framed = s.rowDecoder(read)
-		return plain
-	}, paths, s.columnZone)
 	if framed == nil {
 		return d, nil
 	}

@@ -107,6 +107,8 @@ func (s *source) describe() Source {
 	d.Paths, d.Meta = arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta)
 	if d.convertsColumns() { // which records are refused depends on the columns that are read
 		d.FormatID += " as " + d.sqlTable.Signature(d.Paths)
+	} else if d.exactPaths() != nil { // a spec gets other cells from the same records
+		d.FormatID += " with all digits"
 	}
 	d.EventTime, d.isTable, d.gained = l.at(s.eventTime), s.table != nil || s.versioned, map[int]string{}
 	for i := range d.Meta {

@@ -52,6 +52,14 @@ func (p *Plan) NeedsAfter05() bool {
 // convertsColumns reports whether the decoder gives the values the types of SQL.
 func (s *Source) convertsColumns() bool { return s.sqlTable != nil && s.described == nil }
 
+// exactPaths returns those of Paths at which SQL reads the numbers in jsonb with all their digits.
+func (s *Source) exactPaths() []codecs.Path {
+	if s.sqlTable == nil {
+		return nil
+	}
+	return s.sqlTable.ExactPaths(s.Paths)
+}
+
 // ReadsTable reports whether the source has the rows of a table of SQL, with values of the types of its columns.
 func (s *Source) ReadsTable(d *sqltable.Definition) bool {
 	return s.sqlTable == d && s.convertsColumns()

@@ -30,6 +30,7 @@ func (p *stage) records(source int) tables.Records {
 	if d := from.sqlTable; d != nil { // the rows of a table must not depend on the columns that a statement reads
 		c := d.ColumnAt(codecs.NewPath(member))
 		r.Rewritten = c == nil || c.Inferred || d.HasSchema
+		r.ExactKeys = d.HasExactKeys()
 	}
 	if f := from.Format; f != nil && r.Rewritten {
 		_, err := f.TypeAt(codecs.NewPath(member))

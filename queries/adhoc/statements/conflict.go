@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/exact"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltype"
 )
 
 // upsert is one attempt of an INSERT with ON CONFLICT. It collects the proposed rows, looks up their keys, and computes
@@ -221,7 +223,7 @@ func (u *upsert) evaluate(ctx context.Context, update bound, take func([]codecs.
 			if !exists || updated[p.key] {
 				continue
 			}
-			if !yield(slices.Concat(old, p.row, []codecs.Value{codecs.IntValue(int64(i))})) {
+			if !yield(u.conflictRow(old, p.row, i)) {
 				return
 			}
 			updated[p.key] = p.updated != nil
@@ -243,6 +245,18 @@ func (u *upsert) evaluate(ctx context.Context, update bound, take func([]codecs.
 		}
 	}
 	return nil
+}
+
+// conflictRow returns a row of sql.ConflictTable. Its parts are results of other SELECTs, in which the long numbers of
+// jsonb may have become floats.
+func (u *upsert) conflictRow(old, proposed []codecs.Value, number int) []codecs.Value {
+	row := slices.Concat(old, proposed, []codecs.Value{codecs.IntValue(int64(number))})
+	for i, c := range u.columns {
+		if c.Type.Base == sqltype.JSONB {
+			row[i], row[len(old)+i] = exact.Numbers(old[i]), exact.Numbers(proposed[i])
+		}
+	}
+	return row
 }
 
 // apply adds the records.

@@ -17,9 +17,11 @@ import (
 func TestKeysAreEqualAsInSQL(t *testing.T) {
 	t.Parallel()
 	const long = "0.12345678901234567890123"
+	const longArrays = `{` + long + `}={` + long + `0}|{` + long + `4}|{0.12345678901234568}`
 	for name, values := range map[string]string{
 		"jsonb": `1=1.0=1e0|"1"|"01"|true|"true"|1.5=1.50|"1.5"|"a"|""|[1]=[1.0]|"[1]"|{"k":1}|{"k":"1"}|{"k":{"k":1}}|` +
-			`{"a":1,"b":2}={"b":2.0,"a":1}|{"schema":null,"payload":1}|` + long + `|"` + long + `"`,
+			`{"a":1,"b":2}={"b":2.0,"a":1}|{"schema":null,"payload":1}|` + long + `|"` + long + `"|` +
+			long + `4|{"id":` + long + `}|{"id":` + long + `4}|[` + long + `]|[` + long + `4]|0.12345678901234568`,
 		"bpchar":     `a=a =a  | a|= |1=1 `,
 		"char(4)":    `a=a | a|`,
 		"text":       `a|a |1|01|1.0||[1]|[1.0]`,
@@ -31,9 +33,9 @@ func TestKeysAreEqualAsInSQL(t *testing.T) {
 		"bytea":      `\x|\x00|a=\x61`,
 		"bpchar[]":   `{a}={"a "}|{a,NULL}|{}`,
 		"interval[]": `{1 day}={24 hours}|{1 hour}`,
-		"numeric[]":  `{1}={1.0}|{NaN}|{{1}}|{` + long + `}`,
+		"numeric[]":  `{1}={1.0}|{NaN}|{{1}}|` + longArrays,
 		"float8[]":   `{0}={-0}|{NaN}|{1}`,
-		"jsonb[]":    `{1}={1.0}|{"\"1\""}`,
+		"jsonb[]":    `{1}={1.0}|{"\"1\""}|` + longArrays,
 	} {
 		for _, key := range []string{"k", "k, other"} {
 			t.Run(name+" "+key, func(t *testing.T) {

@@ -10,7 +10,7 @@ package rules
 type Version int
 
 // Newest is the version for new views, and for statements that run once.
-const Newest = 4
+const Newest = 5
 
 // Fallback returns the version to try next for a new statement that v refuses, or 0 if there is none. Version 4 tells
 // enums and citext from text, which must not make a statement invalid. Version 3 adds operators, which must not take a
@@ -46,3 +46,8 @@ func (v Version) RanksComparisons() bool { return v >= 3 }
 // ComparesUserTypes reports whether the enums and the citext of a source are compared as in Postgres. Otherwise they
 // are plain text. See sqltype.UserType.
 func (v Version) ComparesUserTypes() bool { return v >= 4 }
+
+// KeepsDigits reports whether the numbers in stored jsonb and in the keys of records are compared by all their digits.
+// Otherwise those with a fraction are compared as floats. The operators are the same, but the keys in their state
+// differ. See sqltable/digits.go.
+func (v Version) KeepsDigits() bool { return v >= 5 }

@@ -101,6 +101,10 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		served := *e.whole
 		served.Topic, served.Changes, e.whole = ViewPrefix+w.Name, false, &served
 	}
+	if !c.Planner().KeepsDigits() {
+		rounding := *e.whole
+		rounding.Rounds, e.whole = true, &rounding
+	}
 	e.table = c.tableOf(e.whole)
 	for _, other := range c.entries {
 		if other.found.Kind == e.found.Kind && other.found.Name == e.found.Name && other.given == e.given {

@@ -15,7 +15,7 @@ import (
 )
 
 // The decoder of a table checks and converts each column of a batch, so that expressions read plain fields. The table
-// of a source needs none, because its records have the notation of SQL already.
+// of a source needs only Exact, because its records have the notation of SQL already.
 
 // refusesNull reports whether no row has null in a column. A change in an envelope may lack any column.
 func (d *Definition) refusesNull(c *Column) bool {
@@ -58,7 +58,7 @@ func (d *Definition) RowType() *codecs.Type {
 // Decoder returns a decoder for the records of a table without a schema and an envelope.
 func (d *Definition) Decoder(paths []codecs.Path) codecs.Decoder {
 	if d.Described != nil {
-		return jsoncodec.NewTyped(paths, d.Described.Row)
+		return d.Exact(jsoncodec.NewTyped(paths, d.Described.Row), paths)
 	}
 	zone := time.UTC
 	if name := d.Option("time_zone"); name != "" {
@@ -75,10 +75,9 @@ func (d *Definition) Decoder(paths []codecs.Path) codecs.Decoder {
 // converting returns a decoder that gives the cells of another one the types of their columns. A record is refused if a
 // value at one of the paths does not fit.
 func (d *Definition) converting(plain codecs.Decoder, paths []codecs.Path, zone *time.Location) *decoder {
-	dec := &decoder{plain: plain, table: d}
+	dec := &decoder{plain: d.Exact(plain, paths), table: d}
 	for i, path := range paths {
-		within, _ := debezium.Column(path)
-		if c := d.ColumnAt(within); c != nil && !slices.Contains(path.Steps(), debezium.AsSent) {
+		if c := d.convertedAt(path); c != nil {
 			dec.columns = append(dec.columns, d.conversionOf(c, i, zone))
 		}
 	}
@@ -104,8 +103,8 @@ func (d *Definition) Signature(paths []codecs.Path) string {
 		if c.Generated != "" {
 			parts = append(parts, fmt.Sprintf("%q as %q of %q", c.Name, c.Generated, d.Stored().Signature(d.Stored().paths())))
 		}
-		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull,
-			c.keepsNumbers, c.isEventTime, c.unit))
+		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull,
+			c.keepsNumbers, d.keepsDigits(c.Column), c.isEventTime, c.unit))
 	}
 	slices.Sort(parts)
 	return fmt.Sprintf("%q %q %s", d.Name, d.Option("time_zone"), strings.Join(parts, ", "))

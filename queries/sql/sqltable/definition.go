@@ -78,6 +78,8 @@ type Definition struct {
 	Described *spec.SourceTable `json:"-"`
 	// Origins is sql.Table.Origins. It is not stored, because it affects only warnings.
 	Origins map[string]sqltype.Origin `json:"-"`
+	// Rounds is set for a query whose planner lacks rules.Version.KeepsDigits.
+	Rounds bool `json:"-"`
 	// Clash is a warning that the name by which the table has been found belongs to both a query and a topic.
 	Clash string `json:"-"`
 }

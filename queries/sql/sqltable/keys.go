@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/codecs/exact"
 	"leat/codecs/recordkey"
 	"leat/codecs/temporal"
 	"leat/queries/expr"
@@ -62,6 +63,9 @@ func keyPart(t sqltype.Type, v codecs.Value, canonical bool) codecs.Value {
 	} else if canonical {
 		v = scalar.KeyValue(t, v)
 	}
+	if canonical && t.Base == sqltype.JSONB {
+		v = exact.Numbers(v) // as it will be read from the record
+	}
 	if v.Kind != codecs.String && v.Kind != codecs.Int {
 		v, _, _ = codecs.DecodeKey(codecs.AppendKey(nil, v)) // AppendKey returns a valid key
 	}
@@ -75,7 +79,7 @@ func keyPart(t sqltype.Type, v codecs.Value, canonical bool) codecs.Value {
 // NeedsCanonicalKeys reports whether CanonicalKeys makes a difference for the types of the key.
 func (d *Definition) NeedsCanonicalKeys() bool {
 	return slices.ContainsFunc(d.Columns, func(c Column) bool {
-		return slices.Contains(d.Key, c.Name) && (c.Type.Is(sqltype.JSONB) || c.comparedAs(0) != nil)
+		return slices.Contains(d.Key, c.Name) && (c.Type.Base == sqltype.JSONB || c.comparedAs(0) != nil)
 	})
 }
 

@@ -1,0 +1,69 @@
+package statements
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"leat/queries"
+	"leat/queries/querytest"
+)
+
+// thirds writes out $A and $B, two numbers with the same nearest float.
+var thirds = strings.NewReplacer("$A", "0.33333333333333333333", "$B", "0.33333333333333333334").Replace
+
+// TestStoredJSONBKeepsItsDigits has the results of Postgres.
+func TestStoredJSONBKeepsItsDigits(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(thirds(`CREATE TABLE t (id int PRIMARY KEY, j jsonb, list jsonb[]);
+		CREATE MATERIALIZED VIEW v AS SELECT j, count(*) AS n FROM t GROUP BY j;
+		INSERT INTO t VALUES (1, '$B', '{$A}'), (2, '$A', '{$B}'), (3, '{"a":[$B]}', '{$A}'), (4, '{"a":[$A]}', NULL)`),
+		"INSERT 0 4")
+	for _, c := range [][2]string{
+		{`SELECT id FROM t WHERE j = '$A'`, "2"},
+		{`SELECT id FROM t WHERE id = 1 AND j = '$B'`, "1"},
+		{`SELECT id FROM t WHERE j @> '{"a":[$A]}' AND j->'a'->0 = '$A'`, "4"},
+		{`SELECT id FROM t WHERE list = '{$B}'`, "2"},
+		{`SELECT id FROM t ORDER BY j`, "2; 1; 4; 3"},
+		{`SELECT count(DISTINCT j), count(DISTINCT list) FROM t`, "4|2"},
+		{`SELECT count(*) FROM t a JOIN t b USING (j)`, "4"},
+		{`SELECT j FROM v ORDER BY j`, `$A; $B; {"a": [$A]}; {"a": [$B]}`},
+		{`SELECT n FROM v WHERE j = '{"a":[$B]}'`, "1"},
+		{`INSERT INTO t SELECT 3, j FROM t WHERE id = 4 ON CONFLICT (id) DO UPDATE SET list = NULL
+			WHERE t.j <> excluded.j AND excluded.j = '{"a":[$A]}'`, "INSERT 0 1"},
+		{`CREATE TABLE u (j jsonb PRIMARY KEY); INSERT INTO u SELECT DISTINCT j FROM t;
+			DELETE FROM u WHERE j IN ('$A', '{"a":[$B]}'); SELECT j FROM u ORDER BY j`, `$B; {"a": [$A]}`},
+	} {
+		n.want(thirds(c[0]), thirds(c[1]))
+	}
+}
+
+func TestJoinWithVersionsKeepsDigits(t *testing.T) {
+	t.Parallel()
+	start(t, Limits{}).want(thirds(`
+		CREATE TABLE p (k numeric[] PRIMARY KEY, at timestamptz, price int) WITH (event_time = 'at');
+		CREATE TABLE o (k numeric[], at timestamptz) WITH (event_time = 'at');
+		INSERT INTO p VALUES ('{$A}', '2020-01-01', 1), ('{$B}', '2020-01-01', 20), ('{$B1}', '2020-01-01', 300);
+		DELETE FROM p WHERE price = 20;
+		INSERT INTO o SELECT k::numeric[], now() + interval '1 hour' FROM unnest(ARRAY['{$A}', '{$B}', '{$B1}']) AS k;
+		SELECT sum(price) FROM o JOIN as_of(p, o.at) USING (k)`), "301; topic…")
+}
+
+// TestEarlierObjectsKeepRounding: the state of a view has rounded keys, and so have the deletions in a topic.
+func TestEarlierObjectsKeepRounding(t *testing.T) {
+	t.Parallel()
+	var upgraded atomic.Bool
+	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+		c.After05 = func(context.Context) bool { return upgraded.Load() }
+	})
+	n.run()
+	n.want(thirds(`CREATE TABLE t (j jsonb); CREATE MATERIALIZED VIEW old AS SELECT count(DISTINCT j) FROM t;
+		CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1); INSERT INTO keyed VALUES ('[$A]')`), "INSERT 0 1…")
+	n.produce("keyed", []byte("[0.3333333333333333]"), "")
+	upgraded.Store(true)
+	n.want(thirds(`CREATE MATERIALIZED VIEW fresh AS SELECT count(DISTINCT j) FROM t;
+		INSERT INTO t VALUES ('[$A]'), ('[$B]'); SELECT * FROM old, fresh`), "1|2")
+	n.want(`SELECT count(*) FROM keyed`, "0")
+}

@@ -1,0 +1,91 @@
+package sqltable
+
+import (
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/codecs/exact"
+	"leat/queries/sql/sqltype"
+)
+
+// A number in jsonb is a numeric, so all its digits count, whether it comes from a literal, a record or the key of a
+// record. JSON has no mark for decimals, so the reader of a table has to restore them.
+
+// keepsDigits reports whether the long numbers in a column are decoded as decimals. c may be nil.
+func (d *Definition) keepsDigits(c *Column) bool {
+	switch {
+	case c == nil || c.Type.Base != sqltype.JSONB:
+		return false
+	case slices.Contains(d.Key, c.Name) && d.Writable() == nil:
+		// Without CanonicalKeys, statements write rounded keys for the rows that they delete.
+		return d.CanonicalKeys
+	}
+	return !d.Rounds
+}
+
+// ExactPaths returns those of some paths at which Exact changes a decoder.
+func (d *Definition) ExactPaths(paths []codecs.Path) (found []codecs.Path) {
+	for _, path := range paths {
+		if d.keepsDigits(d.convertedAt(path)) {
+			found = append(found, path)
+		}
+	}
+	return found
+}
+
+// convertedAt returns the column whose values a decoder gives at a path, which may be within an envelope.
+func (d *Definition) convertedAt(path codecs.Path) *Column {
+	if slices.Contains(path.Steps(), debezium.AsSent) {
+		return nil
+	}
+	within, _ := debezium.Column(path)
+	return d.ColumnAt(within)
+}
+
+// Exact returns a decoder that gives the numbers in jsonb all their digits. plain decodes the paths.
+func (d *Definition) Exact(plain codecs.Decoder, paths []codecs.Path) codecs.Decoder {
+	dec := exactDecoder{plain: plain}
+	for i, path := range paths {
+		if d.keepsDigits(d.convertedAt(path)) {
+			dec.columns = append(dec.columns, i)
+		}
+	}
+	if dec.columns == nil {
+		return plain
+	}
+	return dec
+}
+
+type exactDecoder struct {
+	plain   codecs.Decoder
+	columns []int
+}
+
+// Decode implements codecs.Decoder.
+func (d exactDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
+	bad := d.plain.Decode(values, into)
+	for _, column := range d.columns {
+		cells := &into.Cols[column]
+		for row := range values {
+			cells.Set(row, exact.Numbers(cells.Value(row)))
+		}
+	}
+	return bad
+}
+
+// HasExactKeys reports whether the long numbers in the keys of records have to be read as decimals, as those in the key
+// of a row are.
+func (d *Definition) HasExactKeys() (has bool) {
+	for i := range d.Columns {
+		c := &d.Columns[i]
+		if !slices.Contains(d.Key, c.Name) {
+			continue
+		}
+		if c.Type.Base == sqltype.JSONB && !d.keepsDigits(c) {
+			return false
+		}
+		has = has || c.Type.Base == sqltype.JSONB || c.Type.Base == sqltype.Numeric && !d.Rounds
+	}
+	return has
+}
