@@ -62,7 +62,7 @@ func startOf(s *ast.SelectStmt) place {
 func (l *level) simple(s *ast.SelectStmt) (r result) {
 	input := l.fromList(s.FromClause)
 	l.rows, l.names, l.inputOrder = input.rows, input.names, input.order
-	l.clause = clause{name: "WHERE"}
+	l.clause = clause{name: "WHERE", guard: l.conflictGuard(s)}
 	l.filter(l.conditions(s.WhereClause))
 
 	l.windows.define(s.WindowClause)
@@ -125,7 +125,7 @@ func (l *level) selectList(s *ast.SelectStmt) []field {
 	isSet := s == l.statement && l.bound.isSet
 	l.clause = clause{name: "SELECT", aggregates: true, windows: true, sets: true}
 	if isSet && l.Conflicts != nil {
-		l.clause = clause{name: "DO UPDATE"}
+		l.clause = clause{name: "DO UPDATE", guard: l.conflictGuard(s)}
 	}
 	fields := l.targets(s.TargetList)
 	if isSet && len(l.sets)+len(l.windows.calls) > 0 { // release 0.5 accepts these, so they cannot be refused

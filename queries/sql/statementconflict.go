@@ -95,6 +95,15 @@ func (c *OnConflict) Rows(table Name, defaults Defaults) *Select {
 	return update.selecting(append(defaults.fill(c.values), &ast.Node{Node: &ast.Node_ColumnRef{ColumnRef: number}}), nil)
 }
 
+// conflictGuard returns the guard of a SELECT if it is that of DO UPDATE, and otherwise nil. Only the conflicts need
+// its subqueries, which must not fail for the rows that belong to other keys.
+func (l *level) conflictGuard(s *ast.SelectStmt) *guard {
+	if s != l.statement || l.Conflicts == nil {
+		return nil
+	}
+	return &guard{}
+}
+
 // conflicts binds Options.Conflicts. Its two rows are separate items, so a column without a table is ambiguous, as in
 // Postgres.
 func (l *level) conflicts(v *ast.RangeVar) from {
