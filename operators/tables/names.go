@@ -75,10 +75,14 @@ func (p *parser) keysFor(key recordkey.Key) (keys [][]byte, fits bool) {
 		clear(p.readings[len(p.KeyPaths):])
 		p.readings = p.readings[:len(p.KeyPaths)]
 	}
+	fits = fits || p.OneReading && key.HasMembers()
 	p.spelled, p.spellings = p.spelled[:0], p.spellings[:0]
 	for i := 0; i < len(p.readings); i += len(p.KeyPaths) {
 		from := len(p.spelled)
-		for _, v := range p.readings[i : i+len(p.KeyPaths)] {
+		for part, v := range p.readings[i : i+len(p.KeyPaths)] {
+			if p.KeyValue != nil {
+				v = p.KeyValue(part, v)
+			}
 			p.spelled = codecs.AppendKey(p.spelled, v)
 		}
 		if len(p.spelled)-from <= operators.MaxKeyBytes {

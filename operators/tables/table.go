@@ -27,8 +27,12 @@ type Config struct {
 	// FromRecordKey says that the key of a row depends on nothing but the key of its record, and ByRecord that it is
 	// the text of that key.
 	FromRecordKey, ByRecord bool
-	// OneReading says to try only the first reading of a record key, because 1 and "1" can both be keys of rows.
+	// OneReading says that the key of a row is any JSON value. Only the first reading of a record key is tried, because
+	// 1 and "1" can both be keys of rows.
 	OneReading bool
+	// KeyValue converts what a record key has for one of KeyPaths to the value that the row has. It may be nil, and has
+	// to be safe for concurrent use.
+	KeyValue func(part int, written codecs.Value) codecs.Value
 	// Withdrawable asks for a warning about records that seem to withdraw the rows of another query.
 	Withdrawable bool
 	// Partitions is the number of source partitions, which share the rows. Those of this table begin with First.

@@ -76,6 +76,9 @@ func (t *table) build(b *building) error {
 		c.KeyPaths = from.pathsAt(b.layout.all(t.keys))
 		c.OneReading = len(d.Key) == 1 && d.Column(d.Key[0]).Type.Is(sqltype.JSONB)
 	}
+	if from.sqlTable != nil {
+		c.KeyValue = from.sqlTable.KeyValues(c.KeyPaths)
+	}
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {

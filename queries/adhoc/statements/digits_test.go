@@ -51,6 +51,18 @@ func TestJoinWithVersionsKeepsDigits(t *testing.T) {
 		SELECT sum(price) FROM o JOIN as_of(p, o.at) USING (k)`), "301; topic…")
 }
 
+// TestDeletionWithoutItsRow: after compaction, the record of a deletion must not find the row of the nearest float.
+func TestDeletionWithoutItsRow(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(thirds(`CREATE TABLE t (k numeric PRIMARY KEY) WITH (partitions = 1);
+		INSERT INTO t VALUES (0.3333333333333333), ('NaN'), ($A); DELETE FROM t WHERE k = $A`), "DELETE 1")
+	if err := n.bus.Compact("t"); err != nil {
+		t.Fatal(err)
+	}
+	n.want(`SELECT k FROM t ORDER BY k`, "0.3333333333333333; NaN")
+}
+
 // TestEarlierObjectsKeepRounding: the state of a view has rounded keys, and so have the deletions in a topic.
 func TestEarlierObjectsKeepRounding(t *testing.T) {
 	t.Parallel()

@@ -13,7 +13,7 @@ import (
 )
 
 // TestKeysAreEqualAsInSQL: "|" separates different keys, and "=" the notations of one. Each key has one row in the table
-// and in a view, also after compaction, and a DELETE removes only that row.
+// and in a view, also after compaction, and a DELETE removes only that row, without a notice.
 func TestKeysAreEqualAsInSQL(t *testing.T) {
 	t.Parallel()
 	const long = "0.12345678901234567890123"
@@ -22,15 +22,17 @@ func TestKeysAreEqualAsInSQL(t *testing.T) {
 		"jsonb": `1=1.0=1e0|"1"|"01"|true|"true"|1.5=1.50|"1.5"|"a"|""|[1]=[1.0]|"[1]"|{"k":1}|{"k":"1"}|{"k":{"k":1}}|` +
 			`{"a":1,"b":2}={"b":2.0,"a":1}|{"schema":null,"payload":1}|` + long + `|"` + long + `"|` +
 			long + `4|{"id":` + long + `}|{"id":` + long + `4}|[` + long + `]|[` + long + `4]|0.12345678901234568`,
-		"bpchar":     `a=a =a  | a|= |1=1 `,
-		"char(4)":    `a=a | a|`,
-		"text":       `a|a |1|01|1.0||[1]|[1.0]`,
-		"float8":     `0=-0|NaN=nan|Infinity|-Infinity|1=1.0|1e300|0.1`,
-		"float4":     `0=-0|NaN|0.1|1e30`,
-		"numeric":    `1=1.00|0=-0.0|NaN|1e30=1000000000000000000000000000000.0|` + long + `=` + long + `0|` + long + `4`,
+		"bpchar":  `a=a =a  | a|= |1=1 `,
+		"char(4)": `a=a | a|`,
+		"text":    `a|a |1|01|1.0||[1]|[1.0]`,
+		"float8":  `0=-0|NaN=nan|Infinity|-Infinity|1=1.0|1e300|0.1`,
+		"float4":  `0=-0|NaN|0.1|1e30|2`,
+		"numeric": `1=1.00|0=-0.0|NaN|1e30=1000000000000000000000000000000.0|` + long + `=` + long + `0|` + long +
+			`4|0.12345678901234568`,
 		"interval":   `1 day=24 hours|1 month=30 days|0=1 day -24 hours`,
 		"timetz":     `12:00+01=12:00:00.0+01:00|11:00+00`,
-		"bytea":      `\x|\x00|a=\x61`,
+		"timestamp":  `2020-01-01|infinity|0044-03-15 BC|2020-01-01 12:00:00.5`,
+		"bytea":      `\x00|a=\x61|\x|b`,
 		"bpchar[]":   `{a}={"a "}|{a,NULL}|{}`,
 		"interval[]": `{1 day}={24 hours}|{1 hour}`,
 		"numeric[]":  `{1}={1.0}|{NaN}|{{1}}|` + longArrays,
@@ -60,25 +62,17 @@ func (n *node) checkKeys(of, key string, groups []string) {
 		n.want(fmt.Sprintf(`INSERT INTO t (k, id) VALUES ('%s', %d)`, notations[len(notations)-1], id), "INSERT 0 1")
 		sum += id
 	}
-	// After compaction, a scan may add a notice about the deletions of rows that it has not seen.
-	check := func(script, want string) {
-		n.t.Helper()
-		got, err := n.outcome(n.t.Context(), Request{SQL: script})
-		if got, _, _ = strings.Cut(got, "; topic "); got != want {
-			n.t.Errorf("%s gives %s (%v), want %s", script, got, err, want)
-		}
-	}
 	for id := range len(groups) - 1 {
 		want := fmt.Sprintf("%d|%d", len(groups)-id, sum)
-		check(`TABLE v`, want)
+		n.want(`TABLE v`, want)
 		if err := n.bus.Compact("t"); err != nil {
 			n.t.Fatal(err)
 		}
-		check(`SELECT count(*), sum(id) FROM t`, want)
-		check(fmt.Sprint(`DELETE FROM t WHERE id = `, id), "DELETE 1")
+		n.want(`SELECT count(*), sum(id) FROM t`, want)
+		n.want(fmt.Sprint(`DELETE FROM t WHERE id = `, id), "DELETE 1")
 		sum -= id
 	}
-	check(`SELECT id, v.n FROM t, v`, fmt.Sprint(len(groups)-1, "|1"))
+	n.want(`SELECT id, v.n FROM t, v`, fmt.Sprint(len(groups)-1, "|1"))
 }
 
 // TestTopicsKeepTheirRecordKeys: a table that release 0.5 may have written gets a warning instead of other keys.

@@ -2,6 +2,7 @@ package sqltable
 
 import (
 	"bytes"
+	"encoding/base64"
 	"slices"
 
 	"leat/codecs"
@@ -74,6 +75,49 @@ func keyPart(t sqltype.Type, v codecs.Value, canonical bool) codecs.Value {
 		return codecs.StringValue(v.Str)
 	}
 	return v
+}
+
+// KeyValues returns a function that reverses keyPart for the columns at some paths. Without it, a reader would take the
+// record key of NaN for that of another producer. It is nil if no column needs it.
+func (d *Definition) KeyValues(paths []codecs.Path) func(part int, written codecs.Value) codecs.Value {
+	types, needed := make([]sqltype.Type, len(paths)), false
+	for i, path := range paths {
+		c := d.ColumnAt(path)
+		if c != nil && (c.Type.IsFloat() || c.Type.Is(sqltype.Numeric) || c.Type.Is(sqltype.Bytea)) {
+			types[i], needed = c.Type, true
+		}
+	}
+	if !needed || d.Rounds || d.Writable() != nil {
+		return nil
+	}
+	return func(part int, written codecs.Value) codecs.Value { return valueInKey(types[part], written) }
+}
+
+// valueInKey returns the value of a type that a part of a record key stands for, or else that part.
+func valueInKey(t sqltype.Type, written codecs.Value) codecs.Value {
+	const floatDigits = 15 // a decimal with no more digits is written as a number
+	text := written.Str
+	switch {
+	case t.Is(sqltype.Bytea) && written.Kind == codecs.String:
+		if data, err := base64.StdEncoding.DecodeString(text); err == nil {
+			return codecs.BytesValue(string(data))
+		}
+		return written
+	case t.Is(sqltype.Float4) && written.IsNumber():
+		text = string(codecs.AppendJSON(nil, written))
+	case t.IsFloat() && written.IsNumber():
+		return codecs.FloatValue(written.AsFloat())
+	case !t.IsNumber() || written.Kind != codecs.String:
+		return written
+	case text != "NaN" && text != "Infinity" && text != "-Infinity":
+		if _, isNumber := codecs.ParseNumber(text); len(text) <= floatDigits || !isNumber {
+			return written
+		}
+	}
+	if v, err := t.Parse(text); err == nil {
+		return v
+	}
+	return written
 }
 
 // NeedsCanonicalKeys reports whether CanonicalKeys makes a difference for the types of the key.
