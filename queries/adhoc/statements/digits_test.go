@@ -72,7 +72,8 @@ func TestEarlierObjectsKeepRounding(t *testing.T) {
 	})
 	n.run()
 	n.want(thirds(`CREATE TABLE t (j jsonb); CREATE MATERIALIZED VIEW old AS SELECT count(DISTINCT j) FROM t;
-		CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1); INSERT INTO keyed VALUES ('[$A]')`), "INSERT 0 1…")
+		CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1); INSERT INTO keyed VALUES ('[$A]')`),
+		thirds("INSERT 0 1; the key [$A] is ambiguous…"))
 	n.produce("keyed", []byte("[0.3333333333333333]"), "")
 	upgraded.Store(true)
 	n.want(thirds(`CREATE MATERIALIZED VIEW fresh AS SELECT count(DISTINCT j) FROM t;

@@ -89,3 +89,15 @@ func (d *Definition) HasExactKeys() (has bool) {
 	}
 	return has
 }
+
+// hasLongNumberInKey reports whether jsonb in the key of a row has a number that a float would round.
+func (d *Definition) hasLongNumberInKey(row []codecs.Value) bool {
+	return slices.ContainsFunc(d.Key, func(name string) bool {
+		at := d.index(name)
+		if d.Columns[at].Type.Base != sqltype.JSONB {
+			return false
+		}
+		written := codecs.ArrayValue("[" + string(codecs.AppendJSON(nil, row[at])) + "]") // without the marks of decimals
+		return exact.Numbers(written) != written
+	})
+}

@@ -130,7 +130,7 @@ func (d *Definition) NeedsCanonicalKeys() bool {
 // HasAmbiguousKey reports whether the record key of a row may be that of a row with another key, or differ from that of
 // a row with an equal key.
 func (d *Definition) HasAmbiguousKey(row []codecs.Value) bool {
-	return !d.CanonicalKeys && d.AmbiguousKey(row) != nil
+	return !d.CanonicalKeys && (d.AmbiguousKey(row) != nil || d.hasLongNumberInKey(row))
 }
 
 // AmbiguousKey returns the record key that a row has without CanonicalKeys. It is nil if that makes no difference.
