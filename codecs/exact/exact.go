@@ -41,7 +41,7 @@ func number(v codecs.Value) (_ codecs.Value, rounded bool) {
 	return v, false
 }
 
-// isShortest is a quick test for the floats that programs write. If it is true, v equals its notation.
+// isShortest spares most floats the arithmetic of decimals. If it is true, v equals its notation.
 func isShortest(v codecs.Value) bool {
 	const exactIntegers = 1 << 53 // from here on, a float does not stand for its shortest digits
 	var written, shortest [32]byte
@@ -77,7 +77,7 @@ func inText(text string) string {
 			continue
 		}
 		var from int
-		if from, i = runAround(b, i); i-from < longRun {
+		if from, i = runAround(b, i); i-from < longRun || i < len(b) && b[i]|0x20 != 'e' && isUsual(b[from:i]) {
 			continue
 		}
 		if from > 0 && b[from-1] == '-' {

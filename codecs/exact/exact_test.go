@@ -1,6 +1,9 @@
 package exact
 
 import (
+	"math"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -43,8 +46,35 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
+// TestUsualNumbersAreNotRounded has floats with their shortest digits, and the numbers around these.
+func TestUsualNumbersAreNotRounded(t *testing.T) {
+	t.Parallel()
+	const floats = 5000
+	random, usual := rand.New(rand.NewPCG(1, 2)), 0
+	for i := range floats {
+		f := math.Ldexp(1+random.Float64(), random.IntN(62)-8)
+		if i%10 == 0 { // the steps between floats change at a power of two
+			f = math.Ldexp(1+float64(random.IntN(5)-2)/(1<<53), random.IntN(62)-8)
+		}
+		shortest := strconv.FormatFloat(f, 'f', -1, 64)
+		if isUsual([]byte(shortest)) {
+			usual++
+		}
+		digit := strconv.Itoa(random.IntN(10))
+		for _, text := range []string{shortest, shortest + digit, shortest[:len(shortest)-1] + digit} {
+			v, _ := codecs.ParseNumber(text)
+			if _, rounded := number(v); rounded && isUsual([]byte(text)) {
+				t.Errorf("%s counts as usual", text)
+			}
+		}
+	}
+	if usual < floats*9/10 {
+		t.Errorf("only %d of %d floats count as usual", usual, floats)
+	}
+}
+
 func BenchmarkNumbers(b *testing.B) {
-	for name, price := range map[string]string{"short": "19.99", "float": "0.30000000000000004"} {
+	for name, price := range map[string]string{"short": "19.99", "float": "3.141592653589793"} {
 		v := codecs.ObjectValue(`{"id":1234567,"name":"Ada Lovelace","at":"2026-03-05T09:30:00.123Z","price":` + price +
 			`,"tags":["new","sale"],"address":{"city":"London","zip":"12345"}}`)
 		b.Run(name, func(b *testing.B) {
