@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/exact"
 	"leat/codecs/temporal"
 	"leat/internal/fault"
 	"leat/queries/catalogue"
@@ -13,7 +14,6 @@ import (
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 
@@ -56,16 +56,16 @@ func groupKeys(texts []string, types []*codecs.Type) ([][]byte, error) {
 // itself. Everything else is text. A number with more digits than a float is a decimal before it is rounded.
 func keyValues(text string) []codecs.Value {
 	written := codecs.StringValue(text)
-	if number, _ := codecs.ParseNumber(text); number.Kind == codecs.Float && sqltable.HasMoreDigitsThanFloat(number) {
-		if digits, ok := number.Digits(); ok && digits.Fits() {
-			return []codecs.Value{codecs.DecimalValue(digits), number.Plain(), written}
-		}
+	if number, _ := codecs.ParseNumber(text); exact.Numbers(number) != number {
+		return []codecs.Value{exact.Numbers(number), number.Plain(), written}
 	}
 	switch v, ok := spec.ReadValue(text); {
 	case !ok:
 		return []codecs.Value{written}
 	case v.Kind == codecs.String:
 		return []codecs.Value{v}
+	case exact.Numbers(v) != v:
+		return []codecs.Value{exact.Numbers(v), v, written}
 	default:
 		return []codecs.Value{v, written}
 	}
