@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -100,6 +101,12 @@ func (c *Catalogue) Changed() <-chan struct{} { return c.docs.DocsChanged(bus.Me
 
 // Find returns a query by name. The error is NotFound "unknown_query" if there is none.
 func (c *Catalogue) Find(name string) (*Query, error) {
+	if last := c.all.Load(); last != nil && last.sequence == c.Sequence() {
+		byName := func(q *Query, name string) int { return strings.Compare(q.Name, name) }
+		if at, found := slices.BinarySearchFunc(last.queries, name, byName); found {
+			return last.queries[at], nil
+		}
+	}
 	doc, err := c.docs.Doc(bus.MetaShard, EntryPrefix+name)
 	if err != nil {
 		return nil, err
