@@ -61,6 +61,7 @@ type logs struct {
 	docs    checkpoint.Documents
 	decoded *decodedDocs
 	query   *catalogue.Query
+	topic   string // of its results
 	copy    Copy
 	// results is read after copy, so it has the rows that replace those left out of the copy. Its Next is the end of an
 	// epoch, or that of a round if the query has rounds.
@@ -82,7 +83,9 @@ type decodedDocs struct {
 }
 
 func (v *Views) logsOf(q *catalogue.Query) *logs {
-	return &logs{topics: v.config.Topics, docs: v.config.Docs, decoded: &v.decoded, query: q}
+	return &logs{
+		topics: v.config.Topics, docs: v.config.Docs, decoded: &v.decoded, query: q, topic: output.Results.Topic(q.ID),
+	}
 }
 
 // fallsBack reports whether a withdrawal may make the row of another window the latest one of its group.
@@ -93,7 +96,7 @@ func fallsBack(q *catalogue.Query) bool {
 // load finds out what the logs have now.
 func (l *logs) load() (err error) {
 	q := l.query
-	if _, ok := l.topics.Topic(l.topic()); !ok {
+	if _, ok := l.topics.Topic(l.topic); !ok {
 		return fault.New(fault.NotFound, spec.CodeUnknownTopic, "the result log does not exist")
 	}
 	l.closed = math.MinInt64
@@ -107,7 +110,7 @@ func (l *logs) load() (err error) {
 	if l.copy, err = l.decoded.copies.Load(l.docs, q.Shard, CopyKey(q.ID), bus.DecodeDoc[Copy]); err != nil {
 		return err
 	}
-	if l.results, err = l.topics.Partition(l.topic(), 0); err != nil {
+	if l.results, err = l.topics.Partition(l.topic, 0); err != nil {
 		return fmt.Errorf("look at the result log: %w", err)
 	}
 	return l.endWithRound()
@@ -123,7 +126,7 @@ func (l *logs) endWithRound() error {
 	if *whole < l.results.Next {
 		l.closed = math.MinInt64 // withdrawals from closed windows may follow
 	} else if *whole > l.results.Next {
-		if l.results, err = l.topics.Partition(l.topic(), 0); err != nil {
+		if l.results, err = l.topics.Partition(l.topic, 0); err != nil {
 			return fmt.Errorf("look at the result log: %w", err)
 		}
 		if *whole > l.results.Next { // two replicas have answered, and one of them is behind
@@ -133,8 +136,6 @@ func (l *logs) endWithRound() error {
 	l.results.Next = *whole
 	return nil
 }
-
-func (l *logs) topic() string { return output.Results.Topic(l.query.ID) }
 
 // first returns the position of the first record.
 func (c Copy) first() log.Offset { return c.Results - (c.End - c.From) }
@@ -151,7 +152,7 @@ func (l *logs) isLarge(bytes int64) bool {
 // read calls visit for some records from a position on, and returns the position after them. The key and the row are
 // valid during the call. The error is OutOfRange if they have been trimmed.
 func (l *logs) read(from, to log.Offset, visit func(at log.Offset, key, row []byte)) (log.Offset, error) {
-	topic, shift := l.topic(), log.Offset(0)
+	topic, shift := l.topic, log.Offset(0)
 	if from < l.copy.Results {
 		topic, shift, to = output.View.Topic(l.query.ID), l.copy.End-l.copy.Results, min(to, l.copy.Results)
 	}

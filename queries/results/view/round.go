@@ -121,7 +121,7 @@ func (p *patch) find(ctx context.Context, from, to log.Offset) error {
 func (p *patch) checkCopy(end log.Offset) error {
 	l := p.logs
 	doc, err := l.docs.Doc(l.query.Shard, CopyKey(l.query.ID))
-	if ms, ok := output.TimeAt(l.topics, l.topic(), 0, end); err == nil && (!ok || ms <= doc.UpdatedMs) {
+	if ms, ok := output.TimeAt(l.topics, l.topic, 0, end); err == nil && (!ok || ms <= doc.UpdatedMs) {
 		return p.errTrimmed()
 	}
 	return err

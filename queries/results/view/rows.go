@@ -296,7 +296,7 @@ func (t *table) canFollow(ctx context.Context, l *logs) (bool, error) {
 		}
 	}
 	if !t.verified {
-		ms, _ := output.TimeAt(l.topics, l.topic(), 0, h.Target-1)
+		ms, _ := output.TimeAt(l.topics, l.topic, 0, h.Target-1)
 		t.verified = ms == h.TargetMs || h.Target == l.results.First
 	}
 	trimmed := h.Next < l.copy.Results && h.Copy != l.copy

@@ -119,8 +119,9 @@ func (s *diskStore) load(ctx context.Context, entries iter.Seq[*change]) error {
 
 // memoryStore has one table, whose lock guards it.
 type memoryStore struct {
-	tree  *btree.BTreeG[entry]
-	bytes atomic.Int64
+	tree   *btree.BTreeG[entry]
+	frozen *btree.BTreeG[entry] // a copy of tree that all cursors share; nil if it has changed since the last cursor
+	bytes  atomic.Int64
 }
 
 type entry struct{ key, value []byte }
@@ -135,7 +136,12 @@ func newMemoryStore() *memoryStore {
 
 func (s *memoryStore) cursor(_, _ []byte) (cursor, error) { return s.snapshot(), nil }
 
-func (s *memoryStore) snapshot() cursor { return &memoryCursor{s.tree.Copy().Iter()} }
+func (s *memoryStore) snapshot() cursor {
+	if s.frozen == nil {
+		s.frozen = s.tree.Copy()
+	}
+	return &memoryCursor{s.frozen.Iter()}
+}
 
 func (s *memoryStore) write(_ context.Context, changes []change) error {
 	remove := func(old entry, found bool) {
@@ -157,6 +163,7 @@ func (s *memoryStore) write(_ context.Context, changes []change) error {
 		default:
 			remove(s.tree.Delete(e))
 		}
+		s.frozen = nil
 	}
 	return nil
 }

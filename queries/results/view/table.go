@@ -142,7 +142,7 @@ func (t *table) advance(ctx context.Context, l *logs, v *Views) error {
 	err := t.update(ctx, func(e *edit) (err error) {
 		if e.Next == e.Target {
 			e.Target = l.results.Next
-			e.TargetMs, _ = output.TimeAt(l.topics, l.topic(), 0, e.Target-1) // a wrong time only causes a rebuild
+			e.TargetMs, _ = output.TimeAt(l.topics, l.topic, 0, e.Target-1) // a wrong time only causes a rebuild
 		}
 		if len(pending) == 0 {
 			pending, horizon, err = t.plan(ctx, e, l, v.planGroups)
