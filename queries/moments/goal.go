@@ -7,6 +7,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -56,6 +57,9 @@ type Goal struct {
 	seeker Seeker
 	query  Query
 	ends   [][]log.Offset
+
+	// Seen is the progress of the query at the last call of Try, which must not be changed. It is nil if there is none.
+	Seen *checkpoint.Checkpoint
 }
 
 // Progress says where a query is in relation to a Goal.
@@ -75,7 +79,7 @@ const (
 // NewGoal returns the goal for what the inputs of a query have now.
 func (f *Finder) NewGoal(q Query, inputs []*spec.Source, clock Clock) (Goal, error) {
 	ends, err := f.Backlog(inputs)
-	return Goal{Seeker{Finder: f, Clock: clock, Urgent: true}, q, ends}, err
+	return Goal{seeker: Seeker{Finder: f, Clock: clock, Urgent: true}, query: q, ends: ends}, err
 }
 
 // Try looks at the query without waiting. job is what its job has last reported, if that runs on this node.
@@ -83,11 +87,11 @@ func (g *Goal) Try(job *activity.Activity, local bool) (Progress, error) {
 	f := g.seeker.Finder
 	saved, err := f.Checkpoints.Load(f.Docs, g.query.Shard, g.query.ID)
 	if saved == nil {
-		g.query.version = 0
+		g.query.version, g.Seen = 0, nil
 		return Underway, err
 	}
-	g.query.version = saved.Version
 	c := job.Latest(&saved.Checkpoint)
+	g.query.version, g.Seen = saved.Version, c
 	hasBegun := c.Epoch > 0 || job.Settled != nil ||
 		!local && g.seeker.Clock.Now().Sub(time.UnixMilli(saved.WrittenMs)) > firstEpochTime
 	switch hasEmitted := c.HasEmitted(g.ends); {

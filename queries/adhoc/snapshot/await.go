@@ -7,6 +7,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/spec"
@@ -96,12 +97,13 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 	if stale != nil && stale.Delays() && !w.patience.Writes {
 		w.until = began.Add(min(w.patience.Most, delayedPatience))
 	}
+	var seen *checkpoint.Checkpoint
 	if !w.patience.Past {
 		w.futile = stale != nil && stale.Stalled
-		err = w.awaitView(ctx, q)
+		seen, err = w.awaitView(ctx, q)
 		w.futile = false
 	}
-	for _, c := range w.caveatsOf(q) {
+	for _, c := range w.caveatsOf(q, seen) {
 		w.notices.add("%s", c.Message)
 	}
 	return err
@@ -192,15 +194,15 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	return err
 }
 
-// awaitView waits for the queries that a view reads, and then for its own.
-func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) error {
+// awaitView waits for the queries that a view reads, and then for its own. It returns Goal.Seen, or nil.
+func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) (*checkpoint.Checkpoint, error) {
 	call := awaitedView{q.ID, w.futile}
 	if slices.Contains(w.awaited, call) {
-		return nil
+		return nil, nil
 	}
 	w.awaited = append(w.awaited, call)
 	if err := w.confirm(ctx, q.Shard); err != nil {
-		return err
+		return nil, err
 	}
 	w.futile = w.futile || q.Paused
 	defer func() { w.futile = call.futile }()
@@ -209,16 +211,17 @@ func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) error {
 	defer func() { w.gaveUp = w.gaveUp || gaveUpBefore }()
 	for _, input := range inputs {
 		if err := w.awaitInput(ctx, q, input); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	goal, err := w.config.Moments.NewGoal(moments.Query{ID: q.ID, Name: q.Name, Shard: q.Shard}, inputs, w.config.Clock)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// A query that reads a stopped one together with other inputs cannot go on.
 	w.futile = w.futile || w.gaveUp && len(inputs) > 1 && q.Parsed.Rows.IsTable() && w.isInStep(q)
-	return w.awaitGoal(ctx, q, &goal)
+	err = w.awaitGoal(ctx, q, &goal)
+	return goal.Seen, err
 }
 
 // isInStep reports whether a query reads its inputs only up to cuts, see checkpoint.Checkpoint.Inputs.
@@ -268,7 +271,8 @@ func (w *waiting) awaitInput(ctx context.Context, q *catalogue.Query, input *spe
 	}
 	w.readers = append(w.readers, q)
 	defer func() { w.readers = w.readers[:len(w.readers)-1] }()
-	return w.awaitView(ctx, writer)
+	_, err = w.awaitView(ctx, writer)
+	return err
 }
 
 // whyHopeless says why a query will not process its inputs in time, or returns "".

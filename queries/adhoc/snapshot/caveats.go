@@ -17,13 +17,14 @@ func (r *Reader) Caveats(name string) []monitor.Caveat {
 	if err != nil { // reading its rows fails too
 		return nil
 	}
-	return r.caveatsOf(q)
+	return r.caveatsOf(q, nil)
 }
 
-func (r *Reader) caveatsOf(q *catalogue.Query) (list []monitor.Caveat) {
+// caveatsOf is Caveats for a query that has been looked up. seen is its progress, or nil if the caller has not read it.
+func (r *Reader) caveatsOf(q *catalogue.Query, seen *checkpoint.Checkpoint) (list []monitor.Caveat) {
 	found := []*catalogue.Query{q}
 	for i := 0; i < len(found); i++ {
-		list = append(list, r.ownCaveats(found[i])...)
+		list, seen = append(list, r.ownCaveats(found[i], seen)...), nil
 		for k := range found[i].Reads {
 			writer, err := r.version(&found[i].Reads[k]) // the counts of another version say nothing about these rows
 			if err == nil && !slices.ContainsFunc(found, func(q *catalogue.Query) bool { return q.ID == writer.ID }) {
@@ -34,11 +35,12 @@ func (r *Reader) caveatsOf(q *catalogue.Query) (list []monitor.Caveat) {
 	return list
 }
 
-func (r *Reader) ownCaveats(q *catalogue.Query) (list []monitor.Caveat) {
-	activity, _ := r.config.Jobs.Activity(q)
-	saved, _ := r.checkpointOf(q) // the status has the error
-	if saved != nil {
-		list = monitor.LeftOut(monitor.SubjectOf(q), &activity.Latest(&saved.Checkpoint).Rows)
+func (r *Reader) ownCaveats(q *catalogue.Query, seen *checkpoint.Checkpoint) (list []monitor.Caveat) {
+	if seen == nil {
+		seen, _ = r.progressOf(q) // the status has the error
+	}
+	if seen != nil {
+		list = monitor.LeftOut(monitor.SubjectOf(q), &seen.Rows)
 	}
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
@@ -58,9 +60,18 @@ func (r *Reader) HasWritten(w *spec.Writer) bool {
 	if err != nil {
 		return true
 	}
+	seen, err := r.progressOf(q)
+	return err != nil || seen != nil && seen.Rows.Out > 0
+}
+
+// progressOf returns the checkpoint of a query, or what its job on this node has done since. It may be nil.
+func (r *Reader) progressOf(q *catalogue.Query) (*checkpoint.Checkpoint, error) {
 	activity, _ := r.config.Jobs.Activity(q)
 	saved, err := r.checkpointOf(q)
-	return err != nil || saved != nil && activity.Latest(&saved.Checkpoint).Rows.Out > 0
+	if saved == nil {
+		return nil, err
+	}
+	return activity.Latest(&saved.Checkpoint), nil
 }
 
 // checkpointOf returns the checkpoint of a query, see checkpoint.Cache.Load.
