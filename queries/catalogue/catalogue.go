@@ -61,9 +61,10 @@ type Catalogue struct {
 	mu    sync.Mutex
 	known map[string]*Query // by the key of the document
 
-	all     atomic.Pointer[listing]
-	readers atomic.Pointer[readerIndex]
-	turn    chan struct{} // has an element while a call of Change has its turn
+	overlaid bool                    // the documents are an overlay, in which an entry may change without the sequence
+	all      atomic.Pointer[listing] // always nil if overlaid
+	readers  atomic.Pointer[readerIndex]
+	turn     chan struct{} // has an element while a call of Change has its turn
 }
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
@@ -87,7 +88,7 @@ func (c *Catalogue) Over(docs Documents) *Catalogue {
 func (c *Catalogue) Inherit(other *Catalogue) {
 	other.mu.Lock()
 	defer other.mu.Unlock()
-	c.known = maps.Clone(other.known)
+	c.known, c.overlaid = maps.Clone(other.known), true
 }
 
 // Sequence returns a number that changes with each change of the catalogue or of a declaration.
@@ -146,7 +147,7 @@ func (c *Catalogue) All() ([]*Query, error) {
 		return slices.Clone(last.queries), nil
 	}
 	list, err := c.readAll()
-	if err == nil && sequence != 0 {
+	if err == nil && sequence != 0 && !c.overlaid {
 		c.all.Store(&listing{sequence, slices.Clone(list)})
 	}
 	return list, err

@@ -375,3 +375,14 @@ func TestSubscriptionEndsWithAReplacement(t *testing.T) {
 		t.Errorf("the subscription has ended with %v", err)
 	}
 }
+
+// TestForecastAfterListingNames: finding "Other" by another case lists all queries, before n1 gets its new columns.
+func TestForecastAfterListingNames(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (id int PRIMARY KEY, b int); CREATE TABLE "Other" (id int PRIMARY KEY);
+		CREATE VIEW v AS SELECT id, b FROM t; CREATE MATERIALIZED VIEW n1 AS SELECT * FROM v;
+		CREATE MATERIALIZED VIEW n2 AS SELECT sum(b) FROM n1`, "CREATE MATERIALIZED VIEW")
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW v AS SELECT id FROM other`}, "CREATE VIEW",
+		`materialized view "n2" does not work with the new definition`)
+}
