@@ -126,11 +126,13 @@ func (u *upsert) propose(row []codecs.Value) error {
 	if _, _, err := u.record(row); err != nil {
 		return err
 	}
+	row = cloneRow(row)
+	u.table.RoundKey(row)
 	key, err := u.addKey(&u.proposed, row)
 	if err != nil {
 		return err
 	}
-	u.proposals = append(u.proposals, proposal{key: key, row: cloneRow(row)})
+	u.proposals = append(u.proposals, proposal{key: key, row: row})
 	return u.held.add(rowBytes(row) + keyBytes(key))
 }
 

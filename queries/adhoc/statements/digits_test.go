@@ -73,10 +73,38 @@ func TestEarlierObjectsKeepRounding(t *testing.T) {
 	n.run()
 	n.want(thirds(`CREATE TABLE t (j jsonb); CREATE MATERIALIZED VIEW old AS SELECT count(DISTINCT j) FROM t;
 		CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1); INSERT INTO keyed VALUES ('[$A]')`),
-		thirds("INSERT 0 1; the key [$A] is ambiguous…"))
+		thirds(`INSERT 0 1; the key "[$A]" may be ambiguous…`))
 	n.produce("keyed", []byte("[0.3333333333333333]"), "")
 	upgraded.Store(true)
 	n.want(thirds(`CREATE MATERIALIZED VIEW fresh AS SELECT count(DISTINCT j) FROM t;
 		INSERT INTO t VALUES ('[$A]'), ('[$B]'); SELECT * FROM old, fresh`), "1|2")
 	n.want(`SELECT count(*) FROM keyed`, "0")
+}
+
+// TestRoundedKeyEqualsTheSameNumber has the results of Postgres, for a table that release 0.5 could have created.
+func TestRoundedKeyEqualsTheSameNumber(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"$A", `{"a":[$A]}`} {
+		var upgraded atomic.Bool
+		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+			c.After05 = func(context.Context) bool { return upgraded.Load() }
+		})
+		n.run()
+		want := func(statement, result string) {
+			t.Helper()
+			n.want(thirds(strings.ReplaceAll(statement, "$K", key)), result)
+		}
+		want(`CREATE TABLE child (id int PRIMARY KEY, parent jsonb); INSERT INTO child VALUES (1, '$K');
+			CREATE TABLE parent (k jsonb PRIMARY KEY, same jsonb, n int); INSERT INTO parent VALUES ('$K', '$K', 1)`,
+			"INSERT 0 1; the key…")
+		upgraded.Store(true)
+		want(`SELECT count(*) FROM parent WHERE k = same`, "1")
+		want(`SELECT count(*) FROM child JOIN parent ON parent = k`, "1")
+		want(`SELECT count(*) FROM (SELECT k FROM parent UNION SELECT parent FROM child) AS both_tables`, "1")
+		want(`DELETE FROM child WHERE NOT EXISTS (SELECT FROM parent WHERE k = child.parent)`, "DELETE 0")
+		want(`CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM child JOIN parent ON parent = k; SELECT * FROM v`, "1")
+		want(`INSERT INTO parent VALUES ('$K', NULL, 2) ON CONFLICT DO NOTHING`, "INSERT 0 0…")
+		want(`INSERT INTO parent VALUES ('$K', NULL, 3) ON CONFLICT (k) DO UPDATE SET n = parent.n + 10`, "INSERT 0 1…")
+		want(`SELECT n, k::text LIKE '%$A%' FROM parent`, "11|t")
+	}
 }

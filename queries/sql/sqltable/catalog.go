@@ -112,6 +112,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		}
 	}
 	c.entries[name] = e
+	c.roundTogether()
 	return e.table, nil
 }
 

@@ -80,6 +80,9 @@ type Definition struct {
 	Origins map[string]sqltype.Origin `json:"-"`
 	// Rounds is set for a query whose planner lacks rules.Version.KeepsDigits.
 	Rounds bool `json:"-"`
+	// BesideRounded is set if the statement reads a table for which hasRoundedKey is true. The jsonb outside of keys is
+	// then rounded too, because it would otherwise differ from the same number in that key.
+	BesideRounded bool `json:"-"`
 	// Clash is a warning that the name by which the table has been found belongs to both a query and a topic.
 	Clash string `json:"-"`
 }

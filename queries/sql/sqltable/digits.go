@@ -18,10 +18,48 @@ func (d *Definition) keepsDigits(c *Column) bool {
 	case c == nil || c.Type.Base != sqltype.JSONB:
 		return false
 	case slices.Contains(d.Key, c.Name) && d.Writable() == nil:
-		// Without CanonicalKeys, statements write rounded keys for the rows that they delete.
-		return d.CanonicalKeys
+		return d.CanonicalKeys // see hasRoundedKey
 	}
-	return !d.Rounds
+	return !d.Rounds && (!d.BesideRounded || slices.Contains(d.Key, c.Name))
+}
+
+// hasRoundedKey reports whether the jsonb in the key of a table is always read as floats. Without CanonicalKeys, UPDATE
+// and DELETE write rounded record keys, which would miss a row with all digits.
+func (d *Definition) hasRoundedKey() bool {
+	isJSONB := func(c Column) bool { return c.Type.Base == sqltype.JSONB && slices.Contains(d.Key, c.Name) }
+	return !d.CanonicalKeys && slices.ContainsFunc(d.Columns, isJSONB) && d.Writable() == nil
+}
+
+// RoundKey gives the key of a row the values with which it will be read from the table. They keep their notation.
+func (d *Definition) RoundKey(row []codecs.Value) {
+	if !d.hasRoundedKey() || !d.hasLongNumberInKey(row) {
+		return
+	}
+	for _, name := range d.Key {
+		at := d.index(name)
+		if d.Columns[at].Type.Base != sqltype.JSONB {
+			continue
+		}
+		switch text := string(codecs.AppendJSON(nil, row[at])); row[at].Kind {
+		case codecs.Object, codecs.Array:
+			row[at].Str = text // without the marks of decimals
+		case codecs.Decimal:
+			row[at], _ = codecs.ParseNumber(text) // the text of a decimal is valid
+		}
+	}
+}
+
+// roundTogether sets BesideRounded in all tables of a statement, if one of them has a rounded key.
+func (c *Catalog) roundTogether() {
+	if !slices.ContainsFunc(c.Found(), (*Definition).hasRoundedKey) {
+		return
+	}
+	for _, e := range c.entries {
+		if !e.whole.BesideRounded {
+			rounding := *e.whole
+			rounding.BesideRounded, e.whole = true, &rounding
+		}
+	}
 }
 
 // ExactPaths returns those of some paths at which Exact changes a decoder.
