@@ -34,9 +34,9 @@ func (cl *cleaner) runStrays(ctx context.Context) {
 			if err != nil {
 				return err
 			}
-			pause := time.Duration(len(stored)/strayVersions) * strayEvery
-			if err = cl.scheduleStrays(ctx, stored); pause > 0 {
-				cl.node.Sleep(ctx, pause)
+			err = cl.scheduleStrays(ctx, stored)
+			if intervals := len(stored) / strayVersions; intervals > 0 {
+				cl.node.Sleep(ctx, time.Duration(intervals)*strayEvery)
 			}
 			return err
 		})

@@ -106,7 +106,8 @@ func TestAClientNeverPausesLong(t *testing.T) {
 		goal, err := f.NewGoal(Query{ID: "q", Shard: 2}, nil, s)
 		for began := time.Now(); err == nil && time.Since(began) < 2*stalledAfter; {
 			before := time.Now()
-			if err = goal.Wait(t.Context()); time.Since(before) > maxUrgentPause || time.Since(woken) > 2*maxUrgentPause {
+			err = goal.Wait(t.Context())
+			if time.Since(before) > maxUrgentPause || time.Since(woken) > 2*maxUrgentPause {
 				t.Fatalf("after %v, a pause took %v, and the job was last woken %v ago",
 					before.Sub(began), time.Since(before), time.Since(woken))
 			}
