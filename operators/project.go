@@ -3,6 +3,7 @@ package operators
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -147,7 +148,11 @@ func (o *projection) begin(most int) {
 // encode appends the selected rows. If the Project writes only changed rows, keep decides on each. The only error is
 // ErrFull.
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
-	for _, row := range b.Selected {
+	start := len(o.text)
+	for i, row := range b.Selected {
+		if i == sampledRows {
+			o.expect((len(o.text) - start) / i * (len(b.Selected) - i))
+		}
 		op := b.OpAt(int(row))
 		from := len(o.text)
 		op = o.write(p, b, int(row), op)
@@ -173,6 +178,16 @@ func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote)
 		}
 	}
 	return nil
+}
+
+// sampledRows is the number of rows from which the size of the others in a batch is estimated.
+const sampledRows = 32
+
+// expect makes room for about so many further bytes of text. Growing it row by row would allocate five times as much.
+func (o *projection) expect(bytes int) {
+	if room := cap(o.text) - len(o.text); room < bytes-bytes/8 {
+		o.text = slices.Grow(o.text, max(0, min(bytes+bytes/8, o.most-len(o.text))))
+	}
 }
 
 // release drops the text of the rows if it takes more than so many bytes.

@@ -188,16 +188,17 @@ func (o *outputBuffer) Rows(b *dataflow.Batch) error {
 	if len(b.Selected) == 0 {
 		return nil
 	}
-	size := o.before + o.bytes() + o.rejectBytes
+	size := len(b.Times) * usualStampBytes
 	for _, row := range b.Selected {
 		size += len(b.Values[row]) + 8
 		if len(b.Keys) > 0 {
 			size += len(b.Keys[row]) + 1
 		}
 	}
-	if size += len(b.Times) * usualStampBytes; size > maxEpochBytes {
+	if o.before+o.bytes()+o.rejectBytes+size > maxEpochBytes {
 		return dataflow.ErrFull
 	}
+	o.results.Bytes = slices.Grow(o.results.Bytes, size) // growing row by row would allocate five times as much
 	o.pending.Out += int64(len(b.Selected))
 	if len(b.Times) > 0 {
 		o.stamper.add(&o.results, b, o.partition(b.Source))
