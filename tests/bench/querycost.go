@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,6 +24,7 @@ type queryCost struct {
 	written   int64 // bytes that the node has written to all its files
 	results   int64 // bytes in the log of results
 	state     int64 // bytes appended to the state log and the keyed log, including those that were trimmed later
+	allocated int64 // bytes; 0 if the node does not report them
 }
 
 func (c queryCost) busyCores() float64 { return c.cpu.Seconds() / c.took.Seconds() }
@@ -39,7 +43,11 @@ func (c queryCost) String() string {
 	if ratio := c.perResultByte(); ratio != "" {
 		text += ", " + ratio + " for a byte of results"
 	}
-	return text + "; " + megabytes(c.state) + " of state"
+	text += "; " + megabytes(c.state) + " of state"
+	if c.allocated > 0 && c.perResultByte() != "" {
+		text += fmt.Sprintf("; %.2f bytes allocated for a byte of results", float64(c.allocated)/float64(c.results))
+	}
+	return text
 }
 
 func megabytes(bytes int64) string { return three(float64(bytes)/1e6) + " MB" }
@@ -54,11 +62,12 @@ func medianCost(runs ...queryCost) queryCost {
 		return int64(median(values))
 	}
 	return queryCost{
-		took:    time.Duration(of(func(c queryCost) int64 { return int64(c.took) })),
-		cpu:     time.Duration(of(func(c queryCost) int64 { return int64(c.cpu) })),
-		written: of(func(c queryCost) int64 { return c.written }),
-		results: of(func(c queryCost) int64 { return c.results }),
-		state:   of(func(c queryCost) int64 { return c.state }),
+		took:      time.Duration(of(func(c queryCost) int64 { return int64(c.took) })),
+		cpu:       time.Duration(of(func(c queryCost) int64 { return int64(c.cpu) })),
+		written:   of(func(c queryCost) int64 { return c.written }),
+		results:   of(func(c queryCost) int64 { return c.results }),
+		state:     of(func(c queryCost) int64 { return c.state }),
+		allocated: of(func(c queryCost) int64 { return c.allocated }),
 	}
 }
 
@@ -67,6 +76,7 @@ func medianCost(runs ...queryCost) queryCost {
 func (e *engineBench) costOf(node *server, dir, name string, spec []byte) (queryCost, client.Query, error) {
 	logs := newSegmentWatch(dir)
 	defer logs.close()
+	allocatedBefore := e.allocatedBy(node)
 	cpuBefore, err1 := node.cpu()
 	writtenBefore, err2 := node.writtenBytes()
 	began := time.Now()
@@ -85,7 +95,17 @@ func (e *engineBench) costOf(node *server, dir, name string, spec []byte) (query
 	if state < 0 {
 		return queryCost{}, q, fmt.Errorf("the new segments have %d bytes fewer than the output of the query", -state)
 	}
-	return queryCost{took, cpu - cpuBefore, written - writtenBefore, q.ResultsBytes, state}, q, nil
+	allocated := e.allocatedBy(node) - allocatedBefore
+	return queryCost{took, cpu - cpuBefore, written - writtenBefore, q.ResultsBytes, state, allocated}, q, nil
+}
+
+// allocatedBy returns the bytes that a node has allocated since its start, or 0 if its metrics do not say.
+func (e *engineBench) allocatedBy(node *server) int64 {
+	metrics, _ := node.client.Call(e.ctx, client.Request{Method: http.MethodGet, Path: "/metrics"})
+	_, rest, _ := strings.Cut(string(metrics), "\ngo_memstats_alloc_bytes_total ")
+	text, _, _ := strings.Cut(rest, "\n")
+	bytes, _ := strconv.ParseFloat(text, 64)
+	return int64(bytes)
 }
 
 // segmentWatch counts the bytes that a node appends to the partitions that it creates after the watch has begun. It
