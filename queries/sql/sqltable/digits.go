@@ -40,7 +40,8 @@ func (d *Definition) RoundKey(row []codecs.Value) {
 		if d.Columns[at].Type.Base != sqltype.JSONB {
 			continue
 		}
-		switch text := string(codecs.AppendJSON(nil, row[at])); row[at].Kind {
+		text := string(codecs.AppendJSON(nil, row[at]))
+		switch row[at].Kind {
 		case codecs.Object, codecs.Array:
 			row[at].Str = text // without the marks of decimals
 		case codecs.Decimal:
