@@ -296,7 +296,11 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 	case w.futile, w.readsUnpopulated(q), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed): // waiting is of no use
 		why = "is behind"
 	default:
-		stale := w.config.Jobs.Stale(q) // it may have become stale during the wait
+		now, err := w.config.Catalogue.Find(q.Name) // it may have been paused or become stale during the wait
+		if err != nil {
+			return false
+		}
+		stale := w.config.Jobs.Stale(now)
 		if stale == nil || !stale.Stalled {
 			return false
 		}

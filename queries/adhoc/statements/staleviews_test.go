@@ -122,6 +122,22 @@ func TestPausedViewDoesNotWaitForItsInputs(t *testing.T) {
 	})
 }
 
+func TestPauseEndsTheWaitForAViewOfASource(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startShop(t)
+		s.fill("v")
+		s.want(`CREATE MATERIALIZED VIEW m WITH (emit = '{"changes": {"every": "4s"}}') AS SELECT sum(v) FROM shop.t;
+			TABLE m`, "30")
+		s.put(tableT, 1, "v", 11)
+		s.commit()
+		paused := make(chan error, 1)
+		time.AfterFunc(time.Second, func() { paused <- s.manager.Pause(t.Context(), "m") })
+		s.wantAfter(time.Second, 2*time.Second, `TABLE m`, `30; view "m" is stale…`)
+		s.check(<-paused)
+	})
+}
+
 func TestViewWithoutAResultIsNotShown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
