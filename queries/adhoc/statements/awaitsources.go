@@ -32,8 +32,8 @@ func (e *execution) awaitsSources() bool {
 	return e.AwaitSources && e.config.Sources != nil && !e.keptMoment().IsChosen()
 }
 
-// awaitBound waits for the tables that a binding has looked up in a catalog, and after a failure also for those that it
-// has not found. again means that there was something to wait for, so that the binding may be outdated.
+// awaitBound waits for the sources of the tables in a catalog. If binding has failed, it also waits for missing tables
+// that a source is about to add. again is true if it has waited; the caller then has to bind the statement again.
 func (e *execution) awaitBound(ctx context.Context, catalog *sqltable.Catalog, failed bool) (again bool, _ error) {
 	defer e.analysis.waitedSince(e.analysis.now())
 	var tables []snapshot.Table
