@@ -68,15 +68,21 @@ func TestCloseDuringACheckpoint(t *testing.T) {
 	}
 }
 
+// openWithSmallSegments opens an empty machine, which is closed when the test ends.
+func openWithSmallSegments(t *testing.T, files log.FS) (*Machine, *comparedMachine) {
+	t.Helper()
+	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: files, SegmentBytes: 4 << 10, BootID: "boot"})
+	_, err := m.Open(nil)
+	must(t, err)
+	t.Cleanup(func() { m.Close() })
+	return m, &comparedMachine{Machine: m, t: t}
+}
+
 // TestTrimDuringACheckpoint: records that are deleted while a checkpoint is written neither keep those on the disk that
 // were deleted before, nor are they removed themselves, because a start may return to the checkpoint.
 func TestTrimDuringACheckpoint(t *testing.T) {
 	t.Parallel()
-	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: log.OS(), SegmentBytes: 4 << 10, BootID: "boot"})
-	_, err := m.Open(nil)
-	must(t, err)
-	defer m.Close()
-	fed := &comparedMachine{Machine: m, t: t}
+	m, fed := openWithSmallSegments(t, log.OS())
 	id := state.PartitionID{Topic: 1}
 	fed.feed(1, entryOf(proposal.EncodeOpen(nil, id.Topic, []int32{0})))
 	for i := range 100 {
@@ -117,11 +123,7 @@ func (r *removals) Remove(name string) error {
 func TestSnapshotDuringRemoval(t *testing.T) {
 	t.Parallel()
 	files := &removals{log.OS(), func(string) {}}
-	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: files, SegmentBytes: 4 << 10, BootID: "boot"})
-	_, err := m.Open(nil)
-	must(t, err)
-	defer m.Close()
-	fed := &comparedMachine{Machine: m, t: t}
+	m, fed := openWithSmallSegments(t, files)
 	id := state.PartitionID{Topic: 1}
 	fed.feed(1, entryOf(proposal.EncodeOpen(nil, id.Topic, []int32{0})))
 	for i := range 100 {
@@ -134,6 +136,7 @@ func TestSnapshotDuringRemoval(t *testing.T) {
 	var begun *Snapshot
 	files.before = func(name string) {
 		if begun == nil && strings.HasPrefix(name, m.dir.partition(id)) {
+			var err error
 			begun, err = m.Cut()
 			must(t, err)
 			trim(80)
@@ -157,11 +160,7 @@ func TestSnapshotDuringRemoval(t *testing.T) {
 
 func TestOnlyChangedPartitionsCountAsSynced(t *testing.T) {
 	t.Parallel()
-	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: log.OS(), SegmentBytes: 4 << 10, BootID: "boot"})
-	_, err := m.Open(nil)
-	must(t, err)
-	defer m.Close()
-	fed := &comparedMachine{Machine: m, t: t}
+	m, fed := openWithSmallSegments(t, log.OS())
 	fed.feed(1, entryOf(proposal.EncodeOpen(nil, 1, []int32{0, 1, 2})))
 	must(t, m.Sync())
 	for _, changed := range [][]int32{{0, 2, 2}, {}, {1}} {
