@@ -50,6 +50,25 @@ func flights(n int) [][]byte {
 	return out
 }
 
+// tableRows makes rows of a table. Its columns have numbers, texts and booleans, and one value in ten is null.
+func tableRows(n, columns int) [][]byte {
+	r := rand.New(rand.NewPCG(42, 42))
+	out := make([][]byte, n)
+	for i := range out {
+		members := make([]string, columns)
+		for k := range members {
+			values := []any{r.IntN(1000), fmt.Sprintf(`"w%d"`, r.IntN(1e4)), r.IntN(1e9), r.IntN(2) == 0, r.IntN(100)}
+			value := values[k%len(values)]
+			if k%3 == 2 && r.IntN(10) < 3 {
+				value = "null"
+			}
+			members[k] = fmt.Sprintf(`"c%d":%v`, k, value)
+		}
+		out[i] = []byte("{" + strings.Join(members, ",") + "}")
+	}
+	return out
+}
+
 // spaced is the same record in the notation of json.dumps of Python.
 func spaced(n int) [][]byte {
 	const row = `{"id": "evt-00000001", "ts": 1700000000001, "user": "u0001", "country": "DE", "device": "mobile", ` +
@@ -76,6 +95,8 @@ func BenchmarkDecode(b *testing.B) {
 		{"bids/5of7", bids(rows), []string{"auction", "bidder", "price", "dateTime", "extra"}},
 		{"spaced/4of10", spaced(rows), []string{"ts", "user", "amount", "status"}},
 		{"flights/3of11", flights(rows), []string{"origin", "sched_dep", "dep_delay"}},
+		{"table/3of25", tableRows(rows, 25), []string{"c1", "c2", "c18"}},
+		{"table/3of105", tableRows(rows, 105), []string{"c1", "c2", "c98"}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			paths := make([]codecs.Path, len(c.fields))

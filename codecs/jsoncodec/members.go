@@ -9,15 +9,27 @@ import (
 
 // member is the value of a requested field, as returned by readMembers.
 type member struct {
-	digits     uint64 // digits of a number, without its decimal point
-	start, end uint32 // position of the text
+	digits     uint64 // digits of a number, without its decimal point; 1 for true, and 0 for false and null
+	start, end uint32 // position of the text of a number or a string
 	column     uint32
-	scale      int32  // number of digits after the decimal point, or isString
+	scale      int32  // number of digits after the decimal point, or isString, isBool or isNull
 	minus      uint32 // 1 if a minus sign is before the text of a number, else 0
 	_          uint32
 }
 
-const isString = -1
+const (
+	isString = -1
+	isBool   = -2
+	isNull   = -3
+)
+
+// literal returns the kind of true, false or null.
+func (m *member) literal() codecs.Kind {
+	if m.scale == isBool {
+		return codecs.Bool
+	}
+	return codecs.Null
+}
 
 // isPlainInt reports whether the value is an integer other than -0, which keeps its notation.
 func (m *member) isPlainInt() bool { return m.scale == 0 && m.digits >= uint64(m.minus) }
@@ -25,8 +37,9 @@ func (m *member) isPlainInt() bool { return m.scale == 0 && m.digits >= uint64(m
 // integer returns the value of an integer, with its sign.
 func (m *member) integer() uint64 { return (m.digits ^ -uint64(m.minus)) + uint64(m.minus) }
 
-// found has the members that one call of readMembers returns, at most one for each place.
-type found [maxPlaces]member
+// found has the members that one call of readMembers returns, at most one for each place whose act is take.
+// readOpenings also writes to the element after the last of them.
+type found [maxTaken + 1]member
 
 // ending says where readMembers stopped.
 type ending int
@@ -84,10 +97,12 @@ func (d *Decoder) keep(b []byte, members []member) {
 		m := &members[k]
 		column := &d.cols[m.column]
 		switch {
-		case m.scale < 0:
+		case m.scale == isString:
 			column.Set(d.row, codecs.Value{Kind: codecs.String, Str: unsafe.String(&b[m.start], m.end-m.start)})
 		case m.isPlainInt() && !d.marked:
 			column.Set(d.row, codecs.Value{Kind: codecs.Int, Num: m.integer()})
+		case m.scale < 0:
+			column.Set(d.row, codecs.Value{Kind: m.literal(), Num: m.digits})
 		default:
 			column.Set(d.row, d.number(b, m))
 		}

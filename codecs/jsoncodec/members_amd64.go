@@ -14,8 +14,8 @@ const (
 // hasVectors is true if the processor supports the instructions of readVectors.
 var hasVectors = cpu.X86.HasAVX2 && cpu.X86.HasBMI1
 
-// readMembers is like readMembersAnywhere, but uses vector instructions. It also reads short numbers, and skips arrays
-// of strings.
+// readMembers is like readMembersAnywhere, but uses vector instructions. It also reads short numbers, true, false and
+// null, and skips arrays of strings.
 func readMembers(b []byte, i int, places []place, at int, found *found) (n, next, place int, end ending) {
 	if at >= len(places) || i >= len(b) {
 		return 0, i, at, beforeName

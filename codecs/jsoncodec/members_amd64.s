@@ -48,6 +48,44 @@ DATA myriads<>+0(SB)/8, $0x0001271000012710
 DATA myriads<>+8(SB)/8, $0x0001271000012710
 GLOBL myriads<>(SB), RODATA|NOPTR, $16
 
+// For true, null and false, in this order: the last four bytes of the text, and the digits and the scale of a member.
+DATA literalEnds<>+0(SB)/8, $"truenull"
+DATA literalEnds<>+8(SB)/4, $"alse"
+GLOBL literalEnds<>(SB), RODATA|NOPTR, $12
+DATA literalDigits<>+0(SB)/4, $1
+DATA literalDigits<>+4(SB)/4, $0
+DATA literalDigits<>+8(SB)/4, $0
+GLOBL literalDigits<>(SB), RODATA|NOPTR, $12
+DATA literalScales<>+0(SB)/4, $const_isBool
+DATA literalScales<>+4(SB)/4, $const_isNull
+DATA literalScales<>+8(SB)/4, $const_isBool
+GLOBL literalScales<>(SB), RODATA|NOPTR, $12
+
+// LITERAL sets BX to the size of true, false or null, and CX to its index in the tables. No jump depends on which of
+// them it is.
+#define LITERAL(pos, other) \
+	XORL  BX, BX; \
+	CMPB  (pos), $'f'; \
+	SETEQ BL; \
+	XORL  CX, CX; \
+	CMPB  (pos), $'n'; \
+	SETEQ CL; \
+	LEAL  (CX)(BX*2), CX; \
+	LEAQ  literalEnds<>(SB), AX; \
+	MOVL  (AX)(CX*4), AX; \
+	CMPL  AX, (pos)(BX*1); \
+	JNE   other; \
+	ADDL  $4, BX
+
+// LITERAL_MEMBER writes the literal with the index CX to the fields of a member.
+#define LITERAL_MEMBER(digits, scale) \
+	LEAQ literalDigits<>(SB), AX; \
+	MOVL (AX)(CX*4), AX; \
+	MOVQ AX, digits; \
+	LEAQ literalScales<>(SB), AX; \
+	MOVL (AX)(CX*4), AX; \
+	MOVL AX, scale
+
 // STOPS sets mask to the bytes at an address that end a run of plain string characters. As signed
 // numbers, control characters and bytes outside ASCII are less than a space.
 #define STOPS(address, mask) \
@@ -249,9 +287,23 @@ element:                         // behind DX
 	SUBQ   SI, BX
 	JMP    size
 
+literal:
+	LITERAL(SI, atValue)
+	LEAQ  (SI)(BX*1), AX
+	CMPQ  AX, R12
+	JHS   atValue
+	TESTL R10, R10
+	JZ    size
+	MOVL  place_column(R9), AX
+	MOVL  AX, member_column(DI)
+	LITERAL_MEMBER(member_digits(DI), member_scale(DI))
+	ADDQ  $member__size, DI
+	JMP   size
+
 number:                          // of at most 15 digits, without sign and exponent
 	CMPB      (SI), $'['
 	JEQ       array
+	JHI       literal
 	VMOVDQU   (SI), X0
 	VPSUBB    zeros<>(SB), X0, X1
 	VPMINUB   nines<>(SB), X1, X2
@@ -377,7 +429,7 @@ zero:
 // the last to the first, so that no jump depends on the length.
 #define TEXT_VALUE(pos, more) \
 	CMPB    (pos), $'"'; \
-	JNE     stop; \
+	JNE     mixed; \
 	MOVL    place_beyond(R9), CX; \
 	LEAL    32(CX), BX; \
 more: \
@@ -433,8 +485,8 @@ element: \
 	MOVQ BX, pos
 
 // NUMBER_VALUE sets CX to the number of digits before the point, and BX to the size of a number that the expected byte
-// follows. X1 has the digits.
-#define NUMBER_VALUE(pos, whole) \
+// follows. X1 has the digits. It jumps to other if there is no digit at pos.
+#define NUMBER_VALUE(pos, whole, other) \
 	VMOVDQU   (pos), X0; \
 	VPSUBB    zeros<>(SB), X0, X1; \
 	VPMINUB   nines<>(SB), X1, X2; \
@@ -452,7 +504,7 @@ element: \
 	JLT       stop; \
 whole: \
 	CMPL      CX, $0; \
-	JEQ       stop; \
+	JEQ       other; \
 	CMPL      BX, $16; \
 	JHS       stop; \
 	CMPB      (pos)(BX*1), R14; \
@@ -466,13 +518,13 @@ whole: \
 
 #define PASS_NUMBER(pos, whole) \
 	OPTIONAL('-', (pos), pos); \
-	NUMBER_VALUE(pos, whole); \
+	NUMBER_VALUE(pos, whole, mixed); \
 	LEAQ 1(pos)(BX*1), pos
 
-#define TAKE_NUMBER(k, pos, whole, moved) \
+#define TAKE_NUMBER(k, pos, whole, moved, other) \
 	OPTIONAL('-', (pos), pos); \
 	MOVL AX, MEMBER(k, member_minus); \
-	NUMBER_VALUE(pos, whole); \
+	NUMBER_VALUE(pos, whole, other); \
 	MOVL DX, MEMBER(k, member_column); \
 	SUBQ OPENING(k, opening_base), pos; \
 	MOVL pos, MEMBER(k, member_start); \
@@ -487,6 +539,31 @@ whole: \
 	MOVL AX, MEMBER(k, member_scale); \
 	DIGITS(BX, moved); \
 	MOVQ AX, MEMBER(k, member_digits)
+
+#define TAKE_LITERAL(k, pos) \
+	LITERAL(pos, stop); \
+	CMPB (pos)(BX*1), R14; \
+	JNE  stop; \
+	LEAQ 1(pos)(BX*1), pos; \
+	MOVL DX, MEMBER(k, member_column); \
+	LITERAL_MEMBER(MEMBER(k, member_digits), MEMBER(k, member_scale))
+
+// TAKE_ANY moves pos back to the start of the value, and takes a string, a number or a literal.
+#define TAKE_ANY(k, pos, text, literal, done, more, whole, moved) \
+	MOVQ OPENING(k, opening_next), pos; \
+	ADDQ place_size(R9), pos; \
+	CMPB (pos), $'"'; \
+	JEQ  text; \
+	CMPB (pos), $'9'; \
+	JHI  literal; \
+	TAKE_NUMBER(k, pos, whole, moved, stop); \
+	JMP  done; \
+text: \
+	TAKE_TEXT(k, pos, more); \
+	JMP  done; \
+literal: \
+	TAKE_LITERAL(k, pos); \
+done:
 
 // func readOpenings(openings *[4]opening, places *place, count int) (n, at int)
 //
@@ -589,10 +666,19 @@ array:
 takeNumber:
 	CMPL AX, $const_take
 	JNE  stop
-	TAKE_NUMBER(0, SI, whole4, moved0)
-	TAKE_NUMBER(1, DI, whole5, moved1)
-	TAKE_NUMBER(2, R8, whole6, moved2)
-	TAKE_NUMBER(3, R10, whole7, moved3)
+	TAKE_NUMBER(0, SI, whole4, moved0, mixed)
+	TAKE_NUMBER(1, DI, whole5, moved1, mixed)
+	TAKE_NUMBER(2, R8, whole6, moved2, mixed)
+	TAKE_NUMBER(3, R10, whole7, moved3, mixed)
+	JMP  taken
+
+mixed:                           // the values are literals, or not of the same kind
+	TAKE_ANY(0, SI, text0, literal0, done0, more8, whole8, moved4)
+	TAKE_ANY(1, DI, text1, literal1, done1, more9, whole9, moved5)
+	TAKE_ANY(2, R8, text2, literal2, done2, more10, whole10, moved6)
+	TAKE_ANY(3, R10, text3, literal3, done3, more11, whole11, moved7)
+	CMPL place_act(R9), $const_pass
+	JEQ  next                    // the next member that is taken overwrites these
 	JMP  taken
 
 otherText:                       // of BX plain bytes; if these are all that were searched, search more next time

@@ -109,6 +109,32 @@ func TestOpenings(t *testing.T) {
 	}
 }
 
+// TestLiteralsAreReadWithVectors: true, false and null do not make the decoder continue on its slower path.
+func TestLiteralsAreReadWithVectors(t *testing.T) {
+	t.Parallel()
+	if !hasVectors {
+		t.Skip("the processor has no vector instructions")
+	}
+	page := lastPage(t) // a record near the end of a page would not be read with vectors
+	var batch [][]byte
+	for i, text := range []string{
+		`{"a":true,"b":null,"c":"x","d":false}`, `{"a":false,"b":1,"c":null,"d":true}`,
+		`{"a":null,"b":-2.5,"c":true,"d":null}`, `{"a":true,"b":"y","c":3,"d":false}`,
+	} {
+		batch = append(batch, append(page[100*i:100*i], text...))
+	}
+	paths := codecstest.Paths(t, "b", "d")
+	d := New(paths)
+	checkAgainstOracle(t, d, paths, batch)
+	var into codecs.Columns
+	if d.Decode(batch, &into); !d.closed {
+		t.Errorf("readOpenings has read only %d members", d.opened)
+	}
+	if n, _, at, end := readMembers(batch[0], 1, d.root.order.places, 0, &d.found); n != 2 || at != 3 || end != behindValue {
+		t.Errorf("readMembers has returned %d members, and has stopped at place %d with %d", n, at, end)
+	}
+}
+
 // similarEvents returns a function that makes records in which a member nearly always has the same kind.
 func similarEvents(r *rand.Rand) func() string {
 	names := []string{"id", "n", "m", "x", "name_of_thirty_one_characters__", "last"}
@@ -116,9 +142,9 @@ func similarEvents(r *rand.Rand) func() string {
 	if r.IntN(8) == 0 {
 		names = append(names, "id") // the last member of a name counts
 	}
-	kinds := make([]int, len(names))
+	kinds, nullable := make([]int, len(names)), r.IntN(2) == 0
 	for k := range kinds {
-		kinds[k] = r.IntN(6)
+		kinds[k] = r.IntN(7)
 	}
 	return func() string {
 		var b strings.Builder
@@ -133,11 +159,16 @@ func similarEvents(r *rand.Rand) func() string {
 				value = strconv.Quote(strings.Repeat("a text, ", 17)[:r.IntN(132)])
 			case 5:
 				value = "[" + strings.Repeat(`"a", `[:4+r.IntN(2)], r.IntN(3)) + strconv.Quote(strings.Repeat("a text, ", 5)[:r.IntN(35)]) + "]"
+			case 6:
+				value = strconv.FormatBool(r.IntN(2) == 0)
 			case 2:
 				value = strconv.FormatFloat(float64(r.IntN(1e6))/1e3, 'f', -1, 64)
 			}
 			if r.IntN(3) == 0 && value[0] >= '0' && value[0] <= '9' {
 				value = "-" + value
+			}
+			if nullable && r.IntN(5) == 0 {
+				value = "null"
 			}
 			if r.IntN(100) == 0 {
 				value = randomScalar(r)
@@ -174,7 +205,10 @@ func randomScalar(r *rand.Rand) string {
 		return string(b)
 	}
 	text := func() string { return `"` + strings.Repeat("a text, ", 9)[:r.IntN(70)] + `"` }
-	switch r.IntN(8) {
+	switch r.IntN(9) {
+	case 6:
+		literals := []string{"true", "false", "null", "fals", "alse", "ftrue", "fnull", "nalse", "truee", "True", "nul", "null "}
+		return literals[r.IntN(len(literals))]
 	case 0:
 		return digits(1 + r.IntN(17))
 	case 1:

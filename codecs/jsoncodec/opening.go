@@ -57,11 +57,13 @@ func (d *Decoder) keepOpened(records *[together][]byte, n int) {
 	for k := range together {
 		o := &d.openings[k]
 		switch m := &o.found[n]; {
-		case m.scale < 0:
+		case m.scale == isString:
 			kinds[k], nums[k] = codecs.String, 0
 			texts[k] = unsafe.String((*byte)(unsafe.Add(unsafe.Pointer(o.base), m.start)), m.end-m.start)
 		case m.isPlainInt() && !d.marked:
 			kinds[k], nums[k], texts[k] = codecs.Int, m.integer(), ""
+		case m.scale < 0:
+			kinds[k], nums[k], texts[k] = m.literal(), m.digits, ""
 		default:
 			v := d.number(records[k], m)
 			kinds[k], nums[k], texts[k] = v.Kind, v.Num, v.Str

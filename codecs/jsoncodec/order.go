@@ -3,9 +3,10 @@ package jsoncodec
 import "math"
 
 const (
-	maxPlaces    = 64 // maximum number of remembered members of one object
-	maxNameBytes = 52 // maximum length of the remembered text of a member name
-	headBytes    = 32 // maximum length of the text that readMembers can compare
+	maxPlaces    = 512 // maximum number of remembered members of one object
+	maxTaken     = 64  // maximum number of those whose act is take
+	maxNameBytes = 52  // maximum length of the remembered text of a member name
+	headBytes    = 32  // maximum length of the text that readMembers can compare
 )
 
 // order has the member names of an object in the order of earlier records, because the next record most likely has the
@@ -13,6 +14,7 @@ const (
 // up. This does not change the result of decoding.
 type order struct {
 	places []place
+	taken  int // number of places whose act is take
 }
 
 // place has the remembered text of a member name: everything after the preceding brace or comma, up to and including
@@ -54,6 +56,9 @@ func (o *order) learn(at int, text []byte, child *node) {
 		o.places = append(o.places, place{})
 	}
 	p := &o.places[at]
+	if p.act == take {
+		o.taken--
+	}
 	*p = place{mask: 1 << headBytes, last: math.MaxInt, size: math.MaxInt} // this place matches no text
 	if len(text) > maxNameBytes {
 		return
@@ -66,8 +71,9 @@ func (o *order) learn(at int, text []byte, child *node) {
 	}
 	switch {
 	case child == nil:
-	case child.below == nil:
+	case child.below == nil && o.taken < maxTaken:
 		p.act, p.column = take, uint32(child.column)
+		o.taken++
 	default:
 		p.act = stopAt
 	}

@@ -52,6 +52,35 @@ func TestOrderIsBounded(t *testing.T) {
 	}
 }
 
+// TestWideRecords reads more members than one call of readMembers can return, in records that have more members than
+// are remembered. The order of the members changes from batch to batch.
+func TestWideRecords(t *testing.T) {
+	t.Parallel()
+	for _, width := range []int{maxTaken, maxTaken + 1, 3 * maxTaken, maxPlaces + 9} {
+		names := make([]string, min(width, 2*maxTaken))
+		for k := range names {
+			names[k] = fmt.Sprint("c", k*width/len(names))
+		}
+		paths := codecstest.Paths(t, names...)
+		d, records := New(paths), tableRows(3*together, width)
+		for range 2 {
+			checkAgainstOracle(t, d, paths, records)
+			for i, record := range records {
+				records[i] = append([]byte(`{"first":null,`), record[1:]...)
+			}
+		}
+		taken := 0
+		for _, p := range d.root.order.places {
+			if p.act == take {
+				taken++
+			}
+		}
+		if taken != d.root.order.taken || taken > maxTaken || taken < maxTaken-1 {
+			t.Errorf("%d members: %d places are taken, and %d are counted", width, taken, d.root.order.taken)
+		}
+	}
+}
+
 // Rows with and without optional members settle into an order that fits both.
 func TestOrderSettles(t *testing.T) {
 	t.Parallel()
