@@ -69,6 +69,14 @@ func tableRows(n, columns int) [][]byte {
 	return out
 }
 
+// withLongIDs puts a number of 19 digits before the members of each record, which vector instructions do not read.
+func withLongIDs(records [][]byte) [][]byte {
+	for i, record := range records {
+		records[i] = fmt.Appendf(nil, `{"key":%d,%s`, int64(1.7e18)+int64(i), record[1:])
+	}
+	return records
+}
+
 // spaced is the same record in the notation of json.dumps of Python.
 func spaced(n int) [][]byte {
 	const row = `{"id": "evt-00000001", "ts": 1700000000001, "user": "u0001", "country": "DE", "device": "mobile", ` +
@@ -91,6 +99,7 @@ func BenchmarkDecode(b *testing.B) {
 		{"events/3of10", events(rows), []string{"ts", "user", "amount"}},
 		{"events/4of10", events(rows), []string{"ts", "user", "amount", "status"}},
 		{"events/10of10", events(rows), []string{"id", "ts", "user", "country", "device", "amount", "qty", "status", "url", "tags"}},
+		{"long/3of11", withLongIDs(events(rows)), []string{"ts", "user", "amount"}},
 		{"bids/2of7", bids(rows), []string{"auction", "dateTime"}},
 		{"bids/5of7", bids(rows), []string{"auction", "bidder", "price", "dateTime", "extra"}},
 		{"spaced/4of10", spaced(rows), []string{"ts", "user", "amount", "status"}},

@@ -32,10 +32,10 @@ func readMembers(b []byte, i int, places []place, at int, found *found) (n, next
 //go:noescape
 func readVectors(b *byte, size, i int, places *place, at, count int, found *found) (n, next, place int, end ending)
 
-// readOpenings reads the first members of all records, as long as each has the name of its place, and a value that
+// readOpenings reads members of all records from next on, as long as each has the name of its place, and a value that
 // readVectors reads, or such a number with a minus sign. A comma has to follow the value, and a closing brace that of
-// the last place. It writes n members to found of each opening, and sets next. at is the place of the next member, or
-// count if the objects have ended.
+// the last place. It writes n members to found of each opening, and sets next and limit. at is the place of the next
+// member, or count if the objects have ended.
 //
 //go:noescape
 func readOpenings(openings *[together]opening, places *place, count int) (n, at int)

@@ -386,25 +386,22 @@ zero:
 // MOST_BEYOND limits place.beyond.
 #define MOST_BEYOND 96
 
-// BEGIN sets pos behind the brace of a record, and the last place from which a member can be read: REACH bytes and
-// MOST_BEYOND more must be readable, and the record must not have ended.
+// BEGIN sets pos to the next member of a record, and the limit to the last place from which a member can be read: REACH
+// bytes and MOST_BEYOND more must be readable, and the record must not have ended.
 #define BEGIN(k, pos) \
-	MOVQ    OPENING(k, opening_base), pos; \
-	MOVQ    OPENING(k, opening_size), AX; \
-	ADDQ    pos, AX; \
+	MOVQ    OPENING(k, opening_base), AX; \
+	ADDQ    OPENING(k, opening_size), AX; \
 	LEAQ    -1(AX), BX; \
 	ORQ     $4095, BX; \
 	SUBQ    $(REACH+MOST_BEYOND-1), BX; \
 	CMPQ    BX, AX; \
 	CMOVQHI AX, BX; \
-	MOVQ    BX, OPENING(k, opening_size); \
-	INCQ    pos; \
-	CMPQ    pos, BX; \
-	JHI     none
+	MOVQ    BX, OPENING(k, opening_limit); \
+	MOVQ    OPENING(k, opening_next), pos
 
 // CHECK stops if the record has ended before pos.
 #define CHECK(k, pos) \
-	CMPQ pos, OPENING(k, opening_size); \
+	CMPQ pos, OPENING(k, opening_limit); \
 	JHI  stop
 
 // KEEP says that the record has been read up to pos.
@@ -587,6 +584,10 @@ TEXT ·readOpenings(SB), NOSPLIT, $0-40
 	BEGIN(1, DI)
 	BEGIN(2, R8)
 	BEGIN(3, R10)
+	CHECK(0, SI)
+	CHECK(1, DI)
+	CHECK(2, R8)
+	CHECK(3, R10)
 
 member:
 	KEEP(0, SI)
@@ -690,9 +691,6 @@ otherText:                       // of BX plain bytes; if these are all that wer
 	JHI  stop
 	MOVL AX, place_beyond(R9)
 	JMP  stop
-
-none:                            // a record is too short
-	MOVQ places+8(FP), R9
 
 stop:                            // one of the records has another member or value here
 	SHRQ $5, R13                 // member__size

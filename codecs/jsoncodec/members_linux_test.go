@@ -75,7 +75,7 @@ func TestOpenings(t *testing.T) {
 	r := testenv.Rand(t)
 	page := lastPage(t)
 	for range 1000 {
-		paths := codecstest.Paths(t, "id", "n", "x", "name_of_thirty_one_characters__", "list", "last", "")
+		paths := codecstest.Paths(t, "id", "n", "x", "name_of_thirty_one_characters__", "list", "last", "", "m.n")
 		paths = paths[:r.IntN(len(paths)+1)]
 		one, other := New(paths), New(paths)
 		other.vectors = false
@@ -109,8 +109,9 @@ func TestOpenings(t *testing.T) {
 	}
 }
 
-// TestLiteralsAreReadWithVectors: true, false and null do not make the decoder continue on its slower path.
-func TestLiteralsAreReadWithVectors(t *testing.T) {
+// TestRecordsStayWithVectors: neither literals nor values that need Go code make the decoder read the rest of a record
+// on its slower path.
+func TestRecordsStayWithVectors(t *testing.T) {
 	t.Parallel()
 	if !hasVectors {
 		t.Skip("the processor has no vector instructions")
@@ -118,8 +119,8 @@ func TestLiteralsAreReadWithVectors(t *testing.T) {
 	page := lastPage(t) // a record near the end of a page would not be read with vectors
 	var batch [][]byte
 	for i, text := range []string{
-		`{"a":true,"b":null,"c":"x","d":false}`, `{"a":false,"b":1,"c":null,"d":true}`,
-		`{"a":null,"b":-2.5,"c":true,"d":null}`, `{"a":true,"b":"y","c":3,"d":false}`,
+		`{"a":true,"b":null,"c":"x","d":false}`, `{"a":false,"b":1,"c":{"x":1},"d":true}`,
+		`{"a":null,"b":-2.5,"c":true,"d":null}`, `{"a":true,"b":"é\n","c":1234567890123456789,"d":false}`,
 	} {
 		batch = append(batch, append(page[100*i:100*i], text...))
 	}
@@ -144,7 +145,7 @@ func similarEvents(r *rand.Rand) func() string {
 	}
 	kinds, nullable := make([]int, len(names)), r.IntN(2) == 0
 	for k := range kinds {
-		kinds[k] = r.IntN(7)
+		kinds[k] = r.IntN(8)
 	}
 	return func() string {
 		var b strings.Builder
@@ -161,6 +162,8 @@ func similarEvents(r *rand.Rand) func() string {
 				value = "[" + strings.Repeat(`"a", `[:4+r.IntN(2)], r.IntN(3)) + strconv.Quote(strings.Repeat("a text, ", 5)[:r.IntN(35)]) + "]"
 			case 6:
 				value = strconv.FormatBool(r.IntN(2) == 0)
+			case 7:
+				value = []string{`"é"`, `"a\n"`, `{"n":[1]}`, "1234567890123456789", "1e3", value}[r.IntN(6)]
 			case 2:
 				value = strconv.FormatFloat(float64(r.IntN(1e6))/1e3, 'f', -1, 64)
 			}

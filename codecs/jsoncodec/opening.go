@@ -14,15 +14,19 @@ const together = 4
 type opening struct {
 	found found
 	base  *byte   // the record
-	size  int     // of the record; readOpenings puts another limit there
-	next  uintptr // address behind the comma or brace after the last member that has been read
+	size  int     // of the record
+	next  uintptr // address of the next member, or behind the closing brace
+	limit uintptr // last address at which readOpenings can continue; it sets this itself
 }
 
 // end returns the index of next in the record.
 func (o *opening) end() int { return int(o.next - uintptr(unsafe.Pointer(o.base))) }
 
+// moveTo sets next to an index in the record.
+func (o *opening) moveTo(i int) { o.next = uintptr(unsafe.Pointer(o.base)) + uintptr(i) }
+
 // open decodes the first members of the next four records, of which the first is d.row, as long as all of them have the
-// remembered names and simple values. It returns true if nothing of these records is left to decode.
+// remembered names. It returns true if nothing of these records is left to decode.
 func (d *Decoder) open(records [][]byte) (done bool) {
 	d.opened = 0
 	places := d.root.order.places
@@ -34,12 +38,17 @@ func (d *Decoder) open(records [][]byte) (done bool) {
 		if len(record) == 0 || record[0] != '{' {
 			return false
 		}
-		d.openings[k].base, d.openings[k].size = &record[0], len(record)
+		o := &d.openings[k]
+		o.base, o.size = &record[0], len(record)
+		o.moveTo(1)
 	}
-	var taken int
-	taken, d.opened = readOpenings(&d.openings, &places[0], len(places))
-	for n := range taken {
-		d.keepOpened(four, n)
+	for more := true; more; {
+		taken, read := readOpenings(&d.openings, &places[d.opened], len(places)-d.opened)
+		for n := range taken {
+			d.keepOpened(four, n)
+		}
+		d.opened += read
+		more = d.opened < len(places)-1 && d.openOneByOne(four)
 	}
 	d.closed = d.opened == len(places)
 	done = d.closed && d.root.column < 0
@@ -47,6 +56,42 @@ func (d *Decoder) open(records [][]byte) (done bool) {
 		done = done && d.openings[k].end() == len(record)
 	}
 	return done
+}
+
+// openOneByOne decodes the member at which readOpenings has stopped in each record, for example a long number, an
+// object, or a string with escapes. It reports whether readOpenings can continue after that member.
+//
+// If a record has another name there, or no comma after the value, the openings stay as they were. The member is then
+// decoded again with the rest of its record, which also reports any fault.
+func (d *Decoder) openOneByOne(records *[together][]byte) (more bool) {
+	p := &d.root.order.places[d.opened]
+	if p.act == stopAt { // node.seen can describe only one record at a time
+		return false
+	}
+	for k, record := range records {
+		if !p.begins(record, d.openings[k].end()) {
+			return false
+		}
+	}
+	var commas [together]int
+	first := d.row
+	for k, record := range records {
+		d.row = first + k
+		i, _ := d.member(record, d.openings[k].end()+p.size, &d.root, d.opened, beforeValue, 1)
+		d.row = first
+		if i < 0 || i >= len(record) || record[i] != ',' {
+			return false
+		}
+		commas[k] = i
+	}
+	d.opened++
+	more = true
+	for k := range together {
+		o := &d.openings[k]
+		o.moveTo(commas[k] + 1)
+		more = more && o.next <= o.limit
+	}
+	return more
 }
 
 // keepOpened puts the n-th member that readOpenings has found in each record into their column.
