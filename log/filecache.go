@@ -20,8 +20,9 @@ import (
 // that error.
 type FileCache struct {
 	FS
-	limit int
-	names sharedNames
+	limit    int // of the files that are not in payloads
+	names    sharedNames
+	payloads openPayloads
 
 	mu      sync.Mutex
 	entered sync.Cond     // signals that a file was added to open, or that places was reduced
@@ -37,9 +38,16 @@ const (
 	evictMost  = 32
 )
 
+// A cache uses 1/payloadShare of its limit for payload files, but at most mostPayloads. Each scan needs one.
+const (
+	payloadShare = 16
+	mostPayloads = 64
+)
+
 // NewFileCache returns files with a cache that keeps at most limit files open, at least 1.
 func NewFileCache(files FS, limit int) *FileCache {
-	c := &FileCache{FS: files, limit: max(1, limit)}
+	payloads := min(limit/payloadShare, mostPayloads)
+	c := &FileCache{FS: files, limit: max(1, limit-payloads), payloads: openPayloads{limit: payloads}}
 	c.entered.L = &c.mu
 	return c
 }
@@ -85,6 +93,9 @@ func (c *FileCache) spare(f func() error) error {
 		err := f()
 		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
 			return err
+		}
+		if c.payloads.close(nil) {
+			continue
 		}
 		c.mu.Lock()
 		victims := c.pick()
@@ -225,7 +236,7 @@ func (f *cachedFile) create() error {
 		return err
 	}
 	if !f.hint {
-		file = &segmentFile{File: file, files: f.cache, name: f.name}
+		file = &segmentFile{File: file, files: f.cache, name: f.name, payloads: &f.cache.payloads}
 	}
 	f.use.Lock()
 	defer f.use.Unlock()
@@ -238,7 +249,12 @@ func (f *cachedFile) open() (File, error) {
 	if f.hint {
 		return f.cache.Open(f.name)
 	}
-	return openSegment(f.cache, f.name)
+	segment, err := openSegment(f.cache, f.name)
+	if err != nil {
+		return nil, err
+	}
+	segment.payloads = &f.cache.payloads
+	return segment, nil
 }
 
 // hold returns the file, which it opens if necessary. The file stays open until release.

@@ -10,7 +10,7 @@ import (
 )
 
 // handle is an open segment file with its index. It stays open until all holders have released it, even after the
-// file is removed. Reads of linked frames then fail with fs.ErrNotExist.
+// file is removed. Reads of linked frames may then fail with fs.ErrNotExist.
 type handle struct {
 	base  Offset
 	file  *cachedFile

@@ -126,6 +126,57 @@ func TestLinkedFramesReadLikeOthers(t *testing.T) {
 	}
 }
 
+// payloadOpens counts how often each payload file is opened.
+type payloadOpens struct {
+	log.FS
+	counts map[string]int
+}
+
+func (o *payloadOpens) Open(name string) (log.File, error) {
+	if strings.HasSuffix(name, ".payload") {
+		o.counts[name]++
+	}
+	return o.FS.Open(name)
+}
+
+// TestPayloadFilesStayOpen: a scan opens each payload file once. These files count against the limit of the cache, and
+// are closed with their partition.
+func TestPayloadFilesStayOpen(t *testing.T) {
+	t.Parallel()
+	const limit = 16 // one of them is for a payload file
+	disk, h, point := writtenWithLinks(t)
+	descriptors := &scarceFS{FS: disk, limit: 100}
+	opens := &payloadOpens{FS: descriptors, counts: map[string]int{}}
+	o := small()
+	o.Synced = point
+	p := mustOpen(t, log.NewFileCache(opens, limit), o)
+	check(t, h.compare(p, 0, 1)) // loads the indexes
+	clear(opens.counts)
+	reads := 0
+	for at := p.First(); at < p.Next(); reads++ {
+		frames, err := p.ReadStored(at, 1, nil)
+		check(t, err)
+		at = frames.Next()
+	}
+	if len(opens.counts) < 2 || len(opens.counts) > reads/2 {
+		t.Fatalf("%d reads have opened %d payload files", reads, len(opens.counts))
+	}
+	for name, count := range opens.counts {
+		if count != 1 {
+			t.Errorf("%s was opened %d times", name, count)
+		}
+	}
+	if open, segments := int(descriptors.open.Load()), len(listing(t, disk, ".seg")); open > segments+2 {
+		t.Errorf("%d files are open for %d segments, an index and a payload file", open, segments)
+	}
+	descriptors.limit = descriptors.open.Load()
+	check(t, h.compare(p, 0, 1)) // the open payload file has to make room for the next one
+	mustClose(t, p)
+	if open := descriptors.open.Load(); open != 0 {
+		t.Errorf("%d files are open after the partition was closed", open)
+	}
+}
+
 // unlinkable is a file system without hard links.
 type unlinkable struct{ log.FS }
 

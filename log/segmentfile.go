@@ -17,8 +17,9 @@ import (
 // It sees the frames that were linked before it was opened, and those that it has linked itself.
 type segmentFile struct {
 	File
-	files FS
-	name  string
+	files    FS
+	name     string
+	payloads *openPayloads // nil if no payload file stays open
 
 	mu sync.RWMutex
 	linkTable
@@ -62,8 +63,8 @@ func (f *segmentFile) linksIn(pos, end int64) []link {
 	return links[:sort.Search(len(links), func(i int) bool { return links[i].pos >= end })]
 }
 
-// ReadAt implements File. It returns io.EOF at bytes that a payload file lacks, and fs.ErrNotExist if the segment has
-// been removed.
+// ReadAt implements File. It returns io.EOF at bytes that a payload file lacks. It may return fs.ErrNotExist if the
+// segment has been removed.
 func (f *segmentFile) ReadAt(b []byte, off int64) (n int, err error) {
 	end := off + int64(len(b))
 	for _, l := range f.linksIn(off, end) {
@@ -86,8 +87,7 @@ func (f *segmentFile) ReadAt(b []byte, off int64) (n int, err error) {
 	return n + read, err
 }
 
-// readLinked reads a part of a linked frame. It keeps no payload file open: opening one costs little beside reading a
-// large frame, and a segment may have many of them.
+// readLinked reads a part of a linked frame.
 func (f *segmentFile) readLinked(l *link, b []byte, within int64) (n int, err error) {
 	if within < frameHeaderBytes {
 		n = copy(b, l.header[within:])
@@ -95,21 +95,30 @@ func (f *segmentFile) readLinked(l *link, b []byte, within int64) (n int, err er
 	if n == len(b) {
 		return n, nil
 	}
-	payload, err := f.files.Open(PayloadName(linksName(f.name), l.file))
-	if errors.Is(err, fs.ErrNotExist) {
-		segment, err := f.files.Open(f.name)
-		if err != nil {
-			return n, err
-		}
-		_ = segment.Close()
-		return n, io.EOF
-	}
+	payload, err := f.openPayload(l.file)
 	if err != nil {
 		return n, err
 	}
-	defer payload.Close() // only read, so an error does not matter
 	read, err := payload.ReadAt(b[n:], int64(l.offset)+within+int64(n)-frameHeaderBytes)
+	f.payloads.keep(openPayload{File: payload, segment: f, number: l.file})
 	return n + read, err
+}
+
+// openPayload opens a payload file, unless it is still open. The errors are as for ReadAt.
+func (f *segmentFile) openPayload(number uint64) (File, error) {
+	if payload := f.payloads.take(f, number); payload != nil {
+		return payload, nil
+	}
+	payload, err := f.files.Open(PayloadName(linksName(f.name), number))
+	if !errors.Is(err, fs.ErrNotExist) {
+		return payload, err
+	}
+	segment, err := f.files.Open(f.name)
+	if err != nil {
+		return nil, err
+	}
+	_ = segment.Close()
+	return nil, io.EOF
 }
 
 // link appends a frame at pos, which is the end of the file. Its records are in a payload file in dir. It returns false
@@ -257,6 +266,7 @@ func (f *segmentFile) rewrite(pos, end int64) error {
 
 // Close implements File.
 func (f *segmentFile) Close() error {
+	f.payloads.close(f)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	err := f.File.Close()
