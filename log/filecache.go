@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"io/fs"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,7 +21,7 @@ import (
 // that error.
 type FileCache struct {
 	FS
-	limit    int // of the files that are not in payloads
+	limit    int // maximum number of open segment and index files
 	names    sharedNames
 	payloads openPayloads
 
@@ -38,7 +39,8 @@ const (
 	evictMost  = 32
 )
 
-// A cache uses 1/payloadShare of its limit for payload files, but at most mostPayloads. Each scan needs one.
+// A cache uses 1/payloadShare of its limit for payload files, but at most mostPayloads. A scan reads one payload file
+// at a time.
 const (
 	payloadShare = 16
 	mostPayloads = 64
@@ -81,6 +83,15 @@ func (c *FileCache) List(dir string) (names []string, err error) {
 	return names, err
 }
 
+// Remove implements FS. It closes a payload file first. Otherwise its space would be freed when its segment is closed,
+// which happens under a lock that readers and appends need.
+func (c *FileCache) Remove(name string) error {
+	if number, ok := ParsePayloadName(filepath.Base(name)); ok {
+		c.payloads.close(func(p openPayload) bool { return p.number == number })
+	}
+	return c.FS.Remove(name)
+}
+
 // SyncDir implements FS.
 func (c *FileCache) SyncDir(dir string) error {
 	return c.spare(func() error { return c.FS.SyncDir(dir) })
@@ -94,7 +105,7 @@ func (c *FileCache) spare(f func() error) error {
 		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
 			return err
 		}
-		if c.payloads.close(nil) {
+		if c.payloads.closeAll() {
 			continue
 		}
 		c.mu.Lock()

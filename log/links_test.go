@@ -139,8 +139,8 @@ func (o *payloadOpens) Open(name string) (log.File, error) {
 	return o.FS.Open(name)
 }
 
-// TestPayloadFilesStayOpen: a scan opens each payload file once. These files count against the limit of the cache, and
-// are closed with their partition.
+// TestPayloadFilesStayOpen: a scan opens each payload file once. An open one is closed if descriptors are short, and
+// with its partition.
 func TestPayloadFilesStayOpen(t *testing.T) {
 	t.Parallel()
 	const limit = 16 // one of them is for a payload file
@@ -174,6 +174,62 @@ func TestPayloadFilesStayOpen(t *testing.T) {
 	mustClose(t, p)
 	if open := descriptors.open.Load(); open != 0 {
 		t.Errorf("%d files are open after the partition was closed", open)
+	}
+}
+
+// TestOpenPayloadFilesAreBounded: payload files count against the limit of the cache.
+func TestOpenPayloadFilesAreBounded(t *testing.T) {
+	t.Parallel()
+	const limit = 16
+	disk := crashfs.New(1)
+	descriptors := &scarceFS{FS: disk, limit: 1000}
+	files, w := log.NewFileCache(descriptors, limit), payloadWriter{files: disk, dir: "/raft"}
+	for i := range limit {
+		o, h := small(), &history{}
+		o.FS = files
+		p, err := log.Open(fmt.Sprint("/data/", i), o)
+		check(t, err)
+		defer p.Close()
+		mustAppend(t, p, w.mustStore(t, h.grow(rand.New(rand.NewPCG(1, 2)))))
+		mustSync(t, p) // closes the table of links, which the cache does not count
+		check(t, h.compare(p, 0, 1))
+		if open := descriptors.open.Load(); open > limit {
+			t.Fatalf("%d partitions have %d files open", i+1, open)
+		}
+	}
+}
+
+// TestOpenPayloadFileIsRemoved: the removal of a payload file closes it, and so frees its space.
+func TestOpenPayloadFileIsRemoved(t *testing.T) {
+	t.Parallel()
+	disk, h, _ := writtenWithLinks(t)
+	descriptors := &scarceFS{FS: disk, limit: 1000}
+	files := log.NewFileCache(descriptors, 16)
+	check(t, h.compare(mustOpen(t, files, small()), 0, 1))
+	before := descriptors.open.Load()
+	for _, name := range linkFiles(t, disk) {
+		check(t, files.Remove(name))
+	}
+	if after := descriptors.open.Load(); after != before-1 {
+		t.Errorf("%d files were open, and %d are after the removal", before, after)
+	}
+}
+
+// TestOpenPayloadFileIsLost: a read for a repair notices that a payload file is missing, although it is still open.
+func TestOpenPayloadFileIsLost(t *testing.T) {
+	t.Parallel()
+	disk := crashfs.New(1)
+	p, w := mustOpen(t, disk, small()), payloadWriter{files: disk, dir: "/raft"}
+	b := w.mustStore(t, (&history{}).grow(rand.New(rand.NewPCG(1, 2))))
+	mustAppend(t, p, b)
+	if data, err := p.BlocksAt(b.RaftIndex, false); err != nil || !b.Stored.Matches(data) {
+		t.Fatalf("the records are %q, with the error %v", data, err)
+	}
+	for _, name := range linkFiles(t, disk) {
+		check(t, disk.Remove(name))
+	}
+	if data, err := p.BlocksAt(b.RaftIndex, true); err == nil && data != nil {
+		t.Errorf("%d bytes were read from a deleted file", len(data))
 	}
 }
 

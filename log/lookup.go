@@ -220,6 +220,9 @@ func (r *reader) FindRaftIndex(m RaftIndex) (base Offset, count int, ok bool) {
 // BlocksAt returns the bytes of the blocks in the first frame with raft index m, nil if there is no such frame. If
 // repair is true, it repairs damage like Read.
 func (r *reader) BlocksAt(m RaftIndex, repair bool) ([]byte, error) {
+	if repair {
+		r.layout.handles.files.payloads.closeAll() // an open file would hide that it has been deleted
+	}
 	var found frame
 	for after := noSegment; found.raftIndex < m; {
 		at := r.layout.locateRaftIndex(m, after)

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// openPayloads keeps the payload files open that were read last, so that a scan opens each of them once and not for
+// openPayloads keeps the most recently read payload files open, so that a scan opens each of them once and not for
 // every read. A reader takes a file out while it uses it. So nothing closes a file that is in use, and a second reader
 // of the same file opens its own. A nil *openPayloads keeps no files. All methods are safe for concurrent use.
 type openPayloads struct {
@@ -54,15 +54,18 @@ func (o *openPayloads) keep(p openPayload) {
 	_ = p.Close() // only read, so an error does not matter
 }
 
-// close closes the files of a segment, or all files if segment is nil. It reports whether there were any.
-func (o *openPayloads) close(segment *segmentFile) bool {
+// closeAll closes all files, and reports whether there were any.
+func (o *openPayloads) closeAll() bool { return o.close(func(openPayload) bool { return true }) }
+
+// close closes the files for which selected returns true, and reports whether there were any.
+func (o *openPayloads) close(selected func(openPayload) bool) bool {
 	if o == nil {
 		return false
 	}
 	var closing []File
 	o.mu.Lock()
 	o.files = slices.DeleteFunc(o.files, func(p openPayload) bool {
-		if segment != nil && p.segment != segment {
+		if !selected(p) {
 			return false
 		}
 		closing = append(closing, p.File)

@@ -266,7 +266,7 @@ func (f *segmentFile) rewrite(pos, end int64) error {
 
 // Close implements File.
 func (f *segmentFile) Close() error {
-	f.payloads.close(f)
+	f.payloads.close(func(p openPayload) bool { return p.segment == f })
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	err := f.File.Close()
