@@ -300,7 +300,7 @@ literal:
 	ADDQ  $member__size, DI
 	JMP   size
 
-number:                          // of at most 15 digits, without sign and exponent
+number:                          // of at most 15 digits, without sign and exponent; or an array or a literal
 	CMPB      (SI), $'['
 	JEQ       array
 	JHI       literal
@@ -423,7 +423,7 @@ zero:
 	ADDQ  AX, pos
 
 // TEXT_VALUE sets BX behind the byte after a string. It searches the same number of bytes whatever the length is, from
-// the last to the first, so that no jump depends on the length.
+// the last to the first, so that no jump depends on the length. It jumps to mixed if there is no string at pos.
 #define TEXT_VALUE(pos, more) \
 	CMPB    (pos), $'"'; \
 	JNE     mixed; \
@@ -673,7 +673,7 @@ takeNumber:
 	TAKE_NUMBER(3, R10, whole7, moved3, mixed)
 	JMP  taken
 
-mixed:                           // the values are literals, or not of the same kind
+mixed:                           // the values are literals, or not of the same kind; DX has the column
 	TAKE_ANY(0, SI, text0, literal0, done0, more8, whole8, moved4)
 	TAKE_ANY(1, DI, text1, literal1, done1, more9, whole9, moved5)
 	TAKE_ANY(2, R8, text2, literal2, done2, more10, whole10, moved6)

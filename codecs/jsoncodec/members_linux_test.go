@@ -128,7 +128,8 @@ func TestRecordsStayWithVectors(t *testing.T) {
 	d := New(paths)
 	checkAgainstOracle(t, d, paths, batch)
 	var into codecs.Columns
-	if d.Decode(batch, &into); !d.closed {
+	d.Decode(batch, &into)
+	if !d.closed {
 		t.Errorf("readOpenings has read only %d members", d.opened)
 	}
 	if n, _, at, end := readMembers(batch[0], 1, d.root.order.places, 0, &d.found); n != 2 || at != 3 || end != behindValue {

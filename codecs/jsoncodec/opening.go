@@ -65,7 +65,7 @@ func (d *Decoder) open(records [][]byte) (done bool) {
 // decoded again with the rest of its record, which also reports any fault.
 func (d *Decoder) openOneByOne(records *[together][]byte) (more bool) {
 	p := &d.root.order.places[d.opened]
-	if p.act == stopAt { // node.seen can describe only one record at a time
+	if p.child != nil && p.child.below != nil { // node.seen can describe only one record at a time
 		return false
 	}
 	for k, record := range records {
