@@ -1,9 +1,12 @@
 package jsoncodec
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"testing"
 
+	"leat/codecs"
 	"leat/codecs/codecstest"
 )
 
@@ -61,11 +64,14 @@ func TestWideRecords(t *testing.T) {
 		for k := range names {
 			names[k] = fmt.Sprint("c", k*width/len(names))
 		}
-		paths := codecstest.Paths(t, names...)
-		d, records := New(paths), tableRows(3*together, width)
+		d, records := New(codecstest.Paths(t, names...)), tableRows(3*together, width)
 		for range 2 {
-			checkAgainstOracle(t, d, paths, records)
+			var into codecs.Columns
+			if bad := d.Decode(records, &into); len(bad) > 0 {
+				t.Fatalf("%d members: %v", width, bad)
+			}
 			for i, record := range records {
+				wantMembers(t, record, names, &into, i)
 				records[i] = append([]byte(`{"first":null,`), record[1:]...)
 			}
 		}
@@ -77,6 +83,21 @@ func TestWideRecords(t *testing.T) {
 		}
 		if taken != d.root.order.taken || taken > maxTaken || taken < maxTaken-1 {
 			t.Errorf("%d members: %d places are taken, and %d are counted", width, taken, d.root.order.taken)
+		}
+	}
+}
+
+// wantMembers checks a row against the members of its record, as encoding/json reads them.
+func wantMembers(t *testing.T, record []byte, names []string, got *codecs.Columns, row int) {
+	t.Helper()
+	var want map[string]json.RawMessage
+	if err := json.Unmarshal(record, &want); err != nil {
+		t.Fatal(err)
+	}
+	for k, name := range names {
+		v := got.Cols[k].Value(row)
+		if text := codecs.AppendJSON(nil, v); v.Kind == codecs.Missing || !bytes.Equal(text, want[name]) {
+			t.Fatalf("%d members, row %d: %s is %+v, want %s", len(want), row, name, v, want[name])
 		}
 	}
 }
