@@ -114,7 +114,7 @@ func TestOpenings(t *testing.T) {
 func TestRecordsStayWithVectors(t *testing.T) {
 	t.Parallel()
 	if !hasVectors {
-		t.Skip("the processor has no vector instructions")
+		t.Skip("needs an amd64 processor with AVX2 and BMI1; without them the decoder has no vector path to test")
 	}
 	page := lastPage(t) // a record near the end of a page would not be read with vectors
 	var batch [][]byte
