@@ -139,8 +139,10 @@ func (b *Block) Check() error {
 		return corruptRecords("a block counts %d records", b.Count)
 	}
 	b.Headers, b.Packed = false, false
+	prefetch(b.Bytes)
 	c := b.Records(0, 0)
 	for {
+		c.skipShort()
 		if _, _, ok := c.next(); !ok {
 			if _, _, ok := c.NextPacked(); !ok {
 				return c.Err()
@@ -154,6 +156,19 @@ func (b *Block) Check() error {
 			}
 		}
 	}
+}
+
+// prefetch brings bytes into the processor's cache. The position of a record depends on the one before it, so a cursor
+// would wait for memory at each record. This loop waits for many cache lines at once. It has a result and is not
+// inlined, or the compiler would remove the reads.
+//
+//go:noinline
+func prefetch(b []byte) (seen byte) {
+	const lineBytes = 64
+	for i := 0; i < len(b); i += lineBytes {
+		seen |= b[i]
+	}
+	return seen
 }
 
 // Cursor iterates over records without allocating. A copy continues independently from the same position. The zero

@@ -181,6 +181,9 @@ func (r *partitionReader) fill(b *recordBatch, rows, bytes int) error {
 			b.keys = append(b.keys, record.Key)
 		}
 		b.bytes += len(value)
+		if !r.headers && !r.keys {
+			b.extend(&r.cursor, int(min(log.Offset(rows-len(b.values)), bound-offset-1)), bytes-b.bytes)
+		}
 	}
 	return nil
 }
@@ -238,6 +241,20 @@ func (b *recordBatch) reset() {
 	}
 	b.values, b.offsets, b.times, b.bytes = b.values[:0], b.offsets[:0], b.times[:0], 0
 	b.headers, b.keys = b.headers[:0], b.keys[:0]
+}
+
+// extend adds records that directly follow the last one of the batch, see log.Cursor.AppendValues.
+func (b *recordBatch) extend(c *log.Cursor, count, maxBytes int) {
+	last := len(b.values) - 1
+	values, bytes := c.AppendValues(b.values, count, maxBytes)
+	offsets, times := b.offsets, b.times
+	offset, appended := offsets[last], times[last]
+	for range values[last+1:] {
+		offset++
+		offsets, times = append(offsets, offset), append(times, appended)
+	}
+	b.values, b.offsets, b.times = values, offsets, times
+	b.bytes += bytes
 }
 
 // ofSource returns the batch for the operators.
