@@ -34,7 +34,7 @@ func readVectors(b *byte, size, i int, places *place, at, count int, found *foun
 
 // readOpenings reads members of all records from next on, as long as each has the name of its place, and a value that
 // readVectors reads, or such a number with a minus sign. A comma has to follow the value, and a closing brace that of
-// the last place. It writes n members to found of each opening, and sets next and limit. at is the place of the next
+// the last place. It writes n members to found of each opening, and sets next. at is the place of the next
 // member, or count if the objects have ended.
 //
 //go:noescape

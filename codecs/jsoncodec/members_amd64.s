@@ -6,23 +6,23 @@
 //
 // They write only to found, to the openings, and to place.last and place.beyond, all owned by the caller, and count a
 // member only once its whole value has been read. They load many bytes at once, also beyond the end of the text, but never
-// from a page of memory after that of the last byte.
+// from a page of memory that has no byte of a record.
 
-DATA quotes<>+0(SB)/8, $0x2222222222222222
-DATA quotes<>+8(SB)/8, $0x2222222222222222
-DATA quotes<>+16(SB)/8, $0x2222222222222222
-DATA quotes<>+24(SB)/8, $0x2222222222222222
-GLOBL quotes<>(SB), RODATA|NOPTR, $32
-DATA slashes<>+0(SB)/8, $0x5C5C5C5C5C5C5C5C
-DATA slashes<>+8(SB)/8, $0x5C5C5C5C5C5C5C5C
-DATA slashes<>+16(SB)/8, $0x5C5C5C5C5C5C5C5C
-DATA slashes<>+24(SB)/8, $0x5C5C5C5C5C5C5C5C
-GLOBL slashes<>(SB), RODATA|NOPTR, $32
-DATA spaces<>+0(SB)/8, $0x2020202020202020
-DATA spaces<>+8(SB)/8, $0x2020202020202020
-DATA spaces<>+16(SB)/8, $0x2020202020202020
-DATA spaces<>+24(SB)/8, $0x2020202020202020
-GLOBL spaces<>(SB), RODATA|NOPTR, $32
+DATA twos<>+0(SB)/8, $0x0202020202020202
+DATA twos<>+8(SB)/8, $0x0202020202020202
+DATA twos<>+16(SB)/8, $0x0202020202020202
+DATA twos<>+24(SB)/8, $0x0202020202020202
+GLOBL twos<>(SB), RODATA|NOPTR, $32
+DATA flippedSlashes<>+0(SB)/8, $0x5E5E5E5E5E5E5E5E
+DATA flippedSlashes<>+8(SB)/8, $0x5E5E5E5E5E5E5E5E
+DATA flippedSlashes<>+16(SB)/8, $0x5E5E5E5E5E5E5E5E
+DATA flippedSlashes<>+24(SB)/8, $0x5E5E5E5E5E5E5E5E
+GLOBL flippedSlashes<>(SB), RODATA|NOPTR, $32
+DATA firstPlain<>+0(SB)/8, $0x2121212121212121
+DATA firstPlain<>+8(SB)/8, $0x2121212121212121
+DATA firstPlain<>+16(SB)/8, $0x2121212121212121
+DATA firstPlain<>+24(SB)/8, $0x2121212121212121
+GLOBL firstPlain<>(SB), RODATA|NOPTR, $32
 DATA zeros<>+0(SB)/8, $0x3030303030303030
 DATA zeros<>+8(SB)/8, $0x3030303030303030
 GLOBL zeros<>(SB), RODATA|NOPTR, $16
@@ -86,15 +86,13 @@ GLOBL literalScales<>(SB), RODATA|NOPTR, $12
 	MOVL (AX)(CX*4), AX; \
 	MOVL AX, scale
 
-// STOPS sets mask to the bytes at an address that end a run of plain string characters. As signed
-// numbers, control characters and bytes outside ASCII are less than a space.
+// STOPS sets mask to the bytes at an address that end a run of plain string characters. With bit 1 flipped, and as
+// signed numbers, the quotation mark, control characters and bytes outside ASCII are less than firstPlain.
 #define STOPS(address, mask) \
-	VMOVDQU   address, Y0; \
+	VPXOR     address, Y15, Y0; \
 	VPCMPGTB  Y0, Y13, Y1; \
-	VPCMPEQB  Y0, Y15, Y2; \
 	VPCMPEQB  Y0, Y14, Y3; \
-	VPOR      Y1, Y2, Y2; \
-	VPOR      Y2, Y3, Y3; \
+	VPOR      Y1, Y3, Y3; \
 	VPMOVMSKB Y3, mask
 
 // DIGITS sets AX to the number that the digits in X1 mean. It has BX bytes, CX of them before the point. The digits are
@@ -121,16 +119,12 @@ moved: \
 	IMUL3Q       $100000000, temporary, temporary; \
 	ADDQ         temporary, AX
 
-// Bytes that are read behind the first one of a name, before the next look at the limit: a name of 32
-// bytes, and 32 of its value with its quotation marks and a comma.
-#define REACH 67
-
 // func readVectors(b *byte, size, i int, places *place, at, count int, found *found) (n, next, place int, end ending)
 //
 // Where a value ends is taken from the length of the one in the record before, if that is the same: the
 // processor goes on with the next member while it still compares the lengths.
 //
-// SI is where the text is read, R12 its end, R8 the last place from which REACH bytes can be read. R9 is
+// SI is where the text is read, R12 its end, R8 the last place from which reach bytes can be read. R9 is
 // the place, R11 the end of the places, DI where the next member goes.
 TEXT ·readVectors(SB), NOSPLIT, $0-88
 	MOVQ    b+0(FP), R13
@@ -138,7 +132,7 @@ TEXT ·readVectors(SB), NOSPLIT, $0-88
 	ADDQ    R13, R12
 	LEAQ    -1(R12), R8
 	ORQ     $4095, R8
-	SUBQ    $(REACH-1), R8
+	SUBQ    $(const_reach-1), R8
 	MOVQ    i+16(FP), SI
 	ADDQ    R13, SI
 	MOVQ    places+24(FP), R10
@@ -149,9 +143,9 @@ TEXT ·readVectors(SB), NOSPLIT, $0-88
 	SHLQ    $7, R11
 	ADDQ    R10, R11
 	MOVQ    found+48(FP), DI
-	VMOVDQU quotes<>(SB), Y15
-	VMOVDQU slashes<>(SB), Y14
-	VMOVDQU spaces<>(SB), Y13
+	VMOVDQU twos<>(SB), Y15
+	VMOVDQU flippedSlashes<>(SB), Y14
+	VMOVDQU firstPlain<>(SB), Y13
 
 name:
 	CMPQ      SI, R8
@@ -383,21 +377,8 @@ zero:
 #define OPENING(k, field) (k*opening__size+field)(R12)
 #define MEMBER(k, field) (k*opening__size+field)(R12)(R13*1)
 
-// MOST_BEYOND limits place.beyond.
-#define MOST_BEYOND 96
-
-// BEGIN sets pos to the next member of a record, and the limit to the last place from which a member can be read: REACH
-// bytes and MOST_BEYOND more must be readable, and the record must not have ended.
-#define BEGIN(k, pos) \
-	MOVQ    OPENING(k, opening_base), AX; \
-	ADDQ    OPENING(k, opening_size), AX; \
-	LEAQ    -1(AX), BX; \
-	ORQ     $4095, BX; \
-	SUBQ    $(REACH+MOST_BEYOND-1), BX; \
-	CMPQ    BX, AX; \
-	CMOVQHI AX, BX; \
-	MOVQ    BX, OPENING(k, opening_limit); \
-	MOVQ    OPENING(k, opening_next), pos
+// BEGIN sets pos to the next member of a record.
+#define BEGIN(k, pos) MOVQ OPENING(k, opening_next), pos
 
 // CHECK stops if the record has ended before pos.
 #define CHECK(k, pos) \
@@ -468,9 +449,8 @@ element: \
 	JNE    stop; \
 	ADDQ   $2, pos
 
-// TAKE_TEXT has the column in DX.
-#define TAKE_TEXT(k, pos, more) \
-	TEXT_VALUE(pos, more); \
+// TEXT_MEMBER writes the string at pos to a member, and moves pos to BX. BX is as after TEXT_VALUE, and DX has the column.
+#define TEXT_MEMBER(k, pos) \
 	SUBQ OPENING(k, opening_base), pos; \
 	INCL pos; \
 	MOVL pos, MEMBER(k, member_start); \
@@ -480,6 +460,30 @@ element: \
 	MOVL DX, MEMBER(k, member_column); \
 	MOVL $const_isString, MEMBER(k, member_scale); \
 	MOVQ BX, pos
+
+#define TAKE_TEXT(k, pos, more) \
+	TEXT_VALUE(pos, more); \
+	TEXT_MEMBER(k, pos)
+
+// TAKE_LONG_TEXT moves pos back to the start of the value, and takes a string of any length.
+#define TAKE_LONG_TEXT(k, pos, more) \
+	BEGIN(k, pos); \
+	ADDQ    place_size(R9), pos; \
+	CMPB    (pos), $'"'; \
+	JNE     stop; \
+	LEAQ    -31(pos), BX; \
+more: \
+	ADDQ    $32, BX; \
+	CHECK(k, BX); \
+	STOPS((BX), AX); \
+	TZCNTL  AX, AX; \
+	JCS     more; \
+	LEAQ    2(BX)(AX*1), BX; \
+	MOVWLZX -2(BX), AX; \
+	ROLW    $8, AX; \
+	CMPW    AX, R14; \
+	JNE     stop; \
+	TEXT_MEMBER(k, pos)
 
 // NUMBER_VALUE sets CX to the number of digits before the point, and BX to the size of a number that the expected byte
 // follows. X1 has the digits. It jumps to other if there is no digit at pos.
@@ -576,9 +580,9 @@ TEXT ·readOpenings(SB), NOSPLIT, $0-40
 	SHLQ    $7, R11              // place__size
 	ADDQ    R9, R11
 	XORL    R13, R13
-	VMOVDQU quotes<>(SB), Y15
-	VMOVDQU slashes<>(SB), Y14
-	VMOVDQU spaces<>(SB), Y13
+	VMOVDQU twos<>(SB), Y15
+	VMOVDQU flippedSlashes<>(SB), Y14
+	VMOVDQU firstPlain<>(SB), Y13
 	MOVL    $('"'<<8 | ','), R14
 	BEGIN(0, SI)
 	BEGIN(1, DI)
@@ -678,6 +682,8 @@ mixed:                           // the values are literals, or not of the same 
 	TAKE_ANY(1, DI, text1, literal1, done1, more9, whole9, moved5)
 	TAKE_ANY(2, R8, text2, literal2, done2, more10, whole10, moved6)
 	TAKE_ANY(3, R10, text3, literal3, done3, more11, whole11, moved7)
+
+written:
 	CMPL place_act(R9), $const_pass
 	JEQ  next                    // the next member that is taken overwrites these
 	JMP  taken
@@ -687,10 +693,16 @@ otherText:                       // of BX plain bytes; if these are all that wer
 	ADDL $32, AX
 	CMPL AX, BX
 	JNE  stop
-	CMPL AX, $MOST_BEYOND
-	JHI  stop
+	CMPL AX, $const_maxBeyond
+	JHI  longText
 	MOVL AX, place_beyond(R9)
-	JMP  stop
+
+longText:
+	TAKE_LONG_TEXT(0, SI, more12)
+	TAKE_LONG_TEXT(1, DI, more13)
+	TAKE_LONG_TEXT(2, R8, more14)
+	TAKE_LONG_TEXT(3, R10, more15)
+	JMP written
 
 stop:                            // one of the records has another member or value here
 	SHRQ $5, R13                 // member__size

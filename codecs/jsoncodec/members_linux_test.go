@@ -137,6 +137,46 @@ func TestRecordsStayWithVectors(t *testing.T) {
 	}
 }
 
+// TestLongTextsAcrossPages: neither long strings nor the end of a page within a buffer need the slower path.
+func TestLongTextsAcrossPages(t *testing.T) {
+	t.Parallel()
+	text := `{"a":"` + strings.Repeat("x", 300) + `","b":"` + strings.Repeat("y", 200) + `","c":1}`
+	paths := codecstest.Paths(t, "a", "c")
+	d, buffer := New(paths), make([]byte, 2*pageBytes)
+	for start := 0; start < pageBytes; start += 61 {
+		var batch [][]byte
+		for i := range together + 1 {
+			batch = append(batch, append(buffer[start+i*len(text):][:0], text...))
+		}
+		checkAgainstOracle(t, d, paths, batch)
+		var into codecs.Columns
+		into.Reset(len(batch), len(paths))
+		d.cols, d.row = into.Cols, 0
+		if done := d.open(batch); done != hasVectors {
+			t.Fatalf("from byte %d on, readOpenings has read %d members", start, d.opened)
+		}
+	}
+}
+
+// TestRecordsBeyondAGap: the page after a record is not read merely because the next record is at a higher address.
+func TestRecordsBeyondAGap(t *testing.T) {
+	t.Parallel()
+	buffer := make([]byte, 1<<20) // too large for the stack, which may move
+	pages := buffer[-endOf(buffer[:0])%pageBytes:]
+	record := pages[pageBytes-20 : pageBytes-10]
+	for end, readable := range map[int]bool{
+		100: false, pageBytes: false, pageBytes + 1: true, 2 * pageBytes: true, 2*pageBytes + 5: false,
+	} {
+		want := endOf(pages[:pageBytes-overread])
+		if readable {
+			want = endOf(record)
+		}
+		if got := limitOf(record, [][]byte{pages[pageBytes+9:][:0], pages[end-5 : end]}); got != want {
+			t.Errorf("before a record that ends at %d, the limit is off by %d", end, int(got-want))
+		}
+	}
+}
+
 // similarEvents returns a function that makes records in which a member nearly always has the same kind.
 func similarEvents(r *rand.Rand) func() string {
 	names := []string{"id", "n", "m", "x", "name_of_thirty_one_characters__", "last"}
@@ -146,7 +186,7 @@ func similarEvents(r *rand.Rand) func() string {
 	}
 	kinds, nullable := make([]int, len(names)), r.IntN(2) == 0
 	for k := range kinds {
-		kinds[k] = r.IntN(8)
+		kinds[k] = r.IntN(9)
 	}
 	return func() string {
 		var b strings.Builder
@@ -159,6 +199,8 @@ func similarEvents(r *rand.Rand) func() string {
 				value = strconv.Quote(strings.Repeat("a text, ", 9)[:r.IntN(70)])
 			case 4:
 				value = strconv.Quote(strings.Repeat("a text, ", 17)[:r.IntN(132)])
+			case 8:
+				value = strconv.Quote(strings.Repeat("a text, ", 30)[:100+r.IntN(100)])
 			case 5:
 				value = "[" + strings.Repeat(`"a", `[:4+r.IntN(2)], r.IntN(3)) + strconv.Quote(strings.Repeat("a text, ", 5)[:r.IntN(35)]) + "]"
 			case 6:

@@ -14,9 +14,38 @@ const together = 4
 type opening struct {
 	found found
 	base  *byte   // the record
-	size  int     // of the record
 	next  uintptr // address of the next member, or behind the closing brace
-	limit uintptr // last address at which readOpenings can continue; it sets this itself
+	limit uintptr // last address at which readOpenings can continue, see limitOf
+}
+
+const (
+	// reach is how many bytes the assembly reads from the start of a name before it looks at its limit again: a name of
+	// 32 bytes, and 32 of its value with its quotation marks and a comma.
+	reach = 67
+	// maxBeyond limits place.beyond.
+	maxBeyond = 96
+	// overread is how many bytes must be readable from each address at which readOpenings continues.
+	overread = reach + maxBeyond
+	// pageBytes is the smallest unit in which memory can be unreadable.
+	pageBytes = 4096
+)
+
+// endOf returns the address after the last byte of a record.
+func endOf(record []byte) uintptr {
+	return uintptr(unsafe.Pointer(unsafe.SliceData(record))) + uintptr(len(record))
+}
+
+// limitOf returns opening.limit for a record that ends less than overread bytes before the end of a page. The next page
+// can be read if one of the following records ends in it. That is the usual case, because a batch has one buffer.
+func limitOf(record []byte, following [][]byte) uintptr {
+	end := endOf(record)
+	nextPage := end + -end%pageBytes
+	for _, other := range following[:min(len(following), together)] {
+		if len(other) > 0 && endOf(other)-1-nextPage < pageBytes {
+			return end
+		}
+	}
+	return nextPage - overread
 }
 
 // end returns the index of next in the record.
@@ -39,14 +68,15 @@ func (d *Decoder) open(records [][]byte) (done bool) {
 			return false
 		}
 		o := &d.openings[k]
-		o.base, o.size = &record[0], len(record)
+		o.base, o.limit = &record[0], endOf(record)
+		if -o.limit%pageBytes < overread {
+			o.limit = limitOf(record, records[k+1:])
+		}
 		o.moveTo(1)
 	}
 	for more := true; more; {
 		taken, read := readOpenings(&d.openings, &places[d.opened], len(places)-d.opened)
-		for n := range taken {
-			d.keepOpened(four, n)
-		}
+		d.keepOpened(four, taken)
 		d.opened += read
 		more = d.opened < len(places)-1 && d.openOneByOne(four)
 	}
@@ -94,8 +124,37 @@ func (d *Decoder) openOneByOne(records *[together][]byte) (more bool) {
 	return more
 }
 
-// keepOpened puts the n-th member that readOpenings has found in each record into their column.
-func (d *Decoder) keepOpened(records *[together][]byte, n int) {
+// keepOpened puts the members that readOpenings has found in each record into their columns.
+func (d *Decoder) keepOpened(records *[together][]byte, taken int) {
+	o, row := &d.openings, d.row
+	for n := range o[0].found[:taken] {
+		m0, m1, m2, m3 := &o[0].found[n], &o[1].found[n], &o[2].found[n], &o[3].found[n]
+		c := &d.cols[m0.column]
+		kinds := (*[together]codecs.Kind)(c.Kinds[row : row+together])
+		switch {
+		case *kinds != [together]codecs.Kind{}: // an earlier member had the same name, so its cells have to be cleared
+			d.keepMixed(records, n)
+		case m0.scale|m1.scale|m2.scale|m3.scale == 0 && m0.minus|m1.minus|m2.minus|m3.minus == 0 && !d.marked:
+			*kinds = [together]codecs.Kind{codecs.Int, codecs.Int, codecs.Int, codecs.Int}
+			nums := c.Nums[row : row+together]
+			nums[0], nums[1], nums[2], nums[3] = m0.digits, m1.digits, m2.digits, m3.digits
+		case m0.scale&m1.scale&m2.scale&m3.scale == isString: // it has all bits set
+			*kinds = [together]codecs.Kind{codecs.String, codecs.String, codecs.String, codecs.String}
+			texts := c.Strs[row : row+together]
+			texts[0], texts[1], texts[2], texts[3] = o[0].text(m0), o[1].text(m1), o[2].text(m2), o[3].text(m3)
+		default:
+			d.keepMixed(records, n)
+		}
+	}
+}
+
+// text returns the value of a member that is a string.
+func (o *opening) text(m *member) string {
+	return unsafe.String((*byte)(unsafe.Add(unsafe.Pointer(o.base), m.start)), m.end-m.start)
+}
+
+// keepMixed is keepOpened for the n-th member of each record, whatever their kinds are.
+func (d *Decoder) keepMixed(records *[together][]byte, n int) {
 	c := &d.cols[d.openings[0].found[n].column]
 	kinds, nums := (*[together]codecs.Kind)(c.Kinds[d.row:]), (*[together]uint64)(c.Nums[d.row:])
 	texts := (*[together]string)(c.Strs[d.row:])
@@ -103,8 +162,7 @@ func (d *Decoder) keepOpened(records *[together][]byte, n int) {
 		o := &d.openings[k]
 		switch m := &o.found[n]; {
 		case m.scale == isString:
-			kinds[k], nums[k] = codecs.String, 0
-			texts[k] = unsafe.String((*byte)(unsafe.Add(unsafe.Pointer(o.base), m.start)), m.end-m.start)
+			kinds[k], nums[k], texts[k] = codecs.String, 0, o.text(m)
 		case m.isPlainInt() && !d.marked:
 			kinds[k], nums[k], texts[k] = codecs.Int, m.integer(), ""
 		case m.scale < 0:
