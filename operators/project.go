@@ -3,6 +3,7 @@ package operators
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 
 	"leat/codecs"
@@ -26,7 +27,7 @@ const (
 // without members, the record itself. A row becomes a dead letter if a member cannot be computed or the row is too
 // long.
 type Project struct {
-	prefixes [][]byte // {"a": and ,"b":
+	labels   []codecs.JSONLabel // by member
 	members  []Member
 	keyed    []int         // columns that form the keys of output rows, see KeyBy
 	fixed    []bool        // by member: withdrawals have its value, see Withdraw
@@ -57,6 +58,7 @@ type projection struct {
 	out  dataflow.Batch
 	dead []Rejected
 
+	nested    bool // the current row may contain objects or arrays
 	changes   tableChanges
 	key       []byte      // buffer
 	withdrawn [][2][]byte // buffer
@@ -67,12 +69,7 @@ type projection struct {
 func NewProject(members []Member, partitions int) *Project {
 	p := &Project{members: members, whole: -1, outputs: make([]*projection, partitions+1), workers: dataflow.Alone{}}
 	for i, m := range members {
-		prefix := []byte{','}
-		if i == 0 {
-			prefix[0] = '{'
-		}
-		prefix = append(codecs.AppendJSONString(prefix, m.Name), ':')
-		p.prefixes = append(p.prefixes, prefix)
+		p.labels = append(p.labels, codecs.NewJSONLabel(m.Name, i == 0))
 	}
 	return p
 }
@@ -230,13 +227,14 @@ var (
 // appendWhole appends a row that is neither too long nor too deeply nested.
 func (o *projection) appendWhole(p *Project, b *dataflow.Batch, row int) error {
 	from := len(o.text)
+	o.nested = len(p.members) == 0
 	err := o.appendRow(p, b, row)
 	switch text := o.text[from:]; {
 	case err != nil:
 		return err
 	case len(text) > MaxRowBytes:
 		return fmt.Errorf("the output row has %d bytes, more than %d", len(text), MaxRowBytes)
-	case codecs.NestsDeeper(text, MaxRowDepth):
+	case o.nested && codecs.NestsDeeper(text, MaxRowDepth):
 		return errDeepRow
 	}
 	return nil
@@ -260,8 +258,8 @@ func (o *projection) appendWithdrawn(p *Project, b *dataflow.Batch, row int) err
 				return err
 			}
 		}
-		o.text = append(o.text, p.prefixes[i]...)
-		if o.text = codecs.AppendJSON(o.text, v); len(o.text)-from > 8*MaxRowBytes {
+		o.text = codecs.AppendJSONMembers(o.text, p.labels[i:], []codecs.Value{v}, math.MaxInt)
+		if len(o.text)-from > 8*MaxRowBytes {
 			return errLongRow
 		}
 	}
@@ -285,28 +283,49 @@ func (o *projection) appendRow(p *Project, b *dataflow.Batch, row int) error {
 		o.text = codecs.AppendJSON(o.text, codecs.ObjectValue(view(record)))
 		return nil
 	}
-	text := o.text
-	for i := range p.members {
+	return o.appendMembers(p, b, row)
+}
+
+// appendMembers appends the object with the members of a row. It first collects the values of several members, and then
+// encodes them. Reads that alternate with the writes of the text would have to wait for these.
+func (o *projection) appendMembers(p *Project, b *dataflow.Batch, row int) error {
+	var values [8]codecs.Value
+	limit := len(o.text) + 8*MaxRowBytes
+	for from := 0; from < len(p.members); {
+		n, err := o.evaluate(values[:], p.members[from:], b, row)
+		o.text = codecs.AppendJSONMembers(o.text, p.labels[from:], values[:n], limit)
+		if len(o.text) > limit {
+			return errLongRow
+		}
+		if err != nil {
+			return err
+		}
+		from += n
+	}
+	o.text = append(o.text, '}')
+	return nil
+}
+
+// evaluate sets the values of the first n members. The error is that of the member after them.
+func (o *projection) evaluate(values []codecs.Value, members []Member, b *dataflow.Batch, row int) (n int, err error) {
+	columns := b.Columns.Cols
+	for ; n < min(len(values), len(members)); n++ {
 		var v codecs.Value
-		var err error
-		m := &p.members[i]
+		m := &members[n]
 		if c, ok := m.Expr.(dataflow.Column); ok { // the common case, without an interface call
-			v = b.Columns.Cols[c].Value(row)
+			v = columns[c].Value(row)
 		} else if v, err = m.Expr.Eval(b, row); err != nil {
-			o.text = text
-			return fmt.Errorf("%s: %w", m.Name, err)
+			return n, fmt.Errorf("%s: %w", m.Name, err)
 		}
 		if len(v.Str) > 16*MaxRowBytes { // not worth copying, as the result of collect may be
-			o.text = text
-			return errLongRow
+			return n, errLongRow
 		}
-		if text = codecs.AppendJSON(append(text, p.prefixes[i]...), v); len(text)-len(o.text) > 8*MaxRowBytes {
-			o.text = text
-			return errLongRow
+		if v.Kind == codecs.Object || v.Kind == codecs.Array {
+			o.nested = true
 		}
+		values[n] = v
 	}
-	o.text = append(text, '}')
-	return nil
+	return n, nil
 }
 
 // appendWith appends the whole record with the additional members.

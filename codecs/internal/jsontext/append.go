@@ -7,32 +7,36 @@ import (
 )
 
 // AppendPlain appends text in quotation marks, if all of it is ASCII and nothing has to be escaped. Otherwise it
-// returns false, and dst with its old length. It checks and copies eight bytes at a time.
+// returns false, and dst with its old length.
 func AppendPlain(dst, text []byte) ([]byte, bool) {
 	from, n := len(dst), len(text)
 	dst = slices.Grow(dst, n+2)
-	to, special := dst[from+1:from+1+n], uint64(0)
-	if n < 8 {
+	quoted := dst[from : from+n+2]
+	to, special := quoted[1:n+1], uint64(0)
+	switch {
+	case n > 16:
+		special = copyPlain(to, text)
+	case n >= 8: // the two parts may overlap
+		first, last := binary.LittleEndian.Uint64(text), binary.LittleEndian.Uint64(text[n-8:])
+		binary.LittleEndian.PutUint64(to, first)
+		binary.LittleEndian.PutUint64(to[n-8:], last)
+		special = unplain(first) | unplain(last)
+	case n >= 4:
+		first, last := binary.LittleEndian.Uint32(text), binary.LittleEndian.Uint32(text[n-4:])
+		binary.LittleEndian.PutUint32(to, first)
+		binary.LittleEndian.PutUint32(to[n-4:], last)
+		special = unplain(uint64(first)<<32 | uint64(last))
+	default:
 		for i, c := range text {
 			to[i] = c
 			special |= unplain(uint64(c)) & 0x80
 		}
-	} else {
-		for i := 0; i < n-8 && special == 0; i += 8 {
-			w := binary.LittleEndian.Uint64(text[i:])
-			binary.LittleEndian.PutUint64(to[i:], w)
-			special = unplain(w)
-		}
-		w := binary.LittleEndian.Uint64(text[n-8:]) // it may overlap the word before
-		binary.LittleEndian.PutUint64(to[n-8:], w)
-		special |= unplain(w)
 	}
 	if special != 0 {
 		return dst, false
 	}
-	dst = dst[:from+n+2]
-	dst[from], dst[from+n+1] = '"', '"'
-	return dst, true
+	quoted[0], quoted[n+1] = '"', '"'
+	return dst[:from+n+2], true
 }
 
 // unplain is 0 if and only if stops is, and takes fewer instructions. Flipping bit 1 makes the quotation mark the first
@@ -48,21 +52,20 @@ func AppendInt(dst []byte, i int64) []byte {
 	const block = 100_000_000
 	switch {
 	case u < block:
-		return appendLeading(dst, u)
+		return appendLeading(dst, digitsOf(u))
 	case u < block*block:
-		dst = appendLeading(dst, u/block)
+		dst = appendLeading(dst, digitsOf(u/block))
 	default:
-		dst = binary.LittleEndian.AppendUint64(appendLeading(dst, u/(block*block)), digitsOf(u/block%block)|ones*'0')
+		dst = AppendInt(dst, int64(u/block))
 	}
 	return binary.LittleEndian.AppendUint64(dst, digitsOf(u%block)|ones*'0')
 }
 
-// appendLeading appends a number of at most eight digits without leading zeros.
-func appendLeading(dst []byte, u uint64) []byte {
-	digits := digitsOf(u)
-	zeros := bits.TrailingZeros64(digits|1<<56) / 8
-	dst = binary.LittleEndian.AppendUint64(dst, digits>>(8*zeros)|ones*'0')
-	return dst[:len(dst)-zeros]
+// appendLeading appends a result of digitsOf without leading zeros.
+func appendLeading(dst []byte, digits uint64) []byte {
+	zeroBits := bits.TrailingZeros64(digits|1<<56) & 56
+	dst = binary.LittleEndian.AppendUint64(dst, digits>>zeroBits|ones*'0')
+	return dst[:len(dst)-zeroBits>>3]
 }
 
 // digitsOf returns the eight decimal digits of a number, one in each byte, the first in the lowest. It divides by

@@ -10,7 +10,7 @@ import (
 
 func TestAppendPlain(t *testing.T) {
 	t.Parallel()
-	for n := range 26 {
+	for n := range 51 {
 		for at := range n {
 			for c := range 256 {
 				text := bytes.Repeat([]byte{'a'}, n)
