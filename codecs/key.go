@@ -53,6 +53,9 @@ var errKey = errors.New("damaged key encoding")
 
 // AppendKey appends the canonical key of v, in the format described at the top of this file.
 func AppendKey(dst []byte, v Value) []byte {
+	if HasIntKey(v.Kind, v.Num) {
+		return binary.BigEndian.AppendUint64(append(dst, tagNumber), sortableInt(v.Num))
+	}
 	switch v.Kind {
 	case Bool:
 		if v.Num != 0 {
@@ -83,6 +86,25 @@ const (
 	signBit      = 1 << 63
 	canonicalNaN = 0x7FF8000000000001
 )
+
+// IntKeyBytes is the size of the key of a cell for which HasIntKey is true.
+const IntKeyBytes = 9
+
+// HasIntKey reports whether a cell is an integer whose absolute value is less than 2^53.
+func HasIntKey(kind Kind, num uint64) bool {
+	return kind == Int && num+(residualFrom-1) < 2*residualFrom-1
+}
+
+// PutIntKey writes the canonical key of a cell for which HasIntKey is true.
+func PutIntKey(key *[IntKeyBytes]byte, num uint64) {
+	key[0] = tagNumber
+	binary.BigEndian.PutUint64(key[1:], sortableInt(num))
+}
+
+// sortableInt returns the part F of the key of an integer.
+func sortableInt(num uint64) uint64 {
+	return math.Float64bits(float64(int64(num))) ^ (uint64(int64(num)>>63) | signBit)
+}
 
 func appendKeyInt(dst []byte, i int64) []byte {
 	f := float64(i)

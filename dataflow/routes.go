@@ -41,6 +41,36 @@ func (r *Routes) Add(row int32, keys []byte) {
 	r.keys, r.spans[row], r.Hashes[row] = keys, keySpan{uint32(from), uint32(len(keys))}, codecs.KeyHash(keys[from:])
 }
 
+// SetIntegers sets the keys and hashes of all selected rows, if codecs.HasIntKey is true for their cells in the key
+// columns. Such keys have the same size, so they are written column by column. Otherwise it adds no key, and returns
+// false. No key may have been added before.
+func (r *Routes) SetIntegers(b *Batch, columns []int) bool {
+	size := len(columns) * codecs.IntKeyBytes
+	keys := codecs.Resize(r.keys, size*len(b.Selected))
+	r.keys = keys[:0]
+	for i, c := range columns {
+		kinds, nums := b.Columns.Cols[c].Kinds, b.Columns.Cols[c].Nums
+		at := i * codecs.IntKeyBytes
+		for _, row := range b.Selected {
+			if !codecs.HasIntKey(kinds[row], nums[row]) {
+				return false
+			}
+			codecs.PutIntKey((*[codecs.IntKeyBytes]byte)(keys[at:at+codecs.IntKeyBytes]), nums[row])
+			at += size
+		}
+	}
+	r.keys = keys
+	hash := codecs.KeyHash(nil)
+	for i, row := range b.Selected {
+		from := i * size
+		if size > 0 {
+			hash = codecs.KeyHash(keys[from : from+size])
+		}
+		r.spans[row], r.Hashes[row] = keySpan{uint32(from), uint32(from + size)}, hash
+	}
+	return true
+}
+
 // Key returns the key that was added for a row.
 func (r *Routes) Key(row int32) []byte {
 	s := r.spans[row]

@@ -57,6 +57,9 @@ func (c *Compute) add(b *dataflow.Batch) (dead []Rejected, err error) {
 	return dead, nil
 }
 
+// IsEmpty reports whether there are no columns to compute. c may be nil.
+func (c *Compute) IsEmpty() bool { return c == nil || len(c.columns) == 0 }
+
 // Widen makes room for the columns.
 func (c *Compute) Widen(b *dataflow.Batch) {
 	for _, column := range c.columns {

@@ -12,8 +12,10 @@ import (
 // A key that is long or cannot be computed is left out of r, and KeyOf evaluates it again. This limits the memory of r,
 // and keeps the dead letters of a batch in the order of their rows.
 func (g *Grouper) Route(compute *operators.Compute, b *dataflow.Batch, r *dataflow.Routes) {
-	if compute != nil {
+	if !compute.IsEmpty() {
 		compute.Widen(b)
+	} else if len(g.keys)*codecs.IntKeyBytes <= maxLingering && r.SetIntegers(b, g.keys) {
+		return
 	}
 	for _, row := range b.Selected {
 		keys, computed := r.Keys(), 0
