@@ -157,8 +157,8 @@ func TestExtremes(t *testing.T) {
 				t.Errorf("seed %d: %s of slot %d is %v, want %v", seed, fn, slot, got, v)
 			}
 		}
-		if len(p.text) > 1<<20 {
-			t.Errorf("%d bytes of text for %d slots", len(p.text), p.Len())
+		if p.text.len() > 1<<20 {
+			t.Errorf("%d bytes of text for %d slots", p.text.len(), p.Len())
 		}
 	}
 }

@@ -22,7 +22,7 @@ var greatest = Function{
 //	kind, number, place
 //
 // of the minimum or maximum; kind is Missing before the first value. Of equal values, the first one is kept. The text
-// of a value is in Groups.text, and place is offset<<24 | length.
+// of a value is in Groups.text, and place is position<<24 | length.
 type extremes struct{ greatest bool }
 
 const extremeWords = 3

@@ -20,7 +20,7 @@ type Groups struct {
 	ends   []int    // end of each slot's key in keys
 	keys   []byte
 	words  []uint64 // len(hashes) * width
-	text   []byte   // strings of extremes
+	text   texts    // strings of extremes
 	unused int      // bytes of text no longer referred to
 
 	bags     []bag // len(hashes) * bagWidth
@@ -48,7 +48,8 @@ func NewKeys() *Groups { return newGroups(layout{}) }
 // Recycle removes all groups and keeps the memory. No slot may be dirty.
 func (p *Groups) Recycle() {
 	clear(p.table)
-	p.hashes, p.ends, p.keys, p.words, p.text = p.hashes[:0], p.ends[:0], p.keys[:0], p.words[:0], p.text[:0]
+	p.hashes, p.ends, p.keys, p.words = p.hashes[:0], p.ends[:0], p.keys[:0], p.words[:0]
+	p.text.reset()
 	p.ForgetChanges()
 	p.unused = 0
 	clear(p.bags)
@@ -217,13 +218,13 @@ func (p *Groups) keyedBytes(n, keys int) int64 {
 // SlotBytes is like Bytes for slots without keys, of which n are in use. The others must have been reset.
 func (p *Groups) SlotBytes(n int) int64 {
 	slot := 8 + 8*p.width + int(unsafe.Sizeof(bag{}))*p.bagWidth
-	return p.bagBytes + int64(int(unsafe.Sizeof(*p))+n*slot+len(p.text)-p.unused)
+	return p.bagBytes + int64(int(unsafe.Sizeof(*p))+n*slot+p.text.len()-p.unused)
 }
 
 // Capacity returns the memory that p has allocated. It is much more than Bytes if p was recycled from many groups.
 func (p *Groups) Capacity() int64 {
 	return p.bagBytes + p.deferred.spareBytes() + int64(int(unsafe.Sizeof(*p))+4*cap(p.table)+8*cap(p.hashes)+
-		8*cap(p.ends)+cap(p.keys)+8*cap(p.words)+cap(p.text)+p.Changed.bytes()+p.Dirty.bytes()+
+		8*cap(p.ends)+cap(p.keys)+8*cap(p.words)+p.text.capacity()+p.Changed.bytes()+p.Dirty.bytes()+
 		int(unsafe.Sizeof(bag{}))*cap(p.bags))
 }
 
@@ -231,7 +232,8 @@ func (p *Groups) Capacity() int64 {
 func (p *Groups) Trim() {
 	p.deferred = nil
 	p.hashes, p.ends, p.keys = headroom.Clone(p.hashes), headroom.Clone(p.ends), headroom.Clone(p.keys)
-	p.words, p.text, p.bags = headroom.Clone(p.words), headroom.Clone(p.text), headroom.Clone(p.bags)
+	p.words, p.bags = headroom.Clone(p.words), headroom.Clone(p.bags)
+	p.text.trim()
 	p.Changed.trim()
 	p.Dirty.trim()
 	places := minPlaces
@@ -255,39 +257,38 @@ func (p *Groups) textAt(place uint64) string {
 	if n == 0 {
 		return ""
 	}
-	at := place >> textLengthBits
-	return view(p.text[at : at+n])
+	return view(p.text.at(place>>textLengthBits, n))
 }
 
 // store writes s to text and returns its place. It overwrites the earlier text at place if s fits there.
 func (p *Groups) store(place uint64, s string) uint64 {
 	at, n := place>>textLengthBits, place&textLengthMask
 	if uint64(len(s)) <= n {
-		copy(p.text[at:], s)
+		copy(p.text.at(at, n), s)
 		p.unused += int(n) - len(s)
 		return at<<textLengthBits | uint64(len(s))
 	}
 	p.unused += int(n)
-	at = uint64(len(p.text))
-	p.text = append(headroom.Grow(p.text, len(s)), s...)
-	return at<<textLengthBits | uint64(len(s))
+	return p.text.add(s)<<textLengthBits | uint64(len(s))
 }
 
 // Compact rewrites the texts of p once more than half of them are unused, and there are enough of these to pay
 // for a pass over all slots.
 func (l *List) Compact(p *Groups) {
-	if p.unused < 1<<10+p.Len() || 2*p.unused < len(p.text) {
+	if p.unused < 1<<10+p.Len() || 2*p.unused < p.text.len() {
 		return
 	}
-	used := len(p.text) - p.unused
-	text := headroom.Make[byte](used + min(used, headroom.Step))
+	used := p.text.len() - p.unused
+	text := texts{open: make([]byte, 0, min(2*used, pageBytes))}
 	for slot := range p.Len() {
 		for i := range l.all {
 			for _, at := range l.all[i].placesIn(p) {
 				place := &l.all[i].of(p, uint32(slot))[at]
-				from, n := *place>>textLengthBits, *place&textLengthMask
-				*place = uint64(len(text))<<textLengthBits | n
-				text = append(text, p.text[from:from+n]...)
+				if s := p.textAt(*place); s != "" {
+					*place = text.add(s)<<textLengthBits | uint64(len(s))
+				} else {
+					*place = 0
+				}
 			}
 		}
 	}

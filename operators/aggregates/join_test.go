@@ -51,8 +51,8 @@ func TestJoinIsMerge(t *testing.T) {
 			}
 			list.Reset(p, 0)
 			list.Reset(p, 1)
-			if p.bagBytes != 0 || p.unused != len(p.text) {
-				t.Fatalf("seed %d: %s leaves %d bytes in bags and %d of %d texts", seed, fn, p.bagBytes, len(p.text)-p.unused, len(p.text))
+			if p.bagBytes != 0 || p.unused != p.text.len() {
+				t.Fatalf("seed %d: %s leaves %d bytes in bags and %d of %d texts", seed, fn, p.bagBytes, p.text.len()-p.unused, p.text.len())
 			}
 		}
 	}

@@ -242,4 +242,4 @@ func (a *accumulator) storedResult(parts []Partial) (codecs.Value, error) {
 }
 
 // Variable returns the memory of the texts and bags of the groups.
-func (p *Groups) Variable() int64 { return p.bagBytes + int64(len(p.text)-p.unused) }
+func (p *Groups) Variable() int64 { return p.bagBytes + int64(p.text.len()-p.unused) }

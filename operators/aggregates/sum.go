@@ -139,7 +139,7 @@ func (s sums) result(a *accumulator, parts []Partial) (codecs.Value, error) {
 	}
 	total := a.total
 	clear(total.words)
-	total.text = total.text[:0]
+	total.text.reset()
 	for _, part := range parts {
 		s.join(total, total.words, part.Groups, part.words(a))
 	}
@@ -435,8 +435,7 @@ func (p *Groups) wide(w []uint64) []byte {
 	if w[sumWide]&textLengthMask == 0 {
 		w[sumWide] = p.store(w[sumWide], zeroWide)
 	}
-	at := w[sumWide] >> textLengthBits
-	return p.text[at : at+wideBytes]
+	return p.text.at(w[sumWide]>>textLengthBits, wideBytes)
 }
 
 // mergeWide adds a wide number.
