@@ -85,6 +85,29 @@ func (p *Groups) Find(hash uint64, key []byte) uint32 {
 	}
 }
 
+// FindAll appends the result of Find for each row. It stops at the first row for which the routes have no key.
+func (p *Groups) FindAll(slots []uint32, r *dataflow.Routes, rows []int32) []uint32 {
+	for _, row := range rows {
+		key, hash := r.Key(row), r.Hashes[row]
+		if len(key) == 0 {
+			break
+		}
+		entry := p.table[home(hash)&uint64(len(p.table)-1)]
+		if entry == 0 || !isSameShortKey(key, p.Key(entry-1)) {
+			entry = p.Find(hash, key) + 1
+		}
+		slots = append(slots, entry-1)
+	}
+	return slots
+}
+
+// isSameShortKey reports whether two keys are equal and have 8 to 16 bytes, as that of a number has. Unlike
+// bytes.Equal, it needs no call.
+func isSameShortKey(a, b []byte) bool {
+	n := len(a)
+	return n == len(b) && n >= 8 && n <= 16 && [8]byte(a) == [8]byte(b) && [8]byte(a[n-8:]) == [8]byte(b[n-8:])
+}
+
 // Lookup returns the slot of a key, if there is one.
 func (p *Groups) Lookup(hash uint64, key []byte) (slot uint32, found bool) {
 	mask := uint64(len(p.table) - 1)

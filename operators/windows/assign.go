@@ -20,19 +20,34 @@ func (w *Tumbling) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error
 	b.Windows = codecs.Resize(b.Windows, b.Rows)
 	kept := b.Selected[:0]
 	start, end := dataflow.MaxTime, dataflow.MinTime // bounds of the previous row's window
-	for _, row := range b.Selected {
+	for rows := b.Selected; len(rows) > 0; {
+		row, n := rows[0], 1
 		if t := b.Times[row]; t < start || t >= end {
 			start, end = TumblingWindow(t, w.size)
 		}
 		if end <= b.Watermarks[row] {
 			out.Late(b, int(row), start, end)
-			continue
+		} else {
+			b.Windows[row] = start
+			n += assignWhileWithin(b, rows[1:], start, end)
+			kept = append(kept, rows[:n]...)
 		}
-		b.Windows[row] = start
-		kept = append(kept, row)
+		rows = rows[n:]
 	}
 	b.Selected = kept
 	return out.Emit(b)
+}
+
+// assignWhileWithin assigns rows to a window, up to the first that is outside of it or late. It returns their number.
+func assignWhileWithin(b *dataflow.Batch, rows []int32, start, end dataflow.Time) int {
+	times, watermarks, windows := b.Times, b.Watermarks, b.Windows
+	for i, row := range rows {
+		if t := times[row]; t < start || t >= end || end <= watermarks[row] {
+			return i
+		}
+		windows[row] = start
+	}
+	return len(rows)
 }
 
 // TumblingWindow returns the window that contains t. Event times are limited, so only extremely large windows are

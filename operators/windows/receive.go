@@ -72,7 +72,8 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 	}
 	used, missed, input, prepared := 0, int64(0), &in.scratch.Input, in.operands.Ready()
 	fetched := false
-	for i, row := range b.Selected {
+	for i := 0; i < len(b.Selected); i++ {
+		row := b.Selected[i]
 		key, reason := r.Key(row), ""
 		long := len(key) == 0 && a.keyed
 		if long {
@@ -98,8 +99,14 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 			in.words.PrefetchKeys(r.Hashes, b.Selected[i:min(i+prefetchRows, len(b.Selected))])
 		}
 		in.add(row, r.Hashes[row], key, prepared)
-		used, missed = used+1, missed+in.late
-		if in.unmeasured++; in.unmeasured >= blockRows || (long || !prepared) && in.unmeasured >= grouping.MeterRows {
+		added := 1
+		if prepared && !long && !in.readsBack {
+			prefetched := min(i-i%prefetchRows+prefetchRows, len(b.Selected))
+			added += in.addFollowing(r, b.Selected[i+1:prefetched])
+			i += added - 1
+		}
+		used, missed = used+added, missed+int64(added)*in.late
+		if in.unmeasured += added; in.unmeasured >= blockRows || (long || !prepared) && in.unmeasured >= grouping.MeterRows {
 			if err := in.measure(); err != nil {
 				return err
 			}
@@ -166,6 +173,40 @@ func (in *receiving) add(row int32, hash uint64, key []byte, prepared bool) {
 		return
 	}
 	in.scratch.List.AddApart(in.words.Partial(slot, 0), in.bags.Partial(bags, 0), in.scratch.Input.Operands)
+}
+
+// addFollowing is a faster add for the prepared rows after one that has just been added. It stops at the first row that
+// belongs to another pane, has a long key or has failed, and returns the number of rows before that one.
+func (in *receiving) addFollowing(r *dataflow.Routes, rows []int32) (n int) {
+	windows, hopping := in.batch.Windows, in.every != in.size
+	for _, row := range rows {
+		if windows[row] != in.start || hopping && !in.inSlice(row) || in.operands.Reason(row) != "" {
+			break
+		}
+		n++
+	}
+	o, p, from := in.owner, in.words, len(in.owner.slots)
+	if in.keyed {
+		o.slots = p.FindAll(o.slots, r, rows[:n])
+		n = len(o.slots) - from
+	} else {
+		for range n {
+			o.slots = append(o.slots, o.slots[from-1])
+		}
+	}
+	o.rows = append(o.rows, rows[:n]...)
+	for _, slot := range o.slots[from:] {
+		if !p.Changed.Has(slot) {
+			o.mark(p, slot, p.Key(slot))
+		}
+		if in.Changes {
+			p.Dirty.Add(slot)
+		}
+		if in.bags != p {
+			o.bags = append(o.bags, o.findBags(p, slot, in.bags, p.Key(slot)))
+		}
+	}
+	return n
 }
 
 // flush adds the rows that have been collected.
