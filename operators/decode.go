@@ -55,9 +55,17 @@ func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	b.Partition = int32(b.Source - d.first)
 	bad := d.decode(b)
 	b.AppendMeta(d.meta)
-	b.Selected = codecs.Resize(b.Selected, b.Rows)[:0]
+	good := b.Rows // the rows before the first bad one
+	if len(bad) > 0 {
+		good = bad[0].Row
+	}
+	selected := codecs.Resize(b.Selected, b.Rows)[:good]
+	for row := range selected {
+		selected[row] = int32(row)
+	}
+	b.Selected = selected
 	empty := 0
-	for row := range b.Rows {
+	for row := good; row < b.Rows; row++ {
 		if len(bad) > 0 && bad[0].Row == row {
 			reason := bad[0].Reason
 			bad = bad[1:]
