@@ -94,15 +94,18 @@ func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
 		return err
 	}
 	cols := b.Columns.Cols
+	w := t.window(cols[len(cols)-2].Value(row).Int(), cols[len(cols)-1].Value(row).Int())
+	in := w.rankings[string(t.per)]
+	if in != nil && t.N > 0 && len(in.rows) == t.N && in.rows[t.N-1].rank < string(t.rank) {
+		return nil // most rows end here, before anything is allocated for them
+	}
 	t.key = t.key[:0]
 	for _, c := range cols[:t.Keys] {
 		t.key = codecs.AppendKey(t.key, c.Value(row))
 	}
-	w := t.window(cols[len(cols)-2].Value(row).Int(), cols[len(cols)-1].Value(row).Int())
 	if w.rows[string(t.key)] != nil {
 		return nil // a part of the state log may be there twice
 	}
-	in := w.rankings[string(t.per)]
 	if in == nil {
 		in = &ranking{per: string(t.per)}
 		w.rankings[in.per] = in

@@ -185,8 +185,13 @@ func (w *Windows) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ dataflow
 func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, out dataflow.Emitter) error {
 	o, routed := w.owner(owner), r.Prepared.(*standings)
 	used, kept, missed := 0, int64(0), int64(0)
+	var previous usedRanking
 	for _, row := range b.Selected {
 		at, n := routed.spans[row], w.count(b, int(row))
+		if w.EveryMs == w.SizeMs && previous.excludes(b.Windows[row], routed, at) {
+			used++
+			continue
+		}
 		places := append(o.one[:0], standing{routed.per[at.perFrom:at.perTo], routed.rank[at.rankFrom:at.rankTo]})
 		if at.rankFrom == at.rankTo {
 			var err error
@@ -201,6 +206,7 @@ func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, o
 			start, end := w.bounds(b, int(row), i)
 			place := &places[min(i, len(places)-1)]
 			c := o.candidates(r.Hashes[row], start, end, place.per)
+			previous = usedRanking{c, b.Windows[row]}
 			if !o.admits(c, b, int(row), place.rank) {
 				continue
 			}
@@ -226,6 +232,25 @@ func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, o
 	return nil
 }
 
+// usedRanking is the last result of owner.candidates, with the window of its row. The next row often belongs to the
+// same ranking and is not among its first. Such a row needs no lookup.
+type usedRanking struct {
+	*candidates // nil before the first row
+	window      dataflow.Time
+}
+
+// excludes reports whether a row of a tumbling window belongs to the ranking, and has N of its rows ahead of it.
+func (u usedRanking) excludes(window dataflow.Time, routed *standings, at rowSpan) bool {
+	return u.candidates != nil && window == u.window && at.rankFrom < at.rankTo &&
+		bytes.Equal(u.name[boundsBytes:], routed.per[at.perFrom:at.perTo]) &&
+		u.areAheadOf(routed.rank[at.rankFrom:at.rankTo])
+}
+
+// areAheadOf reports whether N rows are known to be ahead of all rows with a rank, whatever their positions are.
+func (c *candidates) areAheadOf(rank []byte) bool {
+	return len(c.last) > 0 && bytes.Compare(rank, c.last[:len(c.last)-positionBytes]) > 0
+}
+
 // evaluate returns the standing of a row in each of its n windows, or one for all. A row that fails for one of its
 // windows has no effect on the others. It writes only cells of this row, which no other owner reads.
 func (o *owner) evaluate(b *dataflow.Batch, row, n int) ([]standing, error) {
@@ -247,7 +272,7 @@ func (o *owner) evaluate(b *dataflow.Batch, row, n int) ([]standing, error) {
 // admits returns false if N rows of a ranking are known to be ahead of a row. Otherwise it sets o.rank to the rank of
 // the row with its position.
 func (o *owner) admits(c *candidates, b *dataflow.Batch, row int, rank []byte) bool {
-	if len(c.last) > 0 && bytes.Compare(rank, c.last[:len(c.last)-positionBytes]) > 0 {
+	if c.areAheadOf(rank) {
 		return false
 	}
 	order := c.arrived

@@ -1,6 +1,10 @@
 package entry
 
-import "leat/codecs"
+import (
+	"encoding/binary"
+
+	"leat/codecs"
+)
 
 // AppendRank appends bytes that sort as the values do. No rank is the beginning of another one.
 func AppendRank(dst []byte, v codecs.Value, descending, nullsFirst bool) []byte {
@@ -20,6 +24,9 @@ func AppendRank(dst []byte, v codecs.Value, descending, nullsFirst bool) []byte 
 
 // Invert reverses the order of texts of which none is the beginning of another one.
 func Invert(text []byte) {
+	for ; len(text) >= 8; text = text[8:] {
+		binary.LittleEndian.PutUint64(text, ^binary.LittleEndian.Uint64(text))
+	}
 	for i := range text {
 		text[i] = ^text[i]
 	}
