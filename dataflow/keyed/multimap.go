@@ -110,7 +110,8 @@ func (p *Part) ascend(first uint32, start []byte, yield func(name, value []byte)
 	p.members = p.members[:0]
 	if p.marks[first]&sorted == 0 {
 		for row := first; len(p.members) <= fewMembers; {
-			p.members, row = append(p.members, row), p.lists.links[row].next
+			name, _ := p.entry(row)
+			p.members, row = append(p.members, newTreeRow(row, name)), p.lists.links[row].next
 			if row == first {
 				break
 			}
@@ -122,10 +123,10 @@ func (p *Part) ascend(first uint32, start []byte, yield func(name, value []byte)
 		return
 	}
 	if len(p.members) > 1 {
-		slices.SortFunc(p.members, p.compare)
+		slices.SortFunc(p.members, p.compareInTree)
 	}
-	for _, row := range p.members {
-		if name, _ := p.entry(row); bytes.Compare(name, start) >= 0 && !each(row) {
+	for _, m := range p.members {
+		if name, _ := p.entry(m.row); bytes.Compare(name, start) >= 0 && !each(m.row) {
 			return
 		}
 	}

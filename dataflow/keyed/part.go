@@ -51,7 +51,7 @@ type Part struct {
 	recentMemory int64
 
 	name, prefix []byte // buffers of a Multimap
-	members      []uint32
+	members      []treeRow
 	rewriting    position // of Store.Rewrite
 	rewritten    bool
 
