@@ -45,3 +45,26 @@ func (o *owner) addDeferred() {
 		aggregates.Target{Groups: o.cells, Slots: d.ordered}, aggregates.Target{Groups: o.heads, Slots: d.common})
 	d.rows, d.common, d.ordered = d.rows[:0], d.common[:0], d.ordered[:0]
 }
+
+// continuesSession is a faster addCharged for the usual row of a group with a time to live: it is not late, and follows
+// the only part of a session that has already changed. For any other row it does nothing, and returns false.
+func (o *owner) continuesSession(r *rowOf) bool {
+	if o.deferred.batch == nil || o.ttl == 0 || r.retracted || r.t < o.deferred.batch.Watermarks[r.row] {
+		return false
+	}
+	n, cached := o.heads.Lookup(r.hash, r.key)
+	if !cached || !o.heads.Changed.Has(n) {
+		return false
+	}
+	g := &o.groups[n]
+	if !g.exists || !g.used || len(g.parts) != 1 || o.emitsChanges && !g.dirty {
+		return false
+	}
+	p := &g.parts[0]
+	if p.source != r.source || r.t < p.last || r.t >= p.last+o.ttl {
+		return false
+	}
+	p.last, g.end = r.t, max(g.end, r.t+o.ttl)
+	o.deferred.add(r.row, n, p.slot)
+	return true
+}

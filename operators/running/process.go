@@ -78,6 +78,10 @@ func (a *Aggregate) addRows(
 		r.key, reason = a.KeyOf(o.compute, &o.Input, b, routes, rows[n])
 		r.row, r.hash, r.t = rows[n], routes.Hashes[row], b.Times[row]
 		r.retracted = b.Retracted != nil && b.Retracted[row]
+		if reason == "" && o.continuesSession(&r) {
+			used++
+			continue
+		}
 		keys += len(r.key)
 		if o.ttl > 0 {
 			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (o.strict || reason != "" || !o.isWithin(&r)) {
