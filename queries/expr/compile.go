@@ -452,7 +452,17 @@ func compileArgument(e *Expr, i int) valueFunc {
 	if a.op == opLiteral && a.value.Kind != codecs.Uint && a.kinds&^KindNull&^takes.Kinds == 0 {
 		return compileValue(a)
 	}
-	return checked(e, takes, compileValue(a))
+	general := checked(e, takes, compileValue(a))
+	if a.op != opField {
+		return general
+	}
+	col, texts, integers := a.col, takes.Kinds&KindText != 0, takes.Kinds&KindInt != 0
+	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
+		if v := b.Columns.Cols[col].Value(row); v.Kind == codecs.String && texts || v.Kind == codecs.Int && integers {
+			return v, nil
+		}
+		return general(b, row)
+	}
 }
 
 // checked returns the value of an argument of a call: null, or of a kind that the function takes. Others are errors.

@@ -1,7 +1,7 @@
 package expr
 
 import (
-	"unicode/utf8"
+	"encoding/binary"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -35,16 +35,27 @@ func compareLowered(e *Expr, general testFunc) testFunc {
 
 // equalsLowered reports whether s in small letters is text. That result is only valid if s is ASCII.
 func equalsLowered(s, text string) (equal, ascii bool) {
+	if !isASCII(s) {
+		return false, false
+	}
 	equal = len(s) == len(text)
-	for i := range len(s) {
+	for i := 0; equal && i < len(s); i++ {
 		c := s[i]
-		if c >= utf8.RuneSelf {
-			return false, false
-		}
 		if c-'A' <= 'Z'-'A' {
 			c += 'a' - 'A'
 		}
-		equal = equal && c == text[i]
+		equal = c == text[i]
 	}
 	return equal, true
+}
+
+func isASCII(s string) bool {
+	var all uint32
+	for ; len(s) >= 4; s = s[4:] {
+		all |= binary.LittleEndian.Uint32([]byte(s[:4]))
+	}
+	for i := range len(s) {
+		all |= uint32(s[i])
+	}
+	return all&0x80808080 == 0
 }
