@@ -32,7 +32,7 @@ func outcomesOf(op opcode) outcomes {
 	return 0b100
 }
 
-func (o outcomes) has(comparison int) truth { return truth(o>>(comparison+1)) & yes }
+func (o outcomes) has(comparison int) truth { return truth(uint32(o)>>((comparison+1)&3)) & yes }
 
 func (op opcode) orders() bool { return op >= opLt && op <= opGe }
 

@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"cmp"
 	"math"
 	"strings"
 
@@ -9,11 +8,14 @@ import (
 	"leat/dataflow"
 )
 
-// selector is a filter that consists of comparisons between columns and constants, which must all be true.
+// selector is a filter that consists of comparisons, which must all be true.
 type selector struct {
 	filterFunc
-	tests []columnTest
+	tests []selectFunc
 }
+
+// selectFunc is dataflow.Selector.Select for one comparison. rows and kept may be the same slice.
+type selectFunc func(b *dataflow.Batch, rows, kept []int32) (n int, ok bool)
 
 // columnTest compares a column with a text or a number.
 type columnTest struct {
@@ -39,49 +41,64 @@ func newSelector(e *Expr) *selector {
 		if c.op < opEq || c.op > opGe || c.changes != nil {
 			return nil
 		}
-		op, field, constant := c.op, c.args[0], c.args[1]
-		if field.op == opLiteral {
-			op, field, constant = mirrored(op), constant, field
-		}
-		field, only := field.unconverted()
-		if field.op != opField || constant.op != opLiteral {
-			return nil
-		}
-		t := columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq, only: only}
-		switch v := constant.value; {
-		case v.Kind == codecs.String && (!op.orders() || c.sql != nil):
-			t.isText, t.text, t.orders = true, v.Str, op.orders()
-		case v.Kind == codecs.Int && v.Int() > -1<<53 && v.Int() < 1<<53:
-			t.whole, t.float = v.Int(), float64(v.Int())
+		switch t := newColumnTest(c); {
+		case t != nil:
+			s.tests = append(s.tests, t.selectRows)
+		case hasVector(c.args[0], 0) && hasVector(c.args[1], 0):
+			s.tests = append(s.tests, func(b *dataflow.Batch, rows, kept []int32) (int, bool) {
+				return selectByVectors(c, b, rows, kept)
+			})
 		default:
 			return nil
 		}
-		s.tests = append(s.tests, t)
 	}
 	return s
 }
 
+// newColumnTest returns the test for a comparison, nil if the comparison has another form.
+func newColumnTest(c *Expr) *columnTest {
+	op, field, constant := c.op, c.args[0], c.args[1]
+	if field.op == opLiteral {
+		op, field, constant = mirrored(op), constant, field
+	}
+	field, only := field.unconverted()
+	if field.op != opField || constant.op != opLiteral {
+		return nil
+	}
+	t := &columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq, only: only}
+	switch v := constant.value; {
+	case v.Kind == codecs.String && (!op.orders() || c.sql != nil):
+		t.isText, t.text, t.orders = true, v.Str, op.orders()
+	case v.Kind == codecs.Int && v.Int() > -1<<53 && v.Int() < 1<<53:
+		t.whole, t.float = v.Int(), float64(v.Int())
+	default:
+		return nil
+	}
+	return t
+}
+
 // Select implements dataflow.Selector.
 func (s *selector) Select(b *dataflow.Batch, rows, kept []int32) (n int, ok bool) {
-	for i := range s.tests {
-		t := &s.tests[i]
-		column := &b.Columns.Cols[t.col]
-		for _, r := range t.only {
-			if !r.hasAll(column, rows) {
-				return 0, false
-			}
-		}
-		if t.isText {
-			n, ok = t.texts(column, rows, kept)
-		} else {
-			n, ok = t.numbers(column, rows, kept)
-		}
-		if !ok {
+	for _, test := range s.tests {
+		if n, ok = test(b, rows, kept); !ok {
 			return 0, false
 		}
 		rows = kept[:n]
 	}
 	return n, true
+}
+
+func (t *columnTest) selectRows(b *dataflow.Batch, rows, kept []int32) (n int, ok bool) {
+	column := &b.Columns.Cols[t.col]
+	for _, r := range t.only {
+		if !r.hasAll(column, rows) {
+			return 0, false
+		}
+	}
+	if t.isText {
+		return t.texts(column, rows, kept)
+	}
+	return t.numbers(column, rows, kept)
 }
 
 func (r Range) hasAll(c *codecs.Column, rows []int32) bool {
@@ -116,7 +133,7 @@ func (t *columnTest) numbers(c *codecs.Column, rows, kept []int32) (n int, ok bo
 		kept[n] = row
 		switch kind := c.Kinds[row]; {
 		case kind == codecs.Int:
-			n += int(t.set.has(cmp.Compare(int64(c.Nums[row]), t.whole)))
+			n += int(t.set.has(order(int64(c.Nums[row]), t.whole)))
 		case kind == codecs.Float:
 			n += int(t.set.has(codecs.CompareFloats(math.Float64frombits(c.Nums[row]), t.float)))
 		case kind > codecs.Null:

@@ -30,44 +30,52 @@ func TestSelect(t *testing.T) {
 			t.Fatal(failure)
 		}
 		filter := e.Filter()
-		many, ok := filter.(dataflow.Selector)
-		if !ok {
+		if _, ok := filter.(dataflow.Selector); !ok {
 			t.Errorf("%s is decided row by row", text)
 			continue
 		}
 		for range 200 {
 			rows := make([]row, 12)
-			all := make([]int32, len(rows))
 			for i := range rows {
 				rows[i] = row{"amount": numbers[r.IntN(len(numbers))], "status": texts[r.IntN(len(texts))]}
 				if r.IntN(50) == 0 {
 					rows[i][[]string{"amount", "status"}[r.IntN(2)]] = odd[r.IntN(len(odd))]
 				}
-				all[i] = int32(i)
 			}
-			b := batchOf(names.Paths, rows...)
-			kept := make([]int32, len(rows))
-			n, ok := many.Select(b, all, kept)
-			if !ok {
-				continue
-			}
-			decided++
-			var want []int32
-			for _, i := range all {
-				v, err := filter.Eval(b, int(i))
-				if err != nil {
-					t.Fatalf("%s of %v: %v", text, rows[i], err)
-				}
-				if v.Bool() {
-					want = append(want, i)
-				}
-			}
-			if !slices.Equal(kept[:n], want) {
-				t.Fatalf("%s of %v: %v, want %v", text, rows, kept[:n], want)
+			if checkSelect(t, text, filter, names, rows) {
+				decided++
 			}
 		}
 	}
 	if decided < 1000 {
 		t.Errorf("only %d batches were decided at once", decided)
 	}
+}
+
+// checkSelect compares Select with Eval, and reports whether Select has decided the rows.
+func checkSelect(t *testing.T, text string, filter dataflow.Expr, names *Fields, rows []row) (decided bool) {
+	t.Helper()
+	b := batchOf(names.Paths, rows...)
+	all, kept := make([]int32, len(rows)), make([]int32, len(rows))
+	for i := range all {
+		all[i] = int32(i)
+	}
+	n, ok := filter.(dataflow.Selector).Select(b, all, kept)
+	if !ok {
+		return false
+	}
+	var want []int32
+	for _, i := range all {
+		v, err := filter.Eval(b, int(i))
+		if err != nil {
+			t.Fatalf("%s of %v: %v", text, rows[i], err)
+		}
+		if v.Bool() {
+			want = append(want, i)
+		}
+	}
+	if !slices.Equal(kept[:n], want) {
+		t.Fatalf("%s of %v: %v, want %v", text, rows, kept[:n], want)
+	}
+	return true
 }

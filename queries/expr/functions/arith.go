@@ -163,12 +163,12 @@ func integers(op Operator, x, y int64) (codecs.Value, error) {
 		fits = (result < x) == (y > 0)
 	case Mul:
 		result = x * y
-		fits = x == 0 || result/x == y && (x != -1 || y != math.MinInt64)
+		fits = uint64(x|y)>>31 == 0 || x == 0 || result/x == y && (x != -1 || y != math.MinInt64)
 	case Mod:
 		if y == 0 {
 			return codecs.Value{}, errDivision
 		}
-		result = x % y
+		result = remainder(x, y)
 	default:
 		return floats(op, float64(x), float64(y))
 	}
@@ -176,6 +176,14 @@ func integers(op Operator, x, y int64) (codecs.Value, error) {
 		return bigIntegers(op, codecs.IntValue(x), codecs.IntValue(y))
 	}
 	return codecs.IntValue(result), nil
+}
+
+// remainder returns x % y. Many processors divide numbers of 32 bits several times as fast as those of 64.
+func remainder(x, y int64) int64 {
+	if uint64(x|y)>>32 == 0 {
+		return int64(uint32(x) % uint32(y))
+	}
+	return x % y
 }
 
 // Negative returns -x.
