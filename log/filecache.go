@@ -83,13 +83,14 @@ func (c *FileCache) List(dir string) (names []string, err error) {
 	return names, err
 }
 
-// Remove implements FS. It closes a payload file first. Otherwise its space would be freed when its segment is closed,
-// which happens under a lock that readers and appends need.
+// Remove implements FS. It also closes a payload file, once no reader can open it again. Otherwise its space would be
+// freed when its segment is closed, which happens under a lock that readers and appends need.
 func (c *FileCache) Remove(name string) error {
+	err := c.FS.Remove(name)
 	if number, ok := ParsePayloadName(filepath.Base(name)); ok {
 		c.payloads.close(func(p openPayload) bool { return p.number == number })
 	}
-	return c.FS.Remove(name)
+	return err
 }
 
 // SyncDir implements FS.

@@ -11,8 +11,9 @@ import (
 type openPayloads struct {
 	limit int
 
-	mu    sync.Mutex
-	files []openPayload // the one that was used last is at the end
+	mu     sync.Mutex
+	files  []openPayload // the one that was used last is at the end
+	closes uint64        // number of calls of close
 }
 
 // openPayload is a payload file that was opened through the links of a segment.
@@ -20,38 +21,52 @@ type openPayload struct {
 	File
 	segment *segmentFile
 	number  uint64 // see Payload.File
+	closes  uint64 // openPayloads.closes when it was taken
 }
 
-// take removes a file from the list and returns it, or returns nil if it is not open.
-func (o *openPayloads) take(segment *segmentFile, number uint64) File {
+// take removes a file from the list and returns it. If it is not open, File is nil, and the caller opens it.
+func (o *openPayloads) take(segment *segmentFile, number uint64) openPayload {
+	taken := openPayload{segment: segment, number: number}
 	if o == nil {
-		return nil
+		return taken
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	taken.closes = o.closes
 	for i, p := range slices.Backward(o.files) {
 		if p.segment == segment && p.number == number {
 			o.files = slices.Delete(o.files, i, i+1)
-			return p.File
+			taken.File = p.File
+			break
 		}
 	}
-	return nil
+	return taken
 }
 
-// keep adds a file to the list, and closes the least recently used one if there are too many. The segment must be open.
+// keep gives back a file that was taken. Its segment must be open.
 func (o *openPayloads) keep(p openPayload) {
-	if o != nil {
-		o.mu.Lock()
-		o.files = append(o.files, p)
-		if len(o.files) <= o.limit {
-			o.mu.Unlock()
-			return
-		}
-		p = o.files[0]
-		o.files = slices.Delete(o.files, 0, 1)
-		o.mu.Unlock()
+	if unwanted := o.add(p); unwanted != nil {
+		_ = unwanted.Close() // only read, so an error does not matter
 	}
-	_ = p.Close() // only read, so an error does not matter
+}
+
+// add adds a file to the list, and returns the least recently used one if there are too many. It returns the file
+// itself if close has been called since it was taken, because that call could not see it.
+func (o *openPayloads) add(p openPayload) (unwanted File) {
+	if o == nil {
+		return p.File
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if p.closes != o.closes {
+		return p.File
+	}
+	o.files = append(o.files, p)
+	if len(o.files) > o.limit {
+		unwanted = o.files[0].File
+		o.files = slices.Delete(o.files, 0, 1)
+	}
+	return unwanted
 }
 
 // closeAll closes all files, and reports whether there were any.
@@ -64,6 +79,7 @@ func (o *openPayloads) close(selected func(openPayload) bool) bool {
 	}
 	var closing []File
 	o.mu.Lock()
+	o.closes++
 	o.files = slices.DeleteFunc(o.files, func(p openPayload) bool {
 		if !selected(p) {
 			return false

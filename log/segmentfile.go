@@ -95,20 +95,19 @@ func (f *segmentFile) readLinked(l *link, b []byte, within int64) (n int, err er
 	if n == len(b) {
 		return n, nil
 	}
-	payload, err := f.openPayload(l.file)
-	if err != nil {
-		return n, err
+	payload := f.payloads.take(f, l.file)
+	if payload.File == nil {
+		if payload.File, err = f.openLinked(l.file); err != nil {
+			return n, err
+		}
 	}
 	read, err := payload.ReadAt(b[n:], int64(l.offset)+within+int64(n)-frameHeaderBytes)
-	f.payloads.keep(openPayload{File: payload, segment: f, number: l.file})
+	f.payloads.keep(payload)
 	return n + read, err
 }
 
-// openPayload opens a payload file, unless it is still open. The errors are as for ReadAt.
-func (f *segmentFile) openPayload(number uint64) (File, error) {
-	if payload := f.payloads.take(f, number); payload != nil {
-		return payload, nil
-	}
+// openLinked opens a payload file. The errors are as for ReadAt.
+func (f *segmentFile) openLinked(number uint64) (File, error) {
 	payload, err := f.files.Open(PayloadName(linksName(f.name), number))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return payload, err
