@@ -139,7 +139,9 @@ func (b *Block) Check() error {
 		return corruptRecords("a block counts %d records", b.Count)
 	}
 	b.Headers, b.Packed = false, false
-	prefetch(b.Bytes)
+	if len(b.Bytes)/maxPrefetchedRecord < b.Count {
+		prefetch(b.Bytes)
+	}
 	c := b.Records(0, 0)
 	for {
 		c.skipShort()
@@ -157,6 +159,9 @@ func (b *Block) Check() error {
 		}
 	}
 }
+
+// maxPrefetchedRecord is the average size of records, in bytes, from which it is faster to read only their lengths.
+const maxPrefetchedRecord = 1 << 10
 
 // prefetch brings bytes into the processor's cache. The position of a record depends on the one before it, so a cursor
 // would wait for memory at each record. This loop waits for many cache lines at once. It has a result and is not

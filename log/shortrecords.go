@@ -50,7 +50,7 @@ func (c *Cursor) skipShort() {
 	c.pass(n, at)
 }
 
-// pass moves past records of the current frame that take so many bytes.
+// pass moves past the given number of records of the current frame. bytes is their total size.
 func (c *Cursor) pass(records, bytes int) {
 	c.rest = c.rest[bytes:]
 	c.left -= records
