@@ -111,7 +111,7 @@ func (t Time) Minus(d int64) Time { return t.Plus(-d) }
 
 // Expr computes a value from a row. It has no state, may be called for any row of the batch after
 // BeginRow, and counts its work with Batch.Spend. After an error the row goes to the dead
-// letters, with the text of the error as the reason.
+// letters, with the text of the error as the reason. A value stays valid through later calls of Eval.
 type Expr interface {
 	Eval(b *Batch, row int) (codecs.Value, error)
 }

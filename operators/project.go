@@ -287,7 +287,7 @@ func (o *projection) appendRow(p *Project, b *dataflow.Batch, row int) error {
 }
 
 // appendMembers appends the object with the members of a row. It first collects the values of several members, and then
-// encodes them. Reads that alternate with the writes of the text would have to wait for these.
+// encodes them. That is faster than alternating, because a read of a cell may wait for earlier writes of text.
 func (o *projection) appendMembers(p *Project, b *dataflow.Batch, row int) error {
 	var values [8]codecs.Value
 	limit := len(o.text) + 8*MaxRowBytes
@@ -306,7 +306,8 @@ func (o *projection) appendMembers(p *Project, b *dataflow.Batch, row int) error
 	return nil
 }
 
-// evaluate sets the values of the first n members. The error is that of the member after them.
+// evaluate sets the values of the first n members. If member n fails, it returns that error. It stops after a long
+// value, so that several of them are never in memory at once.
 func (o *projection) evaluate(values []codecs.Value, members []Member, b *dataflow.Batch, row int) (n int, err error) {
 	columns := b.Columns.Cols
 	for ; n < min(len(values), len(members)); n++ {
@@ -324,6 +325,9 @@ func (o *projection) evaluate(values []codecs.Value, members []Member, b *datafl
 			o.nested = true
 		}
 		values[n] = v
+		if len(v.Str) > MaxRowBytes/16 {
+			return n + 1, nil
+		}
 	}
 	return n, nil
 }
