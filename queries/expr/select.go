@@ -19,15 +19,16 @@ type selectFunc func(b *dataflow.Batch, rows, kept []int32) (n int, ok bool)
 
 // columnTest compares a column with a text or a number.
 type columnTest struct {
-	col    int
-	isText bool
-	text   string
-	equal  bool // true: the column must equal text; false: it must differ
-	orders bool // text is compared by set, not by equal
-	whole  int64
-	float  float64 // the constant as a float
-	set    outcomes
-	only   []Range // for each conversion of the column, the cells that it leaves as they are
+	col     int
+	isText  bool
+	text    string
+	equal   bool // true: the column must equal text; false: it must differ
+	orders  bool // text is compared by set, not by equal
+	whole   int64
+	float   float64 // the constant as a float
+	isFloat bool    // whole is not set
+	set     outcomes
+	only    []Range // for each conversion of the column, the cells that it leaves as they are
 }
 
 // newSelector returns the selector for a condition, nil if the condition has another form.
@@ -71,6 +72,8 @@ func newColumnTest(c *Expr) *columnTest {
 		t.isText, t.text, t.orders = true, v.Str, op.orders()
 	case v.Kind == codecs.Int && v.Int() > -1<<53 && v.Int() < 1<<53:
 		t.whole, t.float = v.Int(), float64(v.Int())
+	case v.Kind == codecs.Float && math.Abs(v.Float()) < 1<<53: // rounding a larger integer cannot change the order
+		t.isFloat, t.float = true, v.Float()
 	default:
 		return nil
 	}
@@ -132,6 +135,8 @@ func (t *columnTest) numbers(c *codecs.Column, rows, kept []int32) (n int, ok bo
 	for _, row := range rows {
 		kept[n] = row
 		switch kind := c.Kinds[row]; {
+		case kind == codecs.Int && t.isFloat:
+			n += int(t.set.has(order(float64(int64(c.Nums[row])), t.float)))
 		case kind == codecs.Int:
 			n += int(t.set.has(order(int64(c.Nums[row]), t.whole)))
 		case kind == codecs.Float:

@@ -23,6 +23,7 @@ func TestSelect(t *testing.T) {
 	for _, text := range []string{
 		`status == "ok"`, `status != "ok"`, `"ok" == status`, `amount > 10`, `amount >= 10`, `amount < 10`, `amount <= 10`,
 		`amount == 10`, `amount != 10`, `status == "ok" and amount > 10`, `amount > 10 and status != "ok" and amount < 11`,
+		`amount >= 10.5`, `amount == 10.0`, `9.5 < amount`,
 	} {
 		names := &Fields{}
 		e, failure := Parse(text, names)
