@@ -20,7 +20,7 @@ type Groups struct {
 	ends   []int    // end of each slot's key in keys
 	keys   []byte
 	words  []uint64 // len(hashes) * width
-	text   texts    // strings of extremes
+	text   texts    // strings of extremes, and long numbers of sums
 	unused int      // bytes of text no longer referred to
 
 	bags     []bag // len(hashes) * bagWidth

@@ -6,7 +6,7 @@ import (
 	"leat/internal/headroom"
 )
 
-// texts has the texts of Groups in pages, so that a new text does not move all earlier ones. The position of a text is
+// texts stores the strings of Groups in pages, so that a new one does not move the others. The position of a text is
 // the number of its page, followed by pageBits bits for its offset there. The zero value is empty.
 type texts struct {
 	open []byte     // the last page
@@ -46,7 +46,7 @@ func (t *texts) add(s string) (position uint64) {
 	if t.full != nil {
 		position |= uint64(len(t.full.pages)) << pageBits
 	}
-	t.open = append(t.open, s...)
+	t.open = append(headroom.Grow(t.open, len(s)), s...)
 	return position
 }
 
@@ -69,7 +69,7 @@ func (t *texts) turnPage(capacity int) {
 		return
 	}
 	f.meter.Add(capacity)
-	t.open = make([]byte, 0, capacity)
+	t.open = headroom.Make[byte](capacity)
 }
 
 // len returns the bytes of all texts.
