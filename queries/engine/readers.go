@@ -73,7 +73,7 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	route := len(s.key)
 	stamped := int32(-1) // the row whose stamp is in s.key, if further rows can use it
 	for _, row := range b.Selected {
-		if stamped < 0 || !haveSameStamp(b, row, stamped) {
+		if stamped < 0 || !output.HaveSameStamp(b, row, stamped) {
 			s.key = output.AppendStamp(s.key[:route], b, int(row), results.Count == 0)
 			if results.Count > 0 {
 				stamped = row
@@ -81,8 +81,4 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 		}
 		results.Add(s.key, b.Values[row])
 	}
-}
-
-func haveSameStamp(b *dataflow.Batch, row, other int32) bool {
-	return b.Times[row] == b.Times[other] && (len(b.Watermarks) == 0 || b.Watermarks[row] == b.Watermarks[other])
 }

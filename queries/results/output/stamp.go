@@ -39,6 +39,11 @@ func AppendStamp(dst []byte, b *dataflow.Batch, row int, first bool) []byte {
 	return dst
 }
 
+// HaveSameStamp reports whether AppendStamp appends the same bytes for two rows, if neither is the first.
+func HaveSameStamp(b *dataflow.Batch, row, other int32) bool {
+	return b.Times[row] == b.Times[other] && (len(b.Watermarks) == 0 || b.Watermarks[row] == b.Watermarks[other])
+}
+
 // AppendStampRoute appends the beginning of a key that has a stamp. partition is as for AppendRoute.
 func AppendStampRoute(dst []byte, partition int) []byte {
 	dst = AppendRoute(dst, partition)
