@@ -37,5 +37,7 @@ func readVectors(b *byte, size, i int, places *place, at, count int, found *foun
 // the last place. It writes n members to found of each opening, and sets next. at is the place of the next
 // member, or count if the objects have ended.
 //
+// The caller sets the limit of each opening, from which overread bytes must be readable.
+//
 //go:noescape
 func readOpenings(openings *[together]opening, places *place, count int) (n, at int)

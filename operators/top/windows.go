@@ -233,7 +233,7 @@ func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, o
 }
 
 // usedRanking is the last result of owner.candidates, with the window of its row. The next row often belongs to the
-// same ranking and is not among its first. Such a row needs no lookup.
+// same ranking and is not among its top N rows. Such a row needs no lookup.
 type usedRanking struct {
 	*candidates // nil before the first row
 	window      dataflow.Time

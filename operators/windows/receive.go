@@ -38,7 +38,7 @@ func (a *Aggregate) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ datafl
 	return nil
 }
 
-// blockRows is the number of prepared rows that are added at once. Their groups stay in the cache of the processor
+// blockRows is about how many prepared rows are added at once. Their groups stay in the cache of the processor
 // while one aggregate after the other visits them.
 const blockRows = 512
 
@@ -106,7 +106,8 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 			i += added - 1
 		}
 		used, missed = used+added, missed+int64(added)*in.late
-		if in.unmeasured += added; in.unmeasured >= blockRows || (long || !prepared) && in.unmeasured >= grouping.MeterRows {
+		in.unmeasured += added
+		if in.unmeasured >= blockRows || (long || !prepared) && in.unmeasured >= grouping.MeterRows {
 			if err := in.measure(); err != nil {
 				return err
 			}

@@ -12,8 +12,11 @@ import (
 // A comparison such as price * 0.9 > reserve is computed for many rows at once, one operation after the other. That
 // covers only the usual case, in which all operands and results are ordinary numbers. If any row has a null, another
 // kind or an overflow, the caller evaluates the rows one by one. So the code here produces no errors.
+//
+// The arithmetic of SQL has no vectors. In x > 0 AND 1 / y > 0, SQL divides even if x is null, whereas a selector drops
+// that row after the first comparison, and would miss the error.
 
-// vectorRows is the most rows of a vector. Vectors are on the stack.
+// vectorRows is the maximum number of rows in a vector. Vectors are on the stack.
 const vectorRows = 128
 
 // maxVectorDepth limits the nesting of operations, and so the vectors that exist at the same time.

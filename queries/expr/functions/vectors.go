@@ -23,7 +23,8 @@ func (op Operator) ApplyToInts(x, y []uint64) bool {
 	return true
 }
 
-// ApplyToFloats is like ApplyToInts for floats. Where Apply would fail, the result is NaN or infinite.
+// ApplyToFloats is like ApplyToInts for floats. Where Apply would fail, the result is NaN or infinite. It returns
+// false for operators other than the four basic ones.
 func (op Operator) ApplyToFloats(x, y []uint64) bool {
 	for i := range x {
 		a, b := math.Float64frombits(x[i]), math.Float64frombits(y[i])
