@@ -410,3 +410,23 @@ func TestCacheGrowsOnlyForGroupsThatReturn(t *testing.T) {
 		}
 	}
 }
+
+// TestRowsThatContinueASession: in a batch whose rows are deferred, a session ends after exactly the time to live, and
+// a row that follows a commit is saved by the next one.
+func TestRowsThatContinueASession(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, Config{TTLMs: 10, Aggregates: calls("max"), Partitions: 1}, nil)
+	for _, times := range [][]dataflow.Time{{0, 1, 10, 20, 21}, {22, 23, 24, 25}} {
+		r.process(0, numbered(len(times), func(i int64) row { return row{x: codecs.IntValue(int64(times[i])), t: times[i]} }))
+		r.commit()
+	}
+	r.restart(false)
+	r.finish()
+	var got []string
+	for _, result := range r.out.rows {
+		got = append(got, result.text)
+	}
+	if want := []string{"0 3 10", "0 6 25"}; !slices.Equal(got, want) {
+		t.Errorf("the sessions are %q, want %q", got, want)
+	}
+}

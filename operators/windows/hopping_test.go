@@ -291,3 +291,22 @@ func TestChangesOfManyWindows(t *testing.T) {
 		t.Errorf("after the others have left: %q", got)
 	}
 }
+
+// TestRowsWithTheSameFirstWindow: consecutive rows whose windows begin with the same one may still have different last
+// windows.
+func TestRowsWithTheSameFirstWindow(t *testing.T) {
+	t.Parallel()
+	a, err := New(Config{SizeMs: 10, EveryMs: 4, Partitions: 1, Aggregates: []aggregates.Spec{{Fn: "count"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := operatortest.Column(codecs.NullValue(), codecs.NullValue())
+	b.Times, b.Watermarks = []dataflow.Time{7, 8}, []dataflow.Time{0, 0}
+	if err := NewHopping(nil, 10, 4).Process(0, b, operatortest.Through{Next: a, Collector: &operatortest.Collector{}}); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{`{"c0":2,"c1":0,"c2":10}`, `{"c0":2,"c1":4,"c2":14}`, `{"c0":1,"c1":8,"c2":18}`}
+	if got := drainAll(t, a, 100); !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
