@@ -210,9 +210,12 @@ func (n *nexmarkBench) measure(spec nexmark.Spec) (r nexmarkResult, err error) {
 	events := n.eventsOf(spec)
 	var ourRows, theirRows int64
 	count := func(q *client.Query) error { ourRows = q.Rows.Out; return nil }
+	n.awaitBothIdle()
 	before, err1 := n.runLeat(spec, &events.whole, count)
+	n.awaitBothIdle()
 	start, err2 := n.runFlink(spec, &events.start, func([]byte) {})
 	whole, err3 := n.runFlink(spec, &events.whole, func([]byte) { theirRows++ })
+	n.awaitBothIdle()
 	after, err4 := n.runLeat(spec, &events.whole, count)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return r, err
@@ -226,6 +229,12 @@ func (n *nexmarkBench) measure(spec nexmark.Spec) (r nexmarkResult, err error) {
 		against: fmt.Sprintf("%.1f of Flink SQL, %s events/s (%s, less %s); %d rows, and %d from Flink; %v", r.ratio(),
 			amount(r.flink), latency(whole), latency(start), ourRows, theirRows, cost)})
 	return r, nil
+}
+
+// awaitBothIdle keeps one engine from taking the processors while the other is measured. Java stays busy for a while
+// after a job, and the node removes the files of a deleted query.
+func (n *nexmarkBench) awaitBothIdle() {
+	awaitIdle(&engineBench{leat: n.leat, others: []*server{{cmd: n.flink.cmd}}})
 }
 
 // runLeat runs a query to its completion. It calls inspect before it deletes the query.

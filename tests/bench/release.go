@@ -216,25 +216,30 @@ func (t trial) on(start func(*engineBench) (stop func(), err error)) trial {
 	}}
 }
 
-// whenIdle returns a measurement that first lets both sides finish their background work, and syncs their files. The
-// wait is limited, because some nodes are never idle.
+// whenIdle returns a measurement that first lets both sides finish their background work.
 func whenIdle(sides [2]*engineBench, measure func() (outcome, error)) func() (outcome, error) {
+	return func() (outcome, error) {
+		awaitIdle(sides[:]...)
+		return measure()
+	}
+}
+
+// awaitIdle waits until the processes of each side hardly use the processors, and then syncs their files. The wait is
+// limited, because some nodes are never idle.
+func awaitIdle(sides ...*engineBench) {
 	const step, patience, idleCores = 50 * time.Millisecond, 2 * time.Second, 0.1
 	pause := func() (outcome, error) {
 		time.Sleep(step)
 		return outcome{}, nil
 	}
-	return func() (outcome, error) {
-		for _, e := range sides {
-			for range patience / step {
-				if out, err := e.metered(pause)(); err != nil || out.busyCores < idleCores {
-					break // the measurement reports a node that has ended
-				}
+	for _, e := range sides {
+		for range patience / step {
+			if out, err := e.metered(pause)(); err != nil || out.busyCores < idleCores {
+				break // the measurement reports a node that has ended
 			}
 		}
-		syscall.Sync()
-		return measure()
 	}
+	syscall.Sync()
 }
 
 // metered returns a measurement that also finds out how many cores the nodes have kept busy, unless measure does.
