@@ -4,9 +4,9 @@
 // readVectors and readOpenings read members of JSON records with AVX2; members_amd64.go says which. At any other text they
 // stop and return its position, and the Go code continues there.
 //
-// They write only to found, to the openings, and to place.last and place.beyond, all owned by the caller, and count a
-// member only once its whole value has been read. They load many bytes at once, also beyond the end of the text, but never
-// from a page of memory that has no byte of a record.
+// They write only to found, to the openings, and to last, general and beyond of a place, all owned by the caller.
+// They count a member only once its whole value has been read. They load many bytes at once, also beyond the end of the
+// text, but never from a page of memory that has no byte of a record.
 
 DATA twos<>+0(SB)/8, $0x0202020202020202
 DATA twos<>+8(SB)/8, $0x0202020202020202
@@ -29,6 +29,17 @@ GLOBL zeros<>(SB), RODATA|NOPTR, $16
 DATA nines<>+0(SB)/8, $0x0909090909090909
 DATA nines<>+8(SB)/8, $0x0909090909090909
 GLOBL nines<>(SB), RODATA|NOPTR, $16
+
+// With digitBias added, and as signed numbers, digits are the only bytes that are not greater than lastDigit.
+DATA digitBias<>+0(SB)/8, $0x5050505050505050
+DATA digitBias<>+8(SB)/8, $0x5050505050505050
+GLOBL digitBias<>(SB), RODATA|NOPTR, $16
+DATA lastDigit<>+0(SB)/8, $0x8989898989898989
+DATA lastDigit<>+8(SB)/8, $0x8989898989898989
+GLOBL lastDigit<>(SB), RODATA|NOPTR, $16
+DATA lowNibbles<>+0(SB)/8, $0x0F0F0F0F0F0F0F0F
+DATA lowNibbles<>+8(SB)/8, $0x0F0F0F0F0F0F0F0F
+GLOBL lowNibbles<>(SB), RODATA|NOPTR, $16
 
 // The 16 bytes at n are the numbers n-16 to n-1.
 DATA ramp<>+0(SB)/8, $0xF7F6F5F4F3F2F1F0
@@ -108,6 +119,10 @@ GLOBL literalScales<>(SB), RODATA|NOPTR, $12
 	VPCMPGTB     X2, X3, X3; \
 	VPADDB       X3, X2, X2; \
 moved: \
+	SUM_DIGITS(temporary)
+
+// SUM_DIGITS is the end of DIGITS. X2 says where the digits are moved.
+#define SUM_DIGITS(temporary) \
 	VPSHUFB      X2, X1, X1; \
 	VPMADDUBSW   tens<>(SB), X1, X1; \
 	VPMADDWD     hundreds<>(SB), X1, X1; \
@@ -171,7 +186,7 @@ name:
 	TZCNTL    AX, AX
 
 length:                          // of a string, in AX
-	MOVQ      place_last(R9), DX
+	MOVL      place_last(R9), DX
 	CMPQ      AX, DX
 	JNE       otherLength
 	LEAQ      1(SI)(DX*1), DX
@@ -352,19 +367,19 @@ take:
 	ADDQ  $member__size, DI
 
 size:                            // of a value, in BX
-	MOVQ place_last(R9), AX
+	MOVL place_last(R9), AX
 	CMPQ AX, BX
 	JNE  other
 	LEAQ (SI)(AX*1), BX
 	JMP  passed
 
 other:
-	MOVQ BX, place_last(R9)
+	MOVL BX, place_last(R9)
 	ADDQ SI, BX
 	JMP  passed
 
 otherLength:
-	MOVQ AX, place_last(R9)
+	MOVL AX, place_last(R9)
 	LEAQ 1(SI)(AX*1), DX
 	JMP  string
 
@@ -388,13 +403,22 @@ zero:
 // KEEP says that the record has been read up to pos.
 #define KEEP(k, pos) MOVQ pos, OPENING(k, opening_next)
 
-// NAME adds the bytes to BX that differ from the expected name, and moves pos behind it.
+// NAME clears the bytes of Y4 that differ from the expected name, and moves pos behind it.
 #define NAME(pos) \
-	VPCMPEQB  (pos), Y12, Y0; \
-	VPMOVMSKB Y0, AX; \
-	ANDNQ     CX, AX, AX; \
-	ORQ       AX, BX; \
-	ADDQ      DX, pos
+	VPCMPEQB (pos), Y12, Y0; \
+	VPAND    Y0, Y4, Y4; \
+	ADDQ     DX, pos
+
+// REWIND moves all positions back to the start of their values.
+#define REWIND \
+	MOVQ place_size(R9), SI; \
+	MOVQ SI, DI; \
+	MOVQ SI, R8; \
+	MOVQ SI, R10; \
+	ADDQ OPENING(0, opening_next), SI; \
+	ADDQ OPENING(1, opening_next), DI; \
+	ADDQ OPENING(2, opening_next), R8; \
+	ADDQ OPENING(3, opening_next), R10
 
 // OPTIONAL moves pos on by one if a byte is at an address, and sets AX to 1 then, else to 0.
 #define OPTIONAL(byte, address, pos) \
@@ -541,6 +565,40 @@ whole: \
 	DIGITS(BX, moved); \
 	MOVQ AX, MEMBER(k, member_digits)
 
+// POSITIVE sets BX to the size of a positive integer that the expected byte follows. It needs half the instructions of
+// NUMBER_VALUE, and jumps to other for any other value.
+#define POSITIVE(pos, other) \
+	VPADDB    (pos), X11, X0; \
+	VPCMPGTB  X10, X0, X2; \
+	VPMOVMSKB X2, BX; \
+	TZCNTL    BX, BX; \
+	JLS       other; /* no digit, or 16 of them */ \
+	CMPB      (pos), $'0'; \
+	JEQ       other; \
+	CMPB      (pos)(BX*1), R14; \
+	JNE       other
+
+#define PASS_POSITIVE(pos) \
+	POSITIVE(pos, notPositive); \
+	LEAQ 1(pos)(BX*1), pos
+
+// TAKE_POSITIVE needs the address of ramp in CX, and the column in DX.
+#define TAKE_POSITIVE(k, pos) \
+	POSITIVE(pos, notPositive); \
+	VPAND   X0, X9, X1; \
+	MOVQ    pos, AX; \
+	SUBQ    OPENING(k, opening_base), AX; \
+	MOVL    AX, MEMBER(k, member_start); \
+	ADDL    BX, AX; \
+	MOVL    AX, MEMBER(k, member_end); \
+	LEAQ    1(pos)(BX*1), pos; \
+	VMOVDQU (CX)(BX*1), X2; \
+	SUM_DIGITS(BX); \
+	MOVQ    AX, MEMBER(k, member_digits); \
+	MOVL    DX, MEMBER(k, member_column); \
+	MOVL    $0, MEMBER(k, member_scale); \
+	MOVL    $0, MEMBER(k, member_minus)
+
 #define TAKE_LITERAL(k, pos) \
 	LITERAL(pos, stop); \
 	CMPB (pos)(BX*1), R14; \
@@ -583,6 +641,9 @@ TEXT ·readOpenings(SB), NOSPLIT, $0-40
 	VMOVDQU twos<>(SB), Y15
 	VMOVDQU flippedSlashes<>(SB), Y14
 	VMOVDQU firstPlain<>(SB), Y13
+	VMOVDQU digitBias<>(SB), X11
+	VMOVDQU lastDigit<>(SB), X10
+	VMOVDQU lowNibbles<>(SB), X9
 	MOVL    $('"'<<8 | ','), R14
 	BEGIN(0, SI)
 	BEGIN(1, DI)
@@ -605,14 +666,14 @@ member:
 	CMPQ    AX, R11
 	CMOVLEQ BX, R14
 	VMOVDQU place_head(R9), Y12
-	MOVQ    place_mask(R9), CX
 	MOVQ    place_size(R9), DX
-	XORL    BX, BX
-	NAME(SI)
+	VPCMPEQB (SI), Y12, Y4
+	ADDQ    DX, SI
 	NAME(DI)
 	NAME(R8)
 	NAME(R10)
-	TESTQ   BX, BX
+	VPMOVMSKB Y4, AX
+	ANDNQ   place_mask(R9), AX, AX
 	JNZ     stop
 	MOVL    place_act(R9), AX
 	MOVL    place_column(R9), DX
@@ -651,6 +712,33 @@ taken:
 	JMP  member
 
 number:
+	CMPL place_general(R9), $0
+	JNE  anyNumber
+	CMPL AX, $const_pass
+	JNE  takePositive
+	PASS_POSITIVE(SI)
+	PASS_POSITIVE(DI)
+	PASS_POSITIVE(R8)
+	PASS_POSITIVE(R10)
+	JMP  next
+
+takePositive:
+	CMPL AX, $const_take
+	JNE  stop
+	LEAQ ramp<>(SB), CX
+	TAKE_POSITIVE(0, SI)
+	TAKE_POSITIVE(1, DI)
+	TAKE_POSITIVE(2, R8)
+	TAKE_POSITIVE(3, R10)
+	JMP  taken
+
+notPositive:
+	REWIND
+	MOVL $const_generalRounds, place_general(R9)
+	MOVL place_act(R9), AX
+
+anyNumber:
+	DECL place_general(R9)
 	CMPL AX, $const_pass
 	JNE  takeNumber
 	CMPB (SI), $'['

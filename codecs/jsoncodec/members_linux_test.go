@@ -3,6 +3,7 @@ package jsoncodec
 import (
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -103,6 +104,29 @@ func TestOpenings(t *testing.T) {
 					if got, want := a.Cols[k].Value(row), b.Cols[k].Value(row); got != want {
 						t.Fatalf("%q at %s, row %d: %+v, without vectors %+v", batch, p, row, got, want)
 					}
+				}
+			}
+		}
+	}
+}
+
+// TestAfterPositiveIntegers: a member that has only had positive integers may have any other value in any record.
+func TestAfterPositiveIntegers(t *testing.T) {
+	t.Parallel()
+	values := strings.Fields(`0 00 07 -7 7.5 7e1 7x 7/ 7: x , "7" null [] ["a"]`)
+	for digits := range 34 {
+		values = append(values, strings.Repeat("9876543210", 4)[:digits])
+	}
+	for _, value := range values {
+		for at := range 2 * together {
+			batch := slices.Repeat([][]byte{[]byte(`{"a":12,"b":345}`)}, 4*together)
+			batch[2*together+at/2] = []byte([]string{`{"a":` + value + `,"b":1}`, `{"a":1,"b":` + value + `}`}[at%2])
+			for _, name := range []string{"a", "b"} {
+				one, other := New(codecstest.Paths(t, name)), New(codecstest.Paths(t, name))
+				other.vectors = false
+				var got, want codecs.Columns
+				if !slices.Equal(one.Decode(batch, &got), other.Decode(batch, &want)) || !reflect.DeepEqual(got, want) {
+					t.Fatalf("%s of %q: %v, without vectors %v", name, batch, got, want)
 				}
 			}
 		}

@@ -24,6 +24,8 @@ const (
 	reach = 67
 	// maxBeyond limits place.beyond.
 	maxBeyond = 96
+	// generalRounds is the value of place.general after a value that was no positive integer.
+	generalRounds = 32 //lint:ignore U1000 only the assembly in members_amd64.s uses it
 	// overread is how many bytes must be readable from each address at which readOpenings continues.
 	overread = reach + maxBeyond
 	// pageBytes is the smallest unit in which memory can be unreadable.

@@ -24,10 +24,12 @@ type place struct {
 	mask   uint64          // has a bit for each byte of head to compare, the lowest bit for the first byte
 	act    act
 	column uint32 // column of the value if act is take
-	last   uint64 // length of the value in the previous record, see readVectors
-	size   int
-	child  *node // the node to which the name leads, or nil
-	text   [maxNameBytes]byte
+	last   uint32 // length of the value in the previous record, see readVectors
+	// general is for how many further calls readOpenings does not expect positive integers, see generalRounds.
+	general uint32 //lint:ignore U1000 only the assembly in members_amd64.s uses it
+	size    int
+	child   *node // the node to which the name leads, or nil
+	text    [maxNameBytes]byte
 	// beyond is how many bytes more than 32 readOpenings searches for the end of a string. It grows with the strings.
 	beyond uint32 //lint:ignore U1000 only the assembly in members_amd64.s uses it
 }
@@ -59,7 +61,7 @@ func (o *order) learn(at int, text []byte, child *node) {
 	if p.act == take {
 		o.taken--
 	}
-	*p = place{mask: 1 << headBytes, last: math.MaxInt, size: math.MaxInt} // this place matches no text
+	*p = place{mask: 1 << headBytes, last: math.MaxUint32, size: math.MaxInt} // this place matches no text
 	if len(text) > maxNameBytes {
 		return
 	}
