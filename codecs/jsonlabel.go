@@ -20,25 +20,38 @@ func NewJSONLabel(name string, first bool) JSONLabel {
 	return JSONLabel{append(AppendJSONString(text, name), ':')}
 }
 
-// AppendJSONMembers appends each label, followed by its value as AppendJSON writes it. It stops after the member that
-// makes dst longer than limit. It may overwrite spare capacity of dst after the result.
-func AppendJSONMembers(dst []byte, labels []JSONLabel, values []Value, limit int) []byte {
-	for i := 0; i < len(values) && len(dst) <= limit; i++ {
-		label, v := labels[i].text, values[i]
-		if n := len(dst); len(label) <= labelBytes && n+labelBytes <= cap(dst) {
-			*(*[labelBytes]byte)(dst[n : n+labelBytes]) = [labelBytes]byte(label[:labelBytes])
-			dst = dst[:n+len(label)]
-		} else {
-			dst = append(dst, label...)
-		}
+// Append appends the label. It may overwrite spare capacity of dst after the result.
+func (l JSONLabel) Append(dst []byte) []byte {
+	if n := len(dst); len(l.text) <= labelBytes && n+labelBytes <= cap(dst) {
+		*(*[labelBytes]byte)(dst[n : n+labelBytes]) = [labelBytes]byte(l.text[:labelBytes])
+		return dst[:n+len(l.text)]
+	}
+	return append(dst, l.text...)
+}
+
+// AppendColumn appends the label and the cell of rows[i] to each texts[i], as AppendJSON writes it. nested reports
+// whether a cell was an object or an array.
+//
+// It stops, and ok is false, if a text and the Str of its cell together have more than limit bytes.
+func (l JSONLabel) AppendColumn(texts [][]byte, c *Column, rows []int32, limit int) (nested, ok bool) {
+	for i, row := range rows[:len(texts)] {
+		kind, text := c.Kinds[row], c.Strs[row]
+		dst := l.Append(texts[i])
 		switch {
-		case v.Kind == Int && v.Str == "":
-			dst = jsontext.AppendInt(dst, int64(v.Num))
-		case v.Kind == String:
-			dst = AppendJSONString(dst, v.Str)
+		case len(dst)+len(text) > limit:
+			return nested, false
+		case kind == Int && text == "":
+			texts[i] = jsontext.AppendInt(dst, int64(c.Nums[row]))
+		case kind == String:
+			dst, plain := jsontext.AppendPlain(dst, viewBytes(text))
+			if !plain {
+				dst = appendSpecialText(append(dst, '"'), text)
+			}
+			texts[i] = dst
 		default:
-			dst = AppendJSON(dst, v)
+			nested = nested || kind == Object || kind == Array
+			texts[i] = AppendJSON(dst, c.Value(int(row)))
 		}
 	}
-	return dst
+	return nested, true
 }

@@ -12,13 +12,17 @@ func TestJSONLabel(t *testing.T) {
 	}
 	for length := range 2 * labelBytes {
 		name := strings.Repeat("n", length)
-		labels := []JSONLabel{NewJSONLabel(name, true), NewJSONLabel(name+`"`, false), NewJSONLabel("beyond", false)}
+		first, second := NewJSONLabel(name, true), NewJSONLabel(name+`"`, false)
 		for capacity := range 3 * labelBytes {
 			for text, v := range values {
-				first := `{"` + name + `":` + text
-				got := AppendJSONMembers(make([]byte, 0, capacity), labels, []Value{v, v, v}, len(first))
-				if want := first + `,"` + name + `\"":` + text; string(got) != want {
-					t.Fatalf("%s, want %s", got, want)
+				var c Columns
+				c.Reset(2, 1)
+				c.Cols[0].Set(1, v)
+				got := [][]byte{AppendJSON(first.Append(make([]byte, 0, capacity)), v)}
+				nested, ok := second.AppendColumn(got, &c.Cols[0], []int32{1}, 100)
+				want := `{"` + name + `":` + text + `,"` + name + `\"":` + text
+				if string(got[0]) != want || !ok || nested != (v.Kind == Array) {
+					t.Fatalf("%s (nested: %t, ok: %t), want %s", got[0], nested, ok, want)
 				}
 			}
 		}

@@ -3,7 +3,6 @@ package operators
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"slices"
 
 	"leat/codecs"
@@ -58,7 +57,8 @@ type projection struct {
 	out  dataflow.Batch
 	dead []Rejected
 
-	nested    bool // the current row may contain objects or arrays
+	stripe    *stripe // nil until a batch has enough rows for it
+	nested    bool    // the current row may contain objects or arrays
 	changes   tableChanges
 	key       []byte      // buffer
 	withdrawn [][2][]byte // buffer
@@ -146,13 +146,26 @@ func (o *projection) begin(most int) {
 // ErrFull.
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	start := len(o.text)
+	var encoded [][]byte // the texts of the next rows
+	byColumn := len(p.members) > 0 && len(b.Selected) >= stripeRows
+	if byColumn && o.stripe == nil {
+		o.stripe = newStripe(p)
+	}
 	for i, row := range b.Selected {
 		if i == sampledRows {
 			o.expect((len(o.text) - start) / i * (len(b.Selected) - i))
 		}
-		op := b.OpAt(int(row))
-		from := len(o.text)
-		op = o.write(p, b, int(row), op)
+		if byColumn && len(encoded) == 0 {
+			encoded = o.stripe.encode(b, b.Selected[i:])
+			byColumn = encoded != nil
+		}
+		op, from := dataflow.Upsert, len(o.text)
+		if byColumn {
+			o.text = append(append(o.text, encoded[0]...), '}')
+			encoded = encoded[1:]
+		} else {
+			op = o.write(p, b, int(row), b.OpAt(int(row)))
+		}
 		if b.UpsertOps != nil && !b.Final {
 			b.UpsertOps[row] = op // Grouper.Note reads whether the row was written
 		}
@@ -189,6 +202,9 @@ func (o *projection) expect(bytes int) {
 
 // release drops the text of the rows if it takes more than so many bytes.
 func (o *projection) release(kept int) {
+	if o.stripe != nil && cap(o.text)+o.stripe.release() > kept {
+		o.stripe = nil
+	}
 	if cap(o.text) > kept {
 		o.text, o.out.Values = nil, nil
 	}
@@ -258,7 +274,7 @@ func (o *projection) appendWithdrawn(p *Project, b *dataflow.Batch, row int) err
 				return err
 			}
 		}
-		o.text = codecs.AppendJSONMembers(o.text, p.labels[i:], []codecs.Value{v}, math.MaxInt)
+		o.text = codecs.AppendJSON(p.labels[i].Append(o.text), v)
 		if len(o.text)-from > 8*MaxRowBytes {
 			return errLongRow
 		}
@@ -286,50 +302,30 @@ func (o *projection) appendRow(p *Project, b *dataflow.Batch, row int) error {
 	return o.appendMembers(p, b, row)
 }
 
-// appendMembers appends the object with the members of a row. It first collects the values of several members, and then
-// encodes them. That is faster than alternating, because a read of a cell may wait for earlier writes of text.
-func (o *projection) appendMembers(p *Project, b *dataflow.Batch, row int) error {
-	var values [8]codecs.Value
+// appendMembers appends the object with the members of a row.
+func (o *projection) appendMembers(p *Project, b *dataflow.Batch, row int) (err error) {
 	limit := len(o.text) + 8*MaxRowBytes
-	for from := 0; from < len(p.members); {
-		n, err := o.evaluate(values[:], p.members[from:], b, row)
-		o.text = codecs.AppendJSONMembers(o.text, p.labels[from:], values[:n], limit)
-		if len(o.text) > limit {
-			return errLongRow
-		}
-		if err != nil {
-			return err
-		}
-		from += n
-	}
-	o.text = append(o.text, '}')
-	return nil
-}
-
-// evaluate sets the values of the first n members. If member n fails, it returns that error. It stops after a long
-// value, so that several of them are never in memory at once.
-func (o *projection) evaluate(values []codecs.Value, members []Member, b *dataflow.Batch, row int) (n int, err error) {
-	columns := b.Columns.Cols
-	for ; n < min(len(values), len(members)); n++ {
+	for i := range p.members {
 		var v codecs.Value
-		m := &members[n]
+		m := &p.members[i]
 		if c, ok := m.Expr.(dataflow.Column); ok { // the common case, without an interface call
-			v = columns[c].Value(row)
+			v = b.Columns.Cols[c].Value(row)
 		} else if v, err = m.Expr.Eval(b, row); err != nil {
-			return n, fmt.Errorf("%s: %w", m.Name, err)
+			return fmt.Errorf("%s: %w", m.Name, err)
 		}
 		if len(v.Str) > 16*MaxRowBytes { // not worth copying, as the result of collect may be
-			return n, errLongRow
+			return errLongRow
 		}
 		if v.Kind == codecs.Object || v.Kind == codecs.Array {
 			o.nested = true
 		}
-		values[n] = v
-		if len(v.Str) > MaxRowBytes/16 {
-			return n + 1, nil
+		o.text = codecs.AppendJSON(p.labels[i].Append(o.text), v)
+		if len(o.text) > limit {
+			return errLongRow
 		}
 	}
-	return n, nil
+	o.text = append(o.text, '}')
+	return nil
 }
 
 // appendWith appends the whole record with the additional members.

@@ -26,11 +26,10 @@ func AppendPlain(dst, text []byte) ([]byte, bool) {
 		binary.LittleEndian.PutUint32(to, first)
 		binary.LittleEndian.PutUint32(to[n-4:], last)
 		special = unplain(uint64(first)<<32 | uint64(last))
-	default:
-		for i, c := range text {
-			to[i] = c
-			special |= unplain(uint64(c)) & 0x80
-		}
+	case n > 0: // these may be the same bytes
+		first, middle, last := text[0], text[n/2], text[n-1]
+		to[0], to[n/2], to[n-1] = first, middle, last
+		special = unplain(uint64(first)|uint64(middle)<<8|uint64(last)<<16) & 0x808080
 	}
 	if special != 0 {
 		return dst, false
@@ -54,11 +53,14 @@ func AppendInt(dst []byte, i int64) []byte {
 	case u < block:
 		return appendLeading(dst, digitsOf(u))
 	case u < block*block:
-		dst = appendLeading(dst, digitsOf(u/block))
-	default:
-		dst = AppendInt(dst, int64(u/block))
+		first, last := digitsOf(u/block), digitsOf(u%block)
+		zeroBits := bits.TrailingZeros64(first) & 56
+		// Both words are written at fixed positions, so that the second write does not wait for the length.
+		dst = binary.LittleEndian.AppendUint64(dst, first>>zeroBits|last<<8<<((56-zeroBits)&56)|ones*'0')
+		dst = binary.LittleEndian.AppendUint64(dst, last>>zeroBits|ones*'0')
+		return dst[:len(dst)-zeroBits>>3]
 	}
-	return binary.LittleEndian.AppendUint64(dst, digitsOf(u%block)|ones*'0')
+	return binary.LittleEndian.AppendUint64(AppendInt(dst, int64(u/block)), digitsOf(u%block)|ones*'0')
 }
 
 // appendLeading appends a result of digitsOf without leading zeros.
