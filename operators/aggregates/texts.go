@@ -57,7 +57,7 @@ func (t *texts) turnPage(capacity int) {
 	}
 	f := t.full
 	if cap(t.open)-len(t.open) > pageBytes/8 {
-		t.open = slices.Clone(t.open)
+		t.open = headroom.Clone(t.open)
 	}
 	f.pages = append(f.pages, t.open)
 	f.bytes += len(t.open)
@@ -105,7 +105,7 @@ func (t *texts) reset() {
 
 // trim frees the spare memory.
 func (t *texts) trim() {
-	t.open = slices.Clone(t.open)
+	t.open = headroom.Clone(t.open)
 	if f := t.full; f != nil {
 		f.capacity -= len(f.spare) * pageBytes
 		f.spare = nil
