@@ -211,7 +211,7 @@ func (a *accumulator) retract(p *Groups, slot uint32, in *operand) {
 
 // of returns the words of a slot.
 func (a *accumulator) of(p *Groups, slot uint32) []uint64 {
-	return p.words[int(slot)*p.width+a.at:][:a.size]
+	return p.wordsFrom(slot, a.at)[:a.size]
 }
 
 func (a *accumulator) join(p *Groups, into uint32, from Partial) {

@@ -99,10 +99,10 @@ func (a *accumulator) addEach(r *run, times []dataflow.Time) {
 }
 
 func (a *accumulator) addCounts(r *run) {
-	words, width, slots := r.Groups.words[a.at:], r.Groups.width, r.Slots
+	p, at, slots := r.Groups, a.at, r.Slots
 	for _, k := range r.picked {
 		if r.values == nil || r.values.Kinds[r.rows[k]] > codecs.Null {
-			words[int(slots[k])*width]++
+			p.wordsFrom(slots[k], at)[0]++
 		}
 	}
 }
@@ -110,9 +110,8 @@ func (a *accumulator) addCounts(r *run) {
 // addSums is for words that begin with those of sums. The flags say which finite numbers are added as they are.
 func (a *accumulator) addSums(r *run, integers, floats bool) {
 	p, kinds, nums := r.Groups, r.values.Kinds, r.values.Nums
-	words, width := p.words[a.at:], p.width
 	for _, k := range r.picked {
-		row, w := r.rows[k], (*[sumWords]uint64)(words[int(r.Slots[k])*width:])
+		row, w := r.rows[k], (*[sumWords]uint64)(p.wordsFrom(r.Slots[k], a.at))
 		switch kind, n := kinds[row], nums[row]; {
 		case kind == codecs.Int && integers && w[3] == noFloat:
 			w[1], w[2] = add128(w[1], w[2], uint64(int64(n)>>63), n)
@@ -129,9 +128,8 @@ func (a *accumulator) addSums(r *run, integers, floats bool) {
 
 func (a *accumulator) addExtremes(r *run, e extremes) {
 	p, kinds, nums, strs := r.Groups, r.values.Kinds, r.values.Nums, r.values.Strs
-	words, width := p.words[a.at:], p.width
 	for _, k := range r.picked {
-		row, w := r.rows[k], (*[extremeWords]uint64)(words[int(r.Slots[k])*width:])
+		row, w := r.rows[k], (*[extremeWords]uint64)(p.wordsFrom(r.Slots[k], a.at))
 		kind, n := kinds[row], nums[row]
 		plain := w[0] == uint64(kind) && w[2]&textLengthMask == 0 && len(strs[row]) == 0
 		switch {

@@ -19,9 +19,10 @@ type Groups struct {
 	hashes []uint64 // of each slot's key
 	ends   []int    // end of each slot's key in keys
 	keys   []byte
-	words  []uint64 // len(hashes) * width
-	text   texts    // strings of extremes, and long numbers of sums
-	unused int      // bytes of text no longer referred to
+	words  []uint64   // len(hashes) * width, unless there are pages
+	paged  *wordPages // nil for few or narrow slots
+	text   texts      // strings of extremes, and long numbers of sums
+	unused int        // bytes of text no longer referred to
 
 	bags     []bag // len(hashes) * bagWidth
 	bagBytes int64 // memory they hold
@@ -48,7 +49,10 @@ func NewKeys() *Groups { return newGroups(layout{}) }
 // Recycle removes all groups and keeps the memory. No slot may be dirty.
 func (p *Groups) Recycle() {
 	clear(p.table)
-	p.hashes, p.ends, p.keys, p.words = p.hashes[:0], p.ends[:0], p.keys[:0], p.words[:0]
+	p.hashes, p.ends, p.keys = p.hashes[:0], p.ends[:0], p.keys[:0]
+	if p.paged == nil {
+		p.words = p.words[:0]
+	}
 	p.text.reset()
 	p.ForgetChanges()
 	p.unused = 0
@@ -139,7 +143,7 @@ func (p *Groups) setKey(key []byte) {
 func (p *Groups) AddSlot(hash uint64) uint32 {
 	slot := uint32(len(p.hashes))
 	p.hashes = append(headroom.Grow(p.hashes, 1), hash)
-	p.words = append(withRoom(p.words, p.width), make([]uint64, p.width)...)
+	p.addWords(slot)
 	if p.bagWidth > 0 && !p.bagless {
 		p.bags = append(withRoom(p.bags, p.bagWidth), make([]bag, p.bagWidth)...)
 	}
@@ -162,7 +166,10 @@ func withRoom[T any](list []T, n int) []T {
 // Reserve makes room for n more slots.
 func (p *Groups) Reserve(n int) {
 	p.hashes = slices.Grow(p.hashes, n)
-	p.words, p.bags = slices.Grow(p.words, n*p.width), slices.Grow(p.bags, n*p.bagWidth)
+	p.bags = slices.Grow(p.bags, n*p.bagWidth)
+	if p.paged == nil {
+		p.words = slices.Grow(p.words, n*p.width)
+	}
 }
 
 // crowded reports whether a table of groups has to grow. With a third of its places in use, most keys are found at the
@@ -205,17 +212,13 @@ func (p *Groups) Key(slot uint32) []byte {
 // Hash is the hash of a slot's key.
 func (p *Groups) Hash(slot uint32) uint64 { return p.hashes[slot] }
 
-func (p *Groups) row(slot uint32) []uint64 {
-	return p.words[int(slot)*p.width : (int(slot)+1)*p.width]
-}
-
 // Prefetch brings the accumulators of a slot into the processor's cache. The caller has to use the result, which has no
 // meaning, so that the compiler does not remove the read.
 func (p *Groups) Prefetch(slot uint32) uint64 {
 	if p.width == 0 {
 		return 0
 	}
-	return p.words[int(slot)*p.width]
+	return p.wordsFrom(slot, 0)[0]
 }
 
 // KeyGroup is the key group of a slot, by which state can be divided.
@@ -247,7 +250,7 @@ func (p *Groups) SlotBytes(n int) int64 {
 // Capacity returns the memory that p has allocated. It is much more than Bytes if p was recycled from many groups.
 func (p *Groups) Capacity() int64 {
 	return p.bagBytes + p.deferred.spareBytes() + int64(int(unsafe.Sizeof(*p))+4*cap(p.table)+8*cap(p.hashes)+
-		8*cap(p.ends)+cap(p.keys)+8*cap(p.words)+p.text.capacity()+p.Changed.bytes()+p.Dirty.bytes()+
+		8*cap(p.ends)+cap(p.keys)+p.wordsCapacity()+p.text.capacity()+p.Changed.bytes()+p.Dirty.bytes()+
 		int(unsafe.Sizeof(bag{}))*cap(p.bags))
 }
 
@@ -255,7 +258,8 @@ func (p *Groups) Capacity() int64 {
 func (p *Groups) Trim() {
 	p.deferred = nil
 	p.hashes, p.ends, p.keys = headroom.Clone(p.hashes), headroom.Clone(p.ends), headroom.Clone(p.keys)
-	p.words, p.bags = headroom.Clone(p.words), headroom.Clone(p.bags)
+	p.bags = headroom.Clone(p.bags)
+	p.trimWords()
 	p.text.trim()
 	p.Changed.trim()
 	p.Dirty.trim()
@@ -353,7 +357,8 @@ func (p *Groups) Retain(live func(slot uint32) bool) (moved []uint32) {
 		to++
 	}
 	p.hashes = headroom.Clone(p.hashes[:to])
-	p.words, p.bags = headroom.Clone(p.words[:int(to)*p.width]), headroom.Clone(p.bags[:int(to)*p.bagWidth])
+	p.bags = headroom.Clone(p.bags[:int(to)*p.bagWidth])
+	p.trimWords()
 	p.Changed.renumber(live, moved)
 	p.Dirty.renumber(live, moved)
 	return moved

@@ -47,12 +47,11 @@ func (l *List) addKept(i int, k kept, in *Prepared, r *run, times []dataflow.Tim
 		return
 	}
 	p, values := r.Groups, r.values
-	words, width := p.words[a.at:], p.width
 	if k.last { // most of these rows replace the one before
 		a.choice.prefetch(r)
 	}
 	for _, at := range r.picked {
-		row, w := r.rows[at], (*[keptWords]uint64)(words[int(r.Slots[at])*width:])
+		row, w := r.rows[at], (*[keptWords]uint64)(p.wordsFrom(r.Slots[at], a.at))
 		if w[1] != uint64(codecs.Missing) && times[row] >= dataflow.Time(w[0]) != k.last {
 			continue
 		}
