@@ -95,6 +95,11 @@ func HasIntKey(kind Kind, num uint64) bool {
 	return kind == Int && num+(residualFrom-1) < 2*residualFrom-1
 }
 
+// IsShortNumberKey reports whether a key consists of the tag of numbers and eight more bytes, like those of PutIntKey.
+func IsShortNumberKey(key []byte) bool {
+	return len(key) > 0 && key[0] == tagNumber && len(key) == IntKeyBytes
+}
+
 // PutIntKey writes the canonical key of a cell for which HasIntKey is true.
 func PutIntKey(key *[IntKeyBytes]byte, num uint64) {
 	key[0] = tagNumber

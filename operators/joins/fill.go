@@ -40,6 +40,7 @@ func (s *settings) fillGroup(b *dataflow.Batch, from int, rows []*joined) {
 	var room [fillRows][]byte
 	cells := room[:len(rows)]
 	for side, filled := range s.filled {
+		var places [fillRows]int
 		for i, p := range rows {
 			cells[i] = p.cells[side]
 		}
@@ -48,7 +49,7 @@ func (s *settings) fillGroup(b *dataflow.Batch, from int, rows []*joined) {
 			if s.columns[c].Whole {
 				lacking = codecs.Null
 			}
-			entry.ReadCells(&b.Columns.Cols[c], from, cells, lacking)
+			entry.ReadCells(&b.Columns.Cols[c], from, cells, places[:], lacking)
 		}
 	}
 	for i, p := range rows {
@@ -88,8 +89,9 @@ func (s *settings) fillPair(b *dataflow.Batch, t dataflow.Time, cells [2][]byte)
 		s.resize(b, 1)
 	}
 	for side, filled := range s.filled {
+		var place [1]int
 		for _, c := range filled {
-			entry.ReadCells(&b.Columns.Cols[c], 0, cells[side:side+1], codecs.Missing)
+			entry.ReadCells(&b.Columns.Cols[c], 0, cells[side:side+1], place[:], codecs.Missing)
 		}
 	}
 	b.Times[0], b.Watermarks[0] = t, dataflow.MinTime

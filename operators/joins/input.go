@@ -169,9 +169,10 @@ func (j *Join) Process(input int, b *dataflow.Batch, out dataflow.Emitter) error
 
 // prepared is what Route has made of a batch.
 type prepared struct {
-	data []byte        // keys and cells
-	rows []preparedRow // by row of the batch
-	kept int           // number of selected rows
+	data   []byte        // keys and cells
+	rows   []preparedRow // by row of the batch
+	places []int         // buffer of routeIntegers
+	kept   int           // number of selected rows
 
 	numbering sync.Once  // of a side that is behind: the first owner takes the offsets for the whole batch
 	first     log.Offset // of those
@@ -202,6 +203,9 @@ func (j *Join) Route(input int, b *dataflow.Batch, r *dataflow.Routes, out dataf
 		p = &prepared{}
 		r.Prepared = p
 	}
+	if in.routeIntegers(p, r.Hashes) {
+		return nil
+	}
 	data, rows, kept := p.data[:0], codecs.Resize(p.rows, b.Rows), b.Selected[:0]
 	for _, row := range b.Selected {
 		at, keep := len(data), false
@@ -223,7 +227,7 @@ func (j *Join) Route(input int, b *dataflow.Batch, r *dataflow.Routes, out dataf
 			r.Hashes[row] = in.hash(data[made.at:made.keyEnd], row)
 		}
 	}
-	b.Selected, *p = kept, prepared{data: data, rows: rows, kept: len(kept)}
+	b.Selected, *p = kept, prepared{data: data, rows: rows, places: p.places, kept: len(kept)}
 	in.used(in.dropped)
 	return nil
 }
@@ -256,7 +260,14 @@ func (j *Join) Receive(owner, input int, b *dataflow.Batch, r *dataflow.Routes, 
 			j.next[s.side] += log.Offset(p.kept)
 		})
 	}
-	for _, row := range b.Selected {
+	for rows := b.Selected; len(rows) > 0; rows = rows[1:] {
+		if !behind {
+			rows = rows[in.addRun(s, p, rows):]
+			if len(rows) == 0 {
+				break
+			}
+		}
+		row := rows[0]
 		chunk, made := s.open(), &p.rows[row]
 		data := append(chunk.data, p.data[made.at:made.end]...)
 		keyEnd := len(chunk.data) + int(made.keyEnd-made.at)

@@ -2,10 +2,12 @@ package joins
 
 import (
 	"bytes"
+	"encoding/binary"
 	"hash/maphash"
 	"slices"
 	"sort"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/rows"
 	"leat/internal/headroom"
@@ -147,33 +149,80 @@ func (x *keyIndex) remove(id uint32) {
 // appendAll appends rows in their order. They have mostly left the processor's cache while they waited. So it first
 // reads the keys of several rows in a short loop, in which the processor fetches many of them at once.
 func (l *lists) appendAll(side int, rows []waitingRow) {
-	var hashes [64]uint32
-	l.sides[side].rows = doubled(l.sides[side].rows, len(rows))
-	for group := range slices.Chunk(rows, len(hashes)) {
+	const groupRows = 64
+	var (
+		recent      recentKeys
+		numbers     [groupRows]uint64
+		ids, hashes [groupRows]uint32
+		unknown     [groupRows]uint8 // indexes of the rows whose keys are not recent
+	)
+	s := &l.sides[side]
+	s.rows = doubled(s.rows, len(rows))
+	for group := range slices.Chunk(rows, groupRows) {
 		for i := range group {
-			if key := group[i].chunk.keyOf(group[i].i); len(key) > 0 {
-				hashes[i] = uint32(key[0] | key[len(key)-1])
+			numbers[i] = numberOf(group[i].chunk.keyOf(group[i].i))
+		}
+		n := 0
+		for i := range group {
+			r := recent.at(numbers[i])
+			ids[i] = r.id
+			if r.number != numbers[i] || r.number == 0 {
+				ids[i], unknown[n] = noKey, uint8(i)
+				n++
 			}
 		}
-		for i := range group {
-			hashes[i] = indexHash(group[i].chunk.keyOf(group[i].i))
+		for k, i := range unknown[:n] {
+			hashes[k] = indexHash(group[i].chunk.keyOf(group[i].i))
 		}
-		l.index.places.Touch(hashes[:len(group)])
+		l.index.places.Touch(hashes[:n])
+		n = 0
 		for i := range group {
-			l.append(side, &group[i], hashes[i])
+			if ids[i] != noKey {
+				l.appendTo(side, &group[i], ids[i])
+				continue
+			}
+			*recent.at(numbers[i]) = recentKey{numbers[i], l.append(side, &group[i], hashes[n])}
+			n++
 		}
 	}
 }
 
-// append adds a row at the end of the lists of its side and its key. hash is the indexHash of the key.
-func (l *lists) append(side int, w *waitingRow, hash uint32) {
-	s, id := &l.sides[side], noKey
+// recentKeys has the indexes in keyIndex.keys of some keys that are numbers. It is valid until a key is removed.
+type recentKeys [256]recentKey
+
+type recentKey struct {
+	number uint64 // see numberOf
+	id     uint32
+}
+
+func (r *recentKeys) at(number uint64) *recentKey { return &r[byte(spread(int64(number^number>>32)))] }
+
+// numberOf returns a word that identifies a key with a single small number. It returns 0 for other keys.
+func numberOf(key []byte) uint64 {
+	if !codecs.IsShortNumberKey(key) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(key[1:])
+}
+
+// append adds a row at the end of the lists of its side and its key, and returns the index of the key. hash is the
+// indexHash of the key.
+func (l *lists) append(side int, w *waitingRow, hash uint32) (id uint32) {
+	id = noKey
 	if key := w.chunk.keyOf(w.i); len(key) > 0 {
 		id = l.find(key, hash)
 	}
+	l.sides[side].rows = doubled(l.sides[side].rows, 1)
+	l.appendTo(side, w, id)
+	return id
+}
+
+// appendTo is like append for a key whose index is known. The list of the side must have room.
+func (l *lists) appendTo(side int, w *waitingRow, id uint32) {
+	s := &l.sides[side]
 	slot := s.end()
-	s.rows = append(doubled(s.rows, 1), listRow{})
-	r := s.row(slot)
+	s.rows = s.rows[:len(s.rows)+1]
+	r := &s.rows[len(s.rows)-1]
 	r.t, r.chunk, r.i, r.key, r.prev, r.next = w.t, w.chunk, w.i, id, -1, -1
 	if id != noKey {
 		l.link(side, slot, r)

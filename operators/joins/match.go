@@ -255,11 +255,15 @@ func (o *owner) push(left, right int64) {
 		return
 	}
 	q := &o.queue
-	q.rows = append(doubled(q.rows, 1), joined{t: o.at.t})
+	if len(q.rows) == cap(q.rows) {
+		q.rows = doubled(q.rows, 1)
+	}
+	q.rows = q.rows[:len(q.rows)+1]
 	p := &q.rows[len(q.rows)-1]
+	p.t = o.at.t
 	p.pair.left, p.cells[Left] = o.sides[Left].half(left)
 	p.pair.right, p.cells[Right] = o.sides[Right].half(right)
-	if o.progress.covers(p) {
+	if p.t <= o.progress.t && o.progress.covers(p) {
 		*p, q.rows = joined{}, q.rows[:len(q.rows)-1]
 	}
 }

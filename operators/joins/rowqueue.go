@@ -50,6 +50,24 @@ func (q *rowQueue) add(w waitingRow, offset log.Offset) {
 	q.rows, q.lastOffset = append(doubled(q.rows, 1), w), offset
 }
 
+// addAll adds the rows of a chunk from an index on.
+func (q *rowQueue) addAll(c *chunk, from int) {
+	rows := c.rows[from:]
+	if len(rows) == 0 {
+		return
+	}
+	q.add(waitingRow{rows[0].t, c, uint32(from)}, rows[0].offset)
+	first := len(q.rows) - 1
+	q.rows = doubled(q.rows, len(rows)-1)[:first+len(rows)]
+	added, mixedTimes, mixedOffsets := q.rows[first:], q.mixedTimes, q.mixedOffsets
+	for i := 1; i < len(rows); i++ {
+		mixedTimes = mixedTimes || rows[i].t < rows[i-1].t
+		mixedOffsets = mixedOffsets || rows[i].offset < rows[i-1].offset
+		added[i] = waitingRow{rows[i].t, c, uint32(from + i)}
+	}
+	q.mixedTimes, q.mixedOffsets, q.lastOffset = mixedTimes, mixedOffsets, rows[len(rows)-1].offset
+}
+
 // take removes and returns the rows before a time. They stay valid until sort. There must be no new rows.
 func (q *rowQueue) take(before dataflow.Time) []waitingRow {
 	all := q.all()
