@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
@@ -17,6 +18,7 @@ type closing struct {
 	from   []byte    // name of the last ranking of this round; nil = no window is being closed
 	chunk  []*closed // the first of listed, whose rows are in out
 	out    dataflow.Batch
+	cells  [][]byte // by row of out, while it is filled
 }
 
 // closed is a ranking whose window has closed.
@@ -201,11 +203,20 @@ func (w *Windows) fill(limit int) error {
 	c.chunk = c.chunk[:n]
 	o := &c.out
 	o.Source, o.Rows, o.Selected, o.Final, o.Names = -1, rows, o.Selected[:0], true, w.Names
-	o.Columns.Reset(rows, int(c.chunk[0].width))
+	o.Columns.Reshape(rows, int(c.chunk[0].width))
+	c.cells = codecs.Resize(c.cells, rows)
+	defer clear(c.cells)
 	for row := range rows {
 		o.Selected = append(o.Selected, int32(row))
 	}
-	return w.eachOfChunk(rows, (*owner).fillRows)
+	if err := w.eachOfChunk(rows, (*owner).findCells); err != nil {
+		return err
+	}
+	tasks := len(w.owners)
+	return w.workers.Each(tasks, rows, func(task int) error {
+		w.fillRows(c.chunk[task*n/tasks : (task+1)*n/tasks])
+		return nil
+	})
 }
 
 // load reads and sorts the candidates of a ranking.
@@ -221,15 +232,36 @@ func (o *owner) load(r *closed) {
 	r.rows = o.sorted[from:]
 }
 
-// fillRows sets the rows that a ranking has in the batch.
-func (o *owner) fillRows(r *closed) {
-	start, end := entry.ReadTime(r.name[boundsBytes/2:]), entry.ReadTime(r.name)
+// findCells sets closing.cells for the rows that a ranking has in the batch.
+func (o *owner) findCells(r *closed) {
 	for i, row := range r.rows[r.emitted:][:r.take] {
 		if row.size > longCells {
 			row.cells, _ = o.blocks.Get(o.cellsKey(&r.candidates, &row))
 		}
-		setCells(&o.closing.out, r.at+i, row.cells)
-		o.setBounds(&o.closing.out.Columns, r.at+i, start, end)
+		o.closing.cells[r.at+i] = row.cells
+	}
+}
+
+// fillRows sets the rows that consecutive rankings have in the batch. It decodes several rows together, one column
+// after the other.
+func (w *Windows) fillRows(rankings []*closed) {
+	if len(rankings) == 0 {
+		return
+	}
+	const together = 64
+	columns, last := &w.closing.out.Columns, rankings[len(rankings)-1]
+	for from, end := rankings[0].at, last.at+last.take; from < end; from += together {
+		var places [together]int
+		cells := w.closing.cells[from:min(from+together, end)]
+		for c := range columns.Cols {
+			entry.ReadCells(&columns.Cols[c], from, cells, places[:], codecs.Missing)
+		}
+	}
+	for _, r := range rankings {
+		start, end := entry.ReadTime(r.name[boundsBytes/2:]), entry.ReadTime(r.name)
+		for i := range r.take {
+			w.setBounds(columns, r.at+i, start, end)
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/dataflow/rows"
 	"leat/operators"
+	"leat/operators/internal/entry"
 	"leat/operators/windows"
 )
 
@@ -122,9 +123,10 @@ type standings struct {
 
 	// Route encodes the cells of the rows while they are in the processor's cache, unless most of that work would be in
 	// vain. kept counts the rows that the owners have needed of the previous batch with these routes.
-	kept  atomic.Int64
-	cells []byte
-	ends  []cellSpan // by row; empty if no row has been encoded
+	kept    atomic.Int64
+	columns []int // all of the batch
+	cells   []byte
+	ends    []cellSpan // by row; empty if no row has been encoded
 }
 
 // cellSpan is the place of a row in standings.cells. It is empty if Receive has to encode the row.
@@ -135,11 +137,14 @@ const maxEncoded = 512 << 10
 
 // encode sets cells and ends for a batch.
 func (s *standings) encode(b *dataflow.Batch) {
-	s.ends = codecs.Resize(s.ends, b.Rows)
+	s.ends, s.columns = codecs.Resize(s.ends, b.Rows), s.columns[:0]
+	for c := range b.Columns.Cols {
+		s.columns = append(s.columns, c)
+	}
 	for _, row := range b.Selected {
 		from := len(s.cells)
 		if from < maxEncoded {
-			s.cells = appendCells(s.cells, b, int(row))
+			s.cells = entry.AppendCells(s.cells, &b.Columns, s.columns, int(row))
 		}
 		s.ends[row] = cellSpan{uint32(from), uint32(len(s.cells))}
 	}
