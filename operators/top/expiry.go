@@ -22,7 +22,7 @@ type expiry struct {
 	timer []byte // buffer
 }
 
-// noteRow is called for each row of the ranking s.per before it is offered.
+// noteRow is called for each row of the ranking s.per before it is offered, unless the ranking has a contest.
 func (s *Stream) noteRow(t dataflow.Time) {
 	switch last, found := s.lasts.Get(s.per); {
 	case !found:
@@ -30,8 +30,17 @@ func (s *Stream) noteRow(t dataflow.Time) {
 	case entry.ReadTime(last).Plus(s.ttl) <= t:
 		s.removeRanking(s.per)
 	}
+	s.setLast(s.per, t)
+}
+
+func (s *Stream) setLast(per []byte, t dataflow.Time) {
 	s.timer = entry.AppendTime(s.timer[:0], t)
-	s.lasts.Put(s.per, s.timer)
+	s.lasts.Put(per, s.timer)
+}
+
+// setClock is called with the event time of the last row of a batch.
+func (s *Stream) setClock(t dataflow.Time) {
+	s.timer = entry.AppendTime(s.timer[:0], t)
 	s.clock.Put(nil, s.timer)
 }
 

@@ -35,6 +35,9 @@ type Stream struct {
 	expiry
 	sequence keyed.Map // has the number of rows that were kept from an exchange, while there are rows
 
+	next     uint64 // the value of sequence, which is stored at the end of a batch
+	contests contests
+
 	mu     sync.Mutex
 	failed bool // a call of Process has not returned, so the state must not be used
 }
@@ -71,66 +74,106 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 	for _, column := range s.identity {
 		b.Columns.Widen(column + 1)
 	}
-	used := 0
+	first := uint64(0)
+	if b.Source < 0 {
+		stored, _ := s.sequence.Get(nil)
+		first, _ = binary.Uvarint(stored)
+	}
+	s.next = first
+	used, latest := 0, dataflow.MinTime
 	for _, row := range b.Selected {
 		if err := s.evaluate(b, int(row)); err != nil {
 			out.Dead(b, int(row), err.Error())
 			continue
 		}
 		used++
-		before := s.groups.Bytes() + s.order.Bytes()
-		s.offer(b, int(row))
-		if err := b.Charge(int(s.groups.Bytes() + s.order.Bytes() - before)); err != nil {
+		latest = b.Times[row]
+		if err := s.offer(b, int(row)); err != nil {
 			return err
 		}
+	}
+	if s.next > first {
+		s.value = binary.AppendUvarint(s.value[:0], s.next)
+		s.sequence.Put(nil, s.value)
+	}
+	if used > 0 && s.ttl > 0 {
+		s.setClock(latest)
 	}
 	if b.Source >= 0 {
 		out.Used(used)
 	}
-	return nil
+	return s.keepWinners(b)
 }
 
-// offer keeps a row if it is among the first of the ranking s.per.
-//
-// The rank of the row is extended by its position in the stream, which also is its key. If N is 1, the key is that of
-// the ranking instead.
-func (s *Stream) offer(b *dataflow.Batch, row int) {
-	if s.ttl > 0 {
-		s.noteRow(b.Times[row])
+// offer keeps a row if it is among the first of the ranking s.per. It extends the rank of the row by its position in
+// the stream.
+func (s *Stream) offer(b *dataflow.Batch, row int) error {
+	lane, order := uint32(0), s.next
+	if b.Source >= 0 {
+		lane, order = uint32(b.Lane()), uint64(b.Order[row])
 	}
-	lane, order := s.position(b, row)
-	position := len(s.rank)
 	s.rank = appendPosition(s.rank, b.Times[row], lane, order)
-	switch {
-	case s.N == 1:
-		if old, found := s.group(s.per); found && !old.is(gone) && bytes.Compare(old.rank, s.rank) < 0 {
-			return
+	if len(s.rank) > maxContestRank {
+		if err := s.keepWinners(b); err != nil {
+			return err
 		}
-		s.key = append(s.key[:0], s.per...)
-	case !s.admits(nil):
-		return
-	default:
-		s.key = append(s.key[:0], s.rank[position:]...)
+	}
+	c := s.contests.of(s.per)
+	switch t := b.Times[row]; {
+	case s.ttl == 0:
+	case c == nil:
+		s.noteRow(t)
+	case t < c.last.Plus(s.ttl):
+		c.last = t
+	default: // the ranking has expired
+		s.contests.cancel(s.per)
+		s.removeRanking(s.per)
+		s.setLast(s.per, t)
+		c = nil
+	}
+	if !s.isAmongFirst(c) {
+		return nil
 	}
 	if b.Source < 0 {
-		s.value = binary.AppendUvarint(s.value[:0], order+1)
-		s.sequence.Put(nil, s.value)
+		s.next++
 	}
-	s.identify(b, row, lane, order)
-	s.put(b, row)
-	if s.N > 1 {
-		s.addFinal(s.key)
+	if c != nil {
+		c.enter(s.rank, row)
+		return nil
 	}
+	err := s.keep(b, row)
+	s.noteKept(b.Times[row])
+	return err
 }
 
-// position returns what orders rows with the same event time.
-func (s *Stream) position(b *dataflow.Batch, row int) (lane uint32, order uint64) {
-	if b.Source >= 0 {
-		return uint32(b.Lane()), uint64(b.Order[row])
+// isAmongFirst reports whether fewer than N rows of the ranking s.per are ahead of s.rank. c is the contest of that
+// ranking, or nil.
+func (s *Stream) isAmongFirst(c *contest) bool {
+	if s.N == 1 {
+		old, found := s.group(s.per)
+		return !found || old.is(gone) || bytes.Compare(old.rank, s.rank) >= 0
 	}
-	value, _ := s.sequence.Get(nil)
-	order, _ = binary.Uvarint(value)
-	return 0, order
+	if c != nil {
+		return c.admits(s.rank)
+	}
+	return s.admits(nil)
+}
+
+// keep stores a row at s.standing, and removes the one that it displaces. The key of the row is its position in the
+// stream. If N is 1, the key is that of the ranking instead.
+func (s *Stream) keep(b *dataflow.Batch, row int) error {
+	before := s.groups.Bytes() + s.order.Bytes()
+	position := s.rank[len(s.rank)-positionBytes:]
+	s.identify(b, row, binary.BigEndian.Uint32(position[8:]), binary.BigEndian.Uint64(position[12:]))
+	if s.N == 1 {
+		s.key = append(s.key[:0], s.per...)
+		s.put(b, row)
+	} else {
+		s.key = append(s.key[:0], position...)
+		s.put(b, row)
+		s.addFinal(s.key)
+	}
+	return b.Charge(int(s.groups.Bytes() + s.order.Bytes() - before))
 }
 
 // identify sets the columns of StreamConfig.Identity.
