@@ -46,25 +46,30 @@ func (o *owner) addDeferred() {
 	d.rows, d.common, d.ordered = d.rows[:0], d.common[:0], d.ordered[:0]
 }
 
-// continuesSession is a faster addCharged for the usual row of a group with a time to live: it is not late, and follows
-// the only part of a session that has already changed. For any other row it does nothing, and returns false.
-func (o *owner) continuesSession(r *rowOf) bool {
-	if o.deferred.batch == nil || o.ttl == 0 || r.retracted || r.t < o.deferred.batch.Watermarks[r.row] {
-		return false
+// continueSessions is a faster addCharged for the usual rows of groups with a time to live. Such a row is not late, and
+// follows the only part of a session that has already changed. It stops at the first other row, and returns the number
+// of rows before that one.
+func (o *owner) continueSessions(routes *dataflow.Routes, rows []int32, source uint32) int {
+	b, heads, ttl := o.deferred.batch, o.heads, o.ttl
+	for i, row := range rows {
+		t, key := b.Times[row], routes.Key(row)
+		if t < b.Watermarks[row] || len(key) == 0 {
+			return i
+		}
+		n, cached := heads.Lookup(routes.Hashes[row], key)
+		if !cached || !heads.Changed.Has(n) {
+			return i
+		}
+		g := &o.groups[n]
+		if !g.exists || !g.used || len(g.parts) != 1 || o.emitsChanges && !g.dirty {
+			return i
+		}
+		p := &g.parts[0]
+		if p.source != source || t < p.last || t >= p.last+ttl {
+			return i
+		}
+		p.last, g.end = t, max(g.end, t+ttl)
+		o.deferred.add(row, n, p.slot)
 	}
-	n, cached := o.heads.Lookup(r.hash, r.key)
-	if !cached || !o.heads.Changed.Has(n) {
-		return false
-	}
-	g := &o.groups[n]
-	if !g.exists || !g.used || len(g.parts) != 1 || o.emitsChanges && !g.dirty {
-		return false
-	}
-	p := &g.parts[0]
-	if p.source != r.source || r.t < p.last || r.t >= p.last+o.ttl {
-		return false
-	}
-	p.last, g.end = r.t, max(g.end, r.t+o.ttl)
-	o.deferred.add(r.row, n, p.slot)
-	return true
+	return len(rows)
 }

@@ -73,15 +73,24 @@ func (a *Aggregate) addRows(
 	}
 	r := rowOf{source: uint32(max(b.Lane(), 0)), operands: o.Input.Operands}
 	used, keys, before, cached := 0, 0, o.variable(), len(o.groups)
+	const minTries = 32
+	others := 0 // rows at which continueSessions has stopped
+	mayContinue := o.deferred.batch != nil && o.ttl > 0 && b.Retracted == nil
 	for ; n < len(rows) && o.variable()-before+int64(keys) < stepBytes && o.err == nil; n++ {
+		if mayContinue {
+			continued := o.continueSessions(routes, rows[n:], r.source)
+			used += continued
+			n += continued
+			if n == len(rows) {
+				break
+			}
+			others++
+			mayContinue = others < minTries || 2*others < n // otherwise most groups would be looked up twice
+		}
 		row, reason := int(rows[n]), ""
 		r.key, reason = a.KeyOf(o.compute, &o.Input, b, routes, rows[n])
 		r.row, r.hash, r.t = rows[n], routes.Hashes[row], b.Times[row]
 		r.retracted = b.Retracted != nil && b.Retracted[row]
-		if reason == "" && o.continuesSession(&r) {
-			used++
-			continue
-		}
 		keys += len(r.key)
 		if o.ttl > 0 {
 			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (o.strict || reason != "" || !o.isWithin(&r)) {
