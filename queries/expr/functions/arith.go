@@ -163,6 +163,7 @@ func integers(op Operator, x, y int64) (codecs.Value, error) {
 		fits = (result < x) == (y > 0)
 	case Mul:
 		result = x * y
+		// Two factors of 31 bits cannot overflow, so they need no division.
 		fits = uint64(x|y)>>31 == 0 || x == 0 || result/x == y && (x != -1 || y != math.MinInt64)
 	case Mod:
 		if y == 0 {
