@@ -32,6 +32,7 @@ func outcomesOf(op opcode) outcomes {
 	return 0b100
 }
 
+// has takes -1, 0 or 1. The mask spares the compiler's check for a negative or large shift.
 func (o outcomes) has(comparison int) truth { return truth(uint32(o)>>((comparison+1)&3)) & yes }
 
 func (op opcode) orders() bool { return op >= opLt && op <= opGe }
@@ -286,8 +287,8 @@ func compileIn(e *Expr) testFunc {
 		}
 	}
 	x := compileValue(e.args[0])
-	return func(b *dataflow.Batch, row int) (truth, error) {
+	return loweredIn(e.args[0], set.texts, func(b *dataflow.Batch, row int) (truth, error) {
 		v, err := x(b, row)
 		return truthOf(err == nil && set.has(v)), err
-	}
+	})
 }

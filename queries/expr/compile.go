@@ -270,7 +270,7 @@ func compileArithmetic(e *Expr) valueFunc {
 		op = functions.Div04
 	}
 	adapts := e.op == opAdd && e.changes != nil
-	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
+	general := func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil {
 			return v, err
@@ -290,6 +290,10 @@ func compileArithmetic(e *Expr) valueFunc {
 		}
 		return v, e.at(err)
 	}
+	if adapts {
+		return general
+	}
+	return fieldWithNumber(e, op, general)
 }
 
 // callWork is the number of steps of a call, without those for its texts.
@@ -392,7 +396,7 @@ func compileThree(e *Expr, args []valueFunc, eval functions.Three) valueFunc {
 		return compileTwo(e, args, func(x, y codecs.Value) (codecs.Value, error) { return eval(x, y, codecs.Value{}) })
 	}
 	z := args[2]
-	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
+	general := func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil {
 			return v, err
@@ -416,6 +420,7 @@ func compileThree(e *Expr, args []valueFunc, eval functions.Three) valueFunc {
 		}
 		return v, e.at(err)
 	}
+	return textWithLiterals(e, eval, general)
 }
 
 func compileMany(e *Expr, args []valueFunc, eval functions.Many) valueFunc {
@@ -449,7 +454,7 @@ func compileMany(e *Expr, args []valueFunc, eval functions.Many) valueFunc {
 
 func compileArgument(e *Expr, i int) valueFunc {
 	a, takes := e.args[i], e.call.Arg(i)
-	if a.op == opLiteral && a.value.Kind != codecs.Uint && a.kinds&^KindNull&^takes.Kinds == 0 {
+	if takesLiteral(e, i) {
 		return compileValue(a)
 	}
 	general := checked(e, takes, compileValue(a))
