@@ -24,13 +24,17 @@ type Config struct {
 	// Background does one piece of background work, and returns false if there is none; nil = there never is any. It is
 	// called concurrently, and must not panic. See Crew.Wake.
 	Background func() bool
-	Logger     *slog.Logger // gets the stacks of panics; nil = slog.Default
+	// Lead returns how far the background work is ahead, from 0 if it is needed soon to 1 if no more of it can be done;
+	// nil = always 0. It is called concurrently.
+	Lead   func() float64
+	Logger *slog.Logger // gets the stacks of panics; nil = slog.Default
 }
 
 // Crew implements dataflow.Workers. It is safe for concurrent use.
 type Crew struct {
 	config  Config
 	news    atomic.Uint64 // grows, under mu, whenever there may be new work
+	forked  atomic.Uint64 // number of forks so far; it grows under mu
 	hurry   atomic.Bool   // see SetHurry
 	members sync.WaitGroup
 
@@ -44,6 +48,7 @@ type fork struct {
 	task    func(number int) error
 	results []result
 	left    atomic.Uint64 // tasks that have not ended
+	number  uint64        // see Crew.forked
 	done    chan struct{} // closed when left is 0
 }
 
@@ -59,6 +64,7 @@ const (
 	looksPerRound = 4000
 	usualRounds   = 8
 	hurriedRounds = 100
+	patientRounds = 40 // see expectTasks
 	// hurriedShare divides Config.MinRows in a hurry, when the other members need not be woken.
 	hurriedShare = 8
 )
@@ -76,10 +82,13 @@ func (c *Crew) isSmall(rows int) bool {
 
 // spin busy-waits for a short time until counter differs from value, and reports whether it did.
 func (c *Crew) spin(counter *atomic.Uint64, value uint64) bool {
-	rounds := usualRounds
 	if c.hurry.Load() {
-		rounds = hurriedRounds
+		return spinFor(hurriedRounds, counter, value)
 	}
+	return spinFor(usualRounds, counter, value)
+}
+
+func spinFor(rounds int, counter *atomic.Uint64, value uint64) bool {
 	for range rounds {
 		for range looksPerRound {
 			if counter.Load() != value {
@@ -112,6 +121,7 @@ func (c *Crew) Each(tasks, rows int, task func(number int) error) error {
 	f.left.Store(uint64(tasks))
 	c.mu.Lock()
 	c.forks = append(c.forks, f)
+	f.number = c.forked.Add(1)
 	c.wake(tasks - 1)
 	c.mu.Unlock()
 	c.join(f, 0)
@@ -193,11 +203,21 @@ func (c *Crew) work(member int) {
 		switch {
 		case f != nil:
 			c.join(f, member)
+			c.expectTasks(f)
 		case c.config.Background != nil && c.config.Background():
 		case !c.stays(member, seen):
 			return
 		}
 		runtime.Gosched() // the goroutines that commit an epoch must not wait for a whole time slice
+	}
+}
+
+// expectTasks waits briefly for a fork after f, and the longer the further the background work is ahead. A member that
+// begins background work misses the next tasks. So that work is better left for the long pauses between forks, in which
+// the member would have nothing else to do.
+func (c *Crew) expectTasks(f *fork) {
+	if c.config.Lead != nil {
+		spinFor(int(c.config.Lead()*patientRounds), &c.forked, f.number)
 	}
 }
 

@@ -46,6 +46,25 @@ func TestTasksRunAtTheSameTime(t *testing.T) {
 	c.Wait()
 }
 
+// TestBackgroundAfterTasks: a member that has waited in vain for further tasks continues with the background work.
+func TestBackgroundAfterTasks(t *testing.T) {
+	t.Parallel()
+	var left atomic.Int64
+	c := New(Config{Size: 2, Lead: func() float64 { return 1 }, Background: func() bool { return left.Add(-1) > 0 }})
+	var both sync.WaitGroup
+	both.Add(2)
+	_ = c.Each(2, 0, func(int) error {
+		left.Store(5)
+		both.Done()
+		both.Wait()
+		return nil
+	})
+	c.Wait()
+	if n := left.Load(); n > 0 {
+		t.Errorf("%d pieces of work are left", n)
+	}
+}
+
 func TestFirstErrorAndPanic(t *testing.T) {
 	t.Parallel()
 	c := New(Config{Size: 3, Logger: slog.New(slog.DiscardHandler)})

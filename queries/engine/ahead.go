@@ -158,6 +158,13 @@ func (s *aheads) add(source int, r *partitionReader) {
 // the crew.
 func (s *aheads) work() bool { return s.workOn(nil) }
 
+// lead implements crew.Config.Lead. The first half of the room for fronts is filled at once.
+func (s *aheads) lead() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return min(1, max(0, 2*float64(s.queued)/float64(s.room())-1))
+}
+
 // workOn is like work, but takes the next batch of a partition first if none of it has been read.
 func (s *aheads) workOn(wanted *ahead) bool {
 	a, f := s.claim(wanted)

@@ -43,11 +43,17 @@ type flow struct {
 	stateful bool                   // an operator keeps state
 }
 
-// setOperators divides new operators among a new crew, which calls background when it has no other work. The operators
-// stop when ctx ends.
-func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, background func() bool) {
+// backgroundWork is what a crew does when the operators have no task for it, see crew.Config.
+type backgroundWork interface {
+	work() bool
+	lead() float64
+}
+
+// setOperators divides new operators among a new crew. The operators stop when ctx ends.
+func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, background backgroundWork) {
 	f.crew = crew.New(crew.Config{
-		Size: f.options.Workers, MinRows: f.options.SharedRows, Background: background, Logger: f.options.Logger,
+		Size: f.options.Workers, MinRows: f.options.SharedRows, Logger: f.options.Logger,
+		Background: background.work, Lead: background.lead,
 	})
 	built.Graph.Divide(f.crew, dataflow.NewLocalExchange(f.crew))
 	built.Graph.StopAt(ctx.Done())

@@ -79,7 +79,7 @@ func (j *Job) build(ctx context.Context) error {
 		}
 	}
 	j.aheads = newAheads(ctx, &j.flow, &j.keyed)
-	j.flow.setOperators(ctx, &built, j.aheads.work)
+	j.flow.setOperators(ctx, &built, j.aheads)
 	j.keyed.open()
 	j.keyed.ask(ctx)
 	j.limits.set()
