@@ -47,6 +47,8 @@ func newFakeDocuments() *fakeDocuments {
 
 func (f *fakeDocuments) DataShard(string) uint64 { return 2 }
 
+func (f *fakeDocuments) NamespaceRevision(uint64, string) any { return nil }
+
 func (f *fakeDocuments) NamespaceShard(string) uint64 { return 2 }
 
 func (f *fakeDocuments) Confirm(context.Context, uint64) error {

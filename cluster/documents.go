@@ -35,6 +35,15 @@ func (d *Documents) DocContext(ctx context.Context, shard uint64, key string) (b
 	return reads.Do(ctx, d.shards.of(shard).contents, reads.Doc{Key: key})
 }
 
+// NamespaceRevision returns a comparable value that changes whenever a document of the namespace with a prefix does.
+// It is nil if this node would have to ask another one.
+func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
+	if revision, ok := d.shards.of(shard).contents.NamespaceRevision(prefix); ok {
+		return revision
+	}
+	return nil
+}
+
 // DocExpired reports whether a missing document has expired within the last five minutes of log time.
 func (d *Documents) DocExpired(shard uint64, key string) (bool, error) {
 	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Expired{Key: key})

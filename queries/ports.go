@@ -47,6 +47,7 @@ type Nodes interface {
 // Values are the key-value namespaces for lookups, see engine.Values.
 type Values interface {
 	Fresh(ctx context.Context, namespace string) error
+	Revision(namespace string) any
 	ValueContext(ctx context.Context, namespace, key string) (value []byte, version uint64, err error)
 }
 

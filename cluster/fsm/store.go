@@ -322,6 +322,13 @@ func (s *Store) GroupCount() int {
 	return look(s, func(s *state.State) int { return s.Groups().Len() + s.Groups().Pending() })
 }
 
+// NamespacesRevision returns a value that changes whenever a document of a namespace does.
+func (s *Store) NamespacesRevision() state.Revision {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.state.NamespacesRevision()
+}
+
 // Doc returns a document; ok is false if there is none.
 func (s *Store) Doc(key string) (doc bus.Doc, ok bool) {
 	s.mu.RLock()

@@ -26,6 +26,7 @@ type Limits struct {
 // Documents has the methods of a node that Namespaces uses.
 type Documents interface {
 	NamespaceShard(prefix string) uint64
+	NamespaceRevision(shard uint64, prefix string) any
 	Confirm(ctx context.Context, shard uint64) error
 	DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error)
 }
@@ -88,6 +89,11 @@ func (n *Namespaces) ValueContext(ctx context.Context, namespace, key string) ([
 			return nil, 0, err
 		}
 	}
+}
+
+// Revision returns a comparable value that changes whenever a result of ValueContext does, or nil if that is not known.
+func (n *Namespaces) Revision(namespace string) any {
+	return n.documents.NamespaceRevision(n.Space(namespace))
 }
 
 // Check returns the error for an invalid key or a value that is too large: Invalid "invalid_key" or TooLarge

@@ -46,6 +46,16 @@ func (d Doc) In(r *Replica) (bus.Doc, error) {
 	})
 }
 
+// NamespaceRevision returns a value that changes whenever a document of the namespace with a prefix does. It never asks
+// another node, so ok is false unless the replica of this node is current and has the namespace.
+func (r *Reader) NamespaceRevision(prefix string) (revision state.Revision, ok bool) {
+	if !r.IsCurrent() {
+		return revision, false
+	}
+	revision, err := served(r.replica, prefix, r.replica.Store.NamespacesRevision)
+	return revision, err == nil
+}
+
 // Expired reads whether a missing document has expired within the last minutes of log time.
 type Expired struct{ Key string }
 

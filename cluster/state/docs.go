@@ -86,6 +86,16 @@ func (s *State) Expired(key string) bool {
 // never reused.
 func (s *State) DocVersion() uint64 { return s.docVersion }
 
+// Revision identifies the contents of the namespaces in a State. It is neither stored nor replicated.
+type Revision struct {
+	counter *uint64 // tells States apart without keeping them in memory
+	writes  uint64
+}
+
+// NamespacesRevision returns a value that changes whenever a document of any namespace does. Unlike DocVersion, it
+// ignores other documents, such as the checkpoints of queries.
+func (s *State) NamespacesRevision() Revision { return Revision{s.namespaceWrites, *s.namespaceWrites} }
+
 // DocBytes is roughly the memory of the documents and of the records of expired ones.
 func (s *State) DocBytes() int64 { return s.docBytes }
 
@@ -119,6 +129,9 @@ func (s *State) SetReplaying(is bool) {
 }
 
 func (s *State) note(c Change) {
+	if strings.HasPrefix(c.Key, NamespacePrefix) {
+		*s.namespaceWrites++
+	}
 	if !s.silent {
 		s.changes = append(s.changes, c)
 		s.Slots.track(&c)

@@ -86,3 +86,28 @@ func TestManyReplayedWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestNamespacesRevision(t *testing.T) {
+	t.Parallel()
+	s, prefix := New(), PrefixOf("users")
+	if s.NamespacesRevision() == New().NamespacesRevision() {
+		t.Error("a state that replaces another one has the same revision")
+	}
+	for _, c := range []struct {
+		op      Op
+		changes bool
+	}{
+		{Put{Key: prefix + "a", Doc: Doc{Version: 1}}, true},
+		{Put{Key: prefix + "b", Doc: Doc{Version: 2, ExpiresMs: 10}}, true},
+		{Put{Key: "checkpoint", Doc: Doc{Version: 3}}, false},
+		{Delete{Key: prefix + "a", Version: 4}, true},
+		{Clock{TimeMs: 9}, false},
+		{Clock{TimeMs: 10}, true},
+	} {
+		before := s.NamespacesRevision()
+		c.op.Apply(s)
+		if changed := s.NamespacesRevision() != before; changed != c.changes {
+			t.Errorf("%+v has changed the revision: %t", c.op, changed)
+		}
+	}
+}

@@ -88,27 +88,28 @@ type State struct {
 	Producers ProducerSet
 	Slots     Slots
 
-	logTimeMs  int64
-	lastTopic  uint64
-	topics     sortedMap[*Topic]
-	topicsByID map[uint64]*Topic
-	partitions map[PartitionID]*Partition
-	keyed      int // partitions that remember idempotency keys
-	fenced     int // partitions whose MoveState is Fenced
-	groups     tree[groupOffset]
-	noteBytes  int64 // of the metadata in groups and in pending offsets
-	pending    int   // see Groups.Pending
-	txnRanges  int   // see TxnRanges
-	leases     leases
-	docs       sortedMap[storedDoc]
-	docBytes   int64
-	docVersion uint64
-	expiring   dueSet           // due(time, key) of the documents that expire
-	expired    sortedMap[int64] // when documents expired, by key
-	forgetting dueSet           // due(time, key) of when to remove these
-	changes    []Change
-	silent     bool       // changes are not recorded
-	replay     *docReplay // nil unless operations are replayed from a file
+	logTimeMs       int64
+	lastTopic       uint64
+	topics          sortedMap[*Topic]
+	topicsByID      map[uint64]*Topic
+	partitions      map[PartitionID]*Partition
+	keyed           int // partitions that remember idempotency keys
+	fenced          int // partitions whose MoveState is Fenced
+	groups          tree[groupOffset]
+	noteBytes       int64 // of the metadata in groups and in pending offsets
+	pending         int   // see Groups.Pending
+	txnRanges       int   // see TxnRanges
+	leases          leases
+	docs            sortedMap[storedDoc]
+	docBytes        int64
+	docVersion      uint64
+	namespaceWrites *uint64          // see NamespacesRevision
+	expiring        dueSet           // due(time, key) of the documents that expire
+	expired         sortedMap[int64] // when documents expired, by key
+	forgetting      dueSet           // due(time, key) of when to remove these
+	changes         []Change
+	silent          bool       // changes are not recorded
+	replay          *docReplay // nil unless operations are replayed from a file
 }
 
 // groupOffset is a group's committed offset.
@@ -127,17 +128,18 @@ func groupsOf(topic uint64) groupOffset {
 func New() *State {
 	before := func(a, b groupOffset) bool { return compareGroups(a.id, b.id) < 0 }
 	return &State{
-		topicsByID: make(map[uint64]*Topic),
-		partitions: make(map[PartitionID]*Partition),
-		groups:     newTree(before),
-		leases:     newLeases(),
-		Producers:  newProducerSet(),
-		Slots:      Slots{changed: newMap[uint64]()},
-		topics:     newMap[*Topic](),
-		docs:       newMap[storedDoc](),
-		expired:    newMap[int64](),
-		expiring:   newDueSet(),
-		forgetting: newDueSet(),
+		topicsByID:      make(map[uint64]*Topic),
+		partitions:      make(map[PartitionID]*Partition),
+		groups:          newTree(before),
+		leases:          newLeases(),
+		Producers:       newProducerSet(),
+		Slots:           Slots{changed: newMap[uint64]()},
+		topics:          newMap[*Topic](),
+		docs:            newMap[storedDoc](),
+		namespaceWrites: new(uint64),
+		expired:         newMap[int64](),
+		expiring:        newDueSet(),
+		forgetting:      newDueSet(),
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package lookupcache gives operators.Lookup the values of a key-value namespace. It decodes each version of a value
-// once.
+// once, and does not read it again while the namespace is unchanged.
 package lookupcache
 
 import (
@@ -17,6 +17,9 @@ type Store interface {
 	// Value returns the value of a key, which must not be modified. version is different for every value that the key
 	// ever had, and 0 if the key does not exist or has expired.
 	Value(namespace, key string) (value []byte, version uint64, err error)
+	// Revision returns a comparable value, or nil if it cannot tell. If two calls return the same one, no key of the
+	// namespace has changed between them.
+	Revision(namespace string) any
 }
 
 // Cache implements operators.LookupTable.
@@ -29,16 +32,18 @@ type Cache struct {
 	record    [1][]byte
 	wrapped   []byte
 
-	known map[string]*entry
-	batch uint64
-	bytes int // memory of known
-	added int // part of it that the current batch has allocated
-	most  int
+	known    map[string]*entry
+	revision any    // of the namespace at the first key of the current or last batch
+	round    uint64 // grows with each batch before which the namespace may have changed
+	begun    bool   // the current batch has looked up a key
+	bytes    int    // memory of known
+	added    int    // part of it that the current batch has allocated
+	most     int
 }
 
 // entry is a cached value.
 type entry struct {
-	batch   uint64 // batch in which the value was last checked
+	round   uint64 // in which the value was last checked
 	version uint64 // version of the value; 0 = the key has no value
 	cells   []codecs.Value
 	err     error
@@ -57,9 +62,19 @@ func New(values Store, namespace string, fields []codecs.Path, most int) *Cache 
 	}
 }
 
+// begin decides whether the cached values have to be checked again. It reads the revision before any value, so a value
+// is never older than the revision under which it is cached.
+func (t *Cache) begin() {
+	revision := t.values.Revision(t.namespace)
+	if revision == nil || revision != t.revision {
+		t.round++
+	}
+	t.revision, t.begun = revision, true
+}
+
 // End implements operators.LookupTable.
 func (t *Cache) End() {
-	t.batch++
+	t.begun = false
 	if t.bytes > t.most {
 		clear(t.known)
 		t.bytes, t.wrapped = 0, nil
@@ -72,8 +87,11 @@ func (t *Cache) Added() int { return t.added }
 
 // Find implements operators.LookupTable.
 func (t *Cache) Find(key []byte) ([]codecs.Value, error) {
+	if !t.begun {
+		t.begin()
+	}
 	e := t.known[string(key)]
-	if e != nil && e.batch == t.batch {
+	if e != nil && e.round == t.round {
 		return e.cells, e.err
 	}
 	value, version, err := t.values.Value(t.namespace, string(key))
@@ -86,7 +104,7 @@ func (t *Cache) Find(key []byte) ([]codecs.Value, error) {
 		t.bytes += len(key) + 160
 		t.added += len(key) + 160
 	}
-	e.batch = t.batch
+	e.round = t.round
 	if e.version != version {
 		t.bytes -= e.size()
 		e.version, e.cells, e.err = version, nil, nil

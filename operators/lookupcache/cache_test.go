@@ -13,6 +13,39 @@ type store map[string]string
 
 func (s store) Value(_, key string) ([]byte, uint64, error) { return []byte(s[key]), 1, nil }
 
+func (s store) Revision(string) any { return nil }
+
+// counter is a namespace in which each key has the number of reads so far.
+type counter struct {
+	reads    uint64
+	revision any
+}
+
+func (c *counter) Value(_, _ string) ([]byte, uint64, error) {
+	c.reads++
+	return fmt.Append(nil, c.reads), c.reads, nil
+}
+
+func (c *counter) Revision(string) any { return c.revision }
+
+// TestRevisions: a batch reads a key once if the revision is new or unknown, and otherwise not at all.
+func TestRevisions(t *testing.T) {
+	t.Parallel()
+	values := &counter{}
+	table := New(values, "ns", []codecs.Path{{}}, 10_000)
+	for i, batch := range []struct {
+		before, during any
+		want           int64
+	}{{1, 1, 1}, {1, 1, 1}, {1, 2, 1}, {2, 2, 2}, {nil, nil, 3}, {nil, nil, 4}, {2, 2, 5}, {2, 2, 5}} {
+		for _, values.revision = range []any{batch.before, batch.during} {
+			if cells, err := table.Find([]byte("k")); err != nil || cells[0].Int() != batch.want {
+				t.Fatalf("batch %d: %v, %v, want %d", i, cells, err, batch.want)
+			}
+		}
+		table.End()
+	}
+}
+
 // TestLookupForgets: what is remembered of values has a bound.
 func TestLookupForgets(t *testing.T) {
 	t.Parallel()

@@ -119,3 +119,6 @@ func (h held) Value(namespace, key string) (value []byte, version uint64, err er
 	}
 	return value, version, nil
 }
+
+// Revision implements engine.Values. The namespaces never change.
+func (held) Revision(string) any { return 0 }

@@ -39,6 +39,7 @@ func (v *Values) Put(namespace, key, value string) {
 func (v *Values) Delete(namespace, key string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.version++
 	delete(v.held, [2]string{namespace, key})
 }
 
@@ -92,4 +93,11 @@ func (v *Values) Value(namespace, key string) (value []byte, version uint64, err
 // ValueContext implements queries.Values.
 func (v *Values) ValueContext(_ context.Context, namespace, key string) (value []byte, version uint64, err error) {
 	return v.Value(namespace, key)
+}
+
+// Revision implements engine.Values.
+func (v *Values) Revision(string) any {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.version
 }
