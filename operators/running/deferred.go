@@ -53,7 +53,7 @@ func (o *owner) continueSessions(routes *dataflow.Routes, rows []int32, source u
 	b, heads, ttl := o.deferred.batch, o.heads, o.ttl
 	for i, row := range rows {
 		t, key := b.Times[row], routes.Key(row)
-		if t < b.Watermarks[row] || len(key) == 0 {
+		if t < b.Watermarks[row] || len(key) == 0 || b.Retracted != nil && b.Retracted[row] {
 			return i
 		}
 		n, cached := heads.Lookup(routes.Hashes[row], key)

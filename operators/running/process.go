@@ -75,7 +75,7 @@ func (a *Aggregate) addRows(
 	used, keys, before, cached := 0, 0, o.variable(), len(o.groups)
 	const minTries = 32
 	others := 0 // rows at which continueSessions has stopped
-	mayContinue := o.deferred.batch != nil && o.ttl > 0 && b.Retracted == nil
+	mayContinue := o.deferred.batch != nil && o.ttl > 0
 	for ; n < len(rows) && o.variable()-before+int64(keys) < stepBytes && o.err == nil; n++ {
 		if mayContinue {
 			continued := o.continueSessions(routes, rows[n:], r.source)
