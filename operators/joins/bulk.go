@@ -9,8 +9,13 @@ import (
 // returns false, and the batch has to be routed row by row.
 func (in *intake) routeIntegers(p *prepared, hashes []uint64) bool {
 	b := in.batch
-	if len(in.keys[in.side]) != 1 {
+	if len(in.keys[in.side]) != 1 || len(b.Selected) == 0 {
 		return false
+	}
+	for _, c := range in.cells[in.side] { // the first row usually shows if a column has other kinds
+		if !entry.AddCellSizes([]int{0}, &b.Columns.Cols[c], b.Selected) {
+			return false
+		}
 	}
 	column := &b.Columns.Cols[in.keys[in.side][0]]
 	kinds, nums, times, watermarks := column.Kinds, column.Nums, b.Times, b.Watermarks
@@ -53,11 +58,10 @@ func (in *intake) routeIntegers(p *prepared, hashes []uint64) bool {
 }
 
 // addRun is share.add for the first prepared rows of a source partition, and returns their number. It takes those for
-// which the last chunk has memory already. They are not charged, because a batch has only about maxPrepared bytes
-// of them.
-func (in *intake) addRun(s *share, p *prepared, selected []int32) (n int) {
+// which the last chunk has memory already.
+func (in *intake) addRun(s *share, p *prepared, selected []int32) (n int, err error) {
 	if len(s.chunks) == 0 {
-		return 0
+		return 0, nil
 	}
 	c := s.chunks[len(s.chunks)-1]
 	first, data := len(c.rows), c.data[:cap(c.data)]
@@ -79,7 +83,10 @@ func (in *intake) addRun(s *share, p *prepared, selected []int32) (n int) {
 		rows[i].t = in.timeOf(selected[i])
 	}
 	for i, row := range selected[:n] {
-		copy(data[rows[i].at:rows[i].end], p.data[p.rows[row].at:])
+		size := copy(data[rows[i].at:rows[i].end], p.data[p.rows[row].at:])
+		if err := in.batch.Charge(size); err != nil {
+			return 0, err
+		}
 	}
 	size := int64(int(end) - len(c.data))
 	c.rows, c.data = c.rows[:first+n], data[:end]
@@ -88,5 +95,5 @@ func (in *intake) addRun(s *share, p *prepared, selected []int32) (n int) {
 	s.live += int64(n)*rowBytes + size
 	s.written += int64(n)*entryBytes + size
 	s.waiting.addAll(c, first)
-	return n
+	return n, nil
 }

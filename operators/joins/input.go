@@ -262,7 +262,11 @@ func (j *Join) Receive(owner, input int, b *dataflow.Batch, r *dataflow.Routes, 
 	}
 	for rows := b.Selected; len(rows) > 0; rows = rows[1:] {
 		if !behind {
-			rows = rows[in.addRun(s, p, rows):]
+			n, err := in.addRun(s, p, rows)
+			if err != nil {
+				return err
+			}
+			rows = rows[n:]
 			if len(rows) == 0 {
 				break
 			}

@@ -87,7 +87,8 @@ func bucketOf(t dataflow.Time, length int64) int64 {
 	return n
 }
 
-// add adds a row whose key and cells have been appended to the data of the chunk that is open.
+// add adds a row whose key and cells have been appended to the data of the chunk that is open. intake.addRun
+// does the work of this method and of chunk.add for many rows.
 func (s *share) add(c *chunk, t dataflow.Time, offset log.Offset, keyEnd int, data []byte) {
 	i := c.add(t, offset, keyEnd, data)
 	s.written += c.rows[i].logged()
