@@ -149,7 +149,13 @@ func (x *keyIndex) remove(id uint32) {
 // appendAll appends rows in their order. They have mostly left the processor's cache while they waited. So it first
 // reads the keys of several rows in a short loop, in which the processor fetches many of them at once.
 func (l *lists) appendAll(side int, rows []waitingRow) {
-	const groupRows = 64
+	const groupRows, fewRows = 64, 4
+	if len(rows) <= fewRows {
+		for i := range rows {
+			l.append(side, &rows[i], indexHash(rows[i].chunk.keyOf(rows[i].i)))
+		}
+		return
+	}
 	var (
 		recent      recentKeys
 		numbers     [groupRows]uint64
