@@ -14,10 +14,14 @@ import (
 
 // contests has the busy rankings of the current batch.
 type contests struct {
-	open []contest
-	// kept counts the rows of the batch that were stored at once, by the hash of their ranking. Rankings whose hashes
-	// collide replace each other.
-	kept [64]struct{ hash, rows uint32 }
+	slots [maxContests]contestSlot // by the hash of a ranking
+	open  int                      // slots with a contest
+}
+
+// contestSlot belongs to the last ranking that has stored a row, until that has got a contest.
+type contestSlot struct {
+	hash, stored uint32 // of the ranking, and the number of its rows that were stored at once
+	contest      *contest
 }
 
 // contest has the first rows of a ranking that is full, in order.
@@ -34,24 +38,26 @@ type contender struct {
 
 // These limit the memory of the contests, and the time for each row.
 const (
-	maxContests    = 16
+	maxContests    = 64
 	maxContenders  = 128
 	maxContestRank = 256 // bytes, also of the values of Per
 )
 
 // of returns the contest of a ranking, or nil.
 func (cs *contests) of(per []byte) *contest {
-	for i := len(cs.open) - 1; i >= 0; i-- {
-		if bytes.Equal(cs.open[i].per, per) {
-			return &cs.open[i]
-		}
+	if cs.open == 0 {
+		return nil
+	}
+	if c := cs.slots[codecs.KeyHash(per)%maxContests].contest; c != nil && bytes.Equal(c.per, per) {
+		return c
 	}
 	return nil
 }
 
-// cancel drops the contest of a ranking that has expired.
-func (cs *contests) cancel(per []byte) {
-	cs.open = slices.DeleteFunc(cs.open, func(c contest) bool { return bytes.Equal(c.per, per) })
+// remove drops the contest of a ranking, which must have one.
+func (cs *contests) remove(per []byte) {
+	cs.slots[codecs.KeyHash(per)%maxContests] = contestSlot{}
+	cs.open--
 }
 
 func (c *contest) admits(rank []byte) bool {
@@ -76,17 +82,16 @@ func (c *contest) enter(rank []byte, row int) {
 // enough in this batch to pay for reading the ranking.
 func (s *Stream) noteKept(t dataflow.Time) {
 	cs := &s.contests
-	if s.N == 1 || s.many != nil || s.end() > maxContenders || len(cs.open) == maxContests ||
-		max(len(s.per), len(s.rank)) > maxContestRank {
+	if s.N == 1 || s.many != nil || s.end() > maxContenders || max(len(s.per), len(s.rank)) > maxContestRank {
 		return
 	}
 	hash := codecs.KeyHash(s.per)
-	kept := &cs.kept[hash%uint64(len(cs.kept))]
-	if kept.hash != uint32(hash>>32) {
-		kept.hash, kept.rows = uint32(hash>>32), 0
+	slot := &cs.slots[hash%maxContests]
+	if slot.hash != uint32(hash>>32) {
+		slot.hash, slot.stored = uint32(hash>>32), 0
 	}
-	kept.rows++
-	if int(kept.rows) < 3+s.end()/8 {
+	slot.stored++
+	if slot.contest != nil || int(slot.stored) < 3+s.end()/8 {
 		return
 	}
 	if n, _ := s.finalsOf(s.per); n < s.end() {
@@ -96,26 +101,35 @@ func (s *Stream) noteKept(t dataflow.Time) {
 	for member, value := range s.order.Scan(s.per, nil) {
 		c.rows = append(c.rows, contender{rankOf(member, value), -1})
 	}
-	cs.open = append(cs.open, c)
+	slot.contest = &c
+	cs.open++
 }
 
-// keepWinners stores the rows of the batch that are left in the contests, and ends these.
-func (s *Stream) keepWinners(b *dataflow.Batch) error {
-	open, current := s.contests.open, s.standing
-	s.contests = contests{}
-	defer func() { s.standing = current }()
-	for _, c := range open {
-		if s.ttl > 0 {
-			s.setLast(c.per, c.last)
+// endContests is called at the end of a batch.
+func (s *Stream) endContests(b *dataflow.Batch) (err error) {
+	for i := 0; s.contests.open > 0 && err == nil; i++ {
+		if c := s.contests.slots[i].contest; c != nil {
+			err = s.endContest(c, b)
 		}
-		for _, winner := range c.rows {
-			if winner.row < 0 {
-				continue
-			}
-			s.standing = standing{per: c.per, rank: winner.rank}
-			if err := s.keep(b, winner.row); err != nil {
-				return err
-			}
+	}
+	return err
+}
+
+// endContest stores the rows of the batch that are left in a contest.
+func (s *Stream) endContest(c *contest, b *dataflow.Batch) error {
+	s.contests.remove(c.per)
+	if s.ttl > 0 {
+		s.setLast(c.per, c.last)
+	}
+	current := s.standing
+	defer func() { s.standing = current }()
+	for _, winner := range c.rows {
+		if winner.row < 0 {
+			continue
+		}
+		s.standing = standing{per: c.per, rank: winner.rank}
+		if err := s.keep(b, winner.row); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ func TestContests(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 6))
 		c := StreamConfig{Config: randomRanking(random), Identity: []int{4}, TTLMs: 8 * random.Int64N(2)}
 		c.N, c.Offset = 2+random.IntN(8), random.IntN(2)
-		source, rankings := random.IntN(2)-1, []int64{1, 3, 2 * maxContests}[random.IntN(3)]
+		source, rankings := random.IntN(2)-1, []int64{1, 3, maxContests / 3}[random.IntN(3)]
 		streams := [2]*Stream{NewStream(c), NewStream(c)}
 		outs := [2]*changelog{newChangelog(t, 4), newChangelog(t, 4)}
 		for batch := range int64(3) {

@@ -35,7 +35,7 @@ type Stream struct {
 	expiry
 	sequence keyed.Map // has the number of rows that were kept from an exchange, while there are rows
 
-	next     uint64 // the value of sequence, which is stored at the end of a batch
+	next     uint64 // replaces the value of sequence during a batch from an exchange
 	contests contests
 
 	mu     sync.Mutex
@@ -80,6 +80,7 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 		first, _ = binary.Uvarint(stored)
 	}
 	s.next = first
+	s.contests = contests{} // a batch that has failed may have left some
 	used, latest := 0, dataflow.MinTime
 	for _, row := range b.Selected {
 		if err := s.evaluate(b, int(row)); err != nil {
@@ -102,7 +103,7 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 	if b.Source >= 0 {
 		out.Used(used)
 	}
-	return s.keepWinners(b)
+	return s.endContests(b)
 }
 
 // offer keeps a row if it is among the first of the ranking s.per. It extends the rank of the row by its position in
@@ -113,12 +114,13 @@ func (s *Stream) offer(b *dataflow.Batch, row int) error {
 		lane, order = uint32(b.Lane()), uint64(b.Order[row])
 	}
 	s.rank = appendPosition(s.rank, b.Times[row], lane, order)
-	if len(s.rank) > maxContestRank {
-		if err := s.keepWinners(b); err != nil {
+	c := s.contests.of(s.per)
+	if c != nil && len(s.rank) > maxContestRank {
+		if err := s.endContest(c, b); err != nil {
 			return err
 		}
+		c = nil
 	}
-	c := s.contests.of(s.per)
 	switch t := b.Times[row]; {
 	case s.ttl == 0:
 	case c == nil:
@@ -126,7 +128,7 @@ func (s *Stream) offer(b *dataflow.Batch, row int) error {
 	case t < c.last.Plus(s.ttl):
 		c.last = t
 	default: // the ranking has expired
-		s.contests.cancel(s.per)
+		s.contests.remove(s.per)
 		s.removeRanking(s.per)
 		s.setLast(s.per, t)
 		c = nil
