@@ -1,6 +1,8 @@
 package operators
 
 import (
+	"unsafe"
+
 	"leat/codecs"
 	"leat/dataflow"
 )
@@ -13,10 +15,13 @@ type stripe struct {
 	values   codecs.Columns    // the results of computed
 	all      [stripeRows]int32 // the rows of values
 	texts    [stripeRows][]byte
+	pause    int // rows that are left to the caller after a failure
 }
 
 const (
 	stripeRows = 32
+	// pausedRows limits the share of the rows that are evaluated twice because their stripe has failed.
+	pausedRows = 16 * stripeRows
 	// maxStripeRowBytes limits a row of a stripe. Its last value counts without escapes, which make a text at most six
 	// times as long. So such a row is always shorter than MaxRowBytes.
 	maxStripeRowBytes = MaxRowBytes / 256
@@ -36,9 +41,20 @@ func newStripe(p *Project) *stripe {
 }
 
 // encode returns the texts of the first rows, without their closing braces. They are valid until the next call. It
-// returns nil if one of these rows is long, fails or is not to be written. The caller then encodes them one by one.
+// returns nil if one of these rows is long, fails or is not to be written, and for a while after that. The caller then
+// encodes all rows one by one.
 func (s *stripe) encode(b *dataflow.Batch, rows []int32) [][]byte {
-	rows = rows[:min(len(rows), stripeRows)]
+	if s.pause <= 0 {
+		if texts := s.tryEncode(b, rows[:min(len(rows), stripeRows)]); texts != nil {
+			return texts
+		}
+		s.pause = pausedRows
+	}
+	s.pause -= len(rows)
+	return nil
+}
+
+func (s *stripe) tryEncode(b *dataflow.Batch, rows []int32) [][]byte {
 	texts := s.texts[:len(rows)]
 	for i, row := range rows {
 		if op := b.OpAt(int(row)); op != dataflow.Upsert && op != dataflow.Replace {
@@ -89,9 +105,10 @@ func (s *stripe) compute(b *dataflow.Batch, rows []int32) (ok bool) {
 	return true
 }
 
-// release drops the values of the last batch, and returns the memory of the texts.
+// release drops the values of the last batch, and returns the memory that is kept.
 func (s *stripe) release() (bytes int) {
 	s.values.Reset(0, 0)
+	bytes = len(s.computed) * stripeRows * int(unsafe.Sizeof(codecs.Value{}))
 	for i := range s.texts {
 		bytes += cap(s.texts[i])
 	}

@@ -32,15 +32,14 @@ func TestStripes(t *testing.T) {
 	}
 	usual := []codecs.Value{
 		{}, codecs.IntValue(-3), codecs.IntValue(1700000000123), codecs.FloatValue(0.5), codecs.StringValue("ab"),
-		codecs.StringValue("ä\n"), codecs.BytesValue("b"), codecs.ObjectValue(`{"a": 1}`),
+		codecs.StringValue("ä\n"), codecs.BytesValue("b"),
 	}
 	rare := []codecs.Value{
-		codecs.BoolValue(true), nested(MaxRowDepth - 1), nested(MaxRowDepth),
+		codecs.BoolValue(true), codecs.ObjectValue(`{"a": 1}`), nested(MaxRowDepth - 1), nested(MaxRowDepth),
 		codecs.StringValue(strings.Repeat("x", maxStripeRowBytes)), codecs.StringValue(strings.Repeat("x", MaxRowBytes)),
 	}
 	p := NewProject([]Member{{"a", costlyColumn(0)}, {"b", dataflow.Column(1)}, {"c", costlyColumn(2)}}, 0)
 	p.Withdraw([]bool{false, true, false})
-	var together, alone projection
 	for seed := range testenv.Seeds(t, 100) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		b := &dataflow.Batch{Source: -1, Rows: 5 * stripeRows, Final: true}
@@ -54,8 +53,12 @@ func TestStripes(t *testing.T) {
 				b.Selected = append(b.Selected, int32(row))
 			}
 		}
+		if n := len(newStripe(p).encode(b, b.Selected)); n != stripeRows {
+			t.Fatalf("seed %d: a stripe has taken %d of the usual rows", seed, n)
+		}
 		b.Columns.Cols[random.IntN(3)].Set(random.IntN(b.Rows), rare[random.IntN(len(rare))])
 		b.UpsertOps[random.IntN(b.Rows)] = []dataflow.UpsertOp{dataflow.Upsert, dataflow.Withdraw, dataflow.OnlyTry}[seed%3]
+		var together, alone projection
 		together.begin(maxProjected)
 		alone.begin(maxProjected)
 		err := together.encode(p, b, nil)
