@@ -212,11 +212,11 @@ func (c *Crew) work(member int) {
 	}
 }
 
-// expectTasks waits briefly for a fork after f, and the longer the further the background work is ahead. A member that
-// begins background work misses the next tasks. So that work is better left for the long pauses between forks, in which
-// the member would have nothing else to do.
+// expectTasks waits briefly for a fork after f. The wait grows with Config.Lead. A member that begins background work
+// misses the next tasks. So that work is better left for the long pauses between forks, in which the member would have
+// nothing else to do.
 func (c *Crew) expectTasks(f *fork) {
-	if c.config.Lead != nil {
+	if c.config.Lead != nil && c.forked.Load() == f.number {
 		spinFor(int(c.config.Lead()*patientRounds), &c.forked, f.number)
 	}
 }
