@@ -42,7 +42,7 @@ func (l JSONLabel) AppendColumn(texts [][]byte, c *Column, rows []int32, limit i
 			return nested, false
 		case kind == Int && text == "":
 			texts[i] = jsontext.AppendInt(dst, int64(c.Nums[row]))
-		case kind == String:
+		case kind == String: // AppendJSONString, with one call less
 			dst, plain := jsontext.AppendPlain(dst, viewBytes(text))
 			if !plain {
 				dst = appendSpecialText(append(dst, '"'), text)

@@ -80,7 +80,7 @@ type Documents interface {
 	// NamespaceShard returns the shard of the documents with the prefix of a namespace. While the namespace moves, calls
 	// for them fail with bus.CodeMoving.
 	NamespaceShard(prefix string) uint64
-	NamespaceRevision(shard uint64, prefix string) any
+	NamespaceRevision(shard uint64, prefix string) any // see kv.Namespaces.Revision
 	// Confirm returns once everything acknowledged before it, by any node, can be
 	// read here.
 	Confirm(ctx context.Context, shard uint64) error

@@ -25,7 +25,7 @@ type place struct {
 	act    act
 	column uint32 // column of the value if act is take
 	last   uint32 // length of the value in the previous record, see readVectors
-	// general is for how many further calls readOpenings does not expect positive integers, see generalRounds.
+	// general is the number of further calls in which readOpenings skips the fast path for positive integers.
 	general uint32 //lint:ignore U1000 only the assembly in members_amd64.s uses it
 	size    int
 	child   *node // the node to which the name leads, or nil

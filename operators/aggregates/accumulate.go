@@ -39,7 +39,7 @@ type Spec struct {
 }
 
 // words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
-// these words as w, a part of Groups.words that is initially zero. A word can be the position of a text in Groups.text.
+// these words as w, a part of Groups.row that is initially zero. A word can be the position of a text in Groups.text.
 //
 // Only functions with Nulls receive a value that is null, NaN or infinite. No function receives a row whose second
 // argument is such a value. As an exception, functions that are ForSQL receive all numbers.

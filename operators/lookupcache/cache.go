@@ -1,5 +1,5 @@
 // Package lookupcache gives operators.Lookup the values of a key-value namespace. It decodes each version of a value
-// once, and does not read it again while the namespace is unchanged.
+// once, and does not read it again while Store.Revision stays the same.
 package lookupcache
 
 import (

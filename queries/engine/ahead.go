@@ -158,7 +158,7 @@ func (s *aheads) add(source int, r *partitionReader) {
 // the crew.
 func (s *aheads) work() bool { return s.workOn(nil) }
 
-// lead implements crew.Config.Lead. The first half of the room for fronts is filled at once.
+// lead implements crew.Config.Lead. It is 0 until the queues are half full, and rises to 1 when they are full.
 func (s *aheads) lead() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
