@@ -97,6 +97,14 @@ func appendPosition(dst []byte, t dataflow.Time, lane uint32, order uint64) []by
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(entry.AppendTime(dst, t), lane), order)
 }
 
+// positionOf returns the part of a rank that appendPosition has written.
+func positionOf(rank []byte) []byte { return rank[len(rank)-positionBytes:] }
+
+// readPosition returns the parts of a position that follow its time.
+func readPosition(position []byte) (lane uint32, order uint64) {
+	return binary.BigEndian.Uint32(position[8:]), binary.BigEndian.Uint64(position[12:])
+}
+
 // candidates is a ranking that is in use.
 type candidates struct {
 	head
@@ -292,7 +300,7 @@ func (o *owner) blockKey(c *candidates, number uint64) []byte {
 }
 
 func (o *owner) cellsKey(c *candidates, row *candidate) []byte {
-	position := row.rank[len(row.rank)-positionBytes:]
+	position := positionOf(row.rank)
 	o.key = append(append(append(o.key[:0], c.group[0], cellsEntry), position...), c.name...)
 	return o.key
 }

@@ -22,12 +22,15 @@ type expiry struct {
 	timer []byte // buffer
 }
 
-// noteRow is called for each row of the ranking s.per before it is offered, unless the ranking has a contest.
+// hasEnded reports whether a ranking whose last row has the time last has ended at the time now.
+func (e *expiry) hasEnded(last, now dataflow.Time) bool { return e.ttl > 0 && last.Plus(e.ttl) <= now }
+
+// noteRow is called for each row of the ranking s.per before it is offered, unless the ranking has a write buffer.
 func (s *Stream) noteRow(t dataflow.Time) {
 	switch last, found := s.lasts.Get(s.per); {
 	case !found:
 		s.arm(t.Plus(s.ttl), s.per)
-	case entry.ReadTime(last).Plus(s.ttl) <= t:
+	case s.hasEnded(entry.ReadTime(last), t):
 		s.removeRanking(s.per)
 	}
 	s.setLast(s.per, t)

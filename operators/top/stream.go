@@ -35,8 +35,8 @@ type Stream struct {
 	expiry
 	sequence keyed.Map // has the number of rows that were kept from an exchange, while there are rows
 
-	next     uint64 // replaces the value of sequence during a batch from an exchange
-	contests contests
+	next    uint64 // replaces the value of sequence during a batch from an exchange
+	buffers writeBuffers
 
 	mu     sync.Mutex
 	failed bool // a call of Process has not returned, so the state must not be used
@@ -80,7 +80,7 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 		first, _ = binary.Uvarint(stored)
 	}
 	s.next = first
-	s.contests = contests{} // a batch that has failed may have left some
+	s.buffers = writeBuffers{} // a batch that has failed may have left some
 	used, latest := 0, dataflow.MinTime
 	for _, row := range b.Selected {
 		if err := s.evaluate(b, int(row)); err != nil {
@@ -103,7 +103,7 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 	if b.Source >= 0 {
 		out.Used(used)
 	}
-	return s.endContests(b)
+	return s.flushBuffers(b)
 }
 
 // offer keeps a row if it is among the first of the ranking s.per. It extends the rank of the row by its position in
@@ -113,50 +113,44 @@ func (s *Stream) offer(b *dataflow.Batch, row int) error {
 	if b.Source >= 0 {
 		lane, order = uint32(b.Lane()), uint64(b.Order[row])
 	}
-	s.rank = appendPosition(s.rank, b.Times[row], lane, order)
-	c := s.contests.of(s.per)
-	if c != nil && len(s.rank) > maxContestRank {
-		if err := s.endContest(c, b); err != nil {
+	t := b.Times[row]
+	s.rank = appendPosition(s.rank, t, lane, order)
+	w := s.buffers.of(s.per)
+	if w != nil && (len(s.rank) > maxBufferedRank || s.hasEnded(w.last, t)) {
+		if err := s.flushBuffer(w, b); err != nil {
 			return err
 		}
-		c = nil
+		w = nil
 	}
-	switch t := b.Times[row]; {
-	case s.ttl == 0:
-	case c == nil:
+	if w != nil {
+		w.last = t
+	} else if s.ttl > 0 {
 		s.noteRow(t)
-	case t < c.last.Plus(s.ttl):
-		c.last = t
-	default: // the ranking has expired
-		s.contests.remove(s.per)
-		s.removeRanking(s.per)
-		s.setLast(s.per, t)
-		c = nil
 	}
-	if !s.isAmongFirst(c) {
+	if !s.isAmongFirst(w) {
 		return nil
 	}
 	if b.Source < 0 {
 		s.next++
 	}
-	if c != nil {
-		c.enter(s.rank, row)
+	if w != nil {
+		w.insert(s.rank, row)
 		return nil
 	}
 	err := s.keep(b, row)
-	s.noteKept(b.Times[row])
+	s.noteKept(t)
 	return err
 }
 
-// isAmongFirst reports whether fewer than N rows of the ranking s.per are ahead of s.rank. c is the contest of that
+// isAmongFirst reports whether fewer than N rows of the ranking s.per are ahead of s.rank. w is the buffer of that
 // ranking, or nil.
-func (s *Stream) isAmongFirst(c *contest) bool {
+func (s *Stream) isAmongFirst(w *writeBuffer) bool {
 	if s.N == 1 {
 		old, found := s.group(s.per)
 		return !found || old.is(gone) || bytes.Compare(old.rank, s.rank) >= 0
 	}
-	if c != nil {
-		return c.admits(s.rank)
+	if w != nil {
+		return w.admits(s.rank)
 	}
 	return s.admits(nil)
 }
@@ -165,8 +159,8 @@ func (s *Stream) isAmongFirst(c *contest) bool {
 // stream. If N is 1, the key is that of the ranking instead.
 func (s *Stream) keep(b *dataflow.Batch, row int) error {
 	before := s.groups.Bytes() + s.order.Bytes()
-	position := s.rank[len(s.rank)-positionBytes:]
-	s.identify(b, row, binary.BigEndian.Uint32(position[8:]), binary.BigEndian.Uint64(position[12:]))
+	position := positionOf(s.rank)
+	s.identify(b, row, position)
 	if s.N == 1 {
 		s.key = append(s.key[:0], s.per...)
 		s.put(b, row)
@@ -179,7 +173,7 @@ func (s *Stream) keep(b *dataflow.Batch, row int) error {
 }
 
 // identify sets the columns of StreamConfig.Identity.
-func (s *Stream) identify(b *dataflow.Batch, row int, lane uint32, order uint64) {
+func (s *Stream) identify(b *dataflow.Batch, row int, position []byte) {
 	b.BeginRow()
 	for i, column := range s.identity {
 		var v codecs.Value
@@ -187,6 +181,7 @@ func (s *Stream) identify(b *dataflow.Batch, row int, lane uint32, order uint64)
 			v, _ = s.Per[i].Eval(b, row) // it has succeeded before
 			v = b.Detach(v)
 		} else {
+			lane, order := readPosition(position)
 			v = codecs.StringValue(strconv.FormatUint(uint64(lane), 10) + "-" + strconv.FormatUint(order, 10))
 		}
 		b.Columns.Cols[column].Set(row, v)

@@ -12,14 +12,14 @@ import (
 	"leat/log"
 )
 
-// TestContests: after a large batch, the state and the results are the same as after each of its rows alone.
-func TestContests(t *testing.T) {
+// TestWriteBuffers: after a large batch, the state and the results are the same as after each of its rows alone.
+func TestWriteBuffers(t *testing.T) {
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 60) {
 		random := rand.New(rand.NewPCG(seed, 6))
 		c := StreamConfig{Config: randomRanking(random), Identity: []int{4}, TTLMs: 8 * random.Int64N(2)}
 		c.N, c.Offset = 2+random.IntN(8), random.IntN(2)
-		source, rankings := random.IntN(2)-1, []int64{1, 3, maxContests / 3}[random.IntN(3)]
+		source, rankings := random.IntN(2)-1, []int64{1, 3, maxBuffers / 3}[random.IntN(3)]
 		streams := [2]*Stream{NewStream(c), NewStream(c)}
 		outs := [2]*changelog{newChangelog(t, 4), newChangelog(t, 4)}
 		for batch := range int64(3) {
@@ -54,7 +54,7 @@ func risingRows(random *rand.Rand, first int64, rows int, rankings int64) *dataf
 			b.Columns.Cols[c].Set(row, codecs.IntValue(v))
 		}
 		if random.IntN(200) == 0 {
-			b.Columns.Cols[2].Set(row, codecs.StringValue(strings.Repeat("x", maxContestRank)))
+			b.Columns.Cols[2].Set(row, codecs.StringValue(strings.Repeat("x", maxBufferedRank)))
 		}
 		b.Selected = append(b.Selected, int32(row))
 		b.Times, b.Order = append(b.Times, dataflow.Time(id/2*2)), append(b.Order, log.Offset(id))
