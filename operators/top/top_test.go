@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -76,6 +77,7 @@ func TestTopAcrossRestores(t *testing.T) {
 		for key := range random.Int64N(100) {
 			rows = append(rows, []int64{random.Int64N(9), random.Int64N(20), key})
 		}
+		random.Shuffle(len(rows), reflect.Swapper(rows)) // of rows that tie, a later one may have the lower key
 		op, state, got := New(config), []log.Block(nil), []string(nil)
 		rewriteFrom := -1 // in state
 		restart := func() {
