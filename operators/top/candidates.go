@@ -133,6 +133,7 @@ type owner struct {
 	one                                 [1]standing
 	places                              []standing
 	selected                            []candidate
+	encoder                             cellEncoder
 	name, key, rank, cells, value, kept []byte // buffers
 }
 

@@ -44,8 +44,9 @@ type Table struct {
 
 	standing                                          // of the current row
 	row                                dataflow.Batch // of a stored group
-	key, cells, member, inverse, value []byte         // buffers
-	listed                             [][2][]byte    // buffer for members and their values
+	encoder                            cellEncoder
+	key, cells, member, inverse, value []byte      // buffers
+	listed                             [][2][]byte // buffer for members and their values
 }
 
 // NewTable makes a Table without rows. spec is a text that changes whenever an edit of the query may change the ranks
@@ -114,7 +115,7 @@ func (t *Table) evaluate(b *dataflow.Batch, row int) error {
 
 // put stores a row under t.key, at t.standing.
 func (t *Table) put(b *dataflow.Batch, row int) {
-	t.cells = appendCells(t.cells[:0], b, row)
+	t.cells = t.encoder.append(t.cells[:0], b, row)
 	old, found := t.group(t.key)
 	if !found || old.is(gone) || !bytes.Equal(old.cells, t.cells) || !bytes.Equal(old.rank, t.rank) {
 		t.move(t.key, old, found, group{flags: old.flags & written, per: t.per, rank: t.rank, cells: t.cells})

@@ -121,11 +121,17 @@ func columnsOf(cells []byte) (n int) {
 	return n
 }
 
-func appendCells(dst []byte, b *dataflow.Batch, row int) []byte {
-	for c := range b.Columns.Cols {
-		dst = entry.AppendValue(dst, b.Columns.Cols[c].Value(row))
+// cellEncoder encodes all cells of a row.
+type cellEncoder struct {
+	columns []int // 0, 1, 2 and so on
+}
+
+func (e *cellEncoder) append(dst []byte, b *dataflow.Batch, row int) []byte {
+	width := len(b.Columns.Cols)
+	for len(e.columns) < width {
+		e.columns = append(e.columns, len(e.columns))
 	}
-	return dst
+	return entry.AppendCells(dst, &b.Columns, e.columns[:width], row)
 }
 
 // setCells sets the columns of a row to views of its cells.

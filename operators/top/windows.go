@@ -9,7 +9,6 @@ import (
 	"leat/dataflow/keyed"
 	"leat/dataflow/rows"
 	"leat/operators"
-	"leat/operators/internal/entry"
 	"leat/operators/windows"
 )
 
@@ -124,7 +123,7 @@ type standings struct {
 	// Route encodes the cells of the rows while they are in the processor's cache, unless most of that work would be in
 	// vain. kept counts the rows that the owners have needed of the previous batch with these routes.
 	kept    atomic.Int64
-	columns []int // all of the batch
+	encoder cellEncoder
 	cells   []byte
 	ends    []cellSpan // by row; empty if no row has been encoded
 }
@@ -137,14 +136,11 @@ const maxEncoded = 512 << 10
 
 // encode sets cells and ends for a batch.
 func (s *standings) encode(b *dataflow.Batch) {
-	s.ends, s.columns = codecs.Resize(s.ends, b.Rows), s.columns[:0]
-	for c := range b.Columns.Cols {
-		s.columns = append(s.columns, c)
-	}
+	s.ends = codecs.Resize(s.ends, b.Rows)
 	for _, row := range b.Selected {
 		from := len(s.cells)
 		if from < maxEncoded {
-			s.cells = entry.AppendCells(s.cells, &b.Columns, s.columns, int(row))
+			s.cells = s.encoder.append(s.cells, b, int(row))
 		}
 		s.ends[row] = cellSpan{uint32(from), uint32(len(s.cells))}
 	}
@@ -293,7 +289,7 @@ func (o *owner) cellsOf(b *dataflow.Batch, row int32, routed *standings) []byte 
 	if len(routed.ends) > 0 && routed.ends[row].from < routed.ends[row].to {
 		return routed.cells[routed.ends[row].from:routed.ends[row].to]
 	}
-	o.cells = appendCells(o.cells[:0], b, int(row))
+	o.cells = o.encoder.append(o.cells[:0], b, int(row))
 	return o.cells
 }
 
