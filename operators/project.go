@@ -57,8 +57,8 @@ type projection struct {
 	out  dataflow.Batch
 	dead []Rejected
 
-	stripe    *stripe // nil until a batch has enough rows for it
-	nested    bool    // the current row may contain objects or arrays
+	columnar  *columnarEncoder // nil until a batch has enough rows for it
+	nested    bool             // the current row may contain objects or arrays
 	changes   tableChanges
 	key       []byte      // buffer
 	withdrawn [][2][]byte // buffer
@@ -147,16 +147,16 @@ func (o *projection) begin(most int) {
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	start := len(o.text)
 	var encoded [][]byte // the texts of the next rows
-	byColumn := len(p.members) > 0 && len(b.Selected) >= stripeRows
-	if byColumn && o.stripe == nil {
-		o.stripe = newStripe(p)
+	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows
+	if byColumn && o.columnar == nil {
+		o.columnar = newColumnarEncoder(p)
 	}
 	for i, row := range b.Selected {
 		if i == sampledRows {
 			o.expect((len(o.text) - start) / i * (len(b.Selected) - i))
 		}
 		if byColumn && len(encoded) == 0 {
-			encoded = o.stripe.encode(b, b.Selected[i:])
+			encoded = o.columnar.encode(b, b.Selected[i:])
 			byColumn = encoded != nil
 		}
 		op, from := dataflow.Upsert, len(o.text)
@@ -202,8 +202,8 @@ func (o *projection) expect(bytes int) {
 
 // release drops the text of the rows if it takes more than so many bytes.
 func (o *projection) release(kept int) {
-	if o.stripe != nil && cap(o.text)+o.stripe.release() > kept {
-		o.stripe = nil
+	if o.columnar != nil && cap(o.text)+o.columnar.release() > kept {
+		o.columnar = nil
 	}
 	if cap(o.text) > kept {
 		o.text, o.out.Values = nil, nil

@@ -24,8 +24,8 @@ func (c costlyColumn) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 	return v, b.Spend(dataflow.MaxRowWork / 2)
 }
 
-// TestStripes: a large batch gives the same rows, withdrawals and dead letters as each of its rows alone.
-func TestStripes(t *testing.T) {
+// TestColumnarEncoder: a large batch gives the same rows, withdrawals and dead letters as each of its rows alone.
+func TestColumnarEncoder(t *testing.T) {
 	t.Parallel()
 	nested := func(depth int) codecs.Value {
 		return codecs.ArrayValue(strings.Repeat("[", depth) + strings.Repeat("]", depth))
@@ -36,13 +36,13 @@ func TestStripes(t *testing.T) {
 	}
 	rare := []codecs.Value{
 		codecs.BoolValue(true), codecs.ObjectValue(`{"a": 1}`), nested(MaxRowDepth - 1), nested(MaxRowDepth),
-		codecs.StringValue(strings.Repeat("x", maxStripeRowBytes)), codecs.StringValue(strings.Repeat("x", MaxRowBytes)),
+		codecs.StringValue(strings.Repeat("x", maxColumnarRowBytes)), codecs.StringValue(strings.Repeat("x", MaxRowBytes)),
 	}
 	p := NewProject([]Member{{"a", costlyColumn(0)}, {"b", dataflow.Column(1)}, {"c", costlyColumn(2)}}, 0)
 	p.Withdraw([]bool{false, true, false})
 	for seed := range testenv.Seeds(t, 100) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		b := &dataflow.Batch{Source: -1, Rows: 5 * stripeRows, Final: true}
+		b := &dataflow.Batch{Source: -1, Rows: 5 * columnarRows, Final: true}
 		b.Columns.Reset(b.Rows, 3)
 		for row := range b.Rows {
 			for c := range b.Columns.Cols {
@@ -53,8 +53,8 @@ func TestStripes(t *testing.T) {
 				b.Selected = append(b.Selected, int32(row))
 			}
 		}
-		if n := len(newStripe(p).encode(b, b.Selected)); n != stripeRows {
-			t.Fatalf("seed %d: a stripe has taken %d of the usual rows", seed, n)
+		if n := len(newColumnarEncoder(p).encode(b, b.Selected)); n != columnarRows {
+			t.Fatalf("seed %d: the encoder has taken %d of the usual rows", seed, n)
 		}
 		b.Columns.Cols[random.IntN(3)].Set(random.IntN(b.Rows), rare[random.IntN(len(rare))])
 		b.UpsertOps[random.IntN(b.Rows)] = []dataflow.UpsertOp{dataflow.Upsert, dataflow.Withdraw, dataflow.OnlyTry}[seed%3]
