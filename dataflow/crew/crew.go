@@ -24,10 +24,10 @@ type Config struct {
 	// Background does one piece of background work, and returns false if there is none; nil = there never is any. It is
 	// called concurrently, and must not panic. See Crew.Wake.
 	Background func() bool
-	// Lead returns how far the background work is ahead, from 0 if it is needed soon to 1 if no more of it can be done;
-	// nil = always 0. It is called concurrently.
-	Lead   func() float64
-	Logger *slog.Logger // gets the stacks of panics; nil = slog.Default
+	// FillLevel returns how full the queue with the results of Background is, from 0 if more results are needed soon to 1
+	// if it has no room; nil = always 0. It is called concurrently.
+	FillLevel func() float64
+	Logger    *slog.Logger // gets the stacks of panics; nil = slog.Default
 }
 
 // Crew implements dataflow.Workers. It is safe for concurrent use.
@@ -212,12 +212,11 @@ func (c *Crew) work(member int) {
 	}
 }
 
-// expectTasks waits briefly for a fork after f. The wait grows with Config.Lead. A member that begins background work
-// misses the next tasks. So that work is better left for the long pauses between forks, in which the member would have
-// nothing else to do.
+// expectTasks waits briefly for a fork after f, because a member that begins background work misses the next tasks. The
+// wait grows with Config.FillLevel: while the queue is full enough, that work can be left for a longer pause.
 func (c *Crew) expectTasks(f *fork) {
-	if c.config.Lead != nil && c.forked.Load() == f.number {
-		spinFor(int(c.config.Lead()*patientRounds), &c.forked, f.number)
+	if c.config.FillLevel != nil && c.forked.Load() == f.number {
+		spinFor(int(c.config.FillLevel()*patientRounds), &c.forked, f.number)
 	}
 }
 

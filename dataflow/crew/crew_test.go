@@ -46,11 +46,13 @@ func TestTasksRunAtTheSameTime(t *testing.T) {
 	c.Wait()
 }
 
-// TestBackgroundAfterTasks: a member that has waited in vain for further tasks continues with the background work.
+// TestBackgroundAfterTasks: if no further task comes, a member stops waiting and continues with the background work.
 func TestBackgroundAfterTasks(t *testing.T) {
 	t.Parallel()
 	var left atomic.Int64
-	c := New(Config{Size: 2, Lead: func() float64 { return 1 }, Background: func() bool { return left.Add(-1) > 0 }})
+	c := New(Config{
+		Size: 2, FillLevel: func() float64 { return 1 }, Background: func() bool { return left.Add(-1) > 0 },
+	})
 	var both sync.WaitGroup
 	both.Add(2)
 	_ = c.Each(2, 0, func(int) error {

@@ -158,8 +158,8 @@ func (s *aheads) add(source int, r *partitionReader) {
 // the crew.
 func (s *aheads) work() bool { return s.workOn(nil) }
 
-// lead implements crew.Config.Lead. It is 0 until the queues are half full, and rises to 1 when they are full.
-func (s *aheads) lead() float64 {
+// fillLevel implements crew.Config.FillLevel. It rises from 0 when the queues are half full to 1 when they are full.
+func (s *aheads) fillLevel() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return min(1, max(0, 2*float64(s.queued)/float64(s.room())-1))

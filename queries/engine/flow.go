@@ -46,14 +46,14 @@ type flow struct {
 // backgroundWork is what a crew does when the operators have no task for it, see crew.Config.
 type backgroundWork interface {
 	work() bool
-	lead() float64
+	fillLevel() float64
 }
 
 // setOperators divides new operators among a new crew. The operators stop when ctx ends.
 func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, background backgroundWork) {
 	f.crew = crew.New(crew.Config{
 		Size: f.options.Workers, MinRows: f.options.SharedRows, Logger: f.options.Logger,
-		Background: background.work, Lead: background.lead,
+		Background: background.work, FillLevel: background.fillLevel,
 	})
 	built.Graph.Divide(f.crew, dataflow.NewLocalExchange(f.crew))
 	built.Graph.StopAt(ctx.Done())
