@@ -3,6 +3,7 @@ package joins
 import (
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"leat/codecs"
@@ -42,6 +43,34 @@ func TestLargeBatchesOfIntegerKeys(t *testing.T) {
 			if got := two.byLog()[k]; !slices.Equal(got, want) {
 				t.Fatalf("seed %d: %d events differ from the %d of one worker", seed, len(got), len(want))
 			}
+		}
+	}
+}
+
+type chargedBytes struct{ atomic.Int64 }
+
+func (c *chargedBytes) Charge(bytes int64) error {
+	c.Add(bytes)
+	return nil
+}
+
+// TestLargeRowsAreCharged: each large row counts towards the limit of the state, also if it is added in bulk.
+func TestLargeRowsAreCharged(t *testing.T) {
+	t.Parallel()
+	const count, length = 200, 2000
+	rows := make([]givenRow, count)
+	for i := range rows {
+		rows[i] = givenRow{5, log.Offset(i), int64(2 + i)}
+	}
+	for _, workers := range []int{1, 2} {
+		r := &graphRun{t: t, config: randomConfig(testenv.Rand(t))}
+		r.config.Behind, r.config.RightBehind = false, false
+		r.start(workers)
+		var charged chargedBytes
+		r.graph.ChargeTo(&charged)
+		r.feed(0, 0, rows, length)
+		if got := charged.Load() / count; got < length || got > length+32 {
+			t.Errorf("%d workers have charged %d bytes for each row with a text of %d", workers, got, length)
 		}
 	}
 }
