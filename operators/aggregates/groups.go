@@ -22,7 +22,7 @@ type Groups struct {
 	words  []uint64   // len(hashes) * width, unless there are pages
 	paged  *wordPages // nil for few or narrow slots
 	text   texts      // strings of extremes, and long numbers of sums
-	unused int        // bytes of text no longer referred to
+	unused int        // bytes in text that no slot uses
 
 	bags     []bag // len(hashes) * bagWidth
 	bagBytes int64 // memory they hold

@@ -15,7 +15,7 @@ type wordPages struct {
 
 const (
 	pageSlots = 512
-	// minPagedWords is the length from which Groups.words does not grow any more.
+	// When Groups.words is full and has at least minPagedWords, new slots get their words in pages.
 	minPagedWords = 64 << 10
 	// Slots with fewer words than minPagedWidth never get pages. A tally relies on that, and indexes Groups.words.
 	minPagedWidth = 4

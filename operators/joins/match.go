@@ -255,7 +255,7 @@ func (o *owner) push(left, right int64) {
 		return
 	}
 	q := &o.queue
-	if len(q.rows) == cap(q.rows) {
+	if len(q.rows) == cap(q.rows) { // saves a call for each row
 		q.rows = doubled(q.rows, 1)
 	}
 	q.rows = q.rows[:len(q.rows)+1]
@@ -263,7 +263,7 @@ func (o *owner) push(left, right int64) {
 	p.t = o.at.t
 	p.pair.left, p.cells[Left] = o.sides[Left].half(left)
 	p.pair.right, p.cells[Right] = o.sides[Right].half(right)
-	if p.t <= o.progress.t && o.progress.covers(p) {
+	if p.t <= o.progress.t && o.progress.covers(p) { // covers is not inlined
 		*p, q.rows = joined{}, q.rows[:len(q.rows)-1]
 	}
 }
