@@ -322,22 +322,43 @@ func (r *reader) locateFrame(at *place, from Offset, tries int) bool {
 	return true
 }
 
-// read collects frames. It returns a hint for the next read, or the position of an invalid frame with an error.
-func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (Frames, hint, error) {
-	want := int64(maxBytes)
+// singleFrame is the size, in multiples of Options.IndexBytes, from which frames are read one by one: 32 KiB by
+// default. A system call for each of them costs less than reading a part of a frame that does not fit.
+const singleFrame = 2
+
+// firstBytes returns how many bytes a read of maxBytes takes from the file at first.
+func (at *place) firstBytes(maxBytes, most, indexBytes int) int64 {
 	switch {
 	case !at.exact:
-		want += int64(indexBytes)
-	case at.size > 0 && at.size <= most: // the next frames are probably as long, and a part of one would be read again
-		want = int64(max(1, maxBytes/at.size)*at.size + frameHeaderBytes)
+		return int64(maxBytes) + int64(indexBytes)
+	case at.size == 0 || at.size > most:
+		return int64(maxBytes)
+	case at.size >= singleFrame*indexBytes:
+		return int64(at.size + frameHeaderBytes)
 	}
+	// The next frames are probably as long, and a part of one would be read again.
+	return int64(max(1, maxBytes/at.size)*at.size + frameHeaderBytes)
+}
+
+// read collects frames. It returns a hint for the next read, or the position of an invalid frame with an error.
+func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (Frames, hint, error) {
 	pos, next := at.pos, at.offset
-	buf, err := fillAt(at.h.file, buf, pos, want, at.s.sizeBytes)
+	buf, err := fillAt(at.h.file, buf, pos, at.firstBytes(maxBytes, most, indexBytes), at.s.sizeBytes)
 	start, end := 0, 0
 	for err == nil && pos < at.s.sizeBytes {
 		f, need, wrong := checkFrame(buf[end:], at.s.sizeBytes-pos, next, 0)
 		if pos == at.pos && pos != segmentHeaderBytes && !at.hinted && need == 0 && wrong == nil && f.base != next {
 			wrong = bad("the frame begins with offset %d instead of %d", f.base, next)
+		}
+		if room := maxBytes - (end - start); need > 0 && need <= room && end > start {
+			more := room
+			if need >= singleFrame*indexBytes {
+				more = need
+			}
+			buf = at.extend(buf, end, pos, more, room)
+			if len(buf) >= end+need {
+				continue
+			}
 		}
 		full := need > 0 || wrong != nil || end > start && end+f.size-start > maxBytes
 		switch {
@@ -369,6 +390,21 @@ func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (
 	}
 	return Frames{buf: buf, start: start, end: end, from: from, next: next},
 		hint{offset: next, segment: at.s.base, pos: pos}, err
+}
+
+// extend reads on until buf[end:], which begins at pos in the segment, has size bytes and the header that follows them.
+// If buf has to grow, it gets enough capacity for a size of room. After an error, the result has fewer bytes. The next
+// read then meets that error, and reports it.
+func (at *place) extend(buf []byte, end int, pos int64, size, room int) []byte {
+	lengthFor := func(n int) int {
+		return end + int(min(int64(n), at.s.sizeBytes-pos-frameHeaderBytes)) + frameHeaderBytes
+	}
+	have, want := len(buf), lengthFor(size)
+	if cap(buf) < want {
+		buf = append(make([]byte, 0, lengthFor(room)), buf...)
+	}
+	n, _ := at.h.file.ReadAt(buf[have:want], pos+int64(have-end))
+	return buf[:have+n]
 }
 
 // fillAt reads up to want bytes at pos, at least a header and nothing after end, into buf or, if that is too small,
