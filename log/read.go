@@ -343,7 +343,9 @@ func (at *place) firstBytes(maxBytes, most, indexBytes int) int64 {
 // read collects frames. It returns a hint for the next read, or the position of an invalid frame with an error.
 func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (Frames, hint, error) {
 	pos, next := at.pos, at.offset
-	buf, err := fillAt(at.h.file, buf, pos, at.firstBytes(maxBytes, most, indexBytes), at.s.sizeBytes)
+	want := at.firstBytes(maxBytes, most, indexBytes)
+	buf = withCapacity(buf, min(max(want, int64(maxBytes)+frameHeaderBytes), at.s.sizeBytes-pos)) // for extend
+	buf, err := fillAt(at.h.file, buf, pos, want, at.s.sizeBytes)
 	start, end := 0, 0
 	for err == nil && pos < at.s.sizeBytes {
 		f, need, wrong := checkFrame(buf[end:], at.s.sizeBytes-pos, next, 0)
@@ -351,11 +353,7 @@ func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (
 			wrong = bad("the frame begins with offset %d instead of %d", f.base, next)
 		}
 		if room := maxBytes - (end - start); need > 0 && need <= room && end > start {
-			more := room
-			if need >= singleFrame*indexBytes {
-				more = need
-			}
-			buf = at.extend(buf, end, pos, more, room)
+			buf = at.extend(buf, end, pos, min(room, max(need, singleFrame*indexBytes)))
 			if len(buf) >= end+need {
 				continue
 			}
@@ -392,29 +390,27 @@ func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (
 		hint{offset: next, segment: at.s.base, pos: pos}, err
 }
 
-// extend reads on until buf[end:], which begins at pos in the segment, has size bytes and the header that follows them.
-// If buf has to grow, it gets enough capacity for a size of room. After an error, the result has fewer bytes. The next
-// read then meets that error, and reports it.
-func (at *place) extend(buf []byte, end int, pos int64, size, room int) []byte {
-	lengthFor := func(n int) int {
-		return end + int(min(int64(n), at.s.sizeBytes-pos-frameHeaderBytes)) + frameHeaderBytes
+// extend reads until buf[end:], which begins at pos in the segment, has size bytes and the next header. It stops at the
+// capacity of buf. It ignores errors, because the next read reports one that persists.
+func (at *place) extend(buf []byte, end int, pos int64, size int) []byte {
+	want := min(cap(buf), end+int(min(int64(size+frameHeaderBytes), at.s.sizeBytes-pos)))
+	n, _ := at.h.file.ReadAt(buf[len(buf):want], pos+int64(len(buf)-end))
+	return buf[:len(buf)+n]
+}
+
+// withCapacity returns buf if it can hold size bytes, and otherwise a new buffer.
+func withCapacity(buf []byte, size int64) []byte {
+	if int64(cap(buf)) >= size {
+		return buf
 	}
-	have, want := len(buf), lengthFor(size)
-	if cap(buf) < want {
-		buf = append(make([]byte, 0, lengthFor(room)), buf...)
-	}
-	n, _ := at.h.file.ReadAt(buf[have:want], pos+int64(have-end))
-	return buf[:have+n]
+	return make([]byte, max(size, int64(cap(buf)+cap(buf)/4))) // the reads of a scan differ a little in size
 }
 
 // fillAt reads up to want bytes at pos, at least a header and nothing after end, into buf or, if that is too small,
 // into a new buffer. If the file is shorter than end, it returns fewer bytes.
 func fillAt(f File, buf []byte, pos, want, end int64) ([]byte, error) {
 	want = min(max(want, frameHeaderBytes), end-pos)
-	if int64(cap(buf)) < want {
-		buf = make([]byte, max(want, int64(cap(buf)+cap(buf)/4))) // the reads of a scan differ a little in size
-	}
-	buf = buf[:want]
+	buf = withCapacity(buf, want)[:want]
 	n, err := f.ReadAt(buf, pos)
 	if n == len(buf) || isMissing(err) {
 		err = nil
