@@ -96,7 +96,7 @@ func HasIntKey(kind Kind, num uint64) bool {
 }
 
 // IsShortNumberKey reports whether a key consists of the tag of numbers and eight more bytes, like those of PutIntKey.
-// It reads the first byte of every key, so that callers get keys of other lengths into the processor's cache, too.
+// It tests the tag before the length, which prefetches the key for the caller.
 func IsShortNumberKey(key []byte) bool {
 	return len(key) > 0 && key[0] == tagNumber && len(key) == IntKeyBytes
 }

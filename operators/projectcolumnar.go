@@ -16,7 +16,7 @@ type columnarEncoder struct {
 	values   codecs.Columns      // the results of computed
 	all      [columnarRows]int32 // the rows of values
 	texts    [columnarRows][]byte
-	pause    int // rows that are left to the caller after a failure
+	pause    int // rows to skip before it tries again after a failure
 }
 
 const (

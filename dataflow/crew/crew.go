@@ -24,8 +24,8 @@ type Config struct {
 	// Background does one piece of background work, and returns false if there is none; nil = there never is any. It is
 	// called concurrently, and must not panic. See Crew.Wake.
 	Background func() bool
-	// FillLevel returns how full the queue with the results of Background is, from 0 if more results are needed soon to 1
-	// if it has no room; nil = always 0. It is called concurrently.
+	// FillLevel returns how full the queue with the results of Background is. It is 0 up to a low-water mark, and 1
+	// if the queue has no room; nil = always 0. It is called concurrently.
 	FillLevel func() float64
 	Logger    *slog.Logger // gets the stacks of panics; nil = slog.Default
 }

@@ -263,7 +263,7 @@ func (o *owner) push(left, right int64) {
 	p.t = o.at.t
 	p.pair.left, p.cells[Left] = o.sides[Left].half(left)
 	p.pair.right, p.cells[Right] = o.sides[Right].half(right)
-	if p.t <= o.progress.t && o.progress.covers(p) { // covers is not inlined
+	if p.t <= o.progress.t && o.progress.covers(p) { // the first test usually saves the call
 		*p, q.rows = joined{}, q.rows[:len(q.rows)-1]
 	}
 }

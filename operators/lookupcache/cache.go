@@ -34,7 +34,7 @@ type Cache struct {
 
 	known    map[string]*entry
 	revision any    // of the namespace at the first key of the current or last batch
-	round    uint64 // grows with each batch before which the namespace may have changed
+	round    uint64 // is incremented when a batch finds a new or unknown revision
 	begun    bool   // the current batch has looked up a key
 	bytes    int    // memory of known
 	added    int    // part of it that the current batch has allocated

@@ -35,7 +35,7 @@ type Stream struct {
 	expiry
 	sequence keyed.Map // has the number of rows that were kept from an exchange, while there are rows
 
-	next    uint64 // replaces the value of sequence during a batch from an exchange
+	next    uint64 // the next sequence number; it is stored at the end of a batch from an exchange
 	buffers writeBuffers
 
 	mu     sync.Mutex

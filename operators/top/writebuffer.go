@@ -30,7 +30,7 @@ type bufferSlot struct {
 type writeBuffer struct {
 	per  []byte
 	rows []bufferedRow
-	last dataflow.Time // replaces the entry in expiry.lasts
+	last dataflow.Time // of the last row; the flush stores it in expiry.lasts
 }
 
 type bufferedRow struct {
