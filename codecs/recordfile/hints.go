@@ -159,6 +159,10 @@ func (t *table) notes() []string {
 		case c.words > 0 && c.numbers > c.words && !strings.ContainsAny(c.word.cell, "0123456789"):
 			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if it stands for a missing value, add %s",
 				c.word.line, c.word.cell, c.name, t.hints.option("null", c.word.cell)))
+		case c.numbers > 0 && isAccountingNegative(c.word.cell):
+			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; "+
+				"if it is a negative amount, save the file with a minus sign in front of such numbers",
+				c.word.line, c.word.cell, c.name))
 		case c.isNumber():
 			list = append(list, fmt.Sprintf("line %d: %q in the column %q may have a decimal comma or a thousands separator, so that the column is text; say which with %s or %s",
 				c.comma.line, c.comma.cell, c.name, t.hints.option("decimal", ","), t.hints.option("decimal", ".")))

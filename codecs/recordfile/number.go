@@ -218,6 +218,16 @@ func appendNumber(dst []byte, cell string, decimal byte) []byte {
 // isNumber reports whether a cell is a number in any notation.
 func isNumber(cell string) bool { return numberForm(cell) != 0 }
 
+// isAccountingNegative reports whether a cell is a negative number as accountants write it: (4) or 4-.
+func isAccountingNegative(cell string) bool {
+	if rest, ok := strings.CutPrefix(cell, "("); ok {
+		digits, closed := strings.CutSuffix(rest, ")")
+		return closed && isNumber(digits)
+	}
+	digits, signed := strings.CutSuffix(cell, "-")
+	return signed && isNumber(digits)
+}
+
 // isYear reports whether text is a year from 1900 to 2099, which may be the name of a column.
 func isYear(text string) bool {
 	return len(text) == 4 && isDigits(text) && (text[:2] == "19" || text[:2] == "20")

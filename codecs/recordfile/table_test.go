@@ -87,6 +87,20 @@ func TestNotes(t *testing.T) {
 	}
 }
 
+// TestAccountingNegatives: such a number makes its column text, which is named. Codes with digits need no note.
+func TestAccountingNegatives(t *testing.T) {
+	t.Parallel()
+	for cell, noted := range map[string]bool{"(4)": true, "4.50-": true, "(4": false, "4-1": false, "(4a)": false} {
+		r, err := Open(strings.NewReader("a,v\nx,84\ny,123\nz,"+cell+"\n"), Options{Name: "x.csv"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(r.Notes(), "; "); strings.Contains(got, "negative amount") != noted {
+			t.Errorf("%s has the notes %q", cell, got)
+		}
+	}
+}
+
 // TestContradictions: a row after the sample cannot change what has been returned. Where rows before it would have been
 // the same, it is read.
 func TestContradictions(t *testing.T) {
