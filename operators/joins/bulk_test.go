@@ -62,9 +62,13 @@ func TestLargeRowsAreCharged(t *testing.T) {
 	for i := range rows {
 		rows[i] = givenRow{5, log.Offset(i), int64(2 + i)}
 	}
+	random := testenv.Rand(t)
+	config := randomConfig(random)
+	for config.Behind || config.RightBehind { // only rows that come from a source are added in bulk
+		config = randomConfig(random)
+	}
 	for _, workers := range []int{1, 2} {
-		r := &graphRun{t: t, config: randomConfig(testenv.Rand(t))}
-		r.config.Behind, r.config.RightBehind = false, false
+		r := &graphRun{t: t, config: config}
 		r.start(workers)
 		var charged chargedBytes
 		r.graph.ChargeTo(&charged)
