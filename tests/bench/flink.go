@@ -35,13 +35,13 @@ func (e *engineBench) startFlink(program, collector string, args ...string) (f *
 		fmt.Fprintln(os.Stderr, "Flink is missing: mvn:", err)
 		return nil, e.ctx.Err()
 	}
-	// Flink finds the functions of a program only on the class path.
-	path := jars + ":" + filepath.Join(jars, "*")
+	// Flink finds the functions of a program, and the services in META-INF, only on the class path.
+	path := jars + ":" + source + ":" + filepath.Join(jars, "*")
 	if _, err := e.runIn(source, "javac", "-proc:none", "-cp", path, "-sourcepath", source, "-d", jars,
-		program+".java"); err != nil {
+		program+".java", "BufferedFiles.java"); err != nil {
 		return nil, err
 	}
-	f = &flinkProgram{cmd: exec.CommandContext(e.ctx, "java", append([]string{"-Xms4G", "-Xmx4G",
+	f = &flinkProgram{cmd: exec.CommandContext(e.ctx, "java", append([]string{"-Xms8G", "-Xmx8G",
 		"-XX:+Use" + collector + "GC", "--add-opens=java.base/java.util=ALL-UNNAMED", "-cp", path, program}, args...)...)}
 	f.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	f.cmd.Stderr = os.Stderr

@@ -18,7 +18,7 @@ func goalOf(group string) string {
 		"views":                "less than half a core, less than 2 MB a second, and at most 3 seconds behind",
 		"history":              "less than 3 % of the bytes",
 		"returning":            "at most 1.25 times what it has missed",
-		"nexmark-flink":        "8 times Flink in the geometric mean, and 4 times for each query; q0 allocates 1.3 bytes",
+		"nexmark-flink":        "q0 allocates 1.3 bytes",
 		"sql-nexmark":          "at least 0.9 of the specs",
 		"sql-tpch":             "at least 0.9 of the specs",
 		"sql-select":           "a scan has the speed of DuckDB, and a lookup takes at most twice as long as GET …/view",

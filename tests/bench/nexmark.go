@@ -37,7 +37,7 @@ type measuredEvents struct{ whole, start nexmarkEvents }
 
 const (
 	checkedEvents   = 100_000
-	measuredNexmark = 2_000_000
+	measuredNexmark = 10_000_000
 	startShare      = 20 // start has one in so many events
 )
 
