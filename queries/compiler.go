@@ -128,6 +128,9 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	if p.NeedsAfter05() && c.releases.beside05(ctx) {
 		return nil, nil, nil, errRecordsBeside05()
 	}
+	if err := c.releases.checkBeside06(ctx, p.Lack06()); err != nil {
+		return nil, nil, nil, err
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)

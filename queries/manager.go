@@ -67,8 +67,8 @@ type ManagerConfig struct {
 	Stores *localstore.Folder
 	// After04 reports whether all nodes have a release after 0.4; nil = they have.
 	After04 func(context.Context) bool
-	// After05 is the same for release 0.5.
-	After05 func(context.Context) bool
+	// After05 and After06 are the same for releases 0.5 and 0.6.
+	After05, After06 func(context.Context) bool
 	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.
 	Confirm func(ctx context.Context, shard uint64) error
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.

@@ -103,8 +103,11 @@ const (
 	KindTimedStep Kind = 46 // commit time, then as KindTxnStep, whose action may also be TxnPrepare
 	KindAdvance   Kind = 47 // time: log time becomes at least that
 
+	// KindAfter06 is never proposed. A node that supports it has a release after 0.6.
+	KindAfter06 Kind = 48
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindAdvance
+	LastKind = KindAfter06
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

@@ -78,6 +78,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, After04: own.Topics.After04, HasReplica: own.Topics.HasReplica,
 		After05:        own.Topics.After05,
+		After06:        own.Topics.After06,
 		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
