@@ -39,6 +39,8 @@ func aboutSources(r *route) bool {
 // mention every route that they are about, and have an example of each that takes a body.
 func docExamples(t *testing.T, pages []string, atLeast int, about func(*route) bool) {
 	s := serve(t, func(c *Config) { c.Dev, c.AutoCreate = true, true })
+	s.want(200, "", "POST", "/sql", `CREATE TABLE arrivals (airport text, delay int);
+		INSERT INTO arrivals VALUES ('JFK', 42), ('EWR', 4), ('JFK', 7)`, "Authorization: Bearer dev")
 	var doc []byte
 	answered := map[string]bool{}
 	for _, page := range pages {

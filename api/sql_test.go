@@ -113,7 +113,10 @@ func TestRefusalNamesTheScopeRead(t *testing.T) {
 }
 
 // longResult returns a megabyte of rows, and then does what its statement says.
-type longResult struct{ cancelled chan struct{} }
+type longResult struct {
+	*statements.Executor
+	cancelled chan struct{}
+}
 
 func (l longResult) Execute(ctx context.Context, r statements.Request, to statements.Receiver) error {
 	to.Begin(0)
@@ -133,7 +136,7 @@ func (l longResult) Execute(ctx context.Context, r statements.Request, to statem
 
 func TestStreamedRowsSayHowTheyEnded(t *testing.T) {
 	t.Parallel()
-	result := longResult{make(chan struct{})}
+	result := longResult{cancelled: make(chan struct{})}
 	s := serve(t, func(c *Config) { c.Statements = result })
 	c, err := client.New(client.Options{Servers: []string{"http://" + s.address}})
 	if err != nil {

@@ -100,8 +100,7 @@ func (pv *previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	if err != nil {
 		return Preview{}, err
 	}
-	names.Records = pv.topics
-	mistakes := slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
+	mistakes := pv.mistakes(ctx, names, compiled)
 	bounded := untilEnd(compiled)
 	var gaps []string
 	for i := range bounded.Sources {
@@ -140,6 +139,36 @@ func (pv *previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 		Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated, Gaps: gaps,
 		Mistakes: mistakes,
 	}, nil
+}
+
+// mistakes returns the warnings for Preview.Mistakes.
+func (pv *previewer) mistakes(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
+	names.Records = pv.topics
+	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
+}
+
+// CompileRun returns the plan that runs a spec once over all records, and warnings about likely mistakes. The spec
+// needs no name and no bound on its state. The limits of WithAccess and WithSchemasOf apply. Errors are faults.
+func (pv *previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
+	names := pv.env.presentNames(ctx)
+	names.Limited = true
+	compiled, _, problems := names.Compile(ctx, body)
+	if len(problems) > 0 {
+		return nil, nil, problems.Fault()
+	}
+	for i := range compiled.Sources {
+		// The queries and the tables of SQL have been checked when they were looked up.
+		if s := &compiled.Sources[i]; s.Writer == nil && s.TableName() == "" {
+			if err := checkTable(ctx, s.Topic); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	warnings := pv.mistakes(ctx, names, compiled)
+	if slices.ContainsFunc(compiled.Sources, func(s plan.Source) bool { return s.Start.Kind != spec.StartEarliest }) {
+		warnings = append(warnings, `"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)
+	}
+	return compiled.OverAllRecords(), warnings, nil
 }
 
 // sampleOf returns rows of a query, from which the types of their members are inferred.

@@ -6,6 +6,7 @@ import (
 
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/monitor"
 )
@@ -27,6 +28,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 		Clock: c.Clock, Options: c.Options,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
 		Budget: m.budget, ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
+		Values: func(ctx context.Context) engine.Values { return valuesUntil(ctx, c.Values) },
 	})
 }
 

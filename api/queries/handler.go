@@ -185,10 +185,15 @@ const (
 	previewTime    = 3 * time.Second
 )
 
-// Previewed has what a query makes of a sample.
+// Previewed is the answer to a preview, and to a run over all records.
 type Previewed struct {
-	OK          transport.OK         `json:"ok"`
-	Rows        []json.RawMessage    `json:"rows"`
+	OK   transport.OK      `json:"ok"`
+	Rows []json.RawMessage `json:"rows"`
+	RunSummary
+}
+
+// RunSummary is the part of Previewed that follows the rows.
+type RunSummary struct {
 	Counts      checkpoint.RowCounts `json:"counts"`
 	Late        []json.RawMessage    `json:"late"`
 	DeadLetters []json.RawMessage    `json:"dead_letters"`
@@ -224,11 +229,11 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 		p, err = h.queries.Preview(withLimits(reading, req), spec, int(records), limit)
 		return err
 	})
-	return Previewed{
-		Rows: transport.NotNil(p.Rows), Counts: p.Counts, Late: transport.NotNil(p.Late),
+	return Previewed{Rows: transport.NotNil(p.Rows), RunSummary: RunSummary{
+		Counts: p.Counts, Late: transport.NotNil(p.Late),
 		DeadLetters: transport.NotNil(p.DeadLetters), Truncated: p.Truncated, Partial: len(p.Gaps) > 0,
 		Warnings: h.audience(req).Texts(append(p.Gaps, p.Mistakes...)),
-	}, err
+	}}, err
 }
 
 // Listed has the status of queries.

@@ -36,12 +36,13 @@ const (
 	commandHeader = "Leat-Command" // the tag of a statement that returns no rows
 )
 
-// Statements executes SQL, see statements.Executor.
+// Statements executes SQL and runs specs once, see statements.Executor.
 type Statements interface {
 	Execute(ctx context.Context, r statements.Request, to statements.Receiver) error
+	RunSpec(ctx context.Context, r statements.SpecRequest) (statements.SpecSummary, error)
 }
 
-// SQL answers the requests with statements.
+// SQL answers the requests with statements, and those with a spec that runs like a SELECT.
 type SQL struct {
 	statements Statements
 	limits     node.Limits
@@ -74,17 +75,13 @@ func (h *SQL) Execute(req *transport.Request) error {
 	if format != "json" {
 		return h.download(req, r, guard, format == "csv", notices == "line")
 	}
-	a := &jsonAnswer{out: req.Out(), most: h.limits.ResponseBytes, budget: req.Answers()}
+	a := &jsonAnswer{reservedBody: reservedBody{out: req.Out(), budget: req.Answers()}, most: h.limits.ResponseBytes}
 	if err := h.statements.Execute(req.WhileConnected(req.UntilShutdown()), r, a); err != nil {
 		_ = a.Close() // cannot fail
 		return sqlFault(err, r.SQL, a.completed)
 	}
 	a.end()
-	if a.reserved == 0 {
-		return req.SendJSON(a.out)
-	}
-	a.Reader = bytes.NewReader(a.out)
-	return req.SendReader(a, len(a.out))
+	return a.send(req)
 }
 
 // download sends the rows while they are computed. The answer begins when the first part of them is there, so that most

@@ -3,10 +3,8 @@ package queries
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"slices"
 
-	"leat/api/gate"
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
@@ -93,14 +91,10 @@ func (w *rowWriter) appendJSON(dst []byte, values []codecs.Value) ([]byte, error
 // partBytes is the size in which the memory for an answer is reserved, and in which a download is sent.
 const partBytes = 256 << 10
 
-// jsonAnswer is the statements.Receiver that writes a SQLAnswer. A large answer is also its own body, so that its
-// memory stays reserved until the client has read it.
+// jsonAnswer is the statements.Receiver that writes a SQLAnswer.
 type jsonAnswer struct {
-	io.Reader
-	out      []byte
-	most     int
-	budget   *gate.Budget
-	reserved int64
+	reservedBody
+	most int
 
 	completed int
 	// These describe the current statement.
@@ -145,13 +139,7 @@ func (a *jsonAnswer) reserve() error {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the rows take more than the %d bytes of an answer", a.most).
 			WithHint("Add a LIMIT, or stream the rows with format=csv or ndjson; leat sql has -o csv and --to FILE.")
 	}
-	if more := int64(len(a.out)) - a.reserved; more >= partBytes {
-		if !a.budget.Take(more) {
-			return transport.AnswersFull()
-		}
-		a.reserved += more
-	}
-	return nil
+	return a.reservedBody.reserve()
 }
 
 func (a *jsonAnswer) Complete(tag string) error {
@@ -165,12 +153,6 @@ func (a *jsonAnswer) Complete(tag string) error {
 		text, _ := codecs.MarshalJSON(a.notices) // cannot fail
 		a.out = append(append(a.out, `,"notices":`...), text...)
 	}
-	return nil
-}
-
-func (a *jsonAnswer) Close() error {
-	a.budget.Give(a.reserved)
-	a.reserved = 0
 	return nil
 }
 

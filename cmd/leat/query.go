@@ -22,10 +22,10 @@ func newQuery(s *session) *cobra.Command {
 		newQueryCreate(s), newQueryList(s), newQueryShow(s), newQueryResults(s), newQueryView(s), newQueryPlan(s),
 		newQueryTop(s), newQueryValidate(s), newQueryLate(s), newQueryDead(s),
 	}
-	commands = append(append(commands, newQueryActions(s)...), newQueryEdit(s))
+	commands = append(append(commands, newQueryActions(s)...), newQueryEdit(s), newQueryRun(s))
 	s.clientFlags(commands...)
-	commands = append(commands, newQueryRun(s), newQueryTest(s)) // these need no server
-	return commandGroup("query", "Start, watch and delete queries, and run them over files", commands...)
+	commands = append(commands, newQueryTest(s)) // it needs no server
+	return commandGroup("query", "Start, watch and delete queries, and run them once", commands...)
 }
 
 // readSpec reads the file of -f.

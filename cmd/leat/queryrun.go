@@ -46,13 +46,18 @@ type fileRun struct {
 
 func newQueryRun(s *session) *cobra.Command {
 	var r fileRun
+	var timeout time.Duration
 	c := &cobra.Command{
-		Use:   "run SPEC.json --input FILE",
-		Short: "Run a query over files, without a server",
-		Long: `Run a query over files, without a node, and print its rows. The output is NDJSON unless you set -o.
-The files may be larger than memory. Write - as SPEC.json or FILE to read standard input.
+		Use:   "run SPEC.json",
+		Short: "Run a query once, over the topics of a node or over files",
+		Long: `Run a query once and print its rows. The output is NDJSON unless you set -o. The spec needs no name
+and no limit on its state. Write - as SPEC.json or FILE to read standard input.
 
-FILE is a file, a folder or a pattern, and is read as by "leat produce -f".
+Without --input, a node runs the query over all records of its topics, and no row is late. The run
+has the limits of a SELECT, and fails if the rows take more than 16 MiB.
+
+With --input FILE, the query reads files and needs no node. FILE is a file, a folder or a pattern,
+and is read as by "leat produce -f". The files may be larger than memory.
 
 If the spec has a schema, the records of an Avro file are converted to that schema. If the spec
 expects Avro or Protobuf and FILE is a text file, each line is read as one encoded record. Add
@@ -60,13 +65,21 @@ expects Avro or Protobuf and FILE is a text file, each line is read as one encod
 
 All windows close at the end of the input. If the input is a pipe, Ctrl-C ends it. The spec's sinks,
 "start", "until" and "idle_timeout" are ignored. Counters and warnings go to standard error.`,
-		Example: `  leat query run delays_by_day.json --input flights.ndjson.gz
+		Example: `  leat query run delays_by_day.json
+  leat query run delays_by_day.json --input flights.ndjson.gz
   leat query run low_visibility.json --input weather=weather.ndjson.gz -o table
   gunzip -c flights.ndjson.gz | leat query run delays_by_schedule.json --input - --late late.ndjson`,
 		ValidArgsFunction: completeSpecs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.spec = args[0]
-			return r.run(cmd.Context(), s, cmd.Flags().Changed("output"))
+			formatGiven := cmd.Flags().Changed("output")
+			switch {
+			case len(r.inputs) == 0:
+				return nodeRun{spec: r.spec, to: r.to, timeout: timeout, formatGiven: formatGiven}.run(cmd, s)
+			case cmd.Flags().Changed("timeout"):
+				return usage("--timeout applies only to a run on a node, without --input")
+			}
+			return r.run(cmd.Context(), s, formatGiven)
 		},
 	}
 	flags := c.Flags()
@@ -79,6 +92,7 @@ All windows close at the end of the input. If the input is a pipe, Ctrl-C ends i
 	flags.StringVar(&r.to, "to", "", "file to write the rows to: .parquet, .ndjson, .csv, .tsv or, with a schema like that of a sink, .avro")
 	flags.StringVar(&r.late, "late", "", "file to write the late rows to")
 	flags.StringVar(&r.dead, "dead-letters", "", "file to write the dead letters to")
+	flags.DurationVar(&timeout, "timeout", time.Minute, "time after which a run on a node is cancelled, at most 1h")
 	once(flags, "to", "late", "dead-letters")
 	r.tables.register(c)
 	zoneFlag(flags, &r.zoneinfo)
@@ -116,7 +130,7 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 	put := out.rows.put
 	if r.to != "" {
 		if formatGiven && s.format == output.FormatTable {
-			return usage("--to writes a file, -o table the terminal: take one")
+			return errTableToFile()
 		}
 		file := &rowFile{name: s.path(r.to), options: s.storeOptions}
 		defer file.drop()
@@ -156,6 +170,8 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 	return errors.Join(out.rows.flush(), ended, out.sumUp(s, counts, time.Since(began)), err)
 }
 
+func errTableToFile() error { return usage("--to writes a file, -o table the terminal: take one") }
+
 // execute runs the query. An interrupt stops a run over files at once. The records of a pipe cannot be read again, so
 // the query goes on until it has processed those that have arrived.
 func (r fileRun) execute(ctx context.Context, s *session, config filerun.Config) (checkpoint.RowCounts, error) {
@@ -194,9 +210,6 @@ func (r fileRun) config(s *session) (filerun.Config, error) {
 	c.Options.StateLimit = server.FileRunStateBytes()
 	if r.partitions < 1 || r.partitions > filerun.MaxPartitions {
 		return c, usage("--partitions has to be from 1 to %d", filerun.MaxPartitions)
-	}
-	if len(r.inputs) == 0 {
-		return c, usage("--input FILE is missing; - reads the standard input")
 	}
 	if r.encoding != "" && r.encoding != "b64" {
 		return c, usage("--encoding is b64, not %q", r.encoding)
@@ -360,12 +373,13 @@ func (w *rowWriter) flush() error {
 	return w.w.Flush()
 }
 
-// runOutput has the destinations for the rows of a run over files.
+// runOutput has the destinations for the rows of a run.
 type runOutput struct {
 	rows       *rowWriter
 	file       *rowFile // used instead of rows if not nil
 	late, dead droppedRows
 	warnings   spec.Warnings
+	onNode     bool // only the first dead letters are available
 }
 
 func (o *runOutput) close() error { return errors.Join(o.late.file.close(), o.dead.file.close()) }
@@ -443,7 +457,7 @@ func (o *runOutput) sumUp(s *session, counts checkpoint.RowCounts, took time.Dur
 		fmt.Fprintf(s.err, "%s", part.title)
 		if n := int64(len(part.kept.first)); n < part.all {
 			fmt.Fprintf(s.err, ", the first %d of %s", n, usertext.Thousands(part.all))
-			if part.kept.file == nil {
+			if part.kept.file == nil && !o.onNode {
 				fmt.Fprintf(s.err, "; %s FILE writes all", part.flag)
 			}
 		}

@@ -39,7 +39,7 @@ func (e *rejectEncoder) late(b *dataflow.Batch, row int, in plan.Origin, start, 
 func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operator, reason string) []byte {
 	e.head(b, row)
 	e.stage(in.Stage)
-	if e.once && b.Source >= 0 {
+	if e.once && b.Source >= 0 && e.readers[b.Source].source.TableName() != "" {
 		e.buf = codecs.AppendJSONString(append(e.buf, `,"table":`...), e.readers[b.Source].source.TableName())
 	}
 	e.buf = append(e.buf, `,"operator":`...)

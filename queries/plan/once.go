@@ -3,8 +3,11 @@ package plan
 import (
 	"slices"
 
+	"leat/dataflow"
+	"leat/operators"
 	"leat/operators/consolidation"
 	"leat/queries/plan/relation"
+	"leat/queries/spec"
 )
 
 // Once returns a copy of the plan that reads what its topics have, and computes only the final rows of each step. So a
@@ -18,6 +21,22 @@ func (p *Plan) Once() *Plan {
 		once.Sources[i].UntilEnd = true
 	}
 	return &once
+}
+
+// OverAllRecords is like Once, but the plan starts at the first records, and no row is late whatever their order. So
+// windows and joins keep their state until the input ends, unless they go by the append time.
+func (p *Plan) OverAllRecords() *Plan {
+	all := p.Once()
+	all.MaxDiskBytes = 0
+	for i := range all.Sources {
+		s := &all.Sources[i]
+		s.Start = spec.Start{Kind: spec.StartEarliest}
+		s.IdleTimeout, s.IdleAdvance = 0, false
+		if ordered := s.Table || s.Writer == nil && s.EventTime == operators.AppendTime; !ordered {
+			s.MaxOutOfOrderness = 2 * dataflow.MaxEventTime // the whole range of event times
+		}
+	}
+	return all
 }
 
 // IsOnce reports whether the plan is a result of Once.

@@ -55,6 +55,7 @@ func (s *Statement) OfStage(name string) Draft {
 	root := s.Query().At.with(func(m *Node) bool { return slices.Contains(stageContext, m.Name) })
 	doc := &document{text: s.doc.text, root: root}
 	return func(env Environment) (*Query, Problems) {
+		env.Limited = env.Limited || s.Query().Limited
 		return build(&Reporter{doc: doc}, env, func(p *parser) {
 			source := Source{At: written}
 			p.at = nodesOf(root, nil)

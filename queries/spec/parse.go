@@ -31,7 +31,7 @@ type Environment struct {
 	Tables SourceTables     // nil if there are none
 	Rows   Describer        // needed only for queries with stages
 	SQL    func(*Statement) // binds the member "sql"; needed only for queries that have it
-	// Limited means that the run ends and has a limit on its state, so the spec does not need one.
+	// Limited means that the run ends and has a limit on its state, so the spec needs neither a limit nor a name.
 	Limited bool
 }
 
@@ -221,6 +221,10 @@ func memberElsewhere(name string, known []string) string {
 
 func (p *parser) name(root *Node) {
 	n := root.Member("name")
+	if n == nil && p.env.Limited {
+		p.spec.Name = "(run)" // no query has this name, so any can be read
+		return
+	}
 	if n == nil && p.spec.SQL != nil {
 		p.Invalid(root, `member "name" is missing: %s`, SQLAdvice)
 		return

@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/plan"
 )
 
 // beforeGrowth has the topics of a run without the records that caseRun.grow has appended behind their ends.
@@ -22,12 +23,20 @@ func (b beforeGrowth) Partition(topic string, number int32) (bus.Partition, erro
 	return p, err
 }
 
-// checkOnce runs a bounded graph over tables again as a single SELECT would. It has to write exactly the final rows,
-// and no dead letter unless a final row fails.
-func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome) error {
-	if !g.UntilEnd || !e.plan.Tables {
-		return nil
+// checkOnce runs a bounded graph again: as a single SELECT would if it is over tables, and as POST /queries/run would if
+// it has no late rows. counts are those of the continuous query.
+func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome, counts Counts) (err error) {
+	if g.UntilEnd && e.plan.Tables {
+		err = e.checkFinalRows(ctx, e.plan.Once(), g, want)
 	}
+	if err == nil && g.UntilEnd && counts.Late+counts.LateWindows == 0 && len(want.Late) == 0 {
+		err = e.checkFinalRows(ctx, e.plan.OverAllRecords(), g, want)
+	}
+	return err
+}
+
+// checkFinalRows runs a plan that has to write exactly the final rows, and no dead letter unless a final row fails.
+func (e *caseRun) checkFinalRows(ctx context.Context, once *plan.Plan, g *Graph, want *GraphOutcome) error {
 	var rows, dead []string
 	collect := func(list *[]string) func([]byte) error {
 		return func(row []byte) error {
@@ -36,7 +45,7 @@ func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome) e
 		}
 	}
 	c := engine.Config{
-		Plan: e.plan.Once(), Clock: bubbleClock{}, Values: e.held, Options: e.s.options, NowMs: new(slices.Max(g.Rounds)),
+		Plan: once, Clock: bubbleClock{}, Values: e.held, Options: e.s.options, NowMs: new(slices.Max(g.Rounds)),
 	}
 	output := engine.Output{Results: collect(&rows), DeadLetters: collect(&dead)}
 	if _, err := engine.RunScratch(ctx, c, beforeGrowth{e}, output); err != nil {
@@ -48,7 +57,7 @@ func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome) e
 		}
 	}
 	if g.SQL != nil {
-		return sameSet("row of a single run", byValue(want.Rows[0]), byValue(rows))
+		return sameSet("row of a single run", byValue(slices.Concat(want.Rows...)), byValue(rows))
 	}
-	return sameSet("row of a single run", want.Rows[0], rows)
+	return sameSet("row of a single run", slices.Concat(want.Rows...), rows)
 }

@@ -184,7 +184,7 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 		}
 		if n == len(g.Rounds)-1 {
 			tally.add(e, want, got)
-			if err := e.checkOnce(ctx, g, want); err != nil {
+			if err := e.checkOnce(ctx, g, want, got.counts); err != nil {
 				return err
 			}
 			return e.checkReader(ctx, g, want, got)

@@ -140,6 +140,7 @@ func queryTrials() []routeTrial {
 	return []routeTrial{
 		{request: "POST /broker/topics", body: `{"name":"counts","partitions":1}`},
 		{request: "POST /queries/validate", body: spec},
+		{request: "POST /queries/run", body: spec, has: "United"},
 		{request: "POST /queries/preview", body: spec, has: "United"},
 		{request: "POST /queries", body: spec, own: true},
 		{request: "PUT /queries/{query}", body: spec, own: true},

@@ -54,6 +54,7 @@ func namingCalls() []namingCall {
 		{"GET", "/queries/counts", "", noID},
 		{"GET", "/queries/counts/results?offset=1", "", noName},
 		{"GET", "/queries/counts/results?offset=1&follow=1", "", noName},
+		{"POST", "/queries/run?timeout_ms=4000", `{"source":{"topic":"shop.t"}}`, "a transaction"},
 		{"POST", "/queries/preview", `{"name":"p","source":{"topic":"shop.t"}}`, "a transaction"},
 		{"POST", "/queries/validate", `{"name":"p","source":{"query":"pay_vie"}}`, "no stage or query"},
 		{"DELETE", "/queries/counts", "", refused},

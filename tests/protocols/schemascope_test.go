@@ -50,8 +50,10 @@ func TestForeignSchemas(t *testing.T) {
 	if got := post(root, "/queries/preview", all); !strings.Contains(got, "pay_salary") || !strings.Contains(got, "app_salary") {
 		t.Errorf("root sees %s", got)
 	}
-	if got := post(app, "/queries/preview", all); strings.Contains(got, "pay_salary") || !strings.Contains(got, "app_salary") || !strings.Contains(got, `"dead_lettered":2`) {
-		t.Errorf("a preview shows %s", got)
+	for _, path := range []string{"/queries/preview", "/queries/run"} {
+		if got := post(app, path, all); strings.Contains(got, "pay_salary") || !strings.Contains(got, "app_salary") || !strings.Contains(got, `"dead_lettered":2`) {
+			t.Errorf("%s shows %s", path, got)
+		}
 	}
 	app.MustStart(t, []byte(`{"name":"q","source":{"topic":"app.in"}}`))
 	app.AwaitRows(t, "q", 3)
@@ -88,7 +90,7 @@ func TestForeignQueries(t *testing.T) {
 	}
 	app.MustStart(t, []byte(`{"name":"q","source":{"query":"of_own"}}`))
 	app.AwaitRows(t, "q", 1)
-	for _, path := range []string{"/queries", "/queries/validate", "/queries/preview"} {
+	for _, path := range []string{"/queries", "/queries/validate", "/queries/preview", "/queries/run"} {
 		_, err := app.Call(t.Context(), client.Request{Method: http.MethodPost, Path: path,
 			Body: []byte(`{"name":"x","source":[{"topic":"app.in"},{"query":"of_foreign"}],"select":{"a":"a"}}`)})
 		if err == nil || !strings.Contains(err.Error(), "lacks the scope") || strings.Contains(err.Error(), "payroll") {

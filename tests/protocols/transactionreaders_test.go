@@ -160,6 +160,7 @@ func (s *readScene) readers() []transactionReader {
 		{name: "search", read: call("/broker/topics/t/search?text=w", "")},
 		{name: "one-time query", read: call("/broker/query",
 			`{"source":{"topic":"t","partition":0,"offset":0},"transform":{"left_fields":["w"],"emit_rows":9}}`)},
+		{name: "run", names: true, later: true, read: call("/queries/run", `{"source":{"topic":"t"}}`)},
 		{name: "preview", names: true, read: call("/queries/preview?records=N", `{"name":"p","source":{"topic":"t"}}`)},
 		{name: "results", names: true, later: true, read: func() string {
 			return s.call("/queries/q/results", "") + call("/queries/q/results?offset=N", "")()

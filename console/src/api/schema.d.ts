@@ -1129,6 +1129,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/queries/run": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run a query spec once over all records and store nothing.
+         * @description Needs a token with the scope query or read, unless the server has no tokens.
+         */
+        post: operations["post_queries_run"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/queries/validate": {
         parameters: {
             query?: never;
@@ -5187,6 +5207,51 @@ export interface operations {
         };
         responses: {
             /** @description Run a query spec over the last records and store nothing. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        counts: components["schemas"]["RowCounts"];
+                        dead_letters: unknown[];
+                        late: unknown[];
+                        /** @constant */
+                        ok: true;
+                        partial?: boolean;
+                        rows: unknown[];
+                        truncated: boolean;
+                        warnings?: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_queries_run: {
+        parameters: {
+            query?: {
+                timeout_ms?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Spec"];
+            };
+        };
+        responses: {
+            /** @description Run a query spec once over all records and store nothing. */
             200: {
                 headers: {
                     [name: string]: unknown;

@@ -16,6 +16,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
 	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -47,6 +48,8 @@ type Config struct {
 	ZoneBytes int32
 	// Confirm returns when this node has applied all that a shard had acknowledged before the call.
 	Confirm func(ctx context.Context, shard uint64) error
+	// Values returns the namespaces for the lookups of a run. Their reads end with ctx.
+	Values func(ctx context.Context) engine.Values
 	// Outdated is sqlcatalog.Catalog.Outdated. It may be nil.
 	Outdated func(q *catalogue.Query) string
 	// SourceProgress is source.Manager.Progress. It may be nil.
@@ -121,12 +124,17 @@ type Run struct {
 	Alone bool
 	// Row gets each row of the result as JSON, which is valid during the call. An error ends the run.
 	Row func(row []byte) error
+	// DeadLetter, if not nil, gets each row that fails, and the run continues.
+	DeadLetter func(letter []byte) error
+	// Counts, if not nil, receives the counters at the end of the run.
+	Counts *checkpoint.RowCounts
 	// Steps is engine.Output.Steps. It may be nil.
 	Steps func(map[string]engine.StepTotal)
 }
 
 // Run runs a plan over the present rows of its tables. The first row that fails ends it with a *sqlstate.Error, except
-// as badRecords says. The memory of the run goes to continuous queries if they need it, and the run then fails.
+// as badRecords and Run.DeadLetter say. The memory of the run goes to continuous queries if they need it, and the run
+// then fails.
 func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	c := &r.config
 	topics, err := r.open(ctx, run, notices)
@@ -142,9 +150,16 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	bad := newBadRecords(topics, run.Tables)
 	out := bad.output(run.Row)
 	out.Steps = run.Steps
+	if run.DeadLetter != nil {
+		out.DeadLetters = run.DeadLetter
+	}
 	last, err := engine.RunScratch(ctx, engine.Config{
 		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
+		Values: c.Values(ctx),
 	}, topics, out)
+	if run.Counts != nil {
+		*run.Counts = last.Rows
+	}
 	if ctx.Err() == nil { // also after Row has ended the run, because it has got enough rows
 		err = cmp.Or(bad.finish(ctx, notices), err)
 	}

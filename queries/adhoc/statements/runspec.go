@@ -1,0 +1,152 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/usertext"
+	"leat/queries/adhoc/snapshot"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+	"leat/queries/sql/sqlstate"
+)
+
+// SpecRequest is a query spec to run once.
+type SpecRequest struct {
+	Spec    []byte        // JSON without comments
+	Guard   Guard         // nil allows everything
+	Timeout time.Duration // 0 = DefaultTimeout
+	// Row gets each result row as JSON, which is valid during the call. An error ends the run.
+	Row func(row []byte) error
+}
+
+// SpecSummary describes a completed run.
+type SpecSummary struct {
+	Counts      checkpoint.RowCounts
+	DeadLetters []json.RawMessage // the first ones; Counts covers all
+	Warnings    []string
+}
+
+// No dead letter is added to a SpecSummary once it has reached one of these limits.
+const (
+	maxDeadLetters     = 20
+	maxDeadLetterBytes = 1 << 20
+)
+
+// BoundedQueryAdvice is the remedy for a spec that exceeds a limit of RunSpec.
+const BoundedQueryAdvice = `Narrow the "filter", or create a query with "until": "end" in its sources, ` +
+	"which keeps its state and results on disk."
+
+// RunSpec runs a spec over all existing records, with the snapshot, the limits and the rights of a single SELECT. No
+// row is late, all windows close, and nothing is stored. Errors are as for Execute. After one, the rows so far are
+// incomplete.
+func (x *Executor) RunSpec(ctx context.Context, r SpecRequest) (SpecSummary, error) {
+	var run specRun
+	limits := Request{Guard: r.Guard, Timeout: cmp.Or(r.Timeout, DefaultTimeout)}
+	err := x.do(ctx, limits, nil, func(ctx context.Context, e *execution) error {
+		for attempt := 1; ; attempt++ {
+			run = specRun{execution: e, request: r}
+			err := run.execute(ctx)
+			if run.hasRows || attempt == maxAttempts || !hasState(err, sqlstate.SerializationFailure) {
+				return err
+			}
+		}
+	})
+	switch {
+	case hasState(err, sqlstate.QueryCanceled) && !errors.Is(err, ErrCanceled):
+		err = sqlstate.Errorf(sqlstate.QueryCanceled, "the run has exceeded its timeout of %v", limits.Timeout).
+			WithHint("%s Or allow more time with timeout_ms or --timeout.", BoundedQueryAdvice)
+	case hasState(err, sqlstate.OutOfMemory):
+		err = sqlstate.Errorf(sqlstate.OutOfMemory, "the run needs more memory than the node can spare, at most %d MiB",
+			x.config.Limits.MemoryBytes>>20).WithHint("%s", BoundedQueryAdvice)
+	}
+	return run.summary, err
+}
+
+// specRun is one attempt of RunSpec.
+type specRun struct {
+	*execution
+	request   SpecRequest
+	summary   SpecSummary
+	hasRows   bool // the caller has got a row, so the run cannot start over
+	deadBytes int  // in summary.DeadLetters
+}
+
+func (r *specRun) execute(ctx context.Context) error {
+	compiled, notices, err := r.compile(ctx)
+	if err != nil {
+		return err
+	}
+	tables := snapshot.TablesOf(compiled)
+	moment, err := r.await(ctx, tables, &notices)
+	if err != nil {
+		return err
+	}
+	defer moment.Close()
+	if err := moment.Fix(ctx, nil); err != nil {
+		return err
+	}
+	if err := r.admit(ctx); err != nil {
+		return err
+	}
+	counts := &r.summary.Counts
+	err = r.runPlan(ctx, snapshot.Run{
+		Plan: compiled, Tables: tables, Moment: &moment, MemoryBytes: r.config.Limits.MemoryBytes,
+		Row: r.addRow, DeadLetter: r.addDeadLetter, Counts: counts,
+	}, &notices)
+	// The result log of a query that has been rebuilt meanwhile may have looked empty.
+	if err := cmp.Or(r.queries.Snapshots().CheckVersions(tables), err); err != nil {
+		return err
+	}
+	if dead := counts.DeadLettered + counts.FailedPanes; dead > 0 {
+		notices = append(notices,
+			fmt.Sprintf("rows that could not be processed were left out as dead letters (%s in all)", usertext.Thousands(dead)))
+	}
+	r.summary.Warnings = r.audience().Texts(notices)
+	return nil
+}
+
+// compile returns the plan of the spec and its warnings, if the client may run it.
+func (r *specRun) compile(ctx context.Context) (*plan.Plan, snapshot.Notices, error) {
+	text := r.request.Spec
+	if len(text) >= longTextBytes {
+		if err := r.admit(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	// This comes first, because compile errors reveal topics and their fields.
+	if err := cmp.Or(r.Guard.Check(Read, ""), r.Guard.CheckSpec(text, r.queries.SinkKinds())); err != nil {
+		return nil, nil, err
+	}
+	if err := r.queries.Snapshots().AwaitCatalogue(ctx); err != nil {
+		return nil, nil, err
+	}
+	compiled, warnings, err := r.queries.CompileRun(ctx, text)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, namespace := range compiled.Namespaces {
+		if err := r.Guard.Check(ReadKeys, namespace); err != nil {
+			return nil, nil, err
+		}
+	}
+	return compiled, snapshot.Notices(warnings), nil
+}
+
+func (r *specRun) addRow(row []byte) error {
+	r.hasRows = true
+	return r.request.Row(row)
+}
+
+func (r *specRun) addDeadLetter(letter []byte) error {
+	if len(r.summary.DeadLetters) < maxDeadLetters && r.deadBytes < maxDeadLetterBytes {
+		r.summary.DeadLetters = append(r.summary.DeadLetters, slices.Clone(letter))
+		r.deadBytes += len(letter)
+	}
+	return nil
+}
