@@ -17,7 +17,9 @@ func TestRunReturnsAllRowsOrNone(t *testing.T) {
 	if rows := strings.Count(a.body, `"pad"`); a.status != 200 || rows != 6000 {
 		t.Errorf("status %d with %d rows", a.status, rows)
 	}
-	s.wantError(422, "statement_failed", "POST", "/queries/run", `{"source":{"topic":"t"}}`)
+	if e := s.wantError(422, "statement_failed", "POST", "/queries/run", `{"source":{"topic":"t"}}`); e["sqlstate"] != "54000" {
+		t.Errorf("the error is %v", e)
+	}
 	s.wantError(422, "statement_failed", "POST", "/queries/run?timeout_ms=20",
 		`{"sql":"SELECT count(*) FROM t a, t b WHERE a.k + b.k > 7"}`)
 	s.wantError(422, "row_failed", "POST", "/queries/run", `{"source":{"topic":"t"},"filter":"pad * 2 > 1","on_error":"stop"}`)

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/adhoc/statements"
+	"leat/queries/sql/sqlstate"
 )
 
 // RunScopes are the scopes of which a token needs one to run a spec once. They are those of a SELECT.
@@ -55,7 +56,7 @@ func (a *runAnswer) addRow(row []byte) error {
 	a.rows++
 	if len(a.out) > a.most {
 		return fault.New(fault.Unprocessable, "statement_failed", "the rows take more than the %d bytes of an answer",
-			a.most).With("hint", statements.BoundedQueryAdvice)
+			a.most).With("sqlstate", sqlstate.ProgramLimitExceeded).With("hint", statements.BoundedQueryAdvice)
 	}
 	return a.reserve()
 }

@@ -40,7 +40,8 @@ const (
 
 // BoundedQueryAdvice is the remedy for a spec that exceeds a limit of RunSpec.
 const BoundedQueryAdvice = `Narrow the "filter", or create a query with "until": "end" in its sources, ` +
-	"which keeps its state and results on disk."
+	"which keeps its state and results on disk. " +
+	`If its event times are unordered, also set "max_out_of_orderness": "3650d".`
 
 // RunSpec runs a spec over all existing records, with the snapshot, the limits and the rights of a single SELECT. No
 // row is late, all windows close, and nothing is stored. Errors are as for Execute. After one, the rows so far are
