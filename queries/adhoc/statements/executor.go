@@ -239,6 +239,9 @@ func (e *execution) admit(ctx context.Context) error {
 	if e.place != nil {
 		return nil
 	}
+	if err := ctx.Err(); err != nil { // it has not waited, so the node is not overloaded
+		return err
+	}
 	var reserved chan struct{}
 	if e.hasTurn != nil && e.hasTurn() {
 		reserved = e.writing

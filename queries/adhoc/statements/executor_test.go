@@ -183,3 +183,11 @@ func TestValuesKeepTheirTypes(t *testing.T) {
 		n.want(sql(`DELETE FROM t# WHERE k = ?; SELECT k FROM v# UNION ALL TABLE t#`), "SELECT 0")
 	}
 }
+
+func TestTimeoutBeforeAdmissionIsNoOverload(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	for range 20 { // select picks any case that is ready
+		n.wantOf(Request{SQL: "SELECT 1" + strings.Repeat(" ", longTextBytes), Timeout: time.Nanosecond}, "57014")
+	}
+}
