@@ -7,6 +7,9 @@ import (
 	"time"
 	"unsafe"
 
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/cluster/state"
 	"leat/internal/testenv"
 	"leat/log/bus"
 )
@@ -105,4 +108,48 @@ func TestClockAfterSleep(t *testing.T) {
 		behind := time.Now().Add(time.Hour).UnixMilli() - r.shards.store(p.Shard).LogTimeMs()
 		return behind < time.Minute.Milliseconds()
 	})
+}
+
+// TestLogTimesAfterFailover: no record is appended before a time that LogTimes has returned, and log time keeps moving
+// for every node, although the next leader starts with a clock that is an hour behind it.
+func TestLogTimesAfterFailover(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	g.createTopic("orders", 1)
+	var promised int64
+	check := func(when string) {
+		t.Helper()
+		g.append("orders", 0, when)
+		read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id} }
+		last, _, err := readPartition(t.Context(), g.nodes[g.leader(firstDataShard)].shards, "orders", 0, read)
+		if err != nil || last.LastMs < promised {
+			t.Fatalf("%s: a record was appended %d ms before the log time: %v", when, promised-last.LastMs, err)
+		}
+		promised = last.LastMs
+		for _, n := range g.nodes {
+			if n == nil {
+				continue
+			}
+			wanted := promised + 50
+			testenv.Eventually(t, when+": log time moves", func() bool {
+				if times, err := n.LogTimes(within(t, time.Second), "orders", wanted); err == nil {
+					promised = max(promised, times[0].LogMs)
+				}
+				return promised >= wanted
+			})
+		}
+	}
+	check("at first")
+	g.do(firstDataShard, func(n *running) error { // as if the clocks had been an hour ahead until now
+		ahead := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, promised+time.Hour.Milliseconds()) }
+		_, err := n.Topics.follow.call(within(t, 10*time.Second), n.shards.of(firstDataShard), 32, ahead)
+		return err
+	})
+	check("after the jump")
+	leader := g.leader(firstDataShard)
+	g.stop(leader)
+	check("after the failover")
+	g.restart(leader)
+	check("after the restart")
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
@@ -11,7 +12,7 @@ import (
 	"leat/log/bus"
 )
 
-// staleLogTimeMs limits the empty entries that LogTimes adds to a shard, however many callers it has.
+// staleLogTimeMs is how far log time may be behind the clock for a caller of LogTimes whose wanted time it has reached.
 const staleLogTimeMs = 100
 
 // LogTimes returns the end of each partition of a topic with the log time of its shard. That is the time of an entry
@@ -20,45 +21,73 @@ const staleLogTimeMs = 100
 // end is the stable offset, and the time is the append time of the first withheld record.
 //
 // Log time does not advance while nothing is written. Once the clock of a shard has reached wantMs, LogTimes proposes
-// an empty entry if log time is more than staleLogTimeMs behind it.
+// an empty entry if log time is before wantMs or stale. Concurrent callers share that entry.
 func (t *Topics) LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error) {
-	var list []bus.PartitionTime
-	for confirmed := false; ; {
-		found := t.shards.topic(topic)
-		switch {
-		case found == nil:
-			return nil, errUnknownTopic(topic)
-		case len(list) < len(found.Shards):
-			at, err := t.logTime(ctx, topic, int32(len(list)), wantMs)
-			if err != nil {
-				return nil, err
+	for {
+		list, behind, err := t.readLogTimes(ctx, topic, wantMs)
+		if err == nil && behind != nil {
+			if err = t.tickAll(ctx, behind); err == nil {
+				list, _, err = t.readLogTimes(ctx, topic, wantMs)
 			}
-			list, confirmed = append(list, at), false
-		case confirmed:
+		}
+		if err == nil { // another node may have added a partition and appended to it
+			err = t.shards.confirmShard(ctx, bus.MetaShard)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if found := t.shards.topic(topic); found != nil && len(found.Shards) == len(list) {
 			return list, nil
-		default: // another node may have added a partition and appended to it
-			if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
-				return nil, err
-			}
-			confirmed = true
 		}
 	}
 }
 
-func (t *Topics) logTime(ctx context.Context, topic string, partition int32, wantMs int64) (bus.PartitionTime, error) {
+// readLogTimes returns the present times of the partitions, and the shards that need an empty entry.
+func (t *Topics) readLogTimes(
+	ctx context.Context, topic string, wantMs int64,
+) (list []bus.PartitionTime, behind []*shard, err error) {
+	found := t.shards.topic(topic)
+	if found == nil {
+		return nil, nil, errUnknownTopic(topic)
+	}
 	read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id} }
-	a, s, err := readPartition(ctx, t.shards, topic, partition, read)
-	if err == nil && !a.Held && a.NowMs >= wantMs && a.NowMs-a.LogTimeMs > staleLogTimeMs {
-		if _, err := t.router.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
-			return bus.PartitionTime{}, fmt.Errorf("move log time forward: %w", err)
+	for partition := range int32(len(found.Shards)) {
+		a, s, err := readPartition(ctx, t.shards, topic, partition, read)
+		isBehind := a.NowMs >= wantMs && a.LogTimeMs < max(wantMs, a.NowMs-staleLogTimeMs)
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case a.Fenced:
+			return nil, nil, raftfault.Moving()
+		case a.Held:
+			a.LogTimeMs = min(a.LogTimeMs, a.HeldMs)
+		case isBehind && !s.isDown() && !slices.Contains(behind, s):
+			behind = append(behind, s)
 		}
-		a, s, err = readPartition(ctx, t.shards, topic, partition, read)
+		list = append(list, bus.PartitionTime{End: a.End, LogMs: a.LogTimeMs, ClockMs: a.NowMs})
 	}
-	if err == nil && s.store.Moves().HasFenced() && t.shards.isFenced(topic, partition) {
-		err = raftfault.Moving() // the time of this shard goes on, but the next record is appended in another one
+	return list, behind, nil
+}
+
+// tickKey is the key under which the callers of tickAll share an entry.
+type tickKey struct{}
+
+// tickAll proposes an empty entry in each shard, unless one is in flight, and waits for these entries. If one fails,
+// the log time of its shard stays where it is.
+func (t *Topics) tickAll(ctx context.Context, shards []*shard) error {
+	var pending []<-chan struct{}
+	for _, s := range shards {
+		pending = append(pending, s.contents.Watch(tickKey{}, func(ctx context.Context) error {
+			_, err := t.follow.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick)
+			return err
+		}))
 	}
-	if a.Held {
-		a.LogTimeMs = min(a.LogTimeMs, a.HeldMs)
+	for _, done := range pending {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return fmt.Errorf("move log time forward: %w", raftfault.NoQuorum(ctx.Err()))
+		}
 	}
-	return bus.PartitionTime{End: a.End, LogMs: a.LogTimeMs, ClockMs: a.NowMs}, err
+	return nil
 }

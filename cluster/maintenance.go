@@ -213,9 +213,7 @@ func (m *maintenance) expire(ctx context.Context) {
 	for range tick.Every(ctx, expireEvery) {
 		for _, s := range m.shards.here() {
 			s.clock.CatchUp()
-			if s.leads() {
-				s.clock.Follow(s.store.LogTimeMs())
-			}
+			s.clock.Follow(s.store.LogTimeMs()) // a follower's clock tells queries when to ask for the log time
 			if at := s.store.NextExpiryMs(); !s.leads() || at == 0 || at > s.clock.NowMs() {
 				continue
 			}

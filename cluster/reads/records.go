@@ -128,6 +128,8 @@ type Silent struct {
 	// Held says that the records from End on are withheld. HeldMs is then the append time of the first of them.
 	Held   bool
 	HeldMs int64
+	// Fenced says that the next record is appended in another shard, whose log time may be behind LogTimeMs.
+	Fenced bool
 }
 
 // In implements Read.
@@ -138,6 +140,7 @@ func (s Silence) In(r *Replica) (a Silent, err error) {
 	}
 	// Read log time before the end of the partition, because later appends have a later time.
 	a.LogTimeMs, a.NowMs = r.Store.LogTimeMs(), r.Clock.NowMs()
+	a.Fenced = r.Store.Moves().State(s.ID) == state.Fenced
 	next, last, any := p.Tail()
 	a.End = next
 	if any {
