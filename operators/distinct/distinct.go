@@ -92,3 +92,6 @@ func (d *Distinct) Restore(e dataflow.StateEntry) error {
 	}
 	return d.rows.Restore(e)
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (d *Distinct) NextWatermark() dataflow.Time { return d.rows.NextWatermark() }

@@ -190,13 +190,25 @@ func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bo
 	}
 }
 
-// isDue reports whether a row that has not been taken is before w.
-func (h *Rows) isDue(w dataflow.Time) bool {
-	if len(h.waiting) > 0 && h.waiting[0].next.t < w {
-		return true
+// firstTime returns the event time of the first row that has not been taken, MaxTime if there is none.
+func (h *Rows) firstTime() dataflow.Time {
+	t := dataflow.MaxTime
+	if len(h.waiting) > 0 {
+		t = h.waiting[0].next.t
 	}
-	first, found := h.disk.first()
-	return found && first.t < w
+	if first, found := h.disk.first(); found {
+		t = min(t, first.t)
+	}
+	return t
+}
+
+// isDue reports whether a row that has not been taken is before w.
+func (h *Rows) isDue(w dataflow.Time) bool { return h.firstTime() < w }
+
+// NextWatermark is as in dataflow.Waiter.
+func (h *Rows) NextWatermark() dataflow.Time {
+	h.gather()
+	return h.firstTime().Plus(1)
 }
 
 // take takes the first row, from memory or from disk. There must be one.

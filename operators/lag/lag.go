@@ -146,3 +146,6 @@ func (l *Lag) Restore(e dataflow.StateEntry) error {
 	l.RestoreKey(e)
 	return nil
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (l *Lag) NextWatermark() dataflow.Time { return l.rows.NextWatermark() }

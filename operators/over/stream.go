@@ -287,3 +287,12 @@ func (s *Stream) expire(before dataflow.Time) bool {
 	}
 	return due != nil
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (s *Stream) NextWatermark() dataflow.Time {
+	first := s.waiting.first(1, nil)
+	if first == nil {
+		return dataflow.MaxTime
+	}
+	return entry.ReadTime(first[0].member).Plus(s.aheadMs).Plus(1)
+}

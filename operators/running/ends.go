@@ -331,3 +331,17 @@ func (a *Aggregate) prepareLast() (more bool) {
 	}
 	return true
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (a *Aggregate) NextWatermark() dataflow.Time {
+	next := dataflow.MaxTime
+	if a.ttl == 0 {
+		return next
+	}
+	for o := range a.used {
+		if o.fresh.isDue(next) {
+			next = o.fresh.first
+		}
+	}
+	return min(next, a.timers.firstTime())
+}

@@ -115,3 +115,14 @@ func (q *timers) flush() {
 		}
 	}
 }
+
+// firstTime returns the time of the first timer, MaxTime if there is none.
+func (q *timers) firstTime() dataflow.Time {
+	switch {
+	case q.beginsInBlock(dataflow.MaxTime):
+		return entry.ReadTime(q.from)
+	case len(q.heap) > 0:
+		return q.heap[0].t
+	}
+	return dataflow.MaxTime
+}

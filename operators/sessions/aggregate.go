@@ -330,3 +330,13 @@ func (a *Aggregate) StateBytes() int64 { return a.Shown.Bytes() + a.totals().byt
 
 // ChangedBytes implements dataflow.Stateful.
 func (a *Aggregate) ChangedBytes() int64 { return a.Shown.ChangedBytes() + a.totals().written }
+
+// NextWatermark implements dataflow.Waiter.
+func (a *Aggregate) NextWatermark() dataflow.Time {
+	next := a.totals().due
+	if a.disk.hasTimers() {
+		first, _ := a.disk.firstTimer()
+		next = min(next, first.t)
+	}
+	return next
+}

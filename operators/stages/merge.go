@@ -130,3 +130,13 @@ func (m *Merge) fill(w dataflow.Time, limit int) {
 	}
 	m.out.Columns.Rows = m.out.Rows
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (m *Merge) NextWatermark() dataflow.Time {
+	if m.rows.Len() > 0 {
+		for member := range m.rows.Scan(nil, m.from) {
+			return entry.ReadTime(member).Plus(1)
+		}
+	}
+	return dataflow.MaxTime
+}

@@ -279,3 +279,15 @@ func (o *owner) emitted(r *closed) {
 	o.heads.Delete(r.group[:], r.name)
 	r.rows, r.tail = nil, nil
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (w *Windows) NextWatermark() dataflow.Time {
+	next := dataflow.MaxTime
+	if w.heads.Len() > 0 {
+		next = w.due
+	}
+	for o := range w.used {
+		next = min(next, o.due)
+	}
+	return next
+}

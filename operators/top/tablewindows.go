@@ -128,3 +128,11 @@ func (t *Table) purge(per []byte, most int) (work int) {
 	}
 	return min(work, most-1)
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (t *Table) NextWatermark() dataflow.Time {
+	if !t.rows.Windowed || t.open.Len() == 0 {
+		return dataflow.MaxTime
+	}
+	return t.due
+}

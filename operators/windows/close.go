@@ -188,3 +188,12 @@ func (a *Aggregate) closed(end dataflow.Time) {
 	a.progress.closed, a.progress.emitted = end, nil
 	a.progress.changed = len(a.open) > 0
 }
+
+// NextWatermark implements dataflow.Waiter.
+func (a *Aggregate) NextWatermark() dataflow.Time {
+	a.gather()
+	if end, ok := a.nextEnd(); ok {
+		return a.calendar.Begin(end)
+	}
+	return dataflow.MaxTime
+}
