@@ -157,7 +157,7 @@ torture: ## ROUNDS=50 of each fault of nodes, disks and networks; twice as many 
 .PHONY: oracle
 oracle: ## the oracle with 4000 seeds and CASES=100000 graphs, the simulation of transactions, and TPC-H at a larger scale
 	@failed=0; run() { env "$$@" $(LONG_RUN) || failed=1; }; \
-	run LEAT_ORACLE_CASES=4000 $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$'; \
+	run LEAT_ORACLE_CASES=4000 $(GO) test ./tests/oracle -run '^Test(Oracle|Tables|LogTime)$$'; \
 	run LEAT_ORACLE_CASES=4500 $(GO) test ./tests/oracle -run '^Test(Over|SQL)$$'; \
 	run LEAT_TRANSACTION_RUNS=20000 $(GO) test ./cluster/transactions -run Simulation; \
 	run LEAT_TPCH_SCALE=10 $(GO) test ./examples/tpch; \

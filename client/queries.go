@@ -86,6 +86,8 @@ type Query struct {
 		Holds     bool   `json:"holds"`
 		Idle      bool   `json:"idle"`
 		HeldBy    *Hold  `json:"held_by,omitempty"`
+		// FollowsLogTime means that the watermark moves without new records, as soon as a row waits for it.
+		FollowsLogTime bool `json:"follows_log_time,omitempty"`
 	} `json:"partitions"`
 	// CatchingUp is nil unless the query is over tables, and has yet to read a backlog and to write what follows from it.
 	CatchingUp *CatchUp `json:"catching_up"`

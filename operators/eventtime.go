@@ -15,7 +15,7 @@ const AppendTime = -1
 // The watermark W(p,o) of the row at offset o of partition p is the highest event time of p before o
 // minus the delay, or the idle marker that was set for p before o, if that is higher. A row without a
 // valid event time is a dead letter and does not move the watermark. Neither does one that is too far ahead of its
-// append time, see tooFarAhead.
+// append time, see tooFarAhead. With MaxDelay, W(p,o) is the row's own append time minus the delay.
 type EventTime struct {
 	c       EventTimeConfig
 	highest []dataflow.Time
@@ -32,12 +32,18 @@ type EventTimeConfig struct {
 	// Column has the event times. With AppendTime, Times of the batch has them already.
 	Column     int
 	Instants   codecs.Instants // how the values of the column are read
-	DelayMs    int64           // max_out_of_orderness + allowed_lateness
+	DelayMs    int64           // max_out_of_orderness or max_delay, plus allowed_lateness
 	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; 0 = no limit
 	// CapsAhead makes a row that is further ahead count as its append time plus MaxAheadMs, as in release 0.3.
 	CapsAhead  bool
 	Partitions int    // of all sources
 	Stamps     Stamps // of the rows of another query; nil for the records of a topic
+	// MaxDelay makes append times move the watermark in place of event times. Highest then returns an append time.
+	MaxDelay bool
+	// Appended says that the event times are the append times of a stream. No such row is late: one that is behind the
+	// idle marker of its partition counts as appended at that marker. That happens if the marker has come from another
+	// clock, as in a new partition whose shard is behind the others.
+	Appended bool
 }
 
 // NewEventTime returns an EventTime.
@@ -205,6 +211,11 @@ func (e *EventTime) readTimes(b *dataflow.Batch, out dataflow.Emitter) {
 			}
 			b.Times[row] = read
 		}
+		if e.c.MaxDelay {
+			moves, w = t, max(w, t.Minus(e.c.DelayMs))
+		} else if e.c.Appended {
+			b.Times[row] = max(t, e.marks[b.Source])
+		}
 		b.Watermarks[row] = w
 		if moves > highest {
 			highest = moves
@@ -218,7 +229,7 @@ func (e *EventTime) readTimes(b *dataflow.Batch, out dataflow.Emitter) {
 // processPlain does the work of Process for the first selected rows, as long as their event times are plausible
 // integers in milliseconds. It returns their number, and the highest event time after them.
 func (e *EventTime) processPlain(b *dataflow.Batch, highest dataflow.Time) (rows int, after dataflow.Time) {
-	if unit := e.c.Instants.Unit; e.c.Column == AppendTime || unit != codecs.UnstatedUnit || e.guided {
+	if e.c.Column == AppendTime || e.c.Appended || e.c.MaxDelay || e.c.Instants.Unit != codecs.UnstatedUnit || e.guided {
 		return 0, highest
 	}
 	column := &b.Columns.Cols[e.c.Column]

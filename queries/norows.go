@@ -29,13 +29,14 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == statePaused:
 		return new(monitor.PausedWait(name))
-	case held >= 0:
+	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()): // else the records decide on the advice
 		return &s.Waiting[held]
 	}
 	compiled, err := rr.planOf(ctx, q)
 	if err != nil {
 		return nil
 	}
+	names := plan.Names{Topics: rr.topics, Records: rr.topics}
 	p := &monitor.Progress{
 		Subject: monitor.SubjectOf(q), Plan: compiled, Completed: s.State == stateCompleted, Rows: s.Rows,
 		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: rr.clock.Now(),
@@ -43,6 +44,7 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 		Draining:     s.draining,
 		ShowsOpen:    hasWindows(q) && s.StateBytes <= maxOpenBytes,
 		Transaction:  rr.env.awaitedTransaction(q, &s).wait(),
+		Remedy:       func() string { return names.WaitRemedy(ctx, compiled) },
 		FirstFailure: func() string { return rr.firstFailure(q) },
 		Writer: func(writer string) (monitor.Wait, bool) {
 			if w := rr.WhyNoRows(ctx, writer); w != nil {
@@ -55,7 +57,7 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 		p.DueMs = s.Now.DueMs
 	}
 	if s.Rows.Out == 0 {
-		gaps := plan.Names{Topics: rr.topics, Records: rr.topics}.TableGaps(ctx, compiled)
+		gaps := names.TableGaps(ctx, compiled)
 		if at := slices.IndexFunc(gaps, func(g sample.TableGap) bool { return g.DropsAll }); at >= 0 {
 			p.Gap = &gaps[at]
 		}

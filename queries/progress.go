@@ -139,7 +139,7 @@ func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Che
 			if s.Lag, s.HeldBy = r.lag(topic, s.Partition, p); ages && s.Lag > 0 {
 				s.LagMs = r.age(topic, s.Partition, p.Offset)
 			}
-			s.guided = p.Guided
+			s.guided, s.FollowsLogTime = p.Guided, saved.Sources[i].LogTime
 			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0 && s.HeldBy == nil
 			watermark := p.Watermark(sources[i].WatermarkDelay())
 			w := int64(watermark)

@@ -133,6 +133,9 @@ func (r *redefiner) declare(
 	if next.NeedsAfter05() && r.compiler.releases.beside05(ctx) {
 		return present, nil, errRecordsBeside05()
 	}
+	if err := r.compiler.releases.checkBeside06(ctx, next.Lack06()); err != nil {
+		return present, nil, err
+	}
 	next, err = r.compiler.tables.Prepare(ctx, r.compiler.presentNames(ctx), next, change.Replace)
 	return present, next, err
 }

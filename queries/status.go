@@ -116,6 +116,8 @@ type PartitionStatus struct {
 	Watermark *int64 `json:"watermark"` // null before the first event time
 	Holds     bool   `json:"holds"`
 	Idle      bool   `json:"idle"`
+	// FollowsLogTime means that the watermark moves without new records, as soon as a row waits for it.
+	FollowsLogTime bool `json:"follows_log_time,omitempty"`
 	// HeldBy is the open transaction that withholds further records. Lag does not count these.
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
 

@@ -286,6 +286,8 @@ func drawQuery(w io.Writer, q *client.Query) error {
 			watermark = instant(*p.Watermark)
 		}
 		switch {
+		case p.FollowsLogTime && p.Lag == 0 && p.HeldBy == nil:
+			holds = "log time"
 		case p.Holds:
 			holds = "yes"
 		case p.Idle:

@@ -3,16 +3,51 @@ package engine
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
-// timeSource is a source of a query as far as now() is concerned.
+const (
+	// The time between two questions while rows wait. The upper limit is for clocks that jump.
+	minTimeCheck = 50 * time.Millisecond
+	maxTimeCheck = 5 * time.Second
+	// timeAnswered is how long the sources have to answer, and the pause after they have failed to.
+	timeAnswered = time.Second
+)
+
+// askSources calls ask with a timeout. A source that cannot answer at present is no error: it holds the time back.
+func askSources(ctx context.Context, ask func(context.Context) error) (answered bool, err error) {
+	asking, stop := context.WithTimeout(ctx, timeAnswered)
+	defer stop()
+	switch err = ask(asking); {
+	case ctx.Err() != nil:
+		return false, context.Cause(ctx)
+	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
+		// The job notices by itself if a topic of its own is gone. One that a writer has lost only holds the time back.
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// nextTimeCheck returns how long to wait before asking again for the time due. clock is completeness.clock.
+func nextTimeCheck(due, clock dataflow.Time) time.Duration {
+	switch {
+	case clock > due.Plus(timeAnswered.Milliseconds()): // a source holds the time back
+		return timeAnswered / 4
+	case due > clock.Plus(maxTimeCheck.Milliseconds()):
+		return maxTimeCheck
+	}
+	return max(minTimeCheck, time.Duration(due-clock)*time.Millisecond)
+}
+
+// timeSource is a source of a query as far as now() and the log time are concerned.
 type timeSource interface {
 	// completeUpTo says up to which time a query has all changes of the source if it has read its partitions up to the
 	// given positions. If the source has to do something to learn that, it need not do it before its clock has reached
@@ -29,6 +64,11 @@ type completeness struct {
 // and returns the completeness of two sources together.
 func (c completeness) and(other completeness) completeness {
 	return completeness{min(c.time, other.time), min(c.clock, other.clock)}
+}
+
+// minus moves both times back.
+func (c completeness) minus(ms int64) completeness {
+	return completeness{c.time.Minus(ms), c.clock.Minus(ms)}
 }
 
 // timeSources are the sources of a query, in the order of its plan.
@@ -94,9 +134,9 @@ func (t *topicTime) completeUpTo(
 	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
 ) (completeness, error) {
 	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
-	times, err := t.topics.LogTimes(ctx, t.topic, int64(wanted))
+	times, err := t.logTimes(ctx, wanted)
 	if err != nil {
-		return all, fmt.Errorf("ask for the log time of topic %q: %w", t.topic, err)
+		return all, err
 	}
 	if len(times) < len(at) || len(times) > len(at) && !t.bounded {
 		all.time = dataflow.MinTime // the job is about to find the new partitions, or that the topic has been replaced
@@ -111,6 +151,14 @@ func (t *topicTime) completeUpTo(
 		all = all.and(one)
 	}
 	return all, nil
+}
+
+func (t *topicTime) logTimes(ctx context.Context, wanted dataflow.Time) ([]bus.PartitionTime, error) {
+	times, err := t.topics.LogTimes(ctx, t.topic, int64(wanted))
+	if err != nil {
+		return nil, fmt.Errorf("ask for the log time of topic %q: %w", t.topic, err)
+	}
+	return times, nil
 }
 
 // appendTime returns the append time of the first record from an offset on, MinTime if it is unknown.
@@ -144,6 +192,8 @@ type queryTime struct {
 	writer  *spec.Writer
 	open    func([]plan.Source) timeSources
 	sources timeSources // of the writer; nil before the first question
+
+	ofWatermark bool // the times are watermarks of the results, and not values of now()
 
 	cutClock func() (ms int64) // see cuts.clockOf
 	reached  dataflow.Time
@@ -181,10 +231,13 @@ func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (complet
 	switch {
 	case err != nil:
 		return completeness{}, err
-	case f.Completed:
+	case f.Completed && !q.ofWatermark:
 		return q.results.completeUpTo(ctx, []checkpoint.Position{{Finished: true}}, wanted)
 	case q.sources == nil:
 		q.sources = q.open(sources)
+	}
+	if q.ofWatermark {
+		return q.watermarkAt(ctx, &f, wanted)
 	}
 	c, err := q.sources.completeUpTo(ctx, f.Read, wanted)
 	c.time = min(c.time, f.TimeLimit)

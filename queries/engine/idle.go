@@ -20,8 +20,8 @@ import (
 // are idle, the markers have the highest watermark of any partition, so that it does not matter in which order they
 // became idle. Only silence moves the watermark beyond that.
 //
-// So results depend only on the logs and the markers. Without "idle_timeout" there are no
-// markers, and no clock is read.
+// So results depend only on the logs and the markers. Without "idle_timeout", no marker makes a row late; see
+// logtime.go and upstream.go.
 
 // neverQuiet is an offset that no reader can reach.
 const neverQuiet log.Offset = -1

@@ -100,6 +100,7 @@ type Job struct {
 	// Deciding when the operators emit.
 	watermarks watermarks
 	idle       idleDetector
+	logTime    logTimeFollower
 	following  following
 	upstream   upstream
 	readers    readers
@@ -225,9 +226,15 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return err
 		}
 		sources, err := j.pick()
+		if err != nil {
+			return err
+		}
+		moved, err := j.followLogTime(ctx)
 		switch {
 		case err != nil:
 			return err
+		case moved && len(sources) == 0:
+			err = j.watermarks.advanceAll(ctx)
 		case len(sources) > 0:
 			err = j.step(ctx, sources)
 		case j.watermarks.hasPostponed():

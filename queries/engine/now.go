@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/internal/fault"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
@@ -21,14 +20,6 @@ import (
 //
 //  1. Time never decreases, and moves only to a time that all sources have confirmed.
 //  2. Settled is not after Time. It moves only when the operators hold back no changes.
-
-const (
-	// The time between two questions while rows wait. The upper limit is for clocks that jump.
-	minTimeCheck = 50 * time.Millisecond
-	maxTimeCheck = 5 * time.Second
-	// timeAnswered is how long the sources have to answer, and the pause after they have failed to.
-	timeAnswered = time.Second
-)
 
 // timeEnv is what a timeKeeper needs from its job.
 type timeEnv struct {
@@ -61,18 +52,14 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 // ask moves the time to where all sources are complete, and returns the estimate of their clocks; MinTime if a source
 // has not answered.
 func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
-	asking, stop := context.WithTimeout(ctx, timeAnswered)
-	defer stop()
-	all, err := k.env.sources.completeUpTo(asking, k.env.positions(), wanted)
-	switch {
-	case ctx.Err() != nil:
-		return 0, context.Cause(ctx)
-	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
-		// The job notices by itself if a topic of its own is gone. One that a writer has lost only holds the time back.
+	var all completeness
+	answered, err := askSources(ctx, func(ctx context.Context) (err error) {
+		all, err = k.env.sources.completeUpTo(ctx, k.env.positions(), wanted)
+		return err
+	})
+	if !answered {
 		k.paused = k.env.clock.Now().Add(timeAnswered)
-		return dataflow.MinTime, nil
-	case err != nil:
-		return 0, err
+		return dataflow.MinTime, err
 	}
 	k.Time, k.paused = max(k.Time, all.time), time.Time{}
 	return all.clock, nil
@@ -137,10 +124,8 @@ func (k *timeKeeper) await(ctx context.Context) (isDue bool, err error) {
 		return true, err
 	case clock == dataflow.MinTime:
 		k.wait = timeAnswered
-	case clock > due.Plus(timeAnswered.Milliseconds()): // a source holds the time back
-		k.wait = timeAnswered / 4
 	default:
-		k.wait = max(minTimeCheck, time.Duration(min(int64(due-clock), maxTimeCheck.Milliseconds()))*time.Millisecond)
+		k.wait = nextTimeCheck(due, clock)
 	}
 	return false, err
 }

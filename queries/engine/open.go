@@ -95,6 +95,9 @@ func (j *Job) build(ctx context.Context) error {
 		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
 	}
 	j.upstream = j.following.newUpstream(j.flow.sources, &j.store.saved)
+	if !j.transient {
+		j.logTime = newLogTimeFollower(&j.flow, timeSourceEnv{topics: j.topics, writers: j.writers})
+	}
 	steps := j.flow.graph.Steps()
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(steps))}
 	if j.plan.IsOnce() {

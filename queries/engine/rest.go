@@ -24,6 +24,10 @@ func (j *Job) rest(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	logTime, err := j.logTimeProgress()
+	if err != nil {
+		return err
+	}
 	markers, err := j.newMarkers(ctx)
 	switch {
 	case err != nil:
@@ -31,7 +35,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
 		j.stateLog.rewriting, j.keyed.owesCommit(), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
-		j.catchUp.endedAfter(&j.store.saved):
+		j.catchUp.endedAfter(&j.store.saved), logTime.Follows && logTime != j.store.saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.owesCommit():
 		return j.quiet.endEpoch(ctx)
@@ -96,6 +100,8 @@ func (j *Job) wait(ctx context.Context) error {
 	case <-check:
 		stop()
 	case <-j.idle.timer():
+		stop()
+	case <-j.logTime.timer():
 		stop()
 	case <-j.upstream.timer():
 		stop()

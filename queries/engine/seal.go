@@ -69,6 +69,9 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	if next.Now, err = j.time.progress(); err != nil {
 		return next, err
 	}
+	if next.LogTime, err = j.logTimeProgress(); err != nil {
+		return next, err
+	}
 	next.Advanced = nil
 	if j.watermarks.advanced != dataflow.MinTime {
 		next.Advanced = new(int64(j.watermarks.advanced))
@@ -86,6 +89,10 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	j.measured = now
 	if err := j.flow.sources.record(&next, j.topics, j.holdsOutput()); err != nil {
 		return next, err
+	}
+	waits, _ := j.plan.Waits()
+	for i := range next.Sources {
+		next.Sources[i].LogTime = waits && j.plan.Sources[i].FollowsLogTime()
 	}
 	j.rounds.describe(&next)
 	if r := next.Rows; r.In != r.Used+r.Filtered+r.Late+r.DeadLettered {

@@ -21,9 +21,13 @@ type sources struct {
 func newSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Checkpoint) *sources {
 	s := &sources{times: times, partitions: partitionsOf(saved)}
 	for i := range saved.Sources {
+		idleMs := p.Sources[i].IdleTimeout
+		if p.FollowsLogTime() { // the log knows what a timeout could only guess
+			idleMs = 0
+		}
 		for number, progress := range saved.Sources[i].Partitions {
 			s.add(&partitionReader{
-				topic: p.Sources[i].Topic, partition: int32(number), idleMs: p.Sources[i].IdleTimeout,
+				topic: p.Sources[i].Topic, partition: int32(number), idleMs: idleMs,
 				quietAt: neverQuiet, source: &p.Sources[i], input: i, headers: p.Sources[i].ReadsHeaders(),
 				keys: p.Sources[i].ReadsKeys(),
 			}, progress)
@@ -69,6 +73,17 @@ func (s *sources) lowest(apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i, r := range s.readers {
 		if !r.finished() && r.source.Apart == apart {
+			w = min(w, s.times[i].Watermark(i))
+		}
+	}
+	return w
+}
+
+// lowestByEvents is like watermark, without the partitions that the log time moves when a row needs it.
+func (s *sources) lowestByEvents() dataflow.Time {
+	w := dataflow.MaxTime
+	for i, r := range s.readers {
+		if !r.finished() && !r.source.Apart && !r.source.FollowsLogTime() {
 			w = min(w, s.times[i].Watermark(i))
 		}
 	}

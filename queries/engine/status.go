@@ -67,9 +67,9 @@ func (s *status) reportChange(change string) {
 
 // lull returns the lull of a job that has nothing to read.
 func (s *status) lull() activity.Lull {
-	w := s.idle.sources.watermark()
+	w := s.idle.sources.lowestByEvents()
 	waits, span := s.plan.Waits()
-	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.idle.silence.applies(s.idle) ||
+	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.idle.silence.applies(s.idle) || s.plan.FollowsLogTime() ||
 		s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
 		return activity.Lull{}
 	}
@@ -85,14 +85,14 @@ func (s *status) lull() activity.Lull {
 // hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
 // no idle timeout, is at least a window behind, and keeps results from being written.
 func (s *status) hold() (h activity.Hold) {
-	lowest, highest := s.idle.sources.watermark(), dataflow.MinTime
+	lowest, highest := s.idle.sources.lowestByEvents(), dataflow.MinTime
 	for i, r := range s.idle.sources.readers {
 		if r.source.Apart {
 			continue
 		}
 		w := s.idle.sources.times[i].Watermark(i)
 		highest = max(highest, w, s.idle.sources.times[i].Reached(i))
-		idle := r.idleMs > 0 && r.quietAt == r.next
+		idle := r.idleMs > 0 && r.quietAt == r.next || r.source.FollowsLogTime()
 		lacks := !r.ready && !r.withheld && !r.finished() // the status reports open transactions by itself
 		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
 			h = activity.Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs, Guided: r.guided}

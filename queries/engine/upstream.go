@@ -107,7 +107,8 @@ func (f *following) follows(source int) bool {
 	waits, _ := f.plan.Waits()
 	waits = waits || f.plan.Window != nil && !f.plan.Tables || f.readers.waitForWatermark()
 	from := &f.plan.Sources[source]
-	return f.writers != nil && (from.Writer != nil || waits && from.IdleTimeout == 0 && !from.Apart)
+	needsWriter := waits && from.IdleTimeout == 0 && !from.Apart && !from.FollowsLogTime()
+	return f.writers != nil && (from.Writer != nil || needsWriter)
 }
 
 // guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the

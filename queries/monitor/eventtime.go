@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -44,10 +45,15 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 			p.AddToSource(source.Topic, advice.Set("event_time_unit", "s"))}, true
 	case slowest.Transaction != nil:
 		w = *slowest.Transaction
+	case source.FollowsLogTime():
+		w = logTimeWait(source)
 	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
 		!slowest.Idle && slowest.Lag == 0 && highest.Minus(span) > slowest.Watermark:
 		w = holdWait(p.Subject, activity.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
 			IdleMs: source.IdleTimeout, Guided: slowest.Guided})
+		if p.needsRemedy(slowest) {
+			w.Advice = p.Remedy()
+		}
 	default:
 		w = p.needsNewerRecord(slowest, highest.Plus(span))
 	}
@@ -57,13 +63,33 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 	return w, true
 }
 
+// logTimeWait explains that rows need no further record to come out.
+func logTimeWait(source *plan.Source) Wait {
+	advice := "rows come by themselves when they are complete, because the watermark follows the clock"
+	if delay := source.WatermarkDelay(); delay > 0 {
+		advice += " at a distance of " + spec.FormatDuration(delay)
+	}
+	return Wait{noRowsWatermark, "rows wait for the end of their windows", advice}
+}
+
+// needsRemedy reports whether Progress.Remedy is the advice for a partition that holds the watermark. A query that has
+// written rows gets advice that keeps its state instead.
+func (p *Progress) needsRemedy(slowest *Partition) bool {
+	return p.Rows.Out == 0 && slowest.Source.IdleTimeout == 0 && slowest.Source.Writer == nil && !slowest.Guided
+}
+
 // slowest returns the partition that holds the watermark of the query, and the highest watermark of any partition. The
 // partition is nil if rows wait for none.
 func (p *Progress) slowest() (slowest *Partition, highest dataflow.Time) {
 	highest = dataflow.MinTime
+	var following *Partition
 	for i := range p.Partitions {
 		part := &p.Partitions[i]
 		if part.Source.Apart || part.Source.UntilEnd && part.Lag == 0 && part.Transaction == nil {
+			continue
+		}
+		if part.Source.FollowsLogTime() && part.Transaction == nil && part.LagMs < backlogMs {
+			following = part // its watermark moves as soon as a row needs that
 			continue
 		}
 		highest = max(highest, part.Watermark)
@@ -71,7 +97,7 @@ func (p *Progress) slowest() (slowest *Partition, highest dataflow.Time) {
 			slowest = part
 		}
 	}
-	return slowest, highest
+	return cmp.Or(slowest, following), highest
 }
 
 // needsNewerRecord explains that no record has passed the end of the open windows. All of their rows are written when
@@ -104,6 +130,8 @@ func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait 
 	case historic:
 		w.Advice = fmt.Sprintf(`produce a newer record; if none will come, add "until": "end" to %s with %s`,
 			where, p.Rebuild())
+	case p.needsRemedy(slowest) || slices.ContainsFunc(sources, hasMaxDelay):
+		w.Advice = p.Remedy()
 	case p.IsSQL:
 		w.Advice = "add a newer row; to let the clock move event time on, run " + p.Alter(idle, topics...)
 	default:

@@ -51,6 +51,8 @@ type Progress struct {
 	Transaction *Wait
 	// FirstFailure returns the reason of the first dead letter, or "".
 	FirstFailure func() string
+	// Remedy is plan.Names.WaitRemedy.
+	Remedy func() string
 	// Gap is set if no row has been written, and a table has no rows for the times of those that are joined to it.
 	Gap *sample.TableGap
 	// Writer explains why a query that this one reads has no new rows. ok is false if that is unknown.
@@ -84,6 +86,9 @@ func PausedWait(query string) Wait {
 
 // HoldsResults reports whether the wait keeps the query from writing results. That of a sink does not.
 func (w Wait) HoldsResults() bool { return w.Reason != waitSink }
+
+// IsForPartition reports whether a partition without new records is the reason.
+func (w Wait) IsForPartition() bool { return w.Reason == waitPartition }
 
 // NoRows explains why a query has no next row, and names the change that helps. Unlike a Report, it needs nothing from
 // the node that runs the query, and does not wait to see whether a condition lasts: a reader has asked.
@@ -264,6 +269,11 @@ func (p *Progress) late() Wait {
 			p.AddToSource(part.Source.Topic, advice.AheadOptions()...)}
 	}
 	topics := streams(p.Plan)
+	if slices.ContainsFunc(p.Plan.Sources, hasMaxDelay) {
+		name := p.OptionName("max_delay")
+		return Wait{noRowsLate, message + ", because they were stored later after their events than " + name + " allows",
+			showLate(p.Subject) + " shows how much longer " + name + " has to be; " + p.RunOnce()}
+	}
 	change := fmt.Sprintf(`set "max_out_of_orderness" in %s to at least that with %s`, p.Source(topics...), p.Rebuild())
 	if p.IsSQL {
 		change = "wait at least that long for them, as with " +
@@ -272,3 +282,5 @@ func (p *Progress) late() Wait {
 	return Wait{noRowsLate, message + ", because records with later event times were before them",
 		showLate(p.Subject) + " shows how far they are behind; " + change}
 }
+
+func hasMaxDelay(s plan.Source) bool { return s.MaxDelay > 0 }

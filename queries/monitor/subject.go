@@ -37,7 +37,7 @@ func idleOptions(hasTimeout bool) []advice.Option {
 	if hasTimeout {
 		return []advice.Option{advice.Set("idle_advance", true)}
 	}
-	return []advice.Option{advice.Set("idle_timeout", "5s"), advice.Set("idle_advance", true)}
+	return advice.IdleOptions()
 }
 
 // closeAll returns the statement that closes all windows over some topics, with its effect on other views.

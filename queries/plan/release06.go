@@ -2,5 +2,14 @@ package plan
 
 // Lack06 names a feature of the plan that release 0.6 does not have; "" if that release can run the plan.
 func (p *Plan) Lack06() string {
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		if s.MaxDelay > 0 {
+			return `"max_delay"`
+		}
+		if s.sqlTable != nil && s.sqlTable.Lack06() != "" {
+			return s.sqlTable.Lack06()
+		}
+	}
 	return ""
 }

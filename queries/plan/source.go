@@ -29,6 +29,7 @@ type Source struct {
 	UntilEnd          bool              // bounded run: it ends at the end that the partitions had when it began
 	EventTime         int               // column, or operators.AppendTime
 	Instants          codecs.Instants   // format of event times
+	MaxDelay          int64             // from an event to its append time; 0 = event times move the watermark
 	MaxOutOfOrderness int64
 	MaxAhead          int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
 	AllowedLateness   int64
@@ -55,6 +56,8 @@ type Source struct {
 	namesKey     bool                 // its "table" has a "key"
 	sinkDigits   int                  // the least precision with which a sink stores a decimal; 0 if none has a limit
 	readerDigits func() int           // the same for the sinks of the queries that read the results; may be nil
+	appended     bool                 // it is a stream whose event times are the append times of its topic
+	replaced     []string             // see spec.ReplacedByMaxDelay
 	hasLines     bool                 // its Format is a linerecord.Format
 	isStage      bool                 // it reads stages instead of a topic
 	isTable      bool                 // of either kind: keys and headers of records say which rows they replace or delete
@@ -94,16 +97,17 @@ func SourcesOf(q *Query) (list []Source) {
 func sourceOf(s *spec.Source) Source {
 	return Source{
 		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil,
-		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
+		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness, MaxDelay: s.MaxDelay,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
 		described: s.Described, byPrimaryKey: hasPrimaryKey(s),
-		namesKey: s.Table != nil && s.Table.Key != nil,
+		namesKey: s.Table != nil && s.Table.Key != nil, replaced: spec.ReplacedByMaxDelay(s.At),
 	}
 }
 
-// WatermarkDelay returns the distance from the highest event time to the watermark, in ms.
+// WatermarkDelay returns the distance from the highest event time to the watermark, in ms. With MaxDelay it is
+// the distance from the append time.
 func (s *Source) WatermarkDelay() int64 {
-	return int64(dataflow.Time(s.MaxOutOfOrderness).Plus(s.AllowedLateness))
+	return int64(dataflow.Time(max(s.MaxOutOfOrderness, s.MaxDelay)).Plus(s.AllowedLateness))
 }
 
 // node returns the step that reads the source.
@@ -128,7 +132,9 @@ func (s *Source) node(id string) planNode {
 	if s.IdleAdvance {
 		n.Detail["idle_advance"] = true
 	}
-	for name, ms := range map[string]int64{"idle_timeout_ms": s.IdleTimeout, "max_ahead_ms": s.MaxAhead} {
+	for name, ms := range map[string]int64{
+		"idle_timeout_ms": s.IdleTimeout, "max_ahead_ms": s.MaxAhead, "max_delay_ms": s.MaxDelay,
+	} {
 		if ms > 0 {
 			n.Detail[name] = ms
 		}
@@ -156,6 +162,9 @@ func (s *Source) timeText() string {
 	}
 	if s.Instants.Zone != nil {
 		text += ", time zone " + s.Instants.Zone.String()
+	}
+	if s.MaxDelay > 0 {
+		return text + ", appended within " + spec.FormatDuration(s.MaxDelay)
 	}
 	text += ", out of order by up to " + spec.FormatDuration(s.MaxOutOfOrderness)
 	if s.MaxAhead > 0 {

@@ -114,6 +114,7 @@ func (s *source) describe() Source {
 	for i := range d.Meta {
 		d.Meta[i].Field = l.at(d.Meta[i].Field)
 	}
+	d.appended = d.hasAppendTimes()
 	d.computed = map[int]string{}
 	for _, c := range s.computed {
 		d.computed[l.at(c.column)] = c.expr.String()
@@ -234,7 +235,7 @@ func (s *source) buildTimes(b *building, partitions int) {
 	}
 	c := operators.EventTimeConfig{
 		Column: from.EventTime, Instants: from.Instants, DelayMs: from.WatermarkDelay(), MaxAheadMs: from.MaxAhead,
-		Partitions: b.total, CapsAhead: b.stage.names.As03(),
+		Partitions: b.total, CapsAhead: b.stage.names.As03(), MaxDelay: from.MaxDelay > 0, Appended: from.appended,
 	}
 	times := operators.NewEventTime(c)
 	b.Times = append(b.Times, slices.Repeat([]*operators.EventTime{times}, partitions)...)

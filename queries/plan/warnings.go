@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"leat/queries/plan/advice"
 	"leat/queries/spec"
@@ -18,43 +19,34 @@ func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnin
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}
+	remedy := sync.OnceValue(func() string { return n.WaitRemedy(ctx, p) })
 	for _, s := range p.stages {
 		if s.Final {
 			warnings = append(warnings, b.warnings...)
 		}
 		if s.spec != nil {
-			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec, query))
+			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec))
 		}
 		if s.Final {
 			warnings = append(warnings, idleWarnings(p.query, query)...)
 		}
-		warnings = append(warnings, n.watermarkWarnings(ctx, s, query)...)
+		warnings = append(warnings, n.watermarkWarnings(ctx, s, query, remedy)...)
 	}
 	warnings = append(warnings, silenceWarnings(p.query)...)
 	if !n.PresentTypes {
 		warnings = append(warnings, n.NoticeMistakes(ctx, p)...)
 	}
 	if n.Records != nil && !n.PresentTypes {
-		warnings = append(warnings, p.MissingBeginnings(n.Topics, n.Records)...)
+		warnings = slices.Concat(warnings, p.MissingBeginnings(n.Topics, n.Records), n.delayWarnings(ctx, p))
 	}
 	return warnings
 }
 
 // sourceWarnings warns about sources of a stage whose rows may not come.
-func sourceWarnings(q *Query, query advice.Subject) (warnings spec.Warnings) {
+func sourceWarnings(q *Query) (warnings spec.Warnings) {
 	if w := q.Writer(); w != nil && w.Silent {
 		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
 			`give it "emit": "changes"`, w.Name))
-	}
-	member := `"right"`
-	if q.SQL != nil {
-		member = `"tables"`
-	}
-	for i := range q.Sources {
-		if s := &q.Sources[i]; s.Versioned && s.From == nil && !s.UntilEnd && s.IdleTimeout == 0 {
-			warnings = append(warnings, fmt.Sprintf("a left row waits until topic %q has a later record; %s", s.Topic,
-				idleRemedy(query, s.Topic, member)))
-		}
 	}
 	return warnings
 }

@@ -15,7 +15,7 @@ import (
 // WriterCheck knows the queries that write topics.
 type WriterCheck interface {
 	// Passes reports whether a reader need not wait for an empty partition, because it follows the query that writes it.
-	Passes(ctx context.Context, topic string, partition int32, byAppendTime bool) bool
+	Passes(ctx context.Context, topic string, partition int32) bool
 }
 
 // waits reports whether rows wait in a step until the watermark has passed them.
@@ -69,22 +69,27 @@ func (s *stage) joinSpan() int64 {
 }
 
 // watermarkWarnings warns about sources of a stage whose watermark would not move, or would move too far.
-func (n Names) watermarkWarnings(ctx context.Context, in *stage, query advice.Subject) (warnings spec.Warnings) {
+// remedy returns the result of WaitRemedy.
+func (n Names) watermarkWarnings(
+	ctx context.Context, in *stage, query advice.Subject, remedy func() string,
+) (warnings spec.Warnings) {
 	for i := range in.Sources {
 		s := &in.Sources[i]
-		if s.isStage || !in.sources[i].awaited {
+		if s.isStage || !in.sources[i].awaited || s.FollowsLogTime() {
 			continue
 		}
 		// An empty partition holds back every window, unless the query passes it.
 		var empty []string
 		for p := int32(0); p < s.topic.Partitions && !s.UntilEnd && s.IdleTimeout == 0; p++ {
 			if part, err := n.Topics.Partition(s.Topic, p); err == nil && int64(part.End()-part.First) == part.Hidden &&
-				(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p, s.EventTime < 0)) {
+				(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p)) {
 				empty = append(empty, fmt.Sprint(p))
 			}
 		}
 		if empty != nil {
-			warnings = append(warnings, in.emptyWarning(query, s.Topic, empty))
+			warnings = append(warnings, in.emptyWarning(s.Topic, empty)+"; "+remedy())
+		} else if in.sources[i].versioned && s.Writer == nil && !s.UntilEnd && s.IdleTimeout == 0 {
+			warnings = append(warnings, fmt.Sprintf("a left row waits until topic %q has a later record; %s", s.Topic, remedy()))
 		}
 		if s.MaxAhead > s.WatermarkDelay() && s.EventTime >= 0 {
 			ahead := spec.FormatDuration(s.MaxAhead)
@@ -98,7 +103,7 @@ func (n Names) watermarkWarnings(ctx context.Context, in *stage, query advice.Su
 }
 
 // emptyWarning describes the effect that some empty partitions of a topic have on a stage.
-func (s *stage) emptyWarning(query advice.Subject, topic string, partitions []string) string {
+func (s *stage) emptyWarning(topic string, partitions []string) string {
 	noun, some := "partition", "it has one"
 	if len(partitions) > 1 {
 		noun, some = "partitions", "each has one"
@@ -109,11 +114,6 @@ func (s *stage) emptyWarning(query advice.Subject, topic string, partitions []st
 	} else if s.Window == nil && s.rankedWindow() == nil && s.storesRows {
 		waits = "row is written"
 	}
-	return fmt.Sprintf("topic %q has no records in %s %s, so no %s until %s; %s", topic, noun,
-		strings.Join(partitions, ", "), waits, some, idleRemedy(query, topic, query.Source(topic)))
-}
-
-// idleRemedy says how to limit the wait for the records of a topic. source is the part of a spec that reads it.
-func idleRemedy(query advice.Subject, topic, source string) string {
-	return query.OnTable(topic, advice.Set("idle_timeout", "5s"), `"idle_timeout" in `+source) + " limits the wait"
+	return fmt.Sprintf("topic %q has no records in %s %s, so no %s until %s", topic, noun,
+		strings.Join(partitions, ", "), waits, some)
 }

@@ -85,9 +85,31 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 	if s.IdleAdvance = p.Flag(advance); s.IdleAdvance && n.Member("idle_timeout") == nil {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
 	}
+	s.MaxDelay = p.maxDelay(n)
 	p.formatOf(n, s)
 	s.Envelope = p.envelope(n)
 	p.describeTopic(s)
+}
+
+// ReplacedByMaxDelay returns the members of a source that cannot be combined with "max_delay".
+func ReplacedByMaxDelay(source *Node) []string {
+	all := []string{"max_out_of_orderness", "idle_timeout", "idle_advance", "max_ahead"}
+	return slices.DeleteFunc(all, func(name string) bool { return source.Member(name) == nil })
+}
+
+// maxDelay reads the member "max_delay" of a source.
+func (p *parser) maxDelay(source *Node) (ms int64) {
+	m := source.Member("max_delay")
+	if m == nil {
+		return 0
+	}
+	if source.Member("event_time") == nil {
+		p.Invalid(m, `"max_delay" needs "event_time"; without both, rows have their append time and are never late`)
+	}
+	for _, name := range ReplacedByMaxDelay(source) {
+		p.Invalid(source.Member(name), `%q cannot be combined with "max_delay", which replaces it: remove %[1]q`, name)
+	}
+	return p.positive(m, `"max_delay" is at least 1ms, because it takes time to store a record`)
 }
 
 // Instants reads the format of event times.

@@ -83,6 +83,7 @@ type Source struct {
 	Steps             map[string]any     // by member: what Step.Read has returned
 	EventTime         *Field             // nil = append time
 	Instants          codecs.Instants    // how event times are written
+	MaxDelay          int64              // ms from an event to its append time; 0 = event times move the watermark
 	MaxAhead          int64              // ms; 0 = any distance
 	MaxOutOfOrderness int64              // ms
 	IdleTimeout       int64              // ms; 0 = there is none

@@ -134,8 +134,7 @@ func (p *parser) ofTables() {
 
 // checkTable refuses the members that a topic cannot have if it is a table.
 func (p *parser) checkTable(s *Source) {
-	p.refuse(s.At, `for a table: a row counts until it is replaced or deleted`, "event_time", "event_time_unit",
-		"max_out_of_orderness", "max_ahead", "idle_advance")
+	p.refuse(s.At, `for a table: a row counts until it is replaced or deleted`, timeMembers...)
 	if start := s.At.Member("start"); start != nil && s.Start.Kind != StartEarliest {
 		p.Invalid(start, `a table is read from its first record on: rows that have not changed since would be missing`)
 	}

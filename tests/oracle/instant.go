@@ -118,10 +118,7 @@ func inZone(local int64, name string) int64 {
 // moves returns the event time that counts for the watermark of partition p when a row with event time t arrives;
 // ok is false if none does. A row that is too far ahead counts only if the partition has had no other rows for as long.
 func (e *evaluation) moves(p int, t, appendMs int64) (counts int64, ok bool) {
-	of := e.q.EventTime
-	if j := e.c.right(p); j != nil {
-		of = j.EventTime
-	}
+	of := e.timeExpr(p)
 	if e.q.Ahead == 0 || of == nil || t <= appendMs+e.q.Ahead {
 		delete(e.aheadSince, p)
 		return t, true

@@ -442,7 +442,9 @@ func (q *Query) sourceJSON(topic string, start Start, until bool, where *Expr, u
 	if eventTime != nil {
 		source = append(source, `"event_time":`+quote(eventTime.operand())+q.timeMembers())
 	}
-	if outOfOrder > 0 {
+	if q.MaxDelay && eventTime != nil {
+		source = append(source, `"max_delay":`+duration(outOfOrder))
+	} else if outOfOrder > 0 {
 		source = append(source, `"max_out_of_orderness":`+duration(outOfOrder))
 	}
 	if idle > 0 {

@@ -158,24 +158,6 @@ type entry struct {
 	gap       int64 // gap of session windows; 0 = other windows
 }
 
-// watermark returns the watermark of partition p before offset. highest is the highest event time of the rows before
-// it, nil if there are none.
-func (e *evaluation) watermark(p int, highest *int64, offset int, marks []Mark) (w int64, moved bool) {
-	outOfOrder := e.q.OutOfOrder
-	if j := e.c.right(p); j != nil {
-		outOfOrder = j.OutOfOrder
-	}
-	if highest != nil {
-		w, moved = *highest-outOfOrder-e.q.Lateness, true
-	}
-	for _, m := range marks {
-		if m.Offset <= offset && (!moved || m.Watermark > w) {
-			w, moved = m.Watermark, true
-		}
-	}
-	return w, moved
-}
-
 const lateRow = `{"topic":%s,"partition":%d,"offset":%d,"event_time":%d,"watermark":%d,"window_start":%d,"window_end":%d,"value_b64":"%s"}`
 
 // partition processes the records of partition p and returns the watermark after the last one.
@@ -247,9 +229,9 @@ func (e *evaluation) row(p, offset, element int, highest *int64, marks []Mark, a
 		dead("event_time")
 		return highest
 	}
-	w, moved := e.watermark(p, highest, offset, marks)
-	if moves, ok := e.moves(p, t, appendMs); ok && (highest == nil || moves > *highest) {
-		highest = &moves
+	w, moved, highest := e.judgedBy(p, offset, highest, marks, t, appendMs)
+	if moved && e.timeExpr(p) == nil { // no row is late by its append time
+		t = max(t, w)
 	}
 	late := func(start, end int64) {
 		_, topic, number := e.c.place(p)

@@ -18,6 +18,7 @@ type Query struct {
 	Times         Times   // format of event times, on both sides of a join
 	Ahead         int64   // ms by which a row may move the watermark past its append time; 0 = no limit
 	OutOfOrder    int64   // ms
+	MaxDelay      bool    // OutOfOrder is the "max_delay" of each source that has an event time
 	Lateness      int64   // ms
 	Changes       bool    // emit "changes"
 	ChangesEvery  int64   // ms; 0 = with each epoch
@@ -94,10 +95,7 @@ func (s Start) offset(p int, log []Record) int {
 // eventTime returns the event time of a record. ok is false if it is missing, null, of the wrong type, a fraction or
 // out of range.
 func (e *evaluation) eventTime(p int, record value, appendMs int64) (ms int64, ok bool) {
-	of := e.q.EventTime
-	if j := e.c.right(p); j != nil {
-		of = j.EventTime
-	}
+	of := e.timeExpr(p)
 	if of == nil {
 		return appendMs, true
 	}

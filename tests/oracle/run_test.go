@@ -91,6 +91,8 @@ type caseRun struct {
 	plan *plan.Plan
 	held *fakebus.Values
 
+	inLogTime bool // it is part of a logTimeRun
+
 	started    atomic.Int64 // jobs
 	keyed      keyedRun
 	recomputed recomputations
@@ -121,7 +123,8 @@ func (e *caseRun) release(c *Case) {
 	}
 }
 
-func runEngine(ctx context.Context, c *Case, s *schedule) (*observed, error) {
+// newCaseRun creates the topics of a case, and compiles its query.
+func newCaseRun(ctx context.Context, c *Case, s *schedule) (*caseRun, error) {
 	e := &caseRun{Bus: fakebus.New(), c: c, s: s, at: make([]log.Offset, len(c.Logs)), caught: func() {}, held: &fakebus.Values{}}
 	e.hold(c)
 	for i := range e.at {
@@ -151,6 +154,15 @@ func runEngine(ctx context.Context, c *Case, s *schedule) (*observed, error) {
 	e.plan = plan
 	s.favourDeferral(plan)
 	register()
+	return e, nil
+}
+
+func runEngine(ctx context.Context, c *Case, s *schedule) (*observed, error) {
+	e, err := newCaseRun(ctx, c, s)
+	if err != nil {
+		return nil, err
+	}
+	q := c.Query
 	e.marks = watchMarks(e.Bus, c)
 	feed := e.newFeed()
 	part := 1.0
@@ -292,9 +304,7 @@ func (e *caseRun) run(ctx context.Context, feed *feeding) error {
 		case ended:
 			feeder.Wait()
 			return feedErr
-		case errors.Is(err, fakebus.ErrKilled):
-		case fault.KindOf(err) == fault.Timeout, fault.KindOf(err) == fault.Unavailable, fault.KindOf(err) == fault.Conflict:
-		default:
+		case !isInterruption(err):
 			return err
 		}
 		if err := e.grow(); err != nil {
@@ -302,6 +312,12 @@ func (e *caseRun) run(ctx context.Context, feed *feeding) error {
 		}
 	}
 	return errors.New("60 jobs did not finish the query")
+}
+
+// isInterruption reports whether another job has to continue after an error.
+func isInterruption(err error) bool {
+	kind := fault.KindOf(err)
+	return errors.Is(err, fakebus.ErrKilled) || kind == fault.Timeout || kind == fault.Unavailable || kind == fault.Conflict
 }
 
 // jobs runs one job, or two that fight for the query. It returns nil if one of them
@@ -336,6 +352,9 @@ func (e *caseRun) job(n int) *engine.Job {
 	}
 	if e.c.Seed%4 > 0 { // the others run as in a cluster that is being upgraded
 		c.Moments = &moments.Finder{Log: e.Bus, Topics: e, Docs: e}
+	}
+	if e.inLogTime {
+		c.Clock = bubbleClock{}
 	}
 	e.configureKeyed(&c, n)
 	return engine.NewJob(c)

@@ -19,9 +19,10 @@ func (n *node) warnings() string {
 	return strings.Join(status.Warnings, "\n") + status.Error
 }
 
-// TestWarningsAboutViewsHaveStatements runs the statement that a warning names, which has to remove its cause.
-func TestWarningsAboutViewsHaveStatements(t *testing.T) {
-	t.Parallel()
+// warningCase is a script with a warning, in which the pattern advice finds a statement.
+type warningCase struct{ record, script, advice, check, want string }
+
+func warningCases() []warningCase {
 	const (
 		timed   = `CREATE TABLE s (at timestamptz) WITH (event_time = 'at'%s); `
 		windows = `CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM tumble(s, at, '1 minute') GROUP BY window_start`
@@ -31,12 +32,15 @@ func TestWarningsAboutViewsHaveStatements(t *testing.T) {
 		changes = `CREATE TABLE s (%s) WITH (envelope = 'debezium'); ` + whole
 	)
 	plain := fmt.Sprintf(timed, "") + windows
-	for _, c := range []struct{ record, script, advice, check, want string }{
-		{"", plain, `(ALTER TABLE s SET \(idle_timeout.*?\)) limits`, "", ""},
+	return []warningCase{
+		{"", plain, `live records, run (ALTER TABLE s SET \(max_delay.*?\));`, "", ""},
+		{"", fmt.Sprintf(timed, ", max_out_of_orderness = '1m'") + windows,
+			`run (ALTER TABLE s RESET \(max_out_of_orderness\), SET \(max_delay = '1m'\));`, "", ""},
 		{"", fmt.Sprintf(timed, ", max_ahead = '1h'") + windows, `(ALTER TABLE s SET \(max_out.*?\)) prevents`, "", ""},
-		{"", fmt.Sprintf(timed, "") + `CREATE TABLE r (at timestamptz PRIMARY KEY);
+		{"", fmt.Sprintf(timed, ", max_delay = '5s'") + `CREATE TABLE r (at timestamptz PRIMARY KEY) WITH (event_time = 'at');
+			INSERT INTO r VALUES ('epoch');
 			CREATE MATERIALIZED VIEW m AS SELECT s.at FROM s JOIN as_of(r, s.at) r ON r.at = s.at`,
-			`later record; (ALTER TABLE r .*?\)) limits`, "", ""},
+			`later record; run (ALTER TABLE r .*?\))`, "", ""},
 		{`{"at":1709647620}`, plain, `seconds: (ALTER .*\)) reads`, `SELECT at::date::text FROM s`, "2024-03-05"},
 		{`{"at":20240305}`, plain, `run (ALTER .*), and use at_utc`, day, "2024-03-05"},
 		{`{"at":45356}`, plain, `run (ALTER .*), and use at_utc`, day, "2024-03-05"},
@@ -55,7 +59,13 @@ func TestWarningsAboutViewsHaveStatements(t *testing.T) {
 		{`{"v":0.5}`, whole, `to keep them, run (CREATE TABLE .*\))`, `SELECT min(v) FROM m`, "0.12345678901234567891"},
 		{`{"v":0.5}`, `CREATE TABLE s (); ` + whole, `to keep them, run (.* numeric\)?)`, `SELECT min(v) FROM m`,
 			"0.12345678901234567891"},
-	} {
+	}
+}
+
+// TestWarningsAboutViewsHaveStatements runs the statement that a warning names, which has to remove its cause.
+func TestWarningsAboutViewsHaveStatements(t *testing.T) {
+	t.Parallel()
+	for _, c := range warningCases() {
 		synctest.Test(t, func(t *testing.T) {
 			n := start(t, Limits{})
 			if err := n.bus.CreateTopic("s", 1); err != nil {

@@ -23,9 +23,9 @@ func TestEmptyViewsGetAdviceThatWorks(t *testing.T) {
 		{"old rows", table + `INSERT INTO s VALUES ('1999-01-05 09:10Z');` + windows,
 			"rows wait for event time to pass", "ALTER TABLE s SET (until = 'end')"},
 		{"new rows", table + `INSERT INTO s VALUES (now());` + windows,
-			"rows wait for event time to pass", "ALTER TABLE s SET (idle_timeout = '5s', idle_advance = true)"},
+			"rows wait for event time to pass", "ALTER TABLE s SET (max_delay = '5s')"},
 		{"through a view", table + `INSERT INTO s VALUES (now());` + strings.Replace(windows, " m ", " w ", 1) +
-			`; CREATE MATERIALIZED VIEW m AS TABLE w`, `it reads query "w"`, "ALTER TABLE s SET (idle_timeout"},
+			`; CREATE MATERIALIZED VIEW m AS TABLE w`, `it reads query "w"`, "ALTER TABLE s SET (max_delay"},
 		{"empty partition", `CREATE TABLE s (at timestamptz) WITH (event_time = 'at', partitions = 2);
 			INSERT INTO s VALUES ('1999-01-05 09:10Z'), ('1999-01-05 09:20Z');` + windows,
 			"has no records with an event time", "ALTER TABLE s SET (idle_timeout = '5s')"},
@@ -89,4 +89,28 @@ func TestAdviceDeclaresATopic(t *testing.T) {
 	n.want(monitor.SubjectOf(q).Alter([]advice.Option{advice.Set("until", "end")}, "in"), "CREATE TABLE…")
 	n.produce("in", nil, `{"v": 2}`)
 	n.want(`TABLE m`, "1")
+}
+
+// TestViewsFollowLogTime: a window over empty partitions closes with the clock, unless producers can set its times.
+func TestViewsFollowLogTime(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ column, options, rows string }{
+		{"GENERATED ALWAYS AS (record_append_time())", "", "1"},
+		{"GENERATED ALWAYS AS (record_append_time() - v * INTERVAL '1 second')", "", "0"},
+		{"GENERATED ALWAYS AS (record_time())", "", "0"},
+		{"GENERATED ALWAYS AS (record_time())", ", max_delay = '5s'", "1"},
+		{"DEFAULT now()", ", max_delay = '5s'", "1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := start(t, Limits{})
+			n.bus.SetTime(time.Now().UnixMilli())
+			n.want(`CREATE TABLE s (v int, at timestamptz `+c.column+`) WITH (event_time = 'at', partitions = 8`+c.options+`);
+				INSERT INTO s (v) VALUES (1);
+				CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM tumble(s, at, '1 minute') GROUP BY window_start`, "CREATE…")
+			n.want(`SELECT count(*) FROM m`, "0…")
+			n.bus.Pass(65_000)
+			time.Sleep(10 * time.Second) // of the bubble
+			n.want(`SELECT count(*) FROM m`, c.rows+"…")
+		})
+	}
 }

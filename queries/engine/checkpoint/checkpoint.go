@@ -68,6 +68,8 @@ type Checkpoint struct {
 	OldestSession *int64 `json:"oldest_session,omitempty"`
 	// Now is absent if the query does not use now().
 	Now *NowProgress `json:"now,omitempty"`
+	// LogTime is absent unless another query reads the results, and their watermark follows the log time.
+	LogTime LogTimeProgress `json:"log_time,omitzero"`
 	// Steps has the progress of the plan's steps at MeasuredMs, by their names in the plan.
 	Steps      map[string]StepProgress `json:"steps,omitempty"`
 	MeasuredMs int64                   `json:"measured_ms,omitempty"`

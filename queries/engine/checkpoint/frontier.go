@@ -24,13 +24,14 @@ type Frontier struct {
 	// time to which these sources are complete there, but not beyond TimeLimit.
 	Read      [][]Position
 	TimeLimit dataflow.Time
+	LogTime   LogTimeProgress
 }
 
 // Frontier returns how far the results of the checkpoint are.
 func (c *Checkpoint) Frontier() Frontier {
 	f := Frontier{
 		Watermark: c.OutputWatermark(), OldestSession: dataflow.MaxTime, Completed: c.Completed, Retired: c.Ends != nil,
-		Read: c.emittedPositions(), TimeLimit: c.timeLimit(),
+		Read: c.emittedPositions(), TimeLimit: c.timeLimit(), LogTime: c.LogTime,
 	}
 	if c.OldestSession != nil {
 		f.OldestSession = dataflow.Time(*c.OldestSession)

@@ -11,6 +11,8 @@ type SourceProgress struct {
 	Partitions []PartitionProgress `json:"partitions"` // by number
 	// Began is how many partitions there were before any were added; absent if none were.
 	Began int `json:"began_with,omitempty"`
+	// LogTime tells the status that the partitions follow the log time. It is absent if no row can wait for them.
+	LogTime bool `json:"log_time,omitempty"`
 }
 
 // PartitionProgress is how far a source partition has been read.
@@ -67,6 +69,16 @@ type NowProgress struct {
 	Settled dataflow.Time `json:"settled"`
 	// Due is the time at which the next row enters or leaves; absent if there is none.
 	Due *int64 `json:"due,omitempty"`
+}
+
+// LogTimeProgress lets a reader derive the watermark of the results from the log time of the query's sources. So the
+// query need not commit checkpoints only to keep its watermark moving.
+type LogTimeProgress struct {
+	Follows bool `json:"follows"` // all sources follow the log time; otherwise the other fields mean nothing
+	// Due is the watermark of the sources below which the records that have been read give no further row.
+	Due dataflow.Time `json:"due"`
+	// HoldMs is how far the watermark of the results can be behind that of the sources.
+	HoldMs int64 `json:"hold_ms,omitempty"`
 }
 
 // KeyedProgress is the part of a checkpoint that describes the keyed state.

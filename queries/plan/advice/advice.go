@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"leat/internal/howto"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
@@ -80,6 +81,15 @@ func (s Subject) Rebuild() string {
 	return fmt.Sprintf(`"leat query edit %s --rebuild"`, s.Name)
 }
 
+// RunOnce says how to get the rows of the query without waiting for a watermark.
+func (s Subject) RunOnce() string {
+	how := howto.RunQuery
+	if s.IsSQL {
+		how = "the SELECT by itself"
+	}
+	return how + " returns the rows of all records that exist"
+}
+
 // Definition returns the word for the text that defines the query.
 func (s Subject) Definition() string {
 	if s.IsSQL {
@@ -113,9 +123,14 @@ func (s Subject) TablesOf(topics ...string) (tables []*sqltable.Definition) {
 
 // Alter returns the statements that set options of the tables by which a view in SQL reads some topics.
 func (s Subject) Alter(options []Option, topics ...string) string {
+	return s.Replace(nil, options, topics...)
+}
+
+// Replace is like Alter, but the statements also remove the options with some names.
+func (s Subject) Replace(names []string, options []Option, topics ...string) string {
 	var statements []string
 	for _, d := range s.TablesOf(topics...) {
-		statements = append(statements, d.SetOptions(s.Spell(options...)))
+		statements = append(statements, d.SetOptions(s.Spell(options...), names...))
 	}
 	if statements == nil { // it reads other views, which have no such options
 		return fmt.Sprintf("ALTER TABLE … SET (%s) for the table from which the rows come", s.Spell(options...))
@@ -154,3 +169,6 @@ func (s Subject) AheadAdvice(topic string) string {
 
 // AheadOptions returns the options that keep records from the future from moving a watermark.
 func AheadOptions() []Option { return []Option{{"max_ahead", "5m"}, {"max_out_of_orderness", "5m"}} }
+
+// IdleOptions returns the options with which event time goes on with the clock while no records come.
+func IdleOptions() []Option { return []Option{{"idle_timeout", "5s"}, {"idle_advance", true}} }

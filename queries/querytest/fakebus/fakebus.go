@@ -350,7 +350,11 @@ func (b *Bus) LogTimes(ctx context.Context, name string, _ int64) (list []bus.Pa
 	}
 	b.asked++
 	for _, part := range t.parts {
-		list = append(list, bus.PartitionTime{End: part.Next(), LogMs: b.nowMs, ClockMs: b.nowMs})
+		at := bus.PartitionTime{End: part.Next(), LogMs: b.nowMs, ClockMs: b.nowMs}
+		if open := b.transactions[part].open; open != nil {
+			at.End, at.LogMs = open.First, open.StartedMs
+		}
+		list = append(list, at)
 	}
 	return list, ctx.Err()
 }

@@ -66,6 +66,9 @@ func (r currentRun) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok
 // writerPatience is the time within which a job gets the idle markers of a topic that another query writes.
 const writerPatience = 10 * time.Second
 
+// logTimePatience is the same for a source that may follow the log time.
+const logTimePatience = time.Second
+
 // markerPatience implements run.
 func (r currentRun) markerPatience(saved *checkpoint.Checkpoint) (patience time.Duration) {
 	p := r.q.Parsed
@@ -82,6 +85,8 @@ func (r currentRun) markerPatience(saved *checkpoint.Checkpoint) (patience time.
 			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
 		} else if source.Writer != nil || slices.ContainsFunc(list, writes) {
 			patience = max(patience, writerPatience)
+		} else if source.EventTime == nil || source.MaxDelay > 0 || source.SQLName != "" {
+			patience = max(patience, logTimePatience)
 		}
 	}
 	return patience

@@ -139,10 +139,10 @@ func (x *Index) computedRows(ctx context.Context, s catalogue.Sink) (log.Offset,
 }
 
 // Passes implements plan.WriterCheck.
-func (x *Index) Passes(ctx context.Context, topic string, p int32, byAppendTime bool) bool {
+func (x *Index) Passes(ctx context.Context, topic string, p int32) bool {
 	for range maxChain {
 		s, ok, _ := x.sole(ctx, topic)
-		if !ok || byAppendTime || !s.To.Follow || s.To.Log != output.Results {
+		if !ok || !s.To.Follow || s.To.Log != output.Results {
 			return ok
 		}
 		source := &s.Version.Parsed.Sources[0]

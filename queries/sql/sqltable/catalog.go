@@ -267,6 +267,7 @@ func (c *Catalog) Readings(uses []sql.Use) (list []spec.Reading) {
 		r.SQLName, r.Given, r.Timeless = e.name, e.given, timeless
 		if c.once && !timeless && r.Options["event_time"] != nil && r.Options["max_out_of_orderness"] == nil {
 			r.Options = maps.Clone(r.Options) // the input ends, so the join can wait for all of it
+			delete(r.Options, "max_delay")
 			r.Options["max_out_of_orderness"] = codecs.AppendJSONString(nil, codecs.FormatDuration(codecs.MaxDurationMs))
 		}
 		list = append(list, r)

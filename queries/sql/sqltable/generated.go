@@ -45,6 +45,17 @@ func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
 	return parts
 }
 
+// HasAppendTimes reports whether the event time column is record_append_time(), unchanged.
+func (d *Definition) HasAppendTimes() bool {
+	c := d.TimeColumn()
+	if c == nil || c.Generated == "" || c.Type != sqltype.Of(sqltype.TimestampTZ) {
+		return false
+	}
+	text, calls := withoutRecordCalls(c.Generated)
+	return len(calls) == 1 && calls[0].part.Of == dataflow.AppendTime &&
+		strings.Trim(text, "() \t\r\n") == strconv.Quote(calls[0].Name)
+}
+
 // recordCall is a call such as record_key().
 type recordCall struct {
 	sql.Column // stands for the call in the expression
@@ -62,6 +73,9 @@ func recordCallAt(tokens []sqltext.Token) (call recordCall, length int) {
 		call.part.Of, call.Type = dataflow.RecordKey, sqltype.Of(sqltype.Text)
 	case "record_time":
 		call.part.Of, call.Type = dataflow.ProduceTime, sqltype.Of(sqltype.TimestampTZ)
+		call.Stored = call.Type.Codec().With(codecs.Kinds(codecs.Int))
+	case "record_append_time":
+		call.part.Of, call.Type = dataflow.AppendTime, sqltype.Of(sqltype.TimestampTZ)
 		call.Stored = call.Type.Codec().With(codecs.Kinds(codecs.Int))
 	case "record_partition":
 		call.part.Of, call.Type = dataflow.Partition, sqltype.Of(sqltype.Int4)

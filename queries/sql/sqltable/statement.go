@@ -66,8 +66,12 @@ func (d *Definition) CreateTableLine() string {
 }
 
 // SetOptions returns the statement that gives the table of a topic some options, which are written as in WITH (…). It
-// declares the topic if that has no declaration yet.
-func (d *Definition) SetOptions(options string) string {
+// declares the topic if that has no declaration yet. The statement also removes the options in reset.
+func (d *Definition) SetOptions(options string, reset ...string) string {
+	reset = slices.DeleteFunc(slices.Clone(reset), func(name string) bool { return d.Options[name] == nil })
+	if d.Kind == Declared && len(reset) > 0 {
+		return "ALTER TABLE " + QuoteTable(d.Name) + " RESET (" + strings.Join(reset, ", ") + "), SET (" + options + ")"
+	}
 	if d.Kind == Declared {
 		return "ALTER TABLE " + QuoteTable(d.Name) + " SET (" + options + ")"
 	}

@@ -1,0 +1,220 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
+)
+
+// Once the log time of a shard has passed T, none of its partitions gets a record with an earlier append time. So if
+// the watermark of a source follows append times (plan.Source.FollowsLogTime), a partition needs no record to move it.
+// The job asks up to which time its sources are complete, as for now(), and turns the answers into idle markers.
+// The results of a query over such sources follow the log time too, see checkpoint.LogTimeProgress.
+//
+// Invariants:
+//
+//  1. A marker is not above the watermark by which any later record of its partition is judged. So it makes rows come
+//     earlier and changes nothing else, and takes effect before it is durable.
+//  2. The job asks only while a row waits for the watermark, and no other source holds that row back.
+//  3. A marker is set only if it lets the watermark reach a waiting row, so a job without one writes nothing.
+//  4. A partition keeps its promise until it has been read up to it. So markers come although it keeps growing.
+
+// logTimeFollower moves the watermarks of partitions with the log time. The zero value moves none.
+type logTimeFollower struct {
+	flow     *flow
+	inputs   []watermarkSource // by source of the plan; nil for those that cannot follow the log time
+	promises []promise         // by reader
+
+	due     dataflow.Time // the watermark for which the sources were last asked
+	asked   time.Time     // when that was
+	next    time.Time     // when to ask again; zero if no row waits for the log time
+	backoff time.Duration // the pause after the last question if it had no answer, otherwise 0
+}
+
+// watermarkSource is a source whose watermark follows the log time.
+type watermarkSource interface {
+	// promises returns a promise for each partition, or nil if none is known. The arguments and clock are as for
+	// timeSource.completeUpTo.
+	promises(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
+		list []promise, clock dataflow.Time, err error)
+}
+
+func newLogTimeFollower(of *flow, env timeSourceEnv) logTimeFollower {
+	f := logTimeFollower{flow: of}
+	for i := range of.plan.Sources {
+		s := &of.plan.Sources[i]
+		readsStream := s.Writer != nil && !s.Writer.Table && env.writers != nil
+		if s.Apart || s.UntilEnd || !s.FollowsLogTime() && !readsStream {
+			continue
+		}
+		if f.inputs == nil {
+			f.inputs = make([]watermarkSource, len(of.plan.Sources))
+			f.promises = slices.Repeat([]promise{{watermark: dataflow.MinTime}}, len(of.sources.readers))
+		}
+		f.inputs[i] = env.watermarkOf(s)
+	}
+	return f
+}
+
+// follow sets the markers that the first waiting row needs, if its time has come. It reports whether it has set any.
+func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
+	if f.inputs == nil || !f.flow.stateful {
+		return false, nil
+	}
+	due, err := f.neededWatermark()
+	if err != nil {
+		return false, err
+	}
+	ceiling := f.ceiling(due)
+	if due == dataflow.MaxTime || due > ceiling {
+		f.next = time.Time{}
+		return false, nil
+	}
+	if err := f.askIfDue(ctx, due); err != nil {
+		return false, err
+	}
+	s := f.flow.sources
+	for i, r := range s.readers {
+		if p := f.promises[i]; f.lags(i, due) && p.watermark >= due && r.next >= p.from {
+			r.marker = &checkpoint.IdleMarker{Offset: r.next, Watermark: min(p.watermark, ceiling)}
+			s.times[i].SetMark(i, r.marker.Watermark)
+			moved = true
+		}
+	}
+	return moved, nil
+}
+
+// neededWatermark returns the next watermark that releases a row, or lets the scheduler read a partition again. It is
+// MaxTime if there is none.
+func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
+	s := f.flow.sources
+	due, err := f.flow.graph.NextWatermark()
+	for i, r := range s.readers {
+		if r.heldBack {
+			due = min(due, s.times[i].Watermark(i))
+		}
+	}
+	return max(due, s.watermark().Plus(1)), err
+}
+
+// ceiling returns the highest marker that the other sources allow, or MinTime if they keep the watermark below due
+// anyway. Their idle partitions take on the watermarks of all others. So with "idle_timeout", a marker beyond their own
+// event times would make their next rows late.
+func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
+	s := f.flow.sources
+	highest, mayIdle := dataflow.MinTime, false
+	for i, r := range s.readers {
+		if f.inputs[r.input] != nil || r.source.Apart || r.finished() {
+			continue
+		}
+		w := s.times[i].Watermark(i)
+		if w < due && r.idleMs == 0 {
+			return dataflow.MinTime
+		}
+		highest, mayIdle = max(highest, w), mayIdle || r.idleMs > 0
+	}
+	if mayIdle {
+		return highest
+	}
+	return dataflow.MaxTime
+}
+
+// lags reports whether a reader follows the log time, and has a watermark below due.
+func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
+	s := f.flow.sources
+	r := s.readers[reader]
+	return f.inputs[r.input] != nil && !r.finished() && s.times[reader].Watermark(reader) < due
+}
+
+// askIfDue gets new promises if the present ones do not reach due, and schedules the next question.
+func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
+	var lacking []int // sources of the plan
+	for i, r := range f.flow.sources.readers {
+		if f.lags(i, due) && f.promises[i].watermark < due && !slices.Contains(lacking, r.input) {
+			lacking = append(lacking, r.input)
+		}
+	}
+	if lacking == nil {
+		f.next = time.Time{}
+		return nil
+	}
+	if f.next.IsZero() || due < f.due {
+		f.next = f.asked.Add(max(minTimeCheck, f.backoff))
+	}
+	if f.flow.clock.Now().Before(f.next) {
+		return nil
+	}
+	clock := dataflow.MaxTime
+	answered, err := askSources(ctx, func(ctx context.Context) error {
+		at := f.flow.sources.positions()
+		for _, input := range lacking {
+			list, own, err := f.inputs[input].promises(ctx, at[input], due)
+			if err != nil {
+				return err
+			}
+			f.keep(input, list, due)
+			clock = min(clock, own)
+		}
+		return nil
+	})
+	f.due, f.asked = due, f.flow.clock.Now()
+	if !answered || clock == dataflow.MinTime {
+		f.backoff = min(max(2*f.backoff, minTimeCheck), maxTimeCheck)
+		f.next = f.asked.Add(f.backoff)
+	} else {
+		f.backoff = 0
+		f.next = f.asked.Add(nextTimeCheck(due, clock))
+	}
+	return err
+}
+
+// keep stores new promises for the partitions of a source, except where the present one reaches due.
+func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
+	for i, r := range f.flow.sources.readers {
+		if r.input == input && list != nil && f.promises[i].watermark < due {
+			f.promises[i] = list[r.partition]
+		}
+	}
+}
+
+// timer fires when the next question is due while there is nothing to read; nil if there is none.
+func (f *logTimeFollower) timer() <-chan time.Time {
+	if f.next.IsZero() {
+		return nil
+	}
+	return f.flow.clock.After(max(0, f.next.Sub(f.flow.clock.Now())))
+}
+
+// progress returns Checkpoint.LogTime for a job that has readers.
+func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
+	if f.inputs == nil || slices.Contains(f.inputs, nil) {
+		return p, nil
+	}
+	due, err := f.flow.graph.NextWatermark()
+	return checkpoint.LogTimeProgress{Follows: true, Due: due, HoldMs: f.flow.plan.WatermarkHold()}, err
+}
+
+// followLogTime reports whether the log time has moved a watermark.
+func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
+	if j.turn.isAwaited() {
+		j.logTime.next = time.Time{} // the end of the wait wakes the job
+		return false, nil
+	}
+	if moved, err = j.logTime.follow(ctx); moved {
+		j.logTime.next = time.Time{}
+		j.deferral.owed = true // a recomputation would not find the markers in the records
+	}
+	return moved, err
+}
+
+// logTimeProgress returns Checkpoint.LogTime. Only the readers of the results need it. It is known only when the
+// operators have acted on the present watermark.
+func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
+	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.watermark() {
+		return checkpoint.LogTimeProgress{}, nil
+	}
+	return j.logTime.progress()
+}

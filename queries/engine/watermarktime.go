@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+)
+
+// watermarkTime is the timeSource and the watermarkSource of a source whose watermark follows the log time. Its times
+// are watermarks: those of the topic or the writer, minus the delay of the source.
+type watermarkTime struct {
+	of      timeSource
+	delayMs int64
+}
+
+// watermarkOf returns the watermarkTime of a source of the job's own plan, or of a query that it reads.
+func (e *timeSourceEnv) watermarkOf(s *plan.Source) watermarkTime {
+	own := topicTime{topics: e.topics, topic: s.Topic}
+	if s.Writer == nil {
+		return watermarkTime{&own, s.WatermarkDelay()}
+	}
+	open := func(sources []plan.Source) (list timeSources) {
+		for i := range sources {
+			list = append(list, e.watermarkOf(&sources[i]))
+		}
+		return list
+	}
+	return watermarkTime{&queryTime{
+		results: own, writers: e.writers, writer: s.Writer, open: open, cutClock: func() int64 { return 0 },
+		ofWatermark: true, reached: dataflow.MinTime,
+	}, s.WatermarkDelay()}
+}
+
+func (w watermarkTime) completeUpTo(
+	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
+) (completeness, error) {
+	c, err := w.of.completeUpTo(ctx, at, wanted.Plus(w.delayMs))
+	return c.minus(w.delayMs), err
+}
+
+// promises gives each partition of a topic its own promise, so that an empty one does not wait for the backlog of
+// another.
+func (w watermarkTime) promises(
+	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
+) (list []promise, clock dataflow.Time, err error) {
+	topic, isTopic := w.of.(*topicTime)
+	if !isTopic {
+		c, err := w.completeUpTo(ctx, at, wanted)
+		return []promise{{from: at[0].Next, watermark: c.time}}, c.clock, err
+	}
+	times, err := topic.logTimes(ctx, wanted.Plus(w.delayMs))
+	if err != nil || len(times) != len(at) { // the job is about to find that the topic has grown or has been replaced
+		return nil, dataflow.MinTime, err
+	}
+	clock = dataflow.MaxTime
+	for _, p := range times {
+		list = append(list, promise{from: p.End, watermark: dataflow.Time(p.LogMs).Minus(w.delayMs)})
+		clock = min(clock, dataflow.Time(p.ClockMs).Minus(w.delayMs))
+	}
+	return list, clock, nil
+}
+
+// watermarkAt returns the watermark that the results at a frontier would have if their writer followed the log time
+// right now. The writer itself does so only when one of its own rows is due.
+func (q *queryTime) watermarkAt(
+	ctx context.Context, f *checkpoint.Frontier, wanted dataflow.Time,
+) (completeness, error) {
+	if !f.LogTime.Follows {
+		return completeness{dataflow.MinTime, dataflow.MinTime}, nil
+	}
+	c, err := q.sources.completeUpTo(ctx, f.Read, wanted.Plus(f.LogTime.HoldMs))
+	c.time = min(c.time, f.LogTime.Due.Minus(1))
+	return c.minus(f.LogTime.HoldMs), err
+}

@@ -1,0 +1,141 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/queries/plan/advice"
+	"leat/queries/plan/sample"
+	"leat/queries/spec"
+)
+
+// The delay of a record is the time from its event to its append. A sample of delays tells live records, for which
+// "max_delay" is the right setting, from those of a file or a backfill.
+
+// The values of "max_delay" that advice recommends, in ms. Records with longer delays do not count as live.
+const shortDelayMs, longDelayMs = 5000, 60_000
+
+// delays returns the delays of some records of a source in ms, in ascending order.
+func (n Names) delays(ctx context.Context, p *Plan, from *source) (delays []int64) {
+	if n.Records == nil {
+		return nil
+	}
+	s := &p.Sources[from.index]
+	records := slices.DeleteFunc(n.reader().Outer(s.Topic), s.maySkip)
+	for i := 0; i < len(records); i += 1 + len(records)/sample.MaxRecords {
+		for _, t := range s.eventTimes(ctx, from, records[i:i+1]) {
+			delays = append(delays, records[i].TimeMs-int64(t))
+		}
+	}
+	slices.Sort(delays)
+	return delays
+}
+
+// awaitedTopics returns the sources that read a topic for whose watermark rows wait.
+func (p *Plan) awaitedTopics() (list []*source) {
+	for _, s := range p.stages {
+		for _, from := range s.sources {
+			if from.from != nil && from.awaited && from.from.Writer == nil {
+				list = append(list, from)
+			}
+		}
+	}
+	return list
+}
+
+// WaitRemedy says how to get the rows that wait for partitions without new records. It covers all sources, so that one
+// change is enough. n needs Topics, and Records to tell whether the records are live.
+func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
+	var sources []*Source
+	longest, sampled := int64(0), false
+	for _, from := range p.awaitedTopics() {
+		s := &p.Sources[from.index]
+		if s.FollowsLogTime() || s.UntilEnd {
+			continue
+		}
+		sources = append(sources, s)
+		if delays := n.delays(ctx, p, from); delays != nil {
+			longest, sampled = max(longest, -delays[0], delays[len(delays)-1]), true
+		}
+	}
+	query := p.Subject()
+	switch {
+	case !sampled:
+		return "for live records, " + setMaxDelay(query, sources, shortDelayMs) + "; for older ones, " + query.RunOnce()
+	case longest <= shortDelayMs/2:
+		return setMaxDelay(query, sources, shortDelayMs)
+	case longest <= longDelayMs:
+		return setMaxDelay(query, sources, longDelayMs)
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.isTable }): // old versions may meet live rows
+		return query.RunOnce() + "; a continuous query needs " + query.Spell(advice.IdleOptions()...) + " on both sides"
+	}
+	return "the records are not live: " + query.RunOnce() + "; if newer ones keep coming, " +
+		setIdleTimeout(query, sources)
+}
+
+func topicsOf(sources []*Source) (topics []string) {
+	for _, s := range sources {
+		topics = append(topics, s.Topic)
+	}
+	return topics
+}
+
+// addToEach advises to add an option to those sources of a spec that have event times.
+func addToEach(query advice.Subject, sources []*Source, option advice.Option) string {
+	if query.TablesOf(topicsOf(sources)...) != nil {
+		return fmt.Sprintf(`add %s to each table in "tables" that has an event time`, query.Spell(option))
+	}
+	return fmt.Sprintf(`add %s next to each "event_time"`, query.Spell(option))
+}
+
+// setIdleTimeout advises to give sources an "idle_timeout".
+func setIdleTimeout(query advice.Subject, sources []*Source) string {
+	option := advice.Set("idle_timeout", "5s")
+	if query.IsSQL {
+		return "run " + query.Alter([]advice.Option{option}, topicsOf(sources)...)
+	}
+	return addToEach(query, sources, option) + " with " + query.Edit()
+}
+
+// setMaxDelay advises to give sources a "max_delay" of at least ms, in place of the settings that it replaces.
+func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
+	var replaced []string
+	for _, s := range sources {
+		replaced = append(replaced, s.replaced...)
+		ms = max(ms, s.MaxOutOfOrderness)
+	}
+	replaced = slices.Compact(slices.Sorted(slices.Values(replaced)))
+	option := advice.Set("max_delay", spec.FormatDuration(ms))
+	if query.IsSQL {
+		return "run " + query.Replace(replaced, []advice.Option{option}, topicsOf(sources)...)
+	}
+	text := addToEach(query, sources, option)
+	if replaced != nil {
+		text += `, in place of "` + strings.Join(replaced, `" and "`) + `",`
+	}
+	return text + " with " + query.Rebuild()
+}
+
+// delayWarnings warns about sources with "max_delay" whose present records have mostly longer delays.
+func (n Names) delayWarnings(ctx context.Context, p *Plan) (warnings spec.Warnings) {
+	query := p.Subject()
+	for _, from := range p.awaitedTopics() {
+		s := &p.Sources[from.index]
+		if s.MaxDelay == 0 {
+			continue
+		}
+		delays := n.delays(ctx, p, from)
+		if delays == nil || delays[(len(delays)-1)/2] <= s.WatermarkDelay() {
+			continue
+		}
+		text := fmt.Sprintf("most sampled records of topic %q were stored later after their events than the %s of %s "+
+			"allows, so their rows can be late; %s", s.Topic, query.OptionName("max_delay"), spec.FormatDuration(s.MaxDelay),
+			query.RunOnce())
+		if !slices.Contains(warnings, text) {
+			warnings = append(warnings, text)
+		}
+	}
+	return warnings
+}
