@@ -60,10 +60,13 @@ export function shownState(q: QueryStatus): string {
 
 const named = (p: QueryProgress): string => `partition ${p.partition} of ${p.topic}`
 
+/** Whether windows wait for records of a partition. One that follows the log time needs no new ones. */
+export const holdsWindows = (p: QueryProgress): boolean => p.holds && !p.idle && (p.follows_log_time !== true || p.lag > 0)
+
 /** The partition that holds all windows, where others are ahead of it. */
 export function holdingBack(q: QueryStatus): { holds: QueryProgress; others: number; aheadMs: number } | undefined {
   if (!isWindowed(q) || q.state !== 'running') return undefined
-  const holding = q.partitions.filter((p) => p.holds && !p.idle)
+  const holding = q.partitions.filter(holdsWindows)
   const first = holding.find((p) => p.watermark === null) ?? holding[0]
   const marks = q.partitions.flatMap((p) => (p.watermark === null ? [] : [p.watermark]))
   if (!first || marks.length === 0) return undefined
@@ -74,7 +77,7 @@ export function holdingBack(q: QueryStatus): { holds: QueryProgress; others: num
 /** Which partition decides when the next window closes, and why it is not further; none where there is one only. */
 export function windowHolder(q: QueryStatus): { name: string; why: string } | undefined {
   if (q.state !== 'running' || q.partitions.length < 2 || !hasEventTime(q)) return undefined
-  const holding = q.partitions.filter((p) => p.holds && !p.idle)
+  const holding = q.partitions.filter(holdsWindows)
   const first = holding.find((p) => p.watermark === null) ?? holding[0]
   if (!first) return undefined
   const why = first.lag > 0 ? `${short(first.lag)} to read` : first.watermark === null ? 'no event time yet' : 'nothing newer'
@@ -120,7 +123,8 @@ export function troublesOf(q: QueryStatus): Trouble[] {
     found.push({ level: 'amber', text: why, brief, remedy: `Add "idle_timeout" to the ${q.sql ? 'table in "tables"' : 'source'} to pass over silent partitions.`, ...(q.sql ? {} : { fix: 'idle_timeout' as const }) })
   }
   if (q.state === 'running' && q.rows.late >= manyLate.rows && q.rows.late >= manyLate.share * q.rows.in) {
-    const remedy = `A larger ${q.sql ? 'max_out_of_orderness of the table' : '"max_out_of_orderness" in the source'} lets the query wait for them.`
+    const setting = q.partitions.every((p) => p.follows_log_time) ? 'max_delay' : 'max_out_of_orderness'
+    const remedy = `A larger ${q.sql ? `${setting} of the table` : `"${setting}" in the source`} lets the query wait for them.`
     found.push({ level: 'amber', text: `${count(q.rows.late)} of ${plural(q.rows.in, 'row')} were late, and are missing from the results.`, brief: `${percent(q.rows.late / q.rows.in)} of rows late`, remedy, fix: 'late', advances: true })
   }
   if (q.state_warning) {
@@ -133,7 +137,7 @@ export function troublesOf(q: QueryStatus): Trouble[] {
 export const withIdleTimeout = (text: string): string =>
   text.replace(/("(?:source|left|right)"\s*:\s*)(\{|\[(?:[^[\]]|\[[^[\]]*\])*\])/g, (all: string, name: string, value: string, at: number) => {
     const rest = text.slice(at + all.length)
-    const lacks = (inside: string): boolean => !/^[^{}]*"(?:idle_timeout|query)"\s*:/.test(inside)
+    const lacks = (inside: string): boolean => !/^[^{}]*"(?:idle_timeout|max_delay|query)"\s*:/.test(inside)
     if (value === '{') return lacks(rest) ? `${all}${/^\s*/.exec(rest)?.[0] ?? ''}"idle_timeout": "30s",` : all
     // The entries of a union are the objects that have a topic.
     return name + value.replace(/\{(\s*)(?=[^{}]*"topic"\s*:)/g, (open: string, space: string, from: number) => (lacks(value.slice(from + 1)) ? `{${space}"idle_timeout": "30s",${space}` : open))

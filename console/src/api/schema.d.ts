@@ -1978,6 +1978,7 @@ export interface components {
             watermark: number | null;
         };
         QueryProgress: {
+            follows_log_time?: boolean;
             held_by?: {
                 deadline_ms: number;
                 partition: number;

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { QueryProgress } from '../api/client'
+import { holdsWindows } from '../queries'
 import { count } from './format'
 import { Time } from './parts'
 
@@ -18,7 +19,7 @@ export function Watermarks({ partitions, windowed, delays }: { partitions: Query
     <>
       <ol class="marks">
         {(all ? ordered : ordered.slice(0, shownAtFirst)).map((p) => {
-          const holds = windowed && p.holds && !p.idle && partitions.length > 1
+          const holds = windowed && holdsWindows(p) && partitions.length > 1
           const reach = p.watermark === null ? 0 : span === 0 ? 100 : 6 + (94 * (p.watermark - least)) / span
           const word = holds ? 'holds windows' : p.idle ? 'idle, passed over' : ''
           return (
