@@ -14,7 +14,7 @@ import (
 var version string
 
 // comingRelease is the number of the next release. Builds of the commits before it are its pre-releases.
-const comingRelease = "v0.6.0"
+const comingRelease = "v0.7.0"
 
 // unversioned is the version of a build of which no commit is known.
 const unversioned = comingRelease + "-dev"

@@ -13,8 +13,8 @@ import (
 
 // The last release, as in docs/upgrading.md.
 const (
-	releaseName   = "release 0.5"
-	releaseCommit = "7f81e304"
+	releaseName   = "release 0.6"
+	releaseCommit = "b79a355e"
 )
 
 // runIn runs a command in a directory, and returns its output.
