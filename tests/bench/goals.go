@@ -15,6 +15,8 @@ func goalOf(group string) string {
 		"stages":               "at least twice the rate of two queries",
 		"parquet":              "the writer has half the rate of DuckDB's COPY from the same JSON",
 		"topics":               "less than 3 % of a core, and less than 0.3 processor seconds",
+		"latency-pairs":        "a P50 of at most twice that of the filter with emit changes, and under 150 ms by append time",
+		"views-quiet":          "no more bytes than the last release, which -leat can name",
 		"views":                "less than half a core, less than 2 MB a second, and at most 3 seconds behind",
 		"history":              "less than 3 % of the bytes",
 		"returning":            "at most 1.25 times what it has missed",
