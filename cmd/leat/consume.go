@@ -18,6 +18,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/codecs/avrocodec/container"
+	"leat/codecs/formats"
 
 	"github.com/spf13/cobra"
 )
@@ -113,7 +114,7 @@ meant only for the file, add --format json.`,
 				return usage("--from does not go with --offset and --share")
 			}
 			r.decode = r.decode || r.to != ""
-			if err := r.rows.known(rows.JSON, rows.Avro, rows.Protobuf); err != nil {
+			if err := r.rows.known(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
 				return err
 			}
 			r.rows.schema, r.rows.folders, r.to = s.path(r.rows.schema), s.path(r.rows.folders), s.path(r.to)
@@ -450,6 +451,9 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 		}
 		return nil
 	}
+	if framed, ok := p.rows.(*rows.FramedReader); ok {
+		r.Key = framed.Key(r.Key)
+	}
 	if p.format == output.FormatTable {
 		if reason != "" {
 			return p.line(r, "("+reason+")")
@@ -481,7 +485,7 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 
 // reader returns the reader that decodes the records of the topic to rows.
 func (r *consumption) reader(ctx context.Context, c *client.Client) (rows.Reader, error) {
-	var bare *rows.Format
+	var bare *formats.Codec
 	if r.rows != (formatFlags{}) {
 		var err error
 		if bare, err = r.rows.load(ctx, c); err != nil {
@@ -493,7 +497,7 @@ func (r *consumption) reader(ctx context.Context, c *client.Client) (rows.Reader
 
 // consumeTo writes the rows to the file of --to and then commits the offsets.
 func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err error) {
-	var schema *rows.Format
+	var schema *formats.Codec
 	if p.rows, schema, err = p.fileReader(p.finish, p.client); err != nil {
 		return err
 	}
@@ -546,14 +550,14 @@ func (p *recordPrinter) warnOfChanges() {
 
 // fileReader returns the reader of the records, and the Avro schema for a container file: that of --schema or of the
 // topic's subject, nil if there is none.
-func (r *consumption) fileReader(ctx context.Context, c *client.Client) (reader rows.Reader, schema *rows.Format,
+func (r *consumption) fileReader(ctx context.Context, c *client.Client) (reader rows.Reader, schema *formats.Codec,
 	err error) {
 	if r.rows.schema != "" && r.fileKind() == rows.FileAvro {
-		file := formatFlags{format: rows.Avro, schema: r.rows.schema}
-		if schema, err = file.read(ctx); err != nil {
+		file := formatFlags{format: codecs.FormatAvro, schema: r.rows.schema}
+		if schema, err = file.read(); err != nil {
 			return nil, nil, err
 		}
-		if r.rows.format == "" || r.rows.format == rows.Avro {
+		if r.rows.format == "" || r.rows.format == codecs.FormatAvro {
 			reader, err = rows.NewReader(ctx, c.Schemas(), r.topic, schema)
 			return reader, schema, err
 		}
@@ -595,12 +599,12 @@ func (r *consumption) checkTo() error {
 }
 
 // sink returns the writer for the rows.
-func (r *consumption) sink(f *os.File, schema *rows.Format, reader rows.Reader) (rows.Writer, error) {
+func (r *consumption) sink(f *os.File, schema *formats.Codec, reader rows.Reader) (rows.Writer, error) {
 	switch kind := r.fileKind(); {
 	case kind == rows.FileNDJSON:
 		return rows.NewLines(f), nil
 	case kind == rows.FileParquet:
-		return rows.NewParquetFile(f, rows.RowType(reader))
+		return rows.NewParquetFile(f, reader.RowType())
 	case kind == rows.FileAvro && schema != nil:
 		framed, _ := reader.(*rows.FramedReader)
 		return rows.NewAvroFile(f, schema, container.Codec(r.codec), framed)

@@ -6,14 +6,14 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rows"
+	"leat/codecs/formats"
 )
 
 // TestConsumeDeletedKeys: an empty record deletes its key and is no damaged row.
 func TestConsumeDeletedKeys(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	p := recordPrinter{session: &session{shell: &shell{out: &out}, format: output.FormatJSON}, rows: rows.JSONFormat()}
+	p := recordPrinter{session: &session{shell: &shell{out: &out}, format: output.FormatJSON}, rows: formats.JSONCodec()}
 	for _, r := range []client.Record{{Offset: 3, Key: []byte("JFK")}, {Offset: 4, Value: []byte("x")}} {
 		if err := p.printRow(&r); err != nil {
 			t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rows"
+	"leat/codecs/formats"
 	"leat/examples"
 )
 
@@ -414,7 +414,7 @@ func (d *demonstration) fog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	avro, err := rows.AvroFormat(string(schema))
+	avro, err := formats.AvroCodec(string(schema))
 	if err != nil {
 		return err
 	}
@@ -429,7 +429,7 @@ func (d *demonstration) fog(ctx context.Context) error {
 	if _, err := d.Schemas().Register(ctx, "weather_protobuf-value", proto); err != nil {
 		return err
 	}
-	protobuf, err := rows.ProtobufFormat(ctx, string(schema), "")
+	protobuf, err := formats.ProtobufCodec(string(schema), "")
 	if err != nil {
 		return err
 	}
@@ -478,7 +478,7 @@ visibility of less than a quarter mile; the first of them:
 }
 
 // send appends the lines of an example topic to another topic, encoded in the given format.
-func (d *demonstration) send(ctx context.Context, from, to string, partitions int, format *rows.Format) error {
+func (d *demonstration) send(ctx context.Context, from, to string, partitions int, format *formats.Codec) error {
 	if _, err := d.CreateTopic(ctx, to, &partitions); err != nil {
 		return err
 	}

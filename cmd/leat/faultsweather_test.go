@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"leat/client"
-	"leat/cmd/internal/rows"
+	"leat/codecs/formats"
 	"leat/examples"
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
@@ -22,7 +22,7 @@ type yearTopic struct {
 	name, source string // source are the members of a spec
 	lines        []string
 	partitions   int
-	format       *rows.Format
+	format       *formats.Codec
 	end          string // a row behind all others, which matches nothing
 }
 
@@ -57,11 +57,11 @@ func yearTopics(t *testing.T) []*yearTopic {
 		name: "flights", lines: lines["flights"], partitions: 4,
 		end: `{"carrier":"XX","flight":1,"tailnum":null,"origin":"EWR","dest":"X","sched_dep":4102444800000,"dep":4102444800000,"dep_delay":0,"arr_delay":0,"air_time":0,"distance":0}`,
 	}
-	if flights.format, err = rows.AvroFormat(schema("flight.avsc")); err != nil {
+	if flights.format, err = formats.AvroCodec(schema("flight.avsc")); err != nil {
 		t.Fatal(err)
 	}
 	weather := &yearTopic{name: "weather", lines: lines["weather"], partitions: 7, end: `{"origin":"EWR","time":4102531200000}`}
-	if weather.format, err = rows.ProtobufFormat(t.Context(), schema("weather.proto"), ""); err != nil {
+	if weather.format, err = formats.ProtobufCodec(schema("weather.proto"), ""); err != nil {
 		t.Fatal(err)
 	}
 	for topic, text := range map[*yearTopic]string{flights: schema("flight.avsc"), weather: schema("weather.proto")} {

@@ -15,6 +15,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
+	"leat/codecs/formats"
 	"leat/codecs/protocodec"
 	"leat/internal/usertext"
 )
@@ -39,28 +40,28 @@ func (f *formatFlags) register(c *cobra.Command) {
 }
 
 // load returns the format that the flags select. It uses c to read registered schemas.
-func (f *formatFlags) load(ctx context.Context, c *client.Client) (*rows.Format, error) {
+func (f *formatFlags) load(ctx context.Context, c *client.Client) (*formats.Codec, error) {
 	switch {
 	case f.schema != "" && f.subject != "":
 		return nil, usage("take --schema or --subject, not both")
 	case f.subject != "":
 		return f.registered(ctx, c)
-	case f.schema == "" && (f.format == rows.Avro || f.format == rows.Protobuf):
+	case f.schema == "" && (f.format == codecs.FormatAvro || f.format == codecs.FormatProtobuf):
 		return nil, usage("--format %s needs --schema FILE or --subject SUBJECT", f.format)
 	case f.schema == "" && f.message != "":
 		return nil, usage("--message needs --schema FILE or --subject SUBJECT")
 	case f.schema == "" && f.folders != "":
 		return nil, usage("--proto-path needs --schema FILE")
 	case f.schema == "":
-		return rows.JSONFormat(), nil
-	case f.format == rows.JSON:
+		return formats.JSONCodec(), nil
+	case f.format == codecs.FormatJSON:
 		return nil, usage("--format json takes no --schema")
 	}
-	return f.read(ctx)
+	return f.read()
 }
 
 // read reads the file with the schema.
-func (f *formatFlags) read(ctx context.Context) (*rows.Format, error) {
+func (f *formatFlags) read() (*formats.Codec, error) {
 	text, err := readTextFile(f.schema)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, &failure{exit: exitNotFound, code: "no_such_file", text: err.Error()}
@@ -70,18 +71,18 @@ func (f *formatFlags) read(ctx context.Context) (*rows.Format, error) {
 	}
 	format := f.format
 	if format == "" {
-		format = rows.Avro
+		format = codecs.FormatAvro
 		if strings.EqualFold(filepath.Ext(f.schema), ".proto") {
-			format = rows.Protobuf
+			format = codecs.FormatProtobuf
 		}
 	}
-	var r *rows.Format
-	if format == rows.Avro {
-		r, err = rows.AvroFormat(string(usertext.PlainJSON(text)))
+	var r *formats.Codec
+	if format == codecs.FormatAvro {
+		r, err = formats.AvroCodec(string(usertext.PlainJSON(text)))
 	} else {
 		var imports []codecs.NamedSchema
 		if imports, err = protoImports(f.schema, string(text), filepath.SplitList(f.folders)); err == nil {
-			r, err = rows.ProtobufFormat(ctx, string(text), f.message, imports...)
+			r, err = formats.ProtobufCodec(string(text), f.message, imports...)
 		}
 	}
 	if err != nil {
@@ -99,7 +100,7 @@ func (f *formatFlags) known(names ...string) error {
 }
 
 // registered reads the schema of --subject from the schema registry.
-func (f *formatFlags) registered(ctx context.Context, c *client.Client) (*rows.Format, error) {
+func (f *formatFlags) registered(ctx context.Context, c *client.Client) (*formats.Codec, error) {
 	subject, version := f.subject, "latest"
 	if i := strings.LastIndexByte(subject, ':'); i >= 0 {
 		subject, version = subject[:i], subject[i+1:]

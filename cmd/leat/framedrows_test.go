@@ -9,6 +9,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec"
 	"leat/codecs/codecstest"
+	"leat/codecs/formats"
 	"leat/tests/nodetest"
 )
 
@@ -37,7 +38,7 @@ func TestRowsBehindFingerprints(t *testing.T) {
 		}
 		return append(codecstest.AppendSingleObject(nil, schema.Fingerprint()), value...)
 	}
-	named, err := rows.AvroFormat(requiredCity)
+	named, err := formats.AvroCodec(requiredCity)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,15 +46,15 @@ func TestRowsBehindFingerprints(t *testing.T) {
 	for _, tt := range []struct {
 		what, row, reason string
 		topic             string
-		bare              *rows.Format
+		bare              *formats.Codec
 		record            []byte
 	}{
 		{what: "the newest", topic: "airports", record: framed(optionalCity, "\x06JFK\x02\x04NY"), row: `{"code":"JFK","city":"NY"}`},
 		{what: "a deleted one", topic: "airports", record: framed(codeOnly, "\x06JFK"), row: `{"code":"JFK"}`},
 		{what: "the named one", topic: "airports", bare: named, record: framed(requiredCity, "\x06JFK\x04NY"), row: `{"code":"JFK","city":"NY"}`},
 		{what: "no frame", topic: "airports", record: []byte("\x06JFK\x00"), row: `{"code":"JFK","city":null}`},
-		{what: "one that is not there", topic: "airports", record: unknown, reason: `which "airports-value" does not have`},
-		{what: "no subject", topic: "others", record: unknown, reason: `which "others-value" does not have`},
+		{what: "one that is not there", topic: "airports", record: unknown, reason: `which the topic's subject does not have`},
+		{what: "no subject", topic: "others", record: unknown, reason: `which the topic's subject does not have`},
 		{what: "cut off", topic: "airports", record: framed(codeOnly, "\x06J"), reason: "1 bytes are left"},
 	} {
 		rows, err := rows.NewReader(t.Context(), c.Schemas(), tt.topic, tt.bare)

@@ -17,7 +17,9 @@ import (
 	"leat/client"
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/rows"
+	"leat/codecs"
 	"leat/codecs/debezium"
+	"leat/codecs/formats"
 	"leat/codecs/recordfile"
 	"leat/internal/usertext"
 
@@ -36,7 +38,7 @@ type production struct {
 	partition      int // -1 = the server chooses
 	rows           formatFlags
 	tables         tableFlags
-	format         *rows.Format // nil: records are stored as given
+	format         *formats.Codec // nil: records are stored as given
 }
 
 func newProduce(s *session) *cobra.Command {
@@ -97,7 +99,7 @@ The records of an Avro container file are sent unchanged, unless you convert the
 			if p.envelope && (!fromFile || p.rows != (formatFlags{})) {
 				return usage("--envelope needs -f, and does not go with --schema, --subject, --message and --format")
 			}
-			if err := p.rows.known(rows.JSON, rows.Avro, rows.Protobuf); err != nil {
+			if err := p.rows.known(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
 				return err
 			}
 			if err := s.checkHeaders(p.headers); err != nil {
@@ -304,7 +306,7 @@ func produceLines(ctx context.Context, c *client.Client, p production, in io.Rea
 
 // open returns the records of an input.
 func (u *upload) open(ctx context.Context, in input, hints recordfile.Hints) (*recordfile.Reader, error) {
-	o := u.format.FileOptions(in.name, hints)
+	o := recordfile.Options{Name: in.name, Hints: hints}.For(u.format)
 	if u.declared == nil {
 		u.declared = newDeclaredColumns(ctx, u.client, u.topic)
 	}

@@ -48,7 +48,7 @@ func TestProtoImports(t *testing.T) {
 		if folder != "" {
 			f.folders = filepath.Join(dir, folder)
 		}
-		format, err := f.read(t.Context())
+		format, err := f.read()
 		if c.want != "" {
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v, want %s", c.file, err, c.want)

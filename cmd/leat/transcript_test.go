@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"leat/client"
-	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec/container"
+	"leat/codecs/formats"
 	"leat/examples"
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
@@ -134,7 +134,7 @@ func (w *workplace) orders(t *testing.T) {
 // containerOf is an Avro container file of rows.
 func containerOf(t *testing.T, schema string, lines ...string) []byte {
 	t.Helper()
-	format, err := rows.AvroFormat(schema)
+	format, err := formats.AvroCodec(schema)
 	if err != nil {
 		t.Fatal(err)
 	}

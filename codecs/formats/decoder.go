@@ -34,8 +34,9 @@ type decoder struct {
 // writer decodes the records of one schema.
 type writer struct {
 	decoder codecs.Decoder
-	refused string // the reason why its records cannot be decoded, if decoder is nil
-	last    uint64 // the last batch with records of the schema
+	schema  *schema // see RowReader.AvroValue; may be nil
+	refused string  // the reason why its records cannot be decoded, if decoder is nil
+	last    uint64  // the last batch with records of the schema
 	rows    []int
 	values  [][]byte // without their frames
 	columns codecs.Columns
@@ -46,7 +47,9 @@ type writer struct {
 }
 
 // Decoder implements codecs.Format.
-func (f *format) Decoder(paths []codecs.Path) codecs.FramedDecoder {
+func (f *format) Decoder(paths []codecs.Path) codecs.FramedDecoder { return f.newDecoder(paths) }
+
+func (f *format) newDecoder(paths []codecs.Path) *decoder {
 	d := &decoder{format: f, paths: slices.Clone(paths), byID: map[uint32]*writer{}, byFingerprint: map[uint64]*writer{}}
 	switch {
 	case f.bare != nil:
@@ -64,12 +67,12 @@ func (d *decoder) newWriter(s *schema, what string) *writer {
 		exact, written := s.exact()
 		return &writer{decoder: avrocodec.NewDecoder(exact, d.paths), written: written}
 	}
-	dec, misfits, err := s.decoder(d.format.reader, d.paths)
+	dec, misfits, err := s.decoder(d.format.target(), d.paths)
 	if err != nil {
 		return &writer{refused: fmt.Sprintf("%s: %v", what, err)}
 	}
 	d.note(what, misfits)
-	return &writer{decoder: dec}
+	return &writer{decoder: dec, schema: s}
 }
 
 // note adds the misfits of a schema to d.misfits.

@@ -6,40 +6,45 @@ package formats
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"leat/codecs/registry"
 )
 
-// Registry has the methods of registry.Registry that a Library needs.
-type Registry interface {
+// Schemas has the methods of registry.Registry that are needed to read records.
+type Schemas interface {
 	ByID(id int) (*registry.Schema, error)
 	At(subject string, number int) (registry.Version, error)
 	Every(subject string) ([]registry.Version, error)
 	LastID(ctx context.Context) (int, error)
+	Changed() (state uint64, next <-chan struct{})
+}
+
+// Registry has the methods of registry.Registry that a Library needs.
+type Registry interface {
+	Schemas
+	SubjectsOf(id int) ([]string, error)
 	Register(ctx context.Context, subject string, d registry.Draft) (registry.Version, error)
 	Check(ctx context.Context, subject string, number int, d registry.Draft) (ok bool, reasons []string, err error)
-	Changed() (state uint64, next <-chan struct{})
 }
 
 // Library returns the formats of topics, for reading with Source and for writing with Sink. It is safe for concurrent
 // use.
 type Library struct {
-	registry Registry // nil if there are no registered schemas
+	registry Schemas  // nil if there are no registered schemas
+	whole    Registry // the same without the limit of Within; nil if the library is read-only
 	last     atomic.Int64
-
-	mu    sync.Mutex
-	known map[int]*schema // by id
+	known    cache  // the schemas that this library has found by ID
+	cache    *cache // shared with the results of Within
 }
 
 // New returns a library that uses the schemas of registry, which may be nil.
 func New(registry Registry) *Library {
-	return &Library{registry: registry, known: map[int]*schema{}}
+	return &Library{registry: registry, whole: registry, cache: new(cache)}
 }
 
-// maxKnown is the maximum number of parsed schemas that are cached.
-const maxKnown = 1024
+// NewReadOnly returns a library whose methods Sink and Within must not be called.
+func NewReadOnly(schemas Schemas) *Library { return &Library{registry: schemas, cache: new(cache)} }
 
 // catchUp waits until this node knows all schemas that were registered before the call.
 func (l *Library) catchUp(ctx context.Context) error {
@@ -58,22 +63,14 @@ func (l *Library) catchUp(ctx context.Context) error {
 
 // byID returns the schema with an ID, which must not be greater than the last registered one.
 func (l *Library) byID(id int) (*schema, error) {
-	l.mu.Lock()
-	known := l.known[id]
-	l.mu.Unlock()
-	if known != nil {
+	if known := l.known.get(id); known != nil {
 		return known, nil
 	}
 	registered, err := l.registry.ByID(id)
 	if err != nil {
 		return nil, err
 	}
-	s := parse(registered)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.known) >= maxKnown {
-		clear(l.known)
-	}
-	l.known[id] = s
+	s := l.cache.parse(registered)
+	l.known.put(s)
 	return s, nil
 }

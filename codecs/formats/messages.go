@@ -45,7 +45,7 @@ func (m *messages) writerOf(framed []byte) (*writer, []byte) {
 	if err != nil {
 		return m.unknown, framed
 	}
-	reader := m.of.format.reader
+	reader := m.of.format.target()
 	if reader != nil && reader.message != nil && reader.message.Name() == t.Name() {
 		t = t.Renamed(reader.message)
 	}

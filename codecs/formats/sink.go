@@ -85,7 +85,7 @@ func fieldsOf(row *codecs.Type) (*codecs.Type, error) {
 }
 
 func misfit(err *codecs.MemberError) error {
-	return fault.New(fault.Unprocessable, codeInvalid, "%w", err)
+	return fault.New(fault.Unprocessable, CodeInvalid, "%w", err)
 }
 
 func (f *rowFormat) subjectName() string { return f.spec.Topic + "-value" }
@@ -211,7 +211,7 @@ func (f *rowFormat) propose(ctx context.Context, draft registry.Draft, sources [
 	if err := f.check(f.spec); err != nil {
 		return err
 	}
-	_, reasons, err := f.library.registry.Check(ctx, f.subjectName(), 0, draft)
+	_, reasons, err := f.library.whole.Check(ctx, f.subjectName(), 0, draft)
 	if err != nil {
 		return fmt.Errorf("compare the %s with those of %q: %w", text, f.subjectName(), err)
 	}
@@ -228,7 +228,7 @@ func (f *rowFormat) Register(ctx context.Context) (pin string, err error) {
 	if f.draft == nil {
 		return f.pin, nil
 	}
-	version, err := f.library.registry.Register(ctx, f.subjectName(), *f.draft)
+	version, err := f.library.whole.Register(ctx, f.subjectName(), *f.draft)
 	if err != nil {
 		return "", fmt.Errorf("register the %s: %w", f.text, err)
 	}
@@ -243,15 +243,12 @@ func (f *rowFormat) Writer(members []string) (codecs.RowWriter, error) {
 	if f.draft != nil || f.reader == nil {
 		return nil, invalid("the %s is not registered", f.text)
 	}
-	w := &rowWriter{frame: codecs.AppendConfluent(nil, uint32(f.reader.id))}
-	if f.reader.message != nil {
-		w.frame = protocodec.AppendIndex(w.frame, f.reader.message.Index())
-		w.encoder = protocodec.NewEncoder(f.reader.message)
-	} else {
-		w.encoder = avrocodec.NewEncoder(f.reader.avro).Round()
+	w := f.reader.writer()
+	if avro, ok := w.encoder.(*avrocodec.Encoder); ok {
+		avro.Round()
 	}
 	w.names = renamed(members)
-	return w, nil
+	return &w, nil
 }
 
 // renamed returns the field names that differ from the names of their members, by member; nil if there are none.

@@ -15,11 +15,11 @@ import (
 	"leat/internal/fault"
 )
 
-// codeInvalid is the error code for an invalid format or schema.
-const codeInvalid = "invalid_format"
+// CodeInvalid is the error code for an invalid format or schema.
+const CodeInvalid = "invalid_format"
 
 func invalid(format string, args ...any) error {
-	return fault.New(fault.Invalid, codeInvalid, format, args...)
+	return fault.New(fault.Invalid, CodeInvalid, format, args...)
 }
 
 // Source returns the format of a topic's records: that of the spec, or else that of the newest version of the subject
@@ -72,10 +72,20 @@ type format struct {
 	subject string // single-object frames may refer to its versions; "" if there is none
 	pin     string
 	exact   bool // see codecs.FormatSpec.Exact
+	// asWritten means that framed records are not converted to the schema of reader.
+	asWritten bool
 
 	mu           sync.Mutex
 	fingerprints map[uint64]*schema // the versions of the subject by fingerprint
 	state        uint64             // state of the registry when the fingerprints were read
+}
+
+// target returns the schema to which records are converted, nil for none.
+func (f *format) target() *schema {
+	if f.asWritten {
+		return nil
+	}
+	return f.reader
 }
 
 // isText reports whether s is the text of a schema, not the name of a subject.
@@ -140,13 +150,18 @@ func subjectOf(spec codecs.FormatSpec) (subject string, number int, err error) {
 	if spec.Schema == "" {
 		return spec.Topic + "-value", registry.Latest, nil
 	}
-	subject, version, found := cutLast(spec.Schema, ':')
+	return ParseSubject(spec.Schema)
+}
+
+// ParseSubject parses SUBJECT or SUBJECT:VERSION. The number is registry.Latest if the text has none.
+func ParseSubject(text string) (subject string, number int, err error) {
+	subject, version, found := cutLast(text, ':')
 	if !found || version == "latest" {
 		return subject, registry.Latest, nil
 	}
 	number, err = strconv.Atoi(version)
 	if err != nil || number < 1 {
-		return "", 0, invalid(`the version in %q is neither a number from 1 nor "latest"`, spec.Schema)
+		return "", 0, invalid(`the version in %q is neither a number from 1 nor "latest"`, text)
 	}
 	return subject, number, nil
 }
@@ -215,13 +230,11 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 // byFingerprint returns the schema with a fingerprint, which is f.reader or a version of the subject; nil if there is
 // none.
 func (f *format) byFingerprint(mark uint64) *schema {
-	if f.reader == nil || f.reader.avro == nil {
-		return nil
-	}
-	if f.reader.avro.Fingerprint() == mark {
+	isAvro := f.reader != nil && f.reader.avro != nil
+	if isAvro && f.reader.avro.Fingerprint() == mark {
 		return f.reader
 	}
-	if f.subject == "" {
+	if f.subject == "" || !isAvro && !f.asWritten {
 		return nil
 	}
 	f.mu.Lock()

@@ -3,6 +3,7 @@ package formatstest
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"leat/codecs"
@@ -133,6 +134,18 @@ func (r *Registry) Every(subject string) ([]registry.Version, error) {
 		}
 	}
 	return known, nil
+}
+
+// SubjectsOf implements formats.Registry.
+func (r *Registry) SubjectsOf(id int) (subjects []string, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for subject, versions := range r.subjects {
+		if slices.ContainsFunc(versions, func(v registry.Version) bool { return v.Schema.ID == id }) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects, nil
 }
 
 // LastID implements formats.Registry.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"leat/codecs"
+	"leat/codecs/formats"
 	"leat/codecs/recordfile"
 )
 
@@ -28,38 +28,22 @@ type Batch struct {
 
 // Batches divides the records of a file into batches. It is not safe for concurrent use.
 type Batches struct {
-	file   *recordfile.Reader
-	rows   *Format // format of the container file, if its records are converted
-	format *Format // format to send; nil: records are sent unchanged
-	base64 bool
-	held   []byte // line that did not fit in the last batch
-	record []byte
-	buf    []byte
+	file      *recordfile.Reader
+	converter *recordfile.Converter // nil: records are sent unchanged
+	base64    bool
+	held      []byte // line that did not fit in the last batch
+	buf       []byte
 }
 
-// FileOptions returns the options for reading a file whose rows are to be encoded in the format, which may be nil.
-// hints say how to read a table; besides, its columns are texts where the schema has texts.
-func (f *Format) FileOptions(name string, hints recordfile.Hints) recordfile.Options {
-	o := recordfile.Options{Name: name, Rows: f != nil, Hints: hints}
-	if f != nil && f.row != nil {
-		o.Texts = f.texts
-		o.Fits = func(member string) bool { return f.row.Leads(codecs.MemberPath(member)) }
-	}
-	return o
-}
-
-// NewBatches divides a file that has been opened with FileOptions. The rows of an Avro container file and the lines of
-// a text file, which are JSON, are encoded in the format f. If f is nil, records are sent unchanged. binary is true if
-// the batches are base64.
-func NewBatches(file *recordfile.Reader, f *Format, hints recordfile.Hints) (b *Batches, binary bool, err error) {
-	if err := hints.Check(file); err != nil {
+// NewBatches divides a file that has been opened with recordfile.Options.For(to), and encodes its rows. If to is nil,
+// records are sent unchanged. binary is true if the batches are base64.
+func NewBatches(file *recordfile.Reader, to *formats.Codec, h recordfile.Hints) (b *Batches, binary bool, err error) {
+	if err := h.Check(file); err != nil {
 		return nil, false, err
 	}
-	b = &Batches{file: file, format: f, base64: !f.IsPlain()}
-	if file.Schema() != "" {
-		if f == nil {
-			b.base64 = true
-		} else if b.rows, err = AvroFormat(file.Schema()); err != nil {
+	b = &Batches{file: file, base64: !to.IsPlain() || to == nil && file.Schema() != ""}
+	if to != nil {
+		if b.converter, err = recordfile.NewConverter(file, to); err != nil {
 			return nil, false, err
 		}
 	}
@@ -127,22 +111,14 @@ func (b *Batches) Notes() []string { return b.file.Notes() }
 
 // append appends a record as a line for produce-ndjson.
 func (b *Batches) append(dst, record []byte) ([]byte, error) {
-	if b.rows != nil {
-		row, reason := b.rows.Row(record)
-		if reason != "" {
-			return nil, errors.New(reason)
+	if b.converter != nil {
+		var err error
+		if record, err = b.converter.Convert(record); err != nil {
+			return nil, err
 		}
-		record = row
 	}
 	if !b.base64 {
 		return append(append(dst, record...), '\n'), nil
-	}
-	if b.format != nil {
-		var err error
-		if b.record, err = b.format.AppendRecord(b.record[:0], record); err != nil {
-			return nil, err
-		}
-		record = b.record
 	}
 	if len(record) == 0 {
 		return append(dst, "=\n"...), nil

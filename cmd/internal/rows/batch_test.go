@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"leat/codecs/formats"
 	"leat/codecs/recordfile"
 	"leat/internal/testenv"
 )
@@ -103,7 +104,7 @@ func TestBatchesHoldTheLines(t *testing.T) {
 // TestBatchesOfTables: a column is text if the schema says so, whatever its values look like.
 func TestBatchesOfTables(t *testing.T) {
 	t.Parallel()
-	f, err := AvroFormat(`{"type":"record","name":"R","fields":[
+	f, err := formats.AvroCodec(`{"type":"record","name":"R","fields":[
 		{"name":"id","type":"string"},{"name":"version","type":["null","string"]},{"name":"n","type":"int"}]}`)
 	if err != nil {
 		t.Fatal(err)
@@ -147,8 +148,8 @@ func TestBatchesOfDamagedInput(t *testing.T) {
 	}
 }
 
-func openBatches(in io.Reader, name string, f *Format, hints recordfile.Hints) (*Batches, bool, error) {
-	file, err := recordfile.Open(in, f.FileOptions(name, hints))
+func openBatches(in io.Reader, name string, f *formats.Codec, hints recordfile.Hints) (*Batches, bool, error) {
+	file, err := recordfile.Open(in, recordfile.Options{Name: name, Hints: hints}.For(f))
 	if err != nil {
 		return nil, false, err
 	}

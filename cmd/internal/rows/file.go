@@ -41,7 +41,7 @@ func (l *lineSink) Close() error { return l.out.Flush() }
 
 // avroSink writes rows to an Avro container file whose schema is known from the start.
 type avroSink struct {
-	schema *Format
+	schema *formats.Codec
 	out    *container.Writer
 	rows   *FramedReader // reader of the rows, nil for another one
 	record []byte
@@ -49,10 +49,10 @@ type avroSink struct {
 
 // NewAvroFile returns a Writer for an Avro container file with the given schema. rows is the reader of the rows if it
 // is a FramedReader, otherwise nil.
-func NewAvroFile(out io.Writer, schema *Format, codec container.Codec, rows *FramedReader) (Writer, error) {
+func NewAvroFile(out io.Writer, schema *formats.Codec, codec container.Codec, rows *FramedReader) (Writer, error) {
 	a := &avroSink{schema: schema, rows: rows}
 	var err error
-	a.out, err = container.NewWriter(out, schema.text, codec, SyncMarker())
+	a.out, err = container.NewWriter(out, schema.Text(), codec, SyncMarker())
 	return a, err
 }
 
@@ -65,12 +65,12 @@ func SyncMarker() (sync [16]byte) {
 func (a *avroSink) Add(row []byte) (string, error) {
 	// A record with the same schema is copied without conversion, because a row has its times only in milliseconds.
 	if a.rows != nil {
-		if last := a.rows.last; last.format.name == Avro && last.format.text == a.schema.text {
-			return "", a.out.Append(last.value)
+		if value, text := a.rows.rows.AvroValue(a.rows.last); text == a.schema.Text() {
+			return "", a.out.Append(value)
 		}
 	}
 	var err error
-	if a.record, err = a.schema.encode(a.record[:0], row); err != nil {
+	if a.record, err = a.schema.AppendRecord(a.record[:0], row); err != nil {
 		return err.Error(), nil
 	}
 	return "", a.out.Append(a.record)

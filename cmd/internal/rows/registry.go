@@ -1,15 +1,19 @@
 package rows
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
+	"net/http"
 	"strconv"
 
 	"leat/client"
 	"leat/codecs"
-	"leat/codecs/avrocodec"
-	"leat/codecs/jsoncodec"
-	"leat/codecs/protocodec"
+	"leat/codecs/formats"
+	"leat/codecs/registry"
+	"leat/internal/fault"
 )
 
 // maxSchemas limits the number of schemas that a schema may refer to. The server has the same limit.
@@ -40,35 +44,98 @@ func references(ctx context.Context, c client.Schemas, s *client.Schema,
 	return list, nil
 }
 
-// Registered returns the format of a registered schema, whose records start with a frame.
-func Registered(ctx context.Context, c client.Schemas, s client.Schema, message string) (*Format, error) {
-	references, err := references(ctx, c, &s, map[string]bool{})
+// resolve returns a schema together with the texts of those that it refers to.
+func resolve(ctx context.Context, c client.Schemas, s client.Schema) (*registry.Schema, error) {
+	sources, err := references(ctx, c, &s, map[string]bool{})
 	if err != nil {
 		return nil, err
 	}
-	frame := codecs.AppendConfluent(nil, s.ID)
-	switch s.Type {
-	case "", "AVRO":
-		schema, err := avrocodec.ParseSchema(s.Text, references)
-		if err != nil {
-			return nil, err
-		}
-		r := avroFormat(schema, s.Text)
-		r.frame = frame
-		return r, nil
-	case "PROTOBUF":
-		schema, err := protocodec.ParseSchema(ctx, s.Text, references)
-		if err != nil {
-			return nil, err
-		}
-		m, err := schema.Message(message)
-		if err != nil {
-			return nil, err
-		}
-		r := protobufFormat(m)
-		r.frame = protocodec.AppendIndex(frame, m.Index())
-		r.types = schema
-		return r, nil
+	language := cmp.Or(registry.Type(s.Type), registry.Avro)
+	return &registry.Schema{ID: int(s.ID), Type: language, Text: s.Text, Sources: sources}, nil
+}
+
+// Registered returns the codec of a registered schema, whose records start with a frame.
+func Registered(ctx context.Context, c client.Schemas, s client.Schema, message string) (*formats.Codec, error) {
+	schema, err := resolve(ctx, c, s)
+	if err != nil {
+		return nil, err
 	}
-	return &Format{name: JSON, frame: frame, decode: jsoncodec.New([]codecs.Path{{}})}, nil
+	return formats.NewCodec(schema, message)
+}
+
+// remoteRegistry implements formats.Schemas with calls of a node. It is not safe for concurrent use.
+type remoteRegistry struct {
+	ctx      context.Context
+	node     client.Schemas
+	state    uint64
+	refused  map[int]error // by schema ID: it does not exist, or the token may not read it
+	versions map[registry.Use]registry.Version
+}
+
+func newRemoteRegistry(ctx context.Context, node client.Schemas) *remoteRegistry {
+	return &remoteRegistry{ctx: ctx, node: node, refused: map[int]error{}, versions: map[registry.Use]registry.Version{}}
+}
+
+// LastID returns no bound, so that each ID is asked for. It also changes the state, because it is called when a cached
+// answer may be outdated.
+func (r *remoteRegistry) LastID(context.Context) (int, error) {
+	r.state++
+	return math.MaxInt, nil
+}
+
+func (r *remoteRegistry) Changed() (uint64, <-chan struct{}) { return r.state, nil }
+
+func (r *remoteRegistry) ByID(id int) (*registry.Schema, error) {
+	if err := r.refused[id]; err != nil {
+		return nil, err
+	}
+	s, err := r.node.ByID(r.ctx, uint32(id))
+	if err == nil {
+		return resolve(r.ctx, r.node, s)
+	}
+	refusal, ok := errors.AsType[*client.Error](err)
+	if ok && (refusal.NotFound() || refusal.Status == http.StatusForbidden) {
+		r.refused[id] = asFault(err)
+	}
+	return nil, asFault(err)
+}
+
+func (r *remoteRegistry) At(subject string, number int) (registry.Version, error) {
+	return r.version(subject, number, false)
+}
+
+func (r *remoteRegistry) Every(subject string) (list []registry.Version, _ error) {
+	numbers, err := r.node.Versions(r.ctx, subject)
+	if err != nil && fault.KindOf(asFault(err)) != fault.NotFound {
+		return nil, err
+	}
+	for _, number := range numbers {
+		key := registry.Use{Subject: subject, Number: number}
+		v, known := r.versions[key]
+		if !known {
+			if v, err = r.version(subject, number, true); err != nil {
+				return nil, err
+			}
+			r.versions[key] = v
+		}
+		list = append(list, v)
+	}
+	return list, nil
+}
+
+func (r *remoteRegistry) version(subject string, number int, deletedToo bool) (registry.Version, error) {
+	s, err := r.node.Version(r.ctx, subject, strconv.Itoa(number), deletedToo)
+	if err != nil {
+		return registry.Version{}, asFault(err)
+	}
+	schema, err := resolve(r.ctx, r.node, s)
+	return registry.Version{Subject: subject, Number: s.Version, Schema: schema}, err
+}
+
+// asFault gives the error for a missing schema or subject the kind that package formats tests for.
+func asFault(err error) error {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.NotFound() {
+		return fault.New(fault.NotFound, registry.CodeSchemaNotFound, "%w", err)
+	}
+	return err
 }

@@ -2,106 +2,25 @@ package server
 
 import (
 	"context"
-	"slices"
-	"strings"
-	"sync"
 
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/registry"
-	"leat/internal/fault"
-)
-
-var (
-	_ formats.Registry = (*registry.Registry)(nil)
-	_ formats.Registry = (*limitedSchemas)(nil)
 )
 
 // schemaFormats finds the format for a spec, with the registered schemas that the spec may use.
-type schemaFormats struct {
-	schemas *registry.Registry
-	all     *formats.Library
-}
+type schemaFormats struct{ all *formats.Library }
 
 func newSchemaFormats(r *registry.Registry) *schemaFormats {
-	return &schemaFormats{schemas: r, all: formats.New(r)}
-}
-
-func (f *schemaFormats) library(spec codecs.FormatSpec) *formats.Library {
-	if spec.SchemasOf == nil {
-		return f.all
-	}
-	return formats.New(&limitedSchemas{Registry: f.schemas, prefixes: spec.SchemasOf, foreign: map[int]bool{}})
+	return &schemaFormats{all: formats.New(r)}
 }
 
 // Source returns the format of a source's records.
 func (f *schemaFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
-	return f.library(spec).Source(ctx, spec)
+	return f.all.Within(spec.SchemasOf).Source(ctx, spec)
 }
 
 // Sink returns the format in which rows are written.
 func (f *schemaFormats) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error) {
-	return f.library(spec).Sink(ctx, spec, row)
-}
-
-// limitedSchemas hides the schemas of topics without one of the prefixes, as if they were not registered.
-type limitedSchemas struct {
-	*registry.Registry
-	prefixes []string
-
-	mu      sync.Mutex
-	foreign map[int]bool // whether an ID is outside of the limit, cached for the registry's state
-	state   uint64
-}
-
-func (l *limitedSchemas) has(subject string) bool {
-	return slices.ContainsFunc(l.prefixes, func(p string) bool { return strings.HasPrefix(registry.Topic(subject), p) })
-}
-
-// ByID returns the schema with an ID, if a subject within the limit has it.
-func (l *limitedSchemas) ByID(id int) (*registry.Schema, error) {
-	switch foreign, err := l.isForeign(id); {
-	case err != nil:
-		return nil, err
-	case foreign:
-		return nil, fault.New(fault.NotFound, registry.CodeSchemaNotFound, "Schema %d not found", id)
-	}
-	return l.Registry.ByID(id)
-}
-
-// isForeign reports whether no subject within the limit has the ID. It is called for every record, so it caches results
-// until the registry changes.
-func (l *limitedSchemas) isForeign(id int) (bool, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if state, _ := l.Changed(); state != l.state {
-		clear(l.foreign)
-		l.state = state
-	}
-	foreign, known := l.foreign[id]
-	if known {
-		return foreign, nil
-	}
-	subjects, err := l.SubjectsOf(id)
-	if err == nil {
-		foreign = !slices.ContainsFunc(subjects, l.has)
-		l.foreign[id] = foreign
-	}
-	return foreign, err
-}
-
-// At returns a version of a subject within the limit.
-func (l *limitedSchemas) At(subject string, number int) (registry.Version, error) {
-	if !l.has(subject) {
-		return registry.Version{}, fault.New(fault.NotFound, registry.CodeSubjectNotFound, "Subject %q not found", subject)
-	}
-	return l.Registry.At(subject, number)
-}
-
-// Every lists the versions of a subject within the limit.
-func (l *limitedSchemas) Every(subject string) ([]registry.Version, error) {
-	if !l.has(subject) {
-		return nil, nil
-	}
-	return l.Registry.Every(subject)
+	return f.all.Within(spec.SchemasOf).Sink(ctx, spec, row)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"leat/client"
+	"leat/codecs/formats"
 )
 
 // TestRecordsThatLookFramed: an Avro record that begins with four nulls is read as queries read it, whichever schema has
@@ -42,7 +43,7 @@ func TestRecordsThatLookFramed(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(answer)
 		}))
 		node, _ := client.New(client.Options{Servers: []string{server.URL}, Retry: -1})
-		format, _ := AvroFormat(nullable)
+		format, _ := formats.AvroCodec(nullable)
 		reader, err := NewReader(t.Context(), node.Schemas(), "t", format)
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,73 @@
+package recordfile
+
+import (
+	"errors"
+
+	"leat/codecs"
+	"leat/codecs/formats"
+)
+
+// For returns the options for a file whose rows are to be encoded with a codec. The columns of a table are then text
+// where the schema has strings. A nil codec changes nothing.
+func (o Options) For(c *formats.Codec) Options {
+	if c == nil {
+		return o
+	}
+	o.Rows = true
+	if row := c.RowType(); row != nil {
+		o.Texts = textFields(row)
+		o.Fits = func(member string) bool { return row.Leads(codecs.MemberPath(member)) }
+	}
+	return o
+}
+
+// textFields returns the fields of a row type that can only be strings.
+func textFields(row *codecs.Type) (names []string) {
+	for _, field := range row.Fields {
+		if field.Type.Kinds.Values() == codecs.Kinds(codecs.String) {
+			names = append(names, field.Name)
+			if field.Also != "" {
+				names = append(names, field.Also)
+			}
+		}
+	}
+	return names
+}
+
+// Converter encodes the records of a file with a codec. It is not safe for concurrent use.
+type Converter struct {
+	from   *formats.Codec // of an Avro container file; nil if the records are JSON
+	to     *formats.Codec
+	copies bool // the records are not decoded, which would round their times to milliseconds
+	record []byte
+}
+
+// NewConverter returns the converter for a file that has been opened with Options.For(to).
+func NewConverter(file *Reader, to *formats.Codec) (*Converter, error) {
+	if file.Schema() == "" {
+		return &Converter{to: to}, nil
+	}
+	from, err := formats.AvroCodec(file.Schema())
+	if err != nil {
+		return nil, err
+	}
+	return &Converter{from: from, to: to, copies: from.SameEncoding(to)}, nil
+}
+
+// Convert converts a result of Reader.Next. The record is valid until the next call. If the row does not fit the
+// schema, the error is a *codecs.MemberError.
+func (c *Converter) Convert(read []byte) (record []byte, err error) {
+	switch {
+	case c.copies:
+		c.record = c.to.AppendEncoded(c.record[:0], read)
+		return c.record, nil
+	case c.from != nil:
+		row, reason := c.from.Row(read)
+		if reason != "" {
+			return nil, errors.New(reason)
+		}
+		read = row
+	}
+	c.record, err = c.to.AppendRecord(c.record[:0], read)
+	return c.record, err
+}
