@@ -110,6 +110,13 @@ func operation(r *route, types jsonschema.Types) schema {
 			transport.TypeJSON: schema{"schema": types.Of(reflect.TypeOf(body))},
 			"text/plain":       schema{"schema": schema{"type": "string"}},
 		}}
+	case schemas.Draft:
+		files := schema{"type": "array", "items": schema{"type": "string", "format": "binary"}}
+		op["requestBody"] = schema{"required": true, "content": schema{
+			transport.TypeJSON:    schema{"schema": types.Of(reflect.TypeOf(body))},
+			transport.TypeBytes:   schema{},
+			"multipart/form-data": schema{"schema": schema{"type": "object", "properties": schema{"file": files}}},
+		}}
 	case transport.Members:
 		op["requestBody"] = jsonBody(body.JSONSchema())
 	default:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"mime/multipart"
 	"net/http"
 	"net/url"
 	"slices"
@@ -111,6 +112,32 @@ func (s Schemas) Register(ctx context.Context, subject string, d Definition) (do
 	return post[Schema](ctx, s.client, Path("subjects", subject, "versions"), d)
 }
 
+// SchemaFile is a file with a schema. Its name gives the type: .avsc or .avro, .proto, or .json for JSON Schema.
+type SchemaFile struct {
+	Name    string
+	Content []byte
+}
+
+// RegisterFiles is like Register, for a schema file and the files that it imports. The node registers all or none of
+// them. Nodes before release 0.7 refuse the call.
+func (s Schemas) RegisterFiles(ctx context.Context, subject string, file SchemaFile,
+	imports ...SchemaFile) (done Schema, err error) {
+	return call[Schema](ctx, s.client, newForm(Path("subjects", subject, "versions"), file, imports))
+}
+
+// newForm returns a request that posts files as a multipart form.
+func newForm(path string, first SchemaFile, others []SchemaFile) Request {
+	var body bytes.Buffer // writing to it cannot fail
+	form := multipart.NewWriter(&body)
+	for _, f := range append([]SchemaFile{first}, others...) {
+		part, _ := form.CreateFormFile("file", f.Name)
+		_, _ = part.Write(f.Content)
+	}
+	_ = form.Close()
+	header := http.Header{"Content-Type": {form.FormDataContentType()}}
+	return Request{Method: http.MethodPost, Path: path, Header: header, Body: body.Bytes(), Repeatable: true}
+}
+
 // Compatibility reports whether a schema could be registered, and if not, gives the reasons.
 type Compatibility struct {
 	Answer
@@ -121,13 +148,24 @@ type Compatibility struct {
 // Check checks the compatibility of a schema with a version of a subject. If version is "", it checks all versions that
 // the subject's compatibility level requires.
 func (s Schemas) Check(ctx context.Context, subject, version string, d Definition) (told Compatibility, err error) {
-	path := Path("compatibility", "subjects", subject, "versions")
-	if version != "" {
-		path += Path(version)
-	}
-	r, err := newPost(path, d)
+	r, err := newPost("", d)
 	if err != nil {
 		return told, err
+	}
+	return s.check(ctx, subject, version, r)
+}
+
+// CheckFiles is like Check, for the files of RegisterFiles.
+func (s Schemas) CheckFiles(ctx context.Context, subject, version string, file SchemaFile,
+	imports ...SchemaFile) (told Compatibility, err error) {
+	return s.check(ctx, subject, version, newForm("", file, imports))
+}
+
+// check sends a request whose body is set.
+func (s Schemas) check(ctx context.Context, subject, version string, r Request) (Compatibility, error) {
+	r.Path = Path("compatibility", "subjects", subject, "versions")
+	if version != "" {
+		r.Path += Path(version)
 	}
 	r.Query = url.Values{"verbose": {"true"}}
 	return call[Compatibility](ctx, s.client, r)

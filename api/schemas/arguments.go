@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -111,10 +112,43 @@ type Draft struct {
 	References []registry.Reference `json:"references,omitempty"`
 }
 
-// draft reads a body with a schema. It is an error if the token does not cover the subjects that the schema references.
-func (a *arguments) draft() registry.Draft {
+// draft reads a body with a schema, which is a Draft or schema files.
+func (a *arguments) draft() (draft registry.Draft) {
+	if a.err != nil {
+		return draft
+	}
+	limit := min(bodyBytes, a.BodyLimit())
+	if _, named := a.Params.Get("file"); named || a.IsForm() {
+		limit = a.BodyLimit() // an Avro container file also has records
+	}
+	body, err := a.ReadBody(limit, "body_too_large")
+	if err != nil {
+		a.err = err
+		return draft
+	}
+	if files := a.files(body); files != nil {
+		draft = a.linked(files)
+	} else if a.err == nil {
+		draft = a.sentDraft(body)
+	}
+	if a.Grants.Limited(Readers) {
+		draft.Reads = func(subject string) bool { return reads(a.Request, subject) }
+	}
+	return draft
+}
+
+// fileAdvice is for a body that may be a schema itself.
+const fileAdvice = "; if the body is a schema file, add the parameter file=NAME.avsc, file=NAME.proto or file=NAME.json"
+
+// sentDraft parses a Draft. It is an error if the token does not cover the subjects that the schema references.
+func (a *arguments) sentDraft(body []byte) registry.Draft {
 	var sent Draft
-	a.body(&sent)
+	a.parse(body, &sent)
+	if a.err == nil && sent.Schema == "" && sent.Type == "" && bytes.Contains(body, []byte(`"type"`)) {
+		a.err = invalidSchema(`The member "schema" is missing or empty` + fileAdvice)
+	} else if f := fault.As(a.err); f != nil && !bytes.Contains(body, []byte(`"schema"`)) {
+		f.Message += fileAdvice
+	}
 	for _, reference := range sent.References {
 		if a.err == nil {
 			a.err = checkSubject(a.Request, reference.Subject, Readers)
@@ -126,12 +160,8 @@ func (a *arguments) draft() registry.Draft {
 		text = string(usertext.PlainJSON([]byte(text)))
 	}
 	// Clients send -1 to let the registry choose a number.
-	draft := registry.Draft{Type: kind, Text: text, References: sent.References, ID: max(sent.ID, 0),
+	return registry.Draft{Type: kind, Text: text, References: sent.References, ID: max(sent.ID, 0),
 		Version: max(sent.Version, 0)}
-	if a.Grants.Limited(Readers) {
-		draft.Reads = func(subject string) bool { return reads(a.Request, subject) }
-	}
-	return draft
 }
 
 // schemaText is the text of a schema. In a request it may also be a JSON object or array instead of a string.
@@ -151,7 +181,17 @@ func (a *arguments) body(into any) {
 	if a.err != nil {
 		return
 	}
-	_, body, err := a.ReadText(bodyBytes)
+	body, err := a.ReadBody(min(bodyBytes, a.BodyLimit()), "body_too_large")
+	if err != nil {
+		a.err = err
+		return
+	}
+	a.parse(body, into)
+}
+
+// parse is like body, for a body that has been read.
+func (a *arguments) parse(written []byte, into any) {
+	_, body, err := transport.DecodeText(written)
 	if err != nil {
 		a.err = err
 		return

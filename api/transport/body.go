@@ -53,6 +53,9 @@ func (r *Request) ReadBody(limit int, code string) ([]byte, error) {
 	return r.fromForm(body)
 }
 
+// BodyLimit returns the size of the largest body that the server accepts.
+func (r *Request) BodyLimit() int { return r.server.limits.BodyBytes }
+
 // maxCompressions limits how often a body may be compressed, and so the time to decompress it.
 const maxCompressions = 3
 
@@ -227,6 +230,11 @@ func (r *Request) ReadText(limit int) (written, plain []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	return DecodeText(body)
+}
+
+// DecodeText is ReadText for a body that has been read.
+func DecodeText(body []byte) (written, plain []byte, err error) {
 	written, err = usertext.Decode(body)
 	if err != nil {
 		line, column := 1, 1

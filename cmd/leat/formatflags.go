@@ -32,11 +32,15 @@ type formatFlags struct {
 func (f *formatFlags) register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.schema, "schema", "", "file with the schema of the records, Avro (JSON) or Protobuf (.proto)")
-	flags.StringVar(&f.folders, "proto-path", "",
-		"additional folder in which to look for imported .proto files; can be repeated")
-	addsUp(flags, pathSeparator, "proto-path")
+	addProtoPath(c, &f.folders)
 	flags.StringVar(&f.subject, "subject", "", "registered schema of the records: SUBJECT or SUBJECT:VERSION")
 	flags.StringVar(&f.message, "message", "", "message of a Protobuf schema; the first by default")
+}
+
+func addProtoPath(c *cobra.Command, folders *string) {
+	c.Flags().StringVar(folders, "proto-path", "",
+		"additional folder in which to look for imported .proto files; can be repeated")
+	addsUp(c.Flags(), pathSeparator, "proto-path")
 }
 
 // load returns the format that the flags select. It uses c to read registered schemas.

@@ -9,8 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"path/filepath"
-	"strconv"
 	"strings"
 
 	"leat/client"
@@ -94,60 +92,6 @@ func second(args []string) string {
 	return args[1]
 }
 
-// schemaFlags are the flags that describe a schema to be sent to the registry.
-type schemaFlags struct {
-	file       string
-	kind       string
-	references []string
-}
-
-func (f *schemaFlags) add(c *cobra.Command) {
-	c.Flags().StringVarP(&f.file, "file", "f", "", "file with the schema, - for the standard input")
-	once(c.Flags(), "file")
-	c.Flags().StringVar(&f.kind, "type", "", "avro, protobuf or json; by default protobuf for *.proto, json for *.json, else avro")
-	c.Flags().StringArrayVar(&f.references, "reference", nil,
-		"NAME=SUBJECT:VERSION of a schema that this one uses; may be repeated")
-}
-
-// definition reads the schema and its references.
-func (f *schemaFlags) definition(s *session, cmd *cobra.Command) (d client.Definition, err error) {
-	if f.file == "" {
-		return d, usage("%q needs the schema: -f FILE", cmd.CommandPath())
-	}
-	text, err := s.readValue(f.file)
-	if err == nil {
-		text, err = decodeText(f.file, text)
-	}
-	if err != nil {
-		return d, err
-	}
-	d = client.Definition{Text: string(text), Type: cmp.Or(strings.ToUpper(f.kind), typeByName(f.file))}
-	for _, given := range f.references {
-		name, target, ok := strings.Cut(given, "=")
-		colon := strings.LastIndexByte(target, ':')
-		if !ok || colon < 0 {
-			return d, usage("--reference has to be NAME=SUBJECT:VERSION, not %q", given)
-		}
-		version, err := strconv.Atoi(target[colon+1:])
-		if err != nil {
-			return d, usage("--reference has to end with the number of a version, not %q", target[colon+1:])
-		}
-		d.References = append(d.References, client.Reference{Name: name, Subject: target[:colon], Version: version})
-	}
-	return d, nil
-}
-
-// typeByName returns the type of a schema by the name of its file.
-func typeByName(file string) string {
-	switch strings.ToLower(filepath.Ext(file)) {
-	case ".proto":
-		return "PROTOBUF"
-	case ".json":
-		return "JSON"
-	}
-	return "AVRO"
-}
-
 func newSchemaRegister(s *session) *cobra.Command {
 	var schema schemaFlags
 	c := &cobra.Command{
@@ -155,15 +99,18 @@ func newSchemaRegister(s *session) *cobra.Command {
 		Short: "Make a schema the newest version of a subject",
 		Long: `Register a schema as the newest version of a subject. Use the subject TOPIC-value for the values of
 a topic, and TOPIC-key for its keys. If the subject already has this schema, nothing changes. A
-schema that is incompatible with the earlier versions is refused.`,
+schema that is incompatible with the earlier versions is refused.
+
+FILE may also be an Avro container file. The imports of a .proto file are looked for in its folder
+and in --proto-path, and are registered with it. For Avro and JSON Schema, name them with --import.`,
 		Example: `  leat schema register station-value -f weather.avsc
   leat schema register gauge-value -f weather.proto`,
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			sent, err := schema.definition(s, cmd)
+			sent, err := schema.read(s, cmd)
 			if err != nil {
 				return err
 			}
-			done, err := c.Schemas().Register(cmd.Context(), args[0], sent)
+			done, err := sent.register(cmd.Context(), c.Schemas(), args[0])
 			return s.answer(done.JSON(), err, func(w io.Writer) error {
 				s.warn(done.Warnings...)
 				return line("%s has the schema with id %d", args[0], done.ID)(w)
@@ -185,11 +132,11 @@ compatibility level decides which versions are compared, unless you name one wit
 schema is incompatible, the command prints the reasons and exits with code 4.`,
 		Example: "  leat schema check station-value -f weather.avsc",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			sent, err := schema.definition(s, cmd)
+			sent, err := schema.read(s, cmd)
 			if err != nil {
 				return err
 			}
-			told, err := c.Schemas().Check(cmd.Context(), args[0], version, sent)
+			told, err := sent.check(cmd.Context(), c.Schemas(), args[0], version)
 			if err == nil && !told.Compatible {
 				err = &failure{exit: exitConflict, code: "incompatible_schema", body: told.JSON(),
 					text: "the schema is not compatible with " + args[0] + "\n  " + strings.Join(told.Messages, "\n  ")}

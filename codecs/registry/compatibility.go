@@ -23,9 +23,9 @@ func (r *Registry) Check(ctx context.Context, subject string, number int,
 		return false, nil, err
 	}
 	reasons, err = read(ctx, r, func(s *session) ([]string, error) {
-		draft, err := s.prepare(r, d)
-		if err != nil {
-			return nil, err
+		draft, ofImports, err := s.prepareWithImports(ctx, r, subject, d)
+		if err != nil || len(ofImports) > 0 {
+			return ofImports, err
 		}
 		alike, err := s.alike(draft)
 		if err == nil {

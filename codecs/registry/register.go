@@ -22,9 +22,15 @@ func (r *Registry) Register(ctx context.Context, subject string, d Draft) (Versi
 	}
 	var done Version
 	err := r.change(ctx, func(s *session) error {
-		prepared, err := s.prepare(r, d)
+		prepared, reasons, err := s.prepareWithImports(ctx, r, subject, d)
 		if err != nil {
 			return err
+		}
+		if err := s.checkImportModes(subject, d.Imports); err != nil {
+			return err
+		}
+		if len(reasons) > 0 {
+			return errIncompatible(subject, reasons)
 		}
 		done, err = s.register(ctx, r, subject, prepared)
 		done.Warnings = prepared.parsed.warnings()
@@ -97,6 +103,10 @@ func (s *session) checkDraft(ctx context.Context, r *Registry, subject string, d
 	if err != nil || len(reasons) == 0 {
 		return err
 	}
+	return errIncompatible(subject, reasons)
+}
+
+func errIncompatible(subject string, reasons []string) error {
 	return fault.New(fault.Conflict, CodeIncompatible,
 		"Schema being registered is incompatible with an earlier schema for subject %q, details: %s", subject,
 		joined(reasons))
@@ -216,7 +226,7 @@ func (r *Registry) Lookup(ctx context.Context, subject string, d Draft, deletedT
 		if len(list) == 0 {
 			return Version{}, errSubjectNotFound(subject)
 		}
-		draft, err := s.prepare(r, d)
+		draft, _, err := s.prepareWithImports(ctx, r, subject, d)
 		if err != nil {
 			return Version{}, err
 		}

@@ -101,6 +101,10 @@ type Draft struct {
 	Type       Type // "" is Avro
 	Text       string
 	References []Reference // the Version -1 refers to the latest one
+	// Imports are registered in one transaction with the draft, each after those that it needs. Needs names the ones
+	// that the draft itself refers to.
+	Imports []Imported
+	Needs   []string
 	// ID and Version are the requested schema ID and version number; 0 = chosen by the registry. An ID can only be
 	// requested for subjects in the mode IMPORT.
 	ID, Version int

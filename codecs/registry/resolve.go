@@ -16,7 +16,7 @@ import (
 // schema returns the schema with an ID, including the schemas that it needs.
 func (s *session) schema(r *Registry, id int) (*Schema, error) {
 	doc := s.doc(idKey(id))
-	if doc.Version == 0 {
+	if doc.Version == 0 && s.puts[idKey(id)] == nil {
 		return nil, errIDNotFound(id)
 	}
 	if known := r.parsed.get(id, doc.Version); known != nil {
@@ -31,7 +31,9 @@ func (s *session) schema(r *Registry, id int) (*Schema, error) {
 		return nil, err
 	}
 	schema := &Schema{ID: id, Type: record.Type, Text: record.Text, References: record.References, Sources: sources}
-	r.parsed.put(&entry{schema: schema, version: doc.Version})
+	if doc.Version != 0 { // otherwise the session has added it, and may never commit
+		r.parsed.put(&entry{schema: schema, version: doc.Version})
+	}
 	return schema, nil
 }
 
@@ -71,15 +73,15 @@ func (r *Registry) parse(t Type, text string, sources []codecs.NamedSchema) (par
 // otherLanguage returns an addition to an error message for invalid text of type t: the schema language that the text
 // resembles.
 func otherLanguage(t Type, text string) string {
-	const sent = `; this looks like %s, which is sent with "schemaType": %q`
+	const sent = `; this looks like %s, which is sent with "schemaType": %q, or in a file named *.%s`
 	first, _, _ := strings.Cut(strings.TrimSpace(text), " ")
 	switch isJSON := strings.HasPrefix(first, "{"); {
 	case t != Protobuf && !isJSON && strings.Contains(text, "message ") && strings.Contains(text, ";"):
-		return fmt.Sprintf(sent, "a Protobuf schema", Protobuf)
+		return fmt.Sprintf(sent, "a Protobuf schema", Protobuf, "proto")
 	case t != JSON && isJSON && (strings.Contains(text, `"$schema"`) || strings.Contains(text, `"properties"`)):
-		return fmt.Sprintf(sent, "a JSON Schema", JSON)
+		return fmt.Sprintf(sent, "a JSON Schema", JSON, "json")
 	case t != Avro && isJSON && strings.Contains(text, `"fields"`):
-		return fmt.Sprintf(sent, "an Avro schema", Avro)
+		return fmt.Sprintf(sent, "an Avro schema", Avro, "avsc")
 	case t == Avro && (first == "protocol" || strings.HasPrefix(first, "@")):
 		return "; this looks like Avro IDL, which avro-tools converts: idl2schemata"
 	}
