@@ -19,7 +19,7 @@ func (refusal) JSONSchema() schema {
 		"properties": schema{
 			"ok": schema{"type": "boolean", "const": false}, "error": text, "message": text, "docs": text,
 			"pointer": text, "line": number, "column": number, "parameter": text, "retryable": schema{"type": "boolean"},
-			"sqlstate": text, "hint": text, "position": number, "completed": number,
+			"field": text, "sqlstate": text, "hint": text, "position": number, "completed": number,
 		},
 	}
 }

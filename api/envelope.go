@@ -47,6 +47,9 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 	parsed := h.now()
 	ctx := p.context(req)
 	places, err := h.appendParts(ctx, parts)
+	if err == nil {
+		h.warnOfJSON(&p, blocks...)
+	}
 	done := produced{Appended: together(places), places: places, batch: true, count: count, parsed: parsed}
 	return h.answer(ctx, req, &p, &done, err)
 }

@@ -47,7 +47,12 @@ func newFakeDocuments() *fakeDocuments {
 
 func (f *fakeDocuments) DataShard(string) uint64 { return 2 }
 
-func (f *fakeDocuments) NamespaceRevision(uint64, string) any { return nil }
+func (f *fakeDocuments) NamespaceRevision(shard uint64, _ string) any {
+	if shard == bus.MetaShard {
+		return 0 // it has no namespaces
+	}
+	return nil
+}
 
 func (f *fakeDocuments) NamespaceShard(string) uint64 { return 2 }
 

@@ -15,7 +15,9 @@ import (
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/records"
+	"leat/api/schemas"
 	"leat/api/transport"
+	"leat/codecs/formats"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -32,6 +34,8 @@ type produceHandler struct {
 	blocks     sync.Pool // of *log.Block
 	files      records.Turns
 	tables     declarations
+	formats    *formats.Library
+	binary     *schemas.BinaryTopics
 	autoCreate bool // creates topics that do not exist
 	async      bool // default for requests without mode and acks, as is everywhere
 	everywhere bool
@@ -73,21 +77,24 @@ func (h *produceHandler) produce(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	if p.common.Encoding != nil {
+		return h.produceRow(req, p)
+	}
 	body, err := req.ReadBody(h.limits.RecordBytes, "record_too_large")
 	if err != nil {
 		return err
 	}
-	if len(p.common.Key)+len(p.common.Headers)+len(body) > h.limits.RecordBytes {
-		return p.common.TooLarge()
-	}
 	block := h.block()
 	defer h.giveBlock(block)
-	block.AddWithHeaders(p.common.Headers, p.common.Key, body)
+	if err := p.common.Add(block, body); err != nil {
+		return err
+	}
+	p.warnOfFile(body, "as one record")
 	return h.append(req, p, block, false)
 }
 
-// produceLines answers POST …/produce-ndjson: every line is a record, or an envelope with one. With the parameter file,
-// the body is a file in one of the formats of package recordfile.
+// produceLines answers POST …/produce-ndjson: every line is a record, or an envelope with one. With the parameter file
+// or subject, the body is a file in one of the formats of package recordfile.
 func (h *produceHandler) produceLines(req *transport.Request) error {
 	p, err := h.options(req)
 	if err != nil {
@@ -146,27 +153,8 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 	if block.Count == 0 {
 		return emptyBody()
 	}
-	return h.append(req, p, block, true)
-}
-
-// produceFile appends the records of a body that is a file.
-func (h *produceHandler) produceFile(req *transport.Request, p produceOptions, file *records.File) (err error) {
-	for _, other := range []string{"encoding", "envelope"} {
-		if _, given := req.Params.Get(other); given {
-			return httperror.InvalidParameter(other, "does not go with file, whose format is recognized")
-		}
-	}
-	block := h.block()
-	defer h.giveBlock(block)
-	var undeclared error
-	h.declare(req, p.topic.Name, file, &undeclared)
-	p.warnings, err = p.common.File(req.WhileConnected(req.UntilShutdown()), block, file,
-		batchShare*h.limits.BodyBytes, h.files, req.Reserve)
-	if err := cmp.Or(undeclared, err); err != nil {
-		return err
-	}
-	if block.Count == 0 {
-		return emptyBody()
+	if encoding == "" {
+		p.warnOfFile(body, "line by line")
 	}
 	return h.append(req, p, block, true)
 }
@@ -227,8 +215,11 @@ func (h *produceHandler) options(req *transport.Request) (p produceOptions, err 
 	if p.idempotencyKey, err = idempotencyKey(req); err != nil {
 		return p, err
 	}
+	if p.common.Encoding, err = h.encoding(req); err != nil {
+		return p, err
+	}
 	if p.topic, err = h.node.Lookup(req, name); err != nil && h.autoCreate {
-		p.topic, err = h.create(req, name)
+		p.topic, err = h.create(req, h.writer(req, &p), name)
 	}
 	if err != nil {
 		return p, err
@@ -278,9 +269,18 @@ func idempotencyKey(req *transport.Request) (string, error) {
 	return key, nil
 }
 
+// writer returns the node for the writes of a request. Encoded records are forwarded, because a redirect would have
+// them encoded again.
+func (h *produceHandler) writer(req *transport.Request, p *produceOptions) node.Services {
+	if p.common.Encoding != nil {
+		return h.node.Forwarding
+	}
+	return h.node.Writer(req)
+}
+
 // create creates a topic on its first produce request.
-func (h *produceHandler) create(req *transport.Request, name string) (bus.Topic, error) {
-	t, err := h.node.Writer(req).CreateTopic(req.Deadline(), name, int32(h.limits.DefaultPartitions))
+func (h *produceHandler) create(req *transport.Request, writer node.Services, name string) (bus.Topic, error) {
+	t, err := writer.CreateTopic(req.Deadline(), name, int32(h.limits.DefaultPartitions))
 	if fault.KindOf(err) == fault.Conflict {
 		return h.node.Lookup(req, name) // created concurrently with another number of partitions
 	}
@@ -292,7 +292,10 @@ func (h *produceHandler) append(req *transport.Request, p produceOptions, block 
 	done := produced{batch: batch, count: block.Count, parsed: h.now()}
 	ctx := p.context(req)
 	var err error
-	done.Appended, err = h.node.Writer(req).Append(ctx, p.append(block))
+	done.Appended, err = h.writer(req, &p).Append(ctx, p.append(block))
+	if err == nil {
+		h.warnOfJSON(&p, block)
+	}
 	return h.answer(ctx, req, &p, &done, err)
 }
 
@@ -334,6 +337,9 @@ func (h *produceHandler) answer(
 		return req.SendJSON(append(appendUnsure(out, p.partition, done, "sealed"), '}'))
 	default:
 		req.Discard(out)
+		if p.common.Encoding != nil {
+			return explainConflict(err)
+		}
 		return err
 	}
 	total := h.now().Sub(req.Started)

@@ -59,7 +59,8 @@ func (r *route) named() []string {
 // routeTable lists all routes. Fiber's router matches them, in this order.
 func routeTable(h handlers) []route {
 	const reading, other = access.Admin | access.Produce | access.Consume, transport.AnyOther
-	producing := []string{"partition", "key", "idempotency_key", "timeout_ms", "timing", "mode", "acks"}
+	producing := []string{"partition", "key", "idempotency_key", "timeout_ms", "timing", "mode", "acks", "subject",
+		"message"}
 	paging := []string{"offset", "limit"}
 	const text, events = "text/plain", "application/x-ndjson text/event-stream"
 	return []route{

@@ -19,6 +19,7 @@ import (
 	"leat/api/sources"
 	"leat/api/transport"
 	"leat/cluster/kv"
+	"leat/codecs/formats"
 	"leat/internal/fault"
 )
 
@@ -47,6 +48,7 @@ func New(c Config) (*transport.Server, error) {
 	spaces := kv.New(c.Node, c.Node, c.Limits.KV())
 	shared := groups.New(c.Forwarding, spaces.Room)
 	dead := groups.NewDeadLetters(c.Forwarding)
+	library := formats.New(c.Schemas)
 	table := routeTable(handlers{
 		pages:     newPageHandler(c.Queries.SinkKinds()),
 		health:    &healthHandler{readiness: c.Readiness, server: server},
@@ -60,6 +62,7 @@ func New(c Config) (*transport.Server, error) {
 		produce: &produceHandler{
 			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(), tables: c.Queries,
 			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere,
+			formats: library, binary: &schemas.BinaryTopics{Registry: c.Schemas, IsLocal: n.HasMetadata},
 		},
 		consume:     consume,
 		queue:       &queueHandler{consumeHandler: consume, workers: groups.NewWorkers(n), dead: dead},

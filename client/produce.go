@@ -22,6 +22,11 @@ type ProduceOptions struct {
 	Envelope       bool              // lines are JSON objects with key, value, headers and partition
 	Repartition    bool              // ignore the partitions in envelopes, as for a topic with another number of them
 	Mode           string            // sealed or rocket, see docs/http/topics.md; "" = the default of the node
+	// Subject, as SUBJECT or SUBJECT:VERSION, makes the node encode the values with a registered schema. They have to be
+	// rows in JSON, or CSV with a header. Nodes before release 0.7 refuse the request.
+	Subject string
+	Message string // of a Protobuf schema; "" = the first
+	Text    bool   // the lines are meant as they are, so the node does not warn if they look like CSV with a header
 }
 
 // Produced is the result of a produce request.
@@ -84,13 +89,17 @@ func (c *Client) produce(ctx context.Context, path string, body []byte, o Produc
 	if o.Key != nil {
 		q.Set("key", string(o.Key))
 	}
-	for name, value := range map[string]string{"idempotency_key": o.IdempotencyKey, "mode": o.Mode} {
+	for name, value := range map[string]string{
+		"idempotency_key": o.IdempotencyKey, "mode": o.Mode, "subject": o.Subject, "message": o.Message,
+	} {
 		if value != "" {
 			q.Set(name, value)
 		}
 	}
 	if o.Base64 {
 		q.Set("encoding", "b64")
+	} else if o.Text {
+		q.Set("encoding", "text")
 	}
 	if o.Envelope {
 		q.Set("envelope", "1")

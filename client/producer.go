@@ -37,6 +37,8 @@ type ProducerOptions struct {
 	Linger      time.Duration // how long a batch waits for more records (5 ms)
 	BatchBytes  int           // maximum size of a batch; a larger record is sent alone (1 MiB)
 	BufferBytes int           // size of the buffer for records that are not acknowledged yet (64 MiB)
+	// Subject and Message are as in ProduceOptions. Name a version, or a retry fails if a new one has been registered.
+	Subject, Message string
 }
 
 // Producer appends records to a topic in batches. Records with the same key are appended in the order of the calls to
@@ -254,7 +256,8 @@ func (q *queue) cut(most int) (batch []Record, size int) {
 }
 
 func (p *Producer) append(ctx context.Context, batch []Record, id string) error {
-	_, err := p.client.ProduceRecords(ctx, p.topic, batch, ProduceOptions{IdempotencyKey: id})
+	o := ProduceOptions{IdempotencyKey: id, Subject: p.options.Subject, Message: p.options.Message}
+	_, err := p.client.ProduceRecords(ctx, p.topic, batch, o)
 	return err
 }
 

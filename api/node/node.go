@@ -38,6 +38,9 @@ func (n *Node) CatchUp(req *transport.Request) (others bool, err error) {
 	return true, n.Confirm(req.Deadline(), bus.MetaShard)
 }
 
+// HasMetadata reports whether this node can read the documents of the metadata shard without asking another one.
+func (n *Node) HasMetadata() bool { return n.NamespaceRevision(bus.MetaShard, "") != nil }
+
 // TopicOf finds the topic of the path, and checks that the token covers it.
 func (n *Node) TopicOf(req *transport.Request, scopes access.Scope) (bus.Topic, error) {
 	name, err := TopicName(req, scopes)

@@ -32,6 +32,10 @@ type envelope struct {
 	count                int   // of headers
 	partition            int32 // -1 = not given
 	digits               []byte
+	line                 int // from 1
+
+	encoded    []byte // takes turns with value
+	unadmitted int    // bytes, see Encoding.Admit
 }
 
 // Envelopes adds the record of every non-empty line of body to a block. place returns the block for a key, which is nil
@@ -44,6 +48,7 @@ func (c *Common) Envelopes(body []byte, place func(key []byte, partition int32) 
 		if line = bytes.TrimRight(line, "\r\n"); len(line) == 0 {
 			continue
 		}
+		e.line = number
 		var block *log.Block
 		key, err := e.read(line, visit)
 		if err == nil {
@@ -74,6 +79,9 @@ func (e *envelope) read(line []byte, visit func(string, codecs.Value) error) (ke
 	if !e.valued {
 		return nil, errors.New(`there is no "value"`)
 	}
+	if err := e.encode(); err != nil {
+		return nil, err
+	}
 	key = e.common.Key
 	if e.keyed {
 		key = e.key
@@ -85,6 +93,24 @@ func (e *envelope) read(line []byte, visit func(string, codecs.Value) error) (ke
 		return nil, e.common.TooLarge()
 	}
 	return key, nil
+}
+
+// encode replaces the value by its record if the request has an Encoding. An empty value stays a tombstone.
+func (e *envelope) encode() (err error) {
+	const admitBytes = 1 << 20
+	encoding := e.common.Encoding
+	if encoding == nil || len(e.value) == 0 {
+		return nil
+	}
+	if e.encoded, err = encoding.append(e.encoded[:0], e.value); err != nil {
+		return encoding.misfit("Line", e.line, err)
+	}
+	e.value, e.encoded = e.encoded, e.value
+	if e.unadmitted += len(e.value); e.unadmitted >= admitBytes {
+		err = encoding.Admit(e.unadmitted)
+		e.unadmitted = 0
+	}
+	return err
 }
 
 func (e *envelope) member(name string, v codecs.Value) (err error) {
@@ -107,6 +133,10 @@ func (e *envelope) member(name string, v codecs.Value) (err error) {
 			return nil
 		}
 		e.valued = true
+		if to := e.common.Encoding; to != nil && v.Kind == codecs.String && !to.takesObjects() {
+			e.value = codecs.AppendJSON(e.value[:0], v) // the string is the row, and not its JSON text
+			return nil
+		}
 		e.value = appendText(e.value[:0], v)
 	case "value_b64":
 		e.valued, e.exactValue = true, true
@@ -124,7 +154,7 @@ func (e *envelope) member(name string, v codecs.Value) (err error) {
 			return errors.New(`"partition" is a whole number from 0`)
 		}
 		e.partition = int32(v.Int())
-	case "offset", "time_ms", "attempt": // of a record that was consumed
+	case "offset", "time_ms", "attempt", "deleted": // of a record that was consumed
 	default:
 		known := []string{"key", "key_b64", "value", "value_b64", "headers", "partition"}
 		return fmt.Errorf("%s is not one of its members%s", strconv.Quote(httperror.Clip(name)),

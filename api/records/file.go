@@ -1,6 +1,7 @@
 package records
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -10,14 +11,16 @@ import (
 
 	"leat/api/httperror"
 	"leat/api/transport"
+	"leat/codecs"
+	"leat/codecs/formats"
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/log"
 )
 
 const (
-	// textPerRecord is how many times the size of a record its text in a file may have, for white space.
-	textPerRecord = 4
+	// TextPerRecord is how many times the size of a record its text in a file may have, for white space.
+	TextPerRecord = 4
 	// smallFile is the size up to which the records of a file are kept before it has been read to its end.
 	smallFile = 4 << 20
 	// maxSkipped limits the lines to skip, with which every row is compared.
@@ -32,6 +35,8 @@ type File struct {
 	Declared recordfile.Declared // may be nil
 	// LineTables is recordfile.Options.LineTables.
 	LineTables func() []recordfile.LineTable
+	// IsAvro is set by Common.File for an Avro container file.
+	IsAvro bool
 }
 
 // Turns limits how many compressed files are read at the same time; the others wait. However small such a file is, its
@@ -44,19 +49,12 @@ func NewTurns() Turns {
 	return make(Turns, files)
 }
 
-// FileOf returns the file that a request has in its body, by the parameter "file" or in a form. ok is false if the body
-// is not a file.
+// FileOf returns the file that a request has in its body, by the parameter "file" or in a form. Rows that are to be
+// encoded are a file too, unless they are in envelopes. ok is false if the body is not a file.
 func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
 	f.Bytes = body
-	_, encoded := req.Params.Get("encoding")
-	_, inEnvelopes := req.Params.Get("envelope")
-	if f.Name, ok = req.Params.Get("file"); !ok {
-		if encoded || inEnvelopes { // the lines of the body are records, whatever its type
-			return f, false, nil
-		}
-		if f.Name, ok = req.Uploaded(); !ok {
-			return f, false, nil
-		}
+	if f.Name, ok = fileName(req); !ok {
+		return f, false, nil
 	}
 	for name, list := range map[string]*[]string{"text": &f.Hints.Text, "null": &f.Hints.Null} {
 		if value, given := req.Params.Get(name); given {
@@ -89,7 +87,26 @@ func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
 	return f, true, err
 }
 
-// File adds the records of a text file to an empty block. The records may take limit bytes, with the key and headers
+// fileName returns the name of the file in the body, which may be "". ok is as in FileOf.
+func fileName(req *transport.Request) (name string, ok bool) {
+	if name, ok = req.Params.Get("file"); ok {
+		return name, true
+	}
+	name, ok = req.Uploaded()
+	if _, hasSubject := req.Params.Get("subject"); hasSubject {
+		if bytes.HasPrefix(req.Header("Content-Type"), []byte("text/csv")) {
+			name = "body.csv"
+		}
+		inEnvelopes, _ := req.Params.Flag("envelope") // the handler has checked it
+		return name, !inEnvelopes
+	}
+	// With either of these the lines of the body are records, whatever its type.
+	_, encoded := req.Params.Get("encoding")
+	_, inEnvelopes := req.Params.Get("envelope")
+	return name, ok && !encoded && !inEnvelopes
+}
+
+// File adds the records of a file to an empty block. The records may take limit bytes, with the key and headers
 // that each of them repeats. notes are sentences about what is ambiguous in a table. File ends with ctx.
 //
 // A file may decompress to much more than it has itself. So the records of a large one are read twice: the first time
@@ -125,21 +142,30 @@ func (c *Common) File(
 func (c *Common) eachOfFile(
 	ctx context.Context, file *File, limit int, add func(record *log.Block),
 ) (notes []string, err error) {
+	var codec *formats.Codec
+	if c.Encoding != nil {
+		codec = c.Encoding.Codec
+	}
 	in, err := recordfile.Open(&stoppable{ctx, file.Bytes, recordfile.IsCompressed(file.Bytes)},
 		recordfile.Options{
 			Name: file.Name, Hints: file.Hints, Declared: file.Declared, LineTables: file.LineTables,
-			MaxRecord: textPerRecord * c.Limit,
-			MaxCopy:   max(textPerRecord*int64(limit), int64(len(file.Bytes))),
-		})
+			MaxRecord: TextPerRecord * c.Limit,
+			MaxCopy:   max(TextPerRecord*int64(limit), int64(len(file.Bytes))),
+		}.For(codec))
 	if err == nil {
 		err = file.Hints.Check(in)
 	}
 	if err != nil {
 		return nil, c.unreadable(ctx, in, err)
 	}
-	if in.Schema() != "" {
-		return nil, fault.New(fault.Unprocessable, "unsupported",
-			"The file is an Avro container file, which has to be sent with: leat produce TOPIC -f FILE")
+	file.IsAvro = in.Schema() != ""
+	convert, err := c.converter(in)
+	if err != nil {
+		return nil, c.unreadable(ctx, in, err)
+	}
+	store := c.Lines
+	if c.Encoding != nil {
+		store = c.Add
 	}
 	var one log.Block
 	for size := 0; ; {
@@ -150,17 +176,47 @@ func (c *Common) eachOfFile(
 		case err != nil || ctx.Err() != nil:
 			return nil, c.unreadable(ctx, in, err)
 		}
+		if record, err = convert(record); err != nil {
+			return nil, err
+		}
 		if size += len(record) + 1 + len(c.Key) + len(c.Headers); size > limit {
 			return nil, fault.New(fault.TooLarge, "batch_too_large",
-				"The file has more than %d bytes of records: send it with leat produce TOPIC -f FILE", limit).
+				"The file has more than %d bytes of records: send it in several parts", limit).
 				With("limit_bytes", limit)
 		}
 		one.Reset()
-		if err := c.Lines(&one, record); err != nil {
+		if err := store(&one, record); err != nil {
 			return nil, fault.As(err).With("line", in.Line())
 		}
 		add(&one)
 	}
+}
+
+// converter returns the function that makes a value of each record of a file. Without an Encoding, it only converts
+// Avro to JSON.
+func (c *Common) converter(in *recordfile.Reader) (func(read []byte) ([]byte, error), error) {
+	e := c.Encoding
+	if e == nil && in.Schema() == "" {
+		return func(read []byte) ([]byte, error) { return read, nil }, nil
+	}
+	if e == nil {
+		e = &Encoding{Subject: codecs.FormatJSON, Codec: formats.JSONCodec()}
+	}
+	unit := "Record"
+	if in.HasLines() {
+		unit = "Line"
+	}
+	converter, err := recordfile.NewConverter(in, e.Codec)
+	return func(read []byte) ([]byte, error) {
+		value, err := converter.Convert(read)
+		if err == nil && in.HasLines() {
+			err = e.check(read)
+		}
+		if err != nil {
+			return nil, e.misfit(unit, in.Line(), err)
+		}
+		return value, nil
+	}, err
 }
 
 // stoppable reads bytes until its context ends. The reader of a file may skip any amount of it in one call, such as

@@ -67,6 +67,17 @@ type Common struct {
 	Key     []byte // nil for none
 	Headers log.Headers
 	Limit   int // of key, headers and value, in bytes
+	// Encoding is nil if values are stored as they are sent. Add, Lines and Base64 ignore it.
+	Encoding *Encoding
+}
+
+// Add adds a record, unless it is over the limit.
+func (c *Common) Add(block *log.Block, value []byte) error {
+	if len(value) > c.room() {
+		return c.TooLarge()
+	}
+	block.AddWithHeaders(c.Headers, c.Key, value)
+	return nil
 }
 
 // MaxKeyBytes is the greatest length of a key.

@@ -9,6 +9,7 @@ import (
 	"leat/api/access"
 	"leat/api/httperror"
 	"leat/api/transport"
+	"leat/codecs/formats"
 	"leat/codecs/registry"
 	"leat/internal/fault"
 )
@@ -28,10 +29,10 @@ const (
 // Registry is the schema registry that the handler serves. Every method is safe for concurrent
 // use; errors are faults with the codes of package registry.
 type Registry interface {
+	formats.Registry
+
 	Types() []registry.Type
-	Register(ctx context.Context, subject string, d registry.Draft) (registry.Version, error)
 	Lookup(ctx context.Context, subject string, d registry.Draft, deletedToo bool) (registry.Version, error)
-	Check(ctx context.Context, subject string, number int, d registry.Draft) (ok bool, reasons []string, err error)
 
 	Subjects(ctx context.Context, prefix string, hidden registry.Hidden) ([]string, error)
 	Numbers(ctx context.Context, subject string, hidden registry.Hidden) ([]int, error)
@@ -42,7 +43,6 @@ type Registry interface {
 	Text(schema *registry.Schema, format string) (string, error)
 	Uses(ctx context.Context, id int, deletedToo bool) ([]registry.Use, error)
 	ReferencedBy(ctx context.Context, subject string, number int, deletedToo bool) ([]int, error)
-	LastID(ctx context.Context) (int, error)
 
 	DeleteSubject(ctx context.Context, subject string, permanent bool) ([]int, error)
 	DeleteVersion(ctx context.Context, subject string, number int, permanent bool) (int, error)
@@ -54,9 +54,6 @@ type Registry interface {
 	Mode(ctx context.Context, subject string, fallback bool) (registry.Mode, error)
 	SetMode(ctx context.Context, subject string, mode registry.Mode, force bool) error
 	ResetMode(ctx context.Context, subject string) (registry.Mode, error)
-
-	// At returns a version from the state of this node, without waiting for other nodes.
-	At(subject string, number int) (registry.Version, error)
 }
 
 // Handler answers the requests for schemas.
@@ -121,6 +118,11 @@ func checkSubject(req *transport.Request, subject string, scopes access.Scope) e
 			httperror.Clip(subject))
 	}
 	return nil
+}
+
+// CheckReader returns an error unless the token may read a subject.
+func CheckReader(req *transport.Request, subject string) error {
+	return checkSubject(req, subject, Readers)
 }
 
 // reads reports whether the token may read a subject.

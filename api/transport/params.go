@@ -19,14 +19,17 @@ const (
 
 	// AnyOther in the parameters of a route means that unknown parameters are ignored instead of refused.
 	AnyOther = "*"
+
+	// MaxParams is the largest number of parameters that a route may have.
+	MaxParams = 20
 )
 
 // Params are the decoded query parameters of a request. The route knows each of them, and each is given at most once
 // unless it is Repeated.
 type Params struct {
 	List   []string // the values of the Repeated parameter, in order
-	names  [16]string
-	values [16]string
+	names  [MaxParams]string
+	values [MaxParams]string
 	count  int
 }
 

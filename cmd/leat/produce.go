@@ -96,8 +96,8 @@ The records of an Avro container file are sent unchanged, unless you convert the
 			if cmd.Flags().Changed("partition") && p.partition < 0 {
 				return usage("--partition has to be 0 or above")
 			}
-			if p.envelope && (!fromFile || p.rows != (formatFlags{})) {
-				return usage("--envelope needs -f, and does not go with --schema, --subject, --message and --format")
+			if p.envelope && (!fromFile || p.rows != (formatFlags{subject: p.rows.subject, message: p.rows.message})) {
+				return usage("--envelope needs -f, and does not go with --schema and --format")
 			}
 			if err := p.rows.known(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
 				return err
@@ -105,7 +105,7 @@ The records of an Avro container file are sent unchanged, unless you convert the
 			if err := s.checkHeaders(p.headers); err != nil {
 				return err
 			}
-			if p.rows != (formatFlags{}) {
+			if p.rows != (formatFlags{}) && (!p.envelope || p.rows.subject == "") {
 				p.rows.schema, p.rows.folders = s.path(p.rows.schema), s.path(p.rows.folders)
 				if p.format, err = p.rows.load(cmd.Context(), c); err != nil {
 					return err
@@ -171,6 +171,10 @@ func (p *production) options(batch int) client.ProduceOptions {
 		}
 		o.Headers[name] = value
 	}
+	if p.envelope { // only the node parses envelopes
+		o.Subject = p.rows.subject
+		o.Message = p.rows.message
+	}
 	if p.partition >= 0 {
 		o.Partition = &p.partition
 	}
@@ -199,7 +203,10 @@ func (s *session) produceOne(ctx context.Context, c *client.Client, p production
 	case done.Offset != nil:
 		where = fmt.Sprintf(" at offset %d", *done.Offset)
 	}
-	return s.answer(done.JSON(), err, line("%s/%d%s", p.topic, done.Partition, where))
+	return s.answer(done.JSON(), err, func(w io.Writer) error {
+		s.warn(done.Warnings()...)
+		return line("%s/%d%s", p.topic, done.Partition, where)(w)
+	})
 }
 
 // longestWait is how long a line from a pipe waits for others at most.
@@ -351,6 +358,9 @@ func (u *upload) send(ctx context.Context, in input) error {
 	}
 	name := in.name
 	u.warn(name, b.Notes())
+	if file.Schema() != "" && u.format == nil {
+		u.warn(name, unregisteredSchema(ctx, u.client.Schemas(), u.topic, file.Schema()))
+	}
 	next := b.Next
 	if in.several != nil { // they do not make a reader wait
 		defer file.Close()
@@ -382,6 +392,25 @@ func (u *upload) send(ctx context.Context, in input) error {
 	}
 }
 
+// unregisteredSchema returns a warning unless queries read a topic with the schema of an Avro file, whose records are
+// sent without frames.
+func unregisteredSchema(ctx context.Context, c client.Schemas, topic, fileSchema string) []string {
+	const lost = "the records are stored without the schema of the Avro file, "
+	subject := topic + "-value"
+	latest, err := c.Version(ctx, subject, "latest", false)
+	if err != nil {
+		return []string{fmt.Sprintf(lost+`so queries cannot read them until you run "leat schema register %s -f FILE" with `+
+			`that file; --format json stores them as JSON instead`, subject)}
+	}
+	registered, err := rows.Registered(ctx, c, latest, "")
+	written, invalid := formats.AvroCodec(fileSchema)
+	if err == nil && invalid == nil && registered.SameEncoding(written) {
+		return nil
+	}
+	return []string{fmt.Sprintf(lost+"and queries read topic %q with another one; to convert them, send the file with "+
+		"--subject %s", topic, subject)}
+}
+
 // adviseOnKeys adds the remedies to the error for a file without keys. --key is not one of them: it gives all records
 // the same key, so compaction would keep only the last.
 func adviseOnKeys(err error) error {
@@ -397,6 +426,7 @@ func adviseOnKeys(err error) error {
 func (u *upload) sendBatch(ctx context.Context, name string, lines rows.Batch, binary bool) error {
 	o := u.options(int(u.total.Batches))
 	o.Base64 = binary
+	o.Text = !u.envelope // the file's reader has its own warning about a header
 	done, err := u.client.ProduceLines(ctx, u.topic, lines.Bytes, o)
 	if err != nil {
 		return err

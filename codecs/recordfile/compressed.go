@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/codecs/avrocodec/container"
 	"leat/codecs/compression"
 	"leat/codecs/parquetfile"
 	"leat/internal/usertext"
@@ -22,9 +23,10 @@ const smallWindow, largeWindow = 8 << 20, 128 << 20
 // The first bytes of compressed files. pzstd begins with a frame of Zstandard that decoders skip.
 const gzipMagic, zstdMagic, pzstdMagic = "\x1f\x8b", "\x28\xb5\x2f\xfd", "\x50\x2a\x4d\x18"
 
-// IsCompressed reports whether a file is compressed, or is Parquet, whose pages are.
+// IsCompressed reports whether a file is compressed, or is Parquet or Avro, whose blocks are.
 func IsCompressed(file []byte) bool {
-	return slices.ContainsFunc([]string{gzipMagic, zstdMagic, pzstdMagic, parquetfile.Magic}, func(magic string) bool {
+	magics := []string{gzipMagic, zstdMagic, pzstdMagic, parquetfile.Magic, container.Magic}
+	return slices.ContainsFunc(magics, func(magic string) bool {
 		return bytes.HasPrefix(file, []byte(magic))
 	})
 }

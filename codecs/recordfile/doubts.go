@@ -157,15 +157,24 @@ func (l *layout) doubtHeader(h *Hints) {
 // been read already, so that it never waits for a pipe.
 func doubtLines(in *lookahead, h *Hints) []string {
 	sample := in.ahead()[:min(len(in.ahead()), layoutBytes)]
-	rows, separator := readSample(sample[:bytes.LastIndexByte(sample, '\n')+1], in.line, 0)
-	if len(rows) < 2 || !isNames(rows[0].cells) {
-		return nil
-	}
-	if f := fitOf(rows); f.even < len(rows) || f.tight == 0 || namedColumns(rows) == 0 {
+	line, separator := findHeader(sample[:bytes.LastIndexByte(sample, '\n')+1], in.line)
+	if line == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("each line is read as a record of text; if line %d is the header of a table, add %s",
-		rows[0].line, h.separatorOption(separator))}
+		line, h.separatorOption(separator))}
+}
+
+// findHeader returns the line of the header if a sample, which starts at line first, is clearly a table, and else 0.
+func findHeader(sample []byte, first int) (line int, separator rune) {
+	rows, separator := readSample(sample, first, 0)
+	if len(rows) < 2 || !isNames(rows[0].cells) {
+		return 0, 0
+	}
+	if f := fitOf(rows); f.even < len(rows) || f.tight == 0 || namedColumns(rows) == 0 {
+		return 0, 0
+	}
+	return rows[0].line, separator
 }
 
 // doubtDecimal returns a note if the numbers of a column, like 1.204, are read with a decimal sign that nothing in the

@@ -23,6 +23,9 @@ const (
 	CopyTable        Call = "`POST /sources/%s/copy?table=%s`"
 	AbandonSource    Call = "`DELETE /sources/%s?keep_slot=1`"
 	Produce          Call = "`POST /broker/topics/%s/produce` (body: a record)"
+	ProduceFile      Call = "`POST /broker/topics/%s/produce-ndjson?file=FILE` (body: the file)"
+	RegisterSchema   Call = "`POST /subjects/%s/versions?file=FILE` (body: the file)"
+	Subject          Call = "the parameter `subject=%s`"
 	DeleteTopic      Call = "`DELETE /broker/topics/%s`"
 	AddPartitions    Call = "`PATCH /broker/topics/%s {\"partitions\":N}`"
 	CompactTopic     Call = "`POST /broker/retention {\"topic\":\"%s\",\"cleanup\":\"compact\"}`"
@@ -93,6 +96,9 @@ func Table() []Translation {
 		{CopyTable, `"leat source copy %s %s"`, ""},
 		{AbandonSource, `"leat source delete %s --keep-slot"`, ""},
 		{Produce, `"leat produce %s VALUE"`, ""},
+		{ProduceFile, `"leat produce %s -f FILE"`, ""},
+		{RegisterSchema, `"leat schema register %s -f FILE"`, ""},
+		{Subject, "--subject %s", ""},
 		{DeleteTopic, `"leat topic delete %s"`, ""},
 		{AddPartitions, `"leat topic update %s --partitions N"`, ""},
 		{CompactTopic, `"leat topic retention %s --cleanup compact"`, ""},

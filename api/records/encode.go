@@ -1,0 +1,103 @@
+package records
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"leat/api/transport"
+	"leat/codecs"
+	"leat/codecs/formats"
+	"leat/codecs/jsoncodec"
+	"leat/internal/fault"
+	"leat/log"
+)
+
+// Encoding is the registered schema with which the rows of a request are encoded.
+type Encoding struct {
+	Subject string // as the request names it
+	Codec   *formats.Codec
+	// Admit is called as the encoded values of envelopes accumulate, with the bytes since the last call. Defaults can make
+	// them much larger than the body.
+	Admit func(bytes int) error
+}
+
+// append appends the record for a row.
+func (e *Encoding) append(dst, row []byte) ([]byte, error) {
+	if err := e.check(row); err != nil {
+		return dst, err
+	}
+	return e.Codec.AppendRecord(dst, row)
+}
+
+// check returns an error if a row for a JSON Schema is not JSON. The other codecs parse their rows themselves.
+func (e *Encoding) check(row []byte) error {
+	if e.Codec.RowType() != nil {
+		return nil
+	}
+	return jsoncodec.Valid(row)
+}
+
+// takesObjects reports whether rows may be objects, as they are unless the schema is an Avro type such as "string".
+func (e *Encoding) takesObjects() bool {
+	row := e.Codec.RowType()
+	return row == nil || row.Kinds.Has(codecs.Object)
+}
+
+// misfit returns the error for a row that cannot be encoded. unit is "Line" or "Record", and number counts from 1.
+func (e *Encoding) misfit(unit string, number int, err error) *fault.Error {
+	f := fault.New(fault.Unprocessable, "invalid_row", "%s %d does not fit the schema %q: %s", unit, number, e.Subject,
+		fault.Clip(err.Error(), maxReason)).With("line", number)
+	if member, ok := errors.AsType[*codecs.MemberError](err); ok && member.Path != "" {
+		f = f.With("field", fault.Clip(member.Path, maxReason))
+	}
+	return f
+}
+
+// maxReason limits the bytes of a reason, which may quote the row.
+const maxReason = 1 << 10
+
+// IsRow reports whether a text is meant as one JSON value, and not as a file of rows.
+func IsRow(text []byte) bool {
+	if jsoncodec.Valid(text) == nil {
+		return true
+	}
+	return bytes.HasPrefix(bytes.TrimSpace(text), []byte{'{'}) && !severalValues(text)
+}
+
+// Row encodes a text for which IsRow is true, and adds the record.
+func (c *Common) Row(block *log.Block, text []byte) error {
+	value, err := c.Encoding.append(nil, text)
+	if err == nil {
+		return c.Add(block, value)
+	}
+	line := 1
+	if syntax, ok := errors.AsType[*jsoncodec.SyntaxError](jsoncodec.Valid(text)); ok {
+		line = syntax.Line
+	} else if bytes.TrimSpace(text)[0] == '[' && c.Encoding.takesObjects() {
+		err = fmt.Errorf("%w; send an array of rows to produce-ndjson instead of produce", err)
+	}
+	return c.Encoding.misfit("Line", line, err)
+}
+
+// CheckRows returns an error if a body of rows to be encoded has been mangled by the wrong option of curl.
+func CheckRows(req *transport.Request, body []byte) error {
+	if req.WholeForm() {
+		return fault.New(fault.Invalid, "unreadable_file",
+			"The body is not a form with exactly one field: send one file in each request, and the parameters in the URL")
+	}
+	text := bytes.TrimSpace(Plain(body))
+	if req.MayLackLineBreaks(body) && utf8.Valid(text) && bytes.ContainsAny(text, ",;\t") &&
+		!bytes.ContainsAny(text, "{[\r") && jsoncodec.Valid(text) != nil {
+		return fault.New(fault.Invalid, "joined_lines", "The body is a single line, but CSV needs a header and rows: "+
+			"curl -d @FILE removes line ends; send the file with --data-binary @FILE")
+	}
+	return nil
+}
+
+// IsJSON reports whether a key or value is a JSON object or array.
+func IsJSON(b []byte) bool {
+	text := bytes.TrimSpace(b)
+	return len(text) > 0 && (text[0] == '{' || text[0] == '[') && jsoncodec.Valid(b) == nil
+}
