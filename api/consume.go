@@ -10,8 +10,10 @@ import (
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/records"
+	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/codecs"
+	"leat/codecs/formats"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -26,6 +28,7 @@ const (
 type consumeHandler struct {
 	node    *node.Node
 	limits  node.Limits
+	formats *formats.Library
 	buffers transport.Buffers
 	whole   sync.Pool // of *wholeAnswer
 	parts   sync.Pool // of *partsAnswer
@@ -134,7 +137,7 @@ func (h *consumeHandler) consumption(req *transport.Request) (*consumption, erro
 		return nil, err
 	}
 	r.group = bus.GroupOffset{Group: group, Topic: t.Name, Partition: r.partition}
-	if err := r.form(req); err != nil {
+	if err := h.page(req, t, r); err != nil {
 		return nil, err
 	}
 	offset, err := req.Params.Integer("offset", 0, math.MaxInt64, -1)
@@ -163,9 +166,30 @@ func (h *consumeHandler) consumption(req *transport.Request) (*consumption, erro
 	return r, h.begin(r, p)
 }
 
-// form reads the limit and the encoding of the messages.
-func (r *consumption) form(req *transport.Request) (err error) {
-	if r.Form, err = records.ReadForm(req); err != nil {
+// form reads the parameters that say how the records of a topic are shown.
+func (h *consumeHandler) form(req *transport.Request, t bus.Topic) (records.Form, error) {
+	f, err := records.ReadForm(req)
+	if err != nil {
+		return f, err
+	}
+	if decode, err := req.Params.Flag("decode"); err != nil || !decode {
+		return f, err
+	}
+	if f.Base64 {
+		return f, httperror.InvalidParameter("encoding", "does not go with decode")
+	}
+	var bare *formats.Codec
+	if t.Owned { // a source writes JSON
+		bare = formats.JSONCodec()
+	}
+	rows, err := h.formats.Within(schemas.ReadablePrefixes(req)).RowReader(req.Deadline(), t.Name, bare)
+	f.Decoder = &records.Decoder{Rows: rows, Context: req.UntilShutdown(), Timeout: h.limits.CallTimeout}
+	return f, err
+}
+
+// page reads the limit and the form of the messages into r.
+func (h *consumeHandler) page(req *transport.Request, t bus.Topic, r *consumption) (err error) {
+	if r.Form, err = h.form(req, t); err != nil {
 		return err
 	}
 	r.limit, err = req.Params.Limit(node.DefaultPage, node.MaxPage)
@@ -208,7 +232,7 @@ func (h *consumeHandler) fill(r *consumption, out []byte, buffer *[]byte) ([]byt
 		return len(out) < most
 	})
 	full := len(out) >= most && r.count < r.limit
-	r.more = full && most < h.limits.ResponseBytes
+	r.more = full && most < h.limits.ResponseBytes && r.Decoder == nil // decoded sizes cannot be announced
 	r.truncated = full && !r.more
 	return out, err
 }
@@ -254,6 +278,9 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 		if frames.Empty() {
 			r.passGap(frames.Next())
 			return nil
+		}
+		if err := r.Decoder.Prepare(frames, r.from, r.limit-r.count); err != nil {
+			return err
 		}
 		for cursor := frames.Records(r.from); !r.done(); {
 			record, ok := cursor.Next()

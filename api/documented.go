@@ -73,10 +73,13 @@ type appendTimes struct {
 type message struct {
 	Offset    int64             `json:"offset"`
 	Partition int32             `json:"partition"`
-	Value     string            `json:"value,omitzero"`
-	Key       string            `json:"key,omitzero"`
+	Value     **any             `json:"value,omitzero"` // a string unless decode=1, as is Key
+	Key       any               `json:"key,omitzero"`
 	ValueB64  []byte            `json:"value_b64,omitzero"`
 	KeyB64    []byte            `json:"key_b64,omitzero"`
+	Reason    string            `json:"reason,omitzero"` // why the value cannot be decoded; Text or ValueB64 has it then
+	Text      string            `json:"text,omitzero"`
+	Deleted   bool              `json:"deleted,omitzero"`
 	TimeMs    int64             `json:"time_ms,omitzero"`
 	Headers   map[string]string `json:"headers,omitzero"`
 }

@@ -120,7 +120,7 @@ func (h *queueHandler) job(req *transport.Request) (j *job, wait time.Duration, 
 		return nil, 0, fault.New(fault.Invalid, "invalid_group",
 			"The names of topic and group are too long together for that of the topic %q", dead)
 	}
-	if err := j.form(req); err != nil {
+	if err := h.page(req, j.topic, &j.consumption); err != nil {
 		return nil, 0, err
 	}
 	if j.leaseMs, err = req.Params.Integer("lease_ms", 1, maxLeaseMs, defaultLeaseMs); err != nil {
@@ -187,6 +187,7 @@ func (h *queueHandler) deliver(ctx context.Context, j *job, g bus.GroupOffset, l
 		base, read := leased[0].Offset, 0
 		r := consumption{
 			topic: g.Topic, id: j.topic.ID, partition: g.Partition, limit: run, from: base, until: base + log.Offset(run),
+			Form: j.Form,
 		}
 		err := h.records(&r, buffer, func(record log.Record) bool {
 			deleted = append(deleted, leased[read:record.Offset-base]...)

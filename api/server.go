@@ -44,11 +44,12 @@ func New(c Config) (*transport.Server, error) {
 		Count:     func(route string) func(int) { return countRoute(requests, route) },
 	})
 	n := &node.Node{Services: c.Node, Forwarding: c.Forwarding, Name: c.NodeID, Server: server}
-	slots, consume := make(queries.Slots, c.Limits.Questions), &consumeHandler{node: n, limits: c.Limits}
+	library := formats.New(c.Schemas)
+	slots := make(queries.Slots, c.Limits.Questions)
+	consume := &consumeHandler{node: n, limits: c.Limits, formats: library}
 	spaces := kv.New(c.Node, c.Node, c.Limits.KV())
 	shared := groups.New(c.Forwarding, spaces.Room)
 	dead := groups.NewDeadLetters(c.Forwarding)
-	library := formats.New(c.Schemas)
 	table := routeTable(handlers{
 		pages:     newPageHandler(c.Queries.SinkKinds()),
 		health:    &healthHandler{readiness: c.Readiness, server: server},

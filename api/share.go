@@ -106,7 +106,7 @@ func (h *shareHandler) consume(req *transport.Request) error {
 		return err
 	}
 	p := &poll{member: m}
-	if err := p.form(req); err != nil {
+	if err := h.page(req, m.Topic, &p.consumption); err != nil {
 		return err
 	}
 	timeoutMs, err := req.Params.Integer("member_timeout_ms", leastMemberTimeout.Milliseconds(),

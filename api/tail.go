@@ -45,7 +45,7 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 	if f.partition, err = h.node.PathPartition(req, t); err != nil {
 		return err
 	}
-	if f.form, err = records.ReadForm(req); err != nil {
+	if f.form, err = h.form(req, t); err != nil {
 		return err
 	}
 	offset, err := req.Params.Integer("offset", 0, math.MaxInt64, -1)
@@ -131,6 +131,9 @@ func (f *tail) fill() (found, open bool, err error) {
 		return false, true, err
 	}
 	f.Buffer = frames.Bytes()
+	if err := f.form.Decoder.Prepare(frames, f.next, math.MaxInt); err != nil {
+		return false, true, err
+	}
 	records := frames.Records(f.next)
 	for {
 		record, ok := records.Next()

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/url"
 	"strconv"
@@ -28,6 +29,9 @@ type Fetch struct {
 	Limit     int           // maximum number of records; 0 = the default of the node
 	Wait      time.Duration // how long to wait for a record if there is none
 	Times     bool          // return the append time of every record, not only of those with headers
+	// Decode makes the node decode Avro and Protobuf, so that Record.Value is JSON unless Record.Reason is set. A key
+	// with a registered schema becomes JSON too. Nodes before release 0.7 refuse the request.
+	Decode bool
 }
 
 // Page holds consecutive records of a partition.
@@ -43,7 +47,7 @@ type Page struct {
 
 // Fetch reads records.
 func (c *Client) Fetch(ctx context.Context, f Fetch) (Page, error) {
-	q := url.Values{"encoding": {"b64"}}
+	q := recordForm(f.Decode)
 	group := f.Group
 	if group == "" {
 		group = anonymous
@@ -75,6 +79,14 @@ func (c *Client) Fetch(ctx context.Context, f Fetch) (Page, error) {
 		PastEnd: answer.PastEnd, Committed: answer.Committed, HeldBy: answer.HeldBy}, err
 }
 
+// recordForm returns the parameter that asks for decoded records, or else for their exact bytes.
+func recordForm(decode bool) url.Values {
+	if decode {
+		return url.Values{"decode": {"1"}}
+	}
+	return url.Values{"encoding": {"b64"}}
+}
+
 // message is a record as nodes write it.
 type message struct {
 	Partition int               `json:"partition"`
@@ -83,6 +95,12 @@ type message struct {
 	Value     []byte            `json:"value_b64"`
 	Headers   map[string]string `json:"headers"`
 	TimeMs    *int64            `json:"time_ms"`
+
+	// With decode=1.
+	DecodedKey   json.RawMessage `json:"key"`
+	DecodedValue json.RawMessage `json:"value"`
+	Reason       string          `json:"reason"`
+	Text         string          `json:"text"`
 }
 
 func records(messages []message) []Record {
@@ -97,6 +115,21 @@ func (m *message) record() Record {
 	r := Record{Key: m.Key, Value: m.Value, Headers: m.Headers, Partition: m.Partition, Offset: m.Offset}
 	if m.TimeMs != nil {
 		r.Time = time.UnixMilli(*m.TimeMs)
+	}
+	r.Reason = m.Reason
+	switch {
+	case m.Value != nil:
+	case m.Reason != "":
+		r.Value = []byte(m.Text)
+	default:
+		r.Value = m.DecodedValue
+	}
+	if m.Key == nil && m.DecodedKey != nil {
+		r.Key = m.DecodedKey
+		var text string
+		if json.Unmarshal(m.DecodedKey, &text) == nil {
+			r.Key = []byte(text)
+		}
 	}
 	return r
 }
@@ -122,6 +155,7 @@ type ConsumerOptions struct {
 	Offset     *int64    // of the first record in each partition; nil as in Fetch
 	From       time.Time // as in Fetch
 	Times      bool      // as in Fetch
+	Decode     bool      // as in Fetch
 	// Holds makes Poll also return pages without records, whose HeldBy names the open transaction that the consumer waits
 	// for. Such a page comes when it first reaches the end of a partition, and after every 30 seconds without records.
 	Holds bool
@@ -191,7 +225,7 @@ func (r *Consumer) readAdded(ctx context.Context) {
 // read reads a partition and sends its pages to Poll, one page ahead.
 func (r *Consumer) read(ctx context.Context, partition int) {
 	next := Fetch{Topic: r.options.Topic, Group: r.options.Group, Partition: partition, Offset: r.options.Offset,
-		From: r.options.From, Limit: 1000, Wait: longPoll, Times: r.options.Times}
+		From: r.options.From, Limit: 1000, Wait: longPoll, Times: r.options.Times, Decode: r.options.Decode}
 	if r.options.Holds {
 		next.Wait = 0
 	}

@@ -16,6 +16,7 @@ type MemberOptions struct {
 	Name         string        // unique within the group; a later Client with the same name replaces this one
 	Timeout      time.Duration // a member that makes no request for longer loses its partitions; 0 = 30 seconds
 	Limit        int           // maximum number of records per Poll; 0 = the default of the node
+	Decode       bool          // as in Fetch
 }
 
 // Member is a consumer that shares the partitions of a topic with the other members of its group. It is safe for
@@ -43,8 +44,9 @@ type Batch struct {
 // has committed its records or calls Poll again. The error "member_replaced" means that another Client has joined the
 // group under the same name.
 func (m *Member) Poll(ctx context.Context, wait time.Duration) (Batch, error) {
-	q := url.Values{"member": {m.options.Name}, "encoding": {"b64"},
-		"wait_ms": {strconv.FormatInt(wait.Milliseconds(), 10)}}
+	q := recordForm(m.options.Decode)
+	q.Set("member", m.options.Name)
+	q.Set("wait_ms", strconv.FormatInt(wait.Milliseconds(), 10))
 	if m.options.Timeout > 0 {
 		q.Set("member_timeout_ms", strconv.FormatInt(m.options.Timeout.Milliseconds(), 10))
 	}

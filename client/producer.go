@@ -22,6 +22,7 @@ type Record struct {
 	Partition int
 	Offset    int64
 	Time      time.Time // append time; zero if it was not requested
+	Reason    string    // why Value has not been decoded, see Fetch.Decode
 }
 
 const (

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -23,6 +22,7 @@ type TakeOptions struct {
 	Wait     time.Duration // how long to wait if there are no records
 	Lease    time.Duration // length of the lease (30 s)
 	Attempts int           // how often a record is leased before it becomes a dead letter (5)
+	Decode   bool          // as in Fetch
 }
 
 // Job is a record that is leased to a worker.
@@ -46,7 +46,7 @@ type Taken struct {
 
 // Poll is like Take, but also returns the open transactions that the queue waits for.
 func (q Queue) Poll(ctx context.Context, o TakeOptions) (Taken, error) {
-	query := url.Values{"encoding": {"b64"}}
+	query := recordForm(o.Decode)
 	for name, n := range map[string]int64{
 		"limit": int64(o.Limit), "wait_ms": o.Wait.Milliseconds(), "lease_ms": o.Lease.Milliseconds(),
 		"max_attempts": int64(o.Attempts),

@@ -71,10 +71,7 @@ func readFilter(req *transport.Request, topic string) (filter string, schemasOf 
 	if filter, _ = req.Params.Get("filter"); filter != "" {
 		err = node.CoversTopic(access.Query, topic)(req.Grants)
 	}
-	if req.Grants.Limited(schemas.Readers) {
-		schemasOf = req.Grants.Prefixes(schemas.Readers)
-	}
-	return filter, schemasOf, err
+	return filter, schemas.ReadablePrefixes(req), err
 }
 
 // browseRequest reads the parameters. last is the last partition of the topic.

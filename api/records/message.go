@@ -16,9 +16,11 @@ import (
 type Form struct {
 	Base64 bool // key and value as base64; else as text, in which bytes that are not UTF-8 become U+FFFD
 	Timed  bool // with the append time of every record, not only of those with headers
+	// Decoder is nil unless key and value are JSON values.
+	Decoder *Decoder
 }
 
-// ReadForm reads the parameters.
+// ReadForm reads the parameters, except for decode.
 func ReadForm(req *transport.Request) (f Form, err error) {
 	encoding, err := req.Params.Choice("encoding", "", "b64", "text")
 	if err == nil {
@@ -34,24 +36,18 @@ func (f Form) Append(dst []byte, r log.Record, partition int32) []byte {
 	dst = strconv.AppendInt(dst, int64(r.Offset), 10)
 	dst = append(dst, `,"partition":`...)
 	dst = strconv.AppendInt(dst, int64(partition), 10)
-	if f.Base64 {
-		dst = append(dst, `,"value_b64":"`...)
-		dst = append(base64.StdEncoding.AppendEncode(dst, r.Value), '"')
+	switch {
+	case f.Decoder != nil:
+		dst = f.Decoder.appendValue(dst, r)
+		dst = f.Decoder.appendKey(dst, r.Key)
+	case f.Base64:
+		dst = appendBase64(dst, `,"value_b64":"`, r.Value)
 		if r.Key != nil {
-			dst = append(dst, `,"key_b64":"`...)
-			dst = append(base64.StdEncoding.AppendEncode(dst, r.Key), '"')
+			dst = appendBase64(dst, `,"key_b64":"`, r.Key)
 		}
-	} else {
-		dst = append(dst, `,"value":`...)
-		dst = codecs.AppendJSONText(dst, r.Value)
-		if r.Key != nil {
-			dst = append(dst, `,"key":`...)
-			dst = codecs.AppendJSONText(dst, r.Key)
-			if !utf8.Valid(r.Key) {
-				dst = append(dst, `,"key_b64":"`...)
-				dst = append(base64.StdEncoding.AppendEncode(dst, r.Key), '"')
-			}
-		}
+	default:
+		dst = codecs.AppendJSONText(append(dst, `,"value":`...), r.Value)
+		dst = appendTextKey(dst, r.Key)
 	}
 	if ms := r.TimestampMs(); ms != r.TimeMs {
 		dst = append(dst, `,"timestamp_ms":`...)
@@ -65,6 +61,23 @@ func (f Form) Append(dst []byte, r log.Record, partition int32) []byte {
 		dst = appendHeaders(dst, r)
 	}
 	return append(dst, '}')
+}
+
+// appendBase64 appends a member whose value is in base64. start ends with the opening quote of the value.
+func appendBase64(dst []byte, start string, value []byte) []byte {
+	return append(base64.StdEncoding.AppendEncode(append(dst, start...), value), '"')
+}
+
+// appendTextKey appends the member "key" unless key is nil, and also "key_b64" if it is not UTF-8.
+func appendTextKey(dst, key []byte) []byte {
+	if key == nil {
+		return dst
+	}
+	dst = codecs.AppendJSONText(append(dst, `,"key":`...), key)
+	if !utf8.Valid(key) {
+		dst = appendBase64(dst, `,"key_b64":"`, key)
+	}
+	return dst
 }
 
 // appendHeaders appends the headers as an object. If one of them is not text, is null or has the name of another, all
@@ -108,7 +121,7 @@ func appendHeaders(dst []byte, r log.Record) []byte {
 	return append(dst, ']')
 }
 
-// Size returns the number of bytes that Append appends.
+// Size returns the number of bytes that Append appends without a Decoder.
 func (f Form) Size(r log.Record, partition int32) int {
 	size := func(text []byte) int { return codecs.JSONTextSize(text) - len(`""`) }
 	if f.Base64 {

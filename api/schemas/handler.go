@@ -125,6 +125,14 @@ func CheckReader(req *transport.Request, subject string) error {
 	return checkSubject(req, subject, Readers)
 }
 
+// ReadablePrefixes returns the prefixes of the topics whose schemas the token may read, nil for all.
+func ReadablePrefixes(req *transport.Request) []string {
+	if !req.Grants.Limited(Readers) {
+		return nil
+	}
+	return req.Grants.Prefixes(Readers)
+}
+
 // reads reports whether the token may read a subject.
 func reads(req *transport.Request, subject string) bool {
 	return checkSubject(req, subject, Readers) == nil

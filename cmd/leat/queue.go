@@ -60,10 +60,16 @@ A record that is not acknowledged in time is delivered again. After the number o
 				return err
 			}
 			s.noteHolds(taken.HeldBy...)
+			for _, j := range taken.Jobs {
+				if j.Reason != "" {
+					s.warn(fmt.Sprintf("record %d/%d is not decoded: %s", j.Partition, j.Offset, j.Reason))
+				}
+			}
 			return s.printJobs(taken.Jobs)
 		}),
 	}
 	c.Flags().IntVar(&o.Limit, "limit", 1, "most records to take")
+	c.Flags().BoolVar(&o.Decode, "decode", false, "print Avro and Protobuf as JSON text")
 	c.Flags().IntVar(&o.Attempts, "attempts", 5, "how often a record is handed out")
 	addDuration(c.Flags(), &o.Lease, "lease", 30*time.Second, "how long no other worker receives the records")
 	addDuration(c.Flags(), &o.Wait, "wait", 0, "how long to wait for a record")

@@ -73,7 +73,8 @@ func (r *RowReader) followSubject() error {
 // Bare returns the codec of unframed records.
 func (r *RowReader) Bare() *Codec { return r.bare }
 
-// Prepare loads the schemas that Row and Key need for some records. It may wait for other nodes.
+// Prepare loads the schemas that Row and Key need for some records, of which the frames are enough. It may wait for
+// other nodes.
 func (r *RowReader) Prepare(ctx context.Context, keys, values [][]byte) error {
 	if r.follows {
 		if err := r.followSubject(); err != nil {
