@@ -31,7 +31,8 @@ func followings() map[string]following {
 		s.want(200, "", "POST", "/broker/topics/app.a/produce?partition=0", "more", "Authorization: Bearer root")
 	}
 	return map[string]following{
-		"tail": {"/broker/stream/app.a/0", nil, meta, produce, `"value":"more"`},
+		"tail":            {"/broker/stream/app.a/0", nil, meta, produce, `"value":"more"`},
+		"tail of a topic": {"/broker/stream/app.a", nil, meta, produce, `"value":"more"`},
 		"tail SSE": {"/broker/stream/app.a/0", []string{"Accept: text/event-stream"},
 			func(l string) bool { return l == "" }, produce, `"value":"more"`},
 		"watch": {"/kv/app.a?watch=1", nil, meta, func(s *testServer) {

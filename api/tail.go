@@ -1,10 +1,14 @@
 package api
 
 import (
+	"context"
 	"math"
 	"strconv"
+	"strings"
+	"time"
 
 	"leat/api/access"
+	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/records"
 	"leat/api/transport"
@@ -22,30 +26,51 @@ import (
 //	{"ok":false,"error":…}                             last line after an error
 //
 // With server-sent events, a message is the data of an unnamed event whose id is its offset.
+//
+// A followed topic has "next_offsets":[7,0,3] in place of "partition" and "next_offset", with an element for each
+// partition. The id of an event is the same list without brackets.
 
-// tail is one followed partition.
+// growthCheck is how often the idle stream of a topic looks for new partitions.
+const growthCheck = time.Second
+
+// tail is a stream of the records of one partition, or of all partitions of a topic.
 type tail struct {
 	*transport.Stream
-	node      *node.Node
-	grants    access.Grants
-	topic     bus.Topic
-	partition int32
-	next      log.Offset
-	form      records.Form
+	node    *node.Node
+	grants  access.Grants
+	ctx     context.Context // ends when the server has shut down
+	timeout time.Duration   // for a new partition to become known to this node
+	topic   bus.Topic
+	whole   bool // all partitions are followed, and cursors[p] is that of partition p
+	cursors []cursor
+	form    records.Form
 }
 
-// tail answers GET /broker/stream/{topic}/{partition}: it streams records as they are appended, beginning at an offset
-// or at the end of the log.
+// cursor is the position of a stream in a partition.
+type cursor struct {
+	partition int32
+	next      log.Offset
+	arrived   <-chan struct{} // closed when there may be records from next on; nil if the log has to be read
+}
+
+func (c *cursor) isIdle() bool {
+	select {
+	case <-c.arrived:
+		return false
+	default:
+		return c.arrived != nil
+	}
+}
+
+// tail answers GET /broker/stream/{topic}/{partition}: it streams records as they are appended, beginning at an offset,
+// at a time or at the end of the log.
 func (h *consumeHandler) tail(req *transport.Request) error {
 	t, err := h.node.TopicOf(req, access.Consume)
 	if err != nil {
 		return err
 	}
-	f := &tail{node: h.node, grants: req.Grants, topic: t}
-	if f.partition, err = h.node.PathPartition(req, t); err != nil {
-		return err
-	}
-	if f.form, err = h.form(req, t); err != nil {
+	partition, err := h.node.PathPartition(req, t)
+	if err != nil {
 		return err
 	}
 	offset, err := req.Params.Integer("offset", 0, math.MaxInt64, -1)
@@ -55,27 +80,102 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 	if offset, _, err = req.ResumeFrom(offset, 1); err != nil {
 		return err
 	}
-	p, err := h.node.PartitionOf(req, t, f.partition, false)
+	p, err := h.node.PartitionOf(req, t, partition, false)
 	if err != nil {
 		return err
 	}
-	f.next = log.Offset(offset)
-	if offset < 0 {
-		f.next = p.Next
+	var offsets []log.Offset
+	if offset >= 0 {
+		offsets = append(offsets, log.Offset(offset))
 	}
-	if p.Deleted(f.next) > 0 {
-		return offsetGone(f.next, p.First)
+	return h.stream(req, &tail{topic: t}, []bus.Partition{p}, offsets)
+}
+
+// tailTopic answers GET /broker/stream/{topic}, which is like tail for all present and future partitions.
+func (h *consumeHandler) tailTopic(req *transport.Request) error {
+	t, err := h.node.LatestOf(req, access.Consume)
+	if err != nil {
+		return err
 	}
-	return req.Stream(access.Consume, node.CoversTopic(access.Consume, t.Name), func(s *transport.Stream) {
+	offsets, err := resumedOffsets(req, t)
+	if err != nil {
+		return err
+	}
+	partitions, err := h.node.PartitionsOf(req, t)
+	if err != nil {
+		return err
+	}
+	return h.stream(req, &tail{topic: t, whole: true}, partitions, offsets)
+}
+
+// resumedOffsets returns the next offset in each partition of a topic, nil if the request has none. Partitions that
+// have been added since the client's list was made begin at 0.
+func resumedOffsets(req *transport.Request, t bus.Topic) ([]log.Offset, error) {
+	name := "offsets"
+	text, given := req.Params.Get(name)
+	if id := req.Header("Last-Event-ID"); len(id) > 0 {
+		name = "Last-Event-ID"
+		text = string(id)
+	} else if !given {
+		return nil, nil
+	}
+	list := strings.Split(strings.Trim(text, "[]"), ",")
+	if len(list) > int(t.Partitions) {
+		return nil, httperror.InvalidParameter(name, "has %d offsets, and the topic has %d partitions", len(list),
+			t.Partitions)
+	}
+	offsets := make([]log.Offset, t.Partitions)
+	for p, element := range list {
+		n, err := strconv.ParseUint(strings.TrimSpace(element), 10, 63)
+		if err != nil {
+			return nil, httperror.InvalidParameter(name, "has to be the next offset of each partition, like 7,0,3, not %q",
+				httperror.Clip(text))
+		}
+		offsets[p] = log.Offset(n)
+	}
+	return offsets, nil
+}
+
+// stream completes f and runs it. Each partition begins at its element of offsets. If that is nil, they begin at the
+// time in the parameter from, or else at their ends.
+func (h *consumeHandler) stream(req *transport.Request, f *tail, list []bus.Partition, offsets []log.Offset) error {
+	since, err := req.Params.Instant("from")
+	if err != nil {
+		return err
+	}
+	f.node = h.node
+	f.grants = req.Grants
+	f.ctx = req.UntilShutdown()
+	f.timeout = h.limits.CallTimeout
+	if f.form, err = h.form(req, f.topic); err != nil {
+		return err
+	}
+	for i, p := range list {
+		c := cursor{partition: p.Partition, next: p.Next}
+		if offsets != nil {
+			c.next = offsets[i]
+		} else if since != math.MinInt64 {
+			if c.next, err = h.node.OffsetAtTime(f.topic.Name, p.Partition, since); err != nil {
+				return err
+			}
+			c.next = max(c.next, p.First)
+		}
+		if p.Deleted(c.next) > 0 {
+			return c.gone(p.First)
+		}
+		f.cursors = append(f.cursors, c)
+	}
+	return req.Stream(access.Consume, node.CoversTopic(access.Consume, f.topic.Name), func(s *transport.Stream) {
 		f.Stream = s
 		f.run()
 	})
 }
 
-func offsetGone(offset, first log.Offset) *fault.Error {
+// gone returns the error for a cursor whose next record has been deleted.
+func (c *cursor) gone(first log.Offset) *fault.Error {
 	return fault.New(fault.OutOfRange, "offset_out_of_range", "Offset %d is deleted, the first record has offset %d",
-		offset, first).
-		With("first_offset", int64(first))
+		c.next, first).
+		With("first_offset", int64(first)).With("partition", c.partition)
 }
 
 // run writes the records until the client disconnects, the server shuts down, the topic is deleted or retention deletes
@@ -83,69 +183,151 @@ func offsetGone(offset, first log.Offset) *fault.Error {
 // read from the log when it is ready for them.
 func (f *tail) run() {
 	meta := codecs.AppendJSONString([]byte(`{"topic":`), f.topic.Name)
-	meta = appendField(meta, "partition", int64(f.partition))
-	f.Event("meta", append(appendField(meta, "next_offset", int64(f.next)), '}'))
-	if !f.Flush() {
-		return
+	if f.whole {
+		f.setID() // a browser that reconnects before its first record must not begin at the new end
+	} else {
+		meta = appendField(meta, "partition", int64(f.cursors[0].partition))
 	}
-	for {
-		arrived, err := f.node.Wait(f.topic.Name, f.partition, f.next)
-		if err == nil {
-			var found, open bool
-			if found, open, err = f.fill(); err == nil && found {
-				if !open || !f.Flush() || f.Stopping() {
-					return
-				}
-				continue
-			}
-		}
-		if err != nil {
+	f.Event("meta", append(f.appendPosition(append(meta, ',')), '}'))
+	for open := f.Flush(); open; {
+		found, more, err := f.round()
+		switch {
+		case err != nil:
 			f.Fail(err)
 			return
+		case found:
+			open = more && f.Flush() && !f.Stopping()
+		default:
+			open = f.idle()
 		}
-		switch f.Wait(arrived) {
-		case transport.Ended:
-			return
-		case transport.Heartbeat:
-			beat := strconv.AppendInt([]byte(`{"next_offset":`), int64(f.next), 10)
-			beat = appendHolds(beat, f.node.BlockingTransactions(f.grants, f.topic.Name, f.partition))
-			f.Event("heartbeat", append(beat, '}'))
-			if !f.Flush() {
-				return
-			}
+	}
+}
+
+// round calls fill once for each partition that may have records, so that none has to wait for the backlog of another.
+func (f *tail) round() (found, open bool, err error) {
+	if err := f.addPartitions(); err != nil {
+		return false, true, err
+	}
+	for i := range f.cursors {
+		c := &f.cursors[i]
+		if c.isIdle() {
+			continue
 		}
+		if c.arrived, err = f.node.Wait(f.topic.Name, c.partition, c.next); err != nil {
+			return found, true, err
+		}
+		some, open, err := f.fill(c)
+		if err != nil || !open {
+			return some, open, err
+		}
+		if some {
+			c.arrived = nil
+			found = true
+		}
+	}
+	return found, true, nil
+}
+
+// addPartitions gives the stream of a topic a cursor for each new partition.
+func (f *tail) addPartitions() error {
+	if !f.whole {
+		return nil
+	}
+	t, _ := f.node.Topic(f.topic.Name) // fill notices if it has been deleted
+	for p := int32(len(f.cursors)); p < t.Partitions; p++ {
+		ctx, cancel := context.WithTimeout(f.ctx, f.timeout)
+		_, err := f.node.AwaitPartition(ctx, t.Name, p)
+		cancel()
+		if err != nil {
+			return err
+		}
+		f.cursors = append(f.cursors, cursor{partition: p})
+	}
+	return nil
+}
+
+// idle waits until there may be records, or sends a heartbeat. It returns false if the stream has ended.
+func (f *tail) idle() bool {
+	var wake transport.Wake
+	if f.whole {
+		channels := []any{time.After(growthCheck)}
+		for _, c := range f.cursors {
+			channels = append(channels, c.arrived)
+		}
+		wake = f.WaitAny(channels)
+	} else {
+		wake = f.Wait(f.cursors[0].arrived)
+	}
+	if wake != transport.Heartbeat {
+		return wake == transport.Arrived
+	}
+	var partitions []int32
+	for i := range f.cursors {
+		partitions = append(partitions, f.cursors[i].partition)
+		f.cursors[i].arrived = nil // a read also notices that the topic is gone
+	}
+	beat := appendHolds(f.appendPosition([]byte{'{'}), f.node.BlockingTransactions(f.grants, f.topic.Name, partitions...))
+	f.Event("heartbeat", append(beat, '}'))
+	return f.Flush()
+}
+
+// appendPosition appends the member with which a client can resume the stream.
+func (f *tail) appendPosition(dst []byte) []byte {
+	if !f.whole {
+		return f.appendOffsets(append(dst, `"next_offset":`...))
+	}
+	return append(f.appendOffsets(append(dst, `"next_offsets":[`...)), ']')
+}
+
+func (f *tail) appendOffsets(dst []byte) []byte {
+	for i, c := range f.cursors {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = strconv.AppendInt(dst, int64(c.next), 10)
+	}
+	return dst
+}
+
+// setID gives the next event the id that resumes the stream at the cursors.
+func (f *tail) setID() {
+	if !f.whole {
+		f.ID(int64(f.cursors[0].next) - 1)
+	} else if f.Events {
+		f.TextID(string(f.appendOffsets(nil)))
 	}
 }
 
 // fill reads the log once and writes the records to the stream, with a flush whenever the buffer is full. open is false
 // if the stream has ended.
-func (f *tail) fill() (found, open bool, err error) {
-	frames, err := f.node.Read(f.topic.Name, f.partition, f.next, firstRead, f.Buffer)
+func (f *tail) fill(c *cursor) (found, open bool, err error) {
+	frames, err := f.node.Read(f.topic.Name, c.partition, c.next, firstRead, f.Buffer)
 	if deleted := f.node.StillHas(f.topic.Name, f.topic.ID); deleted != nil {
 		return false, true, deleted
 	}
 	if err != nil {
-		if p, gone := f.node.Partition(f.topic.Name, f.partition); gone == nil && p.Deleted(f.next) > 0 {
-			return false, true, offsetGone(f.next, p.First)
+		if p, gone := f.node.Partition(f.topic.Name, c.partition); gone == nil && p.Deleted(c.next) > 0 {
+			return false, true, c.gone(p.First)
 		}
 		return false, true, err
 	}
 	f.Buffer = frames.Bytes()
-	if err := f.form.Decoder.Prepare(frames, f.next, math.MaxInt); err != nil {
+	if err := f.form.Decoder.Prepare(frames, c.next, math.MaxInt); err != nil {
 		return false, true, err
 	}
-	records := frames.Records(f.next)
+	records := frames.Records(c.next)
 	for {
 		record, ok := records.Next()
 		if !ok {
-			f.next = max(f.next, frames.Next()) // past hidden records
+			c.next = max(c.next, frames.Next()) // past hidden records
 			return found, true, records.Err()
 		}
 		if f.Full() && !f.Flush() {
 			return true, false, nil
 		}
-		f.Item(int64(record.Offset), func(dst []byte) []byte { return f.form.Append(dst, record, f.partition) })
-		f.next = record.Offset + 1
+		c.next = record.Offset + 1
+		f.setID()
+		f.Unnumbered(func(dst []byte) []byte { return f.form.Append(dst, record, c.partition) })
 		found = true
 	}
 }

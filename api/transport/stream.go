@@ -11,6 +11,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/httperror"
+	"leat/internal/tick"
 )
 
 // Stream writes a streaming response, as NDJSON or as server-sent events.
@@ -211,25 +212,56 @@ const (
 
 // Wait waits for arrived, or until the client has been sent nothing for the time between heartbeats.
 func (s *Stream) Wait(arrived <-chan struct{}) Wake {
+	return s.wait(func(heartbeat <-chan time.Time) int {
+		select {
+		case <-s.permit.Replaced():
+			return tokensReplaced
+		case <-s.server.stopping:
+			return serverStopping
+		case <-heartbeat:
+			return heartbeatDue
+		case <-arrived:
+			return firstArrival
+		}
+	})
+}
+
+// WaitAny is like Wait, for the first of several channels of any type.
+func (s *Stream) WaitAny(arrivals []any) Wake {
+	return s.wait(func(heartbeat <-chan time.Time) int {
+		return tick.Receive(append([]any{s.permit.Replaced(), s.server.stopping, heartbeat}, arrivals...)...)
+	})
+}
+
+// The indexes of the channels that a stream waits for.
+const (
+	tokensReplaced = iota
+	serverStopping
+	heartbeatDue
+	firstArrival
+)
+
+// wait implements Wait. receive blocks until a channel is ready, and returns its index.
+func (s *Stream) wait(receive func(heartbeat <-chan time.Time) int) Wake {
 	if cap(s.out)+cap(s.Buffer) > freeBytes {
 		s.out, s.Buffer = nil, nil // keep little memory while waiting
 	}
 	timer := time.NewTimer(s.server.limits.Heartbeat - time.Since(s.sent))
 	defer timer.Stop()
 	for {
-		select {
-		case <-arrived:
-			return Arrived
-		case <-s.permit.Replaced():
+		switch receive(timer.C) {
+		case tokensReplaced:
 			if err := s.permit.Renew(); err != nil {
 				s.refuse(err)
 				return Ended
 			}
-		case <-s.server.stopping:
+		case serverStopping:
 			s.Fail(httperror.ShuttingDown())
 			return Ended
-		case <-timer.C:
+		case heartbeatDue:
 			return Heartbeat
+		default:
+			return Arrived
 		}
 	}
 }

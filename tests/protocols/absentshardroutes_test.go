@@ -93,6 +93,7 @@ no JSON
 		{request: "GET /broker/consume/{topic}/{group}/{partition}?from=2020-01-01T00:00:00Z&limit=1", has: "UA1545"},
 		{request: "GET /broker/consume/{topic}/{group}/{partition}?offset=6&wait_ms=20"},
 		{request: "GET /broker/stream/{topic}/{partition}?offset=4", lines: 3, has: "UA194"},
+		{request: "GET /broker/stream/{topic}?offsets=4&decode=1", lines: 3, has: `"flight":"UA194"`},
 		{request: "POST /broker/query", body: `{"source":` + side + `,"transform":{"left_fields":["flight"],"emit_rows":2}}`, has: "UA1714"},
 		{request: "POST /broker/join", has: "UA1545", body: `{"left":` + side + `,"right":` + side +
 			`,"on":{"left_key":"flight","right_key":"flight"},"window":{"size_ms":60000},"emit":{"left_fields":["flight"]}}`},
