@@ -72,7 +72,7 @@ func (s *Source) sampler(ctx context.Context, records func(topic string) [][]byt
 // Mistakes returns the warnings about a new query that follow from the last records of the source.
 func (s *Source) Mistakes(ctx context.Context, r Reader) spec.Warnings {
 	sample := s.sampler(ctx, r.Last)
-	warnings := append(s.noticeNames(sample), s.noticeNeeds(sample)...)
+	warnings := slices.Concat(s.noticeNames(sample), s.noticeNeeds(sample), s.noticeHeader(r))
 	if at := s.EventTime; at >= 0 && at < len(s.Paths) {
 		if columns := sample(s.Paths[at : at+1]); columns != nil {
 			if unit := misread(&columns.Cols[0], columns.Rows, s.Unit); unit != codecs.UnstatedUnit {
