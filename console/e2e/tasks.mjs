@@ -539,6 +539,17 @@ check('the records of a topic are saved, and a schema is registered', async () =
   await becomes(() => page.getByLabel('Format').inputValue(), 'PROTOBUF') // for the next version
 })
 
+check('the form of a topic encodes rows with its schema', async () => {
+  await call('POST', '/subjects/gauges-value/versions', { schemaType: 'PROTOBUF', schema: 'syntax = "proto3"; message A {} message Gauge { int64 id = 1; }' })
+  await call('POST', '/broker/topics', { name: 'gauges', partitions: 1 })
+  await page.goto(`${node.address}/#/topics/gauges?show=produce`)
+  await page.getByLabel('Message').fill('Gauge')
+  await page.getByLabel('Or records').fill('{"id": 7}')
+  await button('Send').click()
+  await page.getByText('1 record in partition 0, from offset 0.').waitFor()
+  assert.deepEqual((await call('GET', '/broker/consume/gauges/g/0?decode=1')).messages[0].value, { id: 7 })
+})
+
 check('a key is set, and when it expires is changed', async () => {
   await page.goto(`${node.address}/#/keys`)
   await page.getByText('Set a new key').click()

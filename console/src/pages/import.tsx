@@ -29,7 +29,7 @@ function topicFor(file: string): string {
 const tableSettings = { separator: 'semicolon', header_line: '4', skip_line: '2, 15', decimal: ',', text: 'zip, code', null: 'NA' }
 
 /** Sends the records of a file to the topic, or to one that is named after the file. */
-export function Import({ topic }: { topic?: string }) {
+export function Import({ topic, encoding }: { topic?: string; encoding?: { subject?: string; message?: string } }) {
   const [progress, setProgress] = useState('')
   const [error, setError] = useState<unknown>()
   const [settings, setSettings] = useState<Record<string, string>>({})
@@ -40,12 +40,13 @@ export function Import({ topic }: { topic?: string }) {
     try {
       if (file.size > largestFile) throw new Error(`${file.name} has ${bytes(file.size)}, too much for one call. A terminal sends it in parts: leat produce ${name} -f '${file.name}'`)
       await provide(name)
-      const response = await send('post', address('/broker/topics/{topic}/produce-ndjson', { topic: name }, { file: file.name, ...settings }), file)
+      const response = await send('post', address('/broker/topics/{topic}/produce-ndjson', { topic: name }, { file: file.name, ...encoding, ...settings }), file)
       const answer = parseJson(await response.text())
       if (!response.ok) throw refusal(response.status, answer)
       const done = `${file.name} is in the topic ${name}`
       const warnings = isObject(answer) && Array.isArray(answer['warnings']) ? answer['warnings'] : []
       if (warnings.length === 0) tell(done)
+      else if (warnings.every((warning) => String(warning).includes('subject='))) tellWarning([done, ...warnings].join('\n'))
       else tellWarning([`${done}, but it can be read in two ways:`, ...warnings, 'For the other way, import it into an empty topic, with that setting under “How to read a table”.'].join('\n'))
       go(link(['topics', name]))
     } catch (problem) {
@@ -56,7 +57,7 @@ export function Import({ topic }: { topic?: string }) {
   return (
     <>
       <label class="field">
-        A file: CSV, TSV or JSON, also compressed with gzip
+        A file: CSV, TSV, JSON, Parquet or Avro, also compressed with gzip
         <input
           type="file"
           disabled={progress !== ''}

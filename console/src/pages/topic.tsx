@@ -4,7 +4,7 @@ import { useLive } from '../live'
 import { go, link, route, setParams } from '../route'
 import { may } from '../session'
 import { bytes, count, duration, plural, short } from '../ui/format'
-import { ask, copy, CopyCurl, Problem, submits, Tabs, tell, tellFailure } from '../ui/parts'
+import { ask, copy, CopyCurl, Problem, submits, Tabs, tell, tellFailure, tellWarning } from '../ui/parts'
 import { right, Table } from '../ui/table'
 import { Import } from './import'
 import { Neighbours } from './neighbours'
@@ -230,7 +230,12 @@ function Produce({ topic }: { topic: Described }) {
   const [error, setError] = useState<unknown>()
   const [done, setDone] = useState('')
   const [sending, setSending] = useState(false)
-  const query = { key: key || undefined, partition: partition === '' ? undefined : Number(partition) }
+  const [encodes, setEncodes] = useState(true)
+  const [message, setMessage] = useState('')
+  const schema = topic.detail[0]?.schema
+  const binary = schema && schema.type !== 'JSON' ? schema : undefined
+  const encoding = binary && encodes ? { subject: binary.subject, message } : {}
+  const query = { ...encoding, key: key || undefined, partition: partition === '' ? undefined : Number(partition) }
   const path = { topic: topic.topic }
   const send = async () => {
     setError(undefined)
@@ -240,6 +245,7 @@ function Produce({ topic }: { topic: Described }) {
       const answer = await call('post', '/broker/topics/{topic}/produce-ndjson', { path, query: query as object, body: linesOf(lines) })
       setDone(`${plural(answer.count ?? 0, 'record')} in partition ${answer.partition}, from offset ${answer.first_offset}.`)
       setLines('')
+      if (answer.warnings) tellWarning(answer.warnings.join('\n'))
     } catch (problem) {
       setError(problem)
     }
@@ -247,7 +253,20 @@ function Produce({ topic }: { topic: Described }) {
   }
   return (
     <div class="stack">
-    <Import topic={topic.topic} />
+    {binary && (
+      <div class="row bottom">
+        <label>
+          <input type="checkbox" checked={encodes} onChange={(e) => setEncodes(e.currentTarget.checked)} /> Encode the rows with the schema {binary.subject}
+        </label>
+        {encodes && binary.type === 'PROTOBUF' && (
+          <label class="field">
+            Message
+            <input value={message} placeholder="the first one" onInput={(e) => setMessage(e.currentTarget.value.trim())} />
+          </label>
+        )}
+      </div>
+    )}
+    <Import topic={topic.topic} encoding={encoding} />
     <form class="stack" onSubmit={submits(send)}>
       <label class="field" style={{ display: 'flex' }}>
         Or records: one JSON value, or one record a line
