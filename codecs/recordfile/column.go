@@ -25,9 +25,12 @@ type reading struct {
 
 // column is a column of a table.
 type column struct {
-	name     string
-	member   []byte // JSON text of a member before its value, with the preceding comma
-	text     bool   // it has been declared as text
+	name   string
+	member []byte // JSON text of a member before its value, with the preceding comma
+	text   bool   // it has been declared as text
+	// typed means that a schema wants numbers or truth values. A word then does not make the other cells text, so that
+	// the row with the word is the one that is refused.
+	typed    bool
 	declared Cells
 	forms    form // of its cells so far
 	passed   form // of the cells that have been returned
@@ -55,6 +58,9 @@ func (e *example) keep(cell string, line int) {
 // learn adds a cell that stands for a value to the forms of the column.
 func (c *column) learn(cell string, line int) {
 	f := formOf(cell)
+	if f == isWord && c.typed {
+		return
+	}
 	if f&isNumeric != 0 {
 		c.numbers++
 	}
@@ -143,6 +149,9 @@ func (c *column) changes(next reading) bool {
 // append appends a cell of the given form as a JSON member.
 func (c *column) append(dst []byte, cell string, f form) []byte {
 	dst = append(dst, c.member...)
+	if f == isWord && c.typed {
+		return appendTextCell(dst, cell)
+	}
 	c.passed |= f
 	switch {
 	case f == 0, f == isMissing && c.reading.kind != asText:
@@ -150,10 +159,7 @@ func (c *column) append(dst []byte, cell string, f form) []byte {
 	case c.declared == JSONCells:
 		return appendJSONCell(dst, cell)
 	case c.reading.kind == asText:
-		if text, ok := textFormula(strings.TrimSpace(cell)); ok {
-			return codecs.AppendJSONString(dst, text)
-		}
-		return codecs.AppendJSONString(dst, plainText(cell))
+		return appendTextCell(dst, cell)
 	case c.reading.kind == asTruth:
 		return append(dst, truthOf(strings.TrimSpace(cell))...)
 	}
@@ -167,6 +173,13 @@ func (c *column) append(dst []byte, cell string, f form) []byte {
 		decimal = 0
 	}
 	return appendNumber(dst, strings.TrimSpace(cell), decimal)
+}
+
+func appendTextCell(dst []byte, cell string) []byte {
+	if text, ok := textFormula(strings.TrimSpace(cell)); ok {
+		return codecs.AppendJSONString(dst, text)
+	}
+	return codecs.AppendJSONString(dst, plainText(cell))
 }
 
 // decimalOf returns the decimal sign that the numbers of a table have, 0 if there is none or both.

@@ -15,16 +15,19 @@ func (o Options) For(c *formats.Codec) Options {
 	}
 	o.Rows = true
 	if row := c.RowType(); row != nil {
-		o.Texts = textFields(row)
+		o.Texts = fieldNames(row, func(t *codecs.Type) bool { return t.Kinds.Values() == codecs.Kinds(codecs.String) })
+		o.typed = fieldNames(row, func(t *codecs.Type) bool {
+			return !t.Kinds.Has(codecs.String) && !t.Kinds.Has(codecs.Bytes) && t.Logical == codecs.NoLogical
+		})
 		o.Fits = func(member string) bool { return row.Leads(codecs.MemberPath(member)) }
 	}
 	return o
 }
 
-// textFields returns the fields of a row type that can only be strings.
-func textFields(row *codecs.Type) (names []string) {
+// fieldNames returns the names of the fields whose type is wanted.
+func fieldNames(row *codecs.Type, wanted func(*codecs.Type) bool) (names []string) {
 	for _, field := range row.Fields {
-		if field.Type.Kinds.Values() == codecs.Kinds(codecs.String) {
+		if wanted(field.Type) {
 			names = append(names, field.Name)
 			if field.Also != "" {
 				names = append(names, field.Also)

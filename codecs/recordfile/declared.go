@@ -39,10 +39,19 @@ func (r *Reader) Declare(declared Declared) {
 	}
 }
 
-// declare applies Texts and Declared to a file that has just been opened.
+// declare applies Texts, typed and Declared to a file that has just been opened.
 func (o *Options) declare(r *Reader) {
 	for _, name := range o.Texts {
 		r.ReadAsText(name)
+	}
+	if t, ok := r.records.(*table); ok && o.typed != nil {
+		for i := range t.columns {
+			if c := &t.columns[i]; !c.text && slices.Contains(o.typed, c.name) {
+				c.typed = true
+				c.forms &^= isWord
+			}
+		}
+		t.chooseReadings()
 	}
 	if o.Declared != nil {
 		r.Declare(o.Declared)

@@ -70,7 +70,8 @@ type Options struct {
 	// Types makes OpenAll read the types of all files first, for Reader.RowType.
 	Types bool
 
-	ofSink bool // the file is a table that a sink has written
+	typed  []string // see column.typed
+	ofSink bool     // the file is a table that a sink has written
 }
 
 func (o *Options) isText(column string) bool {
