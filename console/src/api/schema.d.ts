@@ -288,6 +288,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/broker/stream/{topic}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Follow all partitions of a topic.
+         * @description Needs a token with the scope consume, unless the server has no tokens.
+         */
+        get: operations["get_broker_stream_topic"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/broker/stream/{topic}/{partition}": {
         parameters: {
             query?: never;
@@ -1937,6 +1957,7 @@ export interface components {
             completed?: number;
             docs: string;
             error: string;
+            field?: string;
             hint?: string;
             line?: number;
             message: string;
@@ -1951,15 +1972,18 @@ export interface components {
             [key: string]: unknown;
         };
         Message: {
+            deleted?: boolean;
             headers?: {
                 [key: string]: string;
             };
-            key?: string;
+            key?: unknown;
             key_b64?: string;
             offset: number;
             partition: number;
+            reason?: string;
+            text?: string;
             time_ms?: number;
-            value?: string;
+            value?: unknown | null;
             value_b64?: string;
         };
         PlanNode: {
@@ -2350,6 +2374,7 @@ export interface operations {
                 member_timeout_ms?: number;
                 limit?: number;
                 encoding?: "b64" | "text";
+                decode?: "0" | "1" | "false" | "true";
                 time?: "0" | "1" | "false" | "true";
                 wait_ms?: number;
             };
@@ -2442,6 +2467,7 @@ export interface operations {
                 from?: string;
                 limit?: number;
                 encoding?: "b64" | "text";
+                decode?: "0" | "1" | "false" | "true";
                 time?: "0" | "1" | "false" | "true";
                 wait_ms?: number;
             };
@@ -2810,6 +2836,7 @@ export interface operations {
             query?: {
                 limit?: number;
                 encoding?: "b64" | "text";
+                decode?: "0" | "1" | "false" | "true";
                 time?: "0" | "1" | "false" | "true";
                 wait_ms?: number;
                 lease_ms?: number;
@@ -2841,15 +2868,18 @@ export interface operations {
                         }[];
                         messages: {
                             attempt: number;
+                            deleted?: boolean;
                             headers?: {
                                 [key: string]: string;
                             };
-                            key?: string;
+                            key?: unknown;
                             key_b64?: string;
                             offset: number;
                             partition: number;
+                            reason?: string;
+                            text?: string;
                             time_ms?: number;
-                            value?: string;
+                            value?: unknown | null;
                             value_b64?: string;
                         }[];
                         past_end?: number;
@@ -2956,11 +2986,51 @@ export interface operations {
             };
         };
     };
+    get_broker_stream_topic: {
+        parameters: {
+            query?: {
+                offsets?: string;
+                from?: string;
+                encoding?: "b64" | "text";
+                decode?: "0" | "1" | "false" | "true";
+                time?: "0" | "1" | "false" | "true";
+            };
+            header?: never;
+            path: {
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Follow all partitions of a topic. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": string;
+                    "text/event-stream": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
     get_broker_stream_topic_partition: {
         parameters: {
             query?: {
                 offset?: number;
+                from?: string;
                 encoding?: "b64" | "text";
+                decode?: "0" | "1" | "false" | "true";
                 time?: "0" | "1" | "false" | "true";
             };
             header?: never;
@@ -3365,6 +3435,8 @@ export interface operations {
                 timing?: "0" | "1" | "false" | "true";
                 mode?: "sealed" | "rocket";
                 acks?: "async" | "majority" | "all";
+                subject?: string;
+                message?: string;
             };
             header?: never;
             path: {
@@ -3418,6 +3490,8 @@ export interface operations {
                 timing?: "0" | "1" | "false" | "true";
                 mode?: "sealed" | "rocket";
                 acks?: "async" | "majority" | "all";
+                subject?: string;
+                message?: string;
             };
             header?: never;
             path: {
@@ -3910,6 +3984,7 @@ export interface operations {
             query?: {
                 verbose?: "0" | "1" | "false" | "true";
                 normalize?: "0" | "1" | "false" | "true";
+                file?: string;
             };
             header?: never;
             path: {
@@ -3920,6 +3995,10 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["Draft"];
+                "application/octet-stream": unknown;
+                "multipart/form-data": {
+                    file?: string[];
+                };
             };
         };
         responses: {
@@ -3951,6 +4030,7 @@ export interface operations {
             query?: {
                 verbose?: "0" | "1" | "false" | "true";
                 normalize?: "0" | "1" | "false" | "true";
+                file?: string;
             };
             header?: never;
             path: {
@@ -3962,6 +4042,10 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["Draft"];
+                "application/octet-stream": unknown;
+                "multipart/form-data": {
+                    file?: string[];
+                };
             };
         };
         responses: {
@@ -6603,6 +6687,7 @@ export interface operations {
                 deleted?: "0" | "1" | "false" | "true";
                 normalize?: "0" | "1" | "false" | "true";
                 format?: string;
+                file?: string;
             };
             header?: never;
             path: {
@@ -6613,6 +6698,10 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["Draft"];
+                "application/octet-stream": unknown;
+                "multipart/form-data": {
+                    file?: string[];
+                };
             };
         };
         responses: {
@@ -6709,6 +6798,7 @@ export interface operations {
         parameters: {
             query?: {
                 normalize?: "0" | "1" | "false" | "true";
+                file?: string;
             };
             header?: never;
             path: {
@@ -6719,6 +6809,10 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["Draft"];
+                "application/octet-stream": unknown;
+                "multipart/form-data": {
+                    file?: string[];
+                };
             };
         };
         responses: {
