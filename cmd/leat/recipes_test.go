@@ -17,6 +17,7 @@ func TestRecipes(t *testing.T) {
 	if err != nil || len(pages) < 7 {
 		t.Fatalf("the recipes are %v, %v", pages, err)
 	}
+	testenv.Tool(t, "curl")
 	w := newWorkplace(t)
 	for _, path := range pages {
 		t.Run(filepath.Base(path), func(t *testing.T) {
@@ -33,11 +34,22 @@ func TestRecipes(t *testing.T) {
 }
 
 var (
-	inputOrRule = regexp.MustCompile(`(?s)<<'END'.*?\nEND|─+\n`)
-	tableLines  = regexp.MustCompile(`(.*  .*\n)+`) // two spaces separate the columns
+	csvOutput  = regexp.MustCompile(`^\w+(,\w+)+\n`)
+	runRows    = regexp.MustCompile(`"rows":\[\{(.*?)\}\]`)
+	memberName = regexp.MustCompile(`"(\w+)":`)
 )
 
-// firstTable returns the cells of the first table in the output of commands, without their alignment.
-func firstTable(text string) string {
-	return strings.Join(strings.Fields(tableLines.FindString(inputOrRule.ReplaceAllString(text, ""))), " ")
+// firstTable returns the first rows that the commands of a section print, as CSV.
+func firstTable(section string) string {
+	for _, e := range shownCalls(blocksOf(section)[0].text) {
+		if csvOutput.MatchString(e.output) {
+			return strings.TrimSpace(e.output)
+		}
+		if m := runRows.FindStringSubmatch(e.output); m != nil {
+			rows := strings.Split(m[1], "},{")
+			header := strings.ReplaceAll(strings.Join(memberName.FindAllString(rows[0], -1), ","), ":", "")
+			return strings.ReplaceAll(header+"\n"+memberName.ReplaceAllString(strings.Join(rows, "\n"), ""), `"`, "")
+		}
+	}
+	return ""
 }

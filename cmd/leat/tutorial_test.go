@@ -16,8 +16,7 @@ import (
 
 var (
 	savedFile   = regexp.MustCompile("(?i)save[^`]* as `([^`]+)`")
-	onlyReads   = regexp.MustCompile(`^(\./)?leat (kv get|sql 'SELECT|query (list|show|view|results))|^curl .*/(view|results)\?`)
-	anyBatch    = regexp.MustCompile(`"batch_id":\d+`)
+	usesTime    = regexp.MustCompile(`"(event_time|window|ttl)"|(tumble|hop|session|as_of)\(|PRECEDING`)
 	manualPages = filepath.Join("..", "..", "docs")
 )
 
@@ -79,10 +78,10 @@ func TestFirstHour(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	port := strconv.Itoa(testenv.Ports(t, 1))
-	node := start(t, data, "--sql-port", port)
+	kafkaPort := strconv.Itoa(testenv.Ports(t, 1))
+	node := start(t, data, "--sql-port", port, "--kafka-port", kafkaPort)
 	l := &learner{workplaceOf(t, node), t, data, node, port}
-	l.asClone(t)
-	l.followReadme(t)
+	l.followReadme(t, kafkaPort)
 	alone, rest, _ := strings.Cut(readPage(t, "tutorial.md"), "\n## Follow a table of Postgres\n")
 	withPostgres, withPsql, found := strings.Cut(rest, "\n## Ask with psql\n")
 	if !found {
@@ -118,6 +117,11 @@ func (l *learner) followPostgres(t *testing.T, page string) {
 	})
 	l.needsNoHand(t)
 	l.follow(t, cleanUp, nil)
+
+	database.Query(t, "create table customers (id int primary key)")
+	l.restart("./leat serve --sql-port " + l.port + " --postgres shop=" + database.Address)
+	l.follow(t, readmeSection(t, "Postgres"), nil)
+	l.runExample(t, "leat source delete shop")
 }
 
 func (l *learner) followPsql(t *testing.T, page string) {
@@ -156,35 +160,12 @@ func troubleOf(q client.Query) string {
 	for _, p := range q.Partitions {
 		for _, other := range q.Partitions {
 			behind := other.Watermark != nil && (p.Watermark == nil || *p.Watermark < *other.Watermark)
-			if behind && p.Holds && !p.Idle && !q.Table {
+			if behind && p.Holds && !p.Idle && !p.FollowsLogTime && !q.Table && usesTime.Match(q.Spec) {
 				return "waits for a partition of " + p.Topic
 			}
 		}
 	}
 	return ""
-}
-
-// followReadme runs the commands of README.md, which have to give the rows that it shows for its query.
-func (w *workplace) followReadme(t *testing.T) {
-	t.Helper()
-	byLanguage := map[string]string{}
-	for _, b := range blocksOf(readPage(t, "../README.md")) {
-		byLanguage[b.language] += b.text
-	}
-	if file := readPage(t, "../examples/first/revenue.json"); byLanguage["json"] != file {
-		t.Errorf("the README shows\n%s\nand runs\n%s", byLanguage["json"], file)
-	}
-	commands := strings.Split(strings.TrimSpace(byLanguage["sh"]), "\n")
-	for _, command := range commands[:len(commands)-1] {
-		w.runExample(t, command)
-	}
-	w.shows(t, commands[len(commands)-1], byLanguage["text"])
-	w.file(t, "readme.sql", []byte(byLanguage["sql"]))
-	w.shows(t, "leat sql -f readme.sql", "CREATE TABLE\nCREATE MATERIALIZED VIEW")
-	inSQL := strings.ReplaceAll(w.sh(t, "leat sql 'SELECT * FROM revenue_sql ORDER BY region'"), ".000000Z", "Z")
-	if firstTable(inSQL) != firstTable(byLanguage["text"]) {
-		t.Errorf("the SQL of the README gives\n%s", inSQL)
-	}
 }
 
 // follow saves the files that a page has its reader save, and runs its commands. other gets the blocks of SQL and of
@@ -209,42 +190,4 @@ func (w *workplace) follow(t *testing.T, page string, other func(block)) (files,
 		}
 	}
 	return files, commands
-}
-
-// showsAll runs the commands of a transcript, and returns their number. A command may have lines of input, up to
-// the line END.
-func (w *workplace) showsAll(t *testing.T, transcript string) (commands int) {
-	t.Helper()
-	for _, example := range strings.Split("\n"+transcript, "\n$ ")[1:] {
-		command, want, _ := strings.Cut(example, "\n")
-		if strings.HasSuffix(command, "<<'END'") {
-			command, want, _ = strings.Cut(example+"\n", "\nEND\n") // the command may print nothing
-			command += "\nEND\n"
-		}
-		w.shows(t, command, want)
-		commands++
-	}
-	return commands
-}
-
-// shows runs a command as the manual has it. One that only reads may have to wait for what
-// the page shows.
-func (w *workplace) shows(t *testing.T, command, want string) {
-	t.Helper()
-	plain := func(text string) string { // unlike normal, it keeps times, which are those of the page's records
-		text = strings.ReplaceAll(text, " \n", "\n") // psql ends its headings with a space
-		return anyBatch.ReplaceAllString(anyElapsed.ReplaceAllString(strings.TrimSpace(text), "in 0s"), `"batch_id":0`)
-	}
-	run := func() error {
-		got := w.sh(t, strings.ReplaceAll(command, "localhost:1109", strings.TrimPrefix(w.url, "http://")))
-		if plain(got) != plain(want) {
-			return fmt.Errorf("$ %s\n%s\nand the page has\n%s", command, got, want)
-		}
-		return nil
-	}
-	if onlyReads.MatchString(command) {
-		testenv.Succeeds(t, "the page's output", run)
-	} else if err := run(); err != nil {
-		t.Error(err)
-	}
 }
