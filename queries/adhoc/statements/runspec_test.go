@@ -34,9 +34,10 @@ func (n *node) runSpec(spec string) (string, SpecSummary, error) {
 }
 
 // startUnordered starts a node whose topics "in" and "prices" go back in event time. "in" has an empty partition.
+// All events are long before their append times.
 func startUnordered(t *testing.T) *node {
 	record := func(k string, v int, clock string) string {
-		return fmt.Sprintf(`{"k":%q,"v":%d,"at":"2020-01-05T%s:00Z"}`, k, v, clock)
+		return fmt.Sprintf(`{"k":%q,"v":%d,"at":"1960-01-05T%s:00Z"}`, k, v, clock)
 	}
 	b := querytest.Bus(t, []string{record("a", 8, "12:00"), record("a", 2, "09:10"), record("b", 4, "09:20")}, nil,
 		[]string{record("a", 1, "09:00")})
@@ -60,6 +61,7 @@ func TestRunSpecOverUnorderedRecords(t *testing.T) {
 	n := startUnordered(t)
 	n.want(`CREATE TABLE e (k text, v int, at timestamptz) WITH (topic = 'in', event_time = 'at');
 		CREATE TABLE p (k text PRIMARY KEY, v int, at timestamptz) WITH (topic = 'prices', event_time = 'at');
+		CREATE TABLE live (k text, v int, at timestamptz) WITH (topic = 'in', event_time = 'at', max_delay = '1s');
 		CREATE MATERIALIZED VIEW totals AS SELECT k, sum(v) AS v FROM e GROUP BY k`, "CREATE MATERIALIZED VIEW…")
 	if _, _, _, err := n.manager.Create(t.Context(), []byte(expand(`{"name":"run","source":{$in}}`))); err != nil {
 		t.Fatal(err)
@@ -77,6 +79,11 @@ func TestRunSpecOverUnorderedRecords(t *testing.T) {
 		{"changes", `"source":{$in},$hours,$sum,"emit":"changes"`, "", "7; 8"},
 		{"live settings", `"source":{$in,"start":"latest","max_out_of_orderness":"1s","idle_timeout":"1s",` +
 			`"idle_advance":true},$hours,$sum,"allowed_lateness":"1s","sink":{"topic":"copy"}`, "", "7; 8"},
+		{"max_delay", `"source":{$in,"max_delay":"1s"},$hours,$sum`,
+			`SELECT sum(v) FROM tumble(live, at, INTERVAL '1 hour') GROUP BY window_start`, "7; 8"},
+		{"as of with max_delay", `"join":{"left":{$in,"max_delay":"1s"},` +
+			`"right":{$prices,"max_delay":"1s","table":{"ttl":"1d"}},"on":[["k","k"]]},$pair`,
+			`SELECT live.v, p.v AS r FROM live JOIN as_of(p, live.at) USING (k)`, "2|10; 8|20"},
 		{"distinct", `"source":{$in},"distinct":{"by":["k"],"within":"1h"},"select":{"v":"v"}`, "", "1; 4; 8"},
 		{"lag", `"source":{$in},"lag":{"by":["k"],"values":{"b":"v"},"within":"1d"},"select":{"v":"v","b":"b"}`,
 			`SELECT v, lag(v) OVER (PARTITION BY k ORDER BY at) FROM e`, "1|NULL; 2|1; 4|NULL; 8|2"},
