@@ -26,7 +26,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 	defer refusing.Close()
 	plain := write(t, "plain", "{}")
 	commands := map[string][]string{ // every other command has the settings of one of these
-		"serve": nil, "topic list": nil, "query run": {plain, "--input", plain},
+		"serve": nil, "topic list": nil, "query run": {plain},
 	}
 	wrong := map[string]string{ // by the type or the name of a flag
 		"bool": "perhaps", "int": "-5", "int64": "-5", "size": "-5", "duration": "-5s", "string": "a b:/?",
@@ -43,7 +43,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 	}
 	needs := map[string][]string{
 		"join": {"--node-id", "a"}, "token": {"--server", refusing.URL}, "raft-tls-ca": with("raft-tls-ca"),
-		"raft-tls-cert": with("raft-tls-cert"), "raft-tls-key": with("raft-tls-key"),
+		"raft-tls-cert": with("raft-tls-cert"), "raft-tls-key": with("raft-tls-key"), "zoneinfo": {"--input", plain},
 	}
 	tested := map[string]bool{"webhook-env": true} // any name is valid
 	eachFlag(func(path []string, f *pflag.Flag) {
