@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/monitor"
 )
@@ -37,9 +38,13 @@ func (a *Audience) Hides(query string) bool {
 
 var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?) ("(?:[^"\\]|\\.)*")`)
 
-// command matches the name of a query in a statement or a command that a message advises.
-var command = regexp.MustCompile(
-	`(MATERIALIZED VIEW |leat query [a-z-]+ |WHERE name = ')((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+))`)
+// command matches the name of a query in a statement or a call that a message advises. Releases up to 0.6 have stored
+// messages with commands.
+var command = regexp.MustCompile(`(MATERIALIZED VIEW |[A-Z] /queries/|leat query [a-z-]+ |WHERE name = ')` +
+	`((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+)(?:\.+[\w-]+)*)`)
+
+// argument matches the name of a topic or a transactional ID in a call of package howto.
+var argument = regexp.MustCompile(`([A-Z] /broker/topics/|/retention \{"topic":"|/abort \{"transactional_id":")([\w.-]+)`)
 
 // Text returns a message with words such as "another query" in place of foreign names.
 func (a *Audience) Text(message string) string {
@@ -49,7 +54,13 @@ func (a *Audience) Text(message string) string {
 	message = command.ReplaceAllStringFunc(message, func(found string) string {
 		parts := command.FindStringSubmatch(found)
 		if a.Hides(strings.ReplaceAll(parts[2], `"`, "")) {
-			return parts[1] + "NAME"
+			return parts[1] + howto.Placeholder
+		}
+		return found
+	})
+	message = argument.ReplaceAllStringFunc(message, func(found string) string {
+		if parts := argument.FindStringSubmatch(found); !a.CoversName(parts[2]) {
+			return parts[1] + howto.Placeholder
 		}
 		return found
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/monitor"
 )
@@ -22,6 +23,21 @@ func shopAudience() *Audience {
 		},
 		CoversQuery: func(t Touched) bool { return covers(t.Topics[0]) },
 		CoversName:  covers,
+	}
+}
+
+func TestAudienceOfCalls(t *testing.T) {
+	t.Parallel()
+	for _, row := range howto.Table() {
+		call := string(row.Call)
+		if strings.Contains(call, " /sources/") || strings.Contains(call, " /kv/") || strings.Contains(call, "subject") {
+			continue // Audience does not hide these
+		}
+		for name, want := range map[string]string{"shop.a-1": "shop.a-1", "pay.a-1": howto.Placeholder} {
+			if got := shopAudience().Text(row.Call.For(name, "2")); strings.Contains(call, "%s") && got != row.Call.For(want, "2") {
+				t.Errorf("the call for %s is %s", name, got)
+			}
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"leat/api/postgres/pgvalue"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql/sqlstate"
 )
@@ -131,6 +132,6 @@ func (c *conn) fail(err error) {
 func errorMessage(severity string, e *sqlstate.Error) *pgproto3.ErrorResponse {
 	return &pgproto3.ErrorResponse{
 		Severity: severity, SeverityUnlocalized: severity, Code: e.Code,
-		Message: printable(e.Message), Hint: printable(e.Hint),
+		Message: printable(howto.Statements(e.Message)), Hint: printable(howto.Statements(e.Hint)),
 	}
 }

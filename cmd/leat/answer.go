@@ -14,6 +14,7 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 )
 
@@ -70,7 +71,7 @@ func classify(err error) *failure {
 		}
 		return &failure{exit: f.exit, code: f.code, text: err.Error(), body: f.body}
 	}
-	out := &failure{exit: exitFailure, code: "failure", text: err.Error()}
+	out := &failure{exit: exitFailure, code: "failure", text: howto.Commands(err.Error())}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
 		out.exit, out.code, out.body = exitOfStatus(refused.Status), refused.Code, refused.JSON
 		if refused.JSON == nil {
@@ -86,7 +87,7 @@ func classify(err error) *failure {
 		return out
 	}
 	if e := fault.As(err); e != nil {
-		out.code, out.text = e.Code, fmt.Sprintf("%v (%s)", err, e.Code)
+		out.code, out.text = e.Code, fmt.Sprintf("%s (%s)", out.text, e.Code)
 		switch e.Kind {
 		case fault.NotFound:
 			out.exit = exitNotFound
@@ -200,10 +201,10 @@ func line(format string, args ...any) func(io.Writer) error {
 	}
 }
 
-// warn prints warnings to the standard error.
+// warn prints warnings to the standard error, with their advice as commands.
 func (s *session) warn(warnings ...string) {
 	for _, warning := range warnings {
-		fmt.Fprintf(s.err, "warning: %s\n", warning)
+		fmt.Fprintf(s.err, "warning: %s\n", howto.Commands(warning))
 	}
 }
 

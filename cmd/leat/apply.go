@@ -15,6 +15,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 )
 
@@ -150,7 +151,7 @@ func (r *applyRun) awaitSwitch(ctx context.Context, names []string) error {
 func rebuildProgress(next *client.Query) string {
 	text := fmt.Sprintf("%s rows read, %s records left", usertext.Thousands(next.Rows.In), usertext.Thousands(next.Lag()))
 	if len(next.Waiting) > 0 {
-		text += "; " + next.Waiting[0].Message
+		text += "; " + howto.Commands(next.Waiting[0].Message)
 	}
 	return text
 }
@@ -197,9 +198,9 @@ func (r *applyRun) withProblems(err error) error {
 		if p.File != "" {
 			f.text += fmt.Sprintf("%s:%d: ", filepath.Join(r.folder, p.File), p.Line)
 		}
-		f.text += p.Message
+		f.text += howto.Commands(p.Message)
 		if p.Hint != "" {
-			f.text += "\n  hint: " + p.Hint
+			f.text += "\n  hint: " + howto.Commands(p.Hint)
 		}
 	}
 	return f

@@ -9,6 +9,7 @@ import (
 	"leat/cmd/internal/doctor"
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
+	"leat/internal/howto"
 
 	"github.com/spf13/cobra"
 )
@@ -81,7 +82,7 @@ func printFindings(s *session, findings []doctor.Finding) error {
 	failed, text := 0, []string(nil)
 	for i := range findings {
 		f := &findings[i]
-		f.Message, f.Fix = s.origins.reword(f.Message), s.origins.reword(f.Fix)
+		f.Message, f.Fix = s.origins.reword(howto.Commands(f.Message)), s.origins.reword(howto.Commands(f.Fix))
 		if f.Status == doctor.StatusFail {
 			failed++
 		}

@@ -14,6 +14,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 )
 
@@ -159,7 +160,7 @@ func drawQueries(w, warnings io.Writer, list []client.Query) error {
 	}
 	err := g.Write(w)
 	for _, reason := range reasons {
-		fmt.Fprintf(warnings, "warning: %s\n", reason)
+		fmt.Fprintf(warnings, "warning: %s\n", howto.Commands(reason))
 	}
 	return err
 }
@@ -226,20 +227,20 @@ func drawRebuild(w io.Writer, q *client.Query) {
 		fmt.Fprintf(w, "  on node %s\n", next.Node)
 	}
 	if next.Error != nil {
-		fmt.Fprintf(w, "  because of: %v\n", next.Error)
+		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(fmt.Sprint(next.Error)))
 	}
 	for _, wait := range next.Waiting {
-		fmt.Fprintf(w, "  waiting: %s; %s\n", wait.Message, wait.Advice)
+		fmt.Fprintf(w, "  waiting: %s; %s\n", howto.Commands(wait.Message), howto.Commands(wait.Advice))
 	}
 }
 
 func drawQuery(w io.Writer, q *client.Query) error {
 	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
 	if q.Error != nil {
-		fmt.Fprintf(w, "  because of: %v\n", q.Error)
+		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(fmt.Sprint(q.Error)))
 	}
 	if q.Stale != nil {
-		fmt.Fprintln(w, q.Stale)
+		fmt.Fprintln(w, howto.Commands(q.Stale.String()))
 	}
 	if c := q.CatchingUp; c != nil && c.Left > 0 {
 		fmt.Fprintf(w, "catching up: %s of %s records read; it writes no rows until it has read all\n",
@@ -251,7 +252,7 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		drawRebuild(w, q)
 	}
 	for _, warning := range q.Warnings {
-		fmt.Fprintf(w, "warning: %s\n", warning)
+		fmt.Fprintf(w, "warning: %s\n", howto.Commands(warning))
 	}
 	fmt.Fprintf(w, "rows: %s\nstate: %s\n", counted(q.Rows), stateText(q))
 	if now := q.Now; now != nil && now.DueMs != nil {
@@ -267,7 +268,7 @@ func drawQuery(w io.Writer, q *client.Query) error {
 			fmt.Fprintf(w, ", %s skipped", usertext.Thousands(sink.Skipped))
 		}
 		if sink.Error != "" {
-			fmt.Fprintf(w, "; waiting: %s", sink.Error)
+			fmt.Fprintf(w, "; waiting: %s", howto.Commands(sink.Error))
 		}
 		fmt.Fprintln(w)
 	}

@@ -14,6 +14,7 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
+	"leat/internal/howto"
 	logs "leat/queries/results/output"
 
 	"github.com/spf13/cobra"
@@ -103,7 +104,8 @@ func (s *session) noteSkipped(rows int64) {
 
 // noteNoRows prints why a query has no next row, and what helps.
 func (s *session) noteNoRows(why client.Wait) {
-	fmt.Fprintf(s.err, "leat: no new rows: %s\n  %s\n", output.Printable(why.Message), output.Printable(why.Advice))
+	fmt.Fprintf(s.err, "leat: no new rows: %s\n  %s\n", output.Printable(howto.Commands(why.Message)),
+		output.Printable(howto.Commands(why.Advice)))
 }
 
 // noteOnTable says what a printed table of results does not show. It says nothing if the status cannot be read.

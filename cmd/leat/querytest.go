@@ -12,6 +12,7 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
 	"leat/connectors"
+	"leat/internal/howto"
 	"leat/queries/adhoc/filerun"
 )
 
@@ -155,10 +156,11 @@ func drawTestCase(s *session, r *filerun.Result) error {
 	}
 	if problems := filerun.Problems(r.Err); problems != nil {
 		for _, p := range problems {
-			fmt.Fprintf(s.text(), "      %d:%d %s: %s\n", p.Line, p.Column, cmp.Or(p.Pointer, "(the spec)"), p.Message)
+			fmt.Fprintf(s.text(), "      %d:%d %s: %s\n", p.Line, p.Column, cmp.Or(p.Pointer, "(the spec)"),
+				howto.Commands(p.Message))
 		}
 	} else if r.Err != nil {
-		fmt.Fprintf(s.text(), "      %v\n", r.Err)
+		fmt.Fprintf(s.text(), "      %s\n", howto.Commands(r.Err.Error()))
 	}
 	for _, d := range r.Differences {
 		if err := d.Write(s.text(), "      "); err != nil {

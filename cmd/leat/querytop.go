@@ -15,6 +15,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/internal/howto"
 	"leat/internal/tick"
 	"leat/internal/usertext"
 )
@@ -204,7 +205,7 @@ func (a *allQueries) table() (*output.Table, []string) {
 		g.Add(q.Name, q.State, rateText(q.In), rateText(q.Out), usertext.Thousands(q.Lag), behindText(q.LagMs),
 			percent(&q.Busy), usertext.Size(q.Memory), usertext.Size(q.Disk), rateText(q.Misses), usertext.Thousands(q.Errors))
 		if q.Error != nil {
-			below = append(below, fmt.Sprintf("%s: %v", q.Name, q.Error))
+			below = append(below, howto.Commands(fmt.Sprintf("%s: %v", q.Name, q.Error)))
 		}
 	}
 	return g, below

@@ -11,6 +11,7 @@ import (
 
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
+	"leat/internal/howto"
 	"leat/queries/spec"
 
 	"github.com/spf13/cobra"
@@ -176,7 +177,7 @@ func checkArguments(c *cobra.Command, args []string) error {
 // refuseSQL returns an error if one of some arguments that a command cannot use is an SQL statement.
 func refuseSQL(args ...string) error {
 	if slices.ContainsFunc(args, spec.IsSQL) {
-		return usage("%s", spec.SQLAdvice)
+		return usage("%s", howto.Commands(spec.SQLAdvice))
 	}
 	return nil
 }

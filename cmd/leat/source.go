@@ -10,6 +10,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 )
 
@@ -82,7 +83,7 @@ func drawSources(w, warnings io.Writer, list []client.Source) error {
 	for _, source := range list {
 		for _, warning := range append([]string{source.Error, source.Waiting}, source.Warnings...) {
 			if warning != "" {
-				fmt.Fprintf(warnings, "warning: %s: %s\n", source.Name, warning)
+				fmt.Fprintf(warnings, "warning: %s: %s\n", source.Name, howto.Commands(warning))
 			}
 		}
 	}
@@ -104,13 +105,13 @@ func newSourceShow(s *session) *cobra.Command {
 func drawSource(w io.Writer, source *client.Source) error {
 	fmt.Fprintf(w, "%s is %s\n", source.Name, source.State)
 	if source.Error != "" {
-		fmt.Fprintf(w, "  because of: %s\n", source.Error)
+		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(source.Error))
 	}
 	if source.Waiting != "" {
-		fmt.Fprintf(w, "waiting: %s\n", source.Waiting)
+		fmt.Fprintf(w, "waiting: %s\n", howto.Commands(source.Waiting))
 	}
 	for _, warning := range source.Warnings {
-		fmt.Fprintf(w, "warning: %s\n", warning)
+		fmt.Fprintf(w, "warning: %s\n", howto.Commands(warning))
 	}
 	fmt.Fprintf(w, "%sconnection: %s\n", dropSQL(source.DropSQL), source.Connection)
 	if d := source.Database; d != nil && d.Slot != "" {
@@ -137,7 +138,7 @@ func drawSource(w io.Writer, source *client.Source) error {
 		}
 		g.Add(t.Name, t.Topic, state, t.Copied, t.Records)
 		if t.Reason != "" && t.State != "stopped" {
-			reasons = append(reasons, t.Name+": "+t.Reason+"\n") // a stopped table has a warning
+			reasons = append(reasons, t.Name+": "+howto.Commands(t.Reason)+"\n") // a stopped table has a warning
 		}
 	}
 	if err := g.Write(w); err != nil {

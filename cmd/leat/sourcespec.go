@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/client"
+	"leat/internal/howto"
 )
 
 // sourceSpecCommand completes a command that sends the spec of a source, which comes from a file or from arguments.
@@ -52,10 +53,10 @@ func (s *session) sourceSpecCommand(c *cobra.Command,
 func (s *session) acceptedSource(done client.AcceptedSource, err error, outcome string) error {
 	return s.answer(done.JSON(), err, func(w io.Writer) error {
 		for _, p := range done.Warnings {
-			fmt.Fprintf(s.err, "warning: %s\n%s", p.Message, indented(p.SQL))
+			fmt.Fprintf(s.err, "warning: %s\n%s", howto.Commands(p.Message), indented(p.SQL))
 		}
 		for _, p := range done.Notes {
-			fmt.Fprintf(s.err, "note: %s\n", p.Message)
+			fmt.Fprintf(s.err, "note: %s\n", howto.Commands(p.Message))
 		}
 		return line("%s %s", outcome, cmp.Or(strings.Join(done.Topics, ", "), "none yet"))(w)
 	})

@@ -18,6 +18,7 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
 )
@@ -243,14 +244,14 @@ func (r *sqlRun) marked(err error, script string, piece sqltext.Piece, several b
 		return err
 	}
 	f := classify(err)
-	f.text = fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.SQLState)
+	f.text = fmt.Sprintf("%s (SQLSTATE %s)", howto.Commands(e.Message), e.SQLState)
 	characters := []rune(piece.Text)
 	if e.Position > 0 || several {
 		before := string(characters[:min(max(e.Position-1, 0), len(characters))])
 		f.text += "\n" + markPosition(script, piece.Offset+len(before))
 	}
 	if e.Hint != "" {
-		f.text += "\nhint: " + e.Hint
+		f.text += "\nhint: " + howto.Commands(e.Hint)
 	}
 	return f
 }

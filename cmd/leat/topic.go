@@ -8,6 +8,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 
 	"github.com/spf13/cobra"
@@ -59,7 +60,7 @@ given key may go to a different partition than before. Running queries also read
 			}
 			done, err := c.UpdateTopic(cmd.Context(), args[0], partitions)
 			for _, warning := range done.Warnings {
-				fmt.Fprintf(s.err, "leat: %s\n", warning)
+				fmt.Fprintf(s.err, "leat: %s\n", howto.Commands(warning))
 			}
 			return s.answer(done.JSON(), err, line("topic %s has %s", args[0], plural(done.Partitions, "partition")))
 		}),

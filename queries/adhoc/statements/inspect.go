@@ -9,6 +9,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"leat/internal/howto"
 	"leat/queries"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
@@ -186,7 +187,7 @@ func (in *inspection) status(q *catalogue.Query) error {
 		"rows_in": s.Rows.In, "rows_out": s.Rows.Out, "late": s.Rows.Late,
 		"dead_letters": s.Rows.DeadLettered + s.Rows.FailedPanes,
 		"reason":       ofWait(func(w *monitor.Wait) string { return w.Reason }),
-		"message":      ofWait(func(w *monitor.Wait) string { return w.Message + "; " + w.Advice }),
+		"message":      ofWait(func(w *monitor.Wait) string { return howto.Statements(w.Message + "; " + w.Advice) }),
 	})
 }
 
