@@ -8,6 +8,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -54,7 +55,7 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 	return h.answer(ctx, req, &p, &done, err)
 }
 
-const repartitionAdvice = "repartition=1 (leat produce --repartition) chooses the partitions by key instead"
+const repartitionAdvice = howto.Repartition + " chooses the partitions by key instead"
 
 // split returns the records of envelope lines by partition, in the order of the lines. Lines with neither key nor
 // partition go with the first line that has one. If there is none, they are in the last block, for any partition.

@@ -5,6 +5,7 @@ import (
 
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/internal/howto"
 	"leat/log/bus"
 )
 
@@ -18,15 +19,15 @@ func retentionWarnings(n *node.Node, topic string, partition int32, request *tra
 		return nil
 	}
 	const stays = `the limit "%s":%d, which was set earlier for this topic or for all, still deletes records: ` +
-		`to keep them, include "%[1]s":0 (%[3]s 0) in the retention call`
+		`to keep them, repeat the change with %s`
 	// A request with nothing but null as limits asks for the more general policy.
 	inherits := (request.Has("ttl_ms") || request.Has("max_bytes")) &&
 		!request.HasValue("ttl_ms") && !request.HasValue("max_bytes")
 	if policy.TTLMs > 0 && !request.Has("ttl_ms") && !inherits {
-		warnings = append(warnings, fmt.Sprintf(stays, "ttl_ms", policy.TTLMs, "--ttl"))
+		warnings = append(warnings, fmt.Sprintf(stays, "ttl_ms", policy.TTLMs, howto.NoTTL))
 	}
 	if policy.MaxBytes > 0 && !request.Has("max_bytes") && !inherits {
-		warnings = append(warnings, fmt.Sprintf(stays, "max_bytes", policy.MaxBytes, "--max-bytes"))
+		warnings = append(warnings, fmt.Sprintf(stays, "max_bytes", policy.MaxBytes, howto.NoMaxBytes))
 	}
 	if partition != bus.AnyPartition {
 		return warnings
@@ -40,7 +41,7 @@ func retentionWarnings(n *node.Node, topic string, partition int32, request *tra
 	}
 	if limited != nil {
 		warnings = append(warnings, fmt.Sprintf(`the partitions %v have lower limits of their own, which still delete `+
-			`records: remove them with "partition":%d and "ttl_ms":null (--partition %[2]d --inherit)`, limited, limited[0]))
+			`records: %s removes those of the first`, limited, howto.InheritLimits.For(topic, fmt.Sprint(limited[0]))))
 	}
 	return warnings
 }

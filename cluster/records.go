@@ -15,6 +15,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -125,7 +126,7 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 			"Producer %d has no open transaction in the partition", a.Producer.ID)
 	case proposal.TxnLimit:
 		return fault.New(fault.Exhausted, "quota_exceeded", "The shard has %d ranges of aborted or undecided records, "+
-			`which is the limit: "leat doctor" names the topic that has most of them`, state.MaxTxnRanges)
+			"which is the limit: %s shows which topic has most of them", state.MaxTxnRanges, howto.ShowAbortedRanges)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/supervisor"
@@ -71,7 +72,7 @@ func describeCrashes(s *Status, q *catalogue.Query) {
 	if strings.Contains(c.Cause, "memory") { // the catalogue has only the text, which may be from an older release
 		remedy = "change the query, give the node more memory, or start it with a lower --max-state-bytes"
 	}
-	s.Error = fmt.Sprintf(`paused because %s; %s, then "leat query resume %s"`, what, remedy, q.Name)
+	s.Error = fmt.Sprintf(`paused because %s; %s, then run %s`, what, remedy, howto.ResumeQuery.For(q.Name))
 }
 
 // crashGuard decides when the runs of a node start. It is safe for concurrent use.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -38,8 +39,10 @@ type editor struct {
 
 func errAnotherSpec(name string, differences []string) error {
 	return fault.New(fault.Conflict, "query_exists",
-		"there is a query %q with another spec: they differ at %s; PUT /queries/%s changes it",
-		name, strings.Join(differences, ", "), name).With("differences", differences)
+		"there is a query %q with another spec: they differ at %s; %s replaces it and computes its rows again, "+
+			"and %s keeps its rows if the change allows that",
+		name, strings.Join(differences, ", "), howto.RebuildWithSpec.For(name), howto.EditWithSpec.For(name)).
+		With("differences", differences)
 }
 
 // Create adds a query to the catalogue, which starts it. existing is true if a query with the same name and spec was

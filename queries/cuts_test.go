@@ -88,7 +88,7 @@ func TestWaitForASourceIsReported(t *testing.T) {
 			for _, m := range nodes {
 				m.wantWait(step.reason)
 				if step.reason != "" {
-					m.wantWait(step.reason, step.text, `"leat source show shop"`)
+					m.wantWait(step.reason, step.text, "`GET /sources/shop`")
 				}
 				for _, name := range []string{"reader", "last"} {
 					want := step.text

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
@@ -54,7 +55,7 @@ func (ed *editor) Edit(
 	}
 	if added != nil {
 		warnings = append(warnings, fmt.Sprintf(`the rows that were written before this edit stay in the view, and have `+
-			`no %s: "leat query edit %s --rebuild" computes them again`, spec.QuotedList(added), next.Name))
+			`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(next.Name)))
 	}
 	return next.Name, warnings, existing, nil
 }
@@ -100,7 +101,7 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	}
 	if saved.Completed {
 		return fault.New(fault.Conflict, codeIncompatible,
-			"the query is completed and reads nothing more: state=rebuild (leat query edit --rebuild) runs the new spec")
+			"the query is completed and reads nothing more: %s runs it again", howto.RebuildWithSpec.For(q.Name))
 	}
 	old, err := ed.catalogue.Compile(ctx, q)
 	if err != nil {
@@ -120,9 +121,8 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	waiting := saved.HoldsChanges() || old.ChangesEveryMs > 0
 	if bad := plan.Incompatible(old, next, waiting); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
-			"the state of the query does not fit the new spec because of %s: state=rebuild (leat query edit --rebuild) "+
-				"computes it anew",
-			strings.Join(bad, ", ")).With("differences", bad)
+			"the state of the query does not fit the new spec because of %s: %s computes it anew",
+			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
 	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
@@ -84,7 +85,7 @@ func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
-		`read them; to continue without them, run "leat query pause %s" and "leat query resume %[1]s"`, name)}
+		`read them; to continue without them, run %s and %s`, howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
 }
 
 // mayRetry reports whether a job of a query has failed, and none would skip records if it ran again.

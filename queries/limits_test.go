@@ -82,7 +82,7 @@ func TestAdviceAtALimit(t *testing.T) {
 			}
 			appendKeys(t, b, manyKeys, 2*manyKeys)
 			if s = m.status("q"); s.State != stateFailed || !strings.Contains(s.Error, c.member) ||
-				!strings.Contains(s.Error, "leat query edit q") || s.StateDiskBytes > used*10/9 || s.StateMemoryBytes != 0 {
+				!strings.Contains(s.Error, "PUT /queries/q?state=keep") || s.StateDiskBytes > used*10/9 || s.StateMemoryBytes != 0 {
 				t.Errorf("above %s: %+v", c.member, s)
 			}
 			if s = edit("2GiB"); s.State != stateRunning || s.Rows.In != 2*manyKeys || s.Warnings != nil {

@@ -30,7 +30,7 @@ func adding(members, command string) func(*managed, string, string) {
 			m.t.Errorf("the advice lacks %s or %s: %s", named, command, advice)
 		}
 		change := m.edit
-		if strings.Contains(command, "--rebuild") {
+		if strings.Contains(command, "state=rebuild") {
 			change = m.rebuild
 		}
 		if _, err := change(strings.ReplaceAll(spec, "@", ","+strings.ReplaceAll(members, "|", ""))); err != nil {
@@ -59,7 +59,7 @@ func producingLater(m *managed) {
 	querytest.Append(m.t, m.bus, 0, at(2)...)
 }
 
-const editQ, rebuildQ = `"leat query edit q"`, `"leat query edit q --rebuild"`
+const editQ, rebuildQ = "PUT /queries/q?state=keep", "PUT /queries/q?state=rebuild"
 
 func at(times ...int64) (records []string) {
 	for _, t := range times {
@@ -92,7 +92,7 @@ func noRowsCases() map[string]noRowsCase {
 		"filter":         {spec: with(plain, `"filter":"k == 'b'"`), records: one(1), reason: "filtered", follow: replacing("'b'", "'a'")},
 		"having":         {spec: with(strings.Replace(windows, `"window"`, `"having":"n > 5","window"`, 1), `"until":"end"`), records: one(1), reason: "filtered", follow: replacing("> 5", "> 0")},
 		"dead letters":   {spec: strings.Replace(windows, `"t"`, `"time"`, 1), records: one(1, 20000), reason: "dead_letters", says: "because of", follow: replacing(`"time"`, `"t"`)},
-		"newer record":   {spec: windows, records: one(1), reason: "watermark", says: "results q --open", follow: producing(at(10000)[0])},
+		"newer record":   {spec: windows, records: one(1), reason: "watermark", says: "GET /queries/q/open", follow: producing(at(10000)[0])},
 		"file":           {spec: windows, records: one(1), reason: "watermark", follow: end},
 		"file, join":     {spec: join, records: one(1), reason: "watermark", says: "each source", follow: end},
 		"file, stages":   {spec: stages, records: one(1), reason: "watermark", follow: end},
@@ -112,7 +112,7 @@ func noRowsCases() map[string]noRowsCase {
 		}},
 		"wrong clock": {spec: windows, records: one(2*now, 1, 400000), reason: "late", says: "future",
 			follow: adding(`"max_ahead": "5m"|,"max_out_of_orderness": "5m"`, rebuildQ)},
-		"paused": {spec: plain, records: one(), reason: "paused", says: "leat query resume q",
+		"paused": {spec: plain, records: one(), reason: "paused", says: "POST /queries/q/resume",
 			before: func(m *managed) { m.must(m.Pause); querytest.Append(m.t, m.bus, 0, `{}`) },
 			follow: func(m *managed, _, _ string) { m.must(m.Resume) }},
 		"failed": {spec: `{"name":"q","source":{"topic":"in"},"on_error":"stop"}`, records: [][]string{{`x`, `{}`}},
@@ -124,7 +124,7 @@ func noRowsCases() map[string]noRowsCase {
 			before: producingLater, follow: wait},
 		"now": {spec: with(plain, `"filter":"t < now() - duration('15s')"`), records: one(now), reason: "now", follow: wait},
 		"reader": {spec: `{"name":"q","source":{"query":"w"}}`, writer: strings.NewReplacer(`"q"`, `"w"`, "@", "").Replace(windows),
-			records: one(1), reason: "watermark", says: "leat query edit w", follow: producing(at(10000)[0])},
+			records: one(1), reason: "watermark", says: "PUT /queries/w?", follow: producing(at(10000)[0])},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
@@ -40,17 +41,14 @@ func reasonOf(misfit error) string {
 	return misfit.Error()
 }
 
-// lossAdvice says how a change is permitted that loses rows.
-const lossAdvice = `"SET leat.allow_loss = on", the flag --allow-loss or the parameter allow_loss=1`
-
 func (c *cascade) losing(q *catalogue.Query, loss string) obstacle {
 	return obstacle{
 		query: q.Name,
 		err: sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 			"materialized view %q would have to be rebuilt, but %s", q.Name, loss).
-			WithHint("Nothing has been changed. To rebuild it anyway, use %s.", lossAdvice),
+			WithHint("Nothing has been changed. To rebuild it anyway, use %s.", howto.AllowLoss),
 		warning: fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because it would have to be rebuilt "+
-			"and %s; to rebuild it anyway, repeat the statement with %s", q.Name, c.change.Name, loss, lossAdvice),
+			"and %s; to rebuild it anyway, repeat the statement with %s", q.Name, c.change.Name, loss, howto.AllowLoss),
 	}
 }
 

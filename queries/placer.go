@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
@@ -107,8 +108,8 @@ func (p *placer) staysWarning(ctx context.Context, q *catalogue.Query) spec.Warn
 	if p.fits(ctx, q) {
 		return nil
 	}
-	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: "leat query edit %s --rebuild --node NODE" `+
-		`moves it`, p.nodeOf(q.Shard), q.Name)}
+	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: %s moves it`,
+		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, namedNode(ctx)))}
 }
 
 // jobs describes the jobs of all queries but one.

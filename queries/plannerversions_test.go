@@ -134,7 +134,7 @@ func TestDigitsInJSONBOfSource(t *testing.T) {
 // TestStateThatDoesNotFitItsPlan gives views the plans that they would get if a rule did not depend on the version.
 func TestStateThatDoesNotFitItsPlan(t *testing.T) {
 	const misfit = "does not fit its plan (%s"
-	const advice = `"leat query edit q --rebuild"`
+	const advice = "PUT /queries/q?state=rebuild"
 	wantMisfit := func(s *sourceScene, cause string) {
 		s.t.Helper()
 		settle()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -212,8 +213,8 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap strin
 // sourceGap says that a source does not have all of its rows yet; "" if it has. copying is from engine.AtCuts.
 func (pv *previewer) sourceGap(s *plan.Source, copying []string) string {
 	if slices.Contains(copying, s.Topic) || !s.Cuts && pv.isIncomplete(s) {
-		return fmt.Sprintf(`topic %q does not have the whole table yet; "leat source list" shows how far its source is`,
-			s.Topic)
+		return fmt.Sprintf(`topic %q does not have the whole table yet; %s shows how far its source is`,
+			s.Topic, howto.ListSources)
 	}
 	if s.Writer == nil {
 		var held heldInput

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
@@ -137,13 +138,13 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 		old, err := g.catalogue.Compile(ctx, v)
 		if err == nil && !p.ReadsAlike(old) && !g.compiler.continuesWidened(ctx, p, old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
-				"fit the new spec, because other members tell the rows apart: state=rebuild (leat query edit --rebuild) "+
-				"computes both anew", v.Name).With("readers", []string{v.Name})
+				"fit the new spec, because other members tell the rows apart: %s computes both anew",
+				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
 		}
 		if err == nil && !p.ComparesAlike(old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
-				"fit the new spec, because a column changes from or to an enum or citext: state=rebuild (leat query edit "+
-				"--rebuild) computes both anew", v.Name).With("readers", []string{v.Name})
+				"fit the new spec, because a column changes from or to an enum or citext: %s computes both anew",
+				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
 		}
 		if len(entries) == 0 || entries[len(entries)-1].Name != v.Name {
 			q, err := g.catalogue.Find(v.Name)

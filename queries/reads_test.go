@@ -450,7 +450,7 @@ func TestResultsOfRelease03(t *testing.T) {
 		querytest.WantRows(t, "without windows", m.rowsOf("plain"), `{"t":1,"v":1}`)
 		_, warnings, _, err := m.Create(t.Context(), []byte(named("q", perRange)))
 		settle()
-		if err != nil || !strings.Contains(fmt.Sprint(warnings), "leat query restart w") || m.status("q").Rows.DeadLettered != 1 {
+		if err != nil || !strings.Contains(fmt.Sprint(warnings), "POST /queries/w/restart") || m.status("q").Rows.DeadLettered != 1 {
 			t.Errorf("with windows: %q, %+v, %v", warnings, m.status("q").Rows, err)
 		}
 		querytest.Append(t, b, 0, `{"t":1,"v":1}`, `{"t":40}`)

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -37,8 +38,8 @@ const afterUpgrade = "; all nodes need a later release first"
 // that a plan reads. The others are in catalogue.Query.KeyWarnings.
 func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (warnings spec.Warnings) {
 	warn := func(query, format string, args ...any) {
-		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: "leat query edit %s --rebuild" corrects that%s`,
-			fmt.Sprintf(format, args...), query, afterUpgrade))
+		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: %s corrects that%s`,
+			fmt.Sprintf(format, args...), howto.RebuildQuery.For(query), afterUpgrade))
 	}
 	if !p.ExactKeys {
 		if d := p.DiffersFrom04(ctx); d.Times != "" {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/querytest"
 )
@@ -27,7 +28,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			s, err := m.statusReader.status(newest(q), false)
-			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), `edit q --rebuild" corrects that`+afterUpgrade) != warned {
+			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), howto.RebuildQuery.For("q")+" corrects that"+afterUpgrade) != warned {
 				t.Errorf("warnings %q, error %v", s.Warnings, err)
 			}
 			if w, _, err := describe(t.Context(), m.catalogue, newest(q)); err != nil || w.Key[0].Name != key {

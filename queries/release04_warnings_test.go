@@ -81,7 +81,7 @@ func TestReadersOfRelease04(t *testing.T) {
 		s.create(named("between", `"source":{"query":"w"}`))
 		_, warnings, _, err := s.Create(t.Context(),
 			[]byte(named("r", `"source":{"query":"between"},"aggregate":{"n":"count_distinct(x)"}`)))
-		const advice = `"leat query edit w --rebuild"`
+		const advice = "PUT /queries/w?state=rebuild"
 		if err != nil || !strings.Contains(strings.Join(warnings, ""), advice) {
 			t.Errorf("warnings %q, error %v", warnings, err)
 		}
@@ -97,7 +97,7 @@ func TestReadersOfRelease04(t *testing.T) {
 			`"source":{"query":"a"},"select":{"x":"(id)"}`))
 		reader := named("old", `"source":{"query":"keys"}`)
 		s.storeAs04(reader)
-		s.wantWarnings("old", `"leat query edit keys --rebuild"`)
+		s.wantWarnings("old", "PUT /queries/keys?state=rebuild")
 		if existing, err := s.rebuild(reader); err != nil || existing {
 			t.Errorf("existing %t, error %v", existing, err)
 		}

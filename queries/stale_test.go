@@ -162,7 +162,7 @@ func TestStaleResults(t *testing.T) {
 		cause        func(*staleScene)
 	}{
 		{"source_failing", `source "shop" is failing: no login`, true, stands(source.Retrying, "no login")},
-		{"source_paused", `"leat source resume shop"`, true, stands(source.Paused, "")},
+		{"source_paused", "POST /sources/shop/resume", true, stands(source.Paused, "")},
 		{"source_starting", "is starting: transaction 7 is open", true, stands(source.Starting, "transaction 7 is open")},
 		{"source_deleting", "is being deleted", true, stands(source.Deleting, "")},
 		{"source_silent", "does not answer", true, stands(source.Following, "")},
@@ -172,7 +172,7 @@ func TestStaleResults(t *testing.T) {
 		}},
 		{"table_copying", "is being copied: it was rewritten", true, leaves(store.Copying, "it was rewritten")},
 		{"table_stopped", "has stopped: it has no key", true, leaves(store.Stopped, "it has no key")},
-		{"query_paused", `"leat query resume q"`, false, func(s *staleScene) {
+		{"query_paused", "POST /queries/q/resume", false, func(s *staleScene) {
 			s.check(s.nodes[0].Pause(s.Context(), "q"))
 			s.follow(2 * time.Minute) // the result stays right until the table changes
 			s.insert(2)
@@ -226,7 +226,7 @@ func TestAgesOfResults(t *testing.T) {
 			s.insert(2)
 			s.follow(time.Minute)
 			s.wantFresh("q")
-			s.wantStale("reader", "query_paused", time.Minute, `"leat query resume reader"`)
+			s.wantStale("reader", "query_paused", time.Minute, "POST /queries/reader/resume")
 		},
 		"a copy that changes nothing": func(s *staleScene) {
 			s.nodes[0].create(`{"name":"alone","source":{"topic":"shop.orders","table":true},"aggregate":{"n":"count()"}}`)

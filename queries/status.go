@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -438,6 +439,6 @@ func skipWarning(query string, s *SinkStatus) string {
 	if s.LastSkip != nil {
 		text += fmt.Sprintf(", the last at offset %d: %s", s.LastSkip.Offset, s.LastSkip.Reason)
 	}
-	return text + fmt.Sprintf(`; to write them again, correct the query with "leat query edit %s --rebuild", or correct `+
-		`the target and run "leat query restart %[1]s"`, query)
+	return text + fmt.Sprintf(`; to write them again, correct the query with %s, or correct the target and run %s`,
+		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
@@ -34,9 +35,10 @@ func (sr *statusReader) addReads(s *Status, q *catalogue.Query) (err error) {
 			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +
 				"caught up, its results stay as they are"
 		case w.Paused:
-			text = `query %q, which it reads, is paused, so no new rows come: "leat query resume %[1]s" continues it`
+			text = `query %q, which it reads, is paused, so no new rows come: ` + howto.ResumeQuery.For(w.Name) +
+				" continues it"
 		case hasStoredFailure(sr.docs, w):
-			text = `query %q, which it reads, has failed, so no new rows come: "leat query show %[1]s" says why`
+			text = `query %q, which it reads, has failed, so no new rows come: ` + howto.ShowQuery.For(w.Name) + " says why"
 		case s.State == stateRunning && s.Waiting == nil:
 			sr.addSourceWait(s, w)
 		}

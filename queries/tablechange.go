@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
@@ -63,10 +64,10 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 		}
 	} else if hasStoredFailure(tf.docs, q.Rebuild) {
 		subject := monitor.SubjectOf(q)
-		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the %s with %s`,
-			q.Name, subject.Definition(), subject.Rebuild())
+		advice = fmt.Sprintf(`its rebuild has failed, and %s says why: correct the %s with %s`,
+			howto.ShowQuery.For(q.Name), subject.Definition(), subject.Rebuild())
 	} else if v.Shard != q.Shard && tf.env.findRun(v.ID) == nil {
-		advice = fmt.Sprintf(`it is being rebuilt on another node, and "leat query show %s" says how that goes`, q.Name)
+		advice = fmt.Sprintf(`it is being rebuilt on another node, and %s says how that goes`, howto.ShowQuery.For(q.Name))
 	}
 	for _, v := range q.Jobs() {
 		if held := tf.heldBy(v); held != nil {

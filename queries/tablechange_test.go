@@ -79,7 +79,7 @@ var (
 
 const (
 	paidSum  = `"filter":"status == 'paid'","aggregate":{"s":"sum(v)"}`
-	editIt   = `"leat query edit q --rebuild"`
+	editIt   = "PUT /queries/q?state=rebuild"
 	renaming = "column status of table public.t has been renamed to state"
 )
 
@@ -124,12 +124,12 @@ func TestQueriesFollowOrHold(t *testing.T) {
 					s.must(s.Resume)
 					s.wantTable("q", c.want)
 					said := strings.Join(s.status("q").Warnings, "\n")
-					if !strings.Contains(said, c.reason) || strings.Contains(said, "--rebuild") != (c.reason != "") {
+					if !strings.Contains(said, c.reason) || strings.Contains(said, "state=rebuild") != (c.reason != "") {
 						t.Errorf("the status says %q, want %q", said, c.reason)
 					}
 					if stale := s.status("q").Stale; (stale != nil) != (c.reason != "") || stale != nil &&
 						(stale.Reason != "table_changed" || !strings.Contains(stale.Message+stale.Advice, c.reason) ||
-							!strings.Contains(stale.Advice, "--rebuild")) {
+							!strings.Contains(stale.Advice, "state=rebuild")) {
 						t.Errorf("the result has the age %+v, want the cause %q", stale, c.reason)
 					}
 					s.copyTable(c.after, ordersRestored)
@@ -260,7 +260,7 @@ func TestMoreDigits(t *testing.T) {
 			held, status := len(s.rowsOf("q")) == before, s.status("q")
 			said := strings.Join(append(status.Warnings, s.status("w").Warnings...), "\n")
 			if held != c.holds || strings.Contains(said, "from decimal(6,2) to decimal"+c.digits) != c.holds ||
-				strings.Contains(said, "--rebuild") != c.holds || status.ResultsFrom > 0 {
+				strings.Contains(said, "state=rebuild") != c.holds || status.ResultsFrom > 0 {
 				t.Errorf("%s has the results %s after decimal%s, and the status %+v", c.members, s.rowsOf("q"), c.digits, status)
 			}
 			if strings.Contains(s.typeOf("q"), `"precision":6`) {

@@ -93,8 +93,8 @@ func TestStandstillIsReported(t *testing.T) {
 	}{
 		"disk":       {windows, "error", []string{"the disk is full", "free disk space"}},
 		"read":       {windows, "error", []string{"in/0", "it is being repaired"}},
-		"barrier":    {windows, "start", []string{"waiting for the shards", "leat cluster status"}},
-		"commit":     {windows, "stalled", []string{"committed nothing", "leat query pause q"}},
+		"barrier":    {windows, "start", []string{"waiting for the shards", "GET /cluster"}},
+		"commit":     {windows, "stalled", []string{"committed nothing", "POST /queries/q/pause"}},
 		"no leader":  {windows, "leader", []string{"has no leader"}},
 		"not run":    {windows, "stalled", []string{"committed nothing"}},
 		"full store": {toKV, "sink", []string{"sink kv ns", "the shard is full", "delete keys"}},
@@ -242,7 +242,7 @@ func TestSkippedRowsAreAWarning(t *testing.T) {
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"k"}}`)
 		if w := m.status("q").Warnings; len(w) != 1 || !strings.Contains(w[0], "skipped 1 of its rows") ||
-			!strings.Contains(w[0], "k, which is in the key, is null") || !strings.Contains(w[0], "--rebuild") {
+			!strings.Contains(w[0], "k, which is in the key, is null") || !strings.Contains(w[0], "state=rebuild") {
 			t.Fatalf("warnings %q", w)
 		}
 		if _, err := m.rebuild(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"i"}}`); err != nil {

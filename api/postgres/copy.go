@@ -143,7 +143,7 @@ type copyBuffer struct {
 func (b *copyBuffer) add(data []byte) error {
 	if !b.memory.Take(int64(len(data) + len(data)/2)) { // with the room into which it grows
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "the node cannot hold more than %d MiB for this COPY", b.Len()>>20).
-			WithHint(`Copy the rows in several parts, or load them with "leat produce".`)
+			WithHint("Copy the rows in several parts.")
 	}
 	b.Write(data)
 	return nil

@@ -13,6 +13,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/definitions"
 )
 
@@ -56,7 +57,7 @@ func scopeOf(req *transport.Request) (definitions.Scope, error) {
 	prefix, _ := req.Params.Get("prefix")
 	if !req.Grants.Allow(access.Admin, prefix) {
 		return definitions.Scope{}, fault.New(fault.Forbidden, "forbidden", "The token lacks the scope admin for the names "+
-			"that begin with %q; give its own prefix with --prefix or the parameter prefix", httperror.Clip(prefix)).
+			"that begin with %q; give its own prefix with %s", httperror.Clip(prefix), howto.Prefix).
 			With("scope", access.Admin.String())
 	}
 	// The route is in the audit log already.

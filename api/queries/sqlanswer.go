@@ -8,6 +8,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/scalar"
@@ -137,7 +138,7 @@ func (a *jsonAnswer) Row(values []codecs.Value) (err error) {
 func (a *jsonAnswer) reserve() error {
 	if len(a.out) > a.most {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the rows take more than the %d bytes of an answer", a.most).
-			WithHint("Add a LIMIT, or stream the rows with format=csv or ndjson; leat sql has -o csv and --to FILE.")
+			WithHint("Add a LIMIT, or stream the rows with %s.", howto.ExportCSV)
 	}
 	return a.reservedBody.reserve()
 }

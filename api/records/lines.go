@@ -45,7 +45,7 @@ func Check(req *transport.Request, body []byte) error {
 			"The body has several JSON values on its one line: curl -d @FILE removes line ends; send the file with --data-binary @FILE")
 	case bytes.IndexByte(text, '\n') > 0 && (text[0] == '[' || text[0] == '{') && json.Valid(text):
 		return fault.New(fault.Invalid, "one_value",
-			"The body is one JSON value over several lines, and each line would be a record: leat produce -f FILE reads such a file")
+			"The body is one JSON value over several lines, and each line would be a record: add the parameter file=rows.json")
 	}
 	return nil
 }

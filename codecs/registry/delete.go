@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 )
 
 // DeleteSubject deletes all versions of a subject and returns their numbers. Deleted versions are hidden, but their
@@ -31,7 +32,7 @@ func (r *Registry) DeleteSubject(ctx context.Context, subject string, permanent 
 			gone = record.Versions
 		case len(live) == 0:
 			return fault.New(fault.NotFound, CodeSubjectDeleted,
-				"Subject '%s' was soft deleted. Set permanent=true to delete permanently", subject)
+				"Subject '%s' was soft deleted. Set %s to delete permanently", subject, howto.Permanent)
 		default:
 			s.drop(levelPrefix + subject)
 			s.drop(modePrefix + subject)
@@ -66,7 +67,7 @@ func (r *Registry) DeleteVersion(ctx context.Context, subject string, number int
 				"Subject '%s' Version %d was not deleted first before being permanently deleted", subject, v.Number)
 		case !permanent && v.Deleted:
 			return fault.New(fault.NotFound, CodeVersionDeleted,
-				"Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently", subject, v.Number)
+				"Subject '%s' Version %d was soft deleted. Set %s to delete permanently", subject, v.Number, howto.Permanent)
 		}
 		return s.remove(r, subject, record, []versionRecord{v}, permanent)
 	})

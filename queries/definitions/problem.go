@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 )
@@ -47,7 +48,7 @@ func problemOf(s *step, err error) Problem {
 		p.Hint += " To rename a column that is in use, add the new one and change its readers first, and remove the old " +
 			"one in a second run."
 	case p.SQLState == sqlstate.DuplicateTable && (s.kind == View || s.kind == MaterializedView):
-		p.Hint = "With --prune, a view or a query of another kind is dropped first."
+		p.Hint = "With " + howto.Prune + ", a view or a query of another kind is dropped first."
 	}
 	if s.file != nil {
 		p.File, p.Line = s.file.Path, cmp.Or(p.Line, s.file.line(offset))
@@ -75,5 +76,5 @@ func refusal(problems []Problem) error {
 // errLoss returns the error for a change that deletes records.
 func errLoss(format string, args ...any) error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, args...).
-		WithHint("To make the change anyway, use the flag --allow-loss or the parameter allow_loss=1.")
+		WithHint("To make the change anyway, use %s.", howto.AllowLoss)
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
@@ -50,7 +51,7 @@ func (in *reader) readSQL(f *File) error {
 		default:
 			refused := sqlstate.Errorf(sqlstate.FeatureNotSupported,
 				"a file of definitions can only create schemas, tables, views and materialized views").
-				WithHint(`Write each object as it is meant to be, and run other statements with "leat sql".`)
+				WithHint(`Write each object as it is meant to be, and run other statements with %s.`, howto.RunSQL)
 			in.problems = append(in.problems, problemOf(&step{file: f, at: parsed.Offset}, refused))
 			continue
 		}

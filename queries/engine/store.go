@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
@@ -190,8 +191,8 @@ func (s *store) checkReplaced(p *plan.Plan) error {
 				return errDeletedMeanwhile(topic.Name)
 			}
 			return fault.New(fault.NotFound, "unknown_topic",
-				"source topic %q was deleted; the topic that has its name now is another one: POST /queries/%s/restart "+
-					"(leat query restart) starts the query over with it", topic.Name, p.Name)
+				"source topic %q was deleted; the topic that has its name now is another one: "+
+					"%s starts the query over with it", topic.Name, howto.RestartQuery.For(p.Name))
 		}
 	}
 	return nil

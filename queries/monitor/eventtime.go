@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
+	"leat/internal/howto"
 	"leat/queries/engine/activity"
 	"leat/queries/plan"
 	"leat/queries/plan/advice"
@@ -58,7 +59,7 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		w = p.needsNewerRecord(slowest, highest.Plus(span))
 	}
 	if p.ShowsOpen {
-		w.Advice += fmt.Sprintf(`; "leat query results %s --open" shows the open windows`, p.Name)
+		w.Advice += "; " + howto.ShowOpenWindows.For(p.Name) + " shows the open windows"
 	}
 	return w, true
 }

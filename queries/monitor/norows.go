@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/internal/howto"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/advice"
@@ -75,13 +76,13 @@ type Partition struct {
 // FailedWait explains that a query has no new rows because it has failed.
 func FailedWait(query Subject, reason string) Wait {
 	return Wait{noRowsFailed, "the query has failed: " + output.Truncate(reason, maxWaitErrorBytes),
-		fmt.Sprintf(`remove the cause, then run "leat query pause %s" and "leat query resume %[1]s"; or correct the `+
-			`%s with %s`, query.Name, query.Definition(), query.Rebuild())}
+		fmt.Sprintf(`remove the cause, then run %s and %s; or correct the %s with %s`,
+			howto.PauseQuery.For(query.Name), howto.ResumeQuery.For(query.Name), query.Definition(), query.Rebuild())}
 }
 
 // PausedWait explains that a query has no new rows because it is paused.
 func PausedWait(query string) Wait {
-	return Wait{noRowsPaused, "the query is paused", fmt.Sprintf(`run "leat query resume %s"`, query)}
+	return Wait{noRowsPaused, "the query is paused", "run " + howto.ResumeQuery.For(query)}
 }
 
 // HoldsResults reports whether the wait keeps the query from writing results. That of a sink does not.
@@ -187,6 +188,16 @@ func (p *Progress) topics() string {
 	return strings.Join(names, " and ")
 }
 
+// firstTopic returns the first topic that the query reads, or "" if it reads only other queries.
+func (p *Progress) firstTopic() string {
+	for i := range p.Plan.Sources {
+		if s := &p.Plan.Sources[i]; s.Writer == nil {
+			return s.Topic
+		}
+	}
+	return ""
+}
+
 // orWriter returns the explanation of the first other query that this one reads, or w if there is none.
 func (p *Progress) orWriter(w Wait) Wait {
 	for i := range p.Plan.Sources {
@@ -219,11 +230,12 @@ func (p *Progress) nothingRead() Wait {
 	}
 	if p.Completed {
 		return Wait{noRowsEmpty, "the query has ended, and there were no records in " + p.topics(),
-			fmt.Sprintf(`produce records, then run "leat query restart %s"`, p.Name)}
+			"produce records, then run " + howto.RestartQuery.For(p.Name)}
 	}
-	advice := `produce some, for example with "leat produce"`
+	produce := howto.Produce.For(p.firstTopic())
+	advice := "produce some, for example with " + produce
 	if p.IsSQL {
-		advice = `add some, for example with INSERT or "leat produce"`
+		advice = "add some, for example with INSERT or " + produce
 	}
 	return p.orWriter(Wait{noRowsEmpty, "there are no records in " + p.topics(), advice})
 }
@@ -244,8 +256,8 @@ func (p *Progress) dropped() Wait {
 	if p.Rows.Filtered == p.Rows.In {
 		message = fmt.Sprintf("the query has read %s, and has filtered out all of them", counted(p.Rows.In, "row"))
 	}
-	return Wait{noRowsFiltered, message, fmt.Sprintf(`"leat query top %s --once" shows which step drops them; if that `+
-		`is not intended, correct it with %s`, p.Name, p.Rebuild())}
+	return Wait{noRowsFiltered, message, fmt.Sprintf(`%s shows which step drops them; if that `+
+		`is not intended, correct it with %s`, howto.ShowSteps.For(p.Name), p.Rebuild())}
 }
 
 // futureMs is how far a watermark has to be ahead of the clock to be taken for the effect of a wrong clock.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"leat/internal/howto"
 	"leat/queries/results/output"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -96,14 +97,14 @@ func detail(text string) string {
 
 // SourceCause says why a source does not keep its topics up to date. It returns the zero Wait if the source does.
 func SourceCause(name string, p *source.Progress, now time.Time) Wait {
-	subject, show := fmt.Sprintf("source %q", name), fmt.Sprintf(`"leat source show %s"`, name)
+	subject, show := fmt.Sprintf("source %q", name), howto.ShowSource.For(name)
 	isOld := func(ms int64) bool { return ms != 0 && now.Sub(time.UnixMilli(ms)) >= StaleAfter }
 	switch {
 	case p.State == source.Deleting:
 		return Wait{staleDeleting, subject + " is being deleted, or has been", `create the source again and run ` +
-			`"leat query restart" for the queries that read it, or delete these queries`}
+			howto.RestartQuery.For(howto.Placeholder) + ` for the queries that read it, or delete these queries`}
 	case p.State == source.Paused:
-		return Wait{staleSourcePaused, subject + " is paused", fmt.Sprintf(`run "leat source resume %s"`, name)}
+		return Wait{staleSourcePaused, subject + " is paused", "run " + howto.ResumeSource.For(name)}
 	case p.State == source.Retrying:
 		return Wait{staleFailing, subject + " is failing" + detail(p.Error),
 			"remove the cause, and the source continues by itself; " + show + " has its status"}
@@ -129,7 +130,7 @@ func UnreadableCause(err error) Wait {
 // zero Wait for a table that is about to join the cut again.
 func TableCause(name, topic string, t *store.Table, left time.Duration) Wait {
 	table := fmt.Sprintf("table %s of source %q", cmp.Or(t.Name, topic), name)
-	show := fmt.Sprintf(`"leat source show %s"`, name)
+	show := howto.ShowSource.For(name)
 	switch {
 	case t.State == store.Following && left < StaleAfter:
 		return Wait{}
@@ -155,7 +156,7 @@ func FailedCause(query Subject, reason string) Wait {
 // RebuiltCause describes a reader whose results stay as they are until it has been rebuilt after its writer.
 func RebuiltCause(query, writer string) Wait {
 	return Wait{staleBehind, fmt.Sprintf("the query is being rebuilt, because query %q has been rebuilt or restarted", writer),
-		fmt.Sprintf(`it continues by itself; "leat query show %s" says how far the rebuild is`, query)}
+		"it continues by itself; " + howto.ShowQuery.For(query) + " says how far the rebuild is"}
 }
 
 // MisfitCause describes a reader whose rebuild after its writer has failed. notes add to the error of that rebuild.
@@ -174,7 +175,7 @@ func (r Report) BehindCause(query string) Wait {
 		}
 	}
 	return Wait{staleBehind, "the query has yet to apply the changes since then",
-		fmt.Sprintf(`it continues by itself; if its lag keeps growing, "leat query top %s" shows which step is slow`, query)}
+		"it continues by itself; if its lag keeps growing, " + howto.ShowSteps.For(query) + " shows which step is slow"}
 }
 
 // HeldCause describes a job whose report has Held.

@@ -1,8 +1,7 @@
 package monitor
 
 import (
-	"fmt"
-
+	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/plan/advice"
 	"leat/queries/spec"
@@ -20,17 +19,16 @@ func SubjectOf(q *catalogue.Query) Subject {
 	return advice.For(q.Name, parsed, q.SQL)
 }
 
-// rejects says how to see the late rows or the dead letters of the query. command is that of "leat query", and view the
-// one in leat_catalog.
-func rejects(s Subject, command, view string) string {
+// rejects says how to see the late rows or the dead letters of the query.
+func rejects(s Subject, show howto.Call) string {
 	if s.IsSQL {
-		return fmt.Sprintf("SELECT * FROM leat_catalog.%s WHERE name = '%s'", view, s.Name)
+		return howto.Statements(show.For(s.Name))
 	}
-	return fmt.Sprintf(`"leat query %s %s"`, command, s.Name)
+	return show.For(s.Name)
 }
 
-func showLate(s Subject) string { return rejects(s, "late", "late_rows") }
-func showDead(s Subject) string { return rejects(s, "dead-letters", "dead_letters") }
+func showLate(s Subject) string { return rejects(s, howto.ShowLateRows) }
+func showDead(s Subject) string { return rejects(s, howto.ShowDeadLetters) }
 
 // idleOptions returns the options with which event time goes on with the clock.
 func idleOptions(hasTimeout bool) []advice.Option {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/results/output"
 	"leat/queries/spec"
@@ -17,7 +18,7 @@ func TransactionWait(topic string, h *bus.Hold) Wait {
 			"(%d in partition %d)", output.Truncate(h.ID, maxWaitErrorBytes), spec.InstantText(h.StartedMs), topic,
 			h.Records, h.Partition),
 		Advice: fmt.Sprintf(`reading continues when its producer ends it, or when it times out at %s; `+
-			`"leat transactions abort" ends it now and discards its records`, spec.InstantText(h.DeadlineMs)),
+			`%s ends it now and discards its records`, spec.InstantText(h.DeadlineMs), howto.AbortTransaction.For(h.ID)),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/engine/activity"
 	"leat/queries/plan"
 	"leat/queries/plan/advice"
@@ -55,14 +56,14 @@ const maxWaitErrorBytes = 1024
 
 func errorText(err error) string { return output.Truncate(err.Error(), maxWaitErrorBytes) }
 
-const checkCluster = `"leat cluster status" shows nodes that are down and shards without a leader`
+const checkCluster = howto.ShowCluster + ` shows nodes that are down and shards without a leader`
 
 // holdWait describes a partition that the query waits for.
 func holdWait(query Subject, h activity.Hold) Wait {
 	w := Wait{Reason: waitPartition}
 	if h.Query != "" {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the watermark of query %q does not move", h.Query)
-		w.Advice = fmt.Sprintf(`"leat query show %s" says what holds it, and an "idle_timeout" there limits the wait`, h.Query)
+		w.Advice = howto.ShowQuery.For(h.Query) + ` says what holds it, and an "idle_timeout" there limits the wait`
 		return w
 	}
 	if h.Guided {
@@ -113,7 +114,7 @@ func sourceWait(c activity.CutWait, lasted time.Duration) (w Wait, ok bool) {
 		return alignmentWait(c), c.Query != "" || c.Shard != 0
 	}
 	table := fmt.Sprintf("table %s of source %q", cmp.Or(c.Table, c.Topic), c.Source)
-	show := fmt.Sprintf(`"leat source show %s"`, c.Source)
+	show := howto.ShowSource.For(c.Source)
 	w = Wait{Reason: waitSource, Advice: "the query continues by itself; " + show + " says how far the source is"}
 	switch c.State {
 	case store.Following:
@@ -140,12 +141,12 @@ func alignmentWait(c activity.CutWait) Wait {
 	if c.Query != "" {
 		return Wait{waitSource,
 			fmt.Sprintf("the query writes nothing until query %q has caught up with its other inputs", c.Query),
-			fmt.Sprintf(`"leat query show %s" says whether that query is paused, has failed or is behind; this one `+
-				`continues by itself afterwards`, c.Query)}
+			howto.ShowQuery.For(c.Query) + " says whether that query is paused, has failed or is behind; this one " +
+				"continues by itself afterwards"}
 	}
 	return Wait{waitTransaction,
 		fmt.Sprintf("the query writes nothing until shard %d knows which transactions have been committed", c.Shard),
-		checkCluster + `, and "leat transactions list" the open transactions; the query then continues by itself`}
+		checkCluster + ", and " + howto.ListTransactions + " the open transactions; the query then continues by itself"}
 }
 
 // ExplainToReader returns a warning for the readers of the query with this report. ok is false unless that query waits
@@ -236,18 +237,18 @@ func phaseWait(query string, phase activity.Phase, lasted time.Duration) (w Wait
 // writerWait describes a job that starts when a query that it depends on has caught up.
 func writerWait(writer string) Wait {
 	return Wait{waitStart, fmt.Sprintf("the query is waiting for query %q to catch up", writer),
-		fmt.Sprintf(`it then continues by itself; "leat query show %s" says how far that query is`, writer)}
+		"it then continues by itself; " + howto.ShowQuery.For(writer) + " says how far that query is"}
 }
 
 // StalledWait describes a query that has committed nothing for StallReportedAfter although it has work.
 func StalledWait(query string) Wait {
 	return Wait{waitStalled, "the query has work to do, but has committed nothing for more than a minute",
-		fmt.Sprintf(`%s; if all is well there, "leat query pause %s" and "leat query resume %[2]s" start it again from `+
-			`its last epoch`, checkCluster, query)}
+		fmt.Sprintf(`%s; if all is well there, %s and %s start it again from its last epoch`,
+			checkCluster, howto.PauseQuery.For(query), howto.ResumeQuery.For(query))}
 }
 
 // LeaderWait describes a query whose shard has no leader.
 func LeaderWait(shard uint64) Wait {
 	return Wait{waitLeader, fmt.Sprintf("no node runs the query, because its shard %d has no leader", shard),
-		`start the nodes that "leat cluster status" shows as down; the query then continues by itself`}
+		"start the nodes that " + howto.ShowCluster + " shows as down; the query then continues by itself"}
 }

@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 
+	"leat/internal/howto"
 	"leat/queries/plan/sample"
 	"leat/queries/results/output"
 	"leat/queries/spec"
@@ -42,8 +43,8 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 				s.Topic, missing))
 		case deleted:
 			warnings = append(warnings, fmt.Sprintf(`the first records of topic %q have been deleted, %s; produce all `+
-				`rows again, and make the topic a compacted one, so that it keeps them: "leat topic retention %[1]s `+
-				`--cleanup compact"`, s.Topic, missing))
+				`rows again, and make the topic a compacted one, so that it keeps them: %s`,
+				s.Topic, missing, howto.CompactTopic.For(s.Topic)))
 		}
 	}
 	return append(warnings, p.MissingVersions(topics)...)

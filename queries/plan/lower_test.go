@@ -126,7 +126,7 @@ func TestKeysOfOtherQueries(t *testing.T) {
 			if got := rowsText(p.query.Rows); !strings.Contains(got, "by ["+want+"]") {
 				t.Errorf("%s over %s with rule %d: %s, want the key %s", c.reader, c.writer, rule, got, want)
 			}
-			if strings.Contains(strings.Join(warnings, ""), "--rebuild") != (want != c.exact) {
+			if strings.Contains(strings.Join(warnings, ""), "state=rebuild") != (want != c.exact) {
 				t.Errorf("%s over %s with rule %d: warnings %q", c.reader, c.writer, rule, warnings)
 			}
 			if fromKeys := p.Sources[0].resultKeys().Parts; (fromKeys != nil) != (want == "(id)") {

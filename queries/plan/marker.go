@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
@@ -22,8 +23,8 @@ func (p *Plan) MarkerWarning() string {
 		return ""
 	}
 	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
-		`results may take a row for deleted; rename the column with %s, and run "leat query edit %s --rebuild"`,
-		operators.WithdrawnMember, selectText(rowformat.ColumnNames(p.Row), nil), p.Name)
+		`results may take a row for deleted; rename the column with %s, and run %s`,
+		operators.WithdrawnMember, selectText(rowformat.ColumnNames(p.Row), nil), howto.RebuildQuery.For(p.Name))
 }
 
 // selectText returns advice for a "select" that keeps the members of whole rows, and has some more. names is nil if the

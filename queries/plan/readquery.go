@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/howto"
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
@@ -110,8 +111,8 @@ func stampReader(w *spec.Writer, needed bool) operators.Stamps {
 }
 
 func unstamped(query string) string {
-	return fmt.Sprintf(`releases up to 0.3 did not store event times with results; "leat query restart %s" computes `+
-		`them again`, query)
+	return fmt.Sprintf(`releases up to 0.3 did not store event times with results; %s computes them again`,
+		howto.RestartQuery.For(query))
 }
 
 // missingResults returns the warnings of MissingBeginnings for a source that reads another query. needed says that a

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/queries/expr"
 	"leat/queries/plan/advice"
 	"leat/queries/plan/relation"
@@ -132,8 +133,8 @@ func (b *sinkBinder) acceptedBy04(keys []spec.Field, part relation.Column) bool 
 		return false
 	}
 	b.notices = append(b.notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in the `+
-		`sink, and replace or delete each other there: give the value another name in "as", and run "leat query edit %s `+
-		`--rebuild"`, part.Name, b.spec.Name))
+		`sink, and replace or delete each other there: give the value another name in "as", and run %s`,
+		part.Name, howto.RebuildQuery.For(b.spec.Name)))
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -110,8 +111,8 @@ func (p *Plan) Misfit(cause error) error {
 		inSQL = ", and so does dropping the view and creating it again"
 	}
 	return fault.New(fault.Conflict, "state_incompatible", `query %q cannot continue, because its stored state does not `+
-		`fit its plan (%w): "leat query edit %[1]s --rebuild" computes the state again from the sources%[3]s`, p.Name, cause,
-		inSQL)
+		`fit its plan (%w): %s computes the state again from the sources%s`, p.Name, cause,
+		howto.RebuildQuery.For(p.Name), inSQL)
 }
 
 // statefulNodes returns the operators with state, in the order of the graph.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 )
 
@@ -211,7 +212,7 @@ func errChanged(name string) error {
 
 func errDeleting(name string) error {
 	return fault.New(fault.Conflict, "source_deleting", "source %q is being deleted, and its status says what that "+
-		"waits for: wait, or delete it with keep_slot=1 (leat source delete --keep-slot)", name)
+		"waits for: wait, or leave its slot in the database with %s", name, howto.AbandonSource.For(name))
 }
 
 // source returns the Source of an entry. Source.Restored comes from the metadata shard, so that it stays the same when

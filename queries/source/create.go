@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/source/store"
 )
@@ -72,7 +73,7 @@ func (m *Manager) Create(ctx context.Context, s Spec) (Accepted, error) {
 			return nil
 		}
 		return fault.New(fault.Conflict, "source_exists", "source %q exists with another spec: change it with "+
-			"PUT /sources/%[1]s (leat source edit), or choose another name", s.Name)
+			"%s, or choose another name", s.Name, howto.ReplaceSource.For(s.Name))
 	}, nil)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
 )
@@ -78,8 +79,8 @@ func deletingWarning(e *entry) string {
 	if e.Deletion.KeepSlot {
 		return "the slot stays in the database and retains its log (WAL) until you drop it with the SQL in drop_sql"
 	}
-	return "the deletion continues until the database has released the slot. To give up, delete the source with " +
-		"keep_slot=1 (--keep-slot), and drop the slot with the SQL in drop_sql if the database still exists"
+	return "the deletion continues until the database has released the slot. To give up, run " +
+		howto.AbandonSource.For(e.Spec.Name) + ", and drop the slot with the SQL in drop_sql if the database still exists"
 }
 
 func (m *Manager) dropSQL(e *entry) string {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
 	"leat/queries/source/store"
@@ -199,7 +200,7 @@ func (s *discoverer) addNew(next, old *entry, found Discovery, now *discoveryRep
 	now.Warnings = append(warnings, now.Warnings...)
 	if more := len(now.Warnings) - maxWarnings; more > 0 {
 		now.Warnings = append(now.Warnings[:maxWarnings], fmt.Sprintf("there are %d more warnings about the tables of "+
-			"the schemas: leat source validate lists all tables that cannot be followed", more))
+			"the schemas: %s lists all tables that cannot be followed", more, howto.ValidateSource))
 	}
 	added, waiting := descriptions{}, map[string]bool{}
 	for _, f := range admitted {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/suggest"
 	"leat/log/bus"
 )
@@ -117,6 +118,6 @@ func (m *Manager) checkUnread(topics []string) error {
 		return err
 	}
 	return fault.New(fault.Conflict, "source_has_readers", `this would delete topics that queries read: "%s". Delete `+
-		"these queries first, or repeat the call with force=1 (--force), which makes them fail",
-		strings.Join(names, `", "`)).With("readers", names)
+		"these queries first, or repeat the call with %s, which makes them fail",
+		strings.Join(names, `", "`), howto.Force).With("readers", names)
 }

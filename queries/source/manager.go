@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/suggest"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
@@ -212,8 +213,7 @@ func (m *Manager) Browse(ctx context.Context, connection string) ([]Offer, error
 		}
 	}
 	return nil, fault.New(fault.NotFound, "unknown_connection",
-		"%s has no connection %q: GET /connections (leat source connections) lists them", m.nodeName(),
-		fault.Clip(connection, 80))
+		"%s has no connection %q: %s lists them", m.nodeName(), fault.Clip(connection, 80), howto.ListConnections)
 }
 
 // databaseError classifies an error of a Kind, so that a client sees its text. It returns nil for nil.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/source/store"
 )
@@ -89,6 +90,6 @@ func (e *entry) renamedWarning(i int, name string) string {
 	}
 	element.Table, element.As = name, strings.TrimPrefix(t.Topic, bus.SourceTopic(e.Spec.Name, ""))
 	return fmt.Sprintf("table %s has been renamed to %s. Topic %q follows it, but will switch to any table that takes "+
-		"the old name. To make the new name permanent, run leat source edit %s and %s %s", t.Name, name, t.Topic,
-		e.Spec.Name, edit, bus.EncodeDoc(element))
+		"the old name. To make the new name permanent, use %s and %s %s", t.Name, name, t.Topic,
+		howto.EditSource.For(e.Spec.Name), edit, bus.EncodeDoc(element))
 }

@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/suggest"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
@@ -201,10 +202,10 @@ func memberElsewhere(name string, known []string) string {
 		{"from topic", "source", `: write "source": {"topic": "flights"}`},
 		{"orderby order sort sortby limit", "top",
 			`: the first rows are "top": {"by": "-total", "n": 10}; the latest row of each group in order is at ` +
-				`GET /queries/NAME/view?order=-total&limit=10`},
+				howto.ShowTopRows},
 		{"partitionby partition", "per", `: write "per"`},
 		{"orderby order", "by", `: write "by"`},
-		{"offset", "select", `: "offset" is a member of "top", and a parameter of GET /queries/NAME/results`},
+		{"offset", "select", `: "offset" is a member of "top"; to skip results, use ` + howto.SkipResults},
 		{"columns fields", "select", `: write "select": {"airport": "origin"}`},
 		{"type size length duration sizems", "tumbling", `: write {"tumbling": "1h"}`},
 		{"advance advanceby hop slide step sliding", "every", `: write {"hopping": "1h", "every": "5m"}`},

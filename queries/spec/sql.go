@@ -4,10 +4,11 @@ import (
 	"regexp"
 
 	"leat/codecs"
+	"leat/internal/howto"
 )
 
 // SQLAdvice is the message for an SQL statement in place of a query.
-const SQLAdvice = `to run SQL once, use "leat sql" or POST /sql; a query that keeps running has it in a spec like ` +
+const SQLAdvice = "to run SQL once, use " + howto.RunSQL + "; a query that keeps running has it in a spec like " +
 	`{"name": "totals", "sql": "SELECT customer, sum(amount) AS total FROM orders GROUP BY customer"}`
 
 // sqlStart matches the beginning of a statement, after any comments.

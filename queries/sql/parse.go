@@ -7,6 +7,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 	"github.com/sqlc-dev/oliphant/parser"
 
+	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
@@ -38,7 +39,7 @@ func ParseSelect(text string) (*Select, error) {
 		}
 		if node.GetSelectStmt() == nil {
 			return nil, sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported, "the statement of a query must be a SELECT").
-				WithHint(`Write only the SELECT here, or run the statement with "leat sql" or POST /sql.`), piece.Offset)
+				WithHint(`Write only the SELECT here, or run the statement with %s.`, howto.RunSQL), piece.Offset)
 		}
 		found = &Select{node: node.GetSelectStmt()}
 	}

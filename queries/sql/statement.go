@@ -8,6 +8,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
 )
@@ -134,7 +135,7 @@ func (r *reader) command(node *ast.Node) any {
 	case *ast.Node_TruncateStmt:
 		return r.truncate(n.TruncateStmt)
 	case *ast.Node_RefreshMatViewStmt:
-		r.refuseClause(n.RefreshMatViewStmt.SkipData, "NO DATA", noDataAdvice)
+		r.refuseClause(n.RefreshMatViewStmt.SkipData, "NO DATA", noDataAdvice())
 		return &Refresh{r.object(n.RefreshMatViewStmt.Relation)}
 	case *ast.Node_IndexStmt:
 		return r.createIndex(n.IndexStmt)
@@ -193,7 +194,7 @@ func insteadOfStatement(node *ast.Node) string {
 	case *ast.Node_VariableSetStmt:
 		return "Only sessions on --sql-port have settings. The time zone is UTC; convert times with AT TIME ZONE."
 	case *ast.Node_VariableShowStmt:
-		return `"leat topic list" and "leat query list" show the tables.`
+		return "SELECT name, kind FROM leat_catalog.objects shows the tables."
 	case *ast.Node_GrantStmt, *ast.Node_GrantRoleStmt, *ast.Node_CreateRoleStmt:
 		return "The scopes and prefixes of tokens decide who may use a table."
 	case *ast.Node_PrepareStmt, *ast.Node_ExecuteStmt:
@@ -216,7 +217,7 @@ func (r *reader) explain(n *ast.ExplainStmt) *Explain {
 	}
 	if analyze && n.Query.GetSelectStmt() == nil {
 		r.refuse(0, "EXPLAIN ANALYZE of this statement",
-			`Analyze a SELECT. "leat query plan" shows the figures of a materialized view.`)
+			"Analyze a SELECT. "+howto.ShowSteps.For(howto.Placeholder)+" shows the figures of a materialized view.")
 	}
 	if n.Query.GetSelectStmt() != nil || n.Query.GetCreateTableAsStmt() != nil {
 		command := r.command(n.Query)

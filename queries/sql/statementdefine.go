@@ -8,12 +8,15 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
 )
 
-const noDataAdvice = `Leave it out. "leat query pause" stops a materialized view.`
+func noDataAdvice() string {
+	return "Leave it out. " + howto.PauseQuery.For(howto.Placeholder) + " stops a materialized view."
+}
 
 // CreateTable is CREATE TABLE.
 type CreateTable struct {
@@ -230,7 +233,7 @@ func (r *reader) createAs(n *ast.CreateTableAsStmt) any {
 		c.IfNotExists = n.IfNotExists
 		return c
 	}
-	r.refuseClause(n.Into.SkipData, "NO DATA", noDataAdvice)
+	r.refuseClause(n.Into.SkipData, "NO DATA", noDataAdvice())
 	r.refuseStorage(n.Into.AccessMethod, n.Into.TableSpaceName)
 	v := r.view(n.Into.Rel, n.Into.ColNames, n.Query)
 	v.Materialized, v.IfNotExists, v.Options = true, n.IfNotExists, r.options(n.Into.Options)

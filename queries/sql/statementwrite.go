@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/internal/howto"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/sqlstate"
 )
@@ -252,11 +253,11 @@ func (r *reader) assignments(targets []*ast.Node) (columns []AssignedColumn, val
 
 func (r *reader) copyFrom(n *ast.CopyStmt) *CopyFrom {
 	if !n.IsFrom {
-		r.refuse(0, "COPY TO", `Run the SELECT with "leat sql -o csv" or --to FILE, or with POST /sql?format=csv.`)
+		r.refuse(0, "COPY TO", "Run the SELECT with "+howto.ExportCSV+".")
 		return nil
 	}
 	r.refuseClause(n.Filename != "" || n.IsProgram, "COPY from a file of the server",
-		`Write FROM STDIN, as in: leat sql 'COPY t FROM STDIN (FORMAT csv)' < FILE`)
+		"Send the rows from the client, as in "+howto.CopyCSV)
 	r.refuseClause(n.WhereClause != nil, "WHERE in COPY", "Copy all rows, and filter them in a view.")
 	c := &CopyFrom{Object: r.object(n.Relation), Data: r.Data, Format: r.copyFormat(n)}
 	for _, name := range identifiers(n.Attlist) {

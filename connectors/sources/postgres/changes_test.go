@@ -131,7 +131,7 @@ func testLargeRow(t *testing.T, server *testenv.Postgres) {
 		s.start()
 		s.awaitTrue("the request is taken up", func() bool { return s.table("notes").Request == s.source.Tables[0].Request })
 	}
-	s.awaitState("notes", store.Stopped, "leat source copy shop")
+	s.awaitState("notes", store.Stopped, "POST /sources/shop/copy?table=shop.notes")
 	s.sql("UPDATE notes SET body = 'short'")
 	s.source.Tables[0].Request++
 	s.follow()

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/internal/howto"
 	"leat/queries/source"
 )
 
@@ -21,6 +22,7 @@ type catalog struct {
 	control  *control
 	currency *currency
 	logger   *slog.Logger
+	source   string // its name
 	tables   int    // of the source
 	named    bool   // the spec names the publication
 	isOwn    string // see ownPublicationsSQL
@@ -40,7 +42,7 @@ func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
 	named := s.Options[publicationOption]
 	return &catalog{
 		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slotName(s), named),
-		publication: publicationName(s),
+		publication: publicationName(s), source: s.Name,
 	}
 }
 
@@ -171,17 +173,17 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		}
 		seen.tables = append(seen.tables, observed{
 			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, horizon: horizon,
-			labels: slices.Sorted(strings.FieldsSeq(rows[i][4])), problem: problemOf(r), trace: c.locator.traces[tables[i]],
+			labels: slices.Sorted(strings.FieldsSeq(rows[i][4])), problem: c.problemOf(r), trace: c.locator.traces[tables[i]],
 		})
 	}
 	return seen, nil
 }
 
 // problemOf returns the first problem of a table that is not a warning, or "".
-func problemOf(r introspect.Relation) string {
+func (c *catalog) problemOf(r introspect.Relation) string {
 	if r.OID == 0 {
 		return fmt.Sprintf("table %s has been dropped, or has taken the name of another table of the source: create it "+
-			"again, or remove it from the source with leat source edit --remove", r.Name)
+			"again, or remove it from the source with %s", r.Name, howto.EditSource.For(c.source))
 	}
 	for _, p := range r.Problems {
 		if p.Warning {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 )
 
 // advised is an error whose text says what helps.
@@ -50,11 +51,11 @@ func remedy(err error) string {
 	case strings.HasPrefix(code, "53"): // disk, memory
 		return "give the server more disk space or memory; the source then continues by itself"
 	case code == "42501":
-		return "grant the missing right: `leat source validate` with the spec of the source prints the statement"
+		return "grant the missing right: " + howto.ValidateSource + " prints the statement"
 	case code == lockNotAvailable || strings.HasPrefix(code, "40"): // also a deadlock
 		return again + "end the transaction that holds the lock, which pg_locks shows"
 	}
-	return again + "run `leat source validate` with the spec of the source, and look for the cause in the server's log"
+	return again + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
 }
 
 // unreadable returns the reason for a table that Postgres refuses to read.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/source"
@@ -184,7 +185,7 @@ func (r *run) copyAgain(t *table, reason string) {
 
 // stop takes a table out of the cut and ignores its changes, until the user requests a copy.
 func (r *run) stop(t *table, reason string) {
-	reason += fmt.Sprintf("; then run: leat source copy %s %s", r.Name, t.Topic)
+	reason += "; then run " + howto.CopyTable.For(r.Name, t.Topic)
 	r.Logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
 	r.leave(t, store.Stopped, reason, true)
 }

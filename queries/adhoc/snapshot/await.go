@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
@@ -172,7 +173,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 			why := monitor.TransactionWait(topic, at.Hold())
 			if w.patience.Writes {
 				return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
-					WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
+					WithHint("Repeat the statement when the transaction has ended; %s shows it.", howto.ListTransactions)
 			}
 			w.notices.add("the rows lack the newest changes, because %s; %s", why.Message, why.Advice)
 			break
@@ -307,8 +308,8 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 		w.noticeStale(q.Name, stale)
 		return true
 	}
-	w.notices.add(`view %q lacks the newest changes, because its query %s; "leat query show %[1]s" says more`,
-		q.Name, why)
+	w.notices.add(`view %q lacks the newest changes, because its query %s; %s says more`,
+		q.Name, why, howto.ShowQuery.For(q.Name))
 	return true
 }
 
@@ -353,7 +354,7 @@ func (w *waiting) checkPopulated(q *catalogue.Query) error {
 			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 				"view %q has no result yet, because table %q is being copied or backfilled, or has stopped",
 				q.Name, topic.Name).
-				WithHint(`Run the statement again later; "leat source show %s" has the state of the table.`, topic.Source())
+				WithHint(`Run the statement again later; %s has the state of the table.`, howto.ShowSource.For(topic.Source()))
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/moments"
@@ -170,7 +171,7 @@ func (m *Moment) futility(cut *moments.Cut) string {
 			return fmt.Sprintf("query %q has been rebuilt or deleted", behind.Name)
 		}
 		if why := m.whyHopeless(q); why != "" {
-			return fmt.Sprintf(`the query of view %q %s; "leat query show %[1]s" says more`, q.Name, why)
+			return fmt.Sprintf(`the query of view %q %s; %s says more`, q.Name, why, howto.ShowQuery.For(q.Name))
 		}
 		if stale := m.config.Jobs.Stale(q); stale != nil && stale.Stalled {
 			return fmt.Sprintf("view %q is stale: %s; %s", q.Name, stale.Message, stale.Advice)
@@ -180,8 +181,8 @@ func (m *Moment) futility(cut *moments.Cut) string {
 	case time.Now().Before(m.until):
 		return ""
 	case cut.Undecided != nil:
-		return fmt.Sprintf(`shard %d does not know yet which transactions have been committed; `+
-			`"leat transactions list" shows them`, cut.Undecided[0])
+		return fmt.Sprintf(`shard %d does not know yet which transactions have been committed; %s shows them`,
+			cut.Undecided[0], howto.ListTransactions)
 	}
 	return "the query of a view has not started"
 }

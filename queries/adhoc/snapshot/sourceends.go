@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -40,8 +41,8 @@ func (e *incompleteError) Error() string { return e.Unwrap().Error() }
 
 func (e *incompleteError) Unwrap() error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "table %q cannot be read now, because %s", e.topic.Name,
-		e.reason).WithHint(`Run the statement again later; "leat source show %s" has the state of the table.`,
-		e.topic.Source())
+		e.reason).WithHint(`Run the statement again later; %s has the state of the table.`,
+		howto.ShowSource.For(e.topic.Source()))
 }
 
 // IsIncomplete reports whether Run has failed, before it returned a row, because the table of a source is being copied
@@ -99,8 +100,8 @@ func (r *Reader) sourceEnds(run Run, notices *Notices) (map[string]log.Offset, e
 	ends := map[string]log.Offset{}
 	for _, t := range tables {
 		if !t.cut.Whole {
-			notices.add(`table %q is stale: the rows are its last complete state, because %s; "leat source show %s" says more`,
-				t.topic.Name, t.absence(), t.topic.Source())
+			notices.add(`table %q is stale: the rows are its last complete state, because %s; %s says more`,
+				t.topic.Name, t.absence(), howto.ShowSource.For(t.topic.Source()))
 		}
 		ends[t.topic.Name] = t.cut.End
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/spec"
@@ -111,7 +112,8 @@ func (e *execution) applyChange(
 
 func changeOptions(d *sqltable.Definition, change sql.TableChange) error {
 	if change.Options.Members["partitions"] != nil {
-		return errOption(change.Options, "partitions", `it belongs to the topic, which "leat topic update" changes`)
+		return errOption(change.Options, "partitions",
+			"it belongs to the topic, which "+howto.AddPartitions.For(cmp.Or(d.Option("topic"), d.Name))+" changes")
 	}
 	options, err := optionsOf(change.Options)
 	if change.Action == sql.SetOptions {

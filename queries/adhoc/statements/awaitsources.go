@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/source"
@@ -150,7 +151,7 @@ func (e *execution) awaitMomentSources(ctx context.Context, tables []snapshot.Ta
 		if why := (*missed)[name]; why != nil {
 			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 				"cannot wait for sources: when the transaction chose its moment, %v", why).
-				WithHint(`Begin the transaction again; "leat source show %s" says more.`, name)
+				WithHint(`Begin the transaction again; %s says more.`, howto.ShowSource.For(name))
 		}
 	}
 	return err
@@ -242,5 +243,5 @@ func sourceError(ctx context.Context, name string, err error) error {
 		code, message = sqlstate.QueryCanceled, "canceling statement due to statement timeout"
 	}
 	return sqlstate.Errorf(code, "%s: %s", message, why).
-		WithHint(`"leat source show %s" says more. Turn await_sources off to read the rows that have arrived.`, name)
+		WithHint(`%s says more. Turn await_sources off to read the rows that have arrived.`, howto.ShowSource.For(name))
 }

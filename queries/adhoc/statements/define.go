@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"leat/internal/howto"
 	"leat/queries"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
@@ -99,7 +100,7 @@ func (e *execution) awaitSwitch(ctx context.Context, names []string) (err error)
 	}
 	return sqlstate.Errorf(sqlstate.QueryCanceled, "the change is stored, but the rebuild of %s has not finished within %v",
 		listed(names), e.Timeout).WithHint(`It continues, and the view has its earlier rows until then. `+
-		`Repeat the statement to wait again; "leat query show %s" has the progress.`, names[0])
+		`Repeat the statement to wait again; %s has the progress.`, howto.ShowQuery.For(names[0]))
 }
 
 // createIndex only checks that the table exists.

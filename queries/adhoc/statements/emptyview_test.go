@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/howto"
 	"leat/queries/monitor"
 	"leat/queries/plan/advice"
 )
@@ -64,14 +65,15 @@ func TestEmptyViewsGetAdviceThatWorks(t *testing.T) {
 func TestOnlyEmptyViewsAreExplained(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
-	const why = `view "m" is empty: there are no records in topic "t"; add some, for example with INSERT or "leat produce"`
+	const why = `view "m" is empty: there are no records in topic "t"; add some, for example with INSERT or ` +
+		"`POST /broker/topics/t/produce` (body: a record)"
 	n.want(`CREATE TABLE t (k int); CREATE MATERIALIZED VIEW m AS SELECT k, count(*) FROM t WHERE k > 0 GROUP BY k;
 		SELECT count(*) FROM m a, m b`, "0; "+why)
 	for range 4 { // the later ones have a kept plan
 		n.want(`SELECT * FROM m WHERE k = 2`, "SELECT 0; "+why)
 	}
 	n.want(`INSERT INTO t VALUES (0); TABLE m`, `SELECT 0; view "m" is empty: the query has read 1 row, and has filtered `+
-		`out all of them; "leat query top m --once" shows which step drops them; if that is not intended, correct it with `+
+		`out all of them; `+howto.ShowSteps.For("m")+` shows which step drops them; if that is not intended, correct it with `+
 		`CREATE OR REPLACE MATERIALIZED VIEW m`)
 	n.want(`INSERT INTO t VALUES (1); SELECT * FROM m WHERE k = 2`, "SELECT 0")
 }

@@ -7,6 +7,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/headroom"
+	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -34,7 +35,7 @@ func (e *execution) explain(ctx context.Context, err error) error {
 	case f.Code == codeNoQuorum && ctx.Err() == nil: // its cause is a deadline, but not that of the statement
 	case errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded):
 		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to statement timeout of %v", e.Timeout).
-			WithHint("%s. Or allow more time with --timeout, timeout_ms or SET statement_timeout.", lessWorkAdvice)
+			WithHint("%s. Or allow more time with %s.", lessWorkAdvice, howto.Timeout)
 	case ctx.Err() != nil || errors.Is(err, context.Canceled):
 		return ErrCanceled
 	case f.Code == codeStateLimit:

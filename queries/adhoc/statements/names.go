@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
@@ -119,7 +120,7 @@ func (e *execution) resolve(ctx context.Context, want object, verb string) (obje
 		if o, err = e.find(ctx, name, want.kind); err == nil && o.kind == "" {
 			hint := `It is a topic that CREATE TABLE has not declared`
 			if verb == "DROP" {
-				hint += `; "leat topic delete" deletes it`
+				hint += "; " + howto.DeleteTopic.For(name) + " deletes it"
 			}
 			return o, missing.WithHint("%s.", hint)
 		}

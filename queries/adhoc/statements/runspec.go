@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/engine/checkpoint"
@@ -61,7 +62,7 @@ func (x *Executor) RunSpec(ctx context.Context, r SpecRequest) (SpecSummary, err
 	switch {
 	case hasState(err, sqlstate.QueryCanceled) && !errors.Is(err, ErrCanceled):
 		err = sqlstate.Errorf(sqlstate.QueryCanceled, "the run has exceeded its timeout of %v", limits.Timeout).
-			WithHint("%s Or allow more time with timeout_ms or --timeout.", BoundedQueryAdvice)
+			WithHint("%s Or allow more time with %s.", BoundedQueryAdvice, howto.Timeout)
 	case hasState(err, sqlstate.OutOfMemory):
 		err = sqlstate.Errorf(sqlstate.OutOfMemory, "the run needs more memory than the node can spare, at most %d MiB",
 			x.config.Limits.MemoryBytes>>20).WithHint("%s", BoundedQueryAdvice)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -73,7 +74,7 @@ func (e *execution) statementOfTopic(ctx context.Context, o sql.Object) (name, t
 	}
 	if d.Kind != sqltable.Topic {
 		return "", "", sqlstate.Errorf(sqlstate.WrongObjectType, "%q belongs to a %s, and no statement creates it", d.Name,
-			d.Kind).WithHint(`information_schema.columns lists its columns, and "leat source show" has the spec of a source.`)
+			d.Kind).WithHint(`information_schema.columns lists its columns, and %s the sources.`, howto.ListSources)
 	}
 	e.notify("no CREATE TABLE has declared this topic, so the statement has the columns of its schema or its newest records")
 	topic, _ := e.config.Log.Topic(d.Topic)
@@ -94,7 +95,7 @@ func (e *execution) statementOfQuery(ctx context.Context, name string) (string, 
 	text, _ := StatementOf(v)
 	if text == "" {
 		return "", sqlstate.Errorf(sqlstate.WrongObjectType, "query %q is not written in SQL", name).
-			WithHint(`"leat query show %s" has its spec.`, name)
+			WithHint("%s has its spec.", howto.ShowSpec.For(name))
 	}
 	return text, nil
 }

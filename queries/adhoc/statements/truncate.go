@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/sql"
@@ -58,7 +59,7 @@ func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error
 		if p.Delayed > 0 {
 			return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was deleted, because an open transaction withholds "+
 				"records of %q", table.Name).
-				WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
+				WithHint("Repeat the statement when the transaction has ended; %s shows it.", howto.ListTransactions)
 		}
 	}
 	erase := func() (err error) {

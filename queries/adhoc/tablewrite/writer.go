@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -88,7 +89,8 @@ func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error 
 		fault.KindOf(err) != fault.Timeout {
 		return sqlstate.Errorf(sqlstate.SerializationFailure,
 			"nothing was written, because other writes to the table did not end within the time limit of the statement").
-			WithHint(`Run the statement again. "leat transactions list" shows the transactions that it may have waited for.`)
+			WithHint(`Run the statement again. %s shows the transactions that it may have waited for.`,
+				howto.ListTransactions)
 	}
 	return err
 }

@@ -65,20 +65,20 @@ func (s Subject) OptionName(name string) string {
 	return strconv.Quote(name)
 }
 
-// Edit returns the command for a change that keeps the state of the query.
+// Edit returns the call or the statement for a change that keeps the state of the query.
 func (s Subject) Edit() string {
 	if s.IsSQL {
 		return "CREATE OR REPLACE MATERIALIZED VIEW " + sqltable.QuoteTable(s.Name)
 	}
-	return fmt.Sprintf(`"leat query edit %s"`, s.Name)
+	return howto.EditQuery.For(s.Name)
 }
 
-// Rebuild returns the command for a change that computes the rows again.
+// Rebuild returns the call or the statement for a change that computes the rows again.
 func (s Subject) Rebuild() string {
 	if s.IsSQL {
 		return s.Edit()
 	}
-	return fmt.Sprintf(`"leat query edit %s --rebuild"`, s.Name)
+	return howto.RebuildQuery.For(s.Name)
 }
 
 // RunOnce says how to get the rows of the query without waiting for a watermark.
@@ -164,7 +164,7 @@ func (s Subject) AheadAdvice(topic string) string {
 		return s.AddToSource(topic, AheadOptions()...) + ", so that such records do not move it"
 	}
 	return fmt.Sprintf(`add "max_ahead" to %s, so that such records do not move it, and rebuild the query `+
-		`("leat query edit --rebuild"), because a watermark never goes back`, s.Source(topic))
+		`with %s, because a watermark never goes back`, s.Source(topic), s.Rebuild())
 }
 
 // AheadOptions returns the options that keep records from the future from moving a watermark.

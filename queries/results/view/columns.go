@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/operators"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
@@ -93,7 +94,7 @@ func (p *promisedColumns) checkRow(query string, row []byte) error {
 		}
 		return fault.New(fault.OutOfRange, codeGone, `a row of the view of query %q lacks the column %q, because an edit has `+
 			`changed the columns; subscribe again without an offset, and if rows from before the edit remain, compute them `+
-			`again with "leat query edit %[1]s --rebuild"`, query, m.name)
+			`again with %s`, query, m.name, howto.RebuildQuery.For(query))
 	}
 	return nil
 }

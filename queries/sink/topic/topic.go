@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/results/output"
@@ -179,8 +180,8 @@ func (t *writer) present() (bus.Topic, error) {
 	topic, ok := t.Logs.Topic(t.saved.Topic)
 	if !ok {
 		return topic, fault.New(fault.NotFound, spec.CodeUnknownTopic, "topic %q, which the %s are written to, was deleted: "+
-			"POST /queries/%s/restart (leat query restart) starts the query over and creates the topic again",
-			t.saved.Topic, t.Sink.Rows(), t.Name)
+			"%s starts the query over and creates the topic again",
+			t.saved.Topic, t.Sink.Rows(), howto.RestartQuery.For(t.Name))
 	}
 	return topic, nil
 }

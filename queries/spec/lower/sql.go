@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -65,7 +66,7 @@ func (q *Query) PlannerWarning() string {
 	}
 	return fmt.Sprintf(`query %q keeps the plan of release 0.5, which ignores event_time_unit: windows take seconds and `+
 		`other units for milliseconds, and joins and window functions keep all rows; when all nodes have a later `+
-		`release, "leat query edit %[1]s --rebuild" corrects that`, q.Name)
+		`release, %s corrects that`, q.Name, howto.RebuildQuery.For(q.Name))
 }
 
 // addSources gives the query a source for each table. bound may be nil.

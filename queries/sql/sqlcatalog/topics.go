@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan/sample"
@@ -34,7 +35,7 @@ func (l *lookup) source(t bus.Topic) (*sqltable.Definition, error) {
 	described, err := l.names.Tables.SourceTable(t.Name)
 	if err != nil || described == nil {
 		return nil, cmp.Or(err, error(fault.New(fault.Unavailable, "not_ready",
-			`the columns of %q are not known yet; "leat source list" shows how far its source is`, t.Name)))
+			`the columns of %q are not known yet; %s shows how far its source is`, t.Name, howto.ShowSource.For(t.Source()))))
 	}
 	d := sqltable.OfSource(described)
 	table, err := l.storedTable(t)

@@ -2,6 +2,7 @@ package sqltable
 
 import (
 	"leat/codecs"
+	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -14,7 +15,7 @@ func (d *Definition) Writable() error {
 	case d.Kind == Source:
 		return refuse(sqlstate.WrongObjectType, "it is the table of a source", "Change the rows in its database.")
 	case d.Kind == Namespace:
-		return refuse(sqlstate.WrongObjectType, "it is a namespace", `Use "leat kv".`)
+		return refuse(sqlstate.WrongObjectType, "it is a namespace", "Set a key with "+howto.PutKey.For(d.Name)+".")
 	case d.Kind != Declared && d.Kind != Topic:
 		return refuse(sqlstate.WrongObjectType, "it is a "+string(d.Kind), "Change the tables that it reads.")
 	case d.HasSchema, format != "" && format != codecs.FormatJSON && !d.HasLines(), d.Options["envelope"] != nil:

@@ -3,6 +3,7 @@ package sqltext
 import (
 	"strings"
 
+	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -46,9 +47,9 @@ var foreignSyntax = []struct{ phrases, advice string }{
 	{"qualify", "Compute the window function in a subquery, and filter its column with WHERE."},
 	{"match_recognize", "Compare a row with earlier ones by lag(…) OVER (PARTITION BY … ORDER BY …)."},
 	{"create stream", "Write CREATE TABLE for a topic, or CREATE MATERIALIZED VIEW for a continuous query."},
-	{"create source", `Write CREATE TABLE for a topic. To follow a database, use "leat source create".`},
+	{"create source", "Write CREATE TABLE for a topic. To follow a database, use " + howto.CreateSource + "."},
 	{"create sink", "Write CREATE MATERIALIZED VIEW … WITH (sink.topic = 'name') AS …"},
-	{"replace table", "Change a table with ALTER TABLE, or keep its CREATE TABLE in a folder for \"leat apply\"."},
+	{"replace table", "Change a table with ALTER TABLE, or keep its CREATE TABLE in a file for " + howto.ApplyFiles + "."},
 	{"append only", "Leave out APPEND ONLY: rows are only appended to a table without a PRIMARY KEY."},
 	{"select top", "Write LIMIT at the end of the statement."},
 	{"by all", "List the columns, or their positions as in GROUP BY 1, 2."},
