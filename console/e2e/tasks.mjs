@@ -517,7 +517,7 @@ check('the operators of stages and joins fit the page, and without times no row 
 check('a query whose first window is open says above its plot what it waits for', async () => {
   await call('POST', '/queries', { name: 'by_day', source: { topic: 'clicks', event_time: 'at' }, window: { tumbling: '1d' }, aggregate: { n: 'count()' } })
   await page.goto(`${node.address}/#/queries/by_day`)
-  await page.locator('.no-rows:has(~ * .plot) code', { hasText: 'leat query edit by_day' }).waitFor()
+  await page.locator('.no-rows:has(~ * .plot) code', { hasText: 'PUT /queries/by_day?state=' }).waitFor()
   await call('DELETE', '/queries/by_day')
 })
 

@@ -28,6 +28,15 @@ function topicFor(file: string): string {
 /** The parameters that say how to read a table, under the names that the warnings of the node use, each with an example. */
 const tableSettings = { separator: 'semicolon', header_line: '4', skip_line: '2, 15', decimal: ',', text: 'zip, code', null: 'NA' }
 
+/** The value of a setting. One that is copied from a warning has the escapes of a URL. */
+function unescaped(value: string): string {
+  try {
+    return decodeURIComponent(value)
+  } catch {
+    return value
+  }
+}
+
 /** Sends the records of a file to the topic, or to one that is named after the file. */
 export function Import({ topic, encoding }: { topic?: string; encoding?: { subject?: string; message?: string } }) {
   const [progress, setProgress] = useState('')
@@ -74,7 +83,7 @@ export function Import({ topic, encoding }: { topic?: string; encoding?: { subje
           {Object.entries(tableSettings).map(([name, example]) => (
             <label key={name} class="field">
               {name}
-              <input size={12} placeholder={`like ${example}`} onInput={(event) => setSettings({ ...settings, [name]: event.currentTarget.value.trim() })} />
+              <input size={12} placeholder={`like ${example}`} onInput={(event) => setSettings({ ...settings, [name]: unescaped(event.currentTarget.value.trim()) })} />
             </label>
           ))}
         </div>

@@ -17,7 +17,7 @@ import { NoRows } from '../ui/norows'
 import { ask, attempt, copy, Panel, Problem, State, Tabs, tell, tellFailure, Time } from '../ui/parts'
 import { OperatorGraph } from '../ui/plan'
 import { RowTable, type Lead } from '../ui/rows'
-import { Warnings } from '../ui/warnings'
+import { Warnings, withCalls } from '../ui/warnings'
 import { Watermarks } from '../ui/watermarks'
 import { writtenSpec } from '../written'
 
@@ -215,7 +215,7 @@ function repeats(warning: string, name: string, { fix }: Trouble): boolean {
 function TroubleNote({ trouble, name, reload }: { trouble: Trouble; name: string; reload: () => void }) {
   return (
     <div class={`note ${trouble.level}`} style={{ marginBottom: '12px' }}>
-      {sentence(trouble.text)} {trouble.remedy}{' '}
+      {withCalls(sentence(trouble.text))} {withCalls(trouble.remedy ?? '')}{' '}
       {trouble.fix === 'idle_timeout' && <a href={link(['queries', name, 'edit'], { fix: 'idle_timeout' })}>Add it</a>}
       {trouble.fix === 'letters' && <a href={link(['queries', name], { show: 'dead' })}>Show them</a>}
       {trouble.fix === 'late' && <a href={link(['queries', name], { show: 'late' })}>Show them</a>}

@@ -3,6 +3,7 @@ import { useLive } from '../live'
 import { capital } from '../queries'
 import { link } from '../route'
 import { Time } from './parts'
+import { withCalls } from './warnings'
 
 /** Why a query has no rows and what helps, as the node explains it. It does not repeat what the status says. */
 export function NoRows({ query }: { query: QueryStatus }) {
@@ -20,8 +21,8 @@ export function NoRows({ query }: { query: QueryStatus }) {
         <b>No rows.</b> {withTimes(`${capital(why.message)}.`)}
       </p>
       <p>
-        {withCommands(capital(why.advice))}.{' '}
-        {why.advice.includes(`"leat query edit ${name}`) && <a class="nowrap" href={link(['queries', name, 'edit'])}>Edit the query</a>}
+        {withCalls(capital(why.advice))}.{' '}
+        {why.advice.includes(`PUT /queries/${name}?`) && <a class="nowrap" href={link(['queries', name, 'edit'])}>Edit the query</a>}
       </p>
     </div>
   )
@@ -30,6 +31,3 @@ export function NoRows({ query }: { query: QueryStatus }) {
 /** The text with its times in the reader's zone, like all others on the page. */
 const withTimes = (text: string) =>
   text.split(/(\d{4}-\d\d-\d\dT[\d:.]+Z)/).map((part, i) => (i % 2 === 1 ? <Time key={i} ms={Date.parse(part)} /> : part))
-
-/** The text with its quoted commands as code, so that a line does not break inside a flag. */
-const withCommands = (text: string) => text.split(/"(leat [^"]*)"/).map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))

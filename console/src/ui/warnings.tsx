@@ -7,9 +7,13 @@ export function Warnings({ texts }: { texts: string[] | undefined }): JSX.Elemen
     <>
       {texts?.map((text) => (
         <p key={text} class="note amber">
-          {sentence(text)}
+          {withCalls(sentence(text))}
         </p>
       ))}
     </>
   )
 }
+
+/** A message of the node, with the calls that it recommends as code. */
+export const withCalls = (text: string): (JSX.Element | string)[] =>
+  text.split(/`([A-Z]+ \/[^`]*)`/).map((part, i) => (i % 2 === 1 ? <code key={part}>{part}</code> : part))
