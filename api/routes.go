@@ -1,7 +1,7 @@
 package api
 
 import (
-	"slices"
+	"strings"
 
 	"leat/api/access"
 	"leat/api/keys"
@@ -51,9 +51,14 @@ type route struct {
 // name returns the name of the route in documentation and metrics: GET /kv/{namespace}/{key}.
 func (r *route) name() string { return r.method + " " + transport.Pattern(r.path) }
 
-// named returns the query parameters of a route without transport.AnyOther.
-func (r *route) named() []string {
-	return slices.DeleteFunc(slices.Clone(r.params), func(name string) bool { return name == transport.AnyOther })
+// named returns the query parameters of a route without transport.AnyOther and transport.Joined.
+func (r *route) named() (names []string) {
+	for _, name := range r.params {
+		if name != transport.AnyOther {
+			names = append(names, strings.TrimSuffix(name, transport.Joined))
+		}
+	}
+	return names
 }
 
 // routeTable lists all routes. Fiber's router matches them, in this order.
@@ -61,6 +66,7 @@ func routeTable(h handlers) []route {
 	const reading, other = access.Admin | access.Produce | access.Consume, transport.AnyOther
 	producing := []string{"partition", "key", "idempotency_key", "timeout_ms", "timing", "mode", "acks", "subject",
 		"message"}
+	const joined = transport.Joined
 	paging := []string{"offset", "limit"}
 	const text, events = "text/plain", "application/x-ndjson text/event-stream"
 	return []route{
@@ -115,8 +121,8 @@ func routeTable(h handlers) []route {
 			sends[appendedAnswer](h.produce.produce).reads([]byte(nil)),
 			"Append the body as one record."},
 		{"POST", "/broker/topics/:topic/produce-ndjson", access.Produce, append(
-			[]string{"encoding", "envelope", "repartition", "file", "text", "null", "decimal", "separator", "header_line",
-				"skip_line"}, producing...),
+			[]string{"encoding", "envelope", "repartition", "file", "text" + joined, "null" + joined, "decimal",
+				"separator", "header_line", "skip_line" + joined}, producing...),
 			sends[appendedAnswer](h.produce.produceLines).reads([]byte(nil)),
 			"Append each line of the body as a record, all or nothing."},
 		{"GET", "/broker/consume/:topic/:group/:partition", access.Consume,

@@ -17,6 +17,9 @@ const (
 	// Repeated is the suffix that marks the one parameter of a route that may be given several times.
 	Repeated = "..."
 
+	// Joined is the suffix that marks a list with commas. If it is given several times, its values are joined.
+	Joined = ","
+
 	// AnyOther in the parameters of a route means that unknown parameters are ignored instead of refused.
 	AnyOther = "*"
 
@@ -25,7 +28,7 @@ const (
 )
 
 // Params are the decoded query parameters of a request. The route knows each of them, and each is given at most once
-// unless it is Repeated.
+// unless it is Repeated or Joined.
 type Params struct {
 	List   []string // the values of the Repeated parameter, in order
 	names  [MaxParams]string
@@ -47,29 +50,34 @@ func parseParams(raw []byte, known []string) (Params, error) {
 			return p, httperror.InvalidParameter(rawName, "is not percent-encoded correctly")
 		}
 		index := slices.Index(known, name)
-		if strings.HasSuffix(name, Repeated) {
+		if strings.HasSuffix(name, Repeated) || strings.HasSuffix(name, Joined) {
 			index = -1
 		}
+		joined := index < 0 && slices.Contains(known, name+Joined)
 		many := index < 0 && slices.Contains(known, name+Repeated)
 		if index < 0 && slices.Contains(known, AnyOther) {
 			continue
 		}
-		if index < 0 && !many {
+		if index < 0 && !many && !joined {
 			return p, unknownParameter(name, known)
 		}
-		if _, again := p.Get(name); again {
+		earlier := slices.Index(p.names[:p.count], name)
+		if earlier >= 0 && !joined {
 			return p, httperror.InvalidParameter(name, "is given twice")
 		}
 		value, err := url.QueryUnescape(rawValue)
 		if err != nil {
 			return p, httperror.InvalidParameter(name, "is not percent-encoded correctly")
 		}
-		if many {
+		switch {
+		case many:
 			p.List = append(p.List, value)
-			continue
+		case earlier >= 0:
+			p.values[earlier] += "," + value
+		default:
+			p.names[p.count], p.values[p.count] = name, value
+			p.count++
 		}
-		p.names[p.count], p.values[p.count] = known[index], value
-		p.count++
 	}
 	return p, nil
 }
@@ -77,7 +85,7 @@ func parseParams(raw []byte, known []string) (Params, error) {
 func unknownParameter(name string, known []string) error {
 	names := make([]string, len(known))
 	for i := range known {
-		names[i] = strings.TrimSuffix(known[i], Repeated)
+		names[i] = strings.TrimRight(known[i], Repeated+Joined)
 	}
 	return fault.New(fault.Invalid, "unknown_parameter", "There is no parameter %q%s", httperror.Clip(name),
 		suggest.OneOf(name, names)).With("parameter", httperror.Clip(name))

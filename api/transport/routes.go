@@ -161,7 +161,8 @@ func (s *Server) transportError(h *fiber.Ctx, err error) error {
 	switch e.Code {
 	case fiber.StatusNotFound:
 		// Clients of a schema registry ask for paths that only newer ones have, and look for this member.
-		f = fault.New(fault.NotFound, "not_found", "There is no path %q", httperror.Clip(h.Path())).
+		f = fault.New(fault.NotFound, "not_found", "There is no path %q; `GET /openapi.json` lists all calls",
+			httperror.Clip(h.Path())).
 			With("error_code", http.StatusNotFound)
 	case fiber.StatusMethodNotAllowed:
 		f = httperror.MethodNotAllowed(h.Method(), string(h.Response().Header.Peek("Allow")))

@@ -70,3 +70,35 @@ func TestAdviceOnKeys(t *testing.T) {
 		t.Errorf("the table has %q", got.out)
 	}
 }
+
+// TestAdviceOnUnboundedGroups: the members that the refusal names give rows, with either limit.
+func TestAdviceOnUnboundedGroups(t *testing.T) {
+	t.Parallel()
+	n := sqlNode{t, start(t, t.TempDir()).URL}
+	n.run("produce", "t", `{"k":"x"}`)
+	const spec = `{"name":"q%d","source":{"topic":"t"},"group_by":["k"],"aggregate":{"n":"count()"}%s}`
+	refused := leat(t.Context(), fmt.Sprintf(spec, 0, ""), nil, "query", "create", "-f", "-", "--server", n.url)
+	members := regexp.MustCompile(`"\w+": "\w+"`).FindAllString(refused.err, -1)
+	if len(members) != 3 {
+		t.Fatalf("no advice: %+v", refused)
+	}
+	for i, limit := range members[1:] {
+		n.request("POST", "/queries", fmt.Sprintf(spec, i, ","+members[0]+","+limit))
+		if got := n.sql(fmt.Sprint("SELECT n FROM q", i)); got.out != "n\n1\n" {
+			t.Errorf("with %s: %+v", limit, got)
+		}
+	}
+}
+
+// TestAdviceOnUploads: the parameters that the warnings of an upload name can be appended to its URL as they are.
+func TestAdviceOnUploads(t *testing.T) {
+	t.Parallel()
+	n := sqlNode{t, start(t, t.TempDir()).URL}
+	file := "a,b,c\n" + strings.Repeat("1,2,3\n", 20) + "#none,not known,R&D\n"
+	answer := n.request("POST", "/broker/topics/first/produce-ndjson?file=t.csv", file)
+	advice := regexp.MustCompile(`null=[^ "]+`).FindAllString(answer, -1)
+	second := n.request("POST", "/broker/topics/t/produce-ndjson?file=t.csv&"+strings.Join(advice, "&"), file)
+	if len(advice) != 3 || !strings.Contains(n.run("consume", "t").out, `{"a":null,"b":null,"c":null}`) {
+		t.Errorf("the answers are %s\nand %s", answer, second)
+	}
+}

@@ -3,6 +3,7 @@ package recordfile
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,11 +71,14 @@ func (h *Hints) headerOption(line int) string { return h.option("header-line", s
 
 func (h *Hints) skipOption(line int) string { return h.option("skip-line", strconv.Itoa(line)) }
 
+// keepPunctuation undoes the escapes that a query string does not need. It writes a space as any part of a URL has it.
+var keepPunctuation = strings.NewReplacer("%2C", ",", "%2F", "/", "+", "%20")
+
 // option returns how to set a hint, for messages.
 func (h *Hints) option(name, value string) string {
 	switch {
 	case h.Parameters:
-		return strings.ReplaceAll(name, "-", "_") + "=" + value
+		return strings.ReplaceAll(name, "-", "_") + "=" + keepPunctuation.Replace(url.QueryEscape(value))
 	case value == "" || strings.ContainsFunc(value, needsQuotes):
 		return fmt.Sprintf("--%s '%s'", name, value)
 	}

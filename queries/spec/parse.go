@@ -198,6 +198,8 @@ func memberElsewhere(name string, known []string) string {
 		{"stages subqueries cte ctes let", "with", `: write "with": {"big": {"source": {"topic": "orders"}}}`},
 		{"union unionall sources topics", "source", `: a union is "source": [{"topic": "web"}, {"topic": "store"}]`},
 		{"stage", "query", `: write {"query": "name"}`},
+		{"eventtime maxdelay start until", "source", `: it is a member of a source, beside "topic"`},
+		{"within", "on", `: write "window": {"within": "5m"}`},
 		{"where", "filter", `: write "filter"`},
 		{"from topic", "source", `: write "source": {"topic": "flights"}`},
 		{"orderby order sort sortby limit", "top",
@@ -265,8 +267,8 @@ func validName(name string, most int, marks string) bool {
 func (p *parser) shape() {
 	at := &p.at
 	bound := "state would grow without bound: " + p.spec.orTable(`add "window", for example {"tumbling":"1h"}, or "ttl"; `+
-		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it `+
-		`continues on disk`)
+		`to keep every group, add "emit": "changes" and either "max_disk_bytes": "1GiB", at which the query fails, or `+
+		`"max_state_bytes": "64MiB", above which it continues on disk`)
 	ranks := p.spec.Top != nil
 	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.overTables() || p.spec.readsUnknown()
 	switch null := at.root.written("window"); {
