@@ -89,6 +89,7 @@ type Query struct {
 		// FollowsLogTime means that the watermark moves without new records, as soon as a row waits for it.
 		FollowsLogTime bool `json:"follows_log_time,omitempty"`
 	} `json:"partitions"`
+	Joins []Join `json:"joins"`
 	// CatchingUp is nil unless the query is over tables, and has yet to read a backlog and to write what follows from it.
 	CatchingUp *CatchUp `json:"catching_up"`
 	Sinks      []Sink   `json:"sinks"`
@@ -138,6 +139,13 @@ type Query struct {
 	ResultsFrom int64 `json:"results_from"`
 	// Rebuild is the status of the new spec during a rebuild, else nil.
 	Rebuild *Query `json:"rebuild"`
+}
+
+// Join counts the rows for which a join of streams has found no partner so far.
+type Join struct {
+	Step           string `json:"step"` // ID in the plan
+	UnmatchedLeft  int64  `json:"unmatched_left"`
+	UnmatchedRight *int64 `json:"unmatched_right"` // nil for semi joins, anti joins and joins with a table
 }
 
 // CatchUp says how far a query over tables is with the records that it reads before it writes anything.

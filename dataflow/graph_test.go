@@ -72,6 +72,7 @@ func (r *record) Used(rows int)                     { _ = r.line("used %d", rows
 func (r *record) Full() bool                        { return false }
 func (r *record) Enter(int) int                     { return 0 }
 func (r *record) Passed(_, _, _ int)                {}
+func (r *record) Unmatched(int, [2]int64)           {}
 
 func (r *record) line(format string, args ...any) error {
 	r.lines = append(r.lines, fmt.Sprintf(format, args...))

@@ -161,6 +161,8 @@ type Sink interface {
 	Enter(step int) (before int)
 	// Passed counts rows that went from one step to another. Step 0 is all that is outside the graph.
 	Passed(from, to, rows int)
+	// Unmatched adds to the counts of a step, see AddUnmatched.
+	Unmatched(step int, rows [2]int64)
 }
 
 // capabilities are the optional interfaces that an operator implements.

@@ -6,6 +6,8 @@ type Step struct {
 	Name       string
 	StateBytes int64 // memory that the state of its operators takes
 	Watermark  Time  // watermark of its output
+
+	CountedInputs int // see UnmatchedCounter
 }
 
 // Begin starts a step: nodes that are added after this call belong to it.
@@ -36,6 +38,9 @@ func (g *Graph) Steps() []Step {
 	for _, n := range g.nodes {
 		list[n.step].Watermark, list[n.exit].Watermark = n.mark, n.mark
 		list[n.step].StateBytes += n.stateBytes()
+		if c, ok := n.op.(UnmatchedCounter); ok {
+			list[n.step].CountedInputs = c.CountedInputs()
+		}
 	}
 	return list
 }

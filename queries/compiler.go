@@ -73,6 +73,7 @@ func (c *compiler) newNames(ctx context.Context) plan.Names {
 	if c.releases.beside05(ctx) {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
 	}
+	names.Joins06 = c.releases.beside06(ctx)
 	return names
 }
 

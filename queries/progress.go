@@ -33,6 +33,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 		s.State = stateCompleted
 	}
 	s.Rows, s.StateSize, s.Warnings = saved.Rows, stateSize(saved, s.State == stateRunning), saved.Warnings
+	s.Joins = joinStatus(saved)
 	if n := saved.Rows.AllDead(); n > 0 {
 		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
 			"no row has come out, and %d have failed: the dead letters have the reasons", n))

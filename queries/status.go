@@ -32,6 +32,7 @@ type Status struct {
 	Node       string               `json:"node,omitempty"`
 	Rows       checkpoint.RowCounts `json:"rows"`
 	Partitions []PartitionStatus    `json:"partitions"`
+	Joins      []JoinStatus         `json:"joins,omitempty"`
 	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
 	// that follow from it.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`

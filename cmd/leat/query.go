@@ -255,6 +255,9 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		fmt.Fprintf(w, "warning: %s\n", howto.Commands(warning))
 	}
 	fmt.Fprintf(w, "rows: %s\nstate: %s\n", counted(q.Rows), stateText(q))
+	for _, j := range q.Joins {
+		fmt.Fprintln(w, unmatchedText(j))
+	}
 	if now := q.Now; now != nil && now.DueMs != nil {
 		fmt.Fprintf(w, "now(): %s; the next row enters or leaves at %s\n", instant(now.TimeMs), instant(*now.DueMs))
 	} else if now != nil {
@@ -297,6 +300,15 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		g.Add(sources[i], p.Partition, p.Offset, p.Lag, watermark, holds)
 	}
 	return g.Write(w)
+}
+
+// unmatchedText returns the line for a join in the status of its query.
+func unmatchedText(j client.Join) string {
+	text := fmt.Sprintf("rows without a partner in %s: %s left", j.Step, usertext.Thousands(j.UnmatchedLeft))
+	if j.UnmatchedRight != nil {
+		text += fmt.Sprintf(", %s right", usertext.Thousands(*j.UnmatchedRight))
+	}
+	return text
 }
 
 // sourceNames returns, for each partition that a query reads, its topic or the query whose results it has.

@@ -75,7 +75,7 @@ func (in *intake) addRun(s *share, p *prepared, selected []int32) (n int, err er
 			break
 		}
 		r.t, r.offset = times[row], order[row]
-		r.at, r.keyEnd, r.end, r.gone = end, end+made.keyEnd-made.at, next, false
+		r.at, r.keyEnd, r.end, r.gone, r.mark = end, end+made.keyEnd-made.at, next, false, unmarked
 		end = next
 	}
 	rows = rows[:n]

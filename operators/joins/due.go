@@ -51,7 +51,7 @@ func (o *owner) findEarliest(e *earliest) {
 func (d *disk) findEarliest(e *earliest) {
 	e.unjoined = min(e.unjoined, d.matcher.complete(dataflow.MaxTime), firstTime(d.joined))
 	if m, ok := d.matcher.(*spilledInterval); ok {
-		for side, expiring := range m.expiring {
+		for side, expiring := range m.index.expiring {
 			e.kept[side] = min(e.kept[side], firstTime(expiring))
 		}
 	}

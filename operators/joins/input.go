@@ -164,6 +164,7 @@ func (j *Join) Process(input int, b *dataflow.Batch, out dataflow.Emitter) error
 		o.addDeletions(s, b.Source)
 	}
 	in.used(kept + in.dropped)
+	in.countDropped()
 	return nil
 }
 
@@ -229,6 +230,7 @@ func (j *Join) Route(input int, b *dataflow.Batch, r *dataflow.Routes, out dataf
 	}
 	b.Selected, *p = kept, prepared{data: data, rows: rows, places: p.places, kept: len(kept)}
 	in.used(in.dropped)
+	in.countDropped()
 	return nil
 }
 

@@ -35,6 +35,8 @@ type Config struct {
 	// and are joined in the order of their partitions and offsets. It needs the Reach of Windows, and readers that depend
 	// neither on that order nor on the times within a window.
 	Unordered bool
+	// Counts reports the rows without a partner, see unmatched.go. It is part of the stored format.
+	Counts bool
 	// Table joins each left row to the latest right row up to its event time. Only left rows may be emitted unmatched.
 	Table bool
 	Edits *Edits // of the table; nil = its rows are never deleted
@@ -100,8 +102,8 @@ type Reach interface {
 //
 // New rows wait in order of event time. When the watermark has passed them, they are moved, in the order of (event
 // time, partition, offset), to lists, one per key and side. Rows are appended at the end of a list and removed at its
-// beginning, so removing them needs no search. Matches are always derived from the rows in the lists; a row does not
-// store whether it has matched.
+// beginning, so removing them needs no search. Matches are always derived from the rows in the lists. A row stores
+// whether it has matched only so that it can be counted, see unmatched.go.
 //
 // The rows are divided among owners by key. Each owner makes the joined rows of its keys in their order, and the join
 // merges them, see output.go. Only the join knows which have been emitted.
@@ -118,10 +120,12 @@ type Join struct {
 	next     [2]log.Offset // by side that is behind: the offset of its next row, which has none of its own
 	final    dataflow.Time // all joined rows before it have been or are being made
 	progress progress
+	tally    tally
 
-	rewriting bool             // between BeginRewrite and the end of its pass
-	restored  bool             // waiting rows come from the state log, which may contain obsolete ones
-	gone      [2]dataflow.Time // by side: restored rows before this time are obsolete
+	rewriting     bool                    // between BeginRewrite and the end of its pass
+	restored      bool                    // waiting rows come from the state log, which may contain obsolete ones
+	gone          [2]dataflow.Time        // by side: restored rows before this time are obsolete
+	restoredMarks map[uint32][]log.Offset // by lane.source, until dropObsolete applies them
 
 	disk     disk
 	emitting bool // OnWatermark has returned, and is not done
@@ -143,6 +147,8 @@ type settings struct {
 	outer     [2]bool
 	once      bool
 	unordered bool
+	counts    bool
+	marks     bool // rows store whether they have matched
 	existence Existence
 	condition dataflow.Expr // nil = every pair of equal keys in reach
 
@@ -189,9 +195,10 @@ func New(c Config) *Join {
 			existence: c.Existence, condition: c.Condition, columns: c.Columns, table: c.Table,
 			behind: [2]bool{c.Behind, c.RightBehind}, source0: c.First, bySource: make(map[uint32]int),
 			comparison: c.Comparison, unordered: c.Unordered, leftLanes: c.Partitions[Left],
+			counts: c.Counts, marks: c.Counts && c.Existence == Pairs && !c.Table,
 		},
 		workers: dataflow.Alone{}, final: dataflow.MinTime,
-		progress: progress{t: dataflow.MinTime},
+		progress: progress{t: dataflow.MinTime}, tally: tally{tried: dataflow.MinTime},
 	}
 	j.owners = []*owner{j.newOwner(1)}
 	j.outer[Left] = j.outer[Left] || c.Existence == Anti

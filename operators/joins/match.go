@@ -261,19 +261,23 @@ func (o *owner) push(left, right int64) {
 	q.rows = q.rows[:len(q.rows)+1]
 	p := &q.rows[len(q.rows)-1]
 	p.t = o.at.t
-	p.pair.left, p.cells[Left] = o.sides[Left].half(left)
-	p.pair.right, p.cells[Right] = o.sides[Right].half(right)
+	marks := o.marks && left >= 0 && right >= 0
+	p.pair.left, p.cells[Left] = o.half(Left, left, marks)
+	p.pair.right, p.cells[Right] = o.half(Right, right, marks)
 	if p.t <= o.progress.t && o.progress.covers(p) { // the first test usually saves the call
 		*p, q.rows = joined{}, q.rows[:len(q.rows)-1]
 	}
 }
 
-// half returns the place and the cells of the row in a slot, which may be -1.
-func (s *sideRows) half(slot int64) (place, []byte) {
+// half returns the place and the cells of the row in a slot, which may be -1. With marks, it also marks the row.
+func (o *owner) half(side int, slot int64, marks bool) (place, []byte) {
 	if slot < 0 {
 		return place{partition: -1}, nil
 	}
-	r := s.row(slot)
+	r := o.sides[side].row(slot)
+	if marks && r.chunk.rows[r.i].mark == unmarked {
+		o.mark(side, r)
+	}
 	return r.place(), r.chunk.cells(r.i)
 }
 

@@ -70,6 +70,7 @@ func (j *Join) limits() (rows, bytes, low int) {
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	defer func() { j.emitting = !done }()
+	defer j.reportUnmatched(out)
 	j.dropObsolete()
 	if j.isSpilled() {
 		return j.onWatermarkSpilled(w, out)
@@ -109,6 +110,7 @@ func (j *Join) emitMerged(mayFail bool, out dataflow.Emitter) (rows int, err err
 			return 0, err
 		}
 		operators.Report(j.dead, &j.out, out)
+		j.countEmitted(j.merged[:rows])
 		last := j.merged[rows-1]
 		j.progress = progress{t: last.t, some: true, pair: last.pair, changed: true}
 		return rows, nil
@@ -123,10 +125,12 @@ func (j *Join) hasQueued() bool {
 func (j *Join) start(w dataflow.Time) {
 	arrived := j.reach.arrived(w)
 	j.final = max(j.final, j.reach.final(w))
+	tried := j.advanceTried()
 	_, _, low := j.limits()
 	j.each(j.sum(func(o *owner) int { return o.due(arrived, j.final) }), func(o *owner) {
 		o.gather()
 		o.take(arrived)
+		o.countListed(tried, j.final)
 		o.match(j.final, 2*low)
 	})
 }

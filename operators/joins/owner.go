@@ -24,6 +24,9 @@ type owner struct {
 	failed bool           // the condition has failed for a pair since the last call of forget
 	rank   []byte         // of rankOf
 
+	unmatched sideCounts      // has not been reported
+	onMark    func(r rowView) // if it is not nil, it counts the rows that get their marks
+
 	replaced int64    // table: slot after the last row whose predecessors have been dropped
 	deletes  bool     // table: the lists have had a deletion
 	unknown  []string // table: the warning about an unchanged value that was not known

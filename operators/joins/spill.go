@@ -264,10 +264,11 @@ type rowView struct {
 	offset     log.Offset
 	lane       *lane
 	key, cells []byte
+	mark       mark
 }
 
 func (c *chunk) view(i uint32) rowView {
-	return rowView{c.rows[i].t, c.rows[i].offset, &c.share.lane, c.keyOf(i), c.cells(i)}
+	return rowView{c.rows[i].t, c.rows[i].offset, &c.share.lane, c.keyOf(i), c.cells(i), c.rows[i].mark}
 }
 
 func (r *rowView) place() place { return place{int64(r.lane.number), r.offset} }
@@ -319,9 +320,9 @@ func (s *settings) lanesOf(side int) []lane {
 	return s.lanes[s.leftLanes:]
 }
 
-// appendContents appends the key of a row after its length, and its cells.
-func (r *rowView) appendContents(dst []byte) []byte {
-	return append(entry.AppendSized(dst, r.key), r.cells...)
+// appendContents appends the key of a row after its length, and then as appendStored does.
+func (s *settings) appendContents(dst []byte, r *rowView) []byte {
+	return s.appendStored(entry.AppendSized(dst, r.key), r)
 }
 
 // readRow decodes a row from its rank and its contents.
@@ -331,15 +332,16 @@ func (s *settings) readRow(rank, contents []byte) rowView {
 	if in.Bad {
 		keyed.Fail(entry.ErrDamaged)
 	}
-	r.cells = in.Src
+	s.readStored(&r, in.Src)
 	return r
 }
 
 // addByTime adds rows to a list whose records have ranks as keys and contents as values. The rows must be sorted by
 // compareRows.
-func (d *disk) addByTime(to *blocks.Queue, rows []rowView) {
+func (j *Join) addByTime(to *blocks.Queue, rows []rowView) {
+	d := &j.disk
 	for i := range rows {
-		d.key, d.value = rows[i].appendRank(d.key[:0]), rows[i].appendContents(d.value[:0])
+		d.key, d.value = rows[i].appendRank(d.key[:0]), j.appendContents(d.value[:0], &rows[i])
 		to.Add(d.key, d.value)
 	}
 	to.EndRun()

@@ -2,7 +2,6 @@ package joins
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 
 	"leat/dataflow"
@@ -15,28 +14,17 @@ import (
 // one, or the left one if both have the same time. The matcher takes the next rows in the order of time, looks up their
 // partners together, and lets the workbench make the joined rows that are due to them.
 //
-//	list 'd'       the rows that have not been joined; see disk.addByTime
-//	index          the rows that may be partners, a Multimap
-//	    key        the side, u8, and the join key
-//	    member     the rank
-//	    value      the cells
-//	lists 'l' 'r'  the rows of the index, by side, until they expire
-//	    key        the rank
-//	    value      the length of the cells, a uvarint, and the key in the index
-//
-// Rows leave the index from the front of the last lists, so those of keys that get no more rows leave it too.
+// The list 'd' has the rows that have not been joined, see Join.addByTime. The index has those that may be partners.
 type spilledInterval struct {
 	*Join
-	due      *blocks.Queue
-	index    *keyed.Multimap
-	expiring [2]*blocks.Queue
-	bench    workbench
+	due   *blocks.Queue
+	index *rowIndex
+	bench workbench
 
 	// The rows that have been taken from due and have not been released.
 	taken rankRange
-	left  []rowView // those of them that the workbench has not had, by key
-
-	name []byte // buffer
+	left  []rowView  // those of them that the workbench has not had, by key
+	tried sideCounts // is reported when they are released
 }
 
 // rankRange has the rows from one rank to another, both included.
@@ -47,24 +35,20 @@ const takenRowsPerStep = 8 << 10
 
 func newSpilledInterval(j *Join) *spilledInterval {
 	lists := j.disk.lists
-	m := &spilledInterval{
-		Join: j, due: lists.Queue([]byte{'d'}), index: keyed.NewMultimap(),
-		expiring: [2]*blocks.Queue{lists.Queue([]byte{'l'}), lists.Queue([]byte{'r'})},
-	}
+	m := &spilledInterval{Join: j, due: lists.Queue([]byte{'d'}), index: newRowIndex(&j.settings, lists)}
 	m.bench.init(j)
 	m.bench.owner.only = &m.taken
+	m.bench.owner.onMark = func(r rowView) {
+		if m.index.mark(r) { // a step that is repeated may have marked it
+			j.tally.unreported[r.lane.side]--
+		}
+	}
 	return m
 }
 
-func (m *spilledInterval) spaces() []*keyed.Space { return []*keyed.Space{&m.index.Space} }
+func (m *spilledInterval) spaces() []*keyed.Space { return []*keyed.Space{&m.index.rows.Space} }
 
 func (m *spilledInterval) isBusy() bool { return m.bench.busy || len(m.left) > 0 }
-
-// nameOf returns the key that the rows of a side have in the index. It is valid until the next call.
-func (m *spilledInterval) nameOf(side int, key []byte) []byte {
-	m.name = append(append(m.name[:0], byte(side)), key...)
-	return m.name
-}
 
 // isPartner reports whether rows of the other side look for those of a side. A semi or an anti join emits only left
 // rows.
@@ -72,20 +56,13 @@ func (m *spilledInterval) isPartner(side int) bool { return side == Right || m.e
 
 func (m *spilledInterval) add(rows []rowView) {
 	slices.SortFunc(rows, compareRows)
-	d := &m.disk
-	for side, expiring := range m.expiring {
-		for i := range rows {
-			if r := &rows[i]; r.lane.side == side && len(r.key) > 0 && m.isPartner(side) {
-				name := m.nameOf(side, r.key)
-				d.key = r.appendRank(d.key[:0])
-				d.value = append(binary.AppendUvarint(d.value[:0], uint64(len(r.cells))), name...)
-				m.index.Insert(name, d.key, r.cells)
-				expiring.Add(d.key, d.value)
-			}
+	for i := range rows {
+		if r := &rows[i]; len(r.key) > 0 && m.isPartner(r.lane.side) {
+			m.index.insert(r)
 		}
-		expiring.EndRun()
 	}
-	d.addByTime(m.due, slices.DeleteFunc(rows, func(r rowView) bool {
+	m.index.endRun()
+	m.addByTime(m.due, slices.DeleteFunc(rows, func(r rowView) bool {
 		return r.t < m.progress.t || !m.isPartner(1-r.lane.side)
 	}))
 }
@@ -111,6 +88,7 @@ func (m *spilledInterval) step(final dataflow.Time) {
 	m.bench.work()
 	if !m.isBusy() {
 		m.due.Release()
+		m.tally.unreported.take(&m.tried)
 	}
 }
 
@@ -120,6 +98,7 @@ func (m *spilledInterval) take(final dataflow.Time) {
 	for size := 0; len(m.left) < takenRowsPerStep && size < stepBytes/2 && firstTime(m.due) < final; m.due.Take() {
 		rank, contents, _ := m.due.First()
 		m.left, size = append(m.left, m.readRow(rank, contents)), size+len(contents)
+		m.countSpilled(&m.tried, &m.left[len(m.left)-1])
 	}
 	m.taken = rankRange{m.left[0], m.left[len(m.left)-1]}
 	slices.SortFunc(m.left, func(x, y rowView) int { return bytes.Compare(x.key, y.key) })
@@ -130,7 +109,7 @@ func (m *spilledInterval) load() {
 	for fetched := 0; len(m.left) > 0 && !m.bench.isFull(); {
 		if fetched <= 0 {
 			fetched = min(len(m.left), keyed.PrefetchedKeys)
-			m.fetch(m.left[:fetched])
+			m.index.fetchPartners(m.left[:fetched])
 		}
 		key, n := m.left[0].key, 1
 		for n < len(m.left) && bytes.Equal(m.left[n].key, key) {
@@ -139,17 +118,6 @@ func (m *spilledInterval) load() {
 		m.loadKey(key, m.left[:n])
 		m.left, fetched = m.left[n:], fetched-n
 	}
-}
-
-// fetch reads the first partners of some rows from the disk.
-func (m *spilledInterval) fetch(rows []rowView) {
-	m.index.Fetch(func(yield func([]byte) bool) {
-		for i := range rows {
-			if r := &rows[i]; len(r.key) > 0 && !yield(m.nameOf(1-r.lane.side, r.key)) {
-				return
-			}
-		}
-	})
 }
 
 // loadKey adds the rows that have been taken for a key, and those that they may be joined to.
@@ -167,14 +135,10 @@ func (m *spilledInterval) loadKey(key []byte, rows []rowView) {
 		var from [8]byte
 		entry.AppendTime(from[:0], m.reach.needed(side, m.taken.first.t))
 		_, to := m.reach.span(1-side, m.taken.last.t)
-		for rank, cells := range m.index.Scan(m.nameOf(side, key), from[:]) {
-			r := m.readRank(rank)
-			if r.t > to {
-				break
-			}
-			r.key, r.cells = key, cells
+		m.index.scan(side, key, from[:], to, func(r rowView) bool {
 			m.bench.add(&r)
-		}
+			return true
+		})
 	}
 	for i := range rows {
 		if !needs[rows[i].lane.side] { // otherwise it has come from the index
@@ -198,22 +162,8 @@ func (r *rankRange) has(o *owner, left, right int64) bool {
 }
 
 func (m *spilledInterval) expire(final dataflow.Time) (worked bool) {
-	for side, expiring := range m.expiring {
-		needed, size := m.reach.needed(side, final), 0
-		for ; size < stepBytes && firstTime(expiring) < needed; expiring.Take() {
-			rank, value, _ := expiring.First()
-			in := entry.Reader{Src: value}
-			length := in.Uvarint()
-			if in.Bad || length > dataflow.MaxRowMemory {
-				keyed.Fail(entry.ErrDamaged)
-			}
-			m.index.Remove(in.Src, rank, int(length))
-			size += len(rank) + len(value) + int(length)
-		}
-		if size > 0 {
-			expiring.Release()
-			worked = true
-		}
+	for side := range m.index.expiring {
+		worked = m.index.expire(side, m.reach.needed(side, final), m.index.rows.Remove) || worked
 	}
 	return worked
 }

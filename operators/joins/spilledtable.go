@@ -11,7 +11,7 @@ import (
 // spilledTable is the matcher of a join with a table. It takes the rows of both sides in the order of their ranks. A
 // right row replaces the previous one of its key, and a left row is joined to the one that its key has at that moment.
 //
-//	list 'd'   the rows that have not been taken; see disk.addByTime
+//	list 'd'   the rows that have not been taken; see Join.addByTime
 //	latest     the last right row of each key, a Map; and a second one for deletions, see edits.go
 //	    key    the join key
 //	    value  the rank and the cells
@@ -48,7 +48,7 @@ func (m *spilledTable) add(rows []rowView) {
 			m.apply(&rows[0])
 		}
 	}
-	m.disk.addByTime(m.due, rows)
+	m.addByTime(m.due, rows)
 }
 
 func (m *spilledTable) complete(final dataflow.Time) dataflow.Time {
@@ -111,6 +111,7 @@ func (m *spilledTable) step(final dataflow.Time) {
 		if rows[i].lane.side == Right {
 			m.apply(&rows[i])
 		} else {
+			m.countSpilled(&m.tally.unreported, &rows[i])
 			m.join(&rows[i])
 		}
 	}

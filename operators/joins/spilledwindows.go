@@ -20,7 +20,7 @@ import (
 // The rows are in the list 'w':
 //
 //	key    the start of the window; the high half of the hash of the key, u32 BE; the rank
-//	value  see rowView.appendContents
+//	value  see settings.appendContents
 type spilledWindows struct {
 	*Join
 	rows  *blocks.Queue
@@ -77,7 +77,7 @@ func (m *spilledWindows) add(rows []rowView) {
 	for _, at := range order {
 		r := &rows[at.row]
 		d.key = r.appendRank(binary.BigEndian.AppendUint32(entry.AppendTime(d.key[:0], at.start), at.hash))
-		d.value = r.appendContents(d.value[:0])
+		d.value = m.appendContents(d.value[:0], r)
 		m.rows.Add(d.key, d.value)
 	}
 	m.rows.EndRun()
@@ -99,6 +99,7 @@ func (m *spilledWindows) step(final dataflow.Time) {
 	m.bench.work()
 	if !m.bench.busy {
 		m.rows.Release()
+		m.tally.unreported.take(&m.bench.owner.unmatched)
 	}
 }
 
@@ -114,6 +115,7 @@ func (m *spilledWindows) load() {
 		}
 		r := m.readRow(key[bucketBytes:], contents)
 		m.bench.add(&r)
+		m.countSpilled(&m.bench.owner.unmatched, &r)
 		m.rows.Take()
 		bucket = key[:bucketBytes]
 	}

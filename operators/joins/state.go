@@ -28,6 +28,9 @@ import (
 //	          only in old state logs: a deletion of all rows of the side up to this bucket
 //	spilled   key    'd'
 //	          value  disk.moved, Join.next of the left and the right side, and disk.swept; i64 ^ 1<<63 each
+//	tried     key    't'
+//	          value  tally.tried, i64 ^ 1<<63; only written while it is after the progress
+//	marks     see marks.go; the key of a row that is marked begins with 'R'
 //	progress  key    +-----+
 //	                 | 'w' |
 //	                 +-----+
@@ -52,6 +55,9 @@ import (
 
 const (
 	rowEntry      = 'r'
+	markedEntry   = 'R'
+	marksEntry    = 'm'
+	triedEntry    = 't'
 	slabEntry     = 's'
 	spilledEntry  = 'd'
 	progressEntry = 'w'
@@ -95,6 +101,9 @@ const usualEntryBytes = 128
 // Snapshot implements dataflow.Stateful.
 func (j *Join) Snapshot(w *dataflow.StateWriter) {
 	j.dropObsolete()
+	if j.marks {
+		j.writeMarks(w)
+	}
 	w.Parts(j.workers, len(j.owners), int(j.ChangedBytes()/usualEntryBytes), func(part int, w *dataflow.StateWriter) {
 		j.owners[part].snapshot(w, !j.rewriting) // rows must not leave the chunks that a rewrite has listed
 	})
@@ -123,6 +132,10 @@ func (j *Join) writeProgress(w *dataflow.StateWriter) {
 		value = entry.AppendTime(entry.AppendTime(value, dataflow.Time(j.next[Right])), d.swept)
 		w.Put(0, []byte{spilledEntry}, value)
 		d.changed = false
+	}
+	if t := &j.tally; t.changed && t.tried > j.progress.t {
+		w.Put(0, []byte{triedEntry}, entry.AppendTime(nil, t.tried))
+		t.changed = false
 	}
 	isLogged := func(o *owner) bool { return o.logged }
 	if p := &j.progress; p.changed && (slices.ContainsFunc(j.owners, isLogged) || j.isSpilled()) {
@@ -183,7 +196,7 @@ func (j *Join) Rewrite(w *dataflow.StateWriter) (done bool) {
 			allowed -= bytes
 		}
 	}
-	j.rewriting, j.progress.changed, j.disk.changed = false, true, j.isSpilled()
+	j.rewriting, j.progress.changed, j.tally.changed, j.disk.changed = false, true, true, j.isSpilled()
 	j.writeProgress(w)
 	return true
 }
@@ -213,6 +226,9 @@ func (o *owner) writeRow(w *dataflow.StateWriter, c *chunk, i uint32) {
 	r, key := &c.rows[i], c.keyOf(i)
 	var name [rowKeyBytes]byte
 	name[0] = rowEntry
+	if r.mark != unmarked {
+		name[0] = markedEntry
+	}
 	binary.BigEndian.PutUint32(name[1:], c.share.source)
 	entry.AppendTime(entry.AppendTime(name[:5], dataflow.Time(bucketOf(r.t, o.bucket))), dataflow.Time(r.offset))
 	var room [8 + binary.MaxVarintLen32]byte
@@ -250,13 +266,18 @@ func (j *Join) Restore(e dataflow.StateEntry) error {
 		side, number := e.Key[1], int64(entry.ReadTime(e.Key[2:]))
 		j.gone[side] = max(j.gone[side], endOf(number, j.bucket))
 		return nil
-	case len(e.Key) == rowKeyBytes && e.Key[0] == rowEntry && !e.Deleted:
+	case len(e.Key) == 1 && e.Key[0] == triedEntry && len(e.Value) == 8:
+		j.tally.tried = entry.ReadTime(e.Value)
+		return nil
+	case len(e.Key) == marksKeyBytes && e.Key[0] == marksEntry && !e.Deleted:
+		return j.restoreMarks(e.Key, e.Value)
+	case len(e.Key) == rowKeyBytes && (e.Key[0] == rowEntry || e.Key[0] == markedEntry) && !e.Deleted:
 		from, ok := j.bySource[binary.BigEndian.Uint32(e.Key[1:])]
 		if !ok {
 			return entry.ErrDamaged
 		}
 		number, offset := int64(entry.ReadTime(e.Key[5:])), log.Offset(entry.ReadTime(e.Key[13:]))
-		return j.restoreRow(from, number, offset, e.Value)
+		return j.restoreRow(from, number, offset, e.Key[0] == markedEntry, e.Value)
 	}
 	return entry.ErrDamaged
 }
@@ -284,7 +305,7 @@ func (j *Join) restoreProgress(value []byte) error {
 	return nil
 }
 
-func (j *Join) restoreRow(lane int, number int64, offset log.Offset, value []byte) error {
+func (j *Join) restoreRow(lane int, number int64, offset log.Offset, isMarked bool, value []byte) error {
 	if len(value) < 8 {
 		return entry.ErrDamaged
 	}
@@ -315,6 +336,9 @@ func (j *Join) restoreRow(lane int, number int64, offset log.Offset, value []byt
 		return entry.ErrDamaged
 	}
 	c, i := s.put(t, offset, key, cells)
+	if isMarked {
+		c.rows[i].mark = marked
+	}
 	c.saved = len(c.rows)
 	j.next[s.side] = max(j.next[s.side], offset+1)
 	s.waiting.add(waitingRow{t, c, i}, offset)
@@ -328,11 +352,16 @@ func (j *Join) dropObsolete() {
 		return
 	}
 	j.restored = false
+	for _, offsets := range j.restoredMarks {
+		slices.Sort(offsets)
+	}
 	j.each(j.sum(func(o *owner) int { return o.due(dataflow.MaxTime, dataflow.MinTime) }), func(o *owner) {
 		for _, s := range o.shares {
 			o.dropGone(s, j.gone[s.side])
+			s.applyMarks(j.restoredMarks[s.source])
 		}
 	})
+	j.restoredMarks = nil
 }
 
 // endOf returns the end of the bucket with a number.

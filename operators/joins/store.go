@@ -33,7 +33,8 @@ type chunk struct {
 	live  int    // number of rows that are still needed
 	saved int    // number of rows that are in the state log
 
-	rewritten, toRewrite int // the rows between these indexes have yet to be visited by owner.rewrite
+	rewritten, toRewrite int  // the rows between these indexes have yet to be visited by owner.rewrite
+	hasNewMarks          bool // a row may be newlyMarked
 }
 
 type chunkRow struct {
@@ -41,6 +42,7 @@ type chunkRow struct {
 	offset          log.Offset
 	at, keyEnd, end uint32 // in data
 	gone            bool   // no longer needed
+	mark            mark
 }
 
 // A chunk is full when it has reached one of these sizes.
@@ -233,6 +235,7 @@ func (o *owner) compact(side int) {
 	move := func(from *chunk, i uint32) (*chunk, uint32) {
 		r := &from.rows[i]
 		c, at := from.share.put(r.t, r.offset, from.keyOf(i), from.cells(i))
+		c.rows[at].mark = r.mark
 		c.saved++
 		return c, at
 	}

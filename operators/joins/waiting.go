@@ -26,6 +26,9 @@ func (o *owner) dropGone(s *share, before dataflow.Time) {
 		if twice && s.unchanged && o.noteOf(new(w.chunk.view(w.i))).unchanged == nil {
 			kept[last], w = w, kept[last]
 		}
+		if twice && w.chunk.rows[w.i].mark != unmarked {
+			kept[last].chunk.rows[kept[last].i].mark = marked
+		}
 		if twice || w.t < before {
 			w.chunk.remove(w.i)
 			continue

@@ -23,6 +23,7 @@ func (b *workbench) add(r *rowView) {
 	lane := int(r.lane.number) + r.lane.side*b.join.leftLanes
 	s := b.owner.share(lane)
 	c, i := s.put(r.t, r.offset, r.key, r.cells)
+	c.rows[i].mark = r.mark
 	c.saved = len(c.rows)
 	s.waiting.add(waitingRow{r.t, c, i}, r.offset)
 	b.bytes += len(r.key) + len(r.cells) + rankBytes

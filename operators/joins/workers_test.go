@@ -162,14 +162,15 @@ func (r *graphRun) Dead(b *dataflow.Batch, row int, _, reason string) {
 	r.events = append(r.events, "dead: "+r.text(b, row)+reason)
 }
 
-func (r *graphRun) Used(rows int)        { r.used += rows }
-func (r *graphRun) Filtered(int)         {}
-func (r *graphRun) Unnested(int)         {}
-func (r *graphRun) Waiting(int)          {}
-func (r *graphRun) LateWindows(int64)    {}
-func (r *graphRun) Full() bool           { return false }
-func (r *graphRun) Enter(int) int        { return 0 }
-func (r *graphRun) Passed(int, int, int) {}
+func (r *graphRun) Used(rows int)           { r.used += rows }
+func (r *graphRun) Filtered(int)            {}
+func (r *graphRun) Unnested(int)            {}
+func (r *graphRun) Waiting(int)             {}
+func (r *graphRun) LateWindows(int64)       {}
+func (r *graphRun) Full() bool              { return false }
+func (r *graphRun) Enter(int) int           { return 0 }
+func (r *graphRun) Passed(int, int, int)    {}
+func (r *graphRun) Unmatched(int, [2]int64) {}
 
 // byLog returns the rejected rows, and all other events. Only the order within each of these lists is defined.
 func (r *graphRun) byLog() (logs [2][]string) {

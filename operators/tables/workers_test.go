@@ -82,15 +82,16 @@ func (d *divided) check(err error) {
 	}
 }
 
-func (d *divided) note(what ...any)     { d.seen = append(d.seen, fmt.Sprintln(what...)) }
-func (d *divided) Used(rows int)        { d.used += rows }
-func (d *divided) Filtered(rows int)    { d.filtered += rows }
-func (d *divided) Unnested(int)         {}
-func (d *divided) Waiting(int)          {}
-func (d *divided) LateWindows(int64)    {}
-func (d *divided) Passed(int, int, int) {}
-func (d *divided) Full() bool           { return false }
-func (d *divided) Enter(int) int        { return 0 }
+func (d *divided) note(what ...any)        { d.seen = append(d.seen, fmt.Sprintln(what...)) }
+func (d *divided) Used(rows int)           { d.used += rows }
+func (d *divided) Filtered(rows int)       { d.filtered += rows }
+func (d *divided) Unnested(int)            {}
+func (d *divided) Waiting(int)             {}
+func (d *divided) LateWindows(int64)       {}
+func (d *divided) Passed(int, int, int)    {}
+func (d *divided) Unmatched(int, [2]int64) {}
+func (d *divided) Full() bool              { return false }
+func (d *divided) Enter(int) int           { return 0 }
 
 func (d *divided) Dead(b *dataflow.Batch, row int, _, reason string) { d.note(b.Offsets[row], reason) }
 

@@ -46,8 +46,9 @@ func (s *transcript) Dead(b *dataflow.Batch, row int, _, reason string) {
 	s.Reasons = append(s.Reasons, reason)
 }
 
-func (*transcript) Enter(int) int        { return 0 }
-func (*transcript) Passed(int, int, int) {}
+func (*transcript) Enter(int) int           { return 0 }
+func (*transcript) Passed(int, int, int)    {}
+func (*transcript) Unmatched(int, [2]int64) {}
 
 // job drives a graph with an Aggregate.
 type job struct {

@@ -90,6 +90,8 @@ type Version struct {
 	// ExactKeys is plan.Plan.ExactKeys. Release 0.4 and older ones do not write it, and it is not set while one of their
 	// nodes could run the version. Without it, the version has the keys and the arithmetic of release 0.4.
 	ExactKeys bool `json:"exact_keys,omitempty"`
+	// JoinsAfter06 is plan.Plan.HasJoinsAfter06. It is not set while a node of release 0.6 could run the version.
+	JoinsAfter06 bool `json:"joins_after_06,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

@@ -2,6 +2,7 @@ package catalogue
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"leat/queries/plan"
@@ -19,7 +20,9 @@ func TestSemantics(t *testing.T) {
 		`{"sessions":1,"release":"0.4","beside_03":true}`:      {Keys: plan.Keys04, KeepsFilters: true, Beside03: true},
 		`{"sessions":1,"release":"0.4","pushes_filters":true}`: {Keys: plan.Keys04},
 		`{"sessions":1,"release":"0.4","exact_keys":true}`:     {Keys: plan.ExactKeys, KeepsFilters: true},
+		`{"sessions":1,"release":"0.4","joins_after_06":true}`: {Keys: plan.Keys04, KeepsFilters: true},
 	} {
+		want.Joins06 = !strings.Contains(stored, "joins_after_06")
 		var v, heir Version
 		if err := json.Unmarshal([]byte(stored), &v); err != nil {
 			t.Fatal(err)

@@ -106,8 +106,7 @@ func (o *outputBuffer) end() {
 	}
 	o.rows.Add(o.pending)
 	for i, p := range o.passed {
-		o.steps.passed[i].In += p.In
-		o.steps.passed[i].Out += p.Out
+		o.steps.passed[i].add(p)
 	}
 }
 
@@ -225,6 +224,11 @@ func (o *outputBuffer) Enter(step int) (before int) { return o.timer.enter(step)
 func (o *outputBuffer) Passed(from, to, rows int) {
 	o.passed[from].Out += int64(rows)
 	o.passed[to].In += int64(rows)
+}
+
+// Unmatched implements dataflow.Sink.
+func (o *outputBuffer) Unmatched(step int, rows [2]int64) {
+	o.passed[step].add(passedRows{unmatched: rows})
 }
 
 // Filtered implements dataflow.Sink.

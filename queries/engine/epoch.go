@@ -56,7 +56,7 @@ func (e *epochOutput) add(from [3]*log.Block) {
 func (e *epochOutput) take(o *outputBuffer) {
 	e.add([3]*log.Block{&o.results, &o.late, &o.dead})
 	e.read += int(o.rows.In)
-	e.counted = e.counted || o.rows != checkpoint.RowCounts{}
+	e.counted = e.counted || o.rows != checkpoint.RowCounts{} || o.steps.changesUnmatched()
 	e.rows.Add(o.rows)
 	e.steps.take(&o.steps, o.atOnce)
 	o.reset()

@@ -78,3 +78,4 @@ func (noOutput) Dead(*dataflow.Batch, int, string, string)               {}
 func (noOutput) Full() bool                                              { return false }
 func (noOutput) Enter(int) int                                           { return 0 }
 func (noOutput) Passed(int, int, int)                                    {}
+func (noOutput) Unmatched(int, [2]int64)                                 {}

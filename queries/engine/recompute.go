@@ -63,8 +63,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 	}
 	r.deferral.owed = true
 	for i, step := range r.flow.graph.Steps() { // the steps count these rows a second time
-		then, now := target.Deferred.Steps[step.Name], target.Steps[step.Name]
-		r.epoch.steps.passed[i] = passedRows{In: then.RowsIn - now.RowsIn, Out: then.RowsOut - now.RowsOut}
+		r.epoch.steps.passed[i] = passedBetween(target.Steps[step.Name], target.Deferred.Steps[step.Name])
 	}
 	if err := r.readAgainTo(ctx, &target); err != nil {
 		return err

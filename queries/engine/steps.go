@@ -2,6 +2,7 @@ package engine
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"leat/dataflow"
@@ -14,7 +15,30 @@ type stepWork struct {
 	busy   []time.Duration
 }
 
-type passedRows struct{ In, Out int64 }
+type passedRows struct {
+	In, Out   int64
+	unmatched [2]int64 // by side of a join; may be negative
+}
+
+func (p *passedRows) add(other passedRows) {
+	p.In += other.In
+	p.Out += other.Out
+	for side, rows := range other.unmatched {
+		p.unmatched[side] += rows
+	}
+}
+
+// passedBetween returns what has to be added to the counters in from to get those in to.
+func passedBetween(from, to checkpoint.StepProgress) passedRows {
+	p := passedRows{In: to.RowsIn - from.RowsIn, Out: to.RowsOut - from.RowsOut}
+	var before [2]int64
+	copy(before[:], from.Unmatched)
+	copy(p.unmatched[:], to.Unmatched)
+	for side, rows := range before {
+		p.unmatched[side] -= rows
+	}
+	return p
+}
 
 func newStepWork(steps int) stepWork {
 	return stepWork{make([]passedRows, steps), make([]time.Duration, steps)}
@@ -29,11 +53,15 @@ func (w *stepWork) reset() {
 // divided by it.
 func (w *stepWork) take(o *stepWork, atOnce int) {
 	for i := range o.passed {
-		w.passed[i].In += o.passed[i].In
-		w.passed[i].Out += o.passed[i].Out
+		w.passed[i].add(o.passed[i])
 		w.busy[i] += o.busy[i] / time.Duration(atOnce)
 	}
 	o.reset()
+}
+
+// changesUnmatched reports whether the number of rows without a partner has changed in any join.
+func (w *stepWork) changesUnmatched() bool {
+	return slices.ContainsFunc(w.passed, func(p passedRows) bool { return p.unmatched != [2]int64{} })
 }
 
 // StepTotal is the work of a step in a whole run. Time in which several workers have run it counts once.
@@ -79,6 +107,14 @@ func addSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, work *stepWork, s
 		passed, p := work.passed[i+1], c.Steps[step.Name]
 		p.RowsIn += passed.In
 		p.RowsOut += passed.Out
+		if step.CountedInputs > 0 {
+			unmatched := make([]int64, step.CountedInputs) // earlier checkpoints share p.Unmatched
+			copy(unmatched, p.Unmatched)
+			for side := range unmatched {
+				unmatched[side] += passed.unmatched[side]
+			}
+			p.Unmatched = unmatched
+		}
 		p.StateBytes = step.StateBytes
 		if w := int64(step.Watermark); step.Watermark != dataflow.MinTime && (p.Watermark == nil || w > *p.Watermark) {
 			p.Watermark = &w

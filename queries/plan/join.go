@@ -219,6 +219,7 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		c.Reach = joins.Windows(calendarOperator(j.Calendar, j.TumblingMs), j.TumblingMs)
 	}
 	c.Unordered = j.needsNoOrder(b)
+	c.Counts = !p.names.Joins06 && !b.plan.once
 	left, right := partitions[i].Partitions, partitions[i+1].Partitions
 	c.Once, c.Table, c.Behind, c.RightBehind = j.Once, j.Table, i > 0 || left.Count == 0, right.Count == 0
 	if c.Behind {

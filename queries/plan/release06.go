@@ -1,5 +1,7 @@
 package plan
 
+import "slices"
+
 // Lack06 names a feature of the plan that release 0.6 does not have; "" if that release can run the plan.
 func (p *Plan) Lack06() string {
 	for i := range p.Sources {
@@ -12,4 +14,12 @@ func (p *Plan) Lack06() string {
 		}
 	}
 	return ""
+}
+
+// HasJoinsAfter06 reports whether the plan has a join of streams whose state release 0.6 cannot read, see
+// Semantics.Joins06.
+func (p *Plan) HasJoinsAfter06() bool {
+	return slices.ContainsFunc(p.stages, func(s *stage) bool {
+		return s.join != nil && !s.rows.OverTables() && !s.names.Joins06
+	})
 }

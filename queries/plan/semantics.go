@@ -15,6 +15,9 @@ type Semantics struct {
 	// StrictSessions makes each row late that is older than its watermark, even within an open session. Releases 0.1 and
 	// 0.2 did so.
 	StrictSessions bool
+	// Joins06 gives joins of streams the state of release 0.6. They then wait for the watermark whatever "emit" is, and do
+	// not count the rows without a partner.
+	Joins06 bool
 }
 
 // As03 reports whether the spec has the meaning that it had in release 0.3 or an earlier one.

@@ -173,6 +173,7 @@ func (discard) Dead(*dataflow.Batch, int, string, string)               {}
 func (discard) Full() bool                                              { return false }
 func (discard) Enter(int) int                                           { return 0 }
 func (discard) Passed(int, int, int)                                    {}
+func (discard) Unmatched(int, [2]int64)                                 {}
 
 // newPlainRun returns a run of a live query over the topic "events", with one partition, default options and no faults.
 func newPlainRun(t *testing.T, members string) *caseRun {

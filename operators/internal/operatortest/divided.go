@@ -49,3 +49,4 @@ func (s sink) Rows(b *dataflow.Batch) error                      { return s.Emit
 func (s sink) Dead(b *dataflow.Batch, row int, _, reason string) { s.Emitter.Dead(b, row, reason) }
 func (s sink) Enter(int) int                                     { return 0 }
 func (s sink) Passed(_, _, _ int)                                {}
+func (s sink) Unmatched(int, [2]int64)                           {}

@@ -12,6 +12,8 @@ type StepProgress struct {
 	RowsOut    int64  `json:"out,omitempty"`
 	StateBytes int64  `json:"state_bytes,omitempty"`
 	Watermark  *int64 `json:"watermark,omitempty"` // absent before the first event time
+	// Unmatched has the rows of a join that have no partner so far: the left ones and, if it counts them, the right ones.
+	Unmatched []int64 `json:"unmatched,omitempty"`
 	// Busy is the share of time, from 0 to 1, that the step has worked. It covers about the last
 	// busySpan before the checkpoint, see Checkpoint.BusyAt.
 	Busy float32 `json:"busy,omitempty"`
