@@ -19,8 +19,8 @@ func OrderedStamp(t dataflow.Time) Stamp { return Stamp{t, t, t} }
 type Stamping struct {
 	// End is the column with the end of a row's window, whose last instant is its event time; -1 = the batch has them.
 	End int
-	// Partitioned adds the watermarks of the rows.
-	Partitioned bool
+	// Unordered adds the watermarks of the rows.
+	Unordered bool
 }
 
 // Stamp gives the output rows Times, and perhaps Watermarks.
@@ -33,7 +33,7 @@ func (o *projection) stamp(s *Stamping, b *dataflow.Batch, row int32) {
 		return
 	}
 	o.out.Times = append(o.out.Times, b.Times[row])
-	if s.Partitioned {
+	if s.Unordered {
 		o.out.Watermarks = append(o.out.Watermarks, b.Watermarks[row])
 	}
 }

@@ -103,6 +103,7 @@ func (pv *previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	}
 	mistakes := pv.mistakes(ctx, names, compiled)
 	bounded := untilEnd(compiled)
+	bounded.PairsOnArrival = false // so that each preview has the same order
 	var gaps []string
 	for i := range bounded.Sources {
 		s := &bounded.Sources[i]

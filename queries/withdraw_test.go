@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strings"
@@ -145,12 +146,12 @@ func TestChangesWithHaving(t *testing.T) {
 }
 
 // TestChangesBehindAJoin: groups of joined rows give changes when the join gives rows,
-// which it may do long after they were read.
+// which one that waits for the watermark may do long after they were read.
 func TestChangesBehindAJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one")
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.After06 = func(context.Context) bool { return false } })
 		m.create(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
 			"group_by":["left.k"],"aggregate":{"n":"count()"},"max_state_bytes":1000000,"emit":"changes"}`)
 		m.wantResults()

@@ -155,7 +155,7 @@ func newQueryResults(s *session) *cobra.Command {
 		Short: "Print the rows a query has produced",
 		Long: `Print the rows that a query has written. If there are none, a note on standard error says why.
 
-If a query reads tables or has "emit": "changes", its results are a log of changes. For only the
+If a query reads tables or has groups with "emit": "changes", its results are a log of changes. For only the
 current rows, use "leat query view".`,
 		Example: `  leat query results delays_by_day
   leat query results delays_by_day --offset 3 --limit 3 -o json

@@ -27,7 +27,7 @@ func BenchmarkJoin(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			j := New(Config{
-				Reach: c.reach, Keys: [2][]int{{0}, {0}}, Outer: c.outer, Partitions: [2]int{1, 1},
+				Reach: c.reach, Keys: [2][]int{{0}, {0}}, Outer: c.outer, Partitions: [2]int{1, 1}, Counts: true,
 				Columns: []Column{{Side: Left, Column: 0}, {Side: Left, Column: 1}, {Side: Right, Column: 1}},
 			})
 			out := &counted{b: b}

@@ -13,6 +13,9 @@ type earliest struct {
 
 // NextWatermark implements dataflow.Waiter. It includes the expiry of rows, so that a quiet join frees its state.
 func (j *Join) NextWatermark() dataflow.Time {
+	if j.arrivals != nil {
+		return j.arrivals.nextWatermark()
+	}
 	j.dropObsolete()
 	e := earliest{dataflow.MaxTime, [2]dataflow.Time{dataflow.MaxTime, dataflow.MaxTime}}
 	for _, o := range j.owners {
@@ -55,4 +58,18 @@ func (d *disk) findEarliest(e *earliest) {
 			e.kept[side] = min(e.kept[side], firstTime(expiring))
 		}
 	}
+}
+
+// nextWatermark is NextWatermark for a join whose pairs need no watermark. Only the expiry of outer rows is urgent.
+func (a *arrivals) nextWatermark() dataflow.Time {
+	next := dataflow.MaxTime
+	for side, expiring := range a.index.expiring {
+		needed := func(w dataflow.Time) dataflow.Time { return a.reach.needed(side, a.reach.arrived(w)) }
+		w := dataflow.Reaching(firstTime(expiring).Plus(1), needed)
+		if !a.outer[side] {
+			w = w.Plus(expirySlackMs)
+		}
+		next = min(next, w)
+	}
+	return next
 }

@@ -35,6 +35,11 @@ type Config struct {
 	// and are joined in the order of their partitions and offsets. It needs the Reach of Windows, and readers that depend
 	// neither on that order nor on the times within a window.
 	Unordered bool
+	// OnArrival emits each pair as soon as the join has both rows, in no particular order; see arrivals. OnWatermark
+	// then has to be called after new rows even if the watermark has not moved. It needs Counts, and excludes Once, Table,
+	// Unordered and anti joins. A semi join drops a left row if the Condition fails before it holds. OnArrival is part of
+	// the stored format.
+	OnArrival bool
 	// Counts reports the rows without a partner, see unmatched.go. It is part of the stored format.
 	Counts bool
 	// Table joins each left row to the latest right row up to its event time. Only left rows may be emitted unmatched.
@@ -108,7 +113,8 @@ type Reach interface {
 // The rows are divided among owners by key. Each owner makes the joined rows of its keys in their order, and the join
 // merges them, see output.go. Only the join knows which have been emitted.
 //
-// Rows that do not fit in memory continue on disk, see spill.go.
+// Rows that do not fit in memory continue on disk, see spill.go. With Config.OnArrival, rows do not wait for the
+// watermark and there is no order, see arrival.go.
 //
 // Process may be called at the same time for batches of different sources. Rows count as used when they are in the
 // state, or if they cannot match any row.
@@ -128,7 +134,8 @@ type Join struct {
 	restoredMarks map[uint32][]log.Offset // by lane.source, until dropObsolete applies them
 
 	disk     disk
-	emitting bool // OnWatermark has returned, and is not done
+	arrivals *arrivals // nil without Config.OnArrival
+	emitting bool      // OnWatermark has returned, and is not done
 
 	heads  []*queue  // of merge
 	merged []*joined // the rows of out, in the queues of their owners
@@ -226,7 +233,7 @@ func New(c Config) *Join {
 			j.lanes = append(j.lanes, lane{side: side, source: source, number: uint32(number)})
 		}
 	}
-	j.initDisk()
+	j.initDisk(c.OnArrival)
 	return j
 }
 

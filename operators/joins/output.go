@@ -72,6 +72,9 @@ func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, er
 	defer func() { j.emitting = !done }()
 	defer j.reportUnmatched(out)
 	j.dropObsolete()
+	if j.arrivals != nil {
+		return j.arrivals.advance(w, out)
+	}
 	if j.isSpilled() {
 		return j.onWatermarkSpilled(w, out)
 	}

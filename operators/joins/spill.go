@@ -57,7 +57,7 @@ type matcher interface {
 type disk struct {
 	lists   blocks.Lists
 	joined  *blocks.Queue
-	matcher matcher
+	matcher matcher // nil with Config.OnArrival
 	spaces  []*keyed.Space
 
 	moved   dataflow.Time
@@ -72,11 +72,15 @@ type disk struct {
 // stepBytes is roughly the size of the rows that a step reads, and of the joined rows that it makes.
 const stepBytes = 1 << 20
 
-func (j *Join) initDisk() {
+func (j *Join) initDisk(onArrival bool) {
 	d := &j.disk
 	d.lists, d.moved, d.swept = blocks.NewLists(), dataflow.MinTime, dataflow.MinTime
 	d.joined = d.lists.Queue([]byte{'j'})
 	switch _, windowed := j.reach.(*sameWindow); {
+	case onArrival:
+		j.arrivals = newArrivals(j)
+		d.spaces = []*keyed.Space{d.lists.Space(), &j.arrivals.index.rows.Space, &j.arrivals.paused.Space}
+		return
 	case j.table:
 		d.matcher = newSpilledTable(j)
 	case windowed:
@@ -93,7 +97,12 @@ func (j *Join) isSpilled() bool {
 }
 
 // SpillSpaces implements dataflow.Spiller.
-func (j *Join) SpillSpaces() []*keyed.Space { return j.disk.spaces }
+func (j *Join) SpillSpaces() []*keyed.Space {
+	if j.arrivals != nil {
+		return nil // see Spaces
+	}
+	return j.disk.spaces
+}
 
 // Spillable implements dataflow.Spiller.
 func (j *Join) Spillable() (bytes int64, ready bool) {
@@ -136,26 +145,33 @@ func (j *Join) eachChunk(yield func(*chunk) bool) {
 
 // moveArrived moves the rows before a time from memory to disk.
 func (j *Join) moveArrived(arrived dataflow.Time) {
+	if j.moveWaiting(arrived, j.disk.matcher.add) {
+		j.disk.moved, j.disk.changed = max(j.disk.moved, arrived), true
+	}
+}
+
+// moveWaiting passes the waiting rows before a time to add, and removes them. It reports whether there were any.
+func (j *Join) moveWaiting(before dataflow.Time, add func([]rowView)) (some bool) {
 	var taken []waitingRow
 	for _, o := range j.owners {
 		o.gather()
 		for _, s := range o.shares {
-			taken = append(taken, s.waiting.take(arrived)...)
+			taken = append(taken, s.waiting.take(before)...)
 			s.waiting.settle()
 		}
 	}
 	if len(taken) == 0 {
-		return
+		return false
 	}
 	rows := make([]rowView, len(taken))
 	for i, w := range taken {
 		rows[i] = w.chunk.view(w.i)
 	}
-	j.disk.matcher.add(rows)
+	add(rows)
 	for _, w := range taken {
 		w.chunk.remove(w.i)
 	}
-	j.disk.moved, j.disk.changed = max(j.disk.moved, arrived), true
+	return true
 }
 
 // onWatermarkSpilled is OnWatermark for a join that has spilled.

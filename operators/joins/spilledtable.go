@@ -139,7 +139,7 @@ func (m *spilledTable) join(l *rowView) {
 	if found {
 		found, err = m.tester.testCells(l.t, [2][]byte{l.cells, r.cells})
 	}
-	p := joined{t: l.t, pair: pair{l.place(), place{partition: -1}}, cells: [2][]byte{Left: l.cells}}
+	p := alone(l)
 	switch {
 	case err != nil, found && m.existence == Pairs:
 		p.pair.right, p.cells[Right] = r.place(), r.cells

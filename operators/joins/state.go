@@ -80,6 +80,9 @@ func (p *progress) covers(row *joined) bool {
 
 // StateBytes implements dataflow.Stateful.
 func (j *Join) StateBytes() (total int64) {
+	if j.arrivals != nil {
+		return 0 // see Cached
+	}
 	j.dropObsolete()
 	for _, o := range j.owners {
 		total += o.stateBytes()
@@ -89,6 +92,9 @@ func (j *Join) StateBytes() (total int64) {
 
 // ChangedBytes implements dataflow.Stateful.
 func (j *Join) ChangedBytes() (total int64) {
+	if j.arrivals != nil {
+		return 0
+	}
 	for _, o := range j.owners {
 		total += o.changedBytes()
 	}
@@ -132,6 +138,9 @@ func (j *Join) writeProgress(w *dataflow.StateWriter) {
 		value = entry.AppendTime(entry.AppendTime(value, dataflow.Time(j.next[Right])), d.swept)
 		w.Put(0, []byte{spilledEntry}, value)
 		d.changed = false
+	}
+	if j.arrivals != nil {
+		return // its progress is in the keyed store
 	}
 	if t := &j.tally; t.changed && t.tried > j.progress.t {
 		w.Put(0, []byte{triedEntry}, entry.AppendTime(nil, t.tried))

@@ -89,10 +89,10 @@ func (j *Join) countEmitted(rows []*joined) {
 		return
 	}
 	for _, p := range rows {
-		switch alone := p.pair.right.partition < 0; {
-		case j.existence == Anti && alone:
+		switch paired := p.pair.right.partition >= 0; {
+		case j.existence == Anti && !paired:
 			j.tally.unreported[Left]++
-		case j.existence == Semi, j.existence == Pairs && !alone:
+		case j.existence == Semi, j.existence == Pairs && paired:
 			j.tally.unreported[Left]--
 		}
 	}

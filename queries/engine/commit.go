@@ -45,9 +45,9 @@ type commitEnv struct {
 
 // commitMode is what a committer has to know about the operators and the cluster. It is set when the state is restored.
 type commitMode struct {
-	stateful    bool // an operator keeps state
-	partitioned bool // see plan.Plan.Partitioned
-	overlap     int  // how many commits may be pending when one without state begins
+	stateful  bool // an operator keeps state
+	unordered bool // see plan.Plan.HasUnorderedResults
+	overlap   int  // how many commits may be pending when one without state begins
 }
 
 // committer ends the epochs of a job. Only the goroutine of the job uses it.
@@ -105,7 +105,7 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 		}
 		c.pace.noteSnapshot(clock.Now().Sub(encoding))
 	}
-	if c.mode.partitioned {
+	if c.mode.unordered {
 		output.SetWatermark(c.epoch.results, c.store.latest().OutputWatermark())
 	}
 	txn.Appends = append(txn.Appends, c.epoch.appends(c.store.id)...)

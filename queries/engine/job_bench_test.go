@@ -130,6 +130,8 @@ func BenchmarkJoin(b *testing.B) {
 		{"tumbling", `"on":[["id","id"]],"window":{"tumbling":"10s"}`, `"select":{"id":"left.id","user":"left.user","amount":"right.amount"}`},
 		{"within", `"on":[["id","id"]],"window":{"within":"10s"}`, `"select":{"id":"left.id","user":"left.user","amount":"right.amount"}`},
 		{"left", `"type":"left","on":[["id","id"]],"window":{"within":"10s"}`, `"select":{"id":"left.id","user":"left.user","amount":"right.amount"}`},
+		{"arrival", `"on":[["id","id"]],"window":{"within":"10s"}`,
+			`"emit":"changes","select":{"id":"left.id","user":"left.user","amount":"right.amount"}`},
 		{"whole", `"on":[["id","id"]],"window":{"tumbling":"10s"}`, `"filter":"left.qty >= 0"`},
 		{"grouped", `"on":[["id","id"]],"window":{"tumbling":"10s"}`,
 			`"group_by":["left.user"],"window":{"tumbling":"10s"},"aggregate":{"n":"count()","total":"sum(right.amount)"}`},

@@ -40,7 +40,7 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 		s := &p.Sources[i]
 		s.Start, s.UntilEnd, s.IdleTimeout = spec.Start{Kind: spec.StartEarliest}, false, 0
 	}
-	p.Changes = false // which changes are emitted depends on the clock
+	p.Changes, p.PairsOnArrival = false, false // which changes are emitted depends on the clock
 	first := &firstRecords{SourceTopics: c.Topics, records: map[string][]log.Record{}}
 	last, err := RunScratch(ctx, Config{
 		Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,

@@ -46,7 +46,7 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	overlaps := !j.transient && (j.after04 == nil || j.after04(ctx))
-	j.commits.mode = commitMode{stateful: j.flow.stateful, partitioned: j.plan.Partitioned()}
+	j.commits.mode = commitMode{stateful: j.flow.stateful, unordered: j.plan.HasUnorderedResults()}
 	if overlaps {
 		j.commits.mode.overlap = j.options.Commits - 1
 	}

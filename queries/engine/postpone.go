@@ -45,4 +45,6 @@ func (m *watermarks) advanceJoins(ctx context.Context) error {
 }
 
 // hasPostponed reports whether some operators may not have got the watermark of the sources.
-func (m *watermarks) hasPostponed() bool { return m.joined > m.advanced || m.gathered.steps > 0 }
+func (m *watermarks) hasPostponed() bool {
+	return m.joined > m.advanced || m.gathered.steps > 0 || m.owesPairs
+}

@@ -30,10 +30,10 @@ func (j *Job) pick() ([]int, error) {
 	return sources, err
 }
 
-// emitsEarly reports whether rows lead to results before the watermark has passed them: the query emits changes, and
-// its rows do not wait in a join or another step.
+// emitsEarly reports whether rows lead to results before the watermark has passed them: a join pairs them on
+// arrival, or the query emits changes and its rows do not wait in any step.
 func (j *Job) emitsEarly() bool {
-	return j.plan.EmitsEarly() && j.epoch.rows.Waiting == 0
+	return j.plan.PairsOnArrival || j.plan.EmitsEarly() && j.epoch.rows.Waiting == 0
 }
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
@@ -43,6 +43,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 		return err
 	}
 	j.watermarks.gathered.add(j.epoch.rows.In - before)
+	j.watermarks.noteRows()
 	if err := j.watermarks.advanceIfDue(ctx); err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next.Epoch++
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
 	next.StateBytes = j.limits.stateBytes()
-	next.Draining = j.drainer.active && !j.changes.held()
+	next.Draining = (j.drainer.active || j.watermarks.owesPairs) && !j.changes.held()
 	j.warnings.record(&next, j.store.latest())
 	next.Warnings = j.limits.withWarnings(next.Warnings)
 	var err error

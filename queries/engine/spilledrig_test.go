@@ -135,6 +135,9 @@ func (s *spillTrial) rows(got Trial) (rows []string) {
 			rows = append(rows, string(row))
 		}
 		slices.Sort(rows[len(got.Results):])
+		if s.config.Plan.PairsOnArrival {
+			slices.Sort(rows[:len(got.Results)])
+		}
 		return rows
 	}
 	last, topic, end := map[string]string{}, output.Results.Topic(s.config.ID), log.Offset(len(got.Results))
@@ -165,6 +168,21 @@ func (s *spillTrial) wantRows(what string, got Trial, want []string) {
 	}
 }
 
+func (s *spillTrial) saved() checkpoint.Checkpoint {
+	s.t.Helper()
+	saved, _, err := checkpoint.Load(s.bus, s.config.Shard, s.config.ID)
+	s.check(err)
+	return saved
+}
+
+// wantUnmatchedOf compares the rows without a partner with those of another run.
+func (s *spillTrial) wantUnmatchedOf(other *spillTrial) {
+	s.t.Helper()
+	if got, want := s.saved().Steps["join"].Unmatched, other.saved().Steps["join"].Unmatched; !slices.Equal(got, want) {
+		s.t.Errorf("%v rows have no partner, want %v", got, want)
+	}
+}
+
 // checkSpilled runs a query in memory, then with little memory, and then so again with kills. All runs must have the
 // same rows, which it returns.
 func checkSpilled(t *testing.T, in spillInput, members string, o Options) (want []string) {
@@ -185,6 +203,8 @@ func checkSpilled(t *testing.T, in spillInput, members string, o Options) (want 
 	killed.killSome(random, steady.transactions)
 	got := killed.run()
 	killed.wantRows("spilled and killed", got, want)
+	steady.wantUnmatchedOf(plain)
+	killed.wantUnmatchedOf(plain)
 	if steady.marks == 0 || killed.marks == 0 || got.Runs < 2 {
 		t.Errorf("the runs have spilled %d and %d times, the latter in %d jobs", steady.marks, killed.marks, got.Runs)
 	}

@@ -32,12 +32,17 @@ type watermarks struct {
 	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
 	joined        dataflow.Time // if it is later than advanced, the joins have acted on it
 	gathered      gatheredSteps // since the operators last got a watermark
+	owesPairs     bool          // a join may have rows to pair, so the watermark is due even if it has not moved
 }
 
 // reset is called for new operators, which have not had a watermark.
 func (m *watermarks) reset() {
 	m.advanced, m.advancedApart, m.joined = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
+	m.noteRows()
 }
+
+// noteRows is called when the operators have got rows.
+func (m *watermarks) noteRows() { m.owesPairs = m.flow.plan.PairsOnArrival }
 
 // advance passes the watermark to the operators, over as many epochs as their output takes. The
 // idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
@@ -55,7 +60,7 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 	for {
 		w := min(m.flow.sources.watermark(), m.ceiling())
 		apart := max(m.advancedApart, m.flow.sources.watermarkApart())
-		if w <= m.advanced && apart == m.advancedApart {
+		if w <= m.advanced && apart == m.advancedApart && !m.owesPairs {
 			break
 		}
 		m.flow.graph.SetApart(apart)
@@ -67,7 +72,7 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m.advanced, m.advancedApart = w, apart
+		m.advanced, m.advancedApart, m.owesPairs = w, apart, false
 	}
 	m.limits.noteWatermark()
 	return nil

@@ -107,5 +107,5 @@ func (p *Plan) describe(b *sinkBinder) {
 		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first
 		p.Notices = append(p.Notices, stage.Notices...)
 	}
-	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts())
+	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts(), p.arrivalNotices())
 }

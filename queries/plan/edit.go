@@ -57,7 +57,7 @@ func keepsState(member string, old, next *stage, hasSchema bool) bool {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return true
 	case "emit": // only the interval between changes may differ
-		return old.rows.IsTable() == next.rows.IsTable()
+		return old.rows.IsTable() == next.rows.IsTable() && !addsPairsTo06(old, next)
 	case "having":
 		return !old.rows.IsTable() // with changes, the state also has the rows that may have to be withdrawn
 	}

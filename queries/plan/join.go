@@ -32,6 +32,8 @@ type joinStep struct {
 	keys     [2][]int   // by side: columns of its batches
 	computed []computed // computed columns of the left side, if that is the output of a join
 	filter   *expr.Expr // condition on pairs; nil = every pair
+
+	onArrival bool // see Plan.chooseArrival
 }
 
 // joinColumn is a column of the joined rows: a field of a source, a bound of the window, or a column added by an
@@ -218,7 +220,8 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	if j.TumblingMs > 0 {
 		c.Reach = joins.Windows(calendarOperator(j.Calendar, j.TumblingMs), j.TumblingMs)
 	}
-	c.Unordered = j.needsNoOrder(b)
+	c.OnArrival = j.onArrival && b.plan.PairsOnArrival
+	c.Unordered = !c.OnArrival && j.needsNoOrder(b)
 	c.Counts = !p.names.Joins06 && !b.plan.once
 	left, right := partitions[i].Partitions, partitions[i+1].Partitions
 	c.Once, c.Table, c.Behind, c.RightBehind = j.Once, j.Table, i > 0 || left.Count == 0, right.Count == 0
@@ -353,6 +356,9 @@ func (j *joinStep) title(p *stage) string {
 	}
 	if j.Once {
 		text += ", each left row once"
+	}
+	if j.onArrival {
+		text += ", pairs on arrival"
 	}
 	return text
 }

@@ -15,7 +15,7 @@ import (
 // saved, so it is for engine.RunScratch. It has no limit of its own on its memory.
 func (p *Plan) Once() *Plan {
 	once := *p
-	once.once, once.Changes, once.MaxStateBytes = true, false, 0
+	once.once, once.Changes, once.PairsOnArrival, once.MaxStateBytes = true, false, false, 0
 	once.Sources = slices.Clone(p.Sources)
 	for i := range once.Sources {
 		once.Sources[i].UntilEnd = true

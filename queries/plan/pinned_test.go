@@ -86,7 +86,7 @@ func readPinned(t *testing.T) (queries []pinnedQuery) {
 
 // describe returns all that is pinned of a query.
 func (q *pinnedQuery) describe(ctx context.Context) string {
-	n := Names{Topics: everyTopic{}, SinkKinds: connectors.SinkKinds(), Others: q.Reads, Tables: q.Tables, Columns: q.Columns, Semantics: Semantics{Beside03: q.Beside03}}
+	n := Names{Topics: everyTopic{}, SinkKinds: connectors.SinkKinds(), Others: q.Reads, Tables: q.Tables, Columns: q.Columns, Semantics: Semantics{Beside03: q.Beside03, Joins06: true}}
 	if q.Release != "" {
 		n.Existing, n.Keys, n.KeepsFilters, n.StrictSessions = true, Keys04, !q.PushesFilters, q.Release == "0.2"
 		n.Dialect = map[string]Dialect{"0.2": Dialect02, "0.3": Dialect03}[q.Release]

@@ -35,6 +35,9 @@ type Plan struct {
 	Changes        bool
 	ChangesEveryMs int64
 	Tables         bool // the rows of the last stage are those of tables, which change
+	// PairsOnArrival says that a join emits its pairs without waiting for the watermark. If it is cleared in a copy of a
+	// plan, all joins wait, and cannot use the state of the original.
+	PairsOnArrival bool
 	// MaxStateBytes limits the memory of the state, and MaxDiskBytes the keys and values of the keyed state; 0 = no limit.
 	MaxStateBytes, MaxDiskBytes int64
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
@@ -98,6 +101,7 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 		ExactKeys: !last.names.As04(),
 	}
 	markAwaited(stages)
+	p.chooseArrival()
 	waits, sinkDigits := slices.ContainsFunc(stages, (*stage).waits), p.SinkDigits()
 	for _, s := range stages {
 		p.Unnests = p.Unnests || s.unnests

@@ -13,6 +13,10 @@ func (p *Plan) Lack06() string {
 			return s.sqlTable.Lack06()
 		}
 	}
+	// In SQL, and with groups, release 0.6 accepts "emit". Such a plan gets Semantics.Joins06.
+	if slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.EarlyPairs && !q.Changes }) {
+		return `"emit": "changes" for joins`
+	}
 	return ""
 }
 
@@ -22,4 +26,11 @@ func (p *Plan) HasJoinsAfter06() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool {
 		return s.join != nil && !s.rows.OverTables() && !s.names.Joins06
 	})
+}
+
+// addsPairsTo06 reports whether an edit asks for pairs on arrival, which a stage with Semantics.Joins06 would ignore.
+func addsPairsTo06(old, next *stage) bool {
+	isEarly := func(j *joinStep) bool { return j.Early }
+	return next.names.Joins06 && !next.rows.IsTable() && slices.ContainsFunc(next.joins(), isEarly) &&
+		!slices.ContainsFunc(old.joins(), isEarly)
 }

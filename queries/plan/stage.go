@@ -27,6 +27,7 @@ type stage struct {
 	output  *stageOutput // nil for the last stage
 
 	storesRows bool // a step keeps rows with all of their columns until the watermark has passed them
+	hasPairs   bool // its output has the rows of a join in their order of arrival
 	unnests    bool // a source may return several rows for one record
 
 	columns   *columns // of the rows after the steps that have been laid out

@@ -28,6 +28,8 @@ type StatefulNode struct {
 	Filters []string `json:"filters,omitempty"`
 	// Join is the type of a join in SQL, where the planner chooses it. Release 0.5 did not store it.
 	Join relation.JoinType `json:"join,omitempty"`
+	// OnArrival is set for a join that pairs its rows on arrival, and so stores them differently.
+	OnArrival bool `json:"on_arrival,omitempty"`
 }
 
 // fits reports whether an operator can continue with the state of another one.
@@ -37,7 +39,7 @@ func (n StatefulNode) fits(other StatefulNode) bool {
 
 // sameStep is like fits, and ignores the columns and the filters.
 func (n StatefulNode) sameStep(other StatefulNode) bool {
-	return n.ID == other.ID && (n.Join == other.Join || n.Join == "" || other.Join == "")
+	return n.ID == other.ID && n.OnArrival == other.OnArrival && (n.Join == other.Join || n.Join == "" || other.Join == "")
 }
 
 // statefulNode describes the operators with state that a step may have, except for their numbers.
@@ -48,7 +50,7 @@ func (s *stage) statefulNode(of step) StatefulNode {
 		n.Columns = arranged(of.layout, 0, of.decodedColumns())
 		n.Columns = append(n.Columns, of.queuedColumns()...)
 	case *joinStep:
-		n.Columns, n.Filters = s.stored(), s.pushedBelow(of)
+		n.Columns, n.Filters, n.OnArrival = s.stored(), s.pushedBelow(of), of.onArrival
 	case *overRows:
 		n.Columns = s.ungroupedColumns()[:len(of.inputNames(s))+len(of.calls)]
 	case *groupedRows:

@@ -113,6 +113,8 @@ func (s *stage) emptyWarning(topic string, partitions []string) string {
 		waits = "group ends"
 	} else if s.Window == nil && s.rankedWindow() == nil && s.storesRows {
 		waits = "row is written"
+	} else if s.hasPairs {
+		waits = "row leaves the state of the join"
 	}
 	return fmt.Sprintf("topic %q has no records in %s %s, so no %s until %s", topic, noun,
 		strings.Join(partitions, ", "), waits, some)

@@ -15,6 +15,12 @@ import (
 // Reads returns the other queries that the query reads; nil if there are none.
 func (p *Plan) Reads() spec.Pinned { return p.query.Reads }
 
+// HasUnorderedResults reports whether the results are a stream that is not in the order of event times. Their stamps
+// then need watermarks.
+func (p *Plan) HasUnorderedResults() bool { return p.last().isUnordered() }
+
+func (s *stage) isUnordered() bool { return s.rows.Order == relation.Partitioned || s.hasPairs }
+
 // Partitioned reports whether the results are a stream whose rows belong to partitions.
 func (p *Plan) Partitioned() bool { return p.last().rows.Order == relation.Partitioned }
 
@@ -134,7 +140,7 @@ func (s *stage) stampResults(project *operators.Project, l layout) {
 	if !s.hasFinalRows() || s.fixedLength() > 0 {
 		return
 	}
-	project.Stamp(operators.Stamping{End: l.at(s.windowEnd), Partitioned: s.rows.Order == relation.Partitioned})
+	project.Stamp(operators.Stamping{End: l.at(s.windowEnd), Unordered: s.isUnordered()})
 }
 
 // ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its

@@ -340,14 +340,19 @@ func (p *parser) emit(n *Node) bool {
 	return true
 }
 
-// checkChanges reports a member "emit" that asks for changes if the steps of the stage make none.
+// checkChanges finds the steps that a member "emit" with changes applies to, and reports it if there are none.
 func (p *parser) checkChanges(n *Node) {
 	s, at := p.spec, &p.at
+	s.EarlyPairs = s.Join != nil && !s.overTables()
 	switch {
-	case at.window == nil && s.Window == nil && at.grouped():
-		// reported by shape
-	case at.window == nil && s.Window == nil && !s.overTables() && s.Top == nil && !s.readsUnknown():
-		p.Invalid(n, `emit "changes" has no meaning without "window" or "aggregate": each row comes out at once`)
+	case at.window != nil || s.Window != nil || s.overTables() || s.Top != nil || s.readsUnknown():
+	case at.grouped(): // reported by shape
+	case !s.EarlyPairs:
+		p.Invalid(n, `emit "changes" has no meaning without "window", "aggregate" or "join": each row comes out at once`)
+	case s.ChangesEveryMs > 0:
+		p.Invalid(n, `"every" has no meaning without groups, because a join writes each pair once: write "emit": "changes"`)
+	default:
+		s.Changes = false // pairs are only appended
 	}
 }
 

@@ -32,7 +32,8 @@ type Query struct {
 	Late            *Copy            // nil = only its late log
 	OnError         *Copy            // nil = only its dead-letter log
 	StopOnError     bool             // the first dead letter ends the query
-	Changes         bool             // emit "changes", as written or by default
+	Changes         bool             // emit "changes", as written or by default; false if it only concerns a join
+	EarlyPairs      bool             // emit "changes" is written in a stage that joins streams
 	ChangesEveryMs  int64            // minimum time between changes
 	MaxStateBytes   int64            // limit on the memory of the state; 0 = none of its own
 	MaxDiskBytes    int64            // limit on the keys and values of the state that can be on disk; 0 = none

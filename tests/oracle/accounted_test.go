@@ -37,6 +37,9 @@ func (e *caseRun) checkAccounted(killed bool) error {
 	if !hasActedOnWatermark(&saved, e.plan) {
 		return nil // windows were being closed
 	}
+	if killed && e.plan.PairsOnArrival && (saved.Draining || saved.HoldsChanges()) {
+		return nil // a join may have been making pairs, which Advance would finish
+	}
 	var partitions []plan.Partitions
 	for _, s := range saved.Sources {
 		partitions = append(partitions, plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))})

@@ -26,16 +26,7 @@ func difference(c *Case, want *Outcome, got *observed) error {
 	if c.Query.UntilEnd && got.stateBytes != 0 {
 		return fmt.Errorf("%d bytes of state are left at the end", got.stateBytes)
 	}
-	if c.Query.Changes {
-		if err := sameChanges(c.Query, want, got); err != nil {
-			return err
-		}
-		want.Counts.Out = got.counts.Out // how often a row changes is not for the oracle
-	} else if c.Query.Window > 0 || c.Query.Join != nil {
-		if err := sameList("row", want.Rows, got.rows); err != nil {
-			return err
-		}
-	} else if err := sameShuffle(want.ByPartition, got.rows); err != nil {
+	if err := sameResults(c.Query, want, got); err != nil {
 		return err
 	}
 	late := make([][]string, len(c.Logs))
@@ -87,7 +78,21 @@ func difference(c *Case, want *Outcome, got *observed) error {
 	if want.Counts != got.counts {
 		return fmt.Errorf("counts: want %+v, got %+v", want.Counts, got.counts)
 	}
-	return nil
+	return sameUnmatched(want.Unmatched, got)
+}
+
+// sameResults compares the rows, and their order as far as it is defined.
+func sameResults(q *Query, want *Outcome, got *observed) error {
+	switch {
+	case q.Changes:
+		want.Counts.Out = got.counts.Out // how often a row changes is not for the oracle
+		return sameChanges(q, want, got)
+	case q.Pairs && q.pairsOnArrival(q.lastJoin()):
+		return sameSet("pair", want.Rows, got.rows)
+	case q.Window > 0 || q.Join != nil:
+		return sameList("row", want.Rows, got.rows)
+	}
+	return sameShuffle(want.ByPartition, got.rows)
 }
 
 // mergeSides sorts late records and dead letters of a self-join, which do not say to which side they belong.

@@ -26,6 +26,9 @@ func graphDifference(g *Graph, want *GraphOutcome, got *observed) error {
 	if err := sameGraphDead(g, want, got); err != nil {
 		return err
 	}
+	if err := sameUnmatched(want.Unmatched, got); err != nil {
+		return err
+	}
 	if n := got.counts; n.In < want.In || n.In > want.In+want.Extra+n.Late+n.DeadLettered {
 		return fmt.Errorf("%d records with %d further elements are counted as %+v", want.In, want.Extra, n)
 	}
@@ -70,6 +73,8 @@ func sameGraphRows(g *Graph, want *GraphOutcome, got *observed) error {
 			return err
 		}
 		return sameSet("present row", want.Rows[0], p.rows)
+	case g.hasPairs(root):
+		return sameSet("pair", want.Rows[0], got.rows)
 	case len(want.Rows) == 1:
 		return sameList("row", want.Rows[0], got.rows)
 	}

@@ -21,6 +21,8 @@ type GraphOutcome struct {
 	In      int64 // records of all sources
 	Extra   int64 // rows that "unnest" has added
 	Largest int   // number of rows of the largest stage or join
+	// Unmatched has joinProgress.unmatched for each join of streams.
+	Unmatched []string
 
 	stages map[*Stage]flow // the rows of each stage
 }
@@ -292,8 +294,8 @@ func (at steps) newest(in *Input, f flow) flow {
 	return table
 }
 
-// union returns the rows of all entries. If one of them is an ordered stream, all rows wait for the watermark. If the
-// members of all entries are known, each row is written with all of them.
+// union returns the rows of all entries. If one of several is an ordered stream, all rows wait for the watermark. If
+// the members of all entries are known, each row is written with all of them.
 func (at steps) union(entries []flow) flow {
 	all, members := flow{watermark: ended}, at.s.sourceMembers()
 	for _, f := range entries {
@@ -308,7 +310,9 @@ func (at steps) union(entries []flow) flow {
 	}
 	switch at.s.inputShape() {
 	case ordered:
-		all.rows = released(at.inTime(all.rows), all.watermark)
+		if len(entries) > 1 {
+			all.rows = released(at.inTime(all.rows), all.watermark)
+		}
 		return all.merged()
 	case changing:
 		return all.merged()

@@ -22,31 +22,23 @@ func (at steps) joins(inputs []flow) flow {
 	return f
 }
 
-// join returns the joined rows that are final. All rows of tables have the time 0, so they are in range of each other.
+// join returns the rows written so far. All rows of tables have the time 0, so they are in range of each other.
 func (at steps) join(j *Join, left, right flow) flow {
 	sides := [2][]*sideRow{at.side(j, 0, left), at.side(j, 1, right)}
-	joined := flow{lanes: 1, watermark: min(left.watermark, right.watermark)}
-	switch w := joined.watermark; {
-	case j.Tables:
-		joined.watermark = ended
-	case w == unmoved || w == ended:
-	case j.filters() && j.Window == 0:
-		joined.watermark = w - j.After
-	default:
-		joined.watermark = j.behind(w)
+	progress := j.progress(min(left.watermark, right.watermark), at.e.g.pairsOnArrival(at.s, j))
+	joined, rows := flow{lanes: 1, watermark: progress.out}, j.pairs(sides)
+	if !j.Tables {
+		at.e.out.Unmatched = append(at.e.out.Unmatched, progress.unmatched(sides, rows))
 	}
-	var rows []joinedRow
 	if j.filters() {
-		rows = at.keptRows(j, sides, joined.watermark)
-	} else {
-		rows = j.pairs(sides)
+		rows = at.keptRows(j, sides[0], rows, joined.watermark)
 	}
 	at.e.out.Largest = max(at.e.out.Largest, len(rows))
 	if len(rows) > maxStageRows {
 		return joined // the generator makes the logs shorter
 	}
 	for _, row := range rows {
-		if row.t < joined.watermark && (row.left == nil || row.right == nil || !at.fails(j, row)) {
+		if progress.hasWritten(row) && (row.left == nil || row.right == nil || !at.fails(j, row)) {
 			joined.rows = append(joined.rows, flowRow{record: at.joined(j, row), t: row.t, watermark: unmoved})
 		}
 	}
@@ -90,16 +82,16 @@ func (at steps) fails(j *Join, pair joinedRow) bool {
 
 // keptRows returns the left rows that a semi or an anti join keeps, in order. A pair for which the filter fails is
 // no reason to keep a row in either. The join may stop at any partner that decides, so not each pair is a dead letter.
-func (at steps) keptRows(j *Join, sides [2][]*sideRow, watermark int64) (rows []joinedRow) {
+func (at steps) keptRows(j *Join, lefts []*sideRow, pairs []joinedRow, watermark int64) (rows []joinedRow) {
 	matched, unknown := map[*sideRow]bool{}, map[*sideRow]bool{}
-	for _, pair := range j.pairs(sides) {
+	for _, pair := range pairs {
 		if _, err := j.fulfils(pair.left, pair.right); err != nil {
 			unknown[pair.left] = true
 		} else {
 			matched[pair.left] = true
 		}
 	}
-	for _, l := range sides[0] {
+	for _, l := range lefts {
 		if l.t < watermark && unknown[l] && !matched[l] {
 			at.failing()
 		}

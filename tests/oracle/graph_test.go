@@ -146,19 +146,9 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 	}()
 	ctx, stop := context.WithTimeout(ctx, time.Minute) // so that a query that hangs is reported with its seed
 	defer stop()
-	for _, topic := range slices.Compact(slices.Clone(g.Topics)) {
-		partitions := len(slices.DeleteFunc(slices.Clone(g.Topics), func(name string) bool { return name != topic }))
-		if err := e.CreateTopic(topic, int32(partitions)); err != nil {
-			return err
-		}
+	if err := e.createGraph(ctx, g); err != nil {
+		return err
 	}
-	compiled, _, problems := plan.Names{Topics: e}.Compile(ctx, g.JSON())
-	if err := problems.Fault(); err != nil {
-		return fmt.Errorf("%w: %w", errRefused, err)
-	}
-	e.plan = compiled
-	e.s.favourDeferral(compiled)
-	e.Interfere(e.judge())
 	feed := e.newFeed()
 	written := 0
 	for n, end := range g.Rounds {
@@ -190,6 +180,24 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 			return e.checkReader(ctx, g, want, got)
 		}
 	}
+	return nil
+}
+
+// createGraph creates the topics of a graph, and compiles its query.
+func (e *caseRun) createGraph(ctx context.Context, g *Graph) error {
+	for _, topic := range slices.Compact(slices.Clone(g.Topics)) {
+		partitions := len(slices.DeleteFunc(slices.Clone(g.Topics), func(name string) bool { return name != topic }))
+		if err := e.CreateTopic(topic, int32(partitions)); err != nil {
+			return err
+		}
+	}
+	compiled, _, problems := plan.Names{Topics: e}.Compile(ctx, g.JSON())
+	if err := problems.Fault(); err != nil {
+		return fmt.Errorf("%w: %w", errRefused, err)
+	}
+	e.plan = compiled
+	e.s.favourDeferral(compiled)
+	e.Interfere(e.judge())
 	return nil
 }
 

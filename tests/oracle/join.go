@@ -209,19 +209,17 @@ func (j *Join) behind(w int64) int64 {
 	return w - hold
 }
 
-// joined emits the joined rows before the output watermark of the joins, or adds them to windows. w is the watermark of
-// the topics; if it is nil, all rows are final.
-func (e *evaluation) joined(w *int64) {
+// joined emits the rows that the joins have written, or adds them to windows. w is the watermark of the topics.
+func (e *evaluation) joined(w int64) {
 	rows := e.sides[0]
 	for side, j := 1, e.q.Join; j != nil; side, j = side+1, j.Next {
-		if w != nil {
-			final := j.behind(*w)
-			w = &final
-		}
+		sides, progress := [2][]*sideRow{rows, e.sides[side]}, j.progress(w, e.q.pairsOnArrival(j))
+		pairs := j.pairs(sides)
+		w, e.out.Unmatched = progress.out, append(e.out.Unmatched, progress.unmatched(sides, pairs))
 		var joined []*sideRow
-		for n, row := range j.pairs([2][]*sideRow{rows, e.sides[side]}) {
-			if w != nil && row.t >= *w {
-				break
+		for n, row := range pairs {
+			if !progress.hasWritten(row) {
+				continue
 			}
 			both := row.left != nil && row.right != nil
 			next := &sideRow{offset: n, t: row.t, record: j.record(row)}

@@ -55,6 +55,7 @@ func logTimeCase(seed uint64) *Case {
 	q := c.Query
 	q.UntilEnd, q.Start, q.Idle, q.Ahead, q.ChangesEvery = false, Start{}, 0, 0, 0
 	q.MaxDelay, q.OutOfOrder = true, max(1, q.OutOfOrder)
+	q.Pairs = q.Join != nil && q.Window == 0 && seed%2 == 0
 	clear(c.Trimmed[:])
 	for j := q.Join; j != nil; j = j.Next {
 		j.Start, j.OutOfOrder = Start{}, max(1, j.OutOfOrder)

@@ -40,6 +40,7 @@ type Outcome struct {
 	Late, Dead  [][]string // by partition, in order of offsets
 	Failed      []string   // grouped and joined rows that could not be emitted, in order
 	Counts      Counts
+	Unmatched   []string // of each join, see joinProgress.unmatched
 	// Present has the current rows of open windows, for a query with "changes". PresentFailed is the number of further
 	// rows that failed.
 	Present       []string
@@ -88,9 +89,11 @@ func Evaluate(c *Case, marks ...Mark) *Outcome {
 	if q.Join != nil {
 		switch {
 		case q.UntilEnd:
-			e.joined(nil)
+			e.joined(ended)
 		case all:
-			e.joined(&lowest)
+			e.joined(lowest)
+		default:
+			e.joined(unmoved)
 		}
 		for j := q.Join; j != nil; j = j.Next {
 			lowest = j.behind(lowest)

@@ -22,6 +22,7 @@ type Query struct {
 	Lateness      int64   // ms
 	Changes       bool    // emit "changes"
 	ChangesEvery  int64   // ms; 0 = with each epoch
+	Pairs         bool    // "emit": "changes" for a join without groups
 	Idle          int64   // ms after which an idle partition no longer holds back the watermark; 0 = never
 	Lookups       []*Lookup
 	Lag           *Lag // nil = no values of the row before
@@ -149,6 +150,8 @@ func (q *Query) stepsJSON() (parts []string) {
 	}
 	if q.Window > 0 {
 		parts = append(parts, q.windowJSON()...)
+	} else if q.Pairs {
+		parts = append(parts, `"emit":"changes"`)
 	}
 	if q.Top != nil {
 		parts = append(parts, q.Top.json())

@@ -29,6 +29,7 @@ type observed struct {
 	keys             []string // of the records of rows
 	counts           Counts
 	stateBytes       int64
+	steps            map[string]checkpoint.StepProgress
 	marks            []Mark
 	keyed            keyedEvents
 	recomputed       recomputations
@@ -474,13 +475,14 @@ func observe(b *fakebus.Bus, id string) (*observed, error) {
 		return nil, errors.New("there is no checkpoint")
 	}
 	var c struct {
-		Rows       Counts `json:"rows"`
-		StateBytes int64  `json:"state_bytes"`
+		Rows       Counts                             `json:"rows"`
+		StateBytes int64                              `json:"state_bytes"`
+		Steps      map[string]checkpoint.StepProgress `json:"steps"`
 	}
 	if err := json.Unmarshal(doc.Value, &c); err != nil {
 		return nil, err
 	}
-	o.counts, o.stateBytes = c.Rows, c.StateBytes
+	o.counts, o.stateBytes, o.steps = c.Rows, c.StateBytes, c.Steps
 	return o, nil
 }
 

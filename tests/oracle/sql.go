@@ -71,7 +71,7 @@ func (g *Graph) sqlJSON() []byte {
 	}
 	declared := strings.Join(slices.Compact(tables), ",\n  ")
 	parts := []string{`"name":"q"`, `"tables":{` + declared + "}", `"sql":` + quote(text)}
-	if g.Root.Changes && g.Root.Window != endless {
+	if g.Root.Pairs || g.Root.Changes && g.Root.Window != endless {
 		parts = append(parts, `"emit":"changes"`)
 	}
 	if g.SQL.Lateness > 0 {

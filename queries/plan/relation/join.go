@@ -38,11 +38,15 @@ type Join struct {
 	// Filtered means that there is a further Condition on pairs. An empty one has no tree.
 	Filtered  bool
 	Condition Expr
+	// OnlyTimeBounds means that Condition only states the bounds of Reach more exactly, as for microseconds.
+	OnlyTimeBounds bool
 	// Present is a column that no right row has as null. It becomes a part of the key of a full join if both keys are
 	// nullable. Otherwise a left and a right row with null keys and without partners would have the same key. It
 	// may be nil if each left row is joined to each right one.
 	Present *Column
 	Reach
+	// Early asks a join of streams to emit each pair when its second row arrives. The plan decides whether it can.
+	Early bool
 	// Bounds is nil unless the join sets the bounds of its windows. All joins of a stage set the same columns.
 	Bounds *Bounds
 }

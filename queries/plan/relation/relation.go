@@ -142,7 +142,8 @@ const (
 	// Partitioned rows still belong to the partitions of their records. The node that waits for them decides whether
 	// they are late.
 	Partitioned Order = iota
-	// ByEventTime means that a node has released the rows as the watermark passed them.
+	// ByEventTime means that a node has released the rows as the watermark passed them. After Join.Early they may come
+	// sooner and in another order, but only to nodes that need none.
 	ByEventTime
 	// Unordered rows have no event time, because they come from tables.
 	Unordered

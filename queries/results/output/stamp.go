@@ -16,7 +16,7 @@ import (
 //	| varint     | watermark; varint, may wrap   | before the row; i64 BE   |
 //	+------------+-------------------------------+--------------------------+
 //
-// The second part is present if the rows belong to partitions, see spec.StageRows. The first of these rows in an epoch
+// The second part is present if the rows are not in the order of their event times. The first of these rows in an epoch
 // has the third part too. The stamp of a grouped row is the value of the header stampHeader. Any other row has it in
 // its key, after the route. If the route is 0, stampMark is in between, with which no canonical key begins.
 

@@ -81,6 +81,7 @@ func hiddenSide(name string) relation.UnknownName {
 // join returns the operation that joins some rows with a source, without its condition and its bounds.
 func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Join {
 	op := relation.Join{Type: j.Type, Unkeyed: j.Unkeyed, Filtered: j.Filter != nil, Reach: j.Reach}
+	op.Early = b.stage.EarlyPairs
 	sides := [2]*relation.Node{left, b.stage.Inputs[source].rows}
 	for _, pair := range j.On {
 		var values [2]relation.Output

@@ -88,6 +88,7 @@ type Join struct {
 	Type       relation.JoinType
 	Conditions []*scalar.Expr
 	Reach      *relation.Reach // nil unless it joins streams in event time
+	TimeBounds int             // how many of Conditions only state a bound of Reach more exactly
 }
 
 func (j Join) columns(in []*Node) []*scalar.Expr {

@@ -71,7 +71,8 @@ func joinInWindows(op *Join, l, r marks, right Set) (out marks) {
 func joinInInterval(op *Join, l, r marks) marks {
 	reach := relation.Reach{BeforeMs: math.MaxInt64, AfterMs: math.MaxInt64}
 	unitOf := func(time *scalar.Expr) codecs.TimeUnit { return cmp.Or(l.unit(time), r.unit(time)) }
-	_, rest := divide(op.Conditions, func(c *scalar.Expr) (implied bool) {
+	bounds := 0
+	implied, rest := divide(op.Conditions, func(c *scalar.Expr) bool {
 		low, high, strict, ok := ordering(c)
 		if isCall(c, "=") && slices.ContainsFunc(c.Args, l.isTime) && slices.ContainsFunc(c.Args, r.isTime) &&
 			unitOf(c.Args[0]) == unitOf(c.Args[1]) {
@@ -94,13 +95,14 @@ func joinInInterval(op *Join, l, r marks) marks {
 		default:
 			return false
 		}
+		bounds++
 		// Event times lack the fractions of a millisecond that timestamps and smaller units have.
 		return !strict && highShift >= lowShift && low.Type.IsInteger() && unit.PerSecond() <= 1000
 	})
 	if max(reach.BeforeMs, reach.AfterMs) == math.MaxInt64 {
 		return nil
 	}
-	op.Reach, op.Conditions = &reach, rest
+	op.Reach, op.Conditions, op.TimeBounds = &reach, rest, bounds-len(implied)
 	switch {
 	case op.Type.Filters(), reach.AfterMs == 0 && op.Type != relation.Full:
 		return l

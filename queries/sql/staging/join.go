@@ -57,7 +57,7 @@ func (s *stager) nullsWithCells(r rows) bool {
 
 func (s *stager) addJoin(op logical.Join, left, right rows) rows {
 	before, _ := left.node.Joins()
-	j, name := relation.Join{Type: op.Type}, "right"
+	j, name := relation.Join{Type: op.Type, Early: s.Early}, "right"
 	if before == nil {
 		left.node = relation.New(relation.Alias{Name: "left"}, left.node)
 	} else {
@@ -83,7 +83,7 @@ func (s *stager) addJoin(op logical.Join, left, right rows) rows {
 		j.Condition = s.compile(scalar.And(others...))
 	}
 	if op.Reach != nil {
-		j.Reach = *op.Reach
+		j.Reach, j.OnlyTimeBounds = *op.Reach, len(others) == op.TimeBounds
 	}
 	if op.Type == relation.Full {
 		present := relation.NewHidden(relation.Present)
