@@ -2037,6 +2037,11 @@ export interface components {
             created_ms: number;
             dead_letter_bytes: number;
             error?: string;
+            joins?: {
+                step: string;
+                unmatched_left: number;
+                unmatched_right?: number;
+            }[];
             late_bytes: number;
             name: string;
             name_warning?: string;
