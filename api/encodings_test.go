@@ -104,7 +104,7 @@ func TestProduceFile(t *testing.T) {
 	const table = "zip,n\n10115,1\n20095,none today\n10117,3\n"
 	a := s.do("POST", path+"&file=a.csv&text=zip", strings.NewReader(table))
 	got := s.do("GET", fmt.Sprintf("/broker/consume/t/g/0?offset=%v", a.json(t)["first_offset"]), http.NoBody).body
-	if !strings.Contains(got, `{\"zip\":\"10115\",`) || !strings.Contains(a.body, `add null=none today`) {
+	if !strings.Contains(got, `{\"zip\":\"10115\",`) || !strings.Contains(a.body, `add null=none%20today`) {
 		t.Errorf("a table: %s, %s", a.body, got)
 	}
 	if a := s.do("POST", path, strings.NewReader("zip,n\n10115,1\n"), "Content-Type: text/csv"); a.json(t)["count"] != 2.0 {
