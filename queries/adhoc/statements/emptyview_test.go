@@ -99,6 +99,8 @@ func TestViewsFollowLogTime(t *testing.T) {
 	for _, c := range []struct{ column, options, rows string }{
 		{"GENERATED ALWAYS AS (record_append_time())", "", "1"},
 		{"GENERATED ALWAYS AS (record_append_time() - v * INTERVAL '1 second')", "", "0"},
+		{"(3) GENERATED ALWAYS AS (record_append_time())", "", "1"},
+		{"(0) GENERATED ALWAYS AS (record_append_time())", "", "0"},
 		{"GENERATED ALWAYS AS (record_time())", "", "0"},
 		{"GENERATED ALWAYS AS (record_time())", ", max_delay = '5s'", "1"},
 		{"DEFAULT now()", ", max_delay = '5s'", "1"},
@@ -106,9 +108,13 @@ func TestViewsFollowLogTime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := start(t, Limits{})
 			n.bus.SetTime(time.Now().UnixMilli())
+			created := "CREATE MATERIALIZED VIEW"
+			if c.rows == "0" {
+				created += "…" // with a warning
+			}
 			n.want(`CREATE TABLE s (v int, at timestamptz `+c.column+`) WITH (event_time = 'at', partitions = 8`+c.options+`);
 				INSERT INTO s (v) VALUES (1);
-				CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM tumble(s, at, '1 minute') GROUP BY window_start`, "CREATE…")
+				CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM tumble(s, at, '1 minute') GROUP BY window_start`, created)
 			n.want(`SELECT count(*) FROM m`, "0…")
 			n.bus.Pass(65_000)
 			time.Sleep(10 * time.Second) // of the bubble

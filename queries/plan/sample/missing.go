@@ -31,7 +31,7 @@ func (s *Source) noticeMissing(sample sampler) (warnings spec.Warnings, none str
 	}
 	missing := 0
 	for k, path := range s.Paths {
-		if !allMissing(&columns.Cols[k]) || expr.IsMeta(path) {
+		if !allMissing(&columns.Cols[k]) || expr.IsMeta(path) || s.isGenerated(path) {
 			continue
 		}
 		missing++
@@ -206,4 +206,13 @@ func envelopeOf(members []string, sample sampler) string {
 		return spec.EnvelopeConnect
 	}
 	return spec.EnvelopeDebezium
+}
+
+// isGenerated reports whether a path is that of a generated column, which no record has.
+func (s *Source) isGenerated(path codecs.Path) bool {
+	if s.Table == nil {
+		return false
+	}
+	c := s.Table.ColumnAt(path)
+	return c != nil && c.Generated != ""
 }

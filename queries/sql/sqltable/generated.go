@@ -48,7 +48,7 @@ func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
 // HasAppendTimes reports whether the event time column is record_append_time(), unchanged.
 func (d *Definition) HasAppendTimes() bool {
 	c := d.TimeColumn()
-	if c == nil || c.Generated == "" || c.Type != sqltype.Of(sqltype.TimestampTZ) {
+	if c == nil || c.Generated == "" || c.Type.Base != sqltype.TimestampTZ || c.Type.Sized && c.Type.Size < 3 {
 		return false
 	}
 	text, calls := withoutRecordCalls(c.Generated)
