@@ -79,10 +79,14 @@ func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Tim
 	if err := w.relay.advance(ctx, read, seen); err != nil {
 		return nil, err
 	}
+	promised, err := w.byMaxDelay(ctx, read, seen)
+	if err != nil {
+		return nil, err
+	}
 	bounds := slices.Repeat([]dataflow.Time{seen}, partitions)
 	for from := range read {
 		if to := from % int(progress.Partitions); to < partitions {
-			bound := w.relay.bound(from)
+			bound := max(w.relay.bound(from), promised[from])
 			if bound < bounds[to] {
 				bounds[to] = min(bounds[to], max(bound, w.after(ctx, int32(from), &read[from])))
 			}
@@ -91,12 +95,33 @@ func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Tim
 	return bounds, nil
 }
 
+// byMaxDelay returns the watermarks that "max_delay" gives the partitions which the writer has read to their ends, and
+// MinTime for all others. A writer without state does not follow the log time itself.
+func (w *writer) byMaxDelay(
+	ctx context.Context, read []checkpoint.PartitionProgress, wanted dataflow.Time,
+) ([]dataflow.Time, error) {
+	source, watermarks := &w.plan.Sources[0], slices.Repeat([]dataflow.Time{dataflow.MinTime}, len(read))
+	if source.MaxDelay == 0 {
+		return watermarks, nil
+	}
+	times, err := w.index.topics.LogTimes(ctx, source.Topic, int64(wanted.Plus(source.WatermarkDelay())))
+	for p := range min(len(times), len(read)) {
+		if read[p].Offset >= times[p].End {
+			watermarks[p] = dataflow.Time(times[p].LogMs).Minus(source.WatermarkDelay())
+		}
+	}
+	return watermarks, err
+}
+
 // after returns a lower bound of the event times of the rows that are still to come from a partition of the writer's
 // source. The last records that the writer has read tell it, even if they were filtered out.
 func (w *writer) after(ctx context.Context, from int32, at *checkpoint.PartitionProgress) dataflow.Time {
 	source := &w.plan.Sources[0]
 	if at.Finished() {
 		return dataflow.MaxTime
+	}
+	if source.MaxDelay > 0 {
+		return at.Watermark(source.WatermarkDelay())
 	}
 	if source.IdleTimeout > 0 { // a writer without state has no idle markers of its own
 		left, end, err := w.index.topics.Quiet(ctx, source.Topic, from, source.IdleTimeout)
