@@ -115,7 +115,8 @@ func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, 
 // compile plans a spec, which may have comments. text is the spec without them and without white space.
 func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
 	body = usertext.PlainJSON(body)
-	p, w, problems := c.newNames(ctx).Compile(ctx, body)
+	names := c.newNames(ctx)
+	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
 	}
@@ -138,6 +139,9 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	}
 	if p.KeepsKeys04() && c.releases.beside04(ctx) {
 		w = append(w, "a rebuild cannot correct the keys of release 0.4 yet"+afterUpgrade)
+	}
+	for _, writer := range writersByEventTime(ctx, c.catalogue, p) {
+		w = append(w, names.WriterWarnings(ctx, writer)...)
 	}
 	return p, compact.Bytes(), append(w, notice04(ctx, c.catalogue, p)...), nil
 }

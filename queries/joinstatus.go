@@ -31,3 +31,14 @@ func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
 	}
 	return joins
 }
+
+// unmatchedRows returns the sum of all counts.
+func unmatchedRows(joins []JoinStatus) (rows int64) {
+	for _, j := range joins {
+		rows += j.UnmatchedLeft
+		if j.UnmatchedRight != nil {
+			rows += *j.UnmatchedRight
+		}
+	}
+	return rows
+}

@@ -13,6 +13,7 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
 )
 
 // logStart is the log time at which the tests in this file begin, a whole hour.
@@ -233,6 +234,70 @@ func TestAdviceForEmptyPartitions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// wantAdvice checks the reason why the query q has no next row.
+func (s quietTopics) wantAdvice(want string) {
+	s.t.Helper()
+	settle()
+	if why := s.WhyNoRows(s.t.Context(), "q"); !strings.Contains(why.Message+why.Advice, want) {
+		s.t.Errorf("the explanation %+v lacks %s", why, want)
+	}
+}
+
+func (s quietTopics) mustRebuild(spec string) {
+	s.t.Helper()
+	if _, err := s.rebuild(spec); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestAdviceForJoinOfOldRecords(t *testing.T) {
+	t.Parallel()
+	withQuietTopics(t, func(s quietTopics) {
+		join := strings.ReplaceAll(`"join":{`+bothSides+`,"window":{"within":"5m"}}`, "TIME", `,"event_time":"t"`)
+		s.send("in", -3_600_000)
+		s.create(named("q", join))
+		s.wantAdvice(`"emit": "changes"`)
+		s.mustRebuild(named("q", join+`,"emit":"changes"`))
+		s.wantAdvice("no partner for 1 row")
+		s.send("other", -3_600_000)
+		s.wantAt(0, 1)
+		s.wantAdvice("has read all records")
+	})
+}
+
+// TestAdviceForReaderOfFilter: the empty partitions of a query that does not wait are reported to a reader that does.
+func TestAdviceForReaderOfFilter(t *testing.T) {
+	t.Parallel()
+	withQuietTopics(t, func(s quietTopics) {
+		s.send("in", 0)
+		s.create(named("w", `"source":{"topic":"in","event_time":"t"}`))
+		_, warnings, _, err := s.Create(s.t.Context(), []byte(named("q", fromW+","+countByMinute)))
+		if err != nil || !strings.Contains(fmt.Sprint(warnings), `query "w"; in that query, add "max_delay": "5s"`) {
+			s.t.Errorf("got %q, %v", warnings, err)
+		}
+		s.wantAdvice(`in query "w", add "max_delay": "5s"`)
+	})
+}
+
+// TestTopicOfWriterWithMaxDelay: the reader of a sink's topic does not wait for the empty partitions of the writer. Its
+// last window closes only if it reads the writer directly, which the advice says.
+func TestTopicOfWriterWithMaxDelay(t *testing.T) {
+	t.Parallel()
+	withQuietTopics(t, func(s quietTopics) {
+		s.send("in", 0)
+		s.create(named("w", `"source":{"topic":"in","event_time":"t","max_delay":"5s"},"sink":{"topic":"out"}`))
+		s.create(named("q", `"source":{"topic":"out","event_time":"t"},`+countByMinute))
+		s.wantAt(60_000, 0)
+		s.wantAdvice(`read {"query": "w"}`)
+		s.send("in", 60_000)
+		s.wantAt(64_999, 0)
+		s.wantAt(65_000, 1)
+		s.must(s.Delete)
+		s.create(named("q", fromW+","+countByMinute))
+		s.wantAt(125_000, 2)
+	}, func(c *ManagerConfig) { c.Sinks = c.Topics.(*fakebus.Bus).Sinks() })
 }
 
 func TestMaxDelayIsRefused(t *testing.T) {

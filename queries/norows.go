@@ -3,7 +3,9 @@ package queries
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"leat/dataflow"
 	"leat/queries/catalogue"
@@ -36,7 +38,7 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 	if err != nil {
 		return nil
 	}
-	names := plan.Names{Topics: rr.topics, Records: rr.topics}
+	names := plan.Names{Topics: rr.topics, Records: rr.topics, Writers: rr.writers}
 	p := &monitor.Progress{
 		Subject: monitor.SubjectOf(q), Plan: compiled, Completed: s.State == stateCompleted, Rows: s.Rows,
 		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: rr.clock.Now(),
@@ -45,6 +47,8 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 		ShowsOpen:    hasWindows(q) && s.StateBytes <= maxOpenBytes,
 		Transaction:  rr.env.awaitedTransaction(q, &s).wait(),
 		Remedy:       func() string { return names.WaitRemedy(ctx, compiled) },
+		WriterRemedy: func() string { return rr.writerRemedy(ctx, names, compiled) },
+		Unmatched:    unmatchedRows(s.Joins),
 		FirstFailure: func() string { return rr.firstFailure(q) },
 		Writer: func(writer string) (monitor.Wait, bool) {
 			if w := rr.WhyNoRows(ctx, writer); w != nil {
@@ -63,6 +67,15 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 		}
 	}
 	return new(monitor.NoRows(p))
+}
+
+// writerRemedy implements monitor.Progress.WriterRemedy.
+func (rr *resultReader) writerRemedy(ctx context.Context, names plan.Names, reader *plan.Plan) string {
+	var remedies []string
+	for _, writer := range writersByEventTime(ctx, rr.catalogue, reader) {
+		remedies = append(remedies, fmt.Sprintf("in query %q, %s", writer.Name, names.WaitRemedy(ctx, writer)))
+	}
+	return strings.Join(remedies, "; ")
 }
 
 // planOf returns the plan of a query. It is compiled only if the query does not run on this node.

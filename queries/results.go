@@ -10,6 +10,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
 	"leat/queries/results"
 	"leat/queries/results/output"
 )
@@ -30,6 +31,7 @@ type resultReader struct {
 	topics    Topics
 	docs      Documents
 	catalogue *catalogue.Catalogue
+	writers   plan.WriterCheck
 }
 
 // Results returns rows of a query's result log.

@@ -67,7 +67,7 @@ func (m *Manager) wireReading() {
 		env: resultsEnv{
 			findRun: findRun, status: m.statusReader.status, awaitedTransaction: m.awaitedTransaction, watch: m.waker.watch,
 		},
-		clock: c.Clock, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue,
+		clock: c.Clock, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, writers: m.runner.writers,
 	}
 	m.replayGuard = &replayGuard{clock: c.Clock, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, began: began}
 	m.history = &history{catalogue: m.catalogue, status: m.statusReader.status, node: node}

@@ -22,7 +22,8 @@ const leastSeconds, mostSeconds = 1e9, 1e10
 // eventTime explains why rows wait for the watermark. ok is false if none do.
 func (p *Progress) eventTime() (w Wait, ok bool) {
 	waits, span := p.Plan.Waits()
-	if !waits || p.Completed || !p.HasState || p.Plan.EmitsEarly() && p.Rows.Waiting == 0 {
+	if !waits || p.Completed || !p.HasState || p.Plan.EmitsEarly() && p.Rows.Waiting == 0 ||
+		p.Plan.PairsOnArrival && p.Plan.HasOnlyInnerJoins() {
 		return w, false
 	}
 	slowest, highest := p.slowest()
@@ -34,6 +35,10 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		return reading(slowest.Lag), true
 	}
 	if theirs, ok := p.writer(source); ok {
+		if remedy := p.WriterRemedy(); theirs.Reason == noRowsCaughtUp && remedy != "" {
+			theirs = holdWait(p.Subject, activity.Hold{Query: source.Writer.Name})
+			theirs.Advice = remedy
+		}
 		return theirs, true
 	}
 	newest := int64(highest.Plus(source.WatermarkDelay()))
@@ -70,13 +75,13 @@ func logTimeWait(source *plan.Source) Wait {
 	if delay := source.WatermarkDelay(); delay > 0 {
 		advice += " at a distance of " + spec.FormatDuration(delay)
 	}
-	return Wait{noRowsWatermark, "rows wait for the end of their windows", advice}
+	return Wait{noRowsWatermark, "rows wait for the clock to pass the end of their windows", advice}
 }
 
 // needsRemedy reports whether Progress.Remedy is the advice for a partition that holds the watermark. A query that has
 // written rows gets advice that keeps its state instead.
 func (p *Progress) needsRemedy(slowest *Partition) bool {
-	return p.Rows.Out == 0 && slowest.Source.IdleTimeout == 0 && slowest.Source.Writer == nil && !slowest.Guided
+	return p.Rows.Out == 0 && slowest.Source.IdleTimeout == 0 && slowest.Source.Writer == nil
 }
 
 // slowest returns the partition that holds the watermark of the query, and the highest watermark of any partition. The

@@ -54,6 +54,10 @@ type Progress struct {
 	FirstFailure func() string
 	// Remedy is plan.Names.WaitRemedy.
 	Remedy func() string
+	// WriterRemedy is the same for the queries that this one reads, if they have no rows that wait; or else "".
+	WriterRemedy func() string
+	// Unmatched is the number of rows for which joins have found no partner.
+	Unmatched int64
 	// Gap is set if no row has been written, and a table has no rows for the times of those that are joined to it.
 	Gap *sample.TableGap
 	// Writer explains why a query that this one reads has no new rows. ok is false if that is unknown.
@@ -122,6 +126,10 @@ func NoRows(p *Progress) Wait {
 	if w := p.Plan.Window; w != nil && w.Running && w.TTLMs == 0 && !p.Plan.Changes && !p.Plan.Sources[0].UntilEnd {
 		return Wait{noRowsEmit, `the row of a group is written when the group ends, and without "window" or "ttl" none does`,
 			fmt.Sprintf("add %s to the query with %s", p.Spell(advice.Set("emit", "changes")), p.Rebuild())}
+	}
+	if rows.Out == 0 && p.Unmatched >= rows.Used && lag == 0 && p.Transaction == nil && p.Plan.HasOnlyInnerJoins() {
+		return Wait{noRowsFiltered, "the join has found no partner for " + counted(p.Unmatched, "row"),
+			"produce a record that matches, or correct the keys or the window of the join with " + p.Rebuild()}
 	}
 	if w, ok := p.eventTime(); ok {
 		return w
@@ -284,7 +292,7 @@ func (p *Progress) late() Wait {
 	if slices.ContainsFunc(p.Plan.Sources, hasMaxDelay) {
 		name := p.OptionName("max_delay")
 		return Wait{noRowsLate, message + ", because they were stored later after their events than " + name + " allows",
-			showLate(p.Subject) + " shows how much longer " + name + " has to be; " + p.RunOnce()}
+			showLate(p.Subject) + " shows them, and a longer " + name + " would wait for them; " + p.RunOnce()}
 	}
 	change := fmt.Sprintf(`set "max_out_of_orderness" in %s to at least that with %s`, p.Source(topics...), p.Rebuild())
 	if p.IsSQL {
@@ -292,7 +300,7 @@ func (p *Progress) late() Wait {
 			p.Alter([]advice.Option{advice.Set("max_out_of_orderness", "1h")}, topics...)
 	}
 	return Wait{noRowsLate, message + ", because records with later event times were before them",
-		showLate(p.Subject) + " shows how far they are behind; " + change}
+		showLate(p.Subject) + " shows how far they are behind; " + change + "; or " + p.RunOnce()}
 }
 
 func hasMaxDelay(s plan.Source) bool { return s.MaxDelay > 0 }

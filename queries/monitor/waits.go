@@ -63,7 +63,8 @@ func holdWait(query Subject, h activity.Hold) Wait {
 	w := Wait{Reason: waitPartition}
 	if h.Query != "" {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the watermark of query %q does not move", h.Query)
-		w.Advice = howto.ShowQuery.For(h.Query) + ` says what holds it, and an "idle_timeout" there limits the wait`
+		w.Advice = howto.ShowQuery.For(h.Query) +
+			` says what holds it, and "max_delay" or "idle_timeout" there limits the wait`
 		return w
 	}
 	if h.Guided {

@@ -33,11 +33,11 @@ func (n Names) delays(ctx context.Context, p *Plan, from *source) (delays []int6
 	return delays
 }
 
-// awaitedTopics returns the sources that read a topic for whose watermark rows wait.
+// awaitedTopics returns the sources that read a topic for whose watermark rows may wait, here or in a reader.
 func (p *Plan) awaitedTopics() (list []*source) {
 	for _, s := range p.stages {
 		for _, from := range s.sources {
-			if from.from != nil && from.awaited && from.from.Writer == nil {
+			if from.from != nil && from.from.Writer == nil && !p.Sources[from.index].Apart {
 				list = append(list, from)
 			}
 		}
@@ -55,6 +55,9 @@ func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
 		if s.FollowsLogTime() || s.UntilEnd {
 			continue
 		}
+		if writer := n.writerOf(ctx, s); writer != "" {
+			return readDirectly(p.Subject(), s.Topic, writer)
+		}
 		sources = append(sources, s)
 		if delays := n.delays(ctx, p, from); delays != nil {
 			longest, sampled = max(longest, -delays[0], delays[len(delays)-1]), true
@@ -70,9 +73,29 @@ func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
 		return setMaxDelay(query, sources, longDelayMs)
 	case slices.ContainsFunc(sources, func(s *Source) bool { return s.isTable }): // old versions may meet live rows
 		return query.RunOnce() + "; a continuous query needs " + query.Spell(advice.IdleOptions()...) + " on both sides"
+	case p.HasOnlyInnerJoins() && !p.PairsOnArrival && (query.IsSQL || !p.HasStages()):
+		return fmt.Sprintf("to write each pair at once, give the query %s with %s; or %s",
+			query.Spell(advice.Set("emit", "changes")), query.Rebuild(), query.RunOnce())
 	}
 	return "the records are not live: " + query.RunOnce() + "; if newer ones keep coming, " +
 		setIdleTimeout(query, sources)
+}
+
+func (n Names) writerOf(ctx context.Context, s *Source) string {
+	if n.Writers == nil {
+		return ""
+	}
+	return n.Writers.WriterOf(ctx, s.Topic)
+}
+
+// readDirectly is the remedy for the topic of another query. "max_delay" would make rows late whenever that is behind.
+func readDirectly(query advice.Subject, topic, writer string) string {
+	source := fmt.Sprintf(`{"query": %q}`, writer)
+	if query.IsSQL {
+		source = fmt.Sprintf("the view %q", writer)
+	}
+	return fmt.Sprintf("to follow the watermark of the query that writes topic %q, read %s instead, with %s", topic, source,
+		query.Rebuild())
 }
 
 func topicsOf(sources []*Source) (topics []string) {
@@ -123,7 +146,7 @@ func (n Names) delayWarnings(ctx context.Context, p *Plan) (warnings spec.Warnin
 	query := p.Subject()
 	for _, from := range p.awaitedTopics() {
 		s := &p.Sources[from.index]
-		if s.MaxDelay == 0 {
+		if s.MaxDelay == 0 || !from.awaited {
 			continue
 		}
 		delays := n.delays(ctx, p, from)
@@ -133,6 +156,9 @@ func (n Names) delayWarnings(ctx context.Context, p *Plan) (warnings spec.Warnin
 		text := fmt.Sprintf("most sampled records of topic %q were stored later after their events than the %s of %s "+
 			"allows, so their rows can be late; %s", s.Topic, query.OptionName("max_delay"), spec.FormatDuration(s.MaxDelay),
 			query.RunOnce())
+		if delays[len(delays)-1] <= longDelayMs {
+			text += ", and " + query.Spell(advice.Set("max_delay", spec.FormatDuration(longDelayMs))) + " would cover them"
+		}
 		if !slices.Contains(warnings, text) {
 			warnings = append(warnings, text)
 		}

@@ -16,11 +16,15 @@ import (
 type WriterCheck interface {
 	// Passes reports whether a reader need not wait for an empty partition, because it follows the query that writes it.
 	Passes(ctx context.Context, topic string, partition int32) bool
+	// WriterOf returns the name of the query whose results are all that a topic has; "" if there is none.
+	WriterOf(ctx context.Context, topic string) string
 }
 
 // waits reports whether rows wait in a step until the watermark has passed them.
-func (s *stage) waits() bool {
-	return s.Window != nil && !s.Window.Endless() || s.join != nil && !s.rows.OverTables() || s.storesRows ||
+func (s *stage) waits() bool { return s.join != nil && !s.rows.OverTables() || s.waitsBesideJoins() }
+
+func (s *stage) waitsBesideJoins() bool {
+	return s.Window != nil && !s.Window.Endless() || s.storesRows ||
 		slices.ContainsFunc(s.sources, func(from *source) bool { return from.read.Merges() })
 }
 
@@ -78,17 +82,9 @@ func (n Names) watermarkWarnings(
 		if s.isStage || !in.sources[i].awaited || s.FollowsLogTime() {
 			continue
 		}
-		// An empty partition holds back every window, unless the query passes it.
-		var empty []string
-		for p := int32(0); p < s.topic.Partitions && !s.UntilEnd && s.IdleTimeout == 0; p++ {
-			if part, err := n.Topics.Partition(s.Topic, p); err == nil && int64(part.End()-part.First) == part.Hidden &&
-				(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p)) {
-				empty = append(empty, fmt.Sprint(p))
-			}
-		}
-		if empty != nil {
+		if empty := n.emptyPartitions(ctx, s); empty != nil {
 			warnings = append(warnings, in.emptyWarning(s.Topic, empty)+"; "+remedy())
-		} else if in.sources[i].versioned && s.Writer == nil && !s.UntilEnd && s.IdleTimeout == 0 {
+		} else if in.sources[i].versioned && s.NeedsEachPartition() {
 			warnings = append(warnings, fmt.Sprintf("a left row waits until topic %q has a later record; %s", s.Topic, remedy()))
 		}
 		if s.MaxAhead > s.WatermarkDelay() && s.EventTime >= 0 {
@@ -100,6 +96,41 @@ func (n Names) watermarkWarnings(
 		}
 	}
 	return warnings
+}
+
+// NeedsEachPartition reports whether the watermark of a topic moves only when all of its partitions get records.
+func (s *Source) NeedsEachPartition() bool {
+	return s.Writer == nil && !s.UntilEnd && s.IdleTimeout == 0 && !s.FollowsLogTime()
+}
+
+// emptyPartitions returns the numbers of the partitions that hold back the watermark because they have no records.
+func (n Names) emptyPartitions(ctx context.Context, s *Source) (empty []string) {
+	for p := int32(0); p < s.topic.Partitions && s.NeedsEachPartition(); p++ {
+		if part, err := n.Topics.Partition(s.Topic, p); err == nil && int64(part.End()-part.First) == part.Hidden &&
+			(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p)) {
+			empty = append(empty, fmt.Sprint(p))
+		}
+	}
+	return empty
+}
+
+// WriterWarnings warns the reader of a query about the empty partitions that hold back the watermark of that query.
+func (n Names) WriterWarnings(ctx context.Context, writer *Plan) (warnings spec.Warnings) {
+	for i := range writer.Sources {
+		if s := &writer.Sources[i]; n.emptyPartitions(ctx, s) != nil {
+			warnings = append(warnings, fmt.Sprintf("rows wait until each partition of topic %q has a record, because they "+
+				"come from query %q; in that query, %s", s.Topic, writer.Name, n.WaitRemedy(ctx, writer)))
+		}
+	}
+	return warnings
+}
+
+// HasOnlyInnerJoins reports whether all steps that could wait for the watermark are inner joins of streams.
+func (p *Plan) HasOnlyInnerJoins() bool {
+	isOther := func(j *joinStep) bool { return j.Type != relation.Inner || j.Table || j.Once }
+	return !slices.ContainsFunc(p.stages, func(s *stage) bool {
+		return s.waitsBesideJoins() || s.rows.IsTable() || s.ranked != nil || slices.ContainsFunc(s.joins(), isOther)
+	}) && slices.ContainsFunc(p.stages, (*stage).waits)
 }
 
 // emptyWarning describes the effect that some empty partitions of a topic have on a stage.

@@ -138,6 +138,14 @@ func (x *Index) computedRows(ctx context.Context, s catalogue.Sink) (log.Offset,
 	return last.Base + own.Next, err
 }
 
+// WriterOf implements plan.WriterCheck.
+func (x *Index) WriterOf(ctx context.Context, topic string) string {
+	if s, ok, _ := x.sole(ctx, topic); ok && s.To.Log == output.Results {
+		return s.Version.Name
+	}
+	return ""
+}
+
 // Passes implements plan.WriterCheck.
 func (x *Index) Passes(ctx context.Context, topic string, p int32) bool {
 	for range maxChain {
@@ -147,7 +155,7 @@ func (x *Index) Passes(ctx context.Context, topic string, p int32) bool {
 		}
 		source := &s.Version.Parsed.Sources[0]
 		at, err := x.topics.Partition(source.Topic, p)
-		if err != nil || at.End() > 0 || source.UntilEnd || source.IdleTimeout > 0 {
+		if err != nil || at.End() > 0 || source.UntilEnd || source.IdleTimeout > 0 || source.MaxDelay > 0 {
 			return true
 		}
 		topic = source.Topic
