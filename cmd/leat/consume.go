@@ -60,6 +60,7 @@ With --group, reading begins after the group's committed offset, and the printed
 committed. Add --share to divide the partitions among several consumers of the group.
 
 --decode prints each value as a JSON row, or says why it cannot be decoded.
+With -o json, a key that has a registered schema is also shown as "decoded_key".
 A record that begins with a schema's id is decoded with that schema. Other records get the schema
 from --schema or --subject, or else the newest one of the subject TOPIC-value. Without any schema,
 they are read as JSON.
@@ -451,9 +452,6 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 		}
 		return nil
 	}
-	if framed, ok := p.rows.(*rows.FramedReader); ok {
-		r.Key = framed.Key(r.Key)
-	}
 	if p.format == output.FormatTable {
 		if reason != "" {
 			return p.line(r, "("+reason+")")
@@ -464,6 +462,7 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 		Offset    int64           `json:"offset"`
 		Partition int             `json:"partition"`
 		Key       *string         `json:"key,omitempty"`
+		KeyRow    json.RawMessage `json:"decoded_key,omitempty"`
 		Row       json.RawMessage `json:"row,omitempty"`
 		Error     string          `json:"error,omitempty"`
 		ValueB64  []byte          `json:"value_b64,omitempty"`
@@ -472,6 +471,9 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 	}{Headers: r.Headers, Offset: r.Offset, Partition: r.Partition, Row: row, Error: reason}
 	if r.Key != nil {
 		shown.Key = new(string(r.Key))
+		if framed, ok := p.rows.(*rows.FramedReader); ok {
+			shown.KeyRow = framed.Key(r.Key)
+		}
 	}
 	if reason != "" {
 		shown.ValueB64 = r.Value

@@ -46,15 +46,15 @@ func (f *FramedReader) Row(record []byte) (row []byte, reason string) {
 	return row, reason
 }
 
-// Key returns a key as JSON if a registered schema decodes it, and otherwise as it is.
+// Key returns a key as JSON if it has a registered schema, and otherwise nil.
 func (f *FramedReader) Key(key []byte) []byte {
 	if f.rows.Prepare(f.ctx, [][]byte{key}, nil) != nil {
-		return key
+		return nil
 	}
 	if text, ok := f.rows.Key(key); ok {
 		return text
 	}
-	return key
+	return nil
 }
 
 // RowType implements Reader.
