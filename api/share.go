@@ -125,7 +125,7 @@ func (h *shareHandler) consume(req *transport.Request) error {
 	buffer := h.buffers.Get()
 	defer h.buffers.Put(buffer)
 	out := append(req.Out(), `{"messages":[`...)
-	if out, err = h.read(req.Deadline(), p, out, buffer); err == nil && p.count == 0 && wait > 0 {
+	if out, err = h.read(req.Deadline(), req, p, out, buffer); err == nil && p.count == 0 && wait > 0 {
 		empty := len(out)
 		p.member.Waiting = true
 		if out, err = h.await(req, p, out, buffer, wait); errors.Is(err, groups.ErrOvertaken) {
@@ -148,7 +148,9 @@ func (h *shareHandler) consume(req *transport.Request) error {
 }
 
 // read joins the group, or renews the membership, and appends messages of the partitions assigned to the member.
-func (h *shareHandler) read(ctx context.Context, p *poll, out []byte, buffer *[]byte) ([]byte, error) {
+func (h *shareHandler) read(
+	ctx context.Context, req *transport.Request, p *poll, out []byte, buffer *[]byte,
+) ([]byte, error) {
 	p.joined = time.Now()
 	for empty := len(out); ; out = out[:empty] {
 		var err error
@@ -161,6 +163,10 @@ func (h *shareHandler) read(ctx context.Context, p *poll, out []byte, buffer *[]
 		}
 		if current, err := h.groups.Give(ctx, &p.member, &p.assignment, given); current || err != nil {
 			return out, err
+		}
+		if req.HungUp() { // the member may have left, and must not join again
+			p.count, p.skipped, p.truncated = 0, 0, false
+			return out[:empty], nil
 		}
 	}
 }
@@ -234,7 +240,7 @@ func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, buffer
 		if req.HungUp() {
 			return out, nil
 		}
-		if out, err = h.read(ctx, p, out, buffer); err != nil {
+		if out, err = h.read(ctx, req, p, out, buffer); err != nil {
 			return out, err
 		}
 	}

@@ -133,7 +133,7 @@ func (g *Groups) tryJoin(ctx context.Context, m *Member) (Assignment, error) {
 		}
 	}
 	if err == nil && (!known || m.Instance != "" && m.Instance != p.Instance) {
-		err = g.enter(ctx, home, m, nil)
+		err = g.enter(ctx, home, m, nil, true)
 	}
 	if err == nil && !known {
 		err = g.withdraw(ctx, home, m)

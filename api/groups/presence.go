@@ -41,13 +41,20 @@ func (m *Member) isAnother(p *presence) bool {
 // ErrOvertaken is the error for a call that waited for records while another call of the same member received some.
 var ErrOvertaken = errors.New("another call of the member has received records")
 
+// errLeft is the error for renewing a membership that has ended.
+var errLeft = errors.New("the member has left the group")
+
 // enter makes a consumer a member, or renews its membership, with the records that it is given. A new instance replaces
-// the one before, which gets the error Conflict "member_replaced" from then on.
-func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[int32]log.Offset) error {
+// the one before, which gets the error Conflict "member_replaced" from then on. Unless joins is set, the error for a
+// consumer that is not a member is errLeft.
+func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[int32]log.Offset, joins bool) error {
 	key := m.presence()
 	for confirmed := false; ; {
 		d, p, known, err := g.present(home, key)
 		if err == nil && !known {
+			if !joins {
+				return errLeft
+			}
 			err = g.admit(home, m)
 		}
 		if err != nil {
@@ -90,10 +97,10 @@ func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[in
 
 // Give records which records a member gets, by partition the offset after the last one, and renews its membership. It
 // returns false if the partitions have been assigned anew since the member joined, so that another one may get the
-// records, or if the group moves to another shard. The member has to join again then. The error is ErrOvertaken if the
-// call must not return the records.
+// records, if it is no longer a member, or if the group moves to another shard. It has to join again then. The error is
+// ErrOvertaken if the call must not return the records.
 func (g *Groups) Give(ctx context.Context, m *Member, a *Assignment, given map[int32]log.Offset) (bool, error) {
-	if err := g.enter(ctx, a.home, m, given); bus.IsMoving(err) && ctx.Err() == nil {
+	if err := g.enter(ctx, a.home, m, given, false); errors.Is(err, errLeft) || bus.IsMoving(err) && ctx.Err() == nil {
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -19,6 +19,9 @@ func TestTwoCallsOfOneMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := New(node, func(uint64) error { return nil })
+	if err := g.enter(t.Context(), 3, &Member{Topic: topic, Group: "g", Name: "a", Timeout: time.Hour}, nil, true); err != nil {
+		t.Fatal(err)
+	}
 	records := map[int32]log.Offset{0: 1}
 	for i, call := range []struct {
 		waiting bool
@@ -32,5 +35,17 @@ func TestTwoCallsOfOneMember(t *testing.T) {
 		if _, err := g.Give(t.Context(), &m, &Assignment{home: 3}, call.given); !errors.Is(err, call.want) {
 			t.Errorf("call %d: %v", i, err)
 		}
+	}
+}
+
+func TestGiveAdmitsNoMember(t *testing.T) {
+	t.Parallel()
+	g := New(&fakeLetters{Bus: fakebus.New()}, func(uint64) error { return nil })
+	m := Member{Group: "g", Name: "left", Timeout: time.Hour}
+	if current, err := g.Give(t.Context(), &m, &Assignment{home: 3}, nil); current || err != nil {
+		t.Errorf("got %t, %v", current, err)
+	}
+	if _, _, known, err := g.present(3, m.presence()); known || err != nil {
+		t.Errorf("is a member: %t, %v", known, err)
 	}
 }
