@@ -55,7 +55,7 @@ func (h *produceHandler) readFile(req *transport.Request, p *produceOptions, f *
 		return fault.New(fault.Unprocessable, "unsupported", "Queries read topic %q as %s, so an Avro file needs %s",
 			p.topic.Name, format, howto.Subject.For(subject))
 	}
-	p.warnings = append(p.warnings, fmt.Sprintf("the records of the Avro file are stored as JSON, with times in "+
+	p.adviseResend(fmt.Sprintf("the records of the Avro file are stored as JSON, with times in "+
 		"milliseconds; to store Avro instead, register the file's schema with %s, and send the file with %s",
 		howto.RegisterSchema.For(subject), howto.Subject.For(subject)))
 	return nil
@@ -64,7 +64,14 @@ func (h *produceHandler) readFile(req *transport.Request, p *produceOptions, f *
 // warnOfFile adds a warning if a body looks like a file of rows, but is not read as one. how says how it is stored.
 func (p *produceOptions) warnOfFile(body []byte, how string) {
 	if kind, extension := recordfile.Sniff(body); kind != "" {
-		p.warnings = append(p.warnings, fmt.Sprintf("the body looks like %s, but all of it is stored %s; to store its rows, "+
+		p.adviseResend(fmt.Sprintf("the body looks like %s, but all of it is stored %s; to store its rows, "+
 			"use %s, where FILE is a name like rows%s", kind, how, howto.ProduceFile.For(p.topic.Name), extension))
 	}
+}
+
+// adviseResend adds a warning that says how to send the records differently. Their first copy would be a duplicate, or
+// unreadable with the topic's schema.
+func (p *produceOptions) adviseResend(warning string) {
+	p.warnings = append(p.warnings, fmt.Sprintf("%s; the first copy stays and can make queries fail, so use a new topic, "+
+		"or first delete this one and all its records with %s", warning, howto.DeleteTopic.For(p.topic.Name)))
 }

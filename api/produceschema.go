@@ -105,7 +105,7 @@ func (h *produceHandler) warnOfJSON(p *produceOptions, blocks ...*log.Block) {
 		return
 	}
 	if format := h.binary.FormatOf(p.topic.Name); format != "" && slices.ContainsFunc(blocks, hasJSON) {
-		p.warnings = append(p.warnings, fmt.Sprintf("the records are stored as JSON, but queries read topic %q as %s: "+
+		p.adviseResend(fmt.Sprintf("the records are stored as JSON, but queries read topic %q as %s: "+
 			"to encode them, send them with %s", p.topic.Name, format, howto.Subject.For(p.topic.Name+"-value")))
 	}
 }

@@ -268,3 +268,15 @@ func TestEveryParameterFitsARequest(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceToResendNamesTheFirstCopy(t *testing.T) {
+	t.Parallel()
+	const advice = "use a new topic, or first delete this one and all its records with `DELETE /broker/topics/t`"
+	s := withTopic(t, nil)
+	form := formOf("f.avro", avroFile(t, orderAvro, orderInAvro))
+	s.wantPosted(200, advice, produceOne, form, formHeader)
+	s.wantPosted(200, advice, produceLines, form, formHeader)
+	s.wantPosted(200, advice, produceLines, "id,item\n7,a\n")
+	s.registerFile("t-value", "a.avsc", orderAvro)
+	s.wantPosted(200, advice, produceOne, orderRow)
+}
