@@ -53,7 +53,7 @@ func (h *produceHandler) encoding(req *transport.Request) (*records.Encoding, er
 	case hasMessage && codec.Name() != codecs.FormatProtobuf:
 		return nil, httperror.InvalidParameter("message", "needs a Protobuf schema, and %q is %s", subject, codec.Name())
 	}
-	return &records.Encoding{Subject: text, Codec: codec, Admit: h.admitEncoded(req)}, nil
+	return &records.Encoding{Subject: text, Codec: codec.Strict(), Admit: h.admitEncoded(req)}, nil
 }
 
 // admitEncoded returns a function for records.Encoding.Admit.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/codecs/avrocodec/container"
+	"leat/codecs/formats"
 	"leat/codecs/parquetfile"
 	"leat/codecs/registry"
 	"leat/log"
@@ -279,4 +281,51 @@ func TestAdviceToResendNamesTheFirstCopy(t *testing.T) {
 	s.wantPosted(200, advice, produceLines, "id,item\n7,a\n")
 	s.registerFile("t-value", "a.avsc", orderAvro)
 	s.wantPosted(200, advice, produceOne, orderRow)
+}
+
+func TestLogicalTypesWithSubject(t *testing.T) {
+	t.Parallel()
+	const id, refused = "123e4567-e89b-12d3-a456-426614174000", ""
+	long := func(n int64) string { return string(binary.AppendVarint(nil, n)) }
+	s := withTopic(t, nil)
+	stored := 0
+	for i, c := range []struct{ kind, logical, value, want string }{
+		{"long", "timestamp-micros", `"2024-01-02T03:04:05.123456Z"`, long(1704164645123456)},
+		{"long", "timestamp-micros", `"1969-12-31T23:59:59.9999Z"`, long(-100)},
+		{"long", "timestamp-nanos", `"1970-01-01T01:00:00,1234567891+01:00"`, long(123456789)},
+		{"long", "local-timestamp-micros", `"1970-01-01 00:00:01.000002"`, long(1000002)},
+		{"long", "timestamp-millis", `"1970-01-01T00:00:00.1239Z"`, long(123)},
+		{"long", "time-micros", `"00:00:01.000002"`, long(1000002)},
+		{"long", "timestamp-micros", "5", long(5000)},
+		{"string", "uuid", `"` + id + `"`, long(36) + id},
+		{"long", "timestamp-micros", "1704164645123456", refused},
+		{"long", "timestamp-nanos", `"2262-04-11T23:47:16.8549Z"`, refused},
+		{"int", "time-millis", "99999999", refused},
+		{"long", "time-micros", "-1", refused},
+		{"string", "uuid", `"x"`, refused},
+	} {
+		schema := fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"v","type":["null",{"type":%q,"logicalType":%q}]}]}`,
+			i, c.kind, c.logical)
+		subject, row := fmt.Sprint("s", i), `{"v":`+c.value+"}"
+		s.registerFile(subject, "a.avsc", schema)
+		if c.want != refused {
+			s.want(200, "", "POST", produceLines+"&subject="+subject, row)
+			s.wantStored(stored, fmt.Sprintf("\x00\x00\x00\x00%c\x02%s", i+1, c.want))
+			stored++
+			continue
+		}
+		s.wantPosted(422, `"field":"v","line":2`, produceLines+"&subject="+subject, "{}\n"+row)
+		lenient, err := formats.AvroCodec(schema)
+		if err == nil {
+			_, err = lenient.AppendRecord(nil, []byte(row))
+		}
+		if err != nil {
+			t.Errorf("the codec of the command line refuses %s: %v", row, err)
+		}
+	}
+	s = withTopic(t, nil)
+	s.registerFile("p", "a.proto",
+		`syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M { google.protobuf.Timestamp v = 1; }`)
+	s.want(200, "", "POST", produceOne+"&subject=p", `{"v":"1970-01-01T00:00:01.000000007Z"}`)
+	s.wantStored(0, firstFrame+"\x00\n\x04\x08\x01\x10\x07")
 }

@@ -27,6 +27,7 @@ type Encoder struct {
 	root   *node
 	fields map[*node]map[string]int // index of each field by name, for each record
 	rounds bool                     // see Round
+	strict bool                     // see Strict
 	lossy  bool                     // see HasRoundedIntegers
 }
 
@@ -41,6 +42,10 @@ func (e *Encoder) Round() *Encoder {
 	e.rounds = true
 	return e
 }
+
+// Strict makes the encoder refuse times and UUIDs that other Avro readers reject, and keep as many digits of a time in
+// text as its type has.
+func (e *Encoder) Strict() { e.strict = true }
 
 // HasRoundedIntegers reports whether a long integer has been encoded as a float or a double.
 func (e *Encoder) HasRoundedIntegers() bool { return e.lossy }
@@ -101,14 +106,12 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 			return appendBool(dst, v.Value.Bool()), nil
 		}
 	case intType, long:
-		return appendInteger(dst, n, v)
+		return e.integer(dst, n, v)
 	case float, double:
 		e.lossy = e.lossy || IsLongInteger(v.Value)
 		return appendNumber(dst, n, v)
 	case stringType:
-		if v.Value.Kind == codecs.String {
-			return append(binary.AppendVarint(dst, int64(len(v.Value.Str))), v.Value.Str...), nil
-		}
+		return e.text(dst, n, v)
 	case bytesType, fixed:
 		return e.binary(dst, n, v)
 	case enum:
@@ -131,7 +134,19 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 	return nil, misplaced(n, v)
 }
 
-func appendInteger(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
+func (e *Encoder) text(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
+	if v.Value.Kind != codecs.String {
+		return nil, misplaced(n, v)
+	}
+	if e.strict && n.logical == uuid {
+		if _, ok := parseUUID(v.Value.Str); !ok {
+			return nil, wrong("%q is not a UUID", v.Value.Str)
+		}
+	}
+	return append(binary.AppendVarint(dst, int64(len(v.Value.Str))), v.Value.Str...), nil
+}
+
+func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
 	i, ok := datum.Integer(v.Value)
 	if !ok && n.logical.isTimeOfDay() && v.Value.Kind == codecs.String {
 		if i, ok = codecs.ParseTimeOfDay(v.Value.Str); !ok {
@@ -159,6 +174,14 @@ func appendInteger(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberEr
 		return nil, misplaced(n, v)
 	}
 	out, ok := n.logical.fromMilliseconds(i)
+	if e.strict {
+		if err := n.checkTime(i); err != nil {
+			return nil, err
+		}
+		rest := n.logical.subMillisecond(v.Value)
+		ok = ok && out <= math.MaxInt64-rest
+		out += rest
+	}
 	if !ok || n.kind == intType && out != int64(int32(out)) {
 		return nil, wrong("%d is out of the range of %s", i, n.describe())
 	}
@@ -166,6 +189,29 @@ func appendInteger(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberEr
 }
 
 const dayMs = 86_400_000
+
+// checkTime returns an error if n is a time and ms is not in the range that Avro libraries commonly read.
+func (n *node) checkTime(ms int64) *codecs.MemberError {
+	const year1, year10000 = -62135596800_000, 253402300800_000
+	switch {
+	case n.logical.isTimeOfDay() && (ms < 0 || ms >= dayMs):
+		return wrong(`%d is not a time of day: a number is milliseconds since midnight, whatever the unit of the type; `+
+			`for more digits, use text like "14:07:00.123456"`, ms)
+	case n.logical.isInstant() && (ms < year1 || ms >= year10000):
+		return wrong(`%d is not in the years 1 to 9999: a number is milliseconds since 1970, whatever the unit of the `+
+			`type; for more digits, use text like "2024-03-05T14:07:00.123456Z"`, ms)
+	}
+	return nil
+}
+
+// subMillisecond returns the part of a time in text that is below a millisecond, in the unit of l.
+func (l logical) subMillisecond(v codecs.Value) int64 {
+	perMs, _ := l.fromMilliseconds(1)
+	if perMs <= 1 || v.Kind != codecs.String {
+		return 0
+	}
+	return datum.SubMillisecond(v.Str) * perMs / 1e6
+}
 
 // instants returns the parser for text values of n. Dates and local times have no time zone.
 func (n *node) instants() (r codecs.Instants) {

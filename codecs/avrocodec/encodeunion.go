@@ -77,7 +77,7 @@ func (e *Encoder) fit(b *node, v datum.Datum, members []datum.Member) fitness {
 	case boolean:
 		return exactIf(v.Value.Kind == codecs.Bool)
 	case intType, long:
-		if _, err := appendInteger(nil, b, v); err == nil {
+		if _, err := e.integer(nil, b, v); err == nil {
 			return max(convertible, exactIf(v.Value.Kind == codecs.Int))
 		}
 	case float:

@@ -88,6 +88,15 @@ func (s *schema) writer() (w rowWriter) {
 	return w
 }
 
+// Strict makes AppendRecord refuse invalid times and UUIDs, and keep the digits of times in text beyond milliseconds.
+// It returns c.
+func (c *Codec) Strict() *Codec {
+	if e, ok := c.writer.encoder.(interface{ Strict() }); ok {
+		e.Strict()
+	}
+	return c
+}
+
 // Name returns the name of the format, such as codecs.FormatAvro.
 func (c *Codec) Name() string { return c.schema.format() }
 

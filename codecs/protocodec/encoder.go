@@ -25,18 +25,22 @@ import (
 // Fields are written in the order of their numbers, and the entries of maps in the order of the row. Safe for
 // concurrent use.
 type Encoder struct {
-	root *message
+	root   *message
+	strict bool // see Strict
 }
 
 // NewEncoder returns an encoder for messages of the type m.
 func NewEncoder(m *Message) *Encoder { return &Encoder{root: m.root} }
+
+// Strict makes the encoder keep the nanoseconds of a Timestamp in text. It must be called before e is used.
+func (e *Encoder) Strict() { e.strict = true }
 
 // AppendJSON appends a row, given as JSON text. On an error, which is a *codecs.MemberError, it returns dst unchanged.
 func (e *Encoder) AppendJSON(dst, text []byte) ([]byte, error) {
 	v, err := datum.Parse(text)
 	if err == nil {
 		var out []byte
-		w := writer{depth: 1}
+		w := writer{depth: 1, strict: e.strict}
 		if out, err = w.appendMessage(dst, e.root, v); err == nil {
 			return out, nil
 		}
@@ -46,7 +50,8 @@ func (e *Encoder) AppendJSON(dst, text []byte) ([]byte, error) {
 
 // writer encodes one row.
 type writer struct {
-	depth int // current nesting depth of messages
+	depth  int  // current nesting depth of messages
+	strict bool // see Encoder.Strict
 }
 
 // enter adds levels to the nesting depth. It returns an error if the depth is then greater than maxDepth.
@@ -69,7 +74,7 @@ func misplaced(v datum.Datum, schema string) *codecs.MemberError {
 func (w *writer) appendMessage(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberError) {
 	switch t.special {
 	case timestamp, duration:
-		return appendTime(dst, t, v)
+		return w.appendTime(dst, t, v)
 	case wrapper:
 		f := &t.fields[0]
 		if v.Value.IsNull() {

@@ -191,7 +191,7 @@ const (
 
 // appendTime appends the fields of a Timestamp or Duration. v is a number of milliseconds, or a string: a time in RFC
 // 3339 or a duration like "1.5s".
-func appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberError) {
+func (w *writer) appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberError) {
 	var seconds, nanos int64
 	switch {
 	case v.Value.Kind != codecs.String:
@@ -209,6 +209,9 @@ func appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberEr
 			return nil, wrong(`%v; it is a time like "2024-03-05T14:07:00Z", as text or in milliseconds since 1970`, err)
 		}
 		seconds, nanos = ms/1000, ms%1000*1_000_000
+		if w.strict {
+			nanos += datum.SubMillisecond(v.Value.Str)
+		}
 	default:
 		var ok bool
 		if seconds, nanos, ok = parseDuration(v.Value.Str); !ok {

@@ -1,0 +1,28 @@
+package datum
+
+import (
+	"strings"
+
+	"leat/codecs"
+)
+
+// SubMillisecond returns the nanoseconds, 0 to 999,999, that are dropped when a time or a time of day is parsed to
+// milliseconds. It returns 0 for other texts.
+func SubMillisecond(text string) (nanos int64) {
+	if _, ok := codecs.ParseTimeOfDay(text); !ok {
+		text, _ = codecs.PlainTime(text)
+	}
+	point := strings.IndexAny(text, ".,")
+	if point < 0 {
+		return 0
+	}
+	unit := int64(1e9)
+	for _, c := range text[point+1:] {
+		if c < '0' || c > '9' {
+			break
+		}
+		unit /= 10
+		nanos += int64(c-'0') * unit
+	}
+	return nanos % 1e6
+}
