@@ -188,7 +188,7 @@ func (f *tail) run() {
 	} else {
 		meta = appendField(meta, "partition", int64(f.cursors[0].partition))
 	}
-	f.Event("meta", append(f.appendPosition(append(meta, ',')), '}'))
+	f.Event("meta", append(f.appendPastEnd(f.appendPosition(append(meta, ','))), '}'))
 	for open := f.Flush(); open; {
 		found, more, err := f.round()
 		switch {
@@ -267,7 +267,7 @@ func (f *tail) idle() bool {
 		f.cursors[i].arrived = nil // a read also notices that the topic is gone
 	}
 	beat := appendHolds(f.appendPosition([]byte{'{'}), f.node.BlockingTransactions(f.grants, f.topic.Name, partitions...))
-	f.Event("heartbeat", append(beat, '}'))
+	f.Event("heartbeat", append(f.appendPastEnd(beat), '}'))
 	return f.Flush()
 }
 
@@ -277,6 +277,20 @@ func (f *tail) appendPosition(dst []byte) []byte {
 		return f.appendOffsets(append(dst, `"next_offset":`...))
 	}
 	return append(f.appendOffsets(append(dst, `"next_offsets":[`...)), ']')
+}
+
+// appendPastEnd appends how many future records the stream will skip, if cursors are beyond the ends of partitions.
+func (f *tail) appendPastEnd(dst []byte) []byte {
+	var past int64
+	for _, c := range f.cursors {
+		if p, err := f.node.Partition(f.topic.Name, c.partition); err == nil { // fill reports the error
+			past += max(0, min(int64(c.next-p.End()), math.MaxInt64-past))
+		}
+	}
+	if past == 0 {
+		return dst
+	}
+	return appendField(dst, "past_end", past)
 }
 
 func (f *tail) appendOffsets(dst []byte) []byte {

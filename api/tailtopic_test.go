@@ -90,3 +90,17 @@ func TestTailTopicResumes(t *testing.T) {
 		_ = response.Body.Close()
 	}
 }
+
+func TestTailPastTheEnd(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, func(c *Config) { c.Limits.Heartbeat = 10 * time.Millisecond })
+	s.want(200, "", "POST", "/broker/topics/t/produce?partition=0", "a")
+	for path, want := range map[string]string{"t?offsets=99,2": `"past_end":100}}`, "t/0?offset=99": `"past_end":98}}`} {
+		_, lines := s.open("/broker/stream/" + path)
+		for _, event := range []string{"meta", "heartbeat"} {
+			if got := line(t, lines); !strings.Contains(got, event) || !strings.HasSuffix(got, want) {
+				t.Errorf("%s: the %s is %s", path, event, got)
+			}
+		}
+	}
+}
