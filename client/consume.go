@@ -30,7 +30,8 @@ type Fetch struct {
 	Wait      time.Duration // how long to wait for a record if there is none
 	Times     bool          // return the append time of every record, not only of those with headers
 	// Decode makes the node decode Avro and Protobuf, so that Record.Value is JSON unless Record.Reason is set. A key
-	// with a registered schema becomes JSON too. Nodes before release 0.7 refuse the request.
+	// with a registered schema becomes JSON too. The value of a tombstone is empty. Nodes before release 0.7 refuse the
+	// request.
 	Decode bool
 }
 
@@ -101,6 +102,7 @@ type message struct {
 	DecodedValue json.RawMessage `json:"value"`
 	Reason       string          `json:"reason"`
 	Text         string          `json:"text"`
+	Deleted      bool            `json:"deleted"`
 }
 
 func records(messages []message) []Record {
@@ -118,7 +120,7 @@ func (m *message) record() Record {
 	}
 	r.Reason = m.Reason
 	switch {
-	case m.Value != nil:
+	case m.Value != nil, m.Deleted:
 	case m.Reason != "":
 		r.Value = []byte(m.Text)
 	default:
