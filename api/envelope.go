@@ -49,7 +49,7 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 	ctx := p.context(req)
 	places, err := h.appendParts(ctx, parts)
 	if err == nil {
-		h.warnOfJSON(&p, blocks...)
+		h.warnOfFormat(&p, blocks...)
 	}
 	done := produced{Appended: together(places), places: places, batch: true, count: count, parsed: parsed}
 	return h.answer(ctx, req, &p, &done, err)

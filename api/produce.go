@@ -294,7 +294,7 @@ func (h *produceHandler) append(req *transport.Request, p produceOptions, block 
 	var err error
 	done.Appended, err = h.writer(req, &p).Append(ctx, p.append(block))
 	if err == nil {
-		h.warnOfJSON(&p, block)
+		h.warnOfFormat(&p, block)
 	}
 	return h.answer(ctx, req, &p, &done, err)
 }

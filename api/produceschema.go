@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/api/httperror"
 	"leat/api/records"
@@ -98,13 +99,15 @@ func (h *produceHandler) produceRow(req *transport.Request, p produceOptions) er
 	return h.append(req, p, block, false)
 }
 
-// warnOfJSON adds a warning if a request has stored JSON in a topic whose queries expect Avro or Protobuf. It is called
+// warnOfFormat adds a warning if a request has stored another format in an Avro or Protobuf topic. It is called
 // after the append, by when this node has usually applied a schema that another one has just registered.
-func (h *produceHandler) warnOfJSON(p *produceOptions, blocks ...*log.Block) {
-	if p.common.Encoding != nil {
-		return
-	}
-	if format := h.binary.FormatOf(p.topic.Name); format != "" && slices.ContainsFunc(blocks, hasJSON) {
+func (h *produceHandler) warnOfFormat(p *produceOptions, blocks ...*log.Block) {
+	switch format, e := h.binary.FormatOf(p.topic.Name), p.common.Encoding; {
+	case format == "":
+	case e != nil && !strings.EqualFold(e.Codec.Name(), format):
+		p.adviseResend(fmt.Sprintf("queries read topic %q as %s, but the subject %q has another format: send the records "+
+			"with %s", p.topic.Name, format, e.Subject, howto.Subject.For(p.topic.Name+"-value")))
+	case e == nil && slices.ContainsFunc(blocks, hasJSON):
 		p.adviseResend(fmt.Sprintf("the records are stored as JSON, but queries read topic %q as %s: "+
 			"to encode them, send them with %s", p.topic.Name, format, howto.Subject.For(p.topic.Name+"-value")))
 	}

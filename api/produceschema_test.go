@@ -329,3 +329,16 @@ func TestLogicalTypesWithSubject(t *testing.T) {
 	s.want(200, "", "POST", produceOne+"&subject=p", `{"v":"1970-01-01T00:00:01.000000007Z"}`)
 	s.wantStored(0, firstFrame+"\x00\n\x04\x08\x01\x10\x07")
 }
+
+func TestWarningOfSubjectInAnotherFormat(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, nil)
+	s.registerFile("t-value", "a.avsc", orderAvro)
+	for _, c := range [][3]string{
+		{"a.avsc", orderAvro, `"synced":true}`}, {"a.proto", orderProto, "another format"}, {"a.json", "{}", "another format"},
+	} {
+		s.registerFile(c[0], c[0], c[1])
+		s.wantPosted(200, c[2], produceOne+"&subject="+c[0], orderRow)
+		s.wantPosted(200, c[2], produceLines+"&envelope=1&subject="+c[0], `{"value":`+orderRow+"}")
+	}
+}
