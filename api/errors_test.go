@@ -189,6 +189,9 @@ func TestNotLeaderRedirects(t *testing.T) {
 		if !strings.HasPrefix(got, "HTTP/1.1 307") || !strings.Contains(got, "\r\nLocation: http://10.0.0.2:1109"+want+"\r\n") {
 			t.Errorf("%s is sent on to %.300s", sent, got)
 		}
+		if !strings.Contains(got, "curl -L") {
+			t.Errorf("no advice in %s", got)
+		}
 	}
 }
 

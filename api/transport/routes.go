@@ -112,6 +112,11 @@ func (s *Server) fail(c *fasthttp.RequestCtx, err error) {
 	if httperror.Status(f) == http.StatusInternalServerError {
 		s.logger.Error("a call failed", "method", string(c.Method()), "path", httperror.Clip(string(c.Path())), "error", err)
 	}
+	if f.Kind == fault.NotLeader && f.Detail["leader"] != nil {
+		advised := *f
+		advised.Message += "; follow the redirect, as curl -L does (with a token, curl --location-trusted)"
+		f = &advised
+	}
 	s.writeRouteError(c, f)
 	switch f.Kind {
 	case fault.Unauthorized:
