@@ -59,6 +59,11 @@ func (r nodeRun) run(cmd *cobra.Command, s *session) error {
 	defer c.Close()
 	began := time.Now()
 	result, err := c.Queries().Run(cmd.Context(), wrapSQL(text), r.timeout)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == "unknown_topic" {
+		advised := *classify(err)
+		advised.text += "\nTo read a file instead of a topic on the node, add --input FILE."
+		return &advised
+	}
 	if err != nil {
 		return err
 	}
