@@ -34,7 +34,8 @@ type schemaFlags struct {
 func (f *schemaFlags) add(c *cobra.Command) {
 	c.Flags().StringVarP(&f.file, "file", "f", "", "file with the schema, - for the standard input")
 	once(c.Flags(), "file")
-	c.Flags().StringVar(&f.kind, "type", "", "avro, protobuf or json; by default protobuf for *.proto, json for *.json, else avro")
+	c.Flags().StringVar(&f.kind, "type", "",
+		"avro, protobuf or json; by default protobuf for *.proto, json for *.json unless it defines an Avro type, else avro")
 	c.Flags().StringArrayVar(&f.references, "reference", nil,
 		"NAME=SUBJECT:VERSION of a schema that this one uses; may be repeated")
 	c.Flags().StringArrayVar(&f.imports, "import", nil, "file with a schema that this one uses; may be repeated")
