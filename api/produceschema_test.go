@@ -143,6 +143,8 @@ func TestRefusedRowsStoreNothing(t *testing.T) {
 		{422, produceLines + "&subject=a", "id,item\n7,a\n8,b\nnine,c\n", `"field":"id","line":4`},
 		{422, produceLines + "&subject=a", parquetFile(t, bad), "Record 1 does not fit"},
 		{422, produceLines + "&subject=a&envelope=1", `{"value":` + orderRow + "}\n" + `{"partition":1,"value":` + bad + "}", `"field":"item","line":2`},
+		{422, produceLines + "&subject=p", "id\n7\n", "file=a.csv"},
+		{422, produceOne + "&subject=p", "id\n7\n", "file=a.csv"},
 		{400, produceLines + "&subject=a", "id,item7,a", "--data-binary"},
 		{400, produceOne + "&subject=a", "", "empty_body"},
 		{400, produceOne + "&subject=", orderRow, `"parameter":"subject"`},

@@ -212,10 +212,14 @@ func (c *Common) converter(in *recordfile.Reader) (func(read []byte) ([]byte, er
 		if err == nil && in.HasLines() {
 			err = e.check(read)
 		}
-		if err != nil {
-			return nil, e.misfit(unit, in.Line(), err)
+		if err == nil {
+			return value, nil
 		}
-		return value, nil
+		misfit := e.misfit(unit, in.Line(), err)
+		if in.HasLines() && in.Line() == 1 && e.takesObjects() && !bytes.ContainsAny(read, "{[") {
+			misfit.Message += "; if this is the header of a CSV file, add the parameter file=a.csv"
+		}
+		return nil, misfit
 	}, err
 }
 
