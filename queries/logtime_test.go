@@ -201,7 +201,45 @@ func TestLogTimeBesideIdleTimeout(t *testing.T) {
 			s.send("in", int64(1+i))
 			s.wantAt(int64(1+i)*3_600_000, i)
 		}
+		s.wantAdvice(`add "idle_advance": true`)
 	})
+}
+
+// TestLogTimeBesideOtherSources: the last rows come if each other source has ended or advances while it is idle, also
+// where these sources meet in a writer.
+func TestLogTimeBesideOtherSources(t *testing.T) {
+	t.Parallel()
+	const (
+		idle     = `,"idle_timeout":"1s","idle_advance":true`
+		appended = `{"topic":"in"` + idle + `}`
+		timed    = `{"topic":"other","event_time":"t"` + idle + `}`
+		bounded  = `{"topic":"other","until":"end"}`
+		count    = fromW + "," + countByMinute
+	)
+	join := func(left, right string) string {
+		return `"join":{"left":` + left + `,"right":` + right + `,"on":[["id","id"]],"window":{"within":"2s"}}`
+	}
+	for name, c := range map[string]struct{ writer, query string }{
+		"append time":   {"", join(`{"topic":"in"}`, timed)},
+		"max_delay":     {"", join(`{"topic":"in","event_time":"t","max_delay":"5s"}`, timed)},
+		"filter":        {`"source":` + appended, join(`{"query":"w"}`, timed)},
+		"union":         {`"source":[` + appended + `,` + timed + `]`, count},
+		"bounded union": {`"source":[{"topic":"in"},` + bounded + `]`, count},
+		"bounded join":  {join(`{"topic":"in"}`, bounded), count},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withQuietTopics(t, func(s quietTopics) {
+				s.send("in", 0)
+				s.send("other", 0)
+				if c.writer != "" {
+					s.create(named("w", c.writer))
+				}
+				s.create(named("q", c.query))
+				s.wantAt(0, 0)
+				s.wantAt(120_000, 1)
+			})
+		})
+	}
 }
 
 // TestAdviceForEmptyPartitions: the warning of a new query and the reason for its missing rows name the same setting,

@@ -32,6 +32,7 @@ type logTimeFollower struct {
 	asked   time.Time     // when that was
 	next    time.Time     // when to ask again; zero if no row waits for the log time
 	backoff time.Duration // the pause after the last question if it had no answer, otherwise 0
+	blocked bool          // another source holds back the first waiting row
 }
 
 // watermarkSource is a source whose watermark follows the log time.
@@ -69,7 +70,8 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 		return false, err
 	}
 	ceiling := f.ceiling(due)
-	if due == dataflow.MaxTime || due > ceiling {
+	f.blocked = due < dataflow.MaxTime && due > ceiling
+	if due == dataflow.MaxTime || f.blocked {
 		f.next = time.Time{}
 		return false, nil
 	}
@@ -102,7 +104,7 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 
 // ceiling returns the highest marker that the other sources allow, or MinTime if they keep the watermark below due
 // anyway. Their idle partitions take on the watermarks of all others. So with "idle_timeout", a marker beyond their own
-// event times would make their next rows late.
+// event times would make their next rows late. "idle_advance" accepts that while they are idle.
 func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	s := f.flow.sources
 	highest, mayIdle := dataflow.MinTime, false
@@ -114,7 +116,8 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 		if w < due && r.idleMs == 0 {
 			return dataflow.MinTime
 		}
-		highest, mayIdle = max(highest, w), mayIdle || r.idleMs > 0
+		advances := r.source.IdleAdvance && r.quietAt == r.next
+		highest, mayIdle = max(highest, w), mayIdle || r.idleMs > 0 && !advances
 	}
 	if mayIdle {
 		return highest
@@ -190,7 +193,8 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 
 // progress returns Checkpoint.LogTime for a job that has readers.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
-	if f.inputs == nil || slices.Contains(f.inputs, nil) {
+	needsRecords := func(r *partitionReader) bool { return f.inputs[r.input] == nil && !r.finished() }
+	if f.inputs == nil || f.flow.sources.finished() || slices.ContainsFunc(f.flow.sources.readers, needsRecords) {
 		return p, nil
 	}
 	due, err := f.flow.graph.NextWatermark()

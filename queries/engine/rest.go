@@ -29,6 +29,11 @@ func (j *Job) rest(ctx context.Context) error {
 		return err
 	}
 	markers, err := j.newMarkers(ctx)
+	if err == nil && markers == nil && j.logTime.blocked { // the other source may just have been found idle
+		if moved, err := j.followLogTime(ctx); moved || err != nil {
+			return err
+		}
+	}
 	switch {
 	case err != nil:
 		return err

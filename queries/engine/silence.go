@@ -26,7 +26,7 @@ func (s *silence) forget() { s.ms, s.next = 0, time.Time{} }
 // applies reports whether silence moves the watermark of the sources.
 func (s *silence) applies(d *idleDetector) bool {
 	return d.stateful && !slices.ContainsFunc(d.readers, func(r *partitionReader) bool {
-		return (!r.source.IdleAdvance || r.idleMs == 0) && !r.source.Apart
+		return !r.source.IdleAdvance && !r.source.Apart
 	})
 }
 

@@ -21,13 +21,9 @@ type sources struct {
 func newSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Checkpoint) *sources {
 	s := &sources{times: times, partitions: partitionsOf(saved)}
 	for i := range saved.Sources {
-		idleMs := p.Sources[i].IdleTimeout
-		if p.FollowsLogTime() { // the log knows what a timeout could only guess
-			idleMs = 0
-		}
 		for number, progress := range saved.Sources[i].Partitions {
 			s.add(&partitionReader{
-				topic: p.Sources[i].Topic, partition: int32(number), idleMs: idleMs,
+				topic: p.Sources[i].Topic, partition: int32(number), idleMs: p.Sources[i].IdleTimeout,
 				quietAt: neverQuiet, source: &p.Sources[i], input: i, headers: p.Sources[i].ReadsHeaders(),
 				keys: p.Sources[i].ReadsKeys(),
 			}, progress)

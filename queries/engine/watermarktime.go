@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"leat/dataflow"
 	"leat/queries/engine/checkpoint"
@@ -36,6 +37,9 @@ func (e *timeSourceEnv) watermarkOf(s *plan.Source) watermarkTime {
 func (w watermarkTime) completeUpTo(
 	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
 ) (completeness, error) {
+	if !slices.ContainsFunc(at, func(p checkpoint.Position) bool { return !p.Finished }) {
+		return completeness{dataflow.MaxTime, dataflow.MaxTime}, nil
+	}
 	c, err := w.of.completeUpTo(ctx, at, wanted.Plus(w.delayMs))
 	return c.minus(w.delayMs), err
 }

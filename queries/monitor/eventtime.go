@@ -53,6 +53,8 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		w = *slowest.Transaction
 	case source.FollowsLogTime():
 		w = logTimeWait(source)
+	case source.IdleTimeout > 0 && !source.IdleAdvance && slices.ContainsFunc(p.Plan.Sources, followsLogTime):
+		w = p.needsIdleAdvance(source.Topic)
 	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
 		!slowest.Idle && slowest.Lag == 0 && highest.Minus(span) > slowest.Watermark:
 		w = holdWait(p.Subject, activity.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
@@ -76,6 +78,19 @@ func logTimeWait(source *plan.Source) Wait {
 		advice += " at a distance of " + spec.FormatDuration(delay)
 	}
 	return Wait{noRowsWatermark, "rows wait for the clock to pass the end of their windows", advice}
+}
+
+func followsLogTime(s plan.Source) bool { return s.FollowsLogTime() }
+
+// needsIdleAdvance explains that an idle topic holds back another one that follows the log time.
+func (p *Progress) needsIdleAdvance(topic string) Wait {
+	option := idleOptions(true)
+	change := fmt.Sprintf(`add %s next to each "idle_timeout" with %s`, p.Spell(option...), p.Edit())
+	if p.IsSQL {
+		change = "run " + p.Alter(option, topic)
+	}
+	return Wait{noRowsWatermark, fmt.Sprintf("rows wait for a newer record in topic %q", topic),
+		"to let the clock move its event time on, " + change}
 }
 
 // needsRemedy reports whether Progress.Remedy is the advice for a partition that holds the watermark. A query that has
@@ -127,8 +142,11 @@ func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait 
 	idle := idleOptions(!slices.ContainsFunc(sources, func(s plan.Source) bool {
 		return s.IdleTimeout == 0 && s.Writer == nil
 	}))
+	needsRecords := func(s plan.Source) bool {
+		return !s.IdleAdvance && !s.Apart && s.Writer == nil && !s.FollowsLogTime()
+	}
 	switch {
-	case !slices.ContainsFunc(sources, func(s plan.Source) bool { return !s.IdleAdvance && !s.Apart && s.Writer == nil }):
+	case !slices.ContainsFunc(sources, needsRecords):
 		w.Advice = fmt.Sprintf("the rows come by themselves, because event time goes on with the clock after %s without "+
 			"a record", spec.FormatDuration(slowest.Source.IdleTimeout))
 	case historic && p.IsSQL:

@@ -291,7 +291,7 @@ func (p *Progress) late() Wait {
 	topics := streams(p.Plan)
 	if slices.ContainsFunc(p.Plan.Sources, hasMaxDelay) {
 		name := p.OptionName("max_delay")
-		return Wait{noRowsLate, message + ", because they were stored later after their events than " + name + " allows",
+		return Wait{noRowsLate, message + ", because they were stored more than " + name + " after their events",
 			showLate(p.Subject) + " shows them, and a longer " + name + " would wait for them; " + p.RunOnce()}
 	}
 	change := fmt.Sprintf(`set "max_out_of_orderness" in %s to at least that with %s`, p.Source(topics...), p.Rebuild())

@@ -64,7 +64,7 @@ func (p *Plan) whyStepsWait(s *stage, steps []step, seen map[*stage]bool) string
 			return ""
 		case *joinStep:
 			if !next.onArrival {
-				return "a later join does"
+				return "a later join waits for it"
 			}
 			return ""
 		case *groupedRows:

@@ -136,9 +136,9 @@ func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 	}
 	text := addToEach(query, sources, option)
 	if replaced != nil {
-		text += `, in place of "` + strings.Join(replaced, `" and "`) + `",`
+		text += `, in place of "` + strings.Join(replaced, `" and "`) + `"`
 	}
-	return text + " with " + query.Rebuild()
+	return text + ", in an existing query with " + query.Rebuild()
 }
 
 // delayWarnings warns about sources with "max_delay" whose present records have mostly longer delays.
@@ -153,8 +153,8 @@ func (n Names) delayWarnings(ctx context.Context, p *Plan) (warnings spec.Warnin
 		if delays == nil || delays[(len(delays)-1)/2] <= s.WatermarkDelay() {
 			continue
 		}
-		text := fmt.Sprintf("most sampled records of topic %q were stored later after their events than the %s of %s "+
-			"allows, so their rows can be late; %s", s.Topic, query.OptionName("max_delay"), spec.FormatDuration(s.MaxDelay),
+		text := fmt.Sprintf("most sampled records of topic %q were stored more than %s after their events, which "+
+			"exceeds %s, so their rows can be late; %s", s.Topic, spec.FormatDuration(s.MaxDelay), query.OptionName("max_delay"),
 			query.RunOnce())
 		if delays[len(delays)-1] <= longDelayMs {
 			text += ", and " + query.Spell(advice.Set("max_delay", spec.FormatDuration(longDelayMs))) + " would cover them"

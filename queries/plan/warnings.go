@@ -28,7 +28,7 @@ func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnin
 			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec))
 		}
 		if s.Final {
-			warnings = append(warnings, idleWarnings(p.query, query)...)
+			warnings = append(warnings, idleWarnings(p, query)...)
 		}
 		warnings = append(warnings, n.watermarkWarnings(ctx, s, query, remedy)...)
 	}
@@ -51,16 +51,17 @@ func sourceWarnings(q *Query) (warnings spec.Warnings) {
 	return warnings
 }
 
-// idleWarnings warns if only some topics of a query have "idle_advance".
-func idleWarnings(q *Query, query advice.Subject) spec.Warnings {
-	advances := func(s *spec.Source) bool { return s.IdleAdvance }
-	if s := q.Topics(); !slices.ContainsFunc(s, advances) || len(slices.DeleteFunc(s, advances)) == 0 {
+// idleWarnings warns if only some topics of a query have "idle_advance". Those that follow the log time need none.
+func idleWarnings(p *Plan, query advice.Subject) spec.Warnings {
+	advances := func(s Source) bool { return s.IdleAdvance }
+	stands := func(s Source) bool { return !s.IdleAdvance && !s.FollowsLogTime() }
+	if !slices.ContainsFunc(p.Sources, advances) || !slices.ContainsFunc(p.Sources, stands) {
 		return nil
 	}
 	all := "all sides of the join"
 	if query.IsSQL {
 		all = "all tables that the view reads"
-	} else if q.HasStages() {
+	} else if p.query.HasStages() {
 		all = "all topics of the query"
 	}
 	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}

@@ -74,7 +74,7 @@ type NowProgress struct {
 // LogTimeProgress lets a reader derive the watermark of the results from the log time of the query's sources. So the
 // query need not commit checkpoints only to keep its watermark moving.
 type LogTimeProgress struct {
-	Follows bool `json:"follows"` // all sources follow the log time; otherwise the other fields mean nothing
+	Follows bool `json:"follows"` // all sources follow the log time or have ended; otherwise the rest is unset
 	// Due is the watermark of the sources below which the records that have been read give no further row.
 	Due dataflow.Time `json:"due"`
 	// HoldMs is how far the watermark of the results can be behind that of the sources.
