@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,9 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
-	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -348,27 +345,9 @@ func runNexmark(t *testing.T, c *Case, spec []byte) *observed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	written, err := querytest.WrittenBy(e, queryID)
+	o, err := observe(e.Bus, queryID)
 	if err != nil {
 		t.Fatal(err)
-	}
-	saved, _, err := checkpoint.Load(e, fakebus.DataShard, queryID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	texts := func(list []json.RawMessage) (all []string) {
-		for _, r := range list {
-			all = append(all, string(r))
-		}
-		return all
-	}
-	o := &observed{rows: texts(written.Results), late: texts(written.Late), dead: texts(written.DeadLetters), stateBytes: saved.StateBytes}
-	counts, err := json.Marshal(saved.Rows)
-	if err == nil {
-		err = json.Unmarshal(counts, &o.counts)
-	}
-	if err != nil {
-		t.Fatal(fmt.Errorf("read the counts: %w", err))
 	}
 	return o
 }
