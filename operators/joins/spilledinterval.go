@@ -25,6 +25,10 @@ type spilledInterval struct {
 	taken rankRange
 	left  []rowView  // those of them that the workbench has not had, by key
 	tried sideCounts // is reported when they are released
+
+	// The rows that have had their first pair in this step and have yet to be marked, and the memory of their keys.
+	matched     []rowView
+	matchedKeys []byte
 }
 
 // rankRange has the rows from one rank to another, both included.
@@ -38,12 +42,35 @@ func newSpilledInterval(j *Join) *spilledInterval {
 	m := &spilledInterval{Join: j, due: lists.Queue([]byte{'d'}), index: newRowIndex(&j.settings, lists)}
 	m.bench.init(j)
 	m.bench.owner.only = &m.taken
-	m.bench.owner.onMark = func(r rowView) {
-		if m.index.mark(r) { // a step that is repeated may have marked it
-			j.tally.unreported[r.lane.side]--
+	m.bench.owner.onMark = m.noteMatch
+	return m
+}
+
+// noteMatch is called for the first pair of a row on the workbench. An earlier row has just come from the index, so it
+// is marked without a lookup. One that was taken may have a mark in the index, as after a step that is repeated.
+func (m *spilledInterval) noteMatch(r rowView) {
+	if r.t < m.taken.first.t {
+		m.index.replaceMarked(r)
+		m.tally.unreported[r.lane.side]--
+		return
+	}
+	start := len(m.matchedKeys)
+	m.matchedKeys = append(m.matchedKeys, r.key...)
+	r.key, r.cells = m.matchedKeys[start:], nil
+	m.matched = append(m.matched, r)
+}
+
+// markMatched marks the rows in m.matched. It looks them up together.
+func (m *spilledInterval) markMatched() {
+	for rows := range slices.Chunk(m.matched, keyed.PrefetchedKeys) {
+		m.index.fetch(rows)
+		for _, r := range rows {
+			if m.index.mark(r) {
+				m.tally.unreported[r.lane.side]--
+			}
 		}
 	}
-	return m
+	m.matched, m.matchedKeys = m.matched[:0], m.matchedKeys[:0]
 }
 
 func (m *spilledInterval) spaces() []*keyed.Space { return []*keyed.Space{&m.index.rows.Space} }
@@ -86,6 +113,7 @@ func (m *spilledInterval) step(final dataflow.Time) {
 		m.bench.begin(m.taken.first.t, m.taken.last.t.Plus(1))
 	}
 	m.bench.work()
+	m.markMatched()
 	if !m.isBusy() {
 		m.due.Release()
 		m.tally.unreported.take(&m.tried)
