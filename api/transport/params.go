@@ -85,7 +85,7 @@ func parseParams(raw []byte, known []string) (Params, error) {
 func unknownParameter(name string, known []string) error {
 	names := make([]string, len(known))
 	for i := range known {
-		names[i] = strings.TrimRight(known[i], Repeated+Joined)
+		names[i] = strings.TrimSuffix(strings.TrimSuffix(known[i], Repeated), Joined)
 	}
 	return fault.New(fault.Invalid, "unknown_parameter", "There is no parameter %q%s", httperror.Clip(name),
 		suggest.OneOf(name, names)).With("parameter", httperror.Clip(name))
