@@ -33,9 +33,7 @@ func (b *bench) queriesBesideRelease() error {
 		trial{"small queries over single records", "records/s", (*engineBench).prepareTill}.on(alone),
 		trial{"join of tables with state of 4 times its limit", "events/s", (*engineBench).prepareShop})
 	for _, c := range spillCases() {
-		if c.limit == keyedLimit { // the release cannot spill other state
-			all = append(all, spillTrial(c))
-		}
+		all = append(all, spillTrial(c))
 	}
 	return b.compareEach(all...)
 }
