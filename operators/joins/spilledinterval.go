@@ -26,6 +26,11 @@ type spilledInterval struct {
 	left  []rowView  // those of them that the workbench has not had, by key
 	tried sideCounts // is reported when they are released
 
+	// Rows in due up to the time seen may have a mark that only the index has. repeated is how many of the next rows in
+	// due an interrupted step of an earlier job may have taken.
+	seen     dataflow.Time
+	repeated int
+
 	// The rows that have had their first pair in this step and have yet to be marked, and the memory of their keys.
 	matched     []rowView
 	matchedKeys []byte
@@ -40,16 +45,17 @@ const takenRowsPerStep = 8 << 10
 func newSpilledInterval(j *Join) *spilledInterval {
 	lists := j.disk.lists
 	m := &spilledInterval{Join: j, due: lists.Queue([]byte{'d'}), index: newRowIndex(&j.settings, lists)}
+	m.repeated = takenRowsPerStep
 	m.bench.init(j)
 	m.bench.owner.only = &m.taken
 	m.bench.owner.onMark = m.noteMatch
 	return m
 }
 
-// noteMatch is called for the first pair of a row on the workbench. An earlier row has just come from the index, so it
-// is marked without a lookup. One that was taken may have a mark in the index, as after a step that is repeated.
+// noteMatch is called for the first pair of a row on the workbench. Most are marked without a lookup: a row before
+// the taken ones has just come from the index, and no earlier step has seen one after m.seen.
 func (m *spilledInterval) noteMatch(r rowView) {
-	if r.t < m.taken.first.t {
+	if r.t < m.taken.first.t || r.t > m.seen {
 		m.index.replaceMarked(r)
 		m.tally.unreported[r.lane.side]--
 		return
@@ -82,6 +88,9 @@ func (m *spilledInterval) isBusy() bool { return m.bench.busy || len(m.left) > 0
 func (m *spilledInterval) isPartner(side int) bool { return side == Right || m.existence == Pairs }
 
 func (m *spilledInterval) add(rows []rowView) {
+	if m.repeated > 0 && firstTime(m.due) == dataflow.MaxTime {
+		m.repeated = 0
+	}
 	slices.SortFunc(rows, compareRows)
 	for i := range rows {
 		if r := &rows[i]; len(r.key) > 0 && m.isPartner(r.lane.side) {
@@ -128,7 +137,11 @@ func (m *spilledInterval) take(final dataflow.Time) {
 		m.left, size = append(m.left, m.readRow(rank, contents)), size+len(contents)
 		m.countSpilled(&m.tried, &m.left[len(m.left)-1])
 	}
+	m.seen = m.taken.last.t
 	m.taken = rankRange{m.left[0], m.left[len(m.left)-1]}
+	if m.repeated > 0 {
+		m.seen, m.repeated = m.taken.last.t, m.repeated-len(m.left)
+	}
 	slices.SortFunc(m.left, func(x, y rowView) int { return bytes.Compare(x.key, y.key) })
 }
 
