@@ -74,6 +74,7 @@ func (c *compiler) newNames(ctx context.Context) plan.Names {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
 	}
 	names.Joins06 = c.releases.beside06(ctx)
+	names.Records06 = names.Joins06
 	return names
 }
 

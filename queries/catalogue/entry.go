@@ -92,6 +92,9 @@ type Version struct {
 	ExactKeys bool `json:"exact_keys,omitempty"`
 	// JoinsAfter06 is plan.Plan.HasJoinsAfter06. It is not set while a node of release 0.6 could run the version.
 	JoinsAfter06 bool `json:"joins_after_06,omitempty"`
+	// RecordsAfter06 is the negation of plan.Semantics.Records06. It is not set while a node of release 0.6 could run the
+	// version.
+	RecordsAfter06 bool `json:"records_after_06,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

@@ -13,11 +13,11 @@ const (
 const CurrentSessions = 1
 
 // Semantics derives the behaviour of a version from its members Release, Sessions, ExactKeys, PushesFilters,
-// JoinsAfter06 and Beside03. Only this file reads and sets them.
+// JoinsAfter06, RecordsAfter06 and Beside03. Only this file reads and sets them.
 func (v *Version) Semantics() plan.Semantics {
 	s := plan.Semantics{
 		Keys: plan.Keys04, KeepsFilters: !v.PushesFilters, Beside03: v.Beside03, StrictSessions: v.Sessions == 0,
-		Joins06: !v.JoinsAfter06,
+		Joins06: !v.JoinsAfter06, Records06: !v.RecordsAfter06,
 	}
 	if v.ExactKeys {
 		s.Keys = plan.ExactKeys
@@ -46,14 +46,14 @@ func (v *Version) release() string {
 // SetSemantics gives a version the semantics of a plan that has been made for a new query or a rebuild.
 func (v *Version) SetSemantics(p *plan.Plan) {
 	v.Release, v.Sessions, v.ExactKeys, v.PushesFilters = CurrentRelease, CurrentSessions, p.ExactKeys, p.PushesFilters()
-	v.JoinsAfter06 = p.HasJoinsAfter06()
+	v.JoinsAfter06, v.RecordsAfter06 = p.HasJoinsAfter06(), !p.Records06()
 }
 
 // InheritSemantics gives a version the semantics of the one whose results it computes again. Its state is new, so it
 // needs no columns for release 0.3.
 func (v *Version) InheritSemantics(old *Version) {
 	v.Release, v.Sessions, v.ExactKeys, v.PushesFilters = old.Release, old.Sessions, old.ExactKeys, old.PushesFilters
-	v.JoinsAfter06 = old.JoinsAfter06
+	v.JoinsAfter06, v.RecordsAfter06 = old.JoinsAfter06, old.RecordsAfter06
 }
 
 // RestartSemantics gives a version that is restarted the current rule for sessions. It keeps the rest of its semantics.

@@ -28,6 +28,11 @@ func (p *Plan) HasJoinsAfter06() bool {
 	})
 }
 
+// Records06 reports whether the plan was made with Semantics.Records06.
+func (p *Plan) Records06() bool {
+	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.names.Records06 })
+}
+
 // addsPairsTo06 reports whether an edit asks for pairs on arrival, which a stage with Semantics.Joins06 would ignore.
 func addsPairsTo06(old, next *stage) bool {
 	isEarly := func(j *joinStep) bool { return j.Early }

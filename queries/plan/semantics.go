@@ -18,6 +18,9 @@ type Semantics struct {
 	// Joins06 gives joins of streams the state of release 0.6. They then wait for the watermark whatever "emit" is, and do
 	// not count the rows without a partner.
 	Joins06 bool
+	// Records06 decodes the values and the keys of records as release 0.6 did, wherever the state or the identity of a
+	// row depends on that.
+	Records06 bool
 }
 
 // As03 reports whether the spec has the meaning that it had in release 0.3 or an earlier one.
