@@ -47,6 +47,10 @@ type UnnestConfig struct {
 	Index      *UnnestIndex // nil = the rows are not numbered
 	Counts     bool         // the column Array has numbers, each of which stands for an array of so many nulls
 	DropsArray bool         // the rows lack that column, so that later operators do not store it with each of them
+
+	// Renumber orders the rows by their position among all rows of their record. Otherwise each Unnest takes another
+	// ElementBits of dataflow.Batch.Order, which has room for two.
+	Renumber bool
 }
 
 // UnnestIndex is the column that numbers the rows of each record.
@@ -120,6 +124,9 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		return dataflow.ErrManyRows
 	}
 	s.fill(u, b, ends, total)
+	if u.Renumber && b.Source >= 0 {
+		renumber(&s.out)
+	}
 	if u.Index != nil {
 		s.number(u, b)
 	}
@@ -300,6 +307,16 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 			at++
 		}
 		first = ends[k]
+	}
+}
+
+// renumber implements UnnestConfig.Renumber. All rows of a record are in one batch, which has at most MaxElements.
+func renumber(b *dataflow.Batch) {
+	for row, offset := range b.Offsets {
+		b.Order[row] = offset << ElementBits
+		if row > 0 && b.Offsets[row-1] == offset {
+			b.Order[row] = b.Order[row-1] + 1
+		}
 	}
 }
 

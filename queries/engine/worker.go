@@ -165,6 +165,9 @@ func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, res
 		r.unread(&w.records)
 		r.alone = true
 		return most, true, nil
+	case errors.Is(result, dataflow.ErrManyRows):
+		return most, false, w.rejectRecord(r, fmt.Sprintf("its nested arrays give more than %d rows, or too many copies "+
+			"of the whole record: filter the outer elements, and select the fields that are needed", operators.MaxElements))
 	case full && w.flow.plan.Unnests:
 		return most, false, w.rejectRecord(r, "its rows are more output than an epoch has room for")
 	}

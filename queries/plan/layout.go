@@ -54,9 +54,11 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 		s.sources, s.steps = append(s.sources, from), append(s.steps, from)
 	}
 	for _, from := range s.sources {
-		if op, n := relation.Find[relation.Unnest](from.rows); n != nil {
-			from.layOutUnnest(op, n)
-			s.unnests = true
+		for _, n := range slices.Backward(from.rows.Chain()) {
+			if op, is := n.Op.(relation.Unnest); is {
+				from.layOutUnnest(op, n)
+				s.unnests = true
+			}
 		}
 		if op, n := relation.Find[relation.Expand](from.rows); n != nil {
 			from.layOutExpand(op)

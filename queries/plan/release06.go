@@ -13,6 +13,11 @@ func (p *Plan) Lack06() string {
 			return s.sqlTable.Lack06()
 		}
 	}
+	for _, q := range p.query.All {
+		if q.Lack06 != "" {
+			return q.Lack06
+		}
+	}
 	// In SQL, and with groups, release 0.6 accepts "emit". Such a plan gets Semantics.Joins06.
 	if slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.EarlyPairs && !q.Changes }) {
 		return `"emit": "changes" for joins`

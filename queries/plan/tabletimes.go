@@ -79,8 +79,8 @@ func (s *Source) maySkip(r log.Record) bool {
 	return s.Start.Kind != spec.StartEarliest && (s.Start.Kind != spec.StartTimestamp || r.TimeMs < s.Start.Timestamp)
 }
 
-// eventTimes returns the event times of records. It leaves out those that are invalid or seem to have another unit, and
-// all of them if they come from the elements of an array.
+// eventTimes returns the event times of records. It leaves out those that are invalid or seem to have another unit. Of
+// an unnested array it reads only the first element, and only if the time is a plain field.
 func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Record) (times []dataflow.Time) {
 	b := &dataflow.Batch{Rows: len(records)}
 	for _, r := range records {
@@ -99,6 +99,9 @@ func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Rec
 	if s.EventTime < 0 {
 		return b.Times
 	}
+	if path, ok := from.inFirstElement(from.eventTime); ok {
+		return slices.DeleteFunc(timeOrigin{fields: []codecs.Path{path}}.of(ctx, s, b.Values, s.Instants), hasOtherUnit)
+	}
 	value, reads := dataflow.Expr(dataflow.Column(s.EventTime)), []int{s.EventTime}
 	if c := from.computedAt(from.eventTime); c != nil {
 		e := from.layout.expr(c.expr)
@@ -114,11 +117,31 @@ func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Rec
 		b.BeginRow()
 		v, failure := value.Eval(b, row)
 		ms, err := s.Instants.Of(v)
-		unit := codecs.ApparentUnit(codecs.IntValue(ms))
 		if failure == nil && err == nil && ms <= dataflow.MaxEventTime && ms >= -dataflow.MaxEventTime &&
-			(ms == 0 || unit == codecs.UnstatedUnit || unit == codecs.Milliseconds) {
+			!hasOtherUnit(dataflow.Time(ms)) {
 			times = append(times, dataflow.Time(ms))
 		}
 	}
 	return times
+}
+
+// hasOtherUnit reports whether a time seems to count something else than milliseconds.
+func hasOtherUnit(t dataflow.Time) bool {
+	unit := codecs.ApparentUnit(codecs.IntValue(int64(t)))
+	return t != 0 && unit != codecs.UnstatedUnit && unit != codecs.Milliseconds
+}
+
+// inFirstElement returns the path in a record of the value that a column has in the first unnested row. ok is false if
+// the column is no field of an element.
+func (s *source) inFirstElement(column int) (path codecs.Path, ok bool) {
+	for _, u := range s.unnests() {
+		if i := slices.Index(u.columns, column); i >= 0 {
+			array, nested := s.inFirstElement(u.array)
+			if !nested {
+				array = u.Path
+			}
+			return array.Concat(codecs.NewPath(codecs.Step{IsIndex: true})).Concat(u.paths[i]), true
+		}
+	}
+	return path, false
 }

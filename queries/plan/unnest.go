@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/operators"
+	"leat/queries/expr"
 	"leat/queries/plan/relation"
 )
 
@@ -18,32 +20,55 @@ type unnest struct {
 	record, whole int // columns of the whole record and the whole row; -1 if they are not used
 	index         int // column; -1 = none
 	kept          func() []int
+
+	suffix    string     // tells its names from those of earlier unnests in the source; "" for the first
+	condition *expr.Expr // nil = all rows pass
 }
 
 func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
 	u, row := &unnest{Unnest: op, source: s, record: -1, whole: -1, index: -1}, codecs.Path{}
+	if earlier := len(s.unnests()); earlier > 0 {
+		u.suffix = fmt.Sprint("_", earlier+1)
+	}
 	u.array, _ = s.columns.expr(op.Array).IsField()
 	u.kept = s.usedLater()
 	if op.Index != nil {
-		u.index = s.columns.define(*op.Index, "index")
+		u.index = s.columns.define(*op.Index, "index"+u.suffix)
 	}
-	s.columns.decode(op.As, "unnest", &u.memberFields)
+	s.columns.decode(op.As, "unnest"+u.suffix, &u.memberFields)
 	s.columns.decoded[n.Resolve(row)] = func(codecs.Path) int {
 		u.record = s.columns.of(n.Inputs[0].Resolve(row))
-		u.whole = s.columns.add(row, "unnest")
+		u.whole = s.columns.add(row, "unnest"+u.suffix)
 		return u.whole
 	}
+	u.condition = s.columns.expr(op.Condition)
 	s.steps = append(s.steps, u)
+}
+
+// unnests returns the unnest steps of the source, outermost first.
+func (s *source) unnests() (list []*unnest) {
+	for _, own := range s.steps {
+		if u, is := own.(*unnest); is {
+			list = append(list, u)
+		}
+	}
+	return list
 }
 
 func (u *unnest) build(b *building) error {
 	c := u.source.unnestConfig(b, &u.memberFields)
 	c.Array, c.Record, c.Whole = b.layout.at(u.array), b.layout.at(u.record), b.layout.at(u.whole)
-	c.As, c.KeepEmpty = u.As.Name, u.KeepEmpty
-	if u.Index != nil { // older queries have stored rows with the array
-		c.Index, c.DropsArray = &operators.UnnestIndex{Column: b.layout.at(u.index)}, !slices.Contains(u.kept(), u.array)
+	c.As, c.KeepEmpty, c.Renumber = u.As.Name, u.KeepEmpty, u.Renumber
+	if u.Index != nil {
+		c.Index = &operators.UnnestIndex{Column: b.layout.at(u.index)}
+	}
+	if u.Index != nil || u.Renumber { // older queries have stored rows with the array
+		c.DropsArray = !slices.Contains(u.kept(), u.array)
 	}
 	b.add("unnest", u.title(), operators.NewUnnest(c))
+	if u.condition != nil {
+		return (&filter{u.condition}).build(b)
+	}
 	return nil
 }
 
@@ -71,11 +96,14 @@ func (u *unnest) title() string {
 	if u.KeepEmpty {
 		text += ", keep empty"
 	}
+	if u.condition != nil {
+		text += ", if " + u.condition.String()
+	}
 	return text
 }
 
 func (u *unnest) nodes(*stage) []planNode {
-	return []planNode{{ID: "unnest", Kind: "unnest", Text: u.title()}}
+	return []planNode{{ID: "unnest" + u.suffix, Kind: "unnest", Text: u.title()}}
 }
 
 func (u *unnest) text(*stage) []string { return nil } // see source.text

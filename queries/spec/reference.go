@@ -38,6 +38,10 @@ func (p *parser) refuseTopicMembers(n *Node) {
 		case m.Name == "topic":
 			p.AddName(m, fault.Invalid, CodeInvalid, `"topic" and "query" exclude each other; a list of both is their union, like `+
 				`[{"topic": "orders"}, {"query": "returns"}]`)
+		case m.Name == "event_time" && (n.Member("unnest") != nil || p.at.root.Member("unnest") != nil):
+			p.AddName(m, fault.Invalid, CodeInvalid, `the rows of "query" have their event times already: for the time of an `+
+				`element, unnest all levels in the source that reads the topic, like "unnest": [{"path": "orders", "as": "o"}, `+
+				`{"path": "o.lines", "as": "line"}], and write "event_time" there`)
 		case m.Name != "filter" && slices.Contains(sourceMembers, m.Name):
 			p.AddName(m, fault.Invalid, CodeInvalid, `%q has no meaning with "query", whose rows come with their types and event `+
 				`times: write it in the source that reads the topic`, m.Name)

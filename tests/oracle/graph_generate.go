@@ -8,7 +8,7 @@ import (
 
 const (
 	maxStages  = 6
-	maxUnnests = 2 // a query is refused if it unnests the rows of a record more often
+	maxUnnests = 2 // the pinned plans of the generated graphs depend on it
 	// maxStageRows limits the rows of a stage, because joins of joins multiply them.
 	maxStageRows = 150
 )

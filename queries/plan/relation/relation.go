@@ -8,7 +8,7 @@
 // A query is a list of stages, each after those that it reads. The nodes of a stage are in this order, and those in
 // brackets are optional:
 //
-//	each source   Scan, Values or Union [Latest or AsTable] [Filter or TemporalFilter] [Unnest or Expand] Source
+//	each source   Scan, Values or Union [Latest or AsTable] [Filter or TemporalFilter] [Unnest… or Expand] Source
 //	then          [Join…] [Lookup, Lag, Filter, TemporalFilter, Distinct…] [Aggregate [Filter] or Windows]
 //	finally       Project [TopN] Stage
 //

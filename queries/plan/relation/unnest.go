@@ -19,6 +19,10 @@ type Unnest struct {
 	Checked bool
 	// Plain treats all values as plain JSON, even those that an envelope converts. Release 0.4 does so for stages.
 	Plain bool
+	// Renumber is operators.UnnestConfig.Renumber. Stored state depends on it.
+	Renumber bool
+	// Condition filters the resulting rows; it has no tree if all pass.
+	Condition Expr
 }
 
 // ElementIndex is the name of an Unnest.Index that is hidden.

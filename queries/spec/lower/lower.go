@@ -35,6 +35,7 @@ type Query struct {
 	Expected sample.Values // its Sources are not set
 	Divides  bool          // the stage has a quotient or an average of decimals
 	ByValue  string        // its first expression in which release 0.4 treats times differently; "" if there is none
+	Lack06   string        // a feature of the stage that release 0.6 does not have; "" if there is none
 
 	planned   []*relation.Node // the stages of Statement before Rows
 	read      []sql.Use        // its tables, in the order of these stages

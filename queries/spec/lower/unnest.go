@@ -1,6 +1,9 @@
 package lower
 
 import (
+	"fmt"
+	"slices"
+
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
@@ -11,33 +14,63 @@ import (
 var unnestKind = kind{
 	Step: spec.Step{
 		Member:   spec.Member{Name: "unnest", About: "makes a row of each element of an [array](input.md#arrays)"},
-		Read:     func(r *spec.Reader, _ *spec.Query, n *spec.Node) any { return readUnnest(r, n) },
+		Read:     func(r *spec.Reader, _ *spec.Query, n *spec.Node) any { return readUnnests(r, n) },
 		OfSource: true,
 	},
 	lower: func(b *binder, read any) {
-		if m, _ := read.(*unnestMember); m != nil && m.as != "" && m.path.At != nil {
-			b.unnest(m)
+		list, _ := read.([]*unnestMember)
+		for level, m := range list {
+			if m.as != "" && m.path.At != nil {
+				b.unnest(m, level)
+			}
 		}
 	},
 }
 
-// maxUnnested is how often the index of an element fits in dataflow.Batch.Order beside the offset of its record.
-const maxUnnested = 2
+const (
+	// maxShifted is how often the index of an element fits in dataflow.Batch.Order beside the offset of its record.
+	maxShifted = 2
+	// maxUnnests bounds the list in one source.
+	maxUnnests = 32
+)
 
-// unnestMember is the member "unnest".
+// unnestMember is the member "unnest", or an element of its list.
 type unnestMember struct {
-	path      spec.Field // of the array
-	as        string     // the member that rows gain
-	index     string     // the member with the position of the element; "" = none
-	keepEmpty bool       // return a row for a record without elements, too
+	path      spec.Field   // of the array
+	as        string       // the member that rows gain
+	index     string       // the member with the position of the element; "" = none
+	keepEmpty bool         // return a row for a record without elements, too
+	filter    *spec.Filter // of the resulting rows; nil = none
 	at        *spec.Node
 }
 
-// readUnnest reads {"path", "as", "index", "keep_empty"}.
+// readUnnests reads one unnest or a list of them.
+func readUnnests(r *spec.Reader, n *spec.Node) (list []*unnestMember) {
+	if n.Kind != codecs.Array {
+		return []*unnestMember{readUnnest(r, n)}
+	}
+	if len(n.Children) == 0 || len(n.Children) > maxUnnests {
+		r.Invalid(n, `a list in "unnest" has 1 to %d elements, the outermost array first`, maxUnnests)
+		return nil
+	}
+	var taken []string
+	for _, element := range n.Children {
+		u := readUnnest(r, element)
+		for _, name := range []string{u.as, u.index} {
+			if name != "" && slices.Contains(taken, name) {
+				r.Invalid(element, `two elements of "unnest" add a member %q`, name)
+			}
+		}
+		list, taken = append(list, u), append(taken, u.as, u.index)
+	}
+	return list
+}
+
+// readUnnest reads {"path", "as", "index", "keep_empty", "filter"}.
 func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 	u := &unnestMember{at: n}
 	const form = `"unnest" is an object like {"path": "items", "as": "item"}`
-	if !r.Object(n, form, "path", "as", "index", "keep_empty") {
+	if !r.Object(n, form, "path", "as", "index", "keep_empty", "filter") {
 		return u
 	}
 	path, as := n.Member("path"), n.Member("as")
@@ -55,11 +88,12 @@ func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 		}
 	}
 	u.keepEmpty = r.Flag(n.Member("keep_empty"))
+	u.filter = r.Filter(n.Member("filter"))
 	return u
 }
 
-// unnest lowers the member of the source that is being lowered.
-func (b *binder) unnest(m *unnestMember) {
+// unnest lowers the member of the source that is being lowered. level is its index in the list.
+func (b *binder) unnest(m *unnestMember, level int) {
 	source := len(b.stage.Inputs) - 1
 	in := b.stage.Inputs[source]
 	var index *relation.Column
@@ -67,19 +101,29 @@ func (b *binder) unnest(m *unnestMember) {
 		b.newField(m.at.Member("index"), source, m.index)
 		index = new(relation.NewColumn(m.index))
 	} else if b.rows.OverTables() && b.stage.Window == nil { // groups need no key of their rows
-		index = new(relation.NewHidden(relation.ElementIndex))
+		name := relation.ElementIndex
+		if level > 0 {
+			name = fmt.Sprintf("(index %d)", level+1)
+		}
+		index = new(relation.NewHidden(name))
 	}
-	if in.unnested++; in.unnested > maxUnnested {
-		b.Invalid(m.at, `the rows of a record are unnested at most %d times: make one array of the inner ones first, as `+
-			`"select": {"parts": "flatten(map(items, .parts))"}`, maxUnnested)
-	}
+	in.unnested++
 	array := b.read(b.rows, m.path.At, m.path.Path)
 	if e := array.Tree; e != nil && e.Kinds().Excludes(expr.KindOther) {
 		b.Invalid(m.path.At, `"unnest" takes an array, and %q is %s`, m.path.Text, e.Kinds())
 	}
 	b.newField(m.at.Member("as"), source, m.as)
-	b.apply(relation.Unnest{
+	op := relation.Unnest{
 		Array: array, Path: m.path.Path, As: relation.NewColumn(m.as), Index: index, KeepEmpty: m.keepEmpty,
 		Checked: in.fields != nil && in.fields.Format != nil, Plain: in.fields == nil && b.Settings.As04(),
-	})
+		Renumber: in.unnested > maxShifted || m.at.Parent.Kind == codecs.Array,
+	}
+	if op.Renumber {
+		b.stage.Lack06 = `list in "unnest", and no third "unnest"`
+	}
+	if m.filter != nil {
+		op.Condition = b.condition(relation.New(op, b.rows), m.filter, "a filter")
+		b.stage.Lack06 = `"filter" in "unnest"`
+	}
+	b.apply(op)
 }
