@@ -26,6 +26,11 @@ type FormatSpec struct {
 	// Exact decodes each Avro record with the schema with which it was written, and loses nothing: times keep their unit,
 	// and in objects and arrays NaN and the infinities are strings. The decoders implement ExactDecoder.
 	Exact bool
+	// Details makes the decoders of Avro and Protobuf attach a Detail to the values that need one.
+	Details bool
+	// Passed is a second type for the rows of a sink, in which the columns that SQL only passes on have the types of their
+	// sources. A schema fits the rows if it fits either type. It may be nil.
+	Passed *Type
 	// Keys says that the format is that of the keys of the records, not of their values.
 	Keys bool
 }
@@ -82,7 +87,8 @@ type RowFormat interface {
 }
 
 // RowWriter encodes rows. Append appends a row, given as JSON text, to dst as a record with the framing of its schema.
-// If the row does not match the schema, the error says which part of it, and nothing is appended.
+// If the row does not match the schema, the error says which part of it, and nothing is appended. The text may
+// have details, see AppendDetailed.
 type RowWriter interface {
 	Append(dst, row []byte) ([]byte, error)
 }

@@ -81,3 +81,13 @@ func (d *joinedDecoder) Decode(values [][]byte, into *Columns) []RowError {
 	into.Cols = into.Cols[:d.width]
 	return bad
 }
+
+// KeepDetails makes a decoder attach a Detail to the values that need one, if its format has any.
+func KeepDetails(d Decoder) {
+	if joined, is := d.(*joinedDecoder); is {
+		d = joined.Decoder
+	}
+	if binary, is := d.(interface{ KeepDetails() }); is {
+		binary.KeepDetails()
+	}
+}

@@ -21,6 +21,9 @@ func AppendJSON(dst []byte, v Value) []byte {
 		return strconv.AppendBool(dst, v.Num != 0)
 	case Int, Float:
 		if v.Str != "" {
+			if startsWithDetail(v.Str) {
+				return AppendJSON(dst, v.WithoutDetail())
+			}
 			return append(dst, v.Str...)
 		}
 		if v.Kind == Int {
@@ -44,8 +47,9 @@ func AppendJSON(dst []byte, v Value) []byte {
 }
 
 // AppendElement appends v to the text of an Object or Array that is another Value. Unlike AppendJSON, it marks
-// Decimals, so that they are not read as Floats.
+// Decimals, so that they are not read as Floats, and keeps details.
 func AppendElement(dst []byte, v Value) []byte {
+	dst = jsontext.AppendDetail(dst, uint64(v.Detail()))
 	switch v.Kind {
 	case Object, Array:
 		return jsontext.CompactMarked(dst, viewBytes(v.Str))

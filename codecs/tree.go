@@ -16,7 +16,8 @@ func (v Value) Parts() iter.Seq2[string, Value] {
 		var none jsontext.Fault
 		text := viewBytes(v.Str)
 		jsontext.Each(text, jsontext.SkipSpace(text, 0), 0, &none, func(name []byte, _, at int) int {
-			if part, end := valueAt(text, at); end >= 0 && yield(viewString(name), part) {
+			part, end := valueAt(text, at)
+			if end >= 0 && yield(viewString(name), part.WithDetail(Detail(jsontext.DetailAt(text, at)))) {
 				return end
 			}
 			return -1
@@ -90,6 +91,7 @@ func treeAt(text []byte, from int) (t Tree, end int) {
 	end = jsontext.Each(text, from, 0, &none, func(name []byte, _, at int) int {
 		part, end := treeAt(text, at)
 		part.Name = viewString(name)
+		part.Value = part.WithDetail(Detail(jsontext.DetailAt(text, at)))
 		t.Parts = append(t.Parts, part)
 		return end
 	})

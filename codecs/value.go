@@ -52,7 +52,8 @@ func (k Kind) String() string {
 // that kind, possibly with insignificant white space, in which a carriage return directly before a number marks a
 // Decimal (see AppendElement). For a Decimal, it has the digits in the notation of package
 // decimal. For an Int or Float, it is the notation in which the number was read, if the number would be written
-// differently. This notation is not part of the value.
+// differently. This notation is not part of the value. Neither is a Detail, which is the exception to these rules: it
+// is in Num if the kind has text, and else at the start of Str.
 //
 // Ownership: Str may refer to the memory of a record or a decoder. Then it is only valid as long as the decoder
 // guarantees. Clone returns an independent copy.
@@ -175,9 +176,11 @@ func (v Value) IsFinite() bool {
 	return v.Kind != Float || v.Num&exponent != exponent
 }
 
-// Plain returns v without the notation in which it was read.
+// Plain returns v without the notation in which it was read, and without its Detail.
 func (v Value) Plain() Value {
-	if v.Kind == Int || v.Kind == Float {
+	if v.Kind.HasText() {
+		v.Num = 0
+	} else {
 		v.Str = ""
 	}
 	return v
@@ -186,6 +189,7 @@ func (v Value) Plain() Value {
 // Digits returns a finite number with the digits with which it is written: those in the record from which it was read,
 // or else the shortest digits of a Float. ok is false if there are more digits than a decimal.Number can have.
 func (v Value) Digits() (n decimal.Number, ok bool) {
+	v = v.WithoutDetail()
 	switch {
 	case v.Kind == Int:
 		return decimal.FromInt(v.Int()), true

@@ -228,11 +228,11 @@ func (c *compiler) union(pr *program, s scope, p *plan, t *asked.Tree, col int32
 		pr.fence = len(pr.steps)
 		return
 	}
-	x := &detail{}
+	x := &detail{plan: p}
 	for _, b := range p.branches {
 		x.branches = append(x.branches, c.branch(s, b, t))
 	}
-	pr.emit(s, step{op: opUnion, col: -1, n: s.level, x: x})
+	pr.emit(s, step{op: opUnion, col: col, n: s.level, x: x})
 }
 
 // branch returns the program of a union branch. In recursive schemas, many paths can lead to the same place, so

@@ -58,6 +58,7 @@ type machine struct {
 	longest int    // maximum text size of an object or array in this record
 	room    int    // maximum length of the arena for the current text
 	exact   bool   // see ParseExact
+	details bool   // see Decoder.KeepDetails
 	deepest int    // maximum nesting depth of the texts so far
 	fault   fault
 	bad     []codecs.RowError

@@ -14,12 +14,14 @@ import (
 
 // Encoder encodes rows as bare Avro records of one schema. It is the inverse of Decoder and uses the same mapping
 // (docs/queries/types.md). Values have to fit exactly: a number with a fraction is not accepted for int, nor a string
-// for a number. Only float and double round to the nearest value.
+// for a number. Only float and double round to the nearest value, and accept "NaN", "Infinity" and "-Infinity".
 //
 // If the row lacks a member, the field has its default, or else null if it is nullable. A member that the schema does
 // not have is an error.
 //
-// For a union, the value is encoded as the branch of its kind, else as the first branch to which it can be converted.
+// For a union, the value is encoded as the branch that its codecs.Detail names, else as the branch of its kind, else as
+// the first branch to which it can be converted.
+//
 // Avro's own JSON notation, {"type": value}, is accepted too, unless the object would also be valid as a plain value.
 //
 // Not safe for concurrent use.
@@ -27,6 +29,7 @@ type Encoder struct {
 	root   *node
 	fields map[*node]map[string]int // index of each field by name, for each record
 	rounds bool                     // see Round
+	plain  bool                     // see PreferPlain
 	strict bool                     // see Strict
 	lossy  bool                     // see HasRoundedIntegers
 }
@@ -43,8 +46,11 @@ func (e *Encoder) Round() *Encoder {
 	return e
 }
 
-// Strict makes the encoder refuse times and UUIDs that other Avro readers reject, and keep as many digits of a time in
-// text as its type has.
+// PreferPlain makes the encoder accept an object that is valid both as a plain value of a union and in Avro's JSON
+// notation, as the former. Decoders return plain values.
+func (e *Encoder) PreferPlain() { e.plain = true }
+
+// Strict makes the encoder refuse times and UUIDs that other Avro readers reject.
 func (e *Encoder) Strict() { e.strict = true }
 
 // HasRoundedIntegers reports whether a long integer has been encoded as a float or a double.
@@ -147,6 +153,9 @@ func (e *Encoder) text(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Memb
 }
 
 func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
+	if whole, has := v.Detail.Integer(v.Value.AsFloat()); has && v.Value.IsNumber() {
+		v.Value = codecs.IntValue(whole)
+	}
 	i, ok := datum.Integer(v.Value)
 	if !ok && n.logical.isTimeOfDay() && v.Value.Kind == codecs.String {
 		if i, ok = codecs.ParseTimeOfDay(v.Value.Str); !ok {
@@ -173,15 +182,12 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 	case !ok:
 		return nil, misplaced(n, v)
 	}
-	out, ok := n.logical.fromMilliseconds(i)
 	if e.strict {
 		if err := n.checkTime(i); err != nil {
 			return nil, err
 		}
-		rest := n.logical.subMillisecond(v.Value)
-		ok = ok && out <= math.MaxInt64-rest
-		out += rest
 	}
+	out, ok := n.logical.fromMilliseconds(i, v)
 	if !ok || n.kind == intType && out != int64(int32(out)) {
 		return nil, wrong("%d is out of the range of %s", i, n.describe())
 	}
@@ -204,15 +210,6 @@ func (n *node) checkTime(ms int64) *codecs.MemberError {
 	return nil
 }
 
-// subMillisecond returns the part of a time in text that is below a millisecond, in the unit of l.
-func (l logical) subMillisecond(v codecs.Value) int64 {
-	perMs, _ := l.fromMilliseconds(1)
-	if perMs <= 1 || v.Kind != codecs.String {
-		return 0
-	}
-	return datum.SubMillisecond(v.Str) * perMs / 1e6
-}
-
 // instants returns the parser for text values of n. Dates and local times have no time zone.
 func (n *node) instants() (r codecs.Instants) {
 	if n.isLocal() {
@@ -232,9 +229,10 @@ func (l logical) example() string {
 	return `a time like "2024-03-05T14:07:00Z"`
 }
 
-// fromMilliseconds converts a time to the unit of the logical type; ok is false if it does not fit.
-func (l logical) fromMilliseconds(ms int64) (v int64, ok bool) {
-	factor := int64(1)
+// fromMilliseconds converts a time to the unit of the logical type; ok is false if it does not fit. Finer digits are
+// taken from source, and rounded down.
+func (l logical) fromMilliseconds(ms int64, source datum.Datum) (v int64, ok bool) {
+	var factor int64
 	switch l {
 	case date:
 		return ms / dayMs, ms%dayMs == 0
@@ -242,8 +240,15 @@ func (l logical) fromMilliseconds(ms int64) (v int64, ok bool) {
 		factor = 1000
 	case timestampNanos:
 		factor = 1_000_000
+	default:
+		return ms, true
 	}
-	v = ms * factor
+	rest := source.Nanos() * factor / 1_000_000
+	if ms < 0 && rest > 0 { // with equal signs, the product overflows only if the sum does
+		ms++
+		rest -= factor
+	}
+	v = ms*factor + rest
 	return v, v/factor == ms
 }
 
@@ -255,10 +260,10 @@ func (l logical) isInstant() bool {
 func (l logical) isTimeOfDay() bool { return l == timeMillis || l == timeMicros }
 
 func appendNumber(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
-	if !v.Value.IsNumber() {
+	f, ok := v.RestoreFloat().Float()
+	if !ok {
 		return nil, misplaced(n, v)
 	}
-	f := v.Value.AsFloat()
 	if n.kind == double {
 		return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), nil
 	}

@@ -24,13 +24,19 @@ func (e *Encoder) union(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 	if v.Value.Kind == codecs.Object {
 		members = datum.Members(v.Value.Str)
 	}
+	if v.Detail != 0 && slices.ContainsFunc(n.branches, (*node).isFloat) {
+		v = v.RestoreFloat()
+	}
+	if i := n.branchOf(v.Detail); i >= 0 && e.fit(n.branches[i], v, members) != unfit {
+		return e.value(binary.AppendVarint(dst, int64(i)), n.branches[i], v)
+	}
 	best, how := -1, unfit
 	for i, b := range n.branches {
 		if f := e.fit(b, v, members); f > how {
 			best, how = i, f
 		}
 	}
-	if tagged := taggedBranch(n, members); tagged >= 0 {
+	if tagged := taggedBranch(n, members); tagged >= 0 && (how == unfit || !e.plain) {
 		b, inner := n.branches[tagged], members[0].Datum
 		var below []datum.Member
 		if inner.Value.Kind == codecs.Object {
@@ -86,7 +92,7 @@ func (e *Encoder) fit(b *node, v datum.Datum, members []datum.Member) fitness {
 				float64(float32(v.Value.Float())) == v.Value.Float()))
 		}
 	case double:
-		if v.Value.IsNumber() {
+		if _, ok := v.Float(); ok {
 			return max(convertible, exactIf(v.Value.Kind == codecs.Float))
 		}
 	case stringType:

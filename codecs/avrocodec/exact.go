@@ -3,7 +3,6 @@ package avrocodec
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"strconv"
 
 	"leat/codecs"
@@ -37,14 +36,10 @@ func setConnect(n *node, v map[string]any) {
 
 // appendExactFloat appends a float or double as the JSON converter of Kafka Connect does.
 func appendExactFloat(dst []byte, f float64, single bool) []byte {
-	switch {
-	case math.IsNaN(f):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(f, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(f, -1):
-		return append(dst, `"-Infinity"`...)
-	case single: // the shortest digits that identify it: 1.1, not 1.100000023841858
+	if name := codecs.FloatName(f); name != "" {
+		return codecs.AppendJSONString(dst, name)
+	}
+	if single { // the shortest digits that identify it: 1.1, not 1.100000023841858
 		var digits [32]byte
 		f, _ = strconv.ParseFloat(view(strconv.AppendFloat(digits[:0], f, 'g', -1, 32)), 64)
 	}

@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 )
 
-// kind is an Avro type, without the details of named and nested types.
+// kind is an Avro type, without the details of named and nested types. The numbers are stored, see asBranch.
 type kind uint8
 
 const (

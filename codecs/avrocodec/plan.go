@@ -58,6 +58,8 @@ type plan struct {
 	reason   string   // of wireRefuse: the reason
 	name     string   // of the type, for messages
 
+	branchDetails []codecs.Detail // by the writer's index
+
 	// recursive is true for the records at which a cycle of plans closes.
 	recursive bool
 	min       int // minimum size of a value in bytes

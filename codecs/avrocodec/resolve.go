@@ -411,7 +411,7 @@ func readersFields(w, r *node) map[string]*field {
 // fromUnion resolves every branch of a writer's union separately. If a branch is incompatible, only the records with
 // that branch are refused. But unless res is strict, a field may have become nullable.
 func (res *resolver) fromUnion(w, r *node, t *asked.Tree) (*plan, error) {
-	p := plan{wire: wireUnion}
+	p := plan{wire: wireUnion, branchDetails: w.branchDetails()}
 	var refused error
 	readable := len(w.branches) == 0
 	for _, b := range w.branches {

@@ -30,7 +30,7 @@ func (m *machine) run(pr *program, b []byte, i, depth int) int {
 				c := &m.cols[st.col]
 				c.Kinds[row], c.Nums[row] = codecs.Int, uint64(v)
 				if st.as != plain {
-					c.Set(row, st.as.cell(v))
+					c.Set(row, m.converted(st.as, v))
 				}
 			}
 		case opInt:
@@ -41,7 +41,7 @@ func (m *machine) run(pr *program, b []byte, i, depth int) int {
 				c := &m.cols[st.col]
 				c.Kinds[row], c.Nums[row] = codecs.Int, uint64(v)
 				if st.as != plain {
-					c.Set(row, st.as.cell(v))
+					c.Set(row, m.converted(st.as, v))
 				}
 			}
 		case opString:
@@ -56,8 +56,8 @@ func (m *machine) run(pr *program, b []byte, i, depth int) int {
 				}
 			}
 		case opDouble:
-			if len(b)-i < 8 {
-				i = m.fault.short(b, at, 8)
+			if len(b)-i < 8 || m.details {
+				i = m.double(st.col, b, i)
 				break
 			}
 			if st.col >= 0 {
@@ -92,6 +92,13 @@ func (m *machine) run(pr *program, b []byte, i, depth int) int {
 		}
 	}
 	return i
+}
+
+// double is the slow path of opDouble.
+func (m *machine) double(col int32, b []byte, i int) int {
+	v, end := m.scalar(&plan{wire: wireDouble, min: 8}, b, i, true)
+	m.set(col, v)
+	return end
 }
 
 // texts reads strings that follow each other, and returns the index after them or -1 if one of them is wrong. Those
@@ -162,7 +169,8 @@ func (m *machine) rare(st *step, b []byte, i, depth int) int {
 		if end < 0 {
 			return -1
 		}
-		return m.run(st.x.branches[index], b, end, depth+st.n)
+		i = m.run(st.x.branches[index], b, end, depth+st.n)
+		m.markBranch(st, index)
 	case opLoop:
 		return m.loop(st, b, i, depth+st.n)
 	case opEnter:

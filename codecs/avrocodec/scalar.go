@@ -46,6 +46,9 @@ func (m *machine) scalar(p *plan, b []byte, i int, wanted bool) (v codecs.Value,
 	default:
 		v = codecs.FloatValue(math.Float64frombits(binary.LittleEndian.Uint64(b[i:])))
 	}
+	if m.details {
+		v = v.WithFloatDetail()
+	}
 	return v, i + p.min
 }
 
@@ -57,7 +60,7 @@ func (m *machine) integer(p *plan, b []byte, i int) (codecs.Value, int) {
 	case end < 0:
 		return codecs.Value{}, m.fault.number(b, i, maxLongBytes)
 	}
-	return p.as.cell(v), end
+	return m.converted(p.as, v), end
 }
 
 // bytes reads a string, bytes or fixed value and converts it according to its plan.

@@ -19,6 +19,8 @@ func (s *Schema) Takes(row *codecs.Type, every bool) *codecs.MemberError {
 type fit struct {
 	every bool
 	seen  map[fitPair]bool // pairs that have been or are being compared
+	// failed has the errors of the pairs in seen. It may be nil.
+	failed map[fitPair]codecs.MemberError
 }
 
 type fitPair struct {
@@ -51,13 +53,25 @@ func (f *fit) value(n *node, t *codecs.Type) *codecs.MemberError {
 			first = err
 		}
 	}
-	if first == nil || placed && !f.every {
+	if first == nil || placed && !f.every || f.eachBranch(n, t) {
 		return nil
 	}
 	if first.Reason == "" {
 		first.Reason = values.String() + " where the schema has " + describeAll(n)
 	}
 	return first
+}
+
+// eachBranch reports whether t is a union whose branches all fit n. They have logical types that t itself has lost.
+func (f *fit) eachBranch(n *node, t *codecs.Type) bool {
+	var kinds codecs.KindSet
+	for _, b := range t.Branches {
+		if b.Kinds.Values() != 0 && f.value(n, b) != nil {
+			return false
+		}
+		kinds |= b.Kinds
+	}
+	return t.Kinds.Values()&^kinds == 0
 }
 
 func describeAll(n *node) string {
@@ -72,7 +86,8 @@ func describeAll(n *node) string {
 func (f *fit) anyBranch(branches []*node, k codecs.Kind, t *codecs.Type) *codecs.MemberError {
 	err := &codecs.MemberError{}
 	for _, b := range branches {
-		if !b.holds(k, f.every) {
+		isOwnText := k == codecs.String && t.Logical != codecs.NoLogical && t.Logical == b.logicalType()
+		if !isOwnText && !b.holds(k, f.every) {
 			continue
 		}
 		inside := f.inside(b, k, t)
@@ -134,13 +149,28 @@ func (f *fit) inside(n *node, k codecs.Kind, t *codecs.Type) *codecs.MemberError
 }
 
 func (f *fit) record(n *node, members []codecs.TypeField) *codecs.MemberError {
-	if len(members) > 0 {
-		pair := fitPair{n, &members[0]}
-		if f.seen[pair] {
-			return nil
-		}
-		f.seen[pair] = true
+	if len(members) == 0 {
+		return f.members(n, nil)
 	}
+	pair := fitPair{n, &members[0]}
+	if err, has := f.failed[pair]; has {
+		return &err
+	}
+	if f.seen[pair] {
+		return nil
+	}
+	f.seen[pair] = true
+	err := f.members(n, members)
+	if err != nil {
+		if f.failed == nil {
+			f.failed = map[fitPair]codecs.MemberError{}
+		}
+		f.failed[pair] = *err
+	}
+	return err
+}
+
+func (f *fit) members(n *node, members []codecs.TypeField) *codecs.MemberError {
 	for _, m := range members {
 		field := n.child(m.Name)
 		if field == nil {

@@ -29,6 +29,9 @@ func (m *machine) text(p *plan, b []byte, i, depth int) int {
 		if next < 0 {
 			return -1
 		}
+		if m.details {
+			m.arena = jsontext.AppendDetail(m.arena, uint64(p.branchDetails[index]))
+		}
 		return m.text(p.branches[index], b, next, depth)
 	case wireString:
 		if from, end := findText(b, i); end >= 0 && p.as == plain {
@@ -46,6 +49,8 @@ func (m *machine) text(p *plan, b []byte, i, depth int) int {
 		m.arena = slices.Insert(m.arena, from, jsontext.DecimalMark)
 	case v.Kind == codecs.Float && m.exact:
 		m.arena = appendExactFloat(m.arena, v.Float(), p.wire == wireFloat)
+	case m.details:
+		m.arena = codecs.AppendDetailed(m.arena[:from], v)
 	default:
 		m.arena = codecs.AppendJSON(m.arena[:from], v)
 	}

@@ -23,7 +23,9 @@ func Numbers(v codecs.Value) codecs.Value {
 	case v.Kind == codecs.Object || v.Kind == codecs.Array:
 		v.Str = inText(v.Str)
 	default:
-		v, _ = number(v)
+		if d, rounded := number(v.WithoutDetail()); rounded {
+			return d.WithDetail(v.Detail())
+		}
 	}
 	return v
 }

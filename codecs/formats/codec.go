@@ -88,8 +88,7 @@ func (s *schema) writer() (w rowWriter) {
 	return w
 }
 
-// Strict makes AppendRecord refuse invalid times and UUIDs, and keep the digits of times in text beyond milliseconds.
-// It returns c.
+// Strict makes AppendRecord refuse invalid times and UUIDs. It returns c.
 func (c *Codec) Strict() *Codec {
 	if e, ok := c.writer.encoder.(interface{ Strict() }); ok {
 		e.Strict()
@@ -146,5 +145,5 @@ func decodeRow(d codecs.Decoder, record []byte) (row []byte, reason string) {
 	if bad := d.Decode([][]byte{record}, &cells); len(bad) > 0 {
 		return nil, bad[0].Reason
 	}
-	return codecs.AppendJSON(nil, cells.Cols[0].Value(0)), ""
+	return codecs.AppendNamingFloats(nil, cells.Cols[0].Value(0)), ""
 }

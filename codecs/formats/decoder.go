@@ -72,6 +72,9 @@ func (d *decoder) newWriter(s *schema, what string) *writer {
 		return &writer{refused: fmt.Sprintf("%s: %v", what, err)}
 	}
 	d.note(what, misfits)
+	if d.format.details {
+		codecs.KeepDetails(dec)
+	}
 	return &writer{decoder: dec, schema: s}
 }
 

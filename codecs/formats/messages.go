@@ -53,6 +53,9 @@ func (m *messages) writerOf(framed []byte) (*writer, []byte) {
 	w := &writer{decoder: codecs.DecodeJoined(m.of.paths, row.Leads, func(all []codecs.Path) codecs.Decoder {
 		return protocodec.NewDecoder(t, all)
 	})}
+	if m.of.format.details {
+		codecs.KeepDetails(w.decoder)
+	}
 	m.of.note(fmt.Sprintf("%s, message %s,", m.what, t.Name()), reader.misfits(row, m.of.paths))
 	m.others[string(m.key)] = w
 	if len(index) == 1 && index[0] == 0 {

@@ -15,6 +15,7 @@ type RowReader struct {
 	topic   string
 	bare    *Codec // of unframed records
 	follows bool   // bare is the latest version of the topic's subject
+	floats  bool   // see NameFloats
 	state   uint64 // of the registry when that version was looked up
 	values  *decoder
 	keys    *decoder
@@ -38,9 +39,18 @@ func (l *Library) RowReader(ctx context.Context, topic string, bare *Codec) (*Ro
 	return r, nil
 }
 
+// NameFloats makes Row and Key write NaN and the infinities as the strings that encoders accept, instead of null. It
+// must be called before Prepare.
+func (r *RowReader) NameFloats() {
+	r.floats = true
+	r.keys.format.details = true
+	r.setBare(r.bare)
+}
+
 func (r *RowReader) setBare(c *Codec) {
 	f := &format{library: r.library, topic: r.topic, subject: r.topic + "-value", asWritten: true}
 	f.text = "the schema of the topic"
+	f.details = r.floats
 	if c.RowType() != nil {
 		f.reader = c.schema
 	}

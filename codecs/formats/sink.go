@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/avrocodec"
 	"leat/codecs/internal/datum"
+	"leat/codecs/internal/jsontext"
 	"leat/codecs/protocodec"
 	"leat/codecs/registry"
 	"leat/internal/fault"
@@ -101,10 +102,19 @@ func (f *rowFormat) existing() error {
 // takes returns an error if rows of a type do not match the schema. With every, all rows of the type must match it,
 // else it is enough if some can.
 func (f *rowFormat) takes(row *codecs.Type, every bool) error {
-	if err := f.reader.takes(row, every); err != nil {
+	if err := f.reader.takes(row, every); err != nil && !f.takesPassed(every) {
 		return misfit(err)
 	}
 	return nil
+}
+
+// takesPassed reports whether the schema matches codecs.FormatSpec.Passed.
+func (f *rowFormat) takesPassed(every bool) bool {
+	if f.spec.Passed == nil {
+		return false
+	}
+	row, err := fieldsOf(f.spec.Passed)
+	return err == nil && f.reader.takes(row, every) == nil
 }
 
 func (s *schema) takes(row *codecs.Type, every bool) *codecs.MemberError {
@@ -146,7 +156,7 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 	}
 	newest := f.format
 	why := newest.reader.takes(row, true)
-	if why == nil {
+	if why == nil || f.takesPassed(true) {
 		return nil
 	}
 	f.format = &format{library: f.library}
@@ -245,7 +255,7 @@ func (f *rowFormat) Writer(members []string) (codecs.RowWriter, error) {
 	}
 	w := f.reader.writer()
 	if avro, ok := w.encoder.(*avrocodec.Encoder); ok {
-		avro.Round()
+		avro.Round().PreferPlain()
 	}
 	w.names = renamed(members)
 	return &w, nil
@@ -303,10 +313,11 @@ func (w *rowWriter) rename(row []byte) []byte {
 			name = other
 		}
 		w.text = append(codecs.AppendJSONString(w.text, name), ':')
+		w.text = jsontext.AppendDetail(w.text, uint64(m.Detail))
 		if m.Datum.Literal != "" {
 			w.text = append(w.text, m.Datum.Literal...)
 		} else {
-			w.text = codecs.AppendJSON(w.text, m.Datum.Value)
+			w.text = codecs.AppendDetailed(w.text, m.Datum.Value)
 		}
 	}
 	return append(w.text, '}')

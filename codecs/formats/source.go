@@ -28,7 +28,7 @@ func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Fo
 	if err := l.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	f := &format{library: l, topic: spec.Topic, exact: spec.Exact}
+	f := &format{library: l, topic: spec.Topic, exact: spec.Exact, details: spec.Details}
 	if spec.Written != "" && l.registry == nil && !isText(spec.Schema) {
 		spec.Schema = "" // a subject, which does not exist without a registry
 	}
@@ -72,6 +72,7 @@ type format struct {
 	subject string // single-object frames may refer to its versions; "" if there is none
 	pin     string
 	exact   bool // see codecs.FormatSpec.Exact
+	details bool // see codecs.FormatSpec.Details
 	// asWritten means that framed records are not converted to the schema of reader.
 	asWritten bool
 

@@ -50,7 +50,7 @@ type Decoder struct {
 	fault    jsontext.Fault
 
 	starts, ends []int // buffers for Elements
-	marked       bool  // the text is that of a codecs.Value, in which decimals are marked
+	marked       bool  // the text is that of a codecs.Value, in which decimals and details are marked
 }
 
 // copied is a pair of columns with the same path. The cells of the first one are copied to the second one.
@@ -226,7 +226,11 @@ func (d *Decoder) name(b []byte, i int, n *node, at int) (child *node, next, pla
 		child = &d.joined
 	}
 	if next = jsontext.SkipColon(b, end, &d.fault); next >= 0 {
-		n.order.learn(at, b[start:next], child)
+		label := b[start:next]
+		if d.marked && jsontext.DetailAt(b, next) != 0 { // known would skip the detail as a part of the name
+			label = bytes.TrimSpace(label)
+		}
+		n.order.learn(at, label, child)
 	}
 	return child, next, at
 }
@@ -245,6 +249,9 @@ func (d *Decoder) array(b []byte, i int, n *node, depth int) int {
 
 // value decodes the value at b[i] into the cells of n and of the nodes below it.
 func (d *Decoder) value(b []byte, i int, n *node, depth int) int {
+	if d.marked && n.column >= 0 && jsontext.DetailAt(b, i) != 0 {
+		return d.detailed(b, i, n, depth)
+	}
 	if n.below != nil {
 		if n.seen == d.stamp { // an earlier member of the same name
 			for _, k := range n.below {
@@ -301,6 +308,17 @@ func (d *Decoder) value(b []byte, i int, n *node, depth int) int {
 		d.set(n, v.Kind, v.Num, v.Str)
 	}
 	return end
+}
+
+// detailed is value for a cell that has a codecs.Detail.
+func (d *Decoder) detailed(b []byte, i int, n *node, depth int) int {
+	end := d.value(b[i-1:], 1, n, depth) // without the detail, but with the mark of a decimal
+	if end < 0 {
+		return -1
+	}
+	c := &d.cols[n.column]
+	c.Set(d.row, c.Value(d.row).WithDetail(codecs.Detail(jsontext.DetailAt(b, i))))
+	return i - 1 + end
 }
 
 // unescaped appends the text of the string at b[i] to the arena, without its escapes. It reserves memory for the rest

@@ -66,6 +66,7 @@ type machine struct {
 	occurrences []occurrence
 	heads       []head
 	lean        bool // scan only notes the fields that complete needs
+	details     bool // see Decoder.KeepDetails
 	lacking     bool // a message in a list or map lacks a required field
 	room        int  // maximum length of the arena while the current text is written
 }

@@ -25,22 +25,18 @@ import (
 // Fields are written in the order of their numbers, and the entries of maps in the order of the row. Safe for
 // concurrent use.
 type Encoder struct {
-	root   *message
-	strict bool // see Strict
+	root *message
 }
 
 // NewEncoder returns an encoder for messages of the type m.
 func NewEncoder(m *Message) *Encoder { return &Encoder{root: m.root} }
-
-// Strict makes the encoder keep the nanoseconds of a Timestamp in text. It must be called before e is used.
-func (e *Encoder) Strict() { e.strict = true }
 
 // AppendJSON appends a row, given as JSON text. On an error, which is a *codecs.MemberError, it returns dst unchanged.
 func (e *Encoder) AppendJSON(dst, text []byte) ([]byte, error) {
 	v, err := datum.Parse(text)
 	if err == nil {
 		var out []byte
-		w := writer{depth: 1, strict: e.strict}
+		w := writer{depth: 1}
 		if out, err = w.appendMessage(dst, e.root, v); err == nil {
 			return out, nil
 		}
@@ -50,8 +46,7 @@ func (e *Encoder) AppendJSON(dst, text []byte) ([]byte, error) {
 
 // writer encodes one row.
 type writer struct {
-	depth  int  // current nesting depth of messages
-	strict bool // see Encoder.Strict
+	depth int // current nesting depth of messages
 }
 
 // enter adds levels to the nesting depth. It returns an error if the depth is then greater than maxDepth.
@@ -115,8 +110,9 @@ func (w *writer) appendMembers(dst []byte, t *message, members []datum.Member) (
 	}
 	set := make([]int, t.oneofs)
 	for _, place := range t.inOrder() {
-		f, v := &t.fields[place], values[place]
-		if f.isUnset(v) {
+		f := &t.fields[place]
+		v := f.restoreFloat(values[place])
+		if f.isUnset(v) || w.staysUnset(f, v) {
 			if f.required {
 				return nil, wrong("missing, and the schema requires it").Within(codecs.Step{Member: f.name})
 			}
@@ -254,6 +250,7 @@ func (w *writer) appendSized(dst []byte, f *field,
 
 func (w *writer) appendList(dst []byte, f *field, values []datum.Datum) ([]byte, *codecs.MemberError) {
 	for i := range values {
+		values[i] = f.restoreFloat(values[i])
 		if values[i].Value.IsNull() && !f.takesNull() {
 			return nil, misplaced(values[i], f.describe()).Within(codecs.Step{Index: i, IsIndex: true})
 		}
@@ -287,7 +284,7 @@ func (w *writer) appendMap(dst []byte, f *field, members []datum.Member) ([]byte
 	}
 	defer func() { w.depth-- }()
 	for i := range members {
-		name, inside := keyOf(k, members[i].Name), members[i].Datum
+		name, inside := keyOf(k, members[i].Name), v.restoreFloat(members[i].Datum)
 		var err *codecs.MemberError
 		dst, err = w.appendSized(dst, f, func(dst []byte) ([]byte, *codecs.MemberError) {
 			dst, err := w.appendOne(dst, k, name)

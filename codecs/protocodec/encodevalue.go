@@ -111,22 +111,8 @@ func (f *field) unsignedBits(v datum.Datum) (uint64, *codecs.MemberError) {
 }
 
 func (f *field) floatBits(v datum.Datum) (uint64, *codecs.MemberError) {
-	x := v.Value.AsFloat()
-	if v.Literal == "-0" {
-		x = math.Copysign(0, -1) // in JSON text, -0 is an Int, which has no sign
-	}
-	if v.Value.Kind == codecs.String {
-		switch v.Value.Str {
-		case "NaN":
-			x = math.NaN()
-		case "Infinity":
-			x = math.Inf(1)
-		case "-Infinity":
-			x = math.Inf(-1)
-		default:
-			return 0, misplaced(v, f.describe())
-		}
-	} else if !v.Value.IsNumber() {
+	x, ok := v.RestoreFloat().Float()
+	if !ok {
 		return 0, misplaced(v, f.describe())
 	}
 	if f.kind == protoreflect.DoubleKind {
@@ -149,6 +135,9 @@ func (e *enum) bits(v datum.Datum) (uint64, *codecs.MemberError) {
 		number, known := e.numbers[v.Value.Str]
 		if known {
 			return uint64(int64(number)), nil
+		}
+		if i, err := strconv.ParseInt(v.Value.Str, 10, 32); err == nil { // SQL has a number without a name as text
+			return e.bits(datum.Datum{Value: codecs.IntValue(i)})
 		}
 		return 0, wrong("%q is not a value of %s%s", v.Value.Str, e.name, codecs.Meant(v.Value.Str, e.listed))
 	case v.Value.Kind == codecs.Int:
@@ -202,16 +191,13 @@ func (w *writer) appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *cod
 			}
 			return nil, misplaced(v, t.name)
 		}
-		seconds, nanos = ms/1000, ms%1000*1_000_000
+		seconds, nanos = ms/1000, ms%1000*1_000_000+v.Nanos()
 	case t.special == timestamp:
 		ms, err := codecs.Instants{}.Text(v.Value.Str)
 		if err != nil {
 			return nil, wrong(`%v; it is a time like "2024-03-05T14:07:00Z", as text or in milliseconds since 1970`, err)
 		}
-		seconds, nanos = ms/1000, ms%1000*1_000_000
-		if w.strict {
-			nanos += datum.SubMillisecond(v.Value.Str)
-		}
+		seconds, nanos = ms/1000, ms%1000*1_000_000+v.Nanos()
 	default:
 		var ok bool
 		if seconds, nanos, ok = parseDuration(v.Value.Str); !ok {
@@ -220,6 +206,9 @@ func (w *writer) appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *cod
 	}
 	if t.special == timestamp && nanos < 0 {
 		seconds, nanos = seconds-1, nanos+1_000_000_000
+	}
+	if t.special == duration && seconds < 0 && nanos > 0 { // both parts must have the same sign
+		seconds, nanos = seconds+1, nanos-1_000_000_000
 	}
 	if t.special == timestamp && (seconds < firstTime/1000 || seconds > lastTime/1000) ||
 		t.special == duration && (seconds < -maxDuration/1000 || seconds > maxDuration/1000) {

@@ -58,7 +58,7 @@ func (m *machine) evaluateField(w *asked.Tree, f *field, h head) {
 		m.evaluateMany(w, f, h)
 	case h.first < 0:
 		if w.Column >= 0 {
-			m.set(w.Column, f.absent)
+			m.set(w.Column, m.absent(f))
 		}
 	default:
 		m.evaluateOne(w, f, h.first)
@@ -81,7 +81,7 @@ func (m *machine) scalarCell(f *field, o occurrence) codecs.Value {
 		return f.bytesCell(m.record[o.from:o.to])
 	}
 	bits, _ := number(f.wire, m.record, int(o.from))
-	return f.cell(bits)
+	return m.detailed(f.cell(bits))
 }
 
 func (m *machine) evaluateMany(w *asked.Tree, f *field, h head) {
@@ -267,7 +267,7 @@ func (m *machine) scalarMessage(t *message, pieces int32) codecs.Value {
 				parts[place] = m.scalarCell(&t.fields[place], m.occurrences[h.first]).Int()
 			}
 		}
-		v = codecs.IntValue(milliseconds(parts[0], parts[1]))
+		v = m.timeCell(parts[0], parts[1])
 	}
 	m.close(base, mark)
 	return v
@@ -305,9 +305,9 @@ func (m *machine) appendKeyText(f *field, h head) {
 }
 
 // specialCell returns the cell for a Timestamp, Duration or wrapper message. b is the whole message and must be valid.
-func specialCell(t *message, b []byte) codecs.Value {
+func (m *machine) specialCell(t *message, b []byte) codecs.Value {
 	if t.special == wrapper {
-		return wrapperCell(&t.fields[0], b)
+		return m.detailed(wrapperCell(&t.fields[0], b))
 	}
 	var parts [2]int64
 	var never fault
@@ -324,7 +324,7 @@ func specialCell(t *message, b []byte) codecs.Value {
 			break
 		}
 	}
-	return codecs.IntValue(milliseconds(parts[0], int64(int32(parts[1]))))
+	return m.timeCell(parts[0], int64(int32(parts[1])))
 }
 
 func wrapperCell(f *field, b []byte) codecs.Value {

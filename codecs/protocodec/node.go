@@ -55,8 +55,9 @@ type field struct {
 	oneof    int  // index of its oneof, or -1
 	enum     *enum
 	msg      *message
-	absent   codecs.Value // the cell for an unset field
-	text     []byte       // absent as JSON text; nil if unset fields are left out
+	absent   codecs.Value  // the cell for an unset field
+	unset    codecs.Detail // the detail of absent
+	text     []byte        // absent as JSON text; nil if unset fields are left out
 }
 
 // enum describes an enum type. If a number has several names, the first one is used.
@@ -230,6 +231,9 @@ func (b *builder) field(fd protoreflect.FieldDescriptor, ofEntry bool) field {
 	}
 	if f.absent.Kind != codecs.Missing {
 		f.text = codecs.AppendJSON(nil, f.absent)
+	}
+	if !ofEntry {
+		f.unset = f.unsetDetail()
 	}
 	return f
 }

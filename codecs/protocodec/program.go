@@ -86,11 +86,17 @@ const smallTags = 256 << 3
 type constant struct {
 	col   int32
 	value codecs.Value
+	unset codecs.Detail // of value
 }
 
 func (pr *program) setDefaults(m *machine) {
 	for k := range pr.defaults {
 		m.set(pr.defaults[k].col, pr.defaults[k].value)
+	}
+	if m.details {
+		for _, c := range pr.defaults {
+			m.set(c.col, c.value.WithDetail(c.unset))
+		}
 	}
 }
 
@@ -116,8 +122,8 @@ func (c *compiler) compile(m *message, w *asked.Tree) *program {
 		inside := w.Member(f.name)
 		if inside != nil {
 			a.col = inside.Column
-			if f.absent.Kind != codecs.Missing && a.col >= 0 {
-				pr.defaults = append(pr.defaults, constant{a.col, f.absent})
+			if (f.absent.Kind != codecs.Missing || f.unset != 0) && a.col >= 0 {
+				pr.defaults = append(pr.defaults, constant{a.col, f.absent, f.unset})
 			}
 			if f.isMessage() {
 				a.once = c.slot()

@@ -60,7 +60,7 @@ func (m *machine) run(pr *program, b []byte, i int, group uint32, depth int) int
 				var v uint64
 				v, i = number(a.wire, b, i)
 				if a.col >= 0 {
-					m.set(a.col, a.field.cell(v))
+					m.set(a.col, m.detailed(a.field.cell(v)))
 				}
 			}
 		default:
@@ -141,7 +141,7 @@ func (m *machine) message(a *action, b []byte, i int, group uint32, depth int) i
 	a.sub.setDefaults(m)
 	end := m.run(a.sub, b, i, group, depth)
 	if end >= 0 && a.col >= 0 && group == 0 {
-		m.set(a.col, specialCell(a.sub.msg, b[i:end]))
+		m.set(a.col, m.specialCell(a.sub.msg, b[i:end]))
 	} else if end >= 0 && a.col >= 0 {
 		m.twice = true // specialCell does not support groups, so evaluate has to set the cell
 	}

@@ -34,7 +34,8 @@ func (f *fit) field(to *field, t *codecs.Type) *codecs.MemberError {
 	switch {
 	case t.Anything():
 		return nil
-	case t.Kinds.Nullable() && (to.required || f.every && !to.explicit && !to.list && !to.isMap && !to.takesNull()):
+	case t.Kinds.Nullable() && to.required && (f.every || t.Kinds.Values() == 0),
+		t.Kinds.Nullable() && f.every && !to.explicit && !to.list && !to.isMap && !to.takesNull():
 		return wrong("it may be null, and the schema has %s without presence there", to.describe())
 	case to.list:
 		return f.items(to, t)
@@ -68,7 +69,7 @@ func (f *fit) entries(to *field, t *codecs.Type) *codecs.MemberError {
 	}
 	key, value := to.msg.entry()
 	if t.Values != nil {
-		if f.every && to.msg.fields[key].kind != protoreflect.StringKind {
+		if f.every && to.msg.fields[key].kind != protoreflect.StringKind && t.Name != to.mapName() {
 			return wrong("any members where the schema has a map of %s", to.msg.fields[key].describe())
 		}
 		return f.element(&to.msg.fields[value], t.Values)
@@ -137,7 +138,7 @@ func (f *fit) message(to *message, t *codecs.Type) *codecs.MemberError {
 		return f.one(&to.fields[0], t.Without(codecs.Kinds(codecs.Null, codecs.Missing)))
 	case timestamp, duration:
 		held = codecs.AnyInt
-		if !f.every {
+		if !f.every || to.special == timestamp && t.Logical == codecs.LogicalTimestamp {
 			held |= codecs.Kinds(codecs.Float, codecs.Decimal, codecs.String)
 		}
 	case list:

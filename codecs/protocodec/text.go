@@ -1,10 +1,6 @@
 package protocodec
 
-import (
-	"fmt"
-
-	"leat/codecs"
-)
+import "fmt"
 
 // messageText appends a message as JSON text. pieces is the first piece of the message.
 func (m *machine) messageText(t *message, pieces int32) {
@@ -13,7 +9,7 @@ func (m *machine) messageText(t *message, pieces int32) {
 		m.valueText(t, pieces)
 		return
 	case t.special.isScalar():
-		m.arena = codecs.AppendJSON(m.arena, m.scalarMessage(t, pieces))
+		m.appendScalar(m.scalarMessage(t, pieces))
 		return
 	}
 	mark := len(m.occurrences)
@@ -43,6 +39,8 @@ func (m *machine) messageText(t *message, pieces int32) {
 
 func (m *machine) fieldText(f *field, h head) {
 	switch {
+	case h.first < 0 && m.details:
+		m.appendScalar(m.absent(f))
 	case h.first < 0:
 		m.arena = append(m.arena, f.text...)
 	case f.list || f.isMap:
@@ -58,7 +56,7 @@ func (m *machine) oneText(f *field, o occurrence, pieces int32) {
 	case f.msg != nil:
 		m.messageText(f.msg, pieces)
 	default:
-		m.arena = codecs.AppendJSON(m.arena, m.scalarCell(f, o))
+		m.appendScalar(m.scalarCell(f, o))
 	}
 }
 

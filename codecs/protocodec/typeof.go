@@ -55,13 +55,20 @@ func (all types) field(f *field) *codecs.Type {
 	switch {
 	case f.isMap:
 		_, value := f.msg.entry()
-		return &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: all.one(&f.msg.fields[value]), NullIsAbsent: true}
+		return &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: all.one(&f.msg.fields[value]), NullIsAbsent: true,
+			Name: f.mapName()}
 	case f.list:
 		return &codecs.Type{Kinds: codecs.Kinds(codecs.Array), Items: all.one(f), NullIsAbsent: true}
 	case f.absent.Kind == codecs.Missing && !f.required:
 		return all.one(f).With(codecs.Kinds(codecs.Missing))
 	}
 	return all.one(f)
+}
+
+// mapName returns a name for the type of a map, which tells the type of its keys.
+func (f *field) mapName() string {
+	key, _ := f.msg.entry()
+	return "map by " + f.msg.fields[key].kind.String()
 }
 
 // one returns the type of a single value of f.

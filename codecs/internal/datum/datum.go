@@ -18,6 +18,7 @@ import (
 type Datum struct {
 	Value   codecs.Value
 	Literal string
+	Detail  codecs.Detail
 }
 
 // Member is a member of an object.
@@ -31,6 +32,7 @@ func Parse(text []byte) (Datum, *codecs.MemberError) {
 	var fault jsontext.Fault
 	if start := jsontext.Validate(text, &fault); start >= 0 {
 		v, _ := read(text, start)
+		v.Detail = codecs.Detail(jsontext.DetailAt(text, start))
 		return v, nil
 	}
 	return Datum{}, &codecs.MemberError{Reason: fmt.Sprintf("not valid JSON at offset %d: %s", fault.Offset, fault.Reason)}
@@ -58,7 +60,7 @@ func read(b []byte, i int) (v Datum, end int) {
 	}
 	end, form, bits := jsontext.Number(b, i, &never)
 	text := view(b[i:end])
-	return Datum{codecs.NumberValue(form, bits, text), text}, end
+	return Datum{Value: codecs.NumberValue(form, bits, text), Literal: text}, end
 }
 
 // Members returns the members of an object, given as valid JSON text.
@@ -78,6 +80,7 @@ func each(text string, add func(name string, v Datum)) {
 	var never jsontext.Fault
 	jsontext.Each(b, jsontext.SkipSpace(b, 0), 0, &never, func(name []byte, _, at int) int {
 		v, end := read(b, at)
+		v.Detail = codecs.Detail(jsontext.DetailAt(b, at))
 		add(view(name), v)
 		return end
 	})

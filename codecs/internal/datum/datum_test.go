@@ -26,8 +26,8 @@ func TestMembersAndElements(t *testing.T) {
 	}
 	elements := Elements(members[1].Value.Str)
 	want := []Datum{
-		{codecs.Value{Kind: codecs.Decimal, Str: "123456789012345678901"}, "123456789012345678901"}, {codecs.StringValue("x\n"), ""},
-		{codecs.NullValue(), ""}, {codecs.BoolValue(true), ""},
+		{codecs.Value{Kind: codecs.Decimal, Str: "123456789012345678901"}, "123456789012345678901", 0}, {codecs.StringValue("x\n"), "", 0},
+		{codecs.NullValue(), "", 0}, {codecs.BoolValue(true), "", 0},
 	}
 	if !slices.Equal(elements, want) {
 		t.Errorf("elements %v", elements)

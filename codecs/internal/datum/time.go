@@ -6,6 +6,15 @@ import (
 	"leat/codecs"
 )
 
+// Nanos returns the nanoseconds, 0 to 999,999, to add to the milliseconds of a time. They are in its detail or its
+// text.
+func (v Datum) Nanos() int64 {
+	if nanos := v.Detail.Nanos(); nanos != 0 || v.Value.Kind != codecs.String {
+		return nanos
+	}
+	return SubMillisecond(v.Value.Str)
+}
+
 // SubMillisecond returns the nanoseconds, 0 to 999,999, that are dropped when a time or a time of day is parsed to
 // milliseconds. It returns 0 for other texts.
 func SubMillisecond(text string) (nanos int64) {

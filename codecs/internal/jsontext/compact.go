@@ -8,12 +8,15 @@ const DecimalMark = '\r'
 
 // Compact appends valid JSON text to dst without the white space outside strings. For invalid text the result is
 // undefined, but Compact does not panic.
-func Compact(dst, src []byte) []byte { return compact(dst, src, false) }
+func Compact(dst, src []byte) []byte { return compact(dst, src, false, false) }
 
-// CompactMarked is like Compact, but keeps the marks of decimals.
-func CompactMarked(dst, src []byte) []byte { return compact(dst, src, true) }
+// CompactMarked is like Compact, but keeps the marks of decimals and details.
+func CompactMarked(dst, src []byte) []byte { return compact(dst, src, true, true) }
 
-func compact(dst, src []byte, marked bool) []byte {
+// CompactDetailed is like Compact, but keeps the marks of details.
+func CompactDetailed(dst, src []byte) []byte { return compact(dst, src, false, true) }
+
+func compact(dst, src []byte, decimals, details bool) []byte {
 	from := 0
 	for i := 0; i < len(src); {
 		switch src[i] {
@@ -23,7 +26,10 @@ func compact(dst, src []byte, marked bool) []byte {
 			dst = append(dst, src[from:i]...)
 			i = SkipSpace(src, i)
 			from = i
-			if marked && IsMarked(src, i) {
+			if details {
+				dst = AppendDetail(dst, DetailAt(src, i))
+			}
+			if decimals && IsMarked(src, i) {
 				from--
 			}
 		default:

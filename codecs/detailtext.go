@@ -1,0 +1,97 @@
+package codecs
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"math"
+
+	"leat/codecs/internal/jsontext"
+)
+
+// AppendDetailed is like AppendJSON, but writes the details of v and of its parts as white space. Each begins with a
+// line feed.
+func AppendDetailed(dst []byte, v Value) []byte {
+	dst = jsontext.AppendDetail(dst, uint64(v.Detail()))
+	if v.Kind == Object || v.Kind == Array {
+		return jsontext.CompactDetailed(dst, viewBytes(v.Str))
+	}
+	return AppendJSON(dst, v)
+}
+
+// detailedParts splits a result of AppendDetailed at its details. It yields the text before each, and then the rest
+// with the detail 0.
+func detailedParts(text []byte) iter.Seq2[[]byte, Detail] {
+	return func(yield func([]byte, Detail) bool) {
+		for {
+			mark := bytes.IndexByte(text, '\n')
+			if mark < 0 {
+				yield(text, 0)
+				return
+			}
+			end := jsontext.SkipSpace(text, mark)
+			if !yield(text[:mark], Detail(jsontext.DetailAt(text, end))) {
+				return
+			}
+			text = text[end:]
+		}
+	}
+}
+
+// SplitDetails turns a result of AppendDetailed into that of AppendJSON, in place, and appends its details to list.
+// Each is two uvarints: the length of the text since the previous one, and the Detail.
+func SplitDetails(list, text []byte) (details, plain []byte) {
+	plain = text[:0]
+	for before, d := range detailedParts(text) {
+		plain = append(plain, before...)
+		if d != 0 {
+			list = binary.AppendUvarint(binary.AppendUvarint(list, uint64(len(before))), uint64(d))
+		}
+	}
+	return list, plain
+}
+
+// MergeDetails reverses SplitDetails, and appends the text to dst. It ignores the list from its first invalid entry on.
+func MergeDetails(dst, details, plain []byte) []byte {
+	for {
+		length, n := binary.Uvarint(details)
+		detail, m := binary.Uvarint(details[max(n, 0):])
+		if n <= 0 || m <= 0 || length > uint64(len(plain)) {
+			return append(dst, plain...)
+		}
+		dst = jsontext.AppendDetail(append(dst, plain[:length]...), detail)
+		details = details[n+m:]
+		plain = plain[length:]
+	}
+}
+
+// AppendNamingFloats is like AppendJSON, but writes "NaN", "Infinity" or "-Infinity" in place of null where a detail
+// has such a float.
+func AppendNamingFloats(dst []byte, v Value) []byte {
+	var name string // of the float with which the next part begins
+	for part, d := range detailedParts(AppendDetailed(nil, v)) {
+		if rest, isNull := bytes.CutPrefix(part, []byte("null")); isNull && name != "" {
+			dst = AppendJSONString(dst, name)
+			part = rest
+		}
+		dst = append(dst, part...)
+		name = ""
+		if f, ok := d.Float(); ok {
+			name = FloatName(f)
+		}
+	}
+	return dst
+}
+
+// FloatName returns the string that stands for NaN or an infinity in JSON, and "" for a finite number.
+func FloatName(f float64) string {
+	switch {
+	case math.IsNaN(f):
+		return "NaN"
+	case math.IsInf(f, 1):
+		return "Infinity"
+	case math.IsInf(f, -1):
+		return "-Infinity"
+	}
+	return ""
+}
