@@ -252,7 +252,7 @@ func compileNegation(e *Expr) valueFunc {
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil || v.IsNull() {
-			return v, err
+			return v.Plain(), err
 		}
 		if v, err = functions.Negative(v); err != nil {
 			return v, e.at(err)
@@ -335,7 +335,7 @@ func compilePrepared(e *Expr, x valueFunc) valueFunc {
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil || v.IsNull() {
-			return v, err
+			return v.Plain(), err
 		}
 		if v, err = eval(b, v); err != nil {
 			return v, e.at(err)
@@ -349,7 +349,7 @@ func compileOne(e *Expr, x valueFunc, eval functions.One) valueFunc {
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil || v.IsNull() {
-			return v, err
+			return v.Plain(), err
 		}
 		if err = b.Spend(callWork + work*len(v.Str)); err == nil {
 			v, err = eval(v)

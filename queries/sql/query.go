@@ -278,6 +278,11 @@ func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err
 // Units returns the unit of each of Columns, as Column.Unit has it.
 func (q *Query) Units() []codecs.TimeUnit { return logical.Units(q.root)[:len(q.Columns)] }
 
+// PassedTypes returns logical.PassedTypes for each of Columns.
+func (q *Query) PassedTypes(schema logical.SchemaTypes) []*codecs.Type {
+	return logical.PassedTypes(q.root, schema)[:len(q.Columns)]
+}
+
 // Explain describes the plan, with a line for each operation.
 func (q *Query) Explain() string { return logical.Explain(q.timed) }
 

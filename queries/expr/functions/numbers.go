@@ -99,7 +99,7 @@ func rounding(f func(float64) float64, d func(decimal.Number) decimal.Number) On
 			n, _ := x.Digits()
 			return decimalOf(d(n))
 		}
-		return x, nil
+		return x.WithoutDetail(), nil
 	}
 }
 
@@ -119,7 +119,7 @@ func round(c Call) (Prepared, error) {
 		case digits < 0:
 			return roundWhole(x, digits)
 		case x.Kind == codecs.Int, x.Kind == codecs.Uint:
-			return x, nil
+			return x.WithoutDetail(), nil
 		case x.Kind == codecs.Decimal:
 			n, _ := x.Digits()
 			return decimalOf(n.Round(digits))
@@ -198,7 +198,7 @@ func roundText(f float64, digits int) float64 {
 func toInt(x codecs.Value) (codecs.Value, error) {
 	switch x.Kind {
 	case codecs.Int, codecs.Uint:
-		return x, nil
+		return x.WithoutDetail(), nil
 	case codecs.Float:
 		f := math.Trunc(x.Float())
 		switch {
@@ -236,7 +236,7 @@ func toFloat(x codecs.Value) (codecs.Value, error) {
 // toText keeps the digits with which a number was read: 1.10 is "1.10".
 func toText(x codecs.Value) (codecs.Value, error) {
 	if x.Kind == codecs.String {
-		return x, nil
+		return x.WithoutDetail(), nil
 	}
 	text := string(codecs.AppendJSON(nil, x))
 	if x.Kind == codecs.Bytes { // in JSON a string, which stays as it is

@@ -25,7 +25,7 @@ func IsNull(v codecs.Value) bool { return v.Kind == codecs.Bytes }
 // FromPart returns a member or an element as a value of its own.
 func FromPart(v codecs.Value) codecs.Value {
 	if v.IsNull() {
-		return Null()
+		return Null().WithDetail(v.Detail())
 	}
 	return v
 }
@@ -33,7 +33,7 @@ func FromPart(v codecs.Value) codecs.Value {
 // ToPart reverses FromPart.
 func ToPart(v codecs.Value) codecs.Value {
 	if IsNull(v) {
-		return codecs.NullValue()
+		return codecs.NullValue().WithDetail(v.Detail())
 	}
 	return v
 }
@@ -134,6 +134,7 @@ func brackets(t *codecs.Tree) string {
 
 // appendScalar writes numbers as numerics, which have no exponent.
 func appendScalar(dst []byte, v codecs.Value) []byte {
+	v = v.WithoutDetail()
 	if v.Kind == codecs.Float && v.IsFinite() || v.IsNumber() && v.Str != "" && !codecs.IsDecimalText(v.Str) {
 		if n, ok := v.Digits(); ok {
 			return n.Append(dst)
@@ -204,7 +205,7 @@ func Format(v codecs.Value) string {
 // Text returns a value as ->> does: a string without its quotes, and SQL's null for JSON's.
 func Text(v codecs.Value) codecs.Value {
 	if v = ToPart(v); v.IsNull() || v.Kind == codecs.String {
-		return v
+		return v.WithoutDetail()
 	}
 	return codecs.StringValue(Format(v))
 }

@@ -93,6 +93,7 @@ func (k SortKey) append(dst []byte, rank codecs.Value) []byte {
 func carriesNum(k codecs.Kind) bool { return codecs.Bool <= k && k <= codecs.Float || k == codecs.Uint }
 
 func appendCarried(dst []byte, v codecs.Value) []byte {
+	v = v.WithoutDetail() // equal values must have equal tuples
 	dst = append(dst, byte(max(v.Kind, codecs.Null)))
 	if carriesNum(v.Kind) {
 		dst = codecs.AppendKey(dst, codecs.IntValue(v.Int()))

@@ -67,7 +67,7 @@ func keptCells(t sqltype.Type) expr.Range {
 func decoding(decode unary, kept expr.Range, t sqltype.Type) direct {
 	kept.Kinds &= t.Codec().Kinds
 	return func(args []*expr.Expr) expr.Func {
-		general := new(function).ofOne(args, decode)
+		general := passing(decode, t)(args)
 		column, isField := args[0].IsField()
 		if !isField || kept.Kinds == 0 {
 			return general
@@ -75,10 +75,27 @@ func decoding(decode unary, kept expr.Range, t sqltype.Type) direct {
 		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 			v := b.Columns.Cols[column].Value(row)
 			if kept.Has(v.Kind, v.Num) && (kept.Text == nil || kept.Text(v.Str)) {
-				return v.Plain(), nil
+				return v.Plain().WithDetail(v.Detail()), nil
 			}
 			return general(b, row)
 		}
+	}
+}
+
+// passing returns the evaluator of a conversion between cells and values of type t. It keeps their details, also those
+// of nulls.
+func passing(convert unary, t sqltype.Type) direct {
+	return func(args []*expr.Expr) expr.Func {
+		return (&function{nulls: true}).ofOne(args, func(v codecs.Value) (codecs.Value, error) {
+			switch {
+			case v.IsNull():
+				return codecs.NullValue().WithDetail(v.Detail()), nil
+			case v.Detail() == 0:
+				return convert(v)
+			}
+			converted, err := convert(v.WithoutDetail())
+			return t.KeepDetail(converted, v), err
+		})
 	}
 }
 
@@ -127,13 +144,13 @@ func fromBase64(text string) (codecs.Value, error) {
 
 // Encode converts the values of e to cells for the JSON of a result. It returns e itself for most types.
 func Encode(e *Expr) *Expr {
-	switch {
-	case !e.Type.Is(sqltype.JSONB):
-		return renotated("encoded", e, encoderOf(e.Type))
-	case e.Op == OpCall && e.Name == "decoded": // no cell stands for JSON's null
+	encode, isJSONB := encoderOf(e.Type), e.Type.Is(sqltype.JSONB)
+	if encode == nil || isJSONB && e.Op == OpCall && e.Name == "decoded" { // no cell stands for JSON's null
 		return e
 	}
-	return standIn("encoded", e, encoderOf(e.Type), e.Type) // more than a notation, because the two nulls become one
+	// For jsonb it is more than a notation, because the two nulls become one.
+	f := function{name: "encoded", eval: passing(encode, e.Type), safe: true, hidden: true, notation: !isJSONB}
+	return newCall(f, e.Type, e)
 }
 
 // encoderOf returns the function that converts a value other than null to its cell, nil if they are the same.

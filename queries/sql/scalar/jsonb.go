@@ -160,11 +160,11 @@ func toJSONB(t sqltype.Type) unary {
 	return func(v codecs.Value) (codecs.Value, error) {
 		switch {
 		case t.IsTime():
-			return codecs.StringValue(sqltime.FormatJSON(t.Base.Logical(), v)), nil
+			return codecs.StringValue(sqltime.FormatJSON(t.Base.Logical(), v)).WithDetail(v.Detail()), nil
 		case t.Base == sqltype.Bytea, isOID(t):
-			return codecs.StringValue(t.Format(v)), nil
+			return codecs.StringValue(t.Format(v)).WithDetail(v.Detail()), nil
 		case t.IsNumber():
-			return t.ToCell(v).Plain(), nil
+			return t.ToCell(v).Plain().WithDetail(v.Detail()), nil
 		}
 		return v, nil
 	}

@@ -250,6 +250,7 @@ func (c *conversion) array(v codecs.Value) (_ codecs.Value, err error) {
 		if a.Elements[i], err = c.scalar(c.Type.Element(), cell); err != nil {
 			return v, err
 		}
+		a.Elements[i] = c.Type.Element().KeepDetail(a.Elements[i], cell)
 	}
 	return c.Type.Pack(a), nil
 }

@@ -156,7 +156,8 @@ func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codec
 	usual, half := c.usual()
 	for row, kind := range cells.Kinds {
 		if usual.Has(kind) && (half == 0 || cells.Nums[row]+half < 2*half) {
-			if kind < codecs.String && cells.Strs[row] != "" && c.Type.Base != sqltype.JSONB {
+			if kind < codecs.String && cells.Strs[row] != "" && c.Type.Base != sqltype.JSONB &&
+				cells.Value(row).Detail() == 0 {
 				cells.Strs[row] = "" // the notation of a number
 			}
 			continue
@@ -169,7 +170,7 @@ func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codec
 		}
 		v := cells.Value(row)
 		if converted, err := c.value(v); err == nil {
-			cells.Set(row, converted)
+			cells.Set(row, c.Type.KeepDetail(converted, v))
 		} else if !d.table.Changes || !debezium.IsUnchanged(v) { // the table replaces that placeholder
 			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: d.misfit(c.Column, err).Error()})
 		}

@@ -39,7 +39,7 @@ func List(elements []codecs.Value) Array { return Array{[]int{len(elements)}, el
 func (t Type) Unpack(v codecs.Value) Array {
 	a, _ := t.Cells(v)
 	for i, cell := range a.Elements {
-		a.Elements[i] = t.FromCell(cell)
+		a.Elements[i] = t.FromCell(cell.WithoutDetail()).WithDetail(cell.Detail())
 	}
 	return a
 }
@@ -108,7 +108,7 @@ func (t Type) ToCell(v codecs.Value) codecs.Value {
 // Pack reverses Unpack.
 func (t Type) Pack(a Array) codecs.Value {
 	return codecs.ArrayValue(string(a.appendTo(nil, "[]", func(dst []byte, v codecs.Value) []byte {
-		return codecs.AppendElement(dst, t.ToCell(v))
+		return codecs.AppendElement(dst, t.ToCell(v).WithDetail(v.Detail()))
 	})))
 }
 

@@ -92,3 +92,16 @@ func FromCodec(c *codecs.Type) Type {
 	}
 	return Of(JSONB)
 }
+
+// KeepDetail returns a value of type t with the codecs.Detail of the cell from which it was converted. A time with
+// fewer than six digits gets none, because its type rounds it.
+func (t Type) KeepDetail(v, cell codecs.Value) codecs.Value {
+	d := cell.Detail()
+	if d == 0 || t.IsTime() && t.Sized && t.Size < 6 {
+		return v
+	}
+	if cell.Kind == codecs.Int && v.Kind == codecs.Float && d == d.Branch() { // from a union of long and double
+		d |= codecs.IntegerDetail(cell.Int())
+	}
+	return v.WithDetail(d)
+}

@@ -1,0 +1,101 @@
+package logical
+
+import (
+	"maps"
+
+	"leat/codecs"
+	"leat/queries/plan/relation"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
+)
+
+// SchemaTypes returns the type that a column has in the schema of its table, nil if that is not known.
+type SchemaTypes func(*Table, *TableColumn) *codecs.Type
+
+// PassedTypes returns a type for each column of a node. It is that in the schema if the values are those of a table's
+// column or of a part of it, and otherwise nil.
+func PassedTypes(root *Node, schema SchemaTypes) []*codecs.Type {
+	all := map[*Node]passed{}
+	for _, n := range root.Nodes() {
+		all[n] = passedAfter(n, each(n.Inputs, func(in *Node) passed { return all[in] }), schema)
+	}
+	return each(root.Columns, all[root].of)
+}
+
+// passed has the results of PassedTypes for one node, without the nil ones.
+type passed map[scalar.ColumnID]*codecs.Type
+
+func passedAfter(n *Node, inputs []passed, schema SchemaTypes) passed {
+	in := passed{}
+	join, _ := n.Op.(Join)
+	for side, types := range inputs {
+		for id, t := range types {
+			if join.Type == relation.Full || join.Type == relation.Left && side == 1 {
+				t = t.With(codecs.Kinds(codecs.Null))
+			}
+			in[id] = t
+		}
+	}
+	out := maps.Clone(in)
+	switch op := n.Op.(type) {
+	case Scan:
+		for i := range op.Table.Columns {
+			out[op.Columns[i].Column] = schema(op.Table, &op.Table.Columns[i])
+		}
+	case Project:
+		for _, o := range op.Outputs {
+			out[o.Column.Column] = in.of(o.Expr)
+		}
+	case Aggregate:
+		for _, k := range op.Keys {
+			out[k.Column.Column] = in.of(k.Expr)
+		}
+	case Expand:
+		if array := in.of(op.Array); array != nil {
+			out[op.Element.Column] = array.Items
+		}
+	case Union:
+		for i, c := range op.Columns {
+			out[c.Column] = passedByUnion(n, inputs, i)
+		}
+	}
+	maps.DeleteFunc(out, func(id scalar.ColumnID, t *codecs.Type) bool { return t == nil || !n.Has.Contains(id) })
+	return out
+}
+
+func passedByUnion(n *Node, inputs []passed, column int) (all *codecs.Type) {
+	for k, input := range n.Inputs {
+		switch t := inputs[k].of(input.Columns[column]); {
+		case t == nil:
+			return nil
+		case all == nil || all == t:
+			all = t
+		default:
+			all = all.Or(t)
+		}
+	}
+	return all
+}
+
+// of returns the type of an expression, which may be nil.
+func (p passed) of(e *scalar.Expr) *codecs.Type {
+	switch {
+	case e == nil:
+	case e.Op == scalar.OpColumn:
+		return p[e.Column]
+	case e.IsHidden() && e.Type == e.Args[0].Type, isCall(e, "jsonb_array_elements"):
+		return p.of(e.Args[0])
+	case isCall(e, "->", "[]") && e.Type.Is(sqltype.JSONB) && e.Args[1].Op == scalar.OpConstant:
+		return partType(p.of(e.Args[0]), e.Args[1].Value)
+	}
+	return nil
+}
+
+// partType returns the type of the member with a name or of the element with an index. whole may be nil.
+func partType(whole *codecs.Type, step codecs.Value) *codecs.Type {
+	if whole == nil {
+		return nil
+	}
+	part, _ := whole.At(codecs.NewPath(codecs.Step{Member: step.Str, IsIndex: step.IsNumber()})) // nil on an error
+	return part
+}
