@@ -183,8 +183,12 @@ func (h *consumeHandler) form(req *transport.Request, t bus.Topic) (records.Form
 		bare = formats.JSONCodec()
 	}
 	rows, err := h.formats.Within(schemas.ReadablePrefixes(req)).RowReader(req.Deadline(), t.Name, bare)
+	if err != nil {
+		return f, err
+	}
+	rows.NameFloats()
 	f.Decoder = &records.Decoder{Rows: rows, Context: req.UntilShutdown(), Timeout: h.limits.CallTimeout}
-	return f, err
+	return f, nil
 }
 
 // page reads the limit and the form of the messages into r.

@@ -80,3 +80,18 @@ func TestLongDecodedAnswersArePaged(t *testing.T) {
 	s.wantPart("/broker/consume/t/g/0?decode=1", `"count":2,"next_offset":2,"committed_offset":null,"truncated":true`)
 	s.wantPart("/broker/consume/t/g/0?decode=1&offset=2", `"count":1,"next_offset":3,"committed_offset":null,"truncated":false`)
 }
+
+func TestDecodedFloatsCanBeProduced(t *testing.T) {
+	t.Parallel()
+	const row = `{"x":"NaN","list":["Infinity",-0,"-Infinity",1.5]}`
+	for file, schema := range map[string]string{
+		"a.avsc": `{"type":"record","name":"R","fields":[{"name":"x","type":["null","double"]},` +
+			`{"name":"list","type":{"type":"array","items":"float"}}]}`,
+		"p.proto": `syntax = "proto3"; message R { double x = 1; repeated float list = 2; }`,
+	} {
+		s := withTopic(t, nil)
+		s.registerFile("t-value", file, schema)
+		s.want(200, "", "POST", produceOne+"&subject=t-value", row)
+		s.wantPart("/broker/consume/t/g/0?decode=1", `"value":`+row)
+	}
+}
