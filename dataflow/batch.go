@@ -72,6 +72,14 @@ func (b *Batch) OpAt(row int) UpsertOp {
 	return b.UpsertOps[row]
 }
 
+// HeadersAt returns the headers of a row, nil if the batch has none. Those of output rows are stored with the results.
+func (b *Batch) HeadersAt(row int32) log.Headers {
+	if len(b.Headers) == 0 {
+		return nil
+	}
+	return b.Headers[row]
+}
+
 // Lane returns the number of the source partition in the current stage of the query, or -1 after an exchange. A stage
 // numbers the partitions that reach it from 0, as if it were a query of its own. A partition that reaches it on two
 // paths, as in a union, has two lanes. Operators that keep state for each partition keep it by lane.

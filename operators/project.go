@@ -35,6 +35,7 @@ type Project struct {
 	outputs  []*projection // by source + 1
 	latest   latestShards  // filters unchanged rows, see OnlyChanged; nil: write all
 	first    bool          // see WithdrawFirst
+	details  bool          // see KeepDetails
 	stamping *Stamping     // see Stamp; nil: the rows have no times
 
 	// The rest is for batches that come through an exchange.
@@ -122,6 +123,9 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	if p.first {
 		o.withdrawFirst()
 	}
+	if p.details {
+		o.splitDetails()
+	}
 	rows := o.out.Rows
 	if err := out.Emit(&o.out); err != nil {
 		return err
@@ -147,7 +151,7 @@ func (o *projection) begin(most int) {
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	start := len(o.text)
 	var encoded [][]byte // the texts of the next rows
-	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows
+	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows && !p.details
 	if byColumn && o.columnar == nil {
 		o.columnar = newColumnarEncoder(p)
 	}
@@ -245,7 +249,11 @@ func (o *projection) appendWhole(p *Project, b *dataflow.Batch, row int) error {
 	from := len(o.text)
 	o.nested = len(p.members) == 0
 	err := o.appendRow(p, b, row)
-	switch text := o.text[from:]; {
+	text := o.text[from:]
+	if len(text) > MaxRowBytes && p.details && err == nil {
+		text = o.limitDetails(from)
+	}
+	switch {
 	case err != nil:
 		return err
 	case len(text) > MaxRowBytes:
@@ -291,7 +299,7 @@ func (o *projection) appendRow(p *Project, b *dataflow.Batch, row int) error {
 		return o.appendWith(p, b, row)
 	}
 	if len(p.members) == 0 && p.whole >= 0 {
-		o.text = codecs.AppendJSON(o.text, b.Columns.Cols[p.whole].Value(row))
+		o.text = p.appendValue(o.text, b.Columns.Cols[p.whole].Value(row))
 		return nil
 	}
 	if len(p.members) == 0 {
@@ -319,7 +327,7 @@ func (o *projection) appendMembers(p *Project, b *dataflow.Batch, row int) (err 
 		if v.Kind == codecs.Object || v.Kind == codecs.Array {
 			o.nested = true
 		}
-		o.text = codecs.AppendJSON(p.labels[i].Append(o.text), v)
+		o.text = p.appendValue(p.labels[i].Append(o.text), v)
 		if len(o.text) > limit {
 			return errLongRow
 		}
@@ -339,7 +347,7 @@ func (o *projection) appendWith(p *Project, b *dataflow.Batch, row int) error {
 		if i > 0 {
 			record = codecs.ObjectValue(string(o.text[from:]))
 		}
-		if o.text = codecs.AppendJSONWith(o.text[:from], record, p.with[i].Name, v); len(o.text)-from > 8*MaxRowBytes {
+		if o.text = p.appendValueWith(o.text[:from], record, p.with[i].Name, v); len(o.text)-from > 8*MaxRowBytes {
 			return errLongRow
 		}
 	}

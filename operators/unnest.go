@@ -344,7 +344,7 @@ func (s *unnested) fillElement(u *Unnest, at int, element codecs.Value) {
 	o.Values[at] = s.text[from:len(s.text):len(s.text)]
 	if u.Whole >= 0 {
 		from = len(s.text)
-		s.text = codecs.AppendJSONWith(s.text, o.Columns.Cols[u.Record].Value(at), u.As, element)
+		s.text = codecs.AppendDetailedWith(s.text, o.Columns.Cols[u.Record].Value(at), u.As, element)
 		o.Columns.Cols[u.Whole].Set(at, codecs.ObjectValue(view(s.text[from:])))
 	}
 }

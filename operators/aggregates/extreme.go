@@ -68,7 +68,7 @@ func (e extremes) result(a *accumulator, parts []Partial) (codecs.Value, error) 
 			best = v
 		}
 	}
-	return orNull(best), nil
+	return orNull(best.WithoutDetail()), nil // the comparisons have ignored the details
 }
 
 func (extremes) append(dst []byte, p *Groups, w []uint64) []byte {

@@ -58,6 +58,9 @@ func rowBytes(key []byte, b *dataflow.Batch, at int) int {
 	size := len(key) + len(b.Values[at]) + 3*binary.MaxVarintLen32
 	for c := range b.Columns.Cols {
 		size += 12 + len(b.Columns.Cols[c].Strs[at])
+		if b.Columns.Cols[c].Value(at).Detail() != 0 {
+			size += 1 + binary.MaxVarintLen64
+		}
 	}
 	return size
 }

@@ -76,7 +76,7 @@ func (o Object) Eval(b *dataflow.Batch, row int) (whole codecs.Value, err error)
 		case len(text)+len(v.Str) > 8*operators.MaxRowBytes: // white space is removed later
 			return v, errLongRow
 		case o.Record != nil:
-			text = codecs.AppendJSONWith(nil, whole, m.Name, v)
+			text = codecs.AppendDetailedWith(nil, whole, m.Name, v)
 			whole = objectValue(text)
 			continue
 		case i > 0:

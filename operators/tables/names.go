@@ -224,7 +224,7 @@ func (t *Table) deletedBy(r *record) (v version, known bool) {
 
 // isFiller reports whether a column in t.values has what Debezium writes for a value that the database has not logged.
 func (t *Table) isFiller(column int) bool {
-	v := t.values[column]
+	v := t.values[column].WithoutDetail()
 	return v.Num == 0 && v.Str == "" || v.IsNumber() && v.AsFloat() == 0
 }
 

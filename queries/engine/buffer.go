@@ -189,7 +189,7 @@ func (o *outputBuffer) Rows(b *dataflow.Batch) error {
 	}
 	size := len(b.Times) * usualStampBytes
 	for _, row := range b.Selected {
-		size += len(b.Values[row]) + 8
+		size += len(b.Values[row]) + len(b.HeadersAt(row)) + 8
 		if len(b.Keys) > 0 {
 			size += len(b.Keys[row]) + 1
 		}
@@ -209,7 +209,7 @@ func (o *outputBuffer) Rows(b *dataflow.Batch) error {
 			o.key = append(output.AppendRoute(o.key[:0], -1), b.Keys[row]...)
 			key = o.key
 		}
-		o.results.Add(key, b.Values[row])
+		o.results.AddWithHeaders(b.HeadersAt(row), key, b.Values[row])
 	}
 	return nil
 }

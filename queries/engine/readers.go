@@ -64,7 +64,7 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 		for _, row := range b.Selected {
 			s.key = append(output.AppendRoute(s.key[:0], -1), b.Keys[row]...)
 			s.stamp = output.AppendStamp(s.stamp[:0], b, int(row), false)
-			s.headers = output.StampHeaders(s.headers[:0], s.stamp)
+			s.headers = append(output.StampHeaders(s.headers[:0], s.stamp), b.HeadersAt(row)...)
 			results.AddWithHeaders(s.headers, s.key, b.Values[row])
 		}
 		return
@@ -79,6 +79,6 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 				stamped = row
 			}
 		}
-		results.Add(s.key, b.Values[row])
+		results.AddWithHeaders(b.HeadersAt(row), s.key, b.Values[row])
 	}
 }

@@ -38,6 +38,8 @@ func (c *catalog) format(s *topicSource) {
 	q := codecs.FormatSpec{
 		Topic: s.Topic, Name: s.spec.Format, Schema: s.spec.Schema, SchemasOf: c.SchemasOf, Exact: s.Options != nil,
 	}
+	s.details = !s.Debezium && c.keepsDetails()
+	q.Details = s.details
 	if s.index < len(c.Pins) {
 		q.Pin = c.Pins[s.index]
 	}
@@ -75,6 +77,9 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 		if f.Pin() == "" {
 			id = append(id, q.Name, q.Schema)
 		}
+	}
+	if q.Details {
+		id = append(id, "details")
 	}
 	return fmt.Sprintf("%q %t %q", id, q.SchemasOf != nil, q.SchemasOf)
 }

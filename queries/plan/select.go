@@ -97,6 +97,9 @@ func (o *outputRows) build(b *building) error {
 		project.KeyBy(append([]int{-1}, key...)...)
 	}
 	o.stampResults(project, b.layout)
+	if b.plan.keepsDetails() {
+		project.KeepDetails()
+	}
 	if b.emitsChanges() && p.Window != nil {
 		project.OnlyChanged()
 	}

@@ -52,21 +52,25 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 }
 
 // formatFor returns the format in which a sink writes rows of a type. The types in envelopes are used only if there is
-// no format without them: they change with the table, and a schema that exists must not be refused for them.
+// no format without them: they change with the table, and a schema that exists must not be refused for them. The
+// same holds for the types within the jsonb columns of a statement.
 func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowFormat, err error) {
-	types := []*codecs.Type{row}
+	types, format := []*codecs.Type{row}, s.Format
 	if b.Found() == 0 && !b.spec.Flawed {
 		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
 			types = []*codecs.Type{unknown, row}
 		}
+		if b.spec.Statement != nil {
+			all, nested := b.passedRows(b.spec.Statement.Query)
+			types = append(types, nested)
+			format.Passed = b.withWithdrawals(s, all)
+		}
 		for i := range types {
-			if b.spec.Rows.Changes == relation.Retract && s.Key == nil && !s.OmitsWithdrawals {
-				types[i] = withdrawable(types[i])
-			}
+			types[i] = b.withWithdrawals(s, types[i])
 		}
 	}
 	for _, t := range types {
-		if f, err = b.Formats.Sink(b.ctx, s.Format, t); err == nil {
+		if f, err = b.Formats.Sink(b.ctx, format, t); err == nil {
 			break
 		}
 	}
@@ -104,8 +108,11 @@ func (b *sinkBinder) rowTypeWithoutEnvelopes() *codecs.Type {
 	return nil
 }
 
-// withdrawable returns the type of output rows that may also be withdrawals.
-func withdrawable(row *codecs.Type) *codecs.Type {
+// withWithdrawals extends the type of the output rows to withdrawals, if the sink writes these as rows.
+func (b *sinkBinder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
+	if b.spec.Rows.Changes != relation.Retract || s.Key != nil || s.OmitsWithdrawals {
+		return row
+	}
 	more := *row
 	more.Fields = nil
 	for _, f := range row.Fields {

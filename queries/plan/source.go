@@ -44,6 +44,7 @@ type Source struct {
 	// hold back the watermark of the query.
 	Apart bool
 
+	details       bool                  // see codecs.FormatSpec.Details
 	generatedFrom []dataflow.MetaColumn // see sqltable.Definition.RecordParts
 
 	index        int // in Plan.Sources

@@ -12,11 +12,11 @@ func AppendCells(dst []byte, of *codecs.Columns, columns []int, row int) []byte 
 	for _, c := range columns {
 		column := &of.Cols[c]
 		switch kind, text := column.Kinds[row], column.Strs[row]; {
-		case kind == codecs.String && len(text) < 0x80:
+		case kind == codecs.String && len(text) < 0x80 && column.Nums[row] == 0:
 			dst = append(append(dst, byte(kind), byte(len(text))), text...)
 		case (kind == codecs.Int || kind == codecs.Float) && text == "":
 			dst = binary.LittleEndian.AppendUint64(append(dst, byte(kind)), column.Nums[row])
-		case kind <= codecs.Null:
+		case kind <= codecs.Null && text == "":
 			dst = append(dst, byte(kind))
 		default:
 			dst = AppendValue(dst, column.Value(row))
@@ -26,16 +26,16 @@ func AppendCells(dst []byte, of *codecs.Columns, columns []int, row int) []byte 
 }
 
 // AddCellSizes adds the encoded size of the cell of rows[i] to each sizes[i]. It returns false if PutCells cannot write
-// one of the cells. It can write plain numbers, nulls, and strings of less than 16 KiB.
+// one of the cells. It can write plain numbers, nulls, and strings of less than 16 KiB, all without a detail.
 func AddCellSizes(sizes []int, column *codecs.Column, rows []int32) (ok bool) {
 	kinds, strs := column.Kinds, column.Strs
 	for i, row := range rows[:len(sizes)] {
 		switch kind, n := kinds[row], len(strs[row]); {
 		case (kind == codecs.Int || kind == codecs.Float) && n == 0:
 			sizes[i] += 9
-		case kind == codecs.String && n < 1<<14:
+		case kind == codecs.String && n < 1<<14 && column.Nums[row] == 0:
 			sizes[i] += 2 + min(n>>7, 1) + n
-		case kind <= codecs.Null:
+		case kind <= codecs.Null && n == 0:
 			sizes[i]++
 		default:
 			return false

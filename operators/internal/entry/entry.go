@@ -27,12 +27,20 @@ func ReadTime(src []byte) dataflow.Time {
 // notedNumber precedes the kind of a number that keeps its notation.
 const notedNumber = 11
 
+// detailedValue precedes the codecs.Detail of a value.
+const detailedValue = 12
+
 // AppendValue appends a value: the byte of its kind, then 8 bytes, little endian, for Bool, Int, Uint and Float, or
 // length and text for the others. Missing and Null have neither. A number that keeps its notation is preceded by the
-// byte 11, and followed by the length and the text of the notation.
+// byte 11, and followed by the length and the text of the notation. A value with a detail is preceded by the byte 12
+// and the detail, a uvarint.
 func AppendValue(dst []byte, v codecs.Value) []byte {
-	if v.Kind == codecs.String && len(v.Str) < 0x80 { // most are
+	if v.Kind == codecs.String && len(v.Str) < 0x80 && v.Num == 0 { // most are
 		return append(append(dst, byte(codecs.String), byte(len(v.Str))), v.Str...)
+	}
+	if d := v.Detail(); d != 0 {
+		dst = binary.AppendUvarint(append(dst, detailedValue), uint64(d))
+		v = v.WithoutDetail()
 	}
 	noted := v.Str != "" && (v.Kind == codecs.Int || v.Kind == codecs.Float)
 	if noted {
@@ -43,7 +51,7 @@ func AppendValue(dst []byte, v codecs.Value) []byte {
 	case codecs.Bool, codecs.Int, codecs.Float, codecs.Uint:
 		dst = binary.LittleEndian.AppendUint64(dst, v.Num)
 	}
-	if noted || v.Kind >= codecs.String && v.Kind != codecs.Uint {
+	if noted || v.Kind.HasText() {
 		dst = binary.AppendUvarint(dst, uint64(len(v.Str)))
 		dst = append(dst, v.Str...)
 	}
@@ -107,6 +115,11 @@ func (r *Reader) Value() (v codecs.Value) {
 		return codecs.StringValue(unsafe.String(unsafe.SliceData(b[2:]), int(b[1])))
 	}
 	kind := r.Byte()
+	var detail codecs.Detail
+	if kind == detailedValue {
+		detail = codecs.Detail(r.Uvarint())
+		kind = r.Byte()
+	}
 	noted := kind == notedNumber
 	if noted {
 		kind = r.Byte()
@@ -126,7 +139,7 @@ func (r *Reader) Value() (v codecs.Value) {
 		v.Str = r.text()
 		r.Bad = r.Bad || v.Kind != codecs.Int && v.Kind != codecs.Float || v.Str == ""
 	}
-	return v
+	return v.WithDetail(detail)
 }
 
 // Digits reads the length and the digits of a decimal, a view.

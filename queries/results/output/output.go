@@ -124,6 +124,14 @@ func Scan(
 	topics Reader, topic string, from, to log.Offset, maxBytes int, buf *[]byte,
 	take func(first log.Offset, values, keys [][]byte),
 ) (end log.Offset, err error) {
+	return ScanHeaders(topics, topic, from, to, maxBytes, buf, nil, take)
+}
+
+// ScanHeaders is like Scan. Unless headers is nil, it has the headers of the records during each call of take.
+func ScanHeaders(
+	topics Reader, topic string, from, to log.Offset, maxBytes int, buf *[]byte, headers *[]log.Headers,
+	take func(first log.Offset, values, keys [][]byte),
+) (end log.Offset, err error) {
 	var values, keys [][]byte
 	size := 0
 	for end = from; end < to && (maxBytes == 0 || size < maxBytes); {
@@ -142,6 +150,9 @@ func Scan(
 			r, ok := cursor.Next()
 			if !ok {
 				break
+			}
+			if headers != nil {
+				*headers = append((*headers)[:len(values)], r.Headers)
 			}
 			values, keys = append(values, r.Value), append(keys, r.Key)
 			size += len(r.Value)

@@ -11,6 +11,7 @@ import (
 	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
+	"leat/operators"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -121,6 +122,8 @@ type writer struct {
 	lastSkip *sink.Skip
 
 	encoder codecs.RowWriter // nil: the records are the rows
+	headers []log.Headers    // of the rows that are being added, if there is an encoder
+	row     []byte           // with its details
 	record  []byte
 	keys    *topicKeys // nil: records have no key
 	buf     []byte
@@ -318,12 +321,17 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 	if maxBytes > 0 {
 		room = 4 * maxBytes
 	}
-	_, err = output.Scan(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, func(first log.Offset, values, keys [][]byte) {
+	var headers *[]log.Headers
+	if t.encoder != nil {
+		headers = &t.headers
+	}
+	take := func(first log.Offset, values, keys [][]byte) {
 		if room > 0 {
 			rows, bytes := t.add(first, values, keys, room)
 			taken, room = first+log.Offset(rows), room-bytes
 		}
-	})
+	}
+	_, err = output.ScanHeaders(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, headers, take)
 	return taken, err
 }
 
@@ -367,7 +375,7 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 			value = nil
 		}
 		if t.encoder != nil && !withdrawn {
-			if t.record, err = t.encoder.Append(t.record[:0], value); err != nil {
+			if t.record, err = t.encoder.Append(t.record[:0], t.withDetails(value, t.headers[i])); err != nil {
 				t.skip(first+log.Offset(i), err)
 				continue
 			}
@@ -377,6 +385,16 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 		bytes += len(key) + len(value)
 	}
 	return len(values), bytes
+}
+
+// withDetails returns a row with the details of its values, for the encoder. It is valid until the next call.
+func (t *writer) withDetails(row []byte, headers log.Headers) []byte {
+	details, has := headers.Get([]byte(operators.DetailsHeader))
+	if !has {
+		return row
+	}
+	t.row = codecs.MergeDetails(t.row[:0], details, row)
+	return t.row
 }
 
 // partitionOf returns the partition to which a sink writes a row. logKey is the key of the row in its log.

@@ -1,0 +1,57 @@
+package operators
+
+import (
+	"leat/codecs"
+	"leat/log"
+)
+
+// DetailsHeader is the header of an output row that lists the details of its values, see codecs.SplitDetails. Only the
+// sink reads it, so the row itself is the same with and without details.
+const DetailsHeader = "\x02"
+
+// maxDetailedBytes limits the text of a row with its details, so that the row and its header fit in an epoch. A longer
+// row is written without them.
+const maxDetailedBytes = 2 * MaxRowBytes
+
+// KeepDetails gives the output rows Headers with a DetailsHeader, if their values have any codecs.Detail.
+func (p *Project) KeepDetails() { p.details = true }
+
+// appendValue appends a value to the text of a row.
+func (p *Project) appendValue(dst []byte, v codecs.Value) []byte {
+	if p.details {
+		return codecs.AppendDetailed(dst, v)
+	}
+	return codecs.AppendJSON(dst, v)
+}
+
+// appendValueWith appends an object with an additional member to the text of a row.
+func (p *Project) appendValueWith(dst []byte, object codecs.Value, name string, v codecs.Value) []byte {
+	if p.details {
+		return codecs.AppendDetailedWith(dst, object, name, v)
+	}
+	return codecs.AppendJSONWith(dst, object, name, v)
+}
+
+// limitDetails applies maxDetailedBytes to the row at o.text[from:], and returns the row without its details.
+func (o *projection) limitDetails(from int) (plain []byte) {
+	plain = codecs.AppendJSON(nil, codecs.ObjectValue(view(o.text[from:])))
+	if len(o.text)-from > maxDetailedBytes {
+		o.text = append(o.text[:from], plain...)
+	}
+	return plain
+}
+
+// splitDetails moves the details from the texts of the output rows to their headers.
+func (o *projection) splitDetails() {
+	var all log.Headers // when it grows, earlier rows keep the old memory
+	var list []byte
+	o.out.Headers = o.out.Headers[:0]
+	for row, text := range o.out.Values {
+		from := len(all)
+		list, o.out.Values[row] = codecs.SplitDetails(list[:0], text)
+		if len(list) > 0 {
+			all = all.Append([]byte(DetailsHeader), list)
+		}
+		o.out.Headers = append(o.out.Headers, all[from:])
+	}
+}
