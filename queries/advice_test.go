@@ -228,7 +228,7 @@ func TestAdviceForTablesAtOtherTimes(t *testing.T) {
 			with := func(members string) string { return strings.Replace(c.members, "@", members, 1) }
 			text := named("q", with(`"table":{"ttl":"`+c.ttl+`"}`))
 			warning := s.said(text)
-			parts := remedyIn(t, warning, `(?:("event_time": ".*?") and )?("table": \{.*?\})`)
+			parts := remedyIn(t, warning, `(?:("event_time": ".*?") and )?("table": (?:true|\{.*?\}))`)
 			s.create(text)
 			s.wantWarnings("q", warning)
 			if w := s.WhyNoRows(t.Context(), "q"); len(s.rowsOf("q")) == 0 && !strings.Contains(w.Advice, parts[1]) {

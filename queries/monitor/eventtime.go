@@ -143,7 +143,7 @@ func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait 
 		return s.IdleTimeout == 0 && s.Writer == nil
 	}))
 	needsRecords := func(s plan.Source) bool {
-		return !s.IdleAdvance && !s.Apart && s.Writer == nil && !s.FollowsLogTime()
+		return !s.IdleAdvance && !s.Apart && !s.Static && s.Writer == nil && !s.FollowsLogTime()
 	}
 	switch {
 	case !slices.ContainsFunc(sources, needsRecords):

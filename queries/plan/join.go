@@ -313,6 +313,8 @@ func (j *joinStep) nodes(p *stage) []planNode {
 		calendarDetail(j.Calendar, detail)
 	case j.TumblingMs > 0:
 		detail["tumbling_ms"] = j.TumblingMs
+	case j.Static:
+		detail["static"] = true
 	case j.Table:
 		detail["table_ttl_ms"] = j.BeforeMs
 	default:
@@ -346,6 +348,10 @@ func (j *joinStep) title(p *stage) string {
 		text += ", " + calendarText(j.Calendar)
 	case j.TumblingMs > 0:
 		text += ", tumbling " + spec.FormatDuration(j.TumblingMs)
+	case j.Static && j.Table:
+		text += ", the last right row"
+	case j.Static:
+		text += ", right rows of any time"
 	case j.Table:
 		text += ", the latest right row up to " + spec.FormatDuration(j.BeforeMs) + " before left"
 	case j.BeforeMs == j.AfterMs:

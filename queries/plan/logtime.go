@@ -15,7 +15,7 @@ func (s *Source) FollowsLogTime() bool { return s.appended || s.MaxDelay > 0 }
 
 // FollowsLogTime reports whether all sources follow the log time, as far as rows can wait for them.
 func (p *Plan) FollowsLogTime() bool {
-	return !slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.Apart && !s.FollowsLogTime() })
+	return !slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.Apart && !s.Static && !s.FollowsLogTime() })
 }
 
 // hasAppendTimes returns Source.appended, once the columns have their positions. The time that a producer gives is no
@@ -23,7 +23,7 @@ func (p *Plan) FollowsLogTime() bool {
 func (s *Source) hasAppendTimes() bool {
 	unit, meta := s.Instants.Unit, s.EventTime-len(s.Paths)
 	switch {
-	case s.isStage || s.Writer != nil || s.Table:
+	case s.isStage || s.Writer != nil || s.Table || s.Static:
 		return false
 	case s.EventTime < 0:
 		return true

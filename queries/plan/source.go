@@ -37,6 +37,8 @@ type Source struct {
 	IdleAdvance       bool  // event time advances with the clock while all partitions are idle
 
 	Table bool // it is read as a table, without "ttl"
+	// Static means that its rows precede all event times, see relation.Reach.Static. It has UntilEnd.
+	Static bool
 	// Cuts means that the table has a state of a database only at certain offsets: those of a bus.Cut, or those at which
 	// the rounds of its Writer end.
 	Cuts bool
@@ -100,7 +102,7 @@ func sourceOf(s *spec.Source) Source {
 		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil,
 		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness, MaxDelay: s.MaxDelay,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
-		described: s.Described, byPrimaryKey: hasPrimaryKey(s),
+		Static: s.Static, described: s.Described, byPrimaryKey: hasPrimaryKey(s),
 		namesKey: s.Table != nil && s.Table.Key != nil, replaced: spec.ReplacedByMaxDelay(s.At),
 	}
 }
@@ -157,6 +159,9 @@ func (s *Source) untilText() string {
 }
 
 func (s *Source) timeText() string {
+	if s.Static {
+		return "before all other rows"
+	}
 	text := s.timeName()
 	if u := s.Instants.Unit; u != codecs.UnstatedUnit {
 		text += " in " + u.String()

@@ -215,6 +215,9 @@ func (s *source) buildTopic(b *building) error {
 	if from.isTable {
 		decode.KeepTombstones(debezium.IsTombstone)
 	}
+	if from.Static {
+		b.add("event_time", from.timeText(), operators.Backdate{})
+	}
 	if s.table != nil { // its rows have no event time, but their records have an order
 		s.buildTimes(b, partitions)
 	} else if from.isTable {

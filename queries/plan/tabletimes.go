@@ -32,7 +32,7 @@ func (p *Plan) tableGaps(ctx context.Context, records func(string) []log.Record,
 	for _, s := range p.stages {
 		for i := range s.sources {
 			ttl := s.tableTTL(i)
-			if ttl == 0 {
+			if ttl == 0 || s.Sources[i].Static {
 				continue
 			}
 			left, table := p.sideTimes(ctx, s.sources[0], records), p.sideTimes(ctx, s.sources[i], records)

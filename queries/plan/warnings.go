@@ -30,6 +30,7 @@ func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnin
 		if s.Final {
 			warnings = append(warnings, idleWarnings(p, query)...)
 		}
+		warnings = append(warnings, n.staticWarnings(s, query)...)
 		warnings = append(warnings, n.watermarkWarnings(ctx, s, query, remedy)...)
 	}
 	warnings = append(warnings, silenceWarnings(p.query)...)
@@ -51,10 +52,27 @@ func sourceWarnings(q *Query) (warnings spec.Warnings) {
 	return warnings
 }
 
+// staticWarnings warns about static sides of joins whose files have not been loaded yet.
+func (n Names) staticWarnings(in *stage, query advice.Subject) (warnings spec.Warnings) {
+	for i := range in.Sources {
+		s := &in.Sources[i]
+		empty := s.Static && !n.Limited
+		for p := int32(0); empty && p < s.topic.Partitions; p++ {
+			part, err := n.Topics.Partition(s.Topic, p)
+			empty = err == nil && part.End() == part.First
+		}
+		if empty {
+			warnings = append(warnings, fmt.Sprintf(`topic %q is empty, and with "until" the join ignores later records: `+
+				`load them first, or read them afterwards with %s`, s.Topic, query.Rebuild()))
+		}
+	}
+	return warnings
+}
+
 // idleWarnings warns if only some topics of a query have "idle_advance". Those that follow the log time need none.
 func idleWarnings(p *Plan, query advice.Subject) spec.Warnings {
 	advances := func(s Source) bool { return s.IdleAdvance }
-	stands := func(s Source) bool { return !s.IdleAdvance && !s.FollowsLogTime() }
+	stands := func(s Source) bool { return !s.IdleAdvance && !s.Static && !s.FollowsLogTime() }
 	if !slices.ContainsFunc(p.Sources, advances) || !slices.ContainsFunc(p.Sources, stands) {
 		return nil
 	}

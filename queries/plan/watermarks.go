@@ -64,7 +64,7 @@ func (p *Plan) EmitsEarly() bool { return p.Changes && len(p.Sources) == 1 && !p
 func (s *stage) joinSpan() int64 {
 	var span dataflow.Time
 	for _, j := range s.joins() {
-		if !j.Table {
+		if !j.Table && !j.Static {
 			window := relation.Window{TumblingMs: j.TumblingMs, Calendar: j.Calendar}
 			span = span.Plus(max(j.BeforeMs, j.AfterMs, window.LongestMs()))
 		}

@@ -152,6 +152,10 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.Invalid(right.At, `the left side is a stream, and the rows of this side change, so the result would depend on `+
 			`when each row is read: make a table of the left side with "table": {"key": "id"}, or give both sides the same `+
 			`"window" without "emit": "changes", and join them with that window`)
+	case m == nil && p.isStatic(right, table):
+		p.staticJoin(n, table, j, right)
+	case m == nil && table == nil && p.env.Limited: // both sides end
+		j.BeforeMs, j.AfterMs = allTimeMs, allTimeMs
 	case table != nil:
 		p.joinTable(n, table, j)
 		right.Versioned = j.Table
@@ -159,7 +163,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.joinWindow(m, j)
 	case n.Member("left").Member("table") == nil:
 		p.Invalid(n, `member "window" is missing in "join": %s`, p.spec.orTable(`how near in time rows have to be, `+
-			joinWindowForms+`; or the right side has a "table"`))
+			joinWindowForms+`; or the right side has a "table"; `+StaticAdvice))
 	}
 	if j.Once = p.Flag(n.Member("dedupe_once")); j.Once && j.Type.Filters() && table == nil {
 		p.Invalid(n.Member("dedupe_once"), `"dedupe_once" has no meaning with "type": %q, which keeps each left row at `+
@@ -187,7 +191,7 @@ func (p *parser) joinLateness(n *Node) {
 // joinTable reads {"ttl"}, the member "table" of the right side, which replaces the window.
 func (p *parser) joinTable(join, n *Node, j *Join) {
 	const form = `"table" is an object like {"ttl": "30d"}: how long a row counts that no later one of its key replaces; ` +
-		`to join two tables that change, say "table": true on both sides`
+		`to join two tables that change, say "table": true on both sides; ` + StaticAdvice
 	ttl := n.Member("ttl")
 	if n.Kind != codecs.Object || ttl == nil {
 		p.Invalid(n, form)

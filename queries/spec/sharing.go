@@ -32,7 +32,7 @@ func (g *graph) findSharedTopics() {
 // envelope do: they include deletions only if the reader calls operation().
 func (s *Source) shareable() bool {
 	switch {
-	case s.From != nil, s.Writer != nil, s.Values != nil, s.SQLName != "":
+	case s.From != nil, s.Writer != nil, s.Values != nil, s.SQLName != "", s.Static:
 		return false
 	case s.Table == nil:
 		return s.Envelope == "" && len(s.Steps) == 0

@@ -98,6 +98,8 @@ type Source struct {
 
 	// Versioned means that the source is the table on the right side of a stream's join, as with as_of in SQL.
 	Versioned bool
+	// Static means that the source is the right side of a join with relation.Reach.Static.
+	Static bool
 	// SQLName is the name by which the member "sql" reads the rows; "" if it does not.
 	SQLName string
 

@@ -25,7 +25,7 @@ func TestAdviceOverFiles(t *testing.T) {
 		remedy                    string // a pattern in the warning, whose groups replace the mistake
 	}{
 		{join, ttl, `{"id":1}`, 0, `("table": \{.*?\})`},
-		{join, ttl, `{"id":1}`, 1_800_000_000_000, `("event_time": ".*?") and ("table": \{.*?\})`},
+		{join, ttl, `{"id":1}`, 1_800_000_000_000, `("until": "end") and ("table": true)`},
 		{strings.Replace(count, "@", `,"table":{"key":"id"}@`, 1), envelope, `{"id":1,"status":"open"}`, 0, `leave "envelope" out`},
 		{strings.Replace(count, "@", envelope+`,@`, 1), `"start":"earliest"`, `{"op":"c","after":{"id":1}}`, 0, `("table": false)`},
 	} {

@@ -60,6 +60,8 @@ type Reach struct {
 	// Table joins a left row to the latest right row up to its event time, which may be at most BeforeMs older.
 	Table bool
 	Once  bool // a left row matches at most one right row
+	// Static means that the right side is bounded, and that its rows come before all left rows. BeforeMs reaches them all.
+	Static bool
 }
 
 // Present is the name of Join.Present: a hidden column that is 1 in each row of a stage.

@@ -90,6 +90,11 @@ func (t *SideTimes) Gap(left *SideTimes, ttl int64, isNew bool) (g TableGap, fou
 	g.Cause = fmt.Sprintf("the table in topic %q begins at %s, because a row counts only from %s, so earlier left rows, "+
 		"such as one from %s, find no partner", t.source.Topic, spec.InstantText(int64(t.oldest)), since,
 		spec.InstantText(int64(left.oldest)))
+	if !ofSource { // the table of a source keeps changing
+		g.Remedy = `to join them with the rows that the table has now, and ignore later ones, give it only "topic", ` +
+			`"until": "end" and "table": true`
+		return g, true
+	}
 	g.Remedy = fmt.Sprintf(`to join them with the rows that the table has now, give it "event_time": "append_time() <= `+
 		`%d ? 0 : append_time()" and "table": {"ttl": %q}`, t.lastAppendMs, forever)
 	return g, true

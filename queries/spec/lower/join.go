@@ -82,6 +82,9 @@ func hiddenSide(name string) relation.UnknownName {
 func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Join {
 	op := relation.Join{Type: j.Type, Unkeyed: j.Unkeyed, Filtered: j.Filter != nil, Reach: j.Reach}
 	op.Early = b.stage.EarlyPairs
+	if j.Static {
+		b.stage.Lack06 = `join without "window" or "ttl"`
+	}
 	sides := [2]*relation.Node{left, b.stage.Inputs[source].rows}
 	for _, pair := range j.On {
 		var values [2]relation.Output
