@@ -93,6 +93,21 @@ func (o Object) Eval(b *dataflow.Batch, row int) (whole codecs.Value, err error)
 	return whole, nil
 }
 
+// Record is an expression that reads a column of objects as whole rows. Null is a row without fields.
+type Record struct{ Column int }
+
+// Eval implements dataflow.Expr.
+func (r Record) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
+	switch v := b.Columns.Cols[r.Column].Value(row); {
+	case v.IsNull():
+		return codecs.ObjectValue("{}"), nil
+	case v.Kind != codecs.Object:
+		return v, fmt.Errorf("%s where an object is needed", v.Kind)
+	default:
+		return v, nil
+	}
+}
+
 // objectValue returns an object without copying its text, which must not change.
 func objectValue(text []byte) codecs.Value {
 	return codecs.ObjectValue(unsafe.String(unsafe.SliceData(text), len(text)))

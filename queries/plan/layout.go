@@ -97,6 +97,8 @@ func (s *stage) layOutSteps() {
 			s.steps = append(s.steps, &distinctRows{s.layOutHeld(op.Held)})
 		case relation.Aggregate:
 			s.layOutGroups(op, n)
+		case relation.Extend:
+			s.layOutExtend(op)
 		case relation.Project: // with the Windows before it, and the TopN and the Stage after it
 			s.layOutOutput(op)
 		}

@@ -70,13 +70,19 @@ func (s *stage) members(names []string) (list []member) {
 }
 
 // record returns the column with the whole record, for rows whose members are not known.
-func (s *stage) record() int { return s.columns.of(s.rows.Resolve(codecs.Path{})) }
+func (s *stage) record() int {
+	column := s.columns.of(s.rows.Resolve(codecs.Path{}))
+	if s.extension != nil {
+		return s.extension.asRecord(column, s.columns)
+	}
+	return column
+}
 
 // passesRecords reports whether the whole output rows are the records as the log has them.
 func (s *stage) passesRecords() bool {
 	from := s.sources[0]
 	return from.from != nil && from.fields.Format == nil && !from.from.Debezium && s.join == nil && !s.unnests &&
-		!s.rows.OverTables() && s.rows.Added() == nil
+		!s.rows.OverTables() && s.rows.Added() == nil && s.extension == nil
 }
 
 // outputRows is the step that makes the output rows.

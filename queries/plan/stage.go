@@ -17,14 +17,15 @@ type stage struct {
 	names *Names         // with which it has been compiled
 	spec  *Query         // for messages and edits; nil for a stage that a rewrite has added
 
-	steps   []step // all that it does with the rows, in this order
-	sources []*source
-	join    *join // nil = there is one source
-	lookups []*lookup
-	overs   []*overRows
-	groups  *groupedRows // nil without groups
-	ranked  *rankedRows  // nil without a relation.TopN
-	output  *stageOutput // nil for the last stage
+	steps     []step // all that it does with the rows, in this order
+	sources   []*source
+	join      *join // nil = there is one source
+	lookups   []*lookup
+	overs     []*overRows
+	groups    *groupedRows // nil without groups
+	extension *extension   // nil without a relation.Extend
+	ranked    *rankedRows  // nil without a relation.TopN
+	output    *stageOutput // nil for the last stage
 
 	storesRows bool // a step keeps rows with all of their columns until the watermark has passed them
 	hasPairs   bool // its output has the rows of a join in their order of arrival

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
+	"leat/queries/plan/relation"
 )
 
 // timeOrigin says how the event time of a source follows from the fields of a row, which may be a row of an earlier
@@ -47,6 +48,12 @@ func computedTime(e *expr.Expr, fields []codecs.Path) (o timeOrigin) {
 // before takes an origin in the output rows of a query, and returns it in the rows before the "select" of that query.
 // It can follow one expression in a chain; a time that is computed twice is unknown.
 func (o timeOrigin) before(writer *stage) timeOrigin {
+	if _, n := relation.Find[relation.Extend](writer.rows); n != nil {
+		isReplaced := func(field codecs.Path) bool { return n.Resolve(field) != n.Inputs[0].Resolve(field) }
+		if slices.ContainsFunc(o.fields, isReplaced) {
+			return timeOrigin{}
+		}
+	}
 	if writer.selects == nil {
 		return o
 	}

@@ -285,26 +285,3 @@ func (p *parser) having(n *Node) {
 			`[{"field":"flights","op":"gt","value":10}]`)
 	}
 }
-
-func (p *parser) selects(n *Node) {
-	if n == nil {
-		return
-	}
-	if n.Kind != codecs.Object || len(n.Children) == 0 {
-		hint := ""
-		if n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) == "*" {
-			hint = `; leave it out for all that a row has`
-		}
-		p.Invalid(n, `"select" is an object from member to expression like {"airport": "origin"}%s`, hint)
-		return
-	}
-	if len(n.Children) > MaxSelect {
-		p.Invalid(n, `"select" has more than %d members`, MaxSelect)
-		return
-	}
-	for _, m := range n.Children {
-		if text, ok := p.Text(m); ok {
-			p.spec.Select = append(p.spec.Select, Select{Name: m.Name, Expr: text, At: m})
-		}
-	}
-}

@@ -26,6 +26,7 @@ type Query struct {
 	Window          *relation.Window // nil = no groups; without "window", they are running ones
 	Having          *Filter          // condition on grouped rows; nil = every row
 	Select          []Select         // as written; nil = there is no "select"
+	Wildcard        *Wildcard        // nil unless "select" has one; Select has its other members
 	Top             *Top             // nil = all rows
 	AllowedLateness int64            // ms
 	Sink            *Node            // the member, which package sink reads; nil = only the query's own result log
@@ -181,6 +182,12 @@ type Select struct {
 	Name string
 	Expr string
 
+	At *Node
+}
+
+// Wildcard is the member of "select" that keeps all fields of the row, or of an object in it.
+type Wildcard struct {
+	Of codecs.Path // of the object; empty for the row
 	At *Node
 }
 

@@ -218,5 +218,5 @@ func (g *graph) splitAtTop() {
 	at := q.Top.At
 	q.Sources = []Source{{From: []*Query{&ranked}, Table: &Table{At: at}, At: at}}
 	q.Join, q.Steps, q.Namespaces, q.Added, q.AllowedLateness = nil, nil, nil, nil, 0
-	q.GroupBy, q.Aggregate, q.Window, q.Having, q.Select, q.Top = nil, nil, nil, nil, nil, nil
+	q.GroupBy, q.Aggregate, q.Window, q.Having, q.Select, q.Wildcard, q.Top = nil, nil, nil, nil, nil, nil, nil
 }

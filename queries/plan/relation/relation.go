@@ -10,7 +10,7 @@
 //
 //	each source   Scan, Values or Union [Latest or AsTable] [Filter or TemporalFilter] [Unnest… or Expand] Source
 //	then          [Join…] [Lookup, Lag, Filter, TemporalFilter, Distinct…] [Aggregate [Filter] or Windows]
-//	finally       Project [TopN] Stage
+//	finally       [Extend] Project [TopN] Stage
 //
 // Alias and Labels only change names, and may stand anywhere after a Source. Any other order takes several stages.
 package relation

@@ -32,7 +32,9 @@ func (Stage) derive(inputs []*Node) Properties {
 		p.row.Fields = append(p.row.Fields, codecs.TypeField{Name: name, Type: p.Type(codecs.MemberPath(name)).Of})
 	}
 	looksUp := slices.ContainsFunc(p.afterRecord(), func(c Column) bool { return c.decoded && !c.synonym })
-	if p.Members == nil && looksUp {
+	if p.Members == nil && Has[Extend](inputs[0]) {
+		p.row = p.extendedRow()
+	} else if p.Members == nil && looksUp {
 		p.row = codecs.UnknownType()
 	} else if p.Members == nil {
 		p.row = p.Type(codecs.Path{}).Of

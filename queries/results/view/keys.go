@@ -139,6 +139,9 @@ func spellings(identity []relation.Column, texts []string) [][]string {
 
 // memberOf returns the path of the output member that has a column of the identity, nil if there is none.
 func memberOf(q *plan.Query, c relation.Column) []string {
+	if relation.Has[relation.Extend](q.Rows) && !q.Rows.Selected().Reaches(c) { // "select" has replaced it
+		return nil
+	}
 	if q.Outputs() == nil {
 		return []string{c.Name}
 	}

@@ -20,6 +20,9 @@ type Query struct {
 	*spec.Query
 	// Rows is the relation.Stage at the root of the tree, and describes the output.
 	Rows *relation.Node
+	// Select hides that of the spec, and has an element for each of Outputs. A wildcard over groups has been expanded.
+	// With any other wildcard it is nil, because the stage passes on whole rows, see relation.Extend.
+	Select []spec.Select
 	// All has the stages in the order of spec.Query.AllStages. Only the whole query has them.
 	All []*Query
 	// Statement is nil unless the query has "sql", and that could be bound.
@@ -222,7 +225,7 @@ type binder struct {
 }
 
 func (l *lowering) binder(s *spec.Query) *binder {
-	b := &binder{lowering: l, Reporter: l.report, stage: &Query{Query: s}}
+	b := &binder{lowering: l, Reporter: l.report, stage: &Query{Query: s, Select: s.Select}}
 	if b.Reporter == nil {
 		b.Reporter = s.Reporter()
 	}
