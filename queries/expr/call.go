@@ -56,11 +56,19 @@ func (w *walker) callOf(n ast.Node) *Expr {
 	if err := f.CheckCount(len(args)); err != nil {
 		hint := ""
 		if len(args) == 1 {
-			hint = aggregateHint(name)
+			hint = aggregateHint(name) + w.extremeHint(name, args[0])
 		}
 		return w.fail(n, "%v%s", err, hint)
 	}
 	return w.call(n, f, args)
+}
+
+// extremeHint says how to get the min or max of an array, if the only argument of that function is known to be one.
+func (w *walker) extremeHint(name string, arg ast.Node) string {
+	if name != "min" && name != "max" || w.walk(arg).Type().Items == nil {
+		return ""
+	}
+	return "; for an array, write reduce(filter(list, # != nil), " + name + "(#acc, #))"
 }
 
 // call converts a call of a function that takes values, also [x, y] and {name: x}.
@@ -71,6 +79,9 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	}
 	if w.failure != nil {
 		return e
+	}
+	if len(args) == 1 && f.Arg(0).IsBinary && !w.scope.As06() && e.args[0].hasBytes() {
+		e.call = f.OfBase64()
 	}
 	if prepare, ok := f.Eval.(functions.Prepare); ok {
 		return w.prepare(n, args, e, prepare)
@@ -179,7 +190,7 @@ var replacements = [][2]string{
 	{"split_index split_part", `split(s, ",")[0]`},
 	{"array_contains", "x in list"},
 	{"array_max", "sort(list)[-1]"},
-	{"find", "filter(list, .price > 10)[0]"},
+	{"unnest explode", `"unnest": {"path": "items", "as": "item"} beside "select", and item here`},
 	{"none", "not any(list, .price > 10)"},
 	{"extractjsonfield json_value json_extract json_extract_scalar get_json_object",
 		"the path of the field, like a.b[0], or fromJSON(s).a.b[0] for JSON in a text"},

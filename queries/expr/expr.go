@@ -127,7 +127,7 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	}
 	col, t, err := s.Field(path)
 	if err != nil {
-		return nil, err
+		return nil, withArrayHint(err, s, path)
 	}
 	e := &Expr{op: op, path: path, name: FieldText(path), col: col, kinds: t.Kinds}
 	if MetaKinds(path) != 0 {

@@ -64,3 +64,13 @@ func TestTimeFormats(t *testing.T) {
 		{"parse_time(s, 'yyyy-MM-dd', 'UTC')", `error: "1.1.2013 10:15" is no time in the format yyyy-MM-dd in "parse_time(s, \"yyyy-MM-dd\", \"UTC\")"`}, {"parse_time(s, 'yyyy')", `error: the format has no time zone: name it last, like parse_time(s, "dd.MM.yyyy", "Europe/Berlin")`}, {"format_time(t, s)", `error: a time format is a literal string, like "yyyy-MM-dd HH:mm"`},
 	})
 }
+
+func TestFindAndFlatten(t *testing.T) {
+	t.Parallel()
+	r := row{"l": codecs.ArrayValue(`[{"k":"a","v":[1, 2]},{"k":"b","v":[ ]},{"k":"a"},{"v":[[3]]}]`), "z": codecs.NullValue()}
+	checkValues(t, r, [][2]string{
+		{"find(l, .k == 'a').v[1]", "2"}, {"find(l, .k == 'c')", "nil"}, {"find(z, # > 1)", "nil"},
+		{"flatten(map(l, .v))", "[1,2,[3]]"}, {"flatten(find(l, .k == 'b').v)", "[]"}, {"flatten(z)", "nil"},
+		{"flatten(l)", `error: flatten() takes an array of arrays, and an element is object in "flatten(l)"`},
+	})
+}

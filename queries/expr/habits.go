@@ -35,7 +35,7 @@ func (s *rewriter) foreign(t token) string {
 	case t.text == "&", t.text == "|" && !s.peek(2).is("("):
 		return t.text + map[string]string{"&": " is written and", "|": " is written or"}[t.text]
 	case t.text == "*" && before.kind == tokenEnd && next.kind == tokenEnd:
-		return `* is no value; without "select" a row has all its members`
+		return `* is no value; without "select" a row has all its members, and "select": {"*": true, "b": "a"} adds one`
 	case pair == "::":
 		return ":: is not available in expressions; write string(x), int(x), float(x) or decimal(x)"
 	case t.text == "||" && s.joinsText():
@@ -48,7 +48,10 @@ func (s *rewriter) foreign(t token) string {
 	case strings.ContainsAny(t.text, "“”„‘’‚«»"):
 		return t.text + ` is no quotation mark of expressions; write " or '`
 	case t.text == "." && !before.endsOperand() && !s.peek(-2).is(".", "?.") && next.kind == tokenWord &&
-		!s.inArrayFunction(): // after a point, "in" is a name and not an operator
+		!s.isInCall(takesElements): // after a point, "in" is a name and not an operator
+		if s.isInCall(func(name string) bool { return name == "count" }) {
+			return "elements are counted like len(filter(list, .price > 10))"
+		}
 		return "a path begins with a name and not with a point: write " + next.text
 	case t.text == "[" && !before.endsOperand() && !s.peek(-2).is(".", "?.") && !before.is("in") &&
 		next.kind == tokenWord && s.peek(2).text == "]" && s.peek(3).is("=", "<>", "==", "!=", "<", "<=", ">", ">="):
@@ -60,16 +63,15 @@ func (s *rewriter) foreign(t token) string {
 // comparisonWords are the names of comparison operators in JSON conditions and in template languages.
 var comparisonWords = map[string]string{"eq": "==", "ne": "!=", "lt": "<", "le": "<=", "gt": ">", "ge": ">="}
 
-// inArrayFunction reports whether the current token is in the second argument of an array function, where .name is a
-// field of the element.
-func (s *rewriter) inArrayFunction() bool {
+// isInCall reports whether the current token is within the arguments of a function whose name matches.
+func (s *rewriter) isInCall(matches func(name string) bool) bool {
 	depth := 0
 	for by := -1; s.at+by > 0; by-- {
 		switch s.peek(by).text {
 		case ")":
 			depth++
 		case "(":
-			if depth--; depth < 0 && takesElements(s.peek(by-1).text) {
+			if depth--; depth < 0 && matches(s.peek(by-1).text) {
 				return true
 			}
 			depth = max(depth, 0)

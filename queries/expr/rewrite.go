@@ -195,7 +195,7 @@ func (s *rewriter) symbol(t token) {
 	case t.text == "." && (s.peek(1).text != "" && s.peek(1).text[0] == '@' || s.nameTokens(1) > 1):
 		n := max(1, s.nameTokens(1))
 		s.replace(s.quotedName(1, n), 1+n)
-	case t.text == "{" && s.peek(2).is(":") && s.peek(-1).is(",") && s.inArrayFunction():
+	case t.text == "{" && s.peek(2).is(":") && s.peek(-1).is(",") && s.isInCall(takesElements):
 		// Without parentheses, it would be a block around the expression for the elements.
 		s.closing = append(s.closing, s.afterBrace())
 		s.replace("(", 0)

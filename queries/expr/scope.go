@@ -18,6 +18,7 @@ type Scope interface {
 	Zones() codecs.ZoneRules
 	Earlier() bool
 	As04() bool
+	As06() bool
 }
 
 // Type describes the values of a column. It is all that an expression knows about them.
@@ -47,6 +48,7 @@ type Settings struct {
 	Rules        codecs.ZoneRules // of the time zones that expressions name; nil for the current ones
 	Release      Release          // that stored the query
 	Arithmetic04 bool             // see As04
+	Records06    bool             // see As06
 }
 
 // Release is a release of Leat in which some expressions had another meaning.
@@ -68,3 +70,6 @@ func (s Settings) Earlier() bool { return s.Release != CurrentRelease }
 // As04 reports whether the query keeps the arithmetic of release 0.4. Operations then ignore the types of times, and
 // small quotients of decimals get no further digits.
 func (s Settings) As04() bool { return s.Arithmetic04 }
+
+// As06 reports whether functions take the bytes inside arrays for their base64 strings, as those of release 0.6 do.
+func (s Settings) As06() bool { return s.Records06 }

@@ -18,7 +18,7 @@ func TestExprRefused(t *testing.T) {
 
 		"é + ünknown(1)":            "ünknown() is not available (column 5 of the expression)",
 		"a + random()":              "random() is not available: results depend on the records alone (column 5 of the expression)",
-		"find(a, # > 1)":            "find() is not available; write filter(list, .price > 10)[0] (column 1 of the expression)",
+		"none(a, # > 1)":            "none() is not available; write not any(list, .price > 10) (column 1 of the expression)",
 		"any('a', # > 1)":           "any() takes an array, not string (column 5 of the expression)",
 		"all(a, 1)":                 "all() takes a condition, not int (column 1 of the expression)",
 		"map(a, #index)":            "members can be taken only of a field, by name or by an index from 0 (column 8 of the expression)",

@@ -1,6 +1,10 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"leat/queries/expr/functions"
+)
 
 // Lack06 names a feature of the plan that release 0.6 does not have; "" if that release can run the plan.
 func (p *Plan) Lack06() string {
@@ -16,6 +20,11 @@ func (p *Plan) Lack06() string {
 	for _, q := range p.query.All {
 		if q.Lack06 != "" {
 			return q.Lack06
+		}
+	}
+	for _, f := range functions.All() {
+		if f.After06 && p.query.Calls(f.Name) {
+			return f.Title()
 		}
 	}
 	// In SQL, and with groups, release 0.6 accepts "emit". Such a plan gets Semantics.Joins06.

@@ -31,7 +31,7 @@ func (s Semantics) As04() bool { return s.Keys == Keys04 }
 
 // settings returns the settings that select the same behaviour in expressions.
 func (s Semantics) settings() expr.Settings {
-	return expr.Settings{Release: s.Dialect.release(), Arithmetic04: s.As04()}
+	return expr.Settings{Release: s.Dialect.release(), Arithmetic04: s.As04(), Records06: s.Records06}
 }
 
 // Dialect selects the meaning of the members and expressions of a spec.

@@ -85,6 +85,7 @@ export const grammar: Record<string, Member[]> = {
   unnest: [
     m('path', 'the array', '"${}"', { values: ['@fields'] }),
     m('as', 'name of its element in the row', '"${item}"'),
+    m('filter', 'the elements to keep', '"${}"'),
     m('keep_empty', 'a row also for an empty array', '${true}', { values: ['true', 'false'] }),
   ],
   window: [

@@ -29,6 +29,11 @@ var arrays = []*Function{
 		Doc:  "the sum of the elements, or of x for each, without nulls; 0 for none. In `aggregate`, the outermost `sum` is always the aggregate"},
 	{Name: "filter", Also: "array_filter", Args: []Arg{list, test}, Result: KindArray, Eval: Each(filter), Elements: true,
 		Type: listOfSame, Doc: "the elements for which the condition is true"},
+	{Name: "find", Args: []Arg{list, test}, Result: KindAny, Eval: Each(find), Elements: true, Type: typeOfElement,
+		After06: true, Doc: "the first such element, or null: `find(attributes, .key == \"host\").value`"},
+	{Name: "flatten", Also: "array_flatten flat", Args: []Arg{list}, Result: KindArray, Eval: Each(flatten),
+		Elements: true, Type: typeOfFlatten, After06: true,
+		Doc: "concatenates the arrays in an array, and skips nulls: `flatten(map(orders, .lines))`"},
 	{Name: "reduce", Also: "fold array_reduce", Args: []Arg{list, each, anything("start").optional()}, Result: KindAny,
 		Eval: Each(reduce), Elements: true,
 		Doc: "combines the elements: `reduce(list, #acc * #)` is their product. `#acc` is the result so far, which begins with `start` or the first element"},
@@ -175,6 +180,37 @@ func filter(l List) (codecs.Value, error) {
 		}
 	}
 	return w.value(), l.Spend(len(w.text))
+}
+
+func find(l List) (codecs.Value, error) {
+	for i := range l.Len() {
+		v, err := l.Value(i)
+		if err != nil {
+			return v, err
+		}
+		if v.Bool() {
+			return l.Element(i).Clone(), nil // the memory of the elements is reused
+		}
+	}
+	return codecs.NullValue(), nil
+}
+
+// flatten removes one level. Its result is no longer than its argument.
+func flatten(l List) (codecs.Value, error) {
+	var parts []string
+	for i := range l.Len() {
+		v := l.Element(i)
+		if v.IsNull() {
+			continue
+		}
+		if v.Kind != codecs.Array {
+			return v, fmt.Errorf("flatten() takes an array of arrays, and an element is %s", v.Kind)
+		}
+		if text := codecs.AppendElement(nil, v); len(text) > len("[]") {
+			parts = append(parts, string(text[1:len(text)-1]))
+		}
+	}
+	return codecs.ArrayValue("[" + strings.Join(parts, ",") + "]"), nil
 }
 
 func reduce(l List) (codecs.Value, error) {

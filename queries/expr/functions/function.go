@@ -29,6 +29,8 @@ type Function struct {
 	Eval any
 	// Earlier takes the place of Eval in queries that release 0.3 or an earlier one stored; nil = it is the same.
 	Earlier any
+	// After06 means that release 0.6 does not have the function.
+	After06 bool
 	// Work is the number of steps for each byte of the arguments, in the sense of dataflow.MaxRowWork; 0 = 1.
 	Work int
 	// Type returns the type of the result for arguments that are not null. The second argument of an Each is the
@@ -99,6 +101,7 @@ type Arg struct {
 	Optional bool
 	Most     int  // the last argument may be repeated, up to so many arguments in total; 0 = it may not
 	IsTime   bool // numbers are milliseconds since 1970
+	IsBinary bool // the function works on its bytes, see Function.OfBase64
 	Element  bool // an expression that is evaluated for each element of the first argument
 }
 
@@ -116,7 +119,7 @@ func (a Arg) upTo(most int) Arg {
 const maxArguments = 16
 
 // all has the functions in the order of the manual.
-var all = slices.Concat(numbers, conversions, texts, patterns, times, timeFormats, arrays, objects, missing)
+var all = slices.Concat(numbers, conversions, texts, patterns, times, timeFormats, arrays, objects, hashes, missing)
 
 // All returns every function that is called by its name.
 func All() []*Function { return all }

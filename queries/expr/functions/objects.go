@@ -69,7 +69,22 @@ const (
 	encodings = "encodes x in base64 or hexadecimal, or decodes such a string"
 )
 
-var binary = Arg{Name: "x", Kinds: KindText | KindBytes}
+var binary = Arg{Name: "x", Kinds: KindText | KindBytes, IsBinary: true}
+
+// OfBase64 returns a variant of a function with one Arg.IsBinary, for a value whose schema says that it is bytes.
+// Inside an array or an object, such a value is a base64 string.
+func (f *Function) OfBase64() *Function {
+	variant, eval := *f, f.Eval.(One)
+	variant.Eval = One(func(x codecs.Value) (_ codecs.Value, err error) {
+		if x.Kind == codecs.String {
+			if x, err = toBytes(x, codecs.StringValue("base64")); err != nil {
+				return x, err
+			}
+		}
+		return eval(x)
+	})
+	return &variant
+}
 
 func arrayOf(args []codecs.Value) (codecs.Value, error) {
 	var w arrayWriter

@@ -27,8 +27,8 @@ func several(name string) Arg { return Arg{Name: name, Kinds: KindText | KindInt
 
 var texts = []*Function{
 	{Name: "len", Also: "length char_length size cardinality array_length",
-		Args: []Arg{{Name: "s", Kinds: KindText | KindOther}}, Result: KindInt, Eval: One(length),
-		Doc: "the number of characters, or of the elements of an array"},
+		Args: []Arg{{Name: "s", Kinds: KindText | KindOther, IsBinary: true}}, Result: KindInt, Eval: One(length),
+		Doc: "the number of characters or bytes, or of the elements of an array"},
 	{Name: "lower", Also: "lcase tolower", Args: []Arg{text("s")}, Result: KindText, Eval: textFunction(strings.ToLower),
 		Doc: "in lower case"},
 	{Name: "upper", Also: "ucase toupper", Args: []Arg{text("s")}, Result: KindText, Eval: textFunction(strings.ToUpper),
@@ -88,6 +88,9 @@ var Slice = &Function{Name: "[:]",
 	Result: KindText | KindOther, Same: true, Eval: Three(slice), Type: typeOfSlice}
 
 func length(x codecs.Value) (codecs.Value, error) {
+	if x.Kind == codecs.Bytes {
+		return codecs.IntValue(int64(len(x.Str))), nil
+	}
 	if x.Kind != codecs.String {
 		return arrayLength(x)
 	}

@@ -123,6 +123,8 @@ func (i instants) of(x codecs.Value) (codecs.Value, error) {
 	switch {
 	case lacksZone(err):
 		return codecs.Value{}, fmt.Errorf(`%w: "time_zone" of the source says which one is meant`, err)
+	case ms > dataflow.MaxEventTime && codecs.ApparentUnit(x) == codecs.Nanoseconds:
+		return codecs.Value{}, fmt.Errorf("%w; int(decimal(t) / 1000000) makes milliseconds of nanoseconds", ErrRange)
 	case err != nil:
 		no, _ := errors.AsType[*codecs.NoInstant](err)
 		return codecs.Value{}, fmt.Errorf("%w%s", err, no.Remedy())

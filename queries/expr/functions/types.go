@@ -60,6 +60,10 @@ func listOfSecond(args []Operand) *codecs.Type { return arrayType(written(args[1
 // listOfSame is for functions that select or arrange the elements of an array.
 func listOfSame(args []Operand) *codecs.Type { return arrayType(args[0].Items) }
 
+func typeOfElement(args []Operand) *codecs.Type { return cmp.Or(args[0].Items, codecs.UnknownType()) }
+
+func typeOfFlatten(args []Operand) *codecs.Type { return arrayType(typeOfElement(args).Items) }
+
 func listOfArguments(args []Operand) *codecs.Type {
 	t := arrayType(anyOf(args, func(a Operand) *codecs.Type { return written(a.Type) }))
 	if len(args) == 2 {

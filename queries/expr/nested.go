@@ -1,0 +1,57 @@
+package expr
+
+import (
+	"errors"
+	"fmt"
+
+	"leat/codecs"
+	"leat/internal/suggest"
+)
+
+// The functions in this file apply a schema to the values inside arrays, whose kinds expressions do not check.
+
+// hasBytes reports whether a schema says that all values are bytes or null.
+func (e *Expr) hasBytes() bool {
+	return e.changes == nil && e.Type().Kinds.Values() == codecs.Kinds(codecs.Bytes)
+}
+
+// withArrayHint adds advice to the error for an unknown path, if the path takes a member of an array.
+func withArrayHint(err error, s Scope, path codecs.Path) error {
+	if _, ok := errors.AsType[*codecs.NoFieldError](err); !ok {
+		return err
+	}
+	steps := path.Steps()
+	for i := 1; i < len(steps); i++ {
+		array, member := codecs.NewPath(steps[:i]...), codecs.NewPath(steps[i])
+		switch items := s.Type(array).Of.Items; {
+		case items == nil || steps[i].IsIndex:
+		case items.Leads(member):
+			return fmt.Errorf(`%w; map(%s, %s) has that field of each element, and "unnest": [{"path": %q, "as": "e"}] `+
+				`makes a row of each, with a further entry for each inner array`, err, FieldText(array), elementText(member), array)
+		case items.Leads(codecs.MemberPath("key")) && items.Leads(codecs.MemberPath("value")):
+			return fmt.Errorf(`%w; write find(%s, .key == %q).value`, err, FieldText(array), steps[i].Member)
+		}
+	}
+	return err
+}
+
+// unknownFields returns a warning for each field that e reads in an element or a computed object, and that the schema
+// does not have.
+func (e *Expr) unknownFields() (warnings []string) {
+	if e.op != opEach && e.op != opPart || e.sql != nil || e.args[0].changes != nil {
+		return nil
+	}
+	t := e.args[0].Type()
+	if e.op == opEach {
+		t = t.Items
+	}
+	for i := 0; t != nil && i < len(e.elements); i++ {
+		_, err := t.At(e.elements[i])
+		if no, ok := errors.AsType[*codecs.NoFieldError](err); ok && no.Reason == "" {
+			name := no.Path.Steps()[no.Step].Member
+			warnings = append(warnings, fmt.Sprintf("there is no field %q, so it is always null%s", name,
+				suggest.DidYouMean(name, no.Nearest)))
+		}
+	}
+	return warnings
+}
