@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/codecs/formats"
+	"leat/codecs/formatstest"
 	"leat/queries/querytest"
 )
 
@@ -91,9 +93,37 @@ func TestWildcardKeepsTypes(t *testing.T) {
 		} {
 			out := fmt.Sprint("out", i)
 			m.fill(out)
-			m.create(named("to_"+out, c[0]+strings.Replace(`,"sink":{"topic":"@","format":"avro"}`, "@", out, 1)))
+			m.create(named("to_"+out, c[0]+`,"sink":{"topic":"`+out+`","format":"avro"}`))
 			settle()
 			m.wantQuiet(`"source":{"topic":"`+out+`"},"select":{"v":"`+c[1]+`"}`, `{"v":"16162632"}`)
 		}
 	})
+}
+
+func TestWildcardKeepsMicroseconds(t *testing.T) {
+	t.Parallel()
+	const (
+		schema = `{"type":"record","name":"R","fields":[{"name":"at","type":{"type":"long","logicalType":"timestamp-micros"}},
+			{"name":"n","type":"long"}]}`
+		at   = "\xa6\x13" // 1235 µs
+		in   = `{"topic":"in","until":"end"}`
+		adds = `"source":` + in + `,"select":{"*":true,"n":"n + 1"}`
+	)
+	for _, members := range []string{
+		adds, `"with":{"w":{` + adds + `}},` + fromW,
+		`"join":{"left":` + in + `,"right":` + in + `,"on":[["n","n"]]},"select":{"left.*":true,"n":"right.n + 1"}`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			registry, b := formatstest.New(), querytest.Bus(t, []string{at + "\x02"})
+			registry.Put("in-value", "AVRO", schema)
+			m := startManager(t, b, "one", func(c *ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), b.Sinks() })
+			defer m.stop()
+			m.fill("out")
+			m.create(named("q", members+`,"sink":{"topic":"out","format":"avro","schema":"in-value"}`))
+			settle()
+			if got := querytest.Records(t, b, "out", 0); len(got) != 1 || !strings.HasSuffix(got[0], at+"\x04") {
+				t.Errorf("%s writes %q", members, got)
+			}
+		})
+	}
 }
