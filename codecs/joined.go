@@ -42,7 +42,8 @@ func (p Path) Joined(leads func(Path) bool) []Path {
 // DecodeJoined returns a decoder that also tries the alternatives of the paths (see Path.Joined). make returns a
 // decoder of the format for the given paths.
 func DecodeJoined(paths []Path, leads func(Path) bool, make func(paths []Path) Decoder) Decoder {
-	all, d := paths[:len(paths):len(paths)], &joinedDecoder{width: len(paths)}
+	all := withoutElements(paths, func(array Path) bool { return array.hasJoinedElements(leads) })
+	d := &joinedDecoder{width: len(paths)}
 	for k, p := range paths {
 		if len(p.steps) < 2 {
 			continue

@@ -31,7 +31,8 @@ type Step struct {
 // an array element on the path does not exist, or if a step does not apply to the value before it. Immutable; safe for
 // concurrent use.
 type Path struct {
-	steps []Step
+	steps    []Step
+	elements *[]Path // see WithElements
 }
 
 // NewPath returns the path with the given steps.

@@ -140,6 +140,10 @@ func (c *compiler) unchecked(p *plan) int {
 // composite emits the steps for a record, array or map. The value may be requested as JSON, or values inside it may be
 // requested, or both, or neither.
 func (c *compiler) composite(pr *program, s scope, p *plan, t *asked.Tree, col int32) {
+	if p.wire == wireArray && t != nil && t.Packed != nil {
+		c.pack(pr, s, p, t)
+		return
+	}
 	inside := t != nil && (p.wire == wireArray && len(t.Elements) > 0 || p.wire != wireArray && len(t.Members) > 0)
 	if col < 0 {
 		if !inside {

@@ -1,6 +1,9 @@
 package avrocodec
 
-import "leat/codecs"
+import (
+	"leat/codecs"
+	"leat/codecs/packed"
+)
 
 // op is the operation of a step on the next bytes of the record. A step with a column sets the cell there. If the
 // column is -1, it only checks the bytes.
@@ -20,6 +23,7 @@ const (
 	opEnter    // enters a record: checks the depth and the idle values
 	opCall     // runs body, for a record that may contain itself
 	opText     // a value of plan as JSON text
+	opPack     // an array as a packed array: runs body for each item
 	opPeek     // runs body, then returns to the position before it
 	opConst    // sets the cells of a field that the writer does not have
 )
@@ -41,6 +45,7 @@ type detail struct {
 	plan     *plan
 	consts   []constant
 	texts    []text
+	builder  *packed.Builder
 
 	// of a loop
 	isMap    bool

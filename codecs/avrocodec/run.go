@@ -173,6 +173,8 @@ func (m *machine) rare(st *step, b []byte, i, depth int) int {
 		m.markBranch(st, index)
 	case opLoop:
 		return m.loop(st, b, i, depth+st.n)
+	case opPack:
+		return m.pack(st, b, i, depth+st.n)
 	case opEnter:
 		if depth+st.n > maxDepth {
 			return m.tooDeep(i)

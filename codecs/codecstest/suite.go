@@ -84,6 +84,7 @@ func Run(t *testing.T, f Format) {
 	t.Run("bad rows", func(t *testing.T) { checkBadRows(t, f) })
 	t.Run("batches", func(t *testing.T) { checkBatches(t, f) })
 	t.Run("views", func(t *testing.T) { checkViews(t, f) })
+	t.Run("packed", func(t *testing.T) { checkPacked(t, f) })
 	t.Run("nothing", func(t *testing.T) { checkNothing(t, f) })
 	t.Run("allocations", func(t *testing.T) { checkAllocations(t, f) })
 }

@@ -49,6 +49,9 @@ type writer struct {
 // Decoder implements codecs.Format.
 func (f *format) Decoder(paths []codecs.Path) codecs.FramedDecoder { return f.newDecoder(paths) }
 
+// PacksArrays says that the decoders accept codecs.Path.WithElements.
+func (*format) PacksArrays() {}
+
 func (f *format) newDecoder(paths []codecs.Path) *decoder {
 	d := &decoder{format: f, paths: slices.Clone(paths), byID: map[uint32]*writer{}, byFingerprint: map[uint64]*writer{}}
 	switch {

@@ -60,8 +60,8 @@ type copied struct{ from, to int }
 // path may continue another one.
 func New(paths []codecs.Path) *Decoder {
 	d := &Decoder{vectors: hasVectors, width: len(paths), root: node{column: -1}, joined: node{column: -1, below: []int{}}}
-	for k, p := range paths {
-		if first := d.root.add(p.Steps(), k); first != k {
+	for k, p := range codecs.Packable(paths) {
+		if first := d.root.add(p.Steps(), k, newPacker(p)); first != k {
 			d.copies = append(d.copies, copied{first, k})
 		}
 	}
@@ -338,6 +338,8 @@ func (d *Decoder) composite(b []byte, i int, n *node, depth int) int {
 		end, kind = d.object(b, i+1, n, depth), codecs.Object
 	case b[i] == '{':
 		end, kind = jsontext.Skip(b, i, depth-1, &d.fault), codecs.Object
+	case n.packer != nil:
+		return d.pack(b, i, n, depth)
 	case len(n.elements) > 0:
 		end = d.array(b, i, n, depth)
 	default:

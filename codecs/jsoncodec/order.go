@@ -73,7 +73,7 @@ func (o *order) learn(at int, text []byte, child *node) {
 	}
 	switch {
 	case child == nil:
-	case child.below == nil && o.taken < maxTaken:
+	case child.below == nil && child.packer == nil && o.taken < maxTaken:
 		p.act, p.column = take, uint32(child.column)
 		o.taken++
 	default:

@@ -11,6 +11,7 @@ type node struct {
 	members  []memberEdge
 	byName   map[string]*node // the same nodes as members
 	elements []elementEdge
+	packer   *packer // nil unless an array becomes a packed array
 	order    order
 	seen     uint64 // Decoder.stamp of the last record with a value for the node
 	longest  int    // length of the longest member name
@@ -31,11 +32,11 @@ type elementEdge struct {
 }
 
 // add adds a column for the value at the given steps from n, and returns it. If the value already has a column, add
-// returns that one.
-func (n *node) add(steps []codecs.Step, column int) (first int) {
+// returns that one. p may be nil.
+func (n *node) add(steps []codecs.Step, column int, p *packer) (first int) {
 	if len(steps) == 0 {
 		if n.column < 0 {
-			n.column = column
+			n.column, n.packer = column, p
 		}
 		return n.column
 	}
@@ -50,7 +51,7 @@ func (n *node) add(steps []codecs.Step, column int) (first int) {
 		child = &node{column: -1}
 		n.addMember(s.Member, child)
 	}
-	return child.add(steps[1:], column)
+	return child.add(steps[1:], column, p)
 }
 
 func (n *node) addMember(name string, child *node) {

@@ -76,12 +76,12 @@ func NewDecoder(m *Message, paths []codecs.Path) *Decoder {
 	all, again := asked.Of(paths)
 	d := &Decoder{root: m.root, width: len(paths), all: all, again: again}
 	fast, rest := asked.New(), asked.New()
-	for k, path := range paths {
+	for k, path := range codecs.Packable(paths) {
 		switch reach(m.root, path.Steps()) {
 		case straight:
-			fast.Add(path.Steps(), int32(k))
+			fast.Add(path, int32(k))
 		case winding:
-			rest.Add(path.Steps(), int32(k))
+			rest.Add(path, int32(k))
 			d.rest = rest
 		}
 	}

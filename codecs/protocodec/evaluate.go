@@ -54,6 +54,8 @@ func (m *machine) evaluateValue(w *asked.Tree, t *message, base int) {
 
 func (m *machine) evaluateField(w *asked.Tree, f *field, h head) {
 	switch {
+	case f.list && w.Packed != nil:
+		m.pack(w, f, h)
 	case f.list || f.isMap:
 		m.evaluateMany(w, f, h)
 	case h.first < 0:

@@ -200,6 +200,13 @@ func everyWay(t testing.TB, r *rand.Rand, what string, m *Message, record []byte
 	if again != reason {
 		t.Fatalf("%s\n% x\nrefused as %q, with other paths as %q", what, record, reason, again)
 	}
+	if reason == "" {
+		codecstest.ComparePacked(t, func(paths []codecs.Path) codecs.Decoder {
+			d := NewDecoder(m, paths)
+			d.details = len(record)%2 == 0
+			return d
+		}, record)
+	}
 	for k, path := range paths {
 		var slow codecs.Value
 		if reason == "" {
@@ -235,7 +242,7 @@ func definition(m *Message, path codecs.Path, record []byte) codecs.Value {
 	var into codecs.Columns
 	into.Reset(1, 1)
 	w := asked.New()
-	w.Add(path.Steps(), 0)
+	w.Add(path, 0)
 	machine := machine{cols: into.Cols, record: record}
 	machine.evaluate(w, m.root, machine.whole())
 	return into.Cols[0].Value(0).Clone()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/packed"
 )
 
 // Tree has the columns that are requested of a value and of its members and elements.
@@ -14,6 +15,13 @@ type Tree struct {
 	Column   int32 // column of the value itself, or -1
 	Members  []Part
 	Elements []Part
+	Packed   *Packed // if not nil, Column may have a packed array, and there are no parts
+}
+
+// Packed has the columns that are requested of each element of a packed array.
+type Packed struct {
+	Element *Tree
+	Builder *packed.Builder
 }
 
 // Part has the columns that are requested of one member or element. The parts of a tree are sorted.
@@ -32,8 +40,8 @@ type Repeated []struct{ from, to int32 }
 // not in the tree.
 func Of(paths []codecs.Path) (t *Tree, again Repeated) {
 	t = New()
-	for k, path := range paths {
-		if first := t.Add(path.Steps(), int32(k)); first != int32(k) {
+	for k, path := range codecs.Packable(paths) {
+		if first := t.Add(path, int32(k)); first != int32(k) {
 			again = append(again, struct{ from, to int32 }{first, int32(k)})
 		}
 	}
@@ -47,10 +55,10 @@ func (r Repeated) Fill(cols []codecs.Column) {
 	}
 }
 
-// Add adds a column for the value at the given steps, and returns it. If the value already has a column, Add returns
-// that one and changes nothing.
-func (t *Tree) Add(steps []codecs.Step, column int32) (first int32) {
-	for _, s := range steps {
+// Add adds a column for the value at path, and returns it. If the value already has a column, Add returns that one
+// and changes nothing. The paths of a tree must be the result of codecs.Packable.
+func (t *Tree) Add(path codecs.Path, column int32) (first int32) {
+	for _, s := range path.Steps() {
 		parts := &t.Members
 		if s.IsIndex {
 			parts = &t.Elements
@@ -63,6 +71,10 @@ func (t *Tree) Add(steps []codecs.Step, column int32) (first int32) {
 	}
 	if t.Column < 0 {
 		t.Column = column
+	}
+	if paths, ok := path.Elements(); ok {
+		element, _ := Of(paths)
+		t.Packed = &Packed{element, packed.NewBuilder(len(paths))}
 	}
 	return t.Column
 }
