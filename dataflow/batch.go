@@ -35,6 +35,7 @@ type Batch struct {
 	Rows       int
 	Columns    codecs.Columns // one column per path that the plan needs, or per output of the previous operator
 	Values     [][]byte       // the records as stored; nil after an exchange
+	Lazy       LazyValues     // if not nil, it has the contents of Values; see Value
 	Offsets    []log.Offset   // nil after an exchange
 	Order      []log.Offset   // like Offsets, but different for the rows that unnest creates from one record
 	Headers    []log.Headers  // nil after an exchange, or if the plan does not read headers
@@ -62,6 +63,19 @@ type Batch struct {
 
 	effort  effort  // work that expressions have done for the rows
 	account Account // of the graph; nil = none
+}
+
+// LazyValues computes the values of rows on demand. It is safe for concurrent use.
+type LazyValues interface {
+	Value(row int) []byte
+}
+
+// Value returns what a late record or a dead letter has for a row: its record, or its element after an unnest.
+func (b *Batch) Value(row int) []byte {
+	if b.Lazy != nil {
+		return b.Lazy.Value(row)
+	}
+	return b.Values[row]
 }
 
 // OpAt returns what to do with a row of a group, see UpsertOps.

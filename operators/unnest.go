@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/packed"
 	"leat/dataflow"
 	"leat/log"
 )
@@ -23,8 +24,8 @@ const (
 // Invariant: every element index fits in ElementBits.
 const _ = uint(1<<ElementBits - MaxElements)
 
-// Elements decodes the elements of arrays, given as text, one row each. ends has, for each array, the index of the row
-// after its last element. All results are valid until the next call.
+// Elements decodes the elements of arrays, as text or packed, one row each. ends has, for each array, the index of the
+// row after its last element. All results are valid until the next call.
 type Elements interface {
 	Elements(arrays []string, into *codecs.Columns) (ends []int, err error)
 	// Len returns the number of elements of an array without decoding them.
@@ -40,9 +41,12 @@ type UnnestConfig struct {
 	Record, Whole int
 	KeepEmpty     bool // return a row with null for a record without elements
 	Timed         bool // the rows are those of a stage, which have their watermarks already
-	// Elements decode the element itself and then the values for Columns: the first for rows after an exchange, then one
-	// for each source partition. Those of other inputs are nil.
+	// Elements decode the values for Columns, and then the element itself if Whole is needed. The first is for rows after
+	// an exchange, then there is one for each source partition. Those of other inputs are nil.
 	Elements []Elements
+	// ArrayDecoder returns a decoder that gives the array as JSON text, from the dataflow.Batch.Value of an input row. It is
+	// called only if a row of a packed array is late or becomes a dead letter.
+	ArrayDecoder func() codecs.Decoder
 
 	Index      *UnnestIndex // nil = the rows are not numbered
 	Counts     bool         // the column Array has numbers, each of which stands for an array of so many nulls
@@ -91,6 +95,7 @@ type unnested struct {
 	rows    []int   // number of rows from each of these records
 	cells   codecs.Columns
 	text    []byte
+	values  elementTexts
 	dead    []Rejected
 	out     dataflow.Batch
 }
@@ -99,7 +104,7 @@ type unnested struct {
 func NewUnnest(c UnnestConfig) *Unnest {
 	u := &Unnest{UnnestConfig: c}
 	for range c.Elements {
-		u.sources = append(u.sources, &unnested{})
+		u.sources = append(u.sources, &unnested{values: elementTexts{newDecoder: c.ArrayDecoder}})
 	}
 	return u
 }
@@ -107,7 +112,7 @@ func NewUnnest(c UnnestConfig) *Unnest {
 // Process implements dataflow.Operator.
 func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	s := u.sources[b.Source+1]
-	if size := s.collect(u, b); u.mostCellBytes(size) > dataflow.MaxIndivisibleBytes/2 {
+	if most := s.collect(u, b); most*(1+len(u.Columns))*dataflow.CellBytes > dataflow.MaxIndivisibleBytes/2 {
 		if err := s.countFirst(u, b); err != nil {
 			return err
 		}
@@ -150,9 +155,12 @@ func limitsOf(b *dataflow.Batch) (rows, bytes int) {
 	return b.MaxRows, maxWholeBytes
 }
 
-// mostCellBytes returns an upper bound of the memory for the decoded elements of arrays whose text has the given size.
-func (u *Unnest) mostCellBytes(size int) int {
-	return size / len("0,") * (1 + len(u.Columns)) * dataflow.CellBytes
+// mostElements returns an upper bound of the length of an array, without reading it.
+func mostElements(array string) int {
+	if packed.Is(array) {
+		return packed.Len(array)
+	}
+	return len(array) / len("0,")
 }
 
 // countFirst counts the elements before they are decoded. It removes the arrays with too many, and returns
@@ -195,8 +203,8 @@ func (s *unnested) release(b *dataflow.Batch, sources int) {
 	}
 }
 
-// collect lists the arrays of the batch, and returns the size of their text.
-func (s *unnested) collect(u *Unnest, b *dataflow.Batch) (size int) {
+// collect lists the arrays of the batch, and returns an upper bound of the number of their elements.
+func (s *unnested) collect(u *Unnest, b *dataflow.Batch) (most int) {
 	clear(s.arrays)
 	s.arrays, s.records, s.dead = s.arrays[:0], s.records[:0], s.dead[:0]
 	for _, row := range b.Selected {
@@ -209,12 +217,17 @@ func (s *unnested) collect(u *Unnest, b *dataflow.Batch) (size int) {
 			text = "[null]"
 		}
 		s.arrays, s.records = append(s.arrays, text), append(s.records, row)
-		size += len(text)
+		most += mostElements(text)
 	}
-	return size
+	return most
 }
 
-func isEmptyArray(text string) bool { return strings.TrimSpace(text[1:len(text)-1]) == "" }
+func isEmptyArray(array string) bool {
+	if packed.Is(array) {
+		return packed.Len(array) == 0
+	}
+	return strings.TrimSpace(array[1:len(array)-1]) == ""
+}
 
 // arrayOf returns the array that a cell stands for.
 func (u *Unnest) arrayOf(v codecs.Value) (string, error) {
@@ -273,7 +286,8 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	o.Values, o.Times = codecs.Resize(o.Values, total), codecs.Resize(o.Times, total)
 	o.Offsets, o.Order = codecs.Resize(o.Offsets, total), codecs.Resize(o.Order, total)
 	o.Selected, s.text = codecs.Resize(o.Selected, total), s.text[:0]
-	o.Names, o.Retracted = b.Names, nil
+	s.values.reset(s, b)
+	o.Names, o.Retracted, o.Lazy = b.Names, nil, &s.values
 	if b.Retracted != nil {
 		o.Retracted = make([]bool, total)
 	}
@@ -286,9 +300,11 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 				}
 			}
 			for c, column := range u.Columns {
-				o.Columns.Cols[column].Set(at, s.cells.Cols[1+c].Value(first+i))
+				o.Columns.Cols[column].Set(at, s.cells.Cols[c].Value(first+i))
 			}
-			s.fillElement(u, at, s.cells.Cols[0].Value(first+i))
+			if u.Whole >= 0 {
+				s.fillWhole(u, at, s.cells.Cols[len(u.Columns)].Value(first+i))
+			}
 			o.Times[at] = b.Times[record]
 			if b.Retracted != nil {
 				o.Retracted[at] = b.Retracted[record]
@@ -336,15 +352,9 @@ func (s *unnested) number(u *Unnest, b *dataflow.Batch) {
 	}
 }
 
-// fillElement sets the parts of a row that are built as text: the value for late records and dead letters, and the
-// whole row.
-func (s *unnested) fillElement(u *Unnest, at int, element codecs.Value) {
+// fillWhole sets the column with the whole row.
+func (s *unnested) fillWhole(u *Unnest, at int, element codecs.Value) {
 	o, from := &s.out, len(s.text)
-	s.text = codecs.AppendJSON(s.text, element)
-	o.Values[at] = s.text[from:len(s.text):len(s.text)]
-	if u.Whole >= 0 {
-		from = len(s.text)
-		s.text = codecs.AppendDetailedWith(s.text, o.Columns.Cols[u.Record].Value(at), u.As, element)
-		o.Columns.Cols[u.Whole].Set(at, codecs.ObjectValue(view(s.text[from:])))
-	}
+	s.text = codecs.AppendDetailedWith(s.text, o.Columns.Cols[u.Record].Value(at), u.As, element)
+	o.Columns.Cols[u.Whole].Set(at, codecs.ObjectValue(view(s.text[from:])))
 }

@@ -43,7 +43,7 @@ func readPlace(src []byte) place {
 // appendRow encodes a row: the length of its key and the key, its offset, the length of the record and the record, then
 // its columns as package entry writes them.
 func appendRow(data, key []byte, b *dataflow.Batch, at int) []byte {
-	value := b.Values[at]
+	value := b.Value(at)
 	data = append(binary.AppendUvarint(data, uint64(len(key))), key...)
 	data = binary.AppendUvarint(data, uint64(b.Offsets[at]))
 	data = append(binary.AppendUvarint(data, uint64(len(value))), value...)
@@ -55,7 +55,7 @@ func appendRow(data, key []byte, b *dataflow.Batch, at int) []byte {
 
 // rowBytes returns an upper bound of what appendRow appends.
 func rowBytes(key []byte, b *dataflow.Batch, at int) int {
-	size := len(key) + len(b.Values[at]) + 3*binary.MaxVarintLen32
+	size := len(key) + len(b.Value(at)) + 3*binary.MaxVarintLen32
 	for c := range b.Columns.Cols {
 		size += 12 + len(b.Columns.Cols[c].Strs[at])
 		if b.Columns.Cols[c].Value(at).Detail() != 0 {

@@ -252,7 +252,7 @@ func (o *outputBuffer) LateWindows(windows int64) { o.pending.LateWindows += win
 // Late implements dataflow.Sink.
 func (o *outputBuffer) Late(b *dataflow.Batch, row int, start, end dataflow.Time) {
 	o.pending.Late++
-	o.rejectBytes += rejectOverhead + len(b.Values[row])*4/3
+	o.rejectBytes += rejectOverhead + len(b.Value(row))*4/3
 	o.reject(b, rejectedRow{row: row, late: true}, o.encoder.late(b, row, o.origins[o.timer.step], start, end))
 }
 
@@ -263,7 +263,7 @@ func (o *outputBuffer) Dead(b *dataflow.Batch, row int, operator, reason string)
 		o.pending.FailedPanes++
 	} else {
 		o.pending.DeadLettered++
-		o.rejectBytes += len(b.Values[row]) * 4 / 3
+		o.rejectBytes += len(b.Value(row)) * 4 / 3
 	}
 	o.reject(b, rejectedRow{row: row, operator: operator, reason: reason},
 		o.encoder.dead(b, row, o.origins[o.timer.step], operator, reason))

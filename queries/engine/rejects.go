@@ -33,7 +33,7 @@ func (e *rejectEncoder) late(b *dataflow.Batch, row int, in plan.Origin, start, 
 	e.number(`,"watermark":`, int64(b.Watermarks[row]))
 	e.number(`,"window_start":`, int64(start))
 	e.number(`,"window_end":`, int64(end))
-	return e.value(b.Values[row])
+	return e.value(b.Value(row))
 }
 
 func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operator, reason string) []byte {
@@ -49,7 +49,7 @@ func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operato
 	if b.Source < 0 {
 		return e.value(e.groupedRow(b, row, in.Grouped))
 	}
-	return e.value(b.Values[row])
+	return e.value(b.Value(row))
 }
 
 func (e *rejectEncoder) head(b *dataflow.Batch, row int) {

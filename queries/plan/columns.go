@@ -20,6 +20,8 @@ type columns struct {
 	add func(path codecs.Path, name string) int
 	// uses has the result of each call of the method of, see source.usedLater.
 	uses []int
+	// lengths has the uses that need only the length of an array, or whether it exists.
+	lengths []int
 }
 
 // layoutFailure is the first limit that a query exceeds while it is laid out.
@@ -76,11 +78,15 @@ func (c *columns) define(column relation.Column, name string) int {
 	return c.placed[column.ID]
 }
 
-// inputs makes the columns of an expression, and returns their numbers by the ones in its tree.
-func (c *columns) inputs(e relation.Expr) func(int) int {
+// inputs makes the columns of an expression, and returns their numbers by the ones in its tree. trees has all
+// expressions that read these inputs, or none.
+func (c *columns) inputs(e relation.Expr, trees ...*expr.Expr) func(int) int {
 	numbers, failed := make([]int, len(e.Inputs)), c.failure.err != nil
 	for i, id := range e.Inputs {
 		numbers[i] = c.of(id)
+		if expr.ReadsOnlyLength(i, trees...) {
+			c.lengths = append(c.lengths, numbers[i])
+		}
 	}
 	if !failed && c.failure.err != nil && e.At != nil {
 		c.failure.at = e.At
@@ -89,7 +95,7 @@ func (c *columns) inputs(e relation.Expr) func(int) int {
 }
 
 // expr returns an expression over the numbers of the columns; nil if it has no tree.
-func (c *columns) expr(e relation.Expr) *expr.Expr { return e.Tree.WithColumns(c.inputs(e)) }
+func (c *columns) expr(e relation.Expr) *expr.Expr { return e.Tree.WithColumns(c.inputs(e, e.Tree)) }
 
 // computed is a column with the values of an expression.
 type computed struct {

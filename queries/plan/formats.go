@@ -100,7 +100,9 @@ func (c *catalog) addFault(at *spec.Node, err error) {
 
 // Decoder returns a new decoder for the source's records. The second result is the same decoder if it has to be
 // prepared for each batch, otherwise nil.
-func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) { return s.DecoderOf(s.Paths) }
+func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) {
+	return s.DecoderOf(s.DecodedPaths())
+}
 
 // DecoderOf makes a decoder for other members of the records.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {

@@ -53,7 +53,8 @@ func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
 		g.keys = append(g.keys, key)
 	}
 	for _, c := range op.Calls {
-		a, place := c.Function, s.columns.inputs(c.Scope)
+		a := c.Function
+		place := s.columns.inputs(c.Scope, a.Arg, a.By, a.Filter)
 		a.Arg, a.By, a.Filter = a.Arg.WithColumns(place), a.By.WithColumns(place), a.Filter.WithColumns(place)
 		g.aggregates = append(g.aggregates, a)
 	}

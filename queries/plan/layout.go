@@ -37,6 +37,7 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 		}
 		s.position(order)
 		for _, from := range s.sources {
+			from.planPacking(s)
 			s.Sources = append(s.Sources, from.describe())
 		}
 	}

@@ -51,6 +51,7 @@ type Source struct {
 
 	index        int // in Plan.Sources
 	topic        bus.Topic
+	packedPaths  []codecs.Path        // see DecodedPaths
 	keyFormat    codecs.Format        // of the record keys of a table; nil = they are text
 	described    *spec.SourceTable    // nil unless a source owns the topic
 	sqlTable     *sqltable.Definition // nil unless "sql" reads it

@@ -40,6 +40,7 @@ type source struct {
 	eventTime int          // column of the event time, -1 = append time
 	computed  []computed   // columns for the event time and the join keys
 	awaited   bool         // a step of this stage or a later one waits for its watermark
+	packs     bool         // its rows may have packed arrays
 	layout    layout
 }
 
@@ -105,6 +106,7 @@ func (s *source) describe() Source {
 		d = *s.from
 	}
 	d.Paths, d.Meta = arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta)
+	d.packedPaths = s.packedPaths()
 	if d.convertsColumns() { // which records are refused depends on the columns that are read
 		d.FormatID += " as " + d.sqlTable.Signature(d.Paths)
 	} else if d.exactPaths() != nil { // a spec gets other cells from the same records

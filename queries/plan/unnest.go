@@ -56,7 +56,8 @@ func (s *source) unnests() (list []*unnest) {
 }
 
 func (u *unnest) build(b *building) error {
-	c := u.source.unnestConfig(b, &u.memberFields)
+	c := u.source.unnestConfig(b, &memberFields{paths: u.elementPaths(), columns: u.columns})
+	c.ArrayDecoder = u.arrayDecoder
 	c.Array, c.Record, c.Whole = b.layout.at(u.array), b.layout.at(u.record), b.layout.at(u.whole)
 	c.As, c.KeepEmpty, c.Renumber = u.As.Name, u.KeepEmpty, u.Renumber
 	if u.Index != nil {
@@ -83,7 +84,7 @@ func (s *source) unnestConfig(b *building, element *memberFields) operators.Unne
 		sources = []int{-1}
 	}
 	for _, source := range sources {
-		c.Elements[source+1] = jsoncodec.New(append([]codecs.Path{{}}, element.paths...))
+		c.Elements[source+1] = jsoncodec.New(element.paths)
 	}
 	return c
 }

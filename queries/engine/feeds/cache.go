@@ -73,7 +73,7 @@ type Partition struct {
 // Join adds a reader.
 func (c *Cache) Join(p Partition) *Reader {
 	key := feedKey{topic: p.TopicID, partition: p.Number, format: p.Source.FormatID}
-	r := &Reader{Partition: p, cache: c, names: namesOf(p.Source.Paths), next: p.Next}
+	r := &Reader{Partition: p, cache: c, names: namesOf(p.Source.DecodedPaths()), next: p.Next}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.feed = c.feeds[key]; r.feed == nil {

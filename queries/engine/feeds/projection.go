@@ -9,7 +9,7 @@ import (
 // projection is the set of members that are decoded for a chunk: all that some readers need. Only readers may change.
 type projection struct {
 	paths   []codecs.Path
-	columns map[string]int // by the text of the path
+	columns map[string]int // by the ID of the path
 	headers bool           // headers are needed, too
 	keys    bool           // record keys as well
 	readers []*Reader      // that need exactly this
@@ -21,7 +21,7 @@ const maxProjections = 4
 func namesOf(paths []codecs.Path) []string {
 	names := make([]string, len(paths))
 	for i, p := range paths {
-		names[i] = p.String()
+		names[i] = p.ID()
 	}
 	return names
 }
@@ -38,7 +38,7 @@ func (f *feed) projectionFor(readers []*Reader) *projection {
 		for i, name := range r.names {
 			if _, found := p.columns[name]; !found {
 				p.columns[name] = len(p.paths)
-				p.paths = append(p.paths, r.Source.Paths[i])
+				p.paths = append(p.paths, r.Source.DecodedPaths()[i])
 			}
 		}
 	}
