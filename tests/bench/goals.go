@@ -17,6 +17,7 @@ func goalOf(group string) string {
 		"topics":               "less than 3 % of a core, and less than 0.3 processor seconds",
 		"latency-pairs":        "a P50 of at most twice that of the filter with emit changes, and under 150 ms by append time",
 		"views-quiet":          "no more bytes than the last release, which -leat can name",
+		"arrays":               "at most 1.5 times the processor time with paths",
 		"views":                "less than half a core, less than 2 MB a second, and at most 3 seconds behind",
 		"history":              "less than 3 % of the bytes",
 		"returning":            "at most 1.25 times what it has missed",

@@ -38,6 +38,7 @@ func (b *bench) groups() []group {
 		{"latency", e.toResult},
 		{"latency-pairs", e.toPair},
 		{"formats", e.formats},
+		{"arrays", e.arrays},
 		{"join", e.join},
 		{"join-formats", e.formatsJoin},
 		{"tables", e.tables},
