@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/hamba/avro/v2"
+
 	"leat/codecs"
 )
 
@@ -18,20 +20,33 @@ import (
 //
 // The error has the member whose type is unknown or cannot be represented in Avro.
 func SchemaOf(name string, row *codecs.Type, before *Schema) (string, *codecs.MemberError) {
-	return derive(name, row, before, false)
+	return newDeriver().schema(name, row, before)
 }
 
 // ExactSchemaOf is like SchemaOf without a previous schema. A value that may be a float or an exact number is a union
 // of their types, because a double would round long integers.
 func ExactSchemaOf(name string, row *codecs.Type) (string, *codecs.MemberError) {
-	return derive(name, row, nil, true)
+	d := newDeriver()
+	d.exact = true
+	return d.schema(name, row, nil)
 }
 
-func derive(name string, row *codecs.Type, before *Schema, exact bool) (string, *codecs.MemberError) {
-	d := deriver{
-		typeWriter: typeWriter{full: true, names: map[string]bool{}, written: map[*node]bool{}},
-		records:    map[*codecs.TypeField]string{}, fit: fit{every: true, seen: map[fitPair]bool{}}, exact: exact,
+// deriver chooses the types of a generated schema.
+type deriver struct {
+	*builder
+	records map[*codecs.TypeField]string // names of the defined records, by their first members
+	fit     fit
+	exact   bool // see ExactSchemaOf
+}
+
+func newDeriver() *deriver {
+	return &deriver{
+		builder: newBuilder(fullForm), records: map[*codecs.TypeField]string{},
+		fit: fit{every: true, seen: map[fitPair]bool{}},
 	}
+}
+
+func (d *deriver) schema(name string, row *codecs.Type, before *Schema) (string, *codecs.MemberError) {
 	var root *node
 	if before != nil {
 		root = before.root
@@ -39,15 +54,15 @@ func derive(name string, row *codecs.Type, before *Schema, exact bool) (string, 
 	if row.Fields == nil {
 		return "", &codecs.MemberError{Reason: "its members are not known", Unknown: true}
 	}
-	text, err := d.record(nil, row, root.only(record), name)
-	return string(text), err
-}
-
-type deriver struct {
-	typeWriter // writes the types that are kept from the previous schema
-	records    map[*codecs.TypeField]string
-	fit        fit
-	exact      bool // see ExactSchemaOf
+	built, misfit := d.object(row, root.only(record), name)
+	if misfit != nil {
+		return "", misfit
+	}
+	text, err := d.text(built)
+	if err != nil {
+		return "", wrong("%v", err)
+	}
+	return text, nil
 }
 
 // only returns n if it is of the given kind, or its first branch of that kind if n is a union, else nil. n may be nil.
@@ -65,60 +80,59 @@ func (n *node) only(k kind) *node {
 	return nil
 }
 
-// record appends a record type, or only its name if it has already been defined.
-func (d *deriver) record(dst []byte, t *codecs.Type, before *node, name string) ([]byte, *codecs.MemberError) {
+// freeName returns wanted if no type has that name, and otherwise stem with a number.
+func (d *deriver) freeName(wanted, stem string) string {
+	for n := 2; d.names[wanted]; n++ {
+		wanted = stem + strconv.Itoa(n)
+	}
+	return wanted
+}
+
+// object returns a record type, or a reference if it has already been defined.
+func (d *deriver) object(t *codecs.Type, before *node, name string) (avro.Schema, *codecs.MemberError) {
 	if len(t.Fields) > 0 {
 		if known := d.records[&t.Fields[0]]; known != "" {
-			return codecs.AppendJSONString(dst, known), nil
+			return d.reference(known), nil
 		}
 	}
 	full := name
 	if before != nil {
 		full = before.name
 	}
-	for n := 2; d.names[full]; n++ {
-		full = name + strconv.Itoa(n)
-	}
+	full = d.freeName(full, name)
 	d.names[full] = true
 	if before != nil && full == before.name {
-		d.written[before] = true // kept types refer to the new record by this name
+		d.defined[before] = true // kept types refer to the new record by this name
 	}
 	if len(t.Fields) > 0 {
 		d.records[&t.Fields[0]] = full
 	}
-	dst = codecs.AppendJSONString(append(dst, `{"type":"record","name":`...), full)
-	dst = append(dst, `,"fields":[`...)
+	fields := make([]*avro.Field, len(t.Fields))
 	for i, m := range t.Fields {
 		var err *codecs.MemberError
-		if dst, err = d.field(comma(dst, i), m, before, name+"_"+m.Name); err != nil {
+		if fields[i], err = d.member(m, before, name+"_"+m.Name); err != nil {
 			return nil, err.Within(codecs.Step{Member: m.Name})
 		}
 	}
 	if before != nil {
-		dst = d.others(dst, t, before)
+		fields = append(fields, d.others(t, before)...)
 	}
-	return append(dst, "]}"...), nil
+	return d.record(&node{name: full}, fields), nil
 }
 
-// others appends the fields of the previous record that rows of type t lack, unless they are required.
-func (d *deriver) others(dst []byte, t *codecs.Type, before *node) []byte {
-	count := len(t.Fields)
+// others returns the fields of the previous record that rows of type t lack, unless they are required.
+func (d *deriver) others(t *codecs.Type, before *node) (fields []*avro.Field) {
 	for i := range before.fields {
 		f := &before.fields[i]
 		has := slices.ContainsFunc(t.Fields, func(m codecs.TypeField) bool { return m.Name == f.name })
-		if has || !f.hasDefault && !f.node.takesNull() {
-			continue
+		if !has && (f.hasDefault || f.node.takesNull()) {
+			fields = append(fields, d.field(f, d.parsed(f.node)))
 		}
-		dst = codecs.AppendJSONString(append(comma(dst, count), `{"name":`...), f.name)
-		dst = append(f.appendRest(d.append(append(dst, `,"type":`...), f.node)), '}')
-		count++
 	}
-	return dst
+	return fields
 }
 
-func (d *deriver) field(dst []byte, m codecs.TypeField, before *node, name string) ([]byte, *codecs.MemberError) {
-	dst = codecs.AppendJSONString(append(dst, `{"name":`...), m.Name)
-	dst = append(dst, `,"type":`...)
+func (d *deriver) member(m codecs.TypeField, before *node, name string) (*avro.Field, *codecs.MemberError) {
 	nullable := m.Type.Kinds.Nullable() || before != nil
 	var inside *node
 	if before != nil {
@@ -128,24 +142,20 @@ func (d *deriver) field(dst []byte, m codecs.TypeField, before *node, name strin
 				t = t.Without(codecs.Kinds(codecs.Missing))
 			}
 			if t.Known() && d.fit.value(f.node, t) == nil {
-				return append(f.appendRest(d.append(dst, f.node)), '}'), nil
+				return d.field(f, d.parsed(f.node)), nil
 			}
 			inside, nullable = f.node, m.Type.Kinds.Nullable() || f.node.takesNull()
 		}
 	}
-	dst, err := d.value(dst, m.Type, inside, nullable, name)
+	of, err := d.value(m.Type, inside, nullable, name)
 	if err != nil {
 		return nil, err
 	}
-	if nullable {
-		dst = append(dst, `,"default":null`...)
-	}
-	return append(dst, '}'), nil
+	return d.field(&field{name: m.Name, hasDefault: nullable}, of), nil
 }
 
-// value appends the type of a value.
-func (d *deriver) value(dst []byte, t *codecs.Type, before *node, nullable bool,
-	name string) ([]byte, *codecs.MemberError) {
+// value returns the type of a value.
+func (d *deriver) value(t *codecs.Type, before *node, nullable bool, name string) (avro.Schema, *codecs.MemberError) {
 	values := t.Kinds.Values()
 	switch {
 	case !t.Known():
@@ -164,43 +174,45 @@ func (d *deriver) value(dst []byte, t *codecs.Type, before *node, nullable bool,
 	if values.Has(codecs.Bytes) && values&codecs.Kinds(codecs.Uint, codecs.Decimal) != 0 {
 		return nil, wrong("it may be a decimal or bytes, which cannot be in the same union")
 	}
-	open, branches := len(dst), 0
-	next := func() {
-		if branches++; branches > 1 {
-			dst = append(dst, ',')
-		}
-	}
+	var branches []avro.Schema
 	if nullable || values == 0 {
-		next()
-		dst = append(dst, `"null"`...)
+		branches = append(branches, avro.NewNullSchema())
 	}
-	for _, k := range []codecs.Kind{codecs.Bool, codecs.Int, codecs.Float, codecs.String, codecs.Bytes} {
-		if values.Has(k) {
-			next()
-			dst = codecs.AppendJSONString(dst, primitiveOf(k).String())
-		}
-	}
-	for _, k := range []codecs.Kind{codecs.Uint, codecs.Decimal} {
-		if values.Has(k) {
-			next()
-			dst = appendDecimalType(dst, t, k)
-		}
-	}
-	for _, k := range []codecs.Kind{codecs.Object, codecs.Array} {
+	for _, k := range []codecs.Kind{codecs.Bool, codecs.Int, codecs.Float, codecs.String, codecs.Bytes, codecs.Uint,
+		codecs.Decimal, codecs.Object, codecs.Array} {
 		if !values.Has(k) {
 			continue
 		}
-		next()
-		var err *codecs.MemberError
-		if dst, err = d.inside(dst, t, k, before, name); err != nil {
+		branch, err := d.branch(t, k, before, name)
+		if err != nil {
 			return nil, err
 		}
+		branches = append(branches, branch)
 	}
-	if branches > 1 {
-		dst = append(dst[:open], append([]byte{'['}, dst[open:]...)...)
-		dst = append(dst, ']')
+	if len(branches) == 1 {
+		return branches[0], nil
 	}
-	return dst, nil
+	return d.checked(avro.NewUnionSchema(branches)), nil
+}
+
+// branch returns the type for the values of t that are of kind k.
+func (d *deriver) branch(t *codecs.Type, k codecs.Kind, before *node, name string) (avro.Schema, *codecs.MemberError) {
+	switch {
+	case k == codecs.Uint, k == codecs.Decimal:
+		return d.parsed(decimalType(t, k)), nil
+	case k == codecs.Array:
+		items, err := d.element(t.Items, before.only(array), name)
+		if err != nil {
+			return nil, err.Within(codecs.Step{IsIndex: true})
+		}
+		return avro.NewArraySchema(items), nil
+	case k == codecs.Object && t.Fields != nil:
+		return d.object(t, before.only(record), name)
+	case k == codecs.Object:
+		values, err := d.element(t.Values, before.only(mapType), name)
+		return avro.NewMapSchema(values), err
+	}
+	return d.parsed(&node{kind: primitiveOf(k)}), nil
 }
 
 // The precision and scale for decimals whose number of digits is unknown.
@@ -209,16 +221,16 @@ const (
 	anyScale     = 9
 )
 
-// appendDecimalType appends the type for the values of t that are of kind k, Uint or Decimal.
-func appendDecimalType(dst []byte, t *codecs.Type, k codecs.Kind) []byte {
-	n := node{logical: decimal, meant: decimal.String(), digits: t.Precision, scale: t.Scale}
+// decimalType returns the type for the values of t that are of kind k, Uint or Decimal.
+func decimalType(t *codecs.Type, k codecs.Kind) *node {
+	n := &node{kind: bytesType, logical: decimal, meant: decimal.String(), digits: t.Precision, scale: t.Scale}
 	switch {
 	case k == codecs.Uint:
 		n.digits, n.scale = 20, 0
 	case t.Precision == 0 || t.Precision > maxPrecision:
 		n.digits, n.scale = anyPrecision, anyScale
 	}
-	return append(n.appendRest(append(dst, `{"type":"bytes"`...)), '}')
+	return n
 }
 
 func primitiveOf(k codecs.Kind) kind {
@@ -235,27 +247,11 @@ func primitiveOf(k codecs.Kind) kind {
 	return stringType
 }
 
-// inside appends the type of an object or an array.
-func (d *deriver) inside(dst []byte, t *codecs.Type, k codecs.Kind, before *node,
-	name string) ([]byte, *codecs.MemberError) {
-	inside, of := t.Values, mapType
-	switch {
-	case k == codecs.Array:
-		inside, of = t.Items, array
-		dst = append(dst, `{"type":"array","items":`...)
-	case t.Fields != nil:
-		return d.record(dst, t, before.only(record), name)
-	default:
-		dst = append(dst, `{"type":"map","values":`...)
-	}
+// element returns the type of the values in an array or a map. before is the previous array or map, or nil.
+func (d *deriver) element(t *codecs.Type, before *node, name string) (avro.Schema, *codecs.MemberError) {
 	var items *node
-	if before = before.only(of); before != nil {
+	if before != nil {
 		items = before.items
 	}
-	nullable := inside.Kinds.Nullable() || items != nil && items.takesNull()
-	dst, err := d.value(dst, inside, items, nullable, name+"_item")
-	if err != nil && k == codecs.Array {
-		err = err.Within(codecs.Step{IsIndex: true})
-	}
-	return append(dst, '}'), err
+	return d.value(t, items, t.Kinds.Nullable() || items != nil && items.takesNull(), name+"_item")
 }

@@ -335,3 +335,11 @@ func randomPath(r *rand.Rand, v any) codecs.Path {
 	}
 	return codecs.NewPath(steps...)
 }
+
+// comma appends a comma, except before the first element.
+func comma(dst []byte, i int) []byte {
+	if i == 0 {
+		return dst
+	}
+	return append(dst, ',')
+}

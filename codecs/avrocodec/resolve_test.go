@@ -150,7 +150,9 @@ func readerOf(m *schemaMaker, w *node, done map[*node]bool) string {
 			if b.kind == record || b.kind == enum || b.kind == fixed {
 				branches = append(branches, readerOf(m, b, done))
 			} else {
-				branches = append(branches, string((&typeWriter{written: done, names: map[string]bool{}}).append(nil, b)))
+				build := &builder{defined: done, names: map[string]bool{}}
+				text, _ := build.text(build.parsed(b))
+				branches = append(branches, text)
 			}
 		}
 		return "[" + strings.Join(branches, ",") + "]"

@@ -4,8 +4,11 @@
 package avrocodec
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/hamba/avro/v2/pkg/crc64"
 
 	"leat/codecs"
 	"leat/codecs/internal/jsontext"
@@ -67,9 +70,11 @@ func parseSchema(text string, references []codecs.NamedSchema, exact bool) (*Sch
 	if err := p.checkDefaults(); err != nil {
 		return nil, err
 	}
-	w := typeWriter{written: map[*node]bool{}, names: map[string]bool{}}
-	s := &Schema{root: root, canonical: string(w.append(nil, root)), unfit: unfitDefault(p.records[others:])}
-	s.fingerprint, s.exact = fingerprint(s.canonical), exact
+	s := &Schema{root: root, unfit: unfitDefault(p.records[others:]), exact: exact}
+	if s.canonical, err = canonicalForm.format(root); err != nil {
+		return nil, fmt.Errorf("the canonical form of the Avro schema: %w", err)
+	}
+	s.fingerprint = fingerprint(s.canonical)
 	return s, nil
 }
 
@@ -78,6 +83,19 @@ func (s *Schema) Canonical() string { return s.canonical }
 
 // Fingerprint returns the CRC-64-AVRO of the canonical form.
 func (s *Schema) Fingerprint() uint64 { return s.fingerprint }
+
+func fingerprint(text string) uint64 {
+	sum := crc64.Sum([]byte(text))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// SameEncoding reports whether a record of s is also one of other, with the same meaning. The canonical form is not
+// enough for that, because it leaves out logical types.
+func (s *Schema) SameEncoding(other *Schema) bool {
+	a, errA := logicalForm.format(s.root)
+	b, errB := logicalForm.format(other.root)
+	return errA == nil && errB == nil && a == b
+}
 
 // UnfitDefault returns an error that names a field whose default does not fit its type, nil if there is none. Such a
 // schema can be used as long as nobody needs the default. Fields of the references are ignored.

@@ -133,8 +133,8 @@ func TestApacheCanonicalForms(t *testing.T) {
 			t.Errorf("case %d: %v", i, err)
 			continue
 		}
-		form := string((&typeWriter{written: map[*node]bool{}, names: map[string]bool{}}).append(nil, root))
-		if form != c.canonical {
+		form, err := canonicalForm.format(root)
+		if err != nil || form != c.canonical {
 			t.Errorf("case %d: canonical form %s, want %s", i, form, c.canonical)
 		}
 		if got := int64(fingerprint(form)); c.fingerprint != 0 && got != c.fingerprint {

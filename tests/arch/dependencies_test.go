@@ -59,7 +59,7 @@ const benchDoor = "tests/bench"
 
 // standardOnly packages import nothing from outside the module and the standard
 // library.
-var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/avrocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
+var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
 
 func TestOneDoorPerDependency(t *testing.T) {
 	t.Parallel()
