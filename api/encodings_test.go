@@ -200,3 +200,41 @@ func TestContentEncoding(t *testing.T) {
 	s.wantError(415, "unsupported_encoding", "POST", path, "x", "Content-Encoding: gzip,gzip,gzip,gzip")
 	s.want(200, "", "POST", path, "", "Content-Encoding: gzip")
 }
+
+// TestLinesThatEndInCR: where a CR cannot belong to a record it ends a line, and otherwise there is a warning.
+func TestLinesThatEndInCR(t *testing.T) {
+	t.Parallel()
+	s := serve(t, nil)
+	s.want(200, made, "POST", "/broker/topics", `{"name":"t","partitions":4}`)
+	for _, c := range []struct{ parameters, body, count, warning string }{
+		{"", "{\"a\":1}\r{\"a\":2}\r", "2", ""},
+		{"", "{\"a\":1}\r{\"a\":2}\n", "2", ""},
+		{"&envelope=1", "{\"value\":1}\r{\"value\":2}\r", "2", ""},
+		{"&encoding=b64", "YWJj\rZGVm\r", "2", ""},
+		{"&file=a.csv", "a,b\r1,\"x\ny\"\r2,z\r", "2", ""},
+		{"", "one\rtwo\r", "1", "line 1 contains a carriage return"},
+		{"", "one\ntwo\rthree\n", "2", "line 2 contains a carriage return"},
+		{"", "a,b\r1,2\r3,4\r", "1", "CSV with a header"},
+		{"&encoding=text", "{}\r{}\n", "1", ""},
+		{"&encoding=text", "one\rtwo\r", "1", ""},
+		{"", "\x00\r\x01", "1", ""},
+		{"", "{\r\"a\":1\r}\r", "1", ""},
+	} {
+		a := s.do("POST", "/broker/topics/t/produce-ndjson?partition=0"+c.parameters, strings.NewReader(c.body))
+		if !strings.Contains(a.body, `"count":`+c.count) || !strings.Contains(a.body, c.warning) ||
+			strings.Contains(a.body, "warnings") != (c.warning != "") {
+			t.Errorf("%q%s: %d %s", c.body, c.parameters, a.status, a.body)
+		}
+	}
+}
+
+func TestCommentsThatEndInCR(t *testing.T) {
+	t.Parallel()
+	s := serve(t, nil)
+	s.want(200, made, "POST", "/broker/topics", "{\"name\":\"t\", // orders\r\"partitions\":4}\n")
+	for _, end := range []string{`\n`, `\r`} {
+		s.want(200, `{"id":1}`, "POST", "/subjects/p/versions",
+			`{"schemaType":"PROTOBUF","schema":"message A {} // first`+end+`message B {}"}`)
+		s.want(200, `{"id":2}`, "POST", "/subjects/a/versions", `{"schema":"// a number`+end+`\"int\""}`)
+	}
+}

@@ -128,11 +128,8 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 		p.warnings = []string{"the body is not a form with exactly one field, so each of its lines became a record, " +
 			"boundaries included: to load files, send one in each request"}
 	}
-	if encoding != "b64" {
-		body = records.Plain(body)
-		if err := records.Check(req, body); err != nil {
-			return err
-		}
+	if body, err = records.Prepare(req, body, encoding); err != nil {
+		return err
 	}
 	if err := h.admit(req, p.common.Repeated(body), len(body)); err != nil {
 		return err
@@ -155,6 +152,7 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 	}
 	if encoding == "" {
 		p.warnOfFile(body, "line by line")
+		p.warnOfJoinedLines(body)
 	}
 	return h.append(req, p, block, true)
 }

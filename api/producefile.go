@@ -69,6 +69,14 @@ func (p *produceOptions) warnOfFile(body []byte, how string) {
 	}
 }
 
+// warnOfJoinedLines adds a warning if the lines of a body may end in CR alone.
+func (p *produceOptions) warnOfJoinedLines(body []byte) {
+	if line := records.JoinedLine(body); line > 0 {
+		p.adviseResend(fmt.Sprintf("line %d contains a carriage return (CR), which is stored as a part of its record; "+
+			`if it ends a line, convert the body with tr '\r' '\n'`, line))
+	}
+}
+
 // adviseResend adds a warning that says how to send the records differently. Their first copy would be a duplicate, or
 // unreadable with the topic's schema.
 func (p *produceOptions) adviseResend(warning string) {

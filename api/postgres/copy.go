@@ -128,7 +128,7 @@ func (c *conn) receiveCopied(ctx context.Context, into *copyBuffer) (err error) 
 // withoutEndMark removes a last line \., which psql sends.
 func withoutEndMark(data string) string {
 	rest, marked := strings.CutSuffix(strings.TrimRight(data, "\r\n"), `\.`)
-	if marked && (rest == "" || strings.HasSuffix(rest, "\n")) {
+	if marked && (rest == "" || strings.HasSuffix(rest, "\n") || strings.HasSuffix(rest, "\r")) {
 		return rest
 	}
 	return data

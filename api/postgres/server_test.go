@@ -245,6 +245,10 @@ func TestCopyStoresNoMisreadRows(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "22P04") {
 		t.Errorf("rows after the end mark: %v", err)
 	}
+	tag, err := c.CopyFrom(t.Context(), strings.NewReader("x\ry\r\\.\r"), `COPY t (a) FROM STDIN (FORMAT csv)`)
+	if err != nil || tag.RowsAffected() != 2 {
+		t.Errorf("lines that end in CR: %v, %v", tag, err)
+	}
 	must(copying.Conn().Write(encode(`COPY t FROM STDIN`)))
 	must(copying.Frontend().Receive())
 	c.want(`DROP TABLE t; CREATE TABLE t (b text, a text)`, "[]")

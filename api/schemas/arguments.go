@@ -158,6 +158,8 @@ func (a *arguments) sentDraft(body []byte) registry.Draft {
 	kind := registry.Type(strings.ToUpper(string(sent.Type)))
 	if kind != registry.Protobuf {
 		text = string(usertext.PlainJSON([]byte(text)))
+	} else if strings.Contains(text, "//") { // only LF ends such a comment
+		text = string(usertext.WithLF([]byte(text)))
 	}
 	// Clients send -1 to let the registry choose a number.
 	return registry.Draft{Type: kind, Text: text, References: sent.References, ID: max(sent.ID, 0),

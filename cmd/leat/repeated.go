@@ -101,7 +101,7 @@ func (s *session) settle(f *pflag.Flag, values []string) error {
 // tidyList returns a list with commas in place of its line ends, and without a comma at either end.
 func tidyList(list string) string {
 	var lines []string
-	for line := range strings.Lines(list) {
+	for line := range strings.Lines(strings.ReplaceAll(list, "\r", "\n")) {
 		if line = strings.Trim(line, ", \t\r\n"); line != "" {
 			lines = append(lines, line)
 		}

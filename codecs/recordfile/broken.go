@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"leat/internal/usertext"
 )
 
 // brokenRow is the error for a row of a table that cannot be read, although the rows after it can.
@@ -34,6 +36,9 @@ func (t *table) read(in *rowReader) ([]string, error) {
 		case isBroken:
 			return nil, err
 		case len(cells) == 0 || t.isHeader(cells):
+		case len(cells) > len(t.columns) && usertext.JoinsLines(in.raw):
+			return nil, &brokenRow{line: in.line, reason: fmt.Sprintf("line %d has too many cells, and a carriage return "+
+				`(CR) among them; if that ends a line, convert the file first: tr '\r' '\n'`, in.line)}
 		case len(cells) > len(t.columns):
 			return nil, t.wrongWidth(in.line, len(cells))
 		default:

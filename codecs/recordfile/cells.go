@@ -57,6 +57,7 @@ func (r *rowReader) next() ([]string, error) {
 		r.raw = r.in.take(n)
 		return nil, err
 	}
+	r.in.checkJoined(r.in.ahead()[:end])
 	r.raw = r.in.take(end)
 	all, start := string(r.text), 0
 	r.cells = r.cells[:0]

@@ -213,6 +213,7 @@ func (t *table) notice(cells []string, line int) {
 		t.second = line
 	}
 	t.seen = line
+	t.units.add(cells, line)
 	label := strings.TrimSuffix(strings.TrimSpace(cells[0]), ":")
 	if label == "" || !strings.ContainsRune("tsg", rune(label[0]|0x20)) || len(cells) == 1 { // most rows end here
 		return

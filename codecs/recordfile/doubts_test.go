@@ -114,3 +114,26 @@ func TestInterruptedInput(t *testing.T) {
 		}
 	}
 }
+
+func TestMixedLineEnds(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, text, row string
+		warns           bool
+	}{
+		{"a.csv", "a,b\r1,\"x\ny\"\r2,z\r", `{"a":1,"b":"x\ny"}`, false},
+		{"a.csv", "a,b\r1,\"x\r\ny\"\r2,z\r", `{"a":1,"b":"x\ny"}`, false},
+		{"a.csv", "a,b\rx,y\n", `{"a":"x","b":"y"}`, false},
+		{"a.csv", "\"a\rb\",c\nx,\"y\rz\"\n", `{"a\rb":"x","c":"y\rz"}`, false},
+		{"a.csv", "a\nx\ry\r", `{"a":"x\ry"}`, true},
+		{"a.log", "one\rtwo\n", "one\rtwo", true},
+		{"a.log", "one\r\ntwo\r\n", "one", false},
+		{"a.json", "{\"a\":1}\r{\"a\":2}\n", `{"a":1}`, false},
+		{"a.json", "{\"a\":\r1}\n", "{\"a\":\r1}", false},
+	} {
+		row, notes := firstRow(t, c.text, Options{Name: c.name})
+		if row != c.row || strings.Contains(notes, "carriage return") != c.warns {
+			t.Errorf("%q: %q, %q", c.text, row, notes)
+		}
+	}
+}

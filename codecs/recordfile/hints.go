@@ -172,5 +172,8 @@ func (t *table) notes() []string {
 				c.comma.line, c.comma.cell, c.name, t.hints.option("decimal", ","), t.hints.option("decimal", ".")))
 		}
 	}
+	if note := t.doubtUnits(); note != "" && !units {
+		list = append(list, note)
+	}
 	return list
 }

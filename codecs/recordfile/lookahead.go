@@ -23,6 +23,8 @@ type lookahead struct {
 	err   error
 	taken int64 // number of consumed bytes
 	line  int   // number of the line with the next byte, from 1
+	// joined is the first line that may be several, see usertext.JoinsLines; 0 = none.
+	joined int
 }
 
 func newLookahead(in io.Reader) *lookahead {
@@ -91,6 +93,7 @@ func (s *lookahead) take(n int) []byte {
 // takeLine consumes a line of n bytes, and returns it without its line end.
 func (s *lookahead) takeLine(n int) []byte {
 	line := s.store[s.from : s.from+n]
+	s.checkJoined(line)
 	s.line++
 	s.advance(n)
 	if line[n-1] == '\n' {
@@ -100,6 +103,13 @@ func (s *lookahead) takeLine(n int) []byte {
 		n--
 	}
 	return line[:n]
+}
+
+// checkJoined is called with the next line or row before it is consumed.
+func (s *lookahead) checkJoined(line []byte) {
+	if s.joined == 0 && usertext.JoinsLines(line) {
+		s.joined = s.line
+	}
 }
 
 func (s *lookahead) advance(n int) {

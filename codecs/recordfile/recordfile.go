@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"path/filepath"
@@ -87,6 +88,7 @@ type Reader struct {
 	pauses  func() bool // see Pauses; nil if the input never does
 
 	repairer *usertext.Repairer // nil unless this is a single text
+	text     *lookahead         // likewise
 
 	completion    *completion   // nil for several files, each of which has its own
 	folderColumns []string      // that the rows get
@@ -139,12 +141,17 @@ func open(in io.Reader, o Options) (*Reader, error) {
 	if format := usertext.IdentifyReader(r); format != "" {
 		return nil, &usertext.BinaryError{Format: format}
 	}
-	repairer := usertext.NewRepairer(usertext.NewReader(r))
-	file, err := openText(newLookahead(repairer), o, func() bool { return raw == r && r.Buffered() == 0 })
+	decode := usertext.NewReader
+	if !o.Lines && (separatorByName(o.Name) != 0 || o.Hints.Separator != 0) {
+		decode = usertext.NewTableReader
+	}
+	repairer := usertext.NewRepairer(decode(r))
+	text := newLookahead(repairer)
+	file, err := openText(text, o, func() bool { return raw == r && r.Buffered() == 0 })
 	if err != nil {
 		return nil, err
 	}
-	file.repairer = repairer
+	file.repairer, file.text = repairer, text
 	return file, nil
 }
 
@@ -232,10 +239,16 @@ func (r *Reader) HasLines() bool { return r.repairer != nil }
 // Notes returns a sentence for everything that has two plausible readings. It names the reading that is used, the other
 // one, and the hint that selects it. Rows after the sample may add notes.
 func (r *Reader) Notes() []string {
+	var notes []string
 	if r.repairer != nil && r.repairer.Note() != "" {
-		return append([]string{r.repairer.Note()}, r.formatNotes()...)
+		notes = append(notes, r.repairer.Note())
 	}
-	return r.formatNotes()
+	notes = append(notes, r.formatNotes()...)
+	if r.text != nil && r.text.joined > 0 {
+		notes = append(notes, fmt.Sprintf("line %d contains a carriage return (CR), which is read as a part of the line; "+
+			`if it ends a line, convert the file first: tr '\r' '\n'`, r.text.joined))
+	}
+	return notes
 }
 
 func (r *Reader) formatNotes() []string {

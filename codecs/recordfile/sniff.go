@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs/avrocodec/container"
 	"leat/codecs/parquetfile"
+	"leat/internal/usertext"
 )
 
 // sniffBytes is how much of a text Sniff looks at.
@@ -23,8 +24,9 @@ func Sniff(content []byte) (kind, extension string) {
 	case bytes.HasPrefix(content, []byte(parquetfile.Magic)) && bytes.HasSuffix(content, []byte(parquetfile.Magic)):
 		return "a Parquet file", ".parquet"
 	case len(content) > sniffBytes:
-		content = content[:bytes.LastIndexByte(content[:sniffBytes], '\n')+1]
+		content = content[:bytes.LastIndexAny(content[:sniffBytes], "\r\n")+1]
 	}
+	content = usertext.WithLF(content)
 	first, rest, _ := bytes.Cut(content, []byte{'\n'})
 	if len(rest) == 0 || !mayBeHeader(first) {
 		return "", ""

@@ -36,6 +36,7 @@ type table struct {
 	total   example  // the first row that may sum up others
 	totals  int      // number of such rows
 	seen    int      // last line that notice has looked at
+	units   unitsRow
 	broken  brokenRows
 }
 

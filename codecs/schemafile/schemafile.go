@@ -33,7 +33,7 @@ func Read(f File) (registry.Draft, error) {
 	if err != nil {
 		return registry.Draft{}, fmt.Errorf("%s: %w", f.Name, err)
 	}
-	d := registry.Draft{Type: registry.Avro, Text: string(text)}
+	d := registry.Draft{Type: registry.Avro, Text: string(usertext.WithLF(text))}
 	switch extension := strings.ToLower(path.Ext(f.Name)); {
 	case extension == ".proto":
 		d.Type = registry.Protobuf

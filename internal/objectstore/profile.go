@@ -100,7 +100,7 @@ func (e *environment) readFile(file string) error {
 // indented further than the setting above it. Package ini takes any indented line after an empty value for nested.
 func unindent(text []byte) (out []byte) {
 	level := -1 // the indentation of the last setting of the section that is not nested
-	for line := range bytes.Lines(text) {
+	for line := range bytes.Lines(usertext.WithLF(text)) {
 		rest := bytes.TrimLeft(line, " \t")
 		switch indent := len(line) - len(rest); {
 		case len(bytes.TrimSpace(rest)) == 0 || rest[0] == '#' || rest[0] == ';':

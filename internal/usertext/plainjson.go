@@ -21,6 +21,10 @@ func PlainJSON(document []byte) []byte {
 			}
 		}
 	}
+	lineEnd := byte('\n')
+	if EndsLinesWithCR(document) {
+		lineEnd = '\r'
+	}
 	var last byte // last byte that is neither white space nor part of a comment
 	comma := -1   // position of last if it is a comma that may be superfluous
 	for i := 0; i < len(document); {
@@ -30,7 +34,7 @@ func PlainJSON(document []byte) []byte {
 			i++
 			continue
 		case c == '/':
-			if size = commentSize(document[i:]); size > 0 {
+			if size = commentSize(document[i:], lineEnd); size > 0 {
 				blank(i, i+size)
 				i += size
 				continue
@@ -59,10 +63,10 @@ func PlainJSON(document []byte) []byte {
 }
 
 // commentSize returns the length of the comment at the beginning of text, 0 if there is none.
-func commentSize(text []byte) int {
+func commentSize(text []byte, lineEnd byte) int {
 	switch {
 	case bytes.HasPrefix(text, []byte("//")):
-		if end := bytes.IndexByte(text, '\n'); end >= 0 {
+		if end := bytes.IndexByte(text, lineEnd); end >= 0 {
 			return end
 		}
 		return len(text)

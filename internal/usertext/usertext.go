@@ -63,7 +63,13 @@ func encodingOf(head []byte) encoding.Encoding {
 
 // NewReader is like Decode for a stream, but it does not check the text as Check does. It reads ahead only as far as
 // necessary to detect the encoding and the line ends.
-func NewReader(in *bufio.Reader) io.Reader {
+func NewReader(in *bufio.Reader) io.Reader { return newReader(in, false) }
+
+// NewTableReader is like NewReader for CSV, whose first row shows how lines end. Spreadsheets that end rows with CR
+// alone still write LF within a quoted cell.
+func NewTableReader(in *bufio.Reader) io.Reader { return newReader(in, true) }
+
+func newReader(in *bufio.Reader, isTable bool) io.Reader {
 	var out io.Reader = in
 	if from := encodingOf(peekMarks(in)); from != nil {
 		out = transform.NewReader(in, from.NewDecoder())
@@ -73,8 +79,8 @@ func NewReader(in *bufio.Reader) io.Reader {
 	if StartsWith(in, utf8Mark) {
 		_, _ = in.Discard(len(utf8Mark))
 	}
-	if endsLinesWithCR(in) {
-		return transform.NewReader(out, crToLF{})
+	if peekCR(in, isTable) {
+		return transform.NewReader(out, &crToLF{})
 	}
 	return out
 }
@@ -100,14 +106,15 @@ func StartsWith(in *bufio.Reader, mark string) bool {
 	return true
 }
 
-// endsLinesWithCR reports whether lines end with CR alone: whether there is a CR and no LF in the part of the text that
-// fits in the reader's buffer. It reads until it finds an LF, the buffer is full or the text ends.
-func endsLinesWithCR(in *bufio.Reader) bool {
+// peekCR reports whether lines end with CR alone: whether there is a CR and no LF in the part of the text that
+// fits in the reader's buffer. It reads until it finds an LF, the buffer is full or the text ends. In a table, a CR
+// outside quotes before that LF is enough.
+func peekCR(in *bufio.Reader, isTable bool) bool {
 	for n := 1; ; n++ {
 		_, err := in.Peek(n)
 		head, _ := in.Peek(in.Buffered())
-		if bytes.IndexByte(head, '\n') >= 0 {
-			return false
+		if end := bytes.IndexByte(head, '\n'); end >= 0 {
+			return isTable && JoinsLines(head[:end])
 		}
 		if n = len(head); err != nil || n == in.Size() {
 			return bytes.IndexByte(head, '\r') >= 0
@@ -115,21 +122,28 @@ func endsLinesWithCR(in *bufio.Reader) bool {
 	}
 }
 
-// crToLF replaces every CR.
-type crToLF struct{ transform.NopResetter }
+// crToLF replaces every CR and every CRLF by LF.
+type crToLF struct{ afterCR bool }
+
+// Reset implements transform.Transformer.
+func (t *crToLF) Reset() { t.afterCR = false }
 
 // Transform implements transform.Transformer.
-func (crToLF) Transform(dst, src []byte, _ bool) (nDst, nSrc int, err error) {
-	n := copy(dst, src)
-	for i, c := range dst[:n] {
-		if c == '\r' {
-			dst[i] = '\n'
+func (t *crToLF) Transform(dst, src []byte, _ bool) (nDst, nSrc int, err error) {
+	for i, c := range src {
+		switch {
+		case nDst == len(dst):
+			return nDst, i, transform.ErrShortDst
+		case c == '\r':
+			dst[nDst] = '\n'
+			nDst++
+		case c != '\n' || !t.afterCR:
+			dst[nDst] = c
+			nDst++
 		}
+		t.afterCR = c == '\r'
 	}
-	if n < len(src) {
-		err = transform.ErrShortDst
-	}
-	return n, n, err
+	return nDst, len(src), nil
 }
 
 // EncodingError reports that a text is not UTF-8.

@@ -268,7 +268,8 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 		err = cmp.Or(w.copyRow(r, &a), ctx.Err())
 	}
 	if err != nil {
-		return Within(err, "COPY %s, line %d", w.table.Name, strings.Count(before, "\n")+1)
+		lines := max(strings.Count(before, "\n"), strings.Count(before, "\r"))
+		return Within(err, "COPY %s, line %d", w.table.Name, lines+1)
 	}
 	w.noteRepeatedKeys()
 	return nil

@@ -59,16 +59,22 @@ func nextPiece(script string, at int, withData bool) Piece {
 // copyData returns the data of a COPY whose semicolon ends at an offset. There is none if another statement follows on
 // the same line.
 func copyData(script string, at int) (data string, end int) {
-	start := span(script, at, func(c byte) bool { return c == ' ' || c == '\t' || c == '\r' })
+	start := span(script, at, func(c byte) bool { return c == ' ' || c == '\t' })
 	if strings.HasPrefix(script[start:], "--") {
-		start = span(script, start, func(c byte) bool { return c != '\n' })
+		start = span(script, start, func(c byte) bool { return c != '\n' && c != '\r' })
 	}
-	if !strings.HasPrefix(script[start:], "\n") {
+	lineEnd := "\n"
+	switch lf := span(script, start, func(c byte) bool { return c == ' ' || c == '\t' || c == '\r' }); {
+	case strings.HasPrefix(script[lf:], "\n"):
+		start = lf
+	case strings.HasPrefix(script[start:], "\r"):
+		lineEnd = "\r"
+	default:
 		return "", at
 	}
 	start++
 	end = start
-	for line := range strings.Lines(script[start:]) {
+	for line := range strings.SplitAfterSeq(script[start:], lineEnd) {
 		if strings.TrimRight(line, "\r\n") == `\.` {
 			return script[start:end], end + len(line)
 		}

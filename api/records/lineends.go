@@ -1,0 +1,62 @@
+package records
+
+import (
+	"bytes"
+	"encoding/json"
+	"unicode"
+	"unicode/utf8"
+
+	"leat/api/transport"
+	"leat/internal/usertext"
+)
+
+// Prepare converts a body of lines to the form in which it is split, and checks it. encoding is the parameter of that
+// name.
+func Prepare(req *transport.Request, body []byte, encoding string) ([]byte, error) {
+	if encoding == "b64" {
+		return usertext.WithLF(body), nil
+	}
+	body = Plain(body)
+	if encoding == "" {
+		body = splitObjects(body)
+	}
+	return body, Check(req, body)
+}
+
+// splitObjects returns a body of JSON objects whose lines end in CR alone with LF instead. Any other body is returned
+// unchanged, because a record may contain a CR.
+func splitObjects(body []byte) []byte {
+	if !usertext.EndsLinesWithCR(body) {
+		return body
+	}
+	objects := 0
+	for line := range bytes.SplitSeq(body, []byte{'\r'}) {
+		switch line = bytes.TrimSpace(line); {
+		case len(line) == 0:
+		case line[0] != '{' || !json.Valid(line):
+			return body
+		default:
+			objects++
+		}
+	}
+	if objects < 2 {
+		return body
+	}
+	return usertext.WithLF(body)
+}
+
+// JoinedLine returns the number of the first line of text that may be several lines that end in CR alone, or 0.
+func JoinedLine(body []byte) int {
+	if bytes.IndexByte(body, '\r') < 0 {
+		return 0
+	}
+	isBinary := func(r rune) bool { return r == utf8.RuneError || r < ' ' && !unicode.IsSpace(r) }
+	number := 0
+	for line := range bytes.Lines(body) {
+		number++
+		if usertext.JoinsLines(line) && !bytes.ContainsFunc(line, isBinary) {
+			return number
+		}
+	}
+	return 0
+}
