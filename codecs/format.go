@@ -23,6 +23,8 @@ type FormatSpec struct {
 	Pin string
 	// SchemasOf limits the registered schemas to those of topics with one of these prefixes; nil = no limit.
 	SchemasOf []string
+	// KeepTypes gives the schema that is generated for a sink the logical types and the enums of the rows.
+	KeepTypes bool
 	// Exact decodes each Avro record with the schema with which it was written, and loses nothing: times keep their unit,
 	// and in objects and arrays NaN and the infinities are strings. The decoders implement ExactDecoder.
 	Exact bool

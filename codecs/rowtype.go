@@ -10,6 +10,7 @@ type Type struct {
 	// JSON has for a float that is not finite. Expressions allow for them, and derived schemas ignore them. See Possible.
 	ExtraKinds KindSet
 	Logical    Logical
+	Annotation
 	// Declared is the type in SQL of the column that the values come from, such as "integer" or "character(4)". It is ""
 	// if there is no such column, for example because a spec has computed them. See sqltype.Declared.
 	Declared string
@@ -139,6 +140,7 @@ func (t *Type) WithDeclared(name string) *Type {
 // arrays of different objects or arrays, the result does not have the types of their contents.
 func (t *Type) Or(other *Type) *Type {
 	both := &Type{Kinds: t.Kinds | other.Kinds, Fractions: t.Fractions | other.Fractions}
+	both.Annotation = t.annotationWith(other)
 	both.Logical, both.Declared = common(t, other, t.Logical, other.Logical), common(t, other, t.Declared, other.Declared)
 	if t.CellKinds|other.CellKinds != 0 {
 		both.CellKinds = t.Cells() | other.Cells()

@@ -2,7 +2,7 @@ package codecs
 
 // StoredType is a Type in a form that can be written as JSON. It lists the type and then the types inside it, each of
 // them once, so that it also holds the cycles of recursive schemas. It lacks ExtraKinds, Declared, Width, Fractions,
-// and what only concerns the schema of a format, such as defaults.
+// Annotation, and what only concerns the schema of a format, such as defaults.
 type StoredType []TypeNode
 
 // TypeNode is an element of a StoredType. Other types are given by their position in the list, from 1; 0 = none.
@@ -27,7 +27,15 @@ type FieldNode struct {
 }
 
 // Stored returns the stored form of t.
-func (t *Type) Stored() (list StoredType) {
+func (t *Type) Stored() StoredType {
+	list, _ := t.StoredWithAnnotations()
+	return list
+}
+
+// StoredWithAnnotations also returns the annotations of the types that have one, by their positions. They are kept
+// apart because checkpoints have a hash of the list.
+func (t *Type) StoredWithAnnotations() (list StoredType, annotations map[int]Annotation) {
+	annotations = map[int]Annotation{}
 	known := map[*Type]int{nil: 0}
 	var add func(t *Type) int
 	add = func(t *Type) int {
@@ -36,6 +44,9 @@ func (t *Type) Stored() (list StoredType) {
 		}
 		list = append(list, TypeNode{})
 		known[t] = len(list)
+		if t.Annotation != (Annotation{}) {
+			annotations[len(list)] = t.Annotation
+		}
 		n := TypeNode{
 			Kinds: t.Kinds, CellKinds: t.CellKinds, Logical: t.Logical, Precision: t.Precision, Scale: t.Scale, Name: t.Name,
 			Items: add(t.Items), Values: add(t.Values), Second: add(t.Second),
@@ -53,11 +64,14 @@ func (t *Type) Stored() (list StoredType) {
 		return known[t]
 	}
 	add(t)
-	return list
+	return list, annotations
 }
 
 // Type returns the type that was stored. A position outside the list stands for an unknown type.
-func (s StoredType) Type() *Type {
+func (s StoredType) Type() *Type { return s.TypeWithAnnotations(nil) }
+
+// TypeWithAnnotations reverses StoredWithAnnotations.
+func (s StoredType) TypeWithAnnotations(annotations map[int]Annotation) *Type {
 	types := make([]Type, len(s))
 	required := func(position int) *Type {
 		if position < 1 || position > len(types) {
@@ -75,7 +89,7 @@ func (s StoredType) Type() *Type {
 		t := &types[i]
 		*t = Type{
 			Kinds: n.Kinds, CellKinds: n.CellKinds, Logical: n.Logical, Precision: n.Precision, Scale: n.Scale, Name: n.Name,
-			Items: optional(n.Items), Values: optional(n.Values), Second: optional(n.Second),
+			Items: optional(n.Items), Values: optional(n.Values), Second: optional(n.Second), Annotation: annotations[i+1],
 		}
 		if n.Fields != nil {
 			t.Fields = make([]TypeField, len(n.Fields))

@@ -35,13 +35,14 @@ func ExactSchemaOf(name string, row *codecs.Type) (string, *codecs.MemberError) 
 type deriver struct {
 	*builder
 	records map[*codecs.TypeField]string // names of the defined records, by their first members
+	enums   map[*codecs.Enum]*node
 	fit     fit
 	exact   bool // see ExactSchemaOf
 }
 
 func newDeriver() *deriver {
 	return &deriver{
-		builder: newBuilder(fullForm), records: map[*codecs.TypeField]string{},
+		builder: newBuilder(fullForm), records: map[*codecs.TypeField]string{}, enums: map[*codecs.Enum]*node{},
 		fit: fit{every: true, seen: map[fitPair]bool{}},
 	}
 }
@@ -174,6 +175,9 @@ func (d *deriver) value(t *codecs.Type, before *node, nullable bool, name string
 	if values.Has(codecs.Bytes) && values&codecs.Kinds(codecs.Uint, codecs.Decimal) != 0 {
 		return nil, wrong("it may be a decimal or bytes, which cannot be in the same union")
 	}
+	if values.Has(codecs.Int) && t.Logical != codecs.NoLogical && d.kept(t, codecs.Int, before, name) != nil {
+		values &^= codecs.Kinds(codecs.String) // the same type takes a time in text
+	}
 	var branches []avro.Schema
 	if nullable || values == 0 {
 		branches = append(branches, avro.NewNullSchema())
@@ -197,7 +201,9 @@ func (d *deriver) value(t *codecs.Type, before *node, nullable bool, name string
 
 // branch returns the type for the values of t that are of kind k.
 func (d *deriver) branch(t *codecs.Type, k codecs.Kind, before *node, name string) (avro.Schema, *codecs.MemberError) {
-	switch {
+	switch kept := d.kept(t, k, before, name); {
+	case kept != nil:
+		return d.parsed(kept), nil
 	case k == codecs.Uint, k == codecs.Decimal:
 		return d.parsed(decimalType(t, k)), nil
 	case k == codecs.Array:

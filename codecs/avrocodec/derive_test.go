@@ -215,3 +215,21 @@ func rounds(t *codecs.Type, seen map[*codecs.Type]bool) bool {
 	}
 	return found
 }
+
+// TestTypedSchemaOfRandomRows: a typed schema exists wherever a plain one does, takes the rows, and is stable.
+func TestTypedSchemaOfRandomRows(t *testing.T) {
+	t.Parallel()
+	r := testenv.Rand(t)
+	for range 500 {
+		text := unusualSchema(r)
+		row := rowType(t, text)
+		if _, err := SchemaOf("Row", row, nil); err != nil {
+			continue
+		}
+		typed, _ := TypedSchemaOf("Row", row, nil)
+		to := parse(t, typed)
+		if again, _ := TypedSchemaOf("Row", row, to); again != typed || to.TakesTyped(row) != nil {
+			t.Fatalf("%s\n%s\n%s: %v", text, typed, again, to.TakesTyped(row))
+		}
+	}
+}

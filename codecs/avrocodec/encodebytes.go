@@ -3,7 +3,6 @@ package avrocodec
 import (
 	"encoding/binary"
 	"encoding/hex"
-	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -80,32 +79,11 @@ func (e *Encoder) unscaled(n *node, v datum.Datum) ([]byte, *codecs.MemberError)
 	if len(strings.TrimPrefix(unscaled.String(), "-")) > n.digits {
 		return nil, wrong("%s has more digits than a decimal of precision %d and scale %d", text, n.digits, n.scale)
 	}
-	size := unscaledSize(unscaled)
+	size := datum.SignedSize(unscaled)
 	if n.kind == fixed {
 		size = n.size
 	}
-	return twosComplement(unscaled, size), nil
-}
-
-// unscaledSize returns the minimum size in bytes of v in two's complement.
-func unscaledSize(v *big.Int) int {
-	if v.Sign() < 0 {
-		v = new(big.Int).Not(v)
-	}
-	return v.BitLen()/8 + 1
-}
-
-// twosComplement returns v in big-endian two's complement with size bytes.
-func twosComplement(v *big.Int, size int) []byte {
-	raw := make([]byte, size)
-	if v.Sign() >= 0 {
-		return v.FillBytes(raw)
-	}
-	new(big.Int).Not(v).FillBytes(raw)
-	for i := range raw {
-		raw[i] = ^raw[i]
-	}
-	return raw
+	return datum.TwosComplement(unscaled, size), nil
 }
 
 // appendDuration encodes an object with the members months, days and milliseconds. A missing member is 0.

@@ -18,6 +18,7 @@ func (s *Schema) Takes(row *codecs.Type, every bool) *codecs.MemberError {
 // fit compares the types of rows with those of a schema.
 type fit struct {
 	every bool
+	typed bool             // see TakesTyped
 	seen  map[fitPair]bool // pairs that have been or are being compared
 	// failed has the errors of the pairs in seen. It may be nil.
 	failed map[fitPair]codecs.MemberError
@@ -127,6 +128,10 @@ func (n *node) holds(k codecs.Kind, always bool) bool {
 // inside compares the contents of an object or array.
 func (f *fit) inside(n *node, k codecs.Kind, t *codecs.Type) *codecs.MemberError {
 	switch {
+	case n.kind == enum && f.typed:
+		if more := t.Branch(k).Enum.Beyond(n.symbols); len(more) > 0 {
+			return wrong("%q is not a symbol of %s", more[0], n.name)
+		}
 	case k == codecs.Array && t.Items != nil:
 		if err := f.value(n.items, t.Items); err != nil {
 			return err.Within(codecs.Step{IsIndex: true})

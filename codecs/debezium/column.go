@@ -114,7 +114,7 @@ func (k *compiler) column(written *codecs.Type) *column {
 		return c
 	}
 	is := &codecs.Type{Kinds: written.Kinds | codecs.Kinds(codecs.Null), Logical: written.Logical,
-		Precision: written.Precision, Scale: written.Scale}
+		Precision: written.Precision, Scale: written.Scale, Annotation: written.Annotation}
 	c := &column{is: is}
 	k.known[written] = c
 	switch {
@@ -178,5 +178,6 @@ func (k *compiler) setSemantic(c *column, schema *codecs.ConnectType) (known boo
 		c.size, _ = strconv.Atoi(schema.Parameters["length"])
 	}
 	c.is.Kinds, c.is.Logical = kinds|codecs.Kinds(codecs.Null), c.logical
+	c.is.TimeDigits = c.digits
 	return true
 }

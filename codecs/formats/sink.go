@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -49,7 +50,9 @@ func (l *Library) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.
 			err = f.takes(fields, false)
 		}
 	default:
-		err = f.made(ctx, fields)
+		if err = f.made(ctx, fields); err == nil {
+			f.warnOfLostTypes(cmp.Or(spec.Passed, row))
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -124,6 +127,17 @@ func (s *schema) takes(row *codecs.Type, every bool) *codecs.MemberError {
 	return s.avro.Takes(row, every)
 }
 
+// takesAll returns why some rows of a type do not match the schema, or nil.
+func (f *rowFormat) takesAll(row *codecs.Type) *codecs.MemberError {
+	switch {
+	case !f.spec.KeepTypes:
+		return f.reader.takes(row, true)
+	case f.reader.message != nil:
+		return f.reader.message.TakesTyped(row)
+	}
+	return f.reader.avro.TakesTyped(row)
+}
+
 // written selects the schema whose text is in the spec.
 func (f *rowFormat) written(ctx context.Context, row *codecs.Type) error {
 	language := registry.Avro
@@ -155,7 +169,7 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 		return err
 	}
 	newest := f.format
-	why := newest.reader.takes(row, true)
+	why := f.takesAll(row)
 	if why == nil || f.takesPassed(true) {
 		return nil
 	}
@@ -185,18 +199,22 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema) error {
 	name := codecs.FieldName(f.spec.Topic)
 	draft := registry.Draft{Type: registry.Avro}
+	avroOf, protoOf, protoAfter := avrocodec.SchemaOf, protocodec.SchemaOf, protocodec.SchemaAfter
+	if f.spec.KeepTypes {
+		avroOf, protoOf, protoAfter = avrocodec.TypedSchemaOf, protocodec.TypedSchemaOf, protocodec.TypedSchemaAfter
+	}
 	var sources []codecs.NamedSchema
 	var err *codecs.MemberError
 	switch {
 	case f.spec.Name == codecs.FormatProtobuf && before != nil:
 		sources, draft.References = before.source.Sources, before.source.References
-		draft.Text, err = protocodec.SchemaAfter(before.source.Text, before.message, row)
+		draft.Text, err = protoAfter(before.source.Text, before.message, row)
 	case f.spec.Name == codecs.FormatProtobuf:
-		draft.Text, err = protocodec.SchemaOf(name, row)
+		draft.Text, err = protoOf(name, row)
 	case before != nil:
-		draft.Text, err = avrocodec.SchemaOf(name, row, before.avro)
+		draft.Text, err = avroOf(name, row, before.avro)
 	default:
-		draft.Text, err = avrocodec.SchemaOf(name, row, nil)
+		draft.Text, err = avroOf(name, row, nil)
 	}
 	if err != nil {
 		return misfit(err)

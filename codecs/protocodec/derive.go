@@ -17,14 +17,18 @@ import (
 //
 // The error says which member has an unknown type, or a type that Protobuf cannot represent.
 func SchemaOf(name string, row *codecs.Type) (string, *codecs.MemberError) {
+	return schemaOf(name, row, false)
+}
+
+func schemaOf(name string, row *codecs.Type, typed bool) (string, *codecs.MemberError) {
 	if row.Fields == nil {
 		return "", &codecs.MemberError{Reason: "its members are not known", Unknown: true}
 	}
-	d := deriver{names: map[string]bool{}}
+	d := deriver{typed: typed, names: map[string]bool{"google": typed, "confluent": typed}} // packages of imports
 	if _, err := d.message(row, name); err != nil {
 		return "", err
 	}
-	return "syntax = \"proto3\";\n\n" + strings.Join(d.texts, "\n"), nil
+	return "syntax = \"proto3\";\n\n" + d.importLines() + strings.Join(d.texts, "\n"), nil
 }
 
 // deriver writes message types.
@@ -32,14 +36,25 @@ type deriver struct {
 	names    map[string]bool              // names that are in use
 	messages map[*codecs.TypeField]string // names of the written messages
 	texts    []string                     // definitions of the messages, in the order of the file
+
+	typed   bool                    // see TypedSchemaOf
+	enums   map[*codecs.Enum]string // results of enum
+	imports []string
+	scope   string // "." if other names in the file may hide the packages of the imports
+}
+
+// freeName returns name, with a number if it is in use.
+func (d *deriver) freeName(name string) string {
+	free := name
+	for n := 2; d.names[free]; n++ {
+		free = name + strconv.Itoa(n)
+	}
+	return free
 }
 
 // message returns the name of the message for a type. It writes its definition if there is none yet.
 func (d *deriver) message(t *codecs.Type, name string) (string, *codecs.MemberError) {
-	short := name
-	for n := 2; d.names[short]; n++ {
-		short = name + strconv.Itoa(n)
-	}
+	short := d.freeName(name)
 	if len(t.Fields) > 0 {
 		if known := d.messages[&t.Fields[0]]; known != "" {
 			return known, nil
@@ -126,6 +141,9 @@ func (d *deriver) inside(t *codecs.Type, name string) (string, *codecs.MemberErr
 
 // one returns the type of a single value.
 func (d *deriver) one(t *codecs.Type, name string) (string, *codecs.MemberError) {
+	if kept := d.kept(t, name); kept != "" {
+		return kept, nil
+	}
 	values := t.Kinds.Values()
 	if values.Has(codecs.Float) || values.Has(codecs.Decimal) {
 		values = values&^(codecs.AnyInt|codecs.Kinds(codecs.Decimal)) | codecs.Kinds(codecs.Float)

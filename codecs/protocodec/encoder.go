@@ -90,6 +90,7 @@ func (w *writer) appendMessage(dst []byte, t *message, v datum.Datum) ([]byte, *
 		if v.Value.Kind == codecs.Object {
 			return w.appendMembers(dst, t, datum.Members(v.Value.Str))
 		}
+		return w.appendParts(dst, t, v)
 	}
 	return nil, misplaced(v, t.name)
 }

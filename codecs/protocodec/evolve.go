@@ -21,10 +21,14 @@ import (
 //
 // The error says which member has an unknown type, or a type that Protobuf cannot represent.
 func SchemaAfter(text string, before *Message, row *codecs.Type) (string, *codecs.MemberError) {
+	return schemaAfter(text, before, row, false)
+}
+
+func schemaAfter(text string, before *Message, row *codecs.Type, typed bool) (string, *codecs.MemberError) {
 	e := evolver{text: strings.TrimPrefix(text, "\ufeff"), bodies: map[protoreflect.FullName]*ast.MessageBody{},
 		seen: map[protoreflect.FullName]bool{}}
 	file := before.descriptor.ParentFile()
-	e.names = namesIn(file)
+	e.names, e.typed, e.scope = namesIn(file), typed, "."
 	if row.Fields == nil {
 		return "", &codecs.MemberError{Reason: "its members are not known", Unknown: true}
 	}
@@ -43,6 +47,7 @@ func SchemaAfter(text string, before *Message, row *codecs.Type) (string, *codec
 	for _, definition := range e.texts {
 		e.replace(len(e.text), len(e.text), "\n"+definition)
 	}
+	e.addImports()
 	return e.edited(), nil
 }
 
@@ -91,7 +96,11 @@ func namesIn(file protoreflect.FileDescriptor) map[string]bool {
 		names[string(file.Messages().Get(i).Name())] = true
 	}
 	for i := range file.Enums().Len() {
-		names[string(file.Enums().Get(i).Name())] = true
+		enum := file.Enums().Get(i)
+		names[string(enum.Name())] = true
+		for k := range enum.Values().Len() {
+			names[string(enum.Values().Get(k).Name())] = true
+		}
 	}
 	return names
 }
@@ -140,14 +149,14 @@ func (e *evolver) message(m *message, d protoreflect.MessageDescriptor, members 
 			return err.Within(codecs.Step{Member: member.Name})
 		}
 	}
-	e.add(body, fields)
+	e.add(body.CloseBrace, fields)
 	e.free(body, members)
 	return nil
 }
 
-// add adds fields at the end of a message, on their own lines if its closing brace is on one.
-func (e *evolver) add(body *ast.MessageBody, fields []string) {
-	brace, _ := e.span(body.CloseBrace)
+// add adds declarations at the end of a message or an enum, on their own lines if its closing brace is on one.
+func (e *evolver) add(closing ast.Node, fields []string) {
+	brace, _ := e.span(closing)
 	line := strings.LastIndexByte(e.text[:brace], '\n') + 1
 	indent := e.text[line:brace]
 	for _, field := range fields {
@@ -191,9 +200,9 @@ func (e *evolver) free(body *ast.MessageBody, members []codecs.TypeField) {
 	}
 }
 
-// fits reports whether a field can hold all values of a type.
-func (f *field) fits(t *codecs.Type) bool {
-	compare := fit{every: true, seen: map[fitPair]bool{}}
+// fits reports whether a field can hold all values of a type. With typed, the symbols of enums count too.
+func (f *field) fits(t *codecs.Type, typed bool) bool {
+	compare := fit{every: true, typed: typed, seen: map[fitPair]bool{}}
 	return compare.field(f, t) == nil
 }
 
@@ -201,7 +210,7 @@ func (f *field) fits(t *codecs.Type) bool {
 func (e *evolver) change(f *field, d protoreflect.FieldDescriptor, body *ast.MessageBody, member codecs.TypeField,
 	name string) *codecs.MemberError {
 	t := member.Type
-	if f.fits(t) {
+	if f.fits(t, e.typed) {
 		return nil
 	}
 	inside, value, of := t, f, d
@@ -210,6 +219,9 @@ func (e *evolver) change(f *field, d protoreflect.FieldDescriptor, body *ast.Mes
 	} else if f.isMap && t.Values != nil {
 		_, place := f.msg.entry()
 		inside, value, of = t.Values, &f.msg.fields[place], d.MapValue()
+	}
+	if e.typed && value.enum != nil {
+		e.widen(value.enum, of.Enum(), inside.Enum)
 	}
 	if value.isMessage() && value.msg.special == general && inside.Fields != nil {
 		return e.message(value.msg, of.Message(), inside.Fields, name+"_"+member.Name)
@@ -227,7 +239,7 @@ func (e *evolver) change(f *field, d protoreflect.FieldDescriptor, body *ast.Mes
 		e.replace(from, from, "optional ")
 		t = t.Without(codecs.Kinds(codecs.Null, codecs.Missing))
 	}
-	if f.fits(t) {
+	if f.fits(t, false) {
 		return nil
 	}
 	if f.list {

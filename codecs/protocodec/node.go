@@ -66,6 +66,7 @@ type enum struct {
 	names   map[int32]string
 	numbers map[string]int32
 	listed  []string
+	cells   codecs.Enum // the first name of each number
 	closed  bool
 	isNull  bool // google.protobuf.NullValue
 }
@@ -273,6 +274,7 @@ func (b *builder) enum(d protoreflect.EnumDescriptor) *enum {
 		name, number := string(v.Name()), int32(v.Number())
 		if _, known := e.names[number]; !known {
 			e.names[number] = name
+			e.cells.Symbols, e.cells.Numbers = append(e.cells.Symbols, name), append(e.cells.Numbers, number)
 		}
 		e.numbers[name] = number
 		e.listed = append(e.listed, name)

@@ -21,6 +21,7 @@ func (m *Message) Takes(row *codecs.Type, every bool) *codecs.MemberError {
 // fit compares the types of rows with the message types of a schema.
 type fit struct {
 	every bool
+	typed bool             // see TakesTyped
 	seen  map[fitPair]bool // pairs whose comparison has started
 }
 
@@ -87,6 +88,11 @@ func (f *fit) one(to *field, t *codecs.Type) *codecs.MemberError {
 	if to.msg != nil {
 		return f.message(to.msg, t)
 	}
+	if f.typed && to.enum != nil {
+		if more := t.Enum.Beyond(to.enum.listed); len(more) > 0 {
+			return wrong("%q is not a value of %s", more[0], to.enum.name)
+		}
+	}
 	return f.kinds(t, to.holds(f.every), to.describe())
 }
 
@@ -130,6 +136,9 @@ func (f *fit) kinds(t *codecs.Type, held codecs.KindSet, what string) *codecs.Me
 }
 
 func (f *fit) message(to *message, t *codecs.Type) *codecs.MemberError {
+	if known := to.wellKnown(); known != "" && known == WellKnownFor(t) {
+		return nil
+	}
 	held := codecs.Kinds(codecs.Object)
 	switch to.special {
 	case anyValue:

@@ -22,10 +22,12 @@ func (all types) message(m *message) *codecs.Type {
 		return t
 	}
 	t := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), NullIsAbsent: true}
+	t.WellKnown = m.wellKnown()
 	all[m] = t
 	switch m.special {
 	case timestamp:
 		t.Kinds, t.Text, t.Logical = codecs.Kinds(codecs.Int), codecs.TextIsInstant, codecs.LogicalTimestamp
+		t.TimeDigits = 9
 	case duration:
 		t.Kinds, t.Text = codecs.Kinds(codecs.Int), codecs.TextIsDuration
 	case wrapper:
@@ -85,6 +87,7 @@ func (all types) one(f *field) *codecs.Type {
 	}
 	if f.enum != nil && !f.enum.isNull { // numbers without a name are rare, so only CellKinds has them
 		t.Kinds, t.CellKinds = codecs.Kinds(codecs.String), t.Kinds
+		t.Enum = &f.enum.cells
 	}
 	return t
 }

@@ -27,6 +27,9 @@ func (p *Plan) Lack06() string {
 			return f.Title()
 		}
 	}
+	if p.query.Sink.Member("keep_types") != nil {
+		return `"keep_types"`
+	}
 	// In SQL, and with groups, release 0.6 accepts "emit". Such a plan gets Semantics.Joins06.
 	if slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.EarlyPairs && !q.Changes }) {
 		return `"emit": "changes" for joins`

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -68,6 +69,12 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 		for i := range types {
 			types[i] = b.withWithdrawals(s, types[i])
 		}
+	}
+	if format.KeepTypes { // the most exact type comes first
+		if format.Passed != nil {
+			types, format.Passed = append(types, format.Passed), nil
+		}
+		slices.Reverse(types)
 	}
 	for _, t := range types {
 		if f, err = b.Formats.Sink(b.ctx, format, t); err == nil {

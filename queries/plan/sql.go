@@ -122,7 +122,9 @@ func (d convertedDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs
 func sqlRow(q *sql.Query) *codecs.Type {
 	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{}}
 	for _, c := range q.Columns {
-		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Member, Type: c.Type.Column()})
+		t := c.Type.Column()
+		q.UserTypes[c.Member].Annotate(t)
+		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Member, Type: t})
 	}
 	return row
 }

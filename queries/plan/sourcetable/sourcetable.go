@@ -23,6 +23,9 @@ func Describe(topic string, t *store.Table) *spec.SourceTable {
 		Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames, SchemaVersion: t.SchemaVersion,
 		UserTypes: userTypes(topic, t),
 	}
+	for _, f := range row.Fields {
+		d.UserTypes[f.Name].Annotate(f.Type)
+	}
 	for _, c := range t.LabelChanges {
 		d.LabelChanges = append(d.LabelChanges, spec.LabelChange(c))
 	}

@@ -30,12 +30,14 @@ var Kind = sink.Kind{
 			Value: `"${json}"`, Offers: []string{"json", "avro", "protobuf"}},
 		{Name: "schema", Doc: "a [subject or a schema](#schemas)",
 			Value: `"${}"`},
+		sink.KeepTypes,
 		sink.Withdrawals,
 	},
 	Read: func(r *spec.Reader, n *spec.Node) sink.Target {
 		t := Target(r.TopicOf(n))
 		t.Keys = sink.ReadKeys(r, n, 1)
 		sink.ReadFormat(r, n, &t)
+		sink.ReadKeepTypes(r, n, &t)
 		sink.ReadWithdrawals(r, n, &t)
 		return t
 	},

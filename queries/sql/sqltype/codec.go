@@ -1,7 +1,9 @@
 package sqltype
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"leat/codecs"
 )
@@ -104,4 +106,17 @@ func (t Type) KeepDetail(v, cell codecs.Value) codecs.Value {
 		d |= codecs.IntegerDetail(cell.Int())
 	}
 	return v.WithDetail(d)
+}
+
+// Annotate gives a new type the labels of an enum, or its elements if it is an array. u may be nil or citext.
+func (u *UserType) Annotate(c *codecs.Type) {
+	if u == nil || len(u.Ranks) == 0 {
+		return
+	}
+	if c.Items != nil {
+		c = c.Items
+	}
+	labels := slices.Sorted(maps.Keys(u.Ranks)) // including former names, which old records have
+	slices.SortStableFunc(labels, func(a, b string) int { return strings.Compare(u.Ranks[a], u.Ranks[b]) })
+	c.Enum = &codecs.Enum{Symbols: labels}
 }

@@ -1,0 +1,27 @@
+package sink
+
+import "leat/queries/spec"
+
+// KeepTypes is the member that sets codecs.FormatSpec.KeepTypes.
+var KeepTypes = Member{
+	Name:      "keep_types",
+	Doc:       "`true`: the generated schema [has times, decimals, UUIDs and enums](#keeping-types)",
+	Value:     "true",
+	Elsewhere: `"keep_types" goes with "topic" and the formats "avro" and "protobuf"`,
+}
+
+// ReadKeepTypes reads KeepTypes, after ReadFormat.
+func ReadKeepTypes(r *spec.Reader, n *spec.Node, t *Target) {
+	m := n.Member(KeepTypes.Name)
+	if m == nil {
+		return
+	}
+	t.Format.KeepTypes = r.Flag(m)
+	switch {
+	case !t.Format.KeepTypes:
+	case t.Format.Name == "":
+		r.Invalid(m, "%s", KeepTypes.Elsewhere)
+	case t.Format.Schema != "":
+		r.Invalid(m, `"keep_types" is for a generated schema, and "schema" already gives the types: remove one of them`)
+	}
+}
