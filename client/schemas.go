@@ -69,6 +69,12 @@ func (s Schemas) ByID(ctx context.Context, id uint32) (found Schema, err error) 
 	return found, err
 }
 
+// SubjectsOf lists the subjects that have the schema with an ID, also in deleted versions.
+func (s Schemas) SubjectsOf(ctx context.Context, id uint32) (subjects []string, err error) {
+	path := Path("schemas", "ids", strconv.FormatUint(uint64(id), 10), "subjects")
+	return get[[]string](ctx, s.client, path, deletedToo(true))
+}
+
 // SchemaList is a list of versions.
 type SchemaList struct {
 	Answer

@@ -74,8 +74,12 @@ func (d *Decoder) appendValue(dst []byte, r log.Record) []byte {
 
 // appendKey appends the member "key" if there is one. Keys like 007 or true stay text.
 func (d *Decoder) appendKey(dst, key []byte) []byte {
-	if text, ok := d.Rows.Key(key); ok {
-		return append(append(dst, `,"key":`...), text...)
+	if text, complete := d.Rows.Key(key); text != nil {
+		dst = append(append(dst, `,"key":`...), text...)
+		if !complete {
+			dst = appendBase64(dst, `,"key_b64":"`, key)
+		}
+		return dst
 	}
 	if IsJSON(key) {
 		return appendCompact(append(dst, `,"key":`...), key)

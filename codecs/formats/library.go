@@ -16,6 +16,7 @@ type Schemas interface {
 	ByID(id int) (*registry.Schema, error)
 	At(subject string, number int) (registry.Version, error)
 	Every(subject string) ([]registry.Version, error)
+	SubjectsOf(id int) ([]string, error)
 	LastID(ctx context.Context) (int, error)
 	Changed() (state uint64, next <-chan struct{})
 }
@@ -23,7 +24,6 @@ type Schemas interface {
 // Registry has the methods of registry.Registry that a Library needs.
 type Registry interface {
 	Schemas
-	SubjectsOf(id int) ([]string, error)
 	Register(ctx context.Context, subject string, d registry.Draft) (registry.Version, error)
 	Check(ctx context.Context, subject string, number int, d registry.Draft) (ok bool, reasons []string, err error)
 }

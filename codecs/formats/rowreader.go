@@ -18,14 +18,14 @@ type RowReader struct {
 	floats  bool   // see NameFloats
 	state   uint64 // of the registry when that version was looked up
 	values  *decoder
-	keys    *decoder
+	keys    *keyDecoder
 }
 
 // RowReader returns a reader for the records of a topic. bare decodes the unframed ones. If it is nil, they have the
 // latest schema of the subject "{topic}-value", or are JSON while there is none.
 func (l *Library) RowReader(ctx context.Context, topic string, bare *Codec) (*RowReader, error) {
 	r := &RowReader{library: l, topic: topic, follows: bare == nil}
-	r.keys = (&format{library: l, topic: topic, asWritten: true}).newDecoder([]codecs.Path{{}})
+	r.keys = l.newKeyDecoder(topic, false)
 	if bare != nil {
 		r.setBare(bare)
 		return r, nil
@@ -100,13 +100,14 @@ func (r *RowReader) Prepare(ctx context.Context, keys, values [][]byte) error {
 // Row returns the value of a record as one line of JSON, or the reason why it cannot be decoded.
 func (r *RowReader) Row(value []byte) (row []byte, reason string) { return decodeRow(r.values, value) }
 
-// Key returns a key as one line of JSON. ok is false unless the key is framed and its schema decodes it.
-func (r *RowReader) Key(key []byte) (text []byte, ok bool) {
-	if _, _, framed := codecs.CutConfluent(key); !framed {
+// Key returns a key as one line of JSON, nil if it has no schema. complete is false if a different key may have
+// the same text.
+func (r *RowReader) Key(key []byte) (text []byte, complete bool) {
+	v, ambiguous := r.keys.Decode(key)
+	if v.IsNull() {
 		return nil, false
 	}
-	text, reason := decodeRow(r.keys, key)
-	return text, reason == ""
+	return codecs.AppendNamingFloats(nil, v), !ambiguous && r.keys.encodesTo(key, v)
 }
 
 // AvroValue returns the value of a record without its frame, and the text of the Avro schema that it was written with.

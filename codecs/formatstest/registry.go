@@ -56,6 +56,15 @@ func (r *Registry) Register(_ context.Context, subject string, d registry.Draft)
 	return r.At(subject, registry.Latest)
 }
 
+// Share adds the schema with an ID to a further subject.
+func (r *Registry) Share(subject string, id int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.subjects[subject] = append(r.subjects[subject], registry.Version{
+		Subject: subject, Number: len(r.subjects[subject]) + 1, Schema: r.schemas[id-1],
+	})
+}
+
 // Refuse makes Check return the given reasons. Without reasons, Check accepts all schemas again.
 func (r *Registry) Refuse(reasons ...string) {
 	r.mu.Lock()

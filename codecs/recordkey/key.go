@@ -3,7 +3,6 @@
 package recordkey
 
 import (
-	"context"
 	"strings"
 	"unsafe"
 
@@ -18,6 +17,10 @@ type Key struct {
 	value codecs.Value // text itself if it has no structure
 	form  form
 	exact bool // see Exact
+
+	framed    bool    // a schema has decoded it
+	ambiguous bool    // see IsAmbiguous
+	reader    *Reader // nil for a result of Parse, whose name is that of its value
 }
 
 // form says how much the text of a key tells about the types of its values.
@@ -42,33 +45,31 @@ func (k Key) IsPlain() bool { return k.form == plain }
 // HasMembers reports whether the key names its fields, as the keys of Kafka Connect do.
 func (k Key) HasMembers() bool { return k.value.Kind == codecs.Object }
 
+// IsAmbiguous reports whether the key has been decoded, but may be a binary number that only looks framed.
+func (k Key) IsAmbiguous() bool { return k.ambiguous }
+
+// Decoded returns the value of a key that has a schema, and Missing for other keys.
+func (k Key) Decoded() codecs.Value {
+	if !k.framed {
+		return codecs.Value{}
+	}
+	return k.value
+}
+
 // Exact returns the key with the long numbers in its name and its readings as decimals, see exact.Numbers.
 func (k Key) Exact() Key {
 	k.value, k.exact = exact.Numbers(k.value), true
 	return k
 }
 
-// AppendName appends a text that is the same for all keys with the same value. A key without structure is its own name,
-// so 1 and 01 are different keys.
-func (k Key) AppendName(dst []byte) []byte { return AppendName(dst, k.value) }
-
-// AppendName appends the name of the keys that have a value, see Key.AppendName.
-func AppendName(dst []byte, v codecs.Value) []byte {
-	if v.Kind == codecs.Object || v.Kind == codecs.Array {
-		v, _, _ = codecs.DecodeKey(codecs.AppendKey(nil, v)) // sorts members; AppendKey returns a valid key
-	}
-	return codecs.AppendKeyText(dst, v)
-}
-
 // AppendValues appends the values of the key without their names and types, in the order of the names. It is the same
 // for {"id":"1"}, Struct{id=1} and 1, which the converters of keys and of headers may write for the same row.
 func (k Key) AppendValues(dst []byte) []byte {
 	if !k.HasMembers() {
-		return k.AppendName(dst)
+		return AppendName(dst, k.value)
 	}
-	sorted, _, _ := codecs.DecodeKey(codecs.AppendKey(nil, k.value)) // AppendKey returns a valid key
 	separator := ""
-	each(sorted, func(_ string, member codecs.Value) {
+	each(canonical(k.value), func(_ string, member codecs.Value) {
 		dst, separator = AppendName(append(dst, separator...), member), "\x00"
 	})
 	return dst
@@ -153,43 +154,6 @@ func nameLength(text string) int {
 		return 0
 	}
 	return n
-}
-
-// Reader reads keys of any format. Not safe for concurrent use.
-type Reader struct {
-	decoder codecs.FramedDecoder // of whole keys; nil = all keys are text
-	one     [1][]byte
-	cells   codecs.Columns
-}
-
-// NewReader returns a Reader that decodes keys with the frame of a registered schema by a format, which may be nil.
-func NewReader(format codecs.Format) *Reader {
-	if format == nil {
-		return &Reader{}
-	}
-	return &Reader{decoder: format.Decoder([]codecs.Path{{}})}
-}
-
-// Prepare loads the schemas of keys, see codecs.FramedDecoder.
-func (r *Reader) Prepare(ctx context.Context, keys [][]byte) error {
-	if r.decoder == nil {
-		return nil
-	}
-	return r.decoder.Prepare(ctx, keys)
-}
-
-// Read reads a key, which is nil if the record has none. The result refers to the memory of key.
-func (r *Reader) Read(key []byte) Key {
-	if key == nil {
-		return Key{}
-	}
-	if _, _, framed := codecs.CutConfluent(key); framed && r.decoder != nil {
-		r.one[0] = key
-		if bad := r.decoder.Decode(r.one[:], &r.cells); len(bad) == 0 && !r.cells.Cols[0].Value(0).IsNull() {
-			return Key{text: textOf(key), value: r.cells.Cols[0].Value(0).Clone(), form: typed}
-		}
-	}
-	return Parse(textOf(key))
 }
 
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

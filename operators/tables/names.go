@@ -112,9 +112,8 @@ func (t *Table) mayBe(r *record, v *version) bool {
 	return len(v.alias) == 0 || !r.key.Exists() || bytes.Equal(v.alias, r.nameOf())
 }
 
-// spellingsOf returns the rows that a table by key() has for the key of a record, in any spelling.
-func (t *Table) spellingsOf(key recordkey.Key) []version {
-	name := key.AppendName(nil)
+// spellingsOf returns the rows that a table by key() has for the name of a record key, in any spelling.
+func (t *Table) spellingsOf(name []byte) []version {
 	all := t.withAlias(name)
 	if v, known := t.lookup(codecs.AppendKey(nil, codecs.StringValue(string(name)))); known && len(v.alias) == 0 {
 		all = append(all, v)
@@ -128,7 +127,7 @@ func (t *Table) dropOtherSpellings(r *record) (newest bool) {
 	if t.aliases.Len() == 0 && r.isOwnName() {
 		return true
 	}
-	others := t.spellingsOf(r.key)
+	others := t.spellingsOf(r.nameOf())
 	for _, v := range others {
 		if r.place.before(v.place) {
 			return false
@@ -146,7 +145,7 @@ func (t *Table) dropOtherSpellings(r *record) (newest bool) {
 func (t *Table) spelledAs(key recordkey.Key) version {
 	var all []version
 	if t.ByRecord {
-		all = t.spellingsOf(key)
+		all = t.spellingsOf(key.AppendName(nil))
 	} else {
 		all = t.withAlias(key.AppendName(nil))
 		keys, _ := t.keysFor(key)
@@ -208,7 +207,7 @@ func (t *Table) deletedBy(r *record) (v version, known bool) {
 		}
 	}
 	// Without an envelope, the records of a row may have any key, as long as its tombstone record has that of the row.
-	anyAlias := t.Op < 0 && !t.OfSource && !r.key.HasMembers() && !known
+	anyAlias := t.Op < 0 && !t.OfSource && !r.key.HasMembers() && !r.key.IsAmbiguous() && !known
 	keys, _ := t.keysFor(r.key)
 	for _, key := range keys {
 		switch found, is := t.lookup(key); {

@@ -35,7 +35,7 @@ func (p *parser) init(c Config) {
 
 // StopAt is called by dataflow.Graph.StopAt.
 func (p *parser) StopAt(done <-chan struct{}) {
-	p.reader.done = done
+	p.reader.stopped = done
 	p.patched.StopAt(done)
 }
 

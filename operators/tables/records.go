@@ -2,14 +2,13 @@ package tables
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"slices"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/recordkey"
 	"leat/dataflow"
+	"leat/operators"
 )
 
 // Records describes the records of a table.
@@ -30,7 +29,8 @@ type Records struct {
 	// Rows makes a decoder for further fields of the rows, and Envelopes one for members of the envelope. The second
 	// result is the same decoder if it has to be prepared.
 	Rows, Envelopes func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)
-	KeyFormat       codecs.Format // decodes keys that have the frame of a schema; nil = there are no schemas
+	KeyFormat       recordkey.Format // nil = there are no schemas
+	Keys06          bool             // the keys of records have the names of release 0.6, see recordkey.NewReader
 }
 
 // kind is what a record does to a table.
@@ -49,7 +49,7 @@ const (
 // those a second time. Not safe for concurrent use.
 type reader struct {
 	*Records
-	stopped
+	stopped                     operators.StopContext
 	keys                        *recordkey.Reader
 	deleted, columns, positions sideDecoder
 	onlyColumns                 bool  // all paths are those of whole columns
@@ -64,26 +64,9 @@ type sideDecoder struct {
 	cells   codecs.Columns
 }
 
-// stopped is a context that ends when the graph is stopped.
-type stopped struct {
-	context.Context
-	done <-chan struct{}
-}
-
-func (s *stopped) Done() <-chan struct{} { return s.done }
-
-func (s *stopped) Err() error {
-	select {
-	case <-s.done:
-		return context.Canceled
-	default:
-		return nil
-	}
-}
-
 func newReader(of *Records) *reader {
 	return &reader{
-		Records: of, stopped: stopped{Context: context.Background()}, keys: recordkey.NewReader(of.KeyFormat),
+		Records: of, keys: recordkey.NewReader(of.KeyFormat, of.Keys06),
 		onlyColumns: !slices.ContainsFunc(of.Paths, func(p codecs.Path) bool {
 			return !debezium.IsOwn(p) && (len(p.Steps()) != 1 || p.Steps()[0].Member == "payload")
 		}),
@@ -92,17 +75,15 @@ func newReader(of *Records) *reader {
 
 // begin is called before the records of a batch are read.
 func (r *reader) begin(b *dataflow.Batch) error {
-	if r.err = r.keys.Prepare(&r.stopped, b.RecordKeys); r.err != nil {
-		return fmt.Errorf("prepare to decode keys: %w", r.err)
-	}
-	return nil
+	r.err = r.keys.Prepare(r.stopped, b.RecordKeys)
+	return r.err
 }
 
 // decode decodes a record to row 0 of the result, which is valid until the next call with the same decoder.
 func (r *reader) decode(d *sideDecoder, record []byte) *codecs.Columns {
 	d.record[0] = record
 	if d.framed != nil {
-		r.err = cmp.Or(r.err, d.framed.Prepare(&r.stopped, d.record[:]))
+		r.err = cmp.Or(r.err, d.framed.Prepare(r.stopped, d.record[:]))
 	}
 	d.decoder.Decode(d.record[:], &d.cells) // all cells of a record that cannot be decoded are Missing
 	d.record[0] = nil
@@ -169,7 +150,7 @@ func (r *reader) keyInHeader(b *dataflow.Batch, row int, name string) recordkey.
 		return recordkey.Key{}
 	}
 	if text, ok := b.Headers[row].Get([]byte(name)); ok {
-		return r.withDigits(recordkey.Parse(string(text)))
+		return r.withDigits(r.keys.Parse(string(text)))
 	}
 	return recordkey.Key{}
 }

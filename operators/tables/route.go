@@ -51,7 +51,7 @@ func (t *Table) Route(_ int, b *dataflow.Batch, routes *dataflow.Routes, _ dataf
 		p.init(t.Config)
 		routes.Prepared = p
 	}
-	p.StopAt(t.reader.done)
+	p.StopAt(t.reader.stopped)
 	if err := p.reader.begin(b); err != nil {
 		return err
 	}

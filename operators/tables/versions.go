@@ -96,7 +96,7 @@ func NewVersions(c VersionsConfig) *Versions {
 // StopAt is called by dataflow.Graph.StopAt.
 func (v *Versions) StopAt(done <-chan struct{}) {
 	for _, s := range v.sources {
-		s.reader.done = done
+		s.reader.stopped = done
 	}
 }
 
@@ -148,7 +148,7 @@ func (v *Versions) edit(s *versions, b *dataflow.Batch, row int) (e Edit, fits b
 		return e, false
 	}
 	s.values, fits = key.AppendReadings(s.values[:0], v.KeyPaths)
-	if fits && key.HasMembers() {
+	if fits && key.HasMembers() && !key.IsAmbiguous() {
 		s.names = appendName(s.names, s.values[:len(v.KeyPaths)])
 	} else {
 		s.names = key.AppendName(s.names)

@@ -60,9 +60,7 @@ func (c *catalog) Describe(stage *spec.Query, source int, fields *expr.Fields) a
 	default:
 		c.findTopic(s)
 		c.format(s)
-		if from.Table != nil || from.Versioned {
-			c.keyFormat(s)
-		}
+		c.keyFormat(s)
 		c.envelope(s, stage == c.parsed.Query && from.Shared == "" && !s.convertsColumns())
 	}
 	if s.convertsColumns() {

@@ -54,21 +54,6 @@ func (c *catalog) format(s *topicSource) {
 	}
 }
 
-// keyFormat resolves the format of the record keys of a source that is a table of either kind.
-func (c *catalog) keyFormat(s *topicSource) {
-	if s.Format == nil || s.hasLines {
-		return
-	}
-	// Without a schema of its own, the format reads each key with the schema that its frame identifies.
-	f, err := c.Formats.Source(c.ctx, codecs.FormatSpec{
-		Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: c.SchemasOf, Keys: true,
-	})
-	if err != nil {
-		c.noFormat(s.spec, err)
-	}
-	s.keyFormat = f
-}
-
 // formatID tells the formats of a topic apart. What a pin selects does not depend on the rest of the spec.
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}

@@ -94,7 +94,7 @@ type outputRows struct {
 func (o *outputRows) build(b *building) error {
 	p := b.stage
 	o.buildConsolidator(b)
-	project := operators.NewProject(o.resultMembers(b.layout), b.total)
+	project := operators.NewProject(o.keepKeysApart(b.plan, o.resultMembers(b.layout)), b.total)
 	// The key of a record begins with the start of the window or with null, see output.GroupOf.
 	switch rows, key := o.rows, b.layout.all(o.key); {
 	case rows.Windowed:

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/debezium"
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/log/bus"
 	"leat/queries/expr"
@@ -52,7 +53,7 @@ type Source struct {
 	index        int // in Plan.Sources
 	topic        bus.Topic
 	packedPaths  []codecs.Path        // see DecodedPaths
-	keyFormat    codecs.Format        // of the record keys of a table; nil = they are text
+	keyFormat    recordkey.Format     // nil = the record keys have no schemas
 	described    *spec.SourceTable    // nil unless a source owns the topic
 	sqlTable     *sqltable.Definition // nil unless "sql" reads it
 	columnZone   *time.Location       // of the times in the columns of sqlTable that name none; nil = UTC

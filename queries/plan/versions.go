@@ -17,6 +17,7 @@ func (p *stage) records(source int) tables.Records {
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.envelopeDecoder,
 		KeyFormat: from.keyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
+		Keys06: p.names.Records06,
 	}
 	if r.OfSource = from.described != nil; r.OfSource {
 		return r

@@ -51,10 +51,8 @@ func (f *FramedReader) Key(key []byte) []byte {
 	if f.rows.Prepare(f.ctx, [][]byte{key}, nil) != nil {
 		return nil
 	}
-	if text, ok := f.rows.Key(key); ok {
-		return text
-	}
-	return nil
+	text, _ := f.rows.Key(key)
+	return text
 }
 
 // RowType implements Reader.

@@ -100,6 +100,10 @@ func (r *remoteRegistry) ByID(id int) (*registry.Schema, error) {
 	return nil, asFault(err)
 }
 
+func (r *remoteRegistry) SubjectsOf(id int) ([]string, error) {
+	return r.node.SubjectsOf(r.ctx, uint32(id))
+}
+
 func (r *remoteRegistry) At(subject string, number int) (registry.Version, error) {
 	return r.version(subject, number, false)
 }

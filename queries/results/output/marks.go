@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/log"
 	"leat/operators"
 )
@@ -77,7 +78,7 @@ func AppendKeyText(dst, key []byte) []byte {
 		if len(dst) > empty {
 			dst = append(dst, ',')
 		}
-		dst, rest = codecs.AppendJSON(dst, v), after
+		dst, rest = codecs.AppendJSON(dst, recordkey.Printable(v)), after
 	}
 	return append(dst, ']')
 }

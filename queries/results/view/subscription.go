@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -346,7 +347,7 @@ func (r *record) change(row []byte) Change {
 		if !v.IsFinite() { // as null, it would be the key of another row
 			v = codecs.StringValue(fmt.Sprint(v.AsFloat()))
 		}
-		key = codecs.AppendJSON(key, v)
+		key = codecs.AppendJSON(key, recordkey.Printable(v))
 	}
 	if row != nil {
 		row = oneLine(output.Readable(row))

@@ -1,0 +1,218 @@
+package formats
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/protocodec"
+	"leat/codecs/recordkey"
+	"leat/codecs/registry"
+	"leat/internal/fault"
+)
+
+// A binary key can look framed: the longs from 2^24 to 2^25, big endian, begin with the schema ID 1. So the subjects of
+// a schema decide how far its ID is trusted, see keyOrigin.
+
+// KeyType implements recordkey.Format.
+func (f *format) KeyType() (*codecs.Type, error) {
+	if f.library.registry == nil {
+		return nil, nil
+	}
+	version, err := f.library.registry.At(f.topic+keySuffix, registry.Latest)
+	if fault.KindOf(err) == fault.NotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := f.library.cache.parse(version.Schema)
+	if s.proto != nil { // the keys may have any message of the file
+		return &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}, nil
+	}
+	return s.row, nil
+}
+
+// KeyDecoder implements recordkey.Format.
+func (f *format) KeyDecoder(as06 bool) recordkey.Decoder {
+	return f.library.newKeyDecoder(f.topic, as06)
+}
+
+// keyDecoder implements recordkey.Decoder.
+type keyDecoder struct {
+	format  *format
+	frames  *decoder
+	as06    bool
+	origins map[uint32]keyOrigin
+	schemas map[uint32]*schema
+	types   map[string]*keyType // by frame, including the message index
+
+	one           [1][]byte
+	cells         codecs.Columns
+	index         []int
+	text, encoded []byte
+}
+
+// keyType is an Avro schema, a JSON Schema or a Protobuf message.
+type keyType struct {
+	row    *codecs.Type
+	writer rowWriter
+	name   string // qualifies the names of its keys; "" if their values identify them
+	exact  bool   // decoding loses nothing
+}
+
+func (l *Library) newKeyDecoder(topic string, as06 bool) *keyDecoder {
+	f := &format{library: l, topic: topic, asWritten: true}
+	return &keyDecoder{
+		format: f, frames: f.newDecoder([]codecs.Path{{}}), as06: as06,
+		origins: map[uint32]keyOrigin{}, schemas: map[uint32]*schema{}, types: map[string]*keyType{},
+	}
+}
+
+// Prepare implements recordkey.Decoder.
+func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
+	if err := d.frames.Prepare(ctx, keys); err != nil || d.as06 {
+		return err
+	}
+	asked, before := false, uint32(0)
+	for _, key := range keys {
+		id, _, framed := codecs.CutConfluent(key)
+		if !framed || id == before {
+			continue
+		}
+		before = id
+		if d.origins[id] != unregistered {
+			continue
+		}
+		s, err := d.format.byID(id)
+		if errors.Is(err, errUnknownID) {
+			continue
+		}
+		if err == nil && !asked { // a known schema may just have been added to the subject of the topic
+			asked = true
+			err = d.format.library.catchUp(ctx)
+		}
+		if err == nil {
+			d.schemas[id] = s
+			d.origins[id], err = d.format.library.keyOrigin(d.format.topic, int(id))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Decode implements recordkey.Decoder.
+func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
+	id, _, framed := codecs.CutConfluent(key)
+	origin, binary := ownKey, len(key) == 8 || len(key) == 16 // a long or a UUID
+	if !d.as06 {
+		origin = d.origins[id]
+	}
+	if !framed || origin == unregistered || origin == valueOnly && binary {
+		return v, false
+	}
+	d.one[0] = key
+	if bad := d.frames.Decode(d.one[:], &d.cells); len(bad) > 0 {
+		return v, false
+	}
+	v = d.cells.Cols[0].Value(0)
+	switch {
+	case origin == ownKey || !binary:
+		return v, origin == valueOnly
+	case d.schemas[id].proto != nil && !d.encodesTo(key, v): // Protobuf takes most bytes for unknown fields
+		return codecs.Value{}, false
+	}
+	return v, origin == otherKey || v.Kind != codecs.Object
+}
+
+// qualifierMark precedes each part of a qualifier. No UTF-8 text has it.
+const qualifierMark = 0xFF
+
+// AppendQualifier implements recordkey.Decoder. The qualifier lacks the schema ID, so that it is the same for all
+// versions that encode a key alike.
+func (d *keyDecoder) AppendQualifier(dst, key []byte, v codecs.Value) []byte {
+	t, payload := d.typeOf(key)
+	if t.name != "" {
+		dst = append(append(dst, qualifierMark), t.name...)
+	}
+	inUnionWithText := t.writer.encoder != nil && v.Kind != codecs.String && t.row.Kinds.Has(codecs.String)
+	if inUnionWithText || !t.exact && !d.encodesTo(key, v) {
+		dst = append(append(dst, qualifierMark), payload...)
+	}
+	return dst
+}
+
+// encodesTo reports whether the schema of a key encodes v as that key. No other key of the schema then does the same.
+func (d *keyDecoder) encodesTo(key []byte, v codecs.Value) bool {
+	t, payload := d.typeOf(key)
+	if t.writer.encoder == nil {
+		return true // JSON
+	}
+	var err error
+	d.text = codecs.AppendJSON(d.text[:0], v)
+	d.encoded, err = t.writer.encoder.AppendJSON(d.encoded[:0], d.text)
+	return err == nil && bytes.Equal(d.encoded, payload)
+}
+
+// typeOf returns the type of a key that could be decoded, and the key without its frame.
+func (d *keyDecoder) typeOf(key []byte) (t *keyType, payload []byte) {
+	id, payload, _ := codecs.CutConfluent(key)
+	s := d.schemas[id]
+	if s.proto != nil {
+		d.index, payload, _ = protocodec.CutIndex(d.index[:0], payload)
+	}
+	frame := key[:len(key)-len(payload)]
+	if t = d.types[string(frame)]; t == nil {
+		if len(d.types) >= maxWriters {
+			clear(d.types)
+		}
+		t = newKeyType(s, d.index, d.origins[id] == ownKey)
+		d.types[string(frame)] = t
+	}
+	return t, payload
+}
+
+// newKeyType returns the type of a schema, or that of its message with a valid index. The versions of the topic's own
+// subject are one type whatever their names are, unless a file has several messages with the same fields.
+func newKeyType(s *schema, index []int, own bool) *keyType {
+	t := &keyType{row: s.row, writer: s.writer(), exact: own && s.avro != nil && decodesExactly(s.row, true)}
+	if s.proto == nil {
+		if !own && s.row.Fields != nil {
+			t.name = s.row.Name
+		}
+		return t
+	}
+	m, _ := s.proto.MessageAt(index)
+	t.row, t.writer.encoder = m.Type(), protocodec.NewEncoder(m)
+	if !own || len(index) > 1 || hasEarlierTwin(s.proto, index[0], t.row) {
+		t.name = m.Name()
+	}
+	return t
+}
+
+// hasEarlierTwin reports whether one of the first n messages of a file has the field names of row.
+func hasEarlierTwin(file *protocodec.Schema, n int, row *codecs.Type) bool {
+	lacks := func(f codecs.TypeField) bool { return !row.Leads(codecs.MemberPath(f.Name)) }
+	for i := range n {
+		m, _ := file.MessageAt([]int{i})
+		if fields := m.Type().Fields; len(fields) == len(row.Fields) && !slices.ContainsFunc(fields, lacks) {
+			return true
+		}
+	}
+	return false
+}
+
+// decodesExactly reports whether t is a plain integer or string or, at the top, a record of these.
+func decodesExactly(t *codecs.Type, top bool) bool {
+	if t.Branches != nil || t.Logical != codecs.NoLogical {
+		return false
+	}
+	if top && t.Fields != nil {
+		return !slices.ContainsFunc(t.Fields, func(f codecs.TypeField) bool { return !decodesExactly(f.Type, false) })
+	}
+	return t.Name == "int" || t.Name == "long" || t.Name == "string"
+}
