@@ -60,6 +60,8 @@ type Batch struct {
 	// Indivisible means that the rows come from a single record or a single change of a table, so that they cannot be
 	// offered in smaller batches.
 	Indivisible bool
+	// DecodedKeys has the values of RecordKeys while a source batch is being decoded, if the plan reads them.
+	DecodedKeys []codecs.Value
 
 	effort  effort  // work that expressions have done for the rows
 	account Account // of the graph; nil = none

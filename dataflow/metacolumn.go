@@ -24,17 +24,22 @@ const (
 	OfHeader
 	Offset
 	Partition
-	RecordKey // null for a record without a key
-	GivenTime // the time that the producer gave; missing if it gave none
+	RecordKey  // null for a record without a key
+	GivenTime  // the time that the producer gave; missing if it gave none
+	DecodedKey // see Batch.DecodedKeys
+	AllHeaders // the bytes of the log.Headers, with the attributes
 )
 
 // ReadsHeaders reports whether the column needs the headers of records.
 func (m MetaColumn) ReadsHeaders() bool {
-	return m.Of == OfHeader || m.Of == ProduceTime || m.Of == GivenTime
+	return m.Of == OfHeader || m.Of == ProduceTime || m.Of == GivenTime || m.Of == AllHeaders
 }
 
 // ReadsKeys reports whether the column needs the keys of records.
-func (m MetaColumn) ReadsKeys() bool { return m.Of == RecordKey }
+func (m MetaColumn) ReadsKeys() bool { return m.Of == RecordKey || m.Of == DecodedKey }
+
+// DecodesKeys reports whether the column needs Batch.DecodedKeys.
+func (m MetaColumn) DecodesKeys() bool { return m.Of == DecodedKey }
 
 // AppendMeta adds the columns to the decoded records of a source batch.
 func (b *Batch) AppendMeta(columns []MetaColumn) {
@@ -67,6 +72,10 @@ func (b *Batch) meta(m MetaColumn, row int) codecs.Value {
 		if m.Of == GivenTime {
 			return codecs.Value{}
 		}
+	case AllHeaders:
+		return codecs.BytesValue(unsafe.String(unsafe.SliceData(b.Headers[row]), len(b.Headers[row])))
+	case DecodedKey:
+		return b.DecodedKeys[row]
 	case Offset:
 		return codecs.IntValue(int64(b.Offsets[row]))
 	case Partition:

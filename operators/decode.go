@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 )
 
@@ -16,6 +17,8 @@ type Decode struct {
 	meta     []dataflow.MetaColumn
 	keeps    func(record []byte) bool // see KeepTombstones; nil = none
 	records  bool                     // see UseRecords
+	keys     []*recordkey.Reader      // by source; nil without DecodeKeys
+	stopped  StopContext
 }
 
 // RecordDecoder is a decoder whose rows may depend on the keys, headers, times and positions of the records.
@@ -46,6 +49,19 @@ func NewDecode(decoders []codecs.Decoder, meta []dataflow.MetaColumn) *Decode {
 	return &Decode{decoders: decoders, first: first, meta: meta}
 }
 
+// DecodeKeys sets Batch.DecodedKeys. format may be nil.
+func (d *Decode) DecodeKeys(format recordkey.Format) {
+	d.keys = make([]*recordkey.Reader, len(d.decoders))
+	for source, decoder := range d.decoders {
+		if decoder != nil {
+			d.keys[source] = recordkey.NewReader(format, false)
+		}
+	}
+}
+
+// StopAt is called by dataflow.Graph.StopAt.
+func (d *Decode) StopAt(done <-chan struct{}) { d.stopped = done }
+
 // KeepTombstones keeps the records that cannot be decoded because they stand for a deletion. Their rows have only the
 // columns of meta.
 func (d *Decode) KeepTombstones(is func(record []byte) bool) { d.keeps = is }
@@ -53,6 +69,12 @@ func (d *Decode) KeepTombstones(is func(record []byte) bool) { d.keeps = is }
 // Process implements dataflow.Operator. It sets Columns and Selected.
 func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	b.Partition = int32(b.Source - d.first)
+	if d.keys != nil {
+		var err error
+		if b.DecodedKeys, err = d.keys[b.Source].Values(d.stopped, b.RecordKeys); err != nil {
+			return err
+		}
+	}
 	bad := d.decode(b)
 	b.AppendMeta(d.meta)
 	good := b.Rows // the rows before the first bad one

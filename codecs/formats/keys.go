@@ -30,7 +30,7 @@ func (f *format) KeyType() (*codecs.Type, error) {
 	}
 	s := f.library.cache.parse(version.Schema)
 	if s.proto != nil { // the keys may have any message of the file
-		return &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}, nil
+		return &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: codecs.UnknownType()}, nil
 	}
 	return s.row, nil
 }

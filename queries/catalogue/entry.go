@@ -95,6 +95,8 @@ type Version struct {
 	// RecordsAfter06 is the negation of plan.Semantics.Records06. It is not set while a node of release 0.6 could run the
 	// version.
 	RecordsAfter06 bool `json:"records_after_06,omitempty"`
+	// KeySchemas is plan.Plan.KeySchemas. It is set only together with RecordsAfter06.
+	KeySchemas []string `json:"key_schemas,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

@@ -2,6 +2,7 @@ package catalogue
 
 import (
 	"encoding/json"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -23,21 +24,23 @@ func TestSemantics(t *testing.T) {
 		`{"sessions":1,"release":"0.4","joins_after_06":true}`: {Keys: plan.Keys04, KeepsFilters: true},
 	} {
 		want.Joins06 = !strings.Contains(stored, "joins_after_06")
+		want.Records06 = !strings.Contains(stored, "records_after_06")
+		want.KeySchemas = []string{}
 		var v, heir Version
 		if err := json.Unmarshal([]byte(stored), &v); err != nil {
 			t.Fatal(err)
 		}
-		if got := v.Semantics(); got != want {
+		if got := v.Semantics(); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s has %+v, want %+v", stored, got, want)
 		}
 		inherited, restarted := want, want
 		inherited.Beside03, restarted.StrictSessions = false, false
 		heir.InheritSemantics(&v)
-		if got := heir.Semantics(); got != inherited {
+		if got := heir.Semantics(); !reflect.DeepEqual(got, inherited) {
 			t.Errorf("%s passes on %+v, want %+v", stored, got, inherited)
 		}
 		v.RestartSemantics()
-		if got := v.Semantics(); got != restarted {
+		if got := v.Semantics(); !reflect.DeepEqual(got, restarted) {
 			t.Errorf("%s is restarted with %+v, want %+v", stored, got, restarted)
 		}
 	}

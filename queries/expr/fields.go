@@ -22,6 +22,9 @@ type Fields struct {
 	// numbered from MetaBase on.
 	WithMeta bool
 	Meta     []dataflow.MetaColumn
+	// DecodesKeys allows decoded_key(). KeyType is nil unless the topic has a subject for its keys.
+	DecodesKeys bool
+	KeyType     *codecs.Type
 
 	Envelope *Changes // nil unless the values are converted by the types in an envelope
 	// Row is the type of the rows in an envelope, nil if it is unknown. Unlike Format, it does not limit the fields.
@@ -59,6 +62,8 @@ func (f *Fields) At(path codecs.Path) (t Type, err error) {
 	switch meta := metaType(path); {
 	case meta != nil && !f.WithMeta:
 		return t, fmt.Errorf("%s is not available here", metaName(path))
+	case !f.DecodesKeys && slices.Contains(path.Steps(), decodedKeyStep):
+		return t, errKeysNotDecoded
 	case meta != nil:
 		t.Of, t.Kinds = meta, KindsOf(meta.Kinds)
 	case f.Format != nil:

@@ -22,7 +22,9 @@ const header = "header"
 var attributes = []attribute{
 	{name: "offset", step: codecs.Step{Index: -4, IsIndex: true}, of: dataflow.Offset, values: integer},
 	{name: "partition", step: codecs.Step{Index: -5, IsIndex: true}, of: dataflow.Partition, values: integer},
-	{name: "key", step: codecs.Step{Index: -6, IsIndex: true}, of: dataflow.RecordKey, values: optionalText},
+	{name: "key", step: keyStep, of: dataflow.RecordKey, values: optionalText},
+	{name: "decoded_key", step: decodedKeyStep, of: dataflow.DecodedKey, values: codecs.UnknownType()},
+	{name: "all headers", step: allHeadersStep, of: dataflow.AllHeaders, values: optionalText}, // only for sinks
 	{name: "append_time", step: codecs.Step{Index: -20, IsIndex: true}, of: dataflow.AppendTime, values: InstantType()},
 	{name: "produce_time", step: codecs.Step{Index: -21, IsIndex: true}, of: dataflow.ProduceTime, values: InstantType()},
 }

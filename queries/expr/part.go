@@ -23,13 +23,13 @@ func (e *Expr) Part(below codecs.Path) *Expr {
 		changes: e.changes.Indirect()}
 }
 
-// partOfField returns the field at a path of a Nested scope as a part of another field; nil if it is none.
+// partOfField returns the field at a path as a part of decoded_key(), or of another field of a Nested scope;
+// nil if it is none.
 func partOfField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
-	n, ok := s.(Nested)
-	if !ok {
-		return nil, nil
+	whole, below, ok := aroundKey(path)
+	if n, nested := s.(Nested); nested && !ok {
+		whole, below, ok = n.Around(path)
 	}
-	whole, below, ok := n.Around(path)
 	if !ok {
 		return nil, nil
 	}

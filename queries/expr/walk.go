@@ -214,7 +214,8 @@ func (w *walker) steps(n ast.Node, depth int) ([]codecs.Step, bool) {
 		return w.headerSteps(n, depth)
 	case *ast.MemberNode:
 		steps, ok := w.steps(n.Node, depth+1)
-		if !ok || n.Method || MetaKinds(codecs.NewPath(steps...)) != 0 {
+		inKey := enterKey(steps)
+		if !ok || n.Method || !inKey && MetaKinds(codecs.NewPath(steps...)) != 0 {
 			return nil, false
 		}
 		switch property := n.Property.(type) {

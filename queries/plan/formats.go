@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
@@ -151,6 +152,12 @@ func (s *Source) decode(ctx context.Context, paths []codecs.Path, records [][]by
 
 // decodeRecords is like decode for the Paths of the source, and for a batch that has all parts of its records.
 func (s *Source) decodeRecords(ctx context.Context, b *dataflow.Batch) *codecs.Columns {
+	if s.decodesKeys() {
+		var err error
+		if b.DecodedKeys, err = recordkey.NewReader(s.keyFormat, false).Values(ctx, b.RecordKeys); err != nil {
+			return nil
+		}
+	}
 	if !s.DecodesRecords() {
 		return s.decode(ctx, s.Paths, b.Values)
 	}

@@ -21,6 +21,32 @@ func (c *catalog) keyFormat(s *topicSource) {
 		}
 	}
 	s.keyFormat, _ = f.(recordkey.Format)
+	switch {
+	case s.keyFormat == nil || c.Records06 || s.sqlTable != nil:
+	case c.KeySchemas == nil:
+		var err error
+		if s.fields.KeyType, err = s.keyFormat.KeyType(); err != nil {
+			c.noFormat(s.spec, err)
+		}
+	case slices.Contains(c.KeySchemas, s.Topic):
+		s.fields.KeyType = codecs.UnknownType()
+	}
+}
+
+// KeySchemas returns the Semantics.KeySchemas that give the same plan again.
+func (p *Plan) KeySchemas() (topics []string) {
+	for _, s := range p.stages {
+		for _, from := range s.sources {
+			if from.fields.KeyType != nil && !slices.Contains(topics, from.from.Topic) {
+				topics = append(topics, from.from.Topic)
+			}
+		}
+	}
+	return topics
+}
+
+func (s *Source) decodesKeys() bool {
+	return slices.ContainsFunc(s.recordParts(), dataflow.MetaColumn.DecodesKeys)
 }
 
 // printable is a member of the results that may have the bytes of key(), see recordkey.Printable.
@@ -31,14 +57,15 @@ func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 	return recordkey.Printable(v), err
 }
 
-// keepKeysApart makes the members of the results that have the type of key() printable.
+// keepKeysApart makes the members of the results printable if their type is that of key() or decoded_key().
 func (o *outputRows) keepKeysApart(p *Plan, members []operators.Member) []operators.Member {
 	readsKeys := func(s Source) bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
 	if o.names.Records06 || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
 		return members
 	}
+	decodes := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.decodesKeys() })
 	for i, m := range members {
-		if o.rows.Type(codecs.MemberPath(m.Name)).Kinds == expr.KindText|expr.KindNull {
+		if decodes || o.rows.Type(codecs.MemberPath(m.Name)).Kinds == expr.KindText|expr.KindNull {
 			members[i].Expr = printable{m.Expr}
 		}
 	}

@@ -16,6 +16,9 @@ func (p *Plan) Lack06() string {
 		if s.sqlTable != nil && s.sqlTable.Lack06() != "" {
 			return s.sqlTable.Lack06()
 		}
+		if s.decodesKeys() {
+			return "decoded_key() or fields of key()"
+		}
 	}
 	for _, q := range p.query.All {
 		if q.Lack06 != "" {

@@ -21,6 +21,9 @@ type Semantics struct {
 	// Records06 decodes the values and the keys of records as release 0.6 did, wherever the state or the identity of a
 	// row depends on that.
 	Records06 bool
+	// KeySchemas has the topics that had a subject for their keys when the query was created. Joins compare their key()
+	// by value. nil looks at the present subjects.
+	KeySchemas []string
 }
 
 // As03 reports whether the spec has the meaning that it had in release 0.3 or an earlier one.

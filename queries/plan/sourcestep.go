@@ -214,6 +214,9 @@ func (s *source) buildTopic(b *building) error {
 	if from.DecodesRecords() {
 		decode.UseRecords()
 	}
+	if from.decodesKeys() {
+		decode.DecodeKeys(from.keyFormat)
+	}
 	if from.isTable {
 		decode.KeepTombstones(debezium.IsTombstone)
 	}

@@ -79,7 +79,8 @@ func (t *table) build(b *building) error {
 	if from.sqlTable != nil {
 		c.KeyValue = from.sqlTable.KeyValues(c.KeyPaths)
 	}
-	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
+	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil &&
+		!from.Meta[c.Keys[0]-len(from.Paths)].DecodesKeys()
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {
 		c.Withdrawable = false

@@ -15,6 +15,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
@@ -81,6 +82,9 @@ type Record struct {
 	Deleted bool `json:"deleted,omitempty"`
 
 	Headers map[string]string `json:"headers,omitempty"`
+
+	KeyBytes   []byte          `json:"key_b64,omitempty"`     // of a key that is not UTF-8
+	DecodedKey json.RawMessage `json:"decoded_key,omitempty"` // of a key that has a schema
 }
 
 // Result has the records in the order of append time.
@@ -147,6 +151,7 @@ func (m *Browser) browseFrom(b Request, p bus.Partition, share int) (log.Offset,
 type scan struct {
 	request Request
 	decoder codecs.Decoder
+	keys    *recordkey.Reader
 	filter  dataflow.Expr
 	failed  bool // the filter has failed for a record
 	whole   int  // column of the whole record
@@ -160,7 +165,7 @@ type scan struct {
 func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	s := &scan{request: b, found: Result{Records: []Record{}, Format: codecs.FormatJSON}}
 	s.batch.StopAt(ctx.Done())
-	fields := &expr.Fields{WithMeta: true}
+	fields := &expr.Fields{WithMeta: true, DecodesKeys: true}
 	if topic, _ := m.Topics.Topic(b.Topic); m.Formats != nil && !topic.Owned { // a source writes JSON
 		format, err := m.Formats.Source(ctx, codecs.FormatSpec{Topic: b.Topic, SchemasOf: b.SchemasOf})
 		if err != nil {
@@ -186,6 +191,8 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 		return nil, fault.New(fault.Invalid, "invalid_parameter", "Parameter \"filter\": %v", err).With("parameter", "filter")
 	}
 	s.meta = fields.Meta
+	keyFormat, _ := fields.Format.(recordkey.Format)
+	s.keys = recordkey.NewReader(keyFormat, false)
 	if filter != nil {
 		s.filter = filter.WithColumns(fields.Place).Filter()
 	}
@@ -255,6 +262,9 @@ func (s *scan) take(ctx context.Context, p int32, records []log.Record) error {
 			return fmt.Errorf("find the schemas of %s: %w", s.request.Topic, err)
 		}
 	}
+	if err := s.prepareKeys(ctx); err != nil {
+		return fmt.Errorf("find the schemas of %s: %w", s.request.Topic, err)
+	}
 	reasons := make(map[int]string)
 	for _, e := range s.decoder.Decode(b.Values, &b.Columns) {
 		reasons[e.Row] = e.Reason
@@ -268,8 +278,7 @@ func (s *scan) take(ctx context.Context, p int32, records []log.Record) error {
 		}
 		found := Record{Partition: p, Offset: r.Offset, TimeMs: r.TimeMs, Size: len(r.Value), Reason: reason}
 		if r.Key != nil {
-			key := string(r.Key)
-			found.Key = &key
+			s.setKey(&found, r.Key)
 			if found.Deleted = debezium.IsTombstone(r.Value); found.Deleted {
 				found.Reason = ""
 			}

@@ -13,7 +13,10 @@ var missing = []*Function{
 	{Name: "offset", Also: "rowoffset record_offset", Result: KindInt, Doc: numbered},
 	{Name: "partition", Also: "rowpartition record_partition", Result: KindInt, Doc: numbered},
 	{Name: "key", Also: "rowkey record_key", Result: KindText | KindNull,
-		Doc: "the key of the record, null without one; in a join `left.key()`"},
+		Doc: "the [key of the record](keys.md) as it is stored, null without one; in a join `left.key()`. " +
+			"`key().id` is a field of the decoded key"},
+	{Name: "decoded_key", Also: "record_decoded_key", Result: KindAny,
+		Doc: "the [value of the key](keys.md#read-a-key), decoded with its schema or as JSON"},
 	{Name: "append_time", Result: KindInt, Doc: "when the record was stored, in milliseconds since 1970"},
 	{Name: "produce_time", Also: "rowtime", Result: KindInt,
 		Doc: "the timestamp that a client of [Kafka's protocol](../kafka.md) gave to the record, otherwise `append_time()`"},

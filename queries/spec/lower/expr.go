@@ -84,6 +84,7 @@ func (b *binder) examine(rows *relation.Node, e *expr.Expr) {
 	}
 	b.stage.Divides = b.stage.Divides || e.DividesDecimals()
 	b.noteTimes(e)
+	b.examineKeys(rows, e)
 	for _, path := range e.NullTests() {
 		if f, ok := b.inRecord(ungrouped(rows), path); ok && b.stage.Inputs[f.Source].fields != nil {
 			b.stage.Inputs[f.Source].fields.NoteNullTest(f.Path)

@@ -89,12 +89,13 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 	for _, pair := range j.On {
 		var values [2]relation.Output
 		for side, rows := range sides {
-			values[side] = b.field(rows, &pair[side])
+			values[side] = b.identifier(rows, &pair[side])
 			values[side].ID, _ = values[side].Expr.Column()
 			if b.Settings.As04() {
 				values[side].ID = operand04(rows, pair[side])
 			}
 		}
+		b.decodeKeys(sides, pair, &values)
 		op.On = append(op.On, values)
 		b.comparePair(source, j.As, pair, values)
 	}

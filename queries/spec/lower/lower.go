@@ -45,7 +45,8 @@ type Query struct {
 	unplanned error            // why it has no stages
 	constants []string         // its string constants
 
-	keyTooBig bool
+	keyTooBig     bool
+	usesStoredKey bool // its rows may have the text of key() under another name
 	mistakes04
 }
 
@@ -222,6 +223,8 @@ type binder struct {
 	*spec.Reporter
 	stage *Query
 	rows  *relation.Node // the tree so far
+
+	identifies bool // see identifier
 }
 
 func (l *lowering) binder(s *spec.Query) *binder {

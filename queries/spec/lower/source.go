@@ -95,7 +95,7 @@ func (b *binder) readStages(s *spec.Source, in *Input) *relation.Node {
 // scan returns the rows of source i, which reads a topic or the results of another query.
 func (b *binder) scan(i int, in *Input) *relation.Node {
 	s := &b.stage.Sources[i]
-	in.fields = &expr.Fields{Settings: b.Settings, Zone: s.Instants.Zone, WithMeta: true}
+	in.fields = &expr.Fields{Settings: b.Settings, Zone: s.Instants.Zone, WithMeta: true, DecodesKeys: s.Writer == nil}
 	if b.Catalog != nil {
 		in.From = b.Catalog.Describe(b.stage.Query, i, in.fields)
 	} else {
@@ -137,7 +137,7 @@ func DeclaredKey(s *spec.Source) (key []spec.Field) {
 func (b *binder) key(rows *relation.Node, fields []spec.Field) (key []relation.Column) {
 	for i := range fields {
 		f := &fields[i]
-		value := b.field(rows, f).Expr
+		value := b.identifier(rows, f).Expr
 		c := relation.Column{ID: rows.Resolve(f.Path), Name: f.Text, Path: f.Path}
 		if f.Expr != "" {
 			c = relation.NewComputed(f.Text, value)
@@ -157,7 +157,7 @@ func (b *binder) keyOfWriter(rows *relation.Node, w *spec.Writer) (key []relatio
 		if path, err := codecs.ParsePath(k.Path); err == nil {
 			c.Path = path
 		} else if k.Name == RecordKey {
-			c.Path = b.expr(rows, b.stage.At, RecordKey).Tree.Field()
+			c.Path = expr.KeyPath()
 		}
 		c.ID, c.Caseless = rows.Resolve(c.Path), k.Caseless
 		key = append(key, c)

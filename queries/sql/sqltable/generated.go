@@ -71,6 +71,8 @@ func recordCallAt(tokens []sqltext.Token) (call recordCall, length int) {
 	switch strings.ToLower(tokens[0].Text) {
 	case "record_key":
 		call.part.Of, call.Type = dataflow.RecordKey, sqltype.Of(sqltype.Text)
+	case "record_decoded_key":
+		call.part.Of, call.Type = dataflow.DecodedKey, sqltype.Of(sqltype.JSONB)
 	case "record_time":
 		call.part.Of, call.Type = dataflow.ProduceTime, sqltype.Of(sqltype.TimestampTZ)
 		call.Stored = call.Type.Codec().With(codecs.Kinds(codecs.Int))

@@ -11,6 +11,8 @@ func (d *Definition) Lack06() string {
 	switch {
 	case d.Options["max_delay"] != nil:
 		return "max_delay"
+	case slices.ContainsFunc(d.RecordParts(), dataflow.MetaColumn.DecodesKeys):
+		return "record_decoded_key()"
 	case slices.ContainsFunc(d.RecordParts(), func(m dataflow.MetaColumn) bool { return m.Of == dataflow.AppendTime }):
 		return "record_append_time()"
 	}

@@ -172,7 +172,7 @@ func (w *wholeDecoder) addParts(records *dataflow.Batch) {
 		return
 	}
 	own.Partition, own.Offsets, own.Times = records.Partition, records.Offsets, records.Times
-	own.Headers, own.RecordKeys = records.Headers, records.RecordKeys
+	own.Headers, own.RecordKeys, own.DecodedKeys = records.Headers, records.RecordKeys, records.DecodedKeys
 	own.AppendMeta(w.parts)
 	for _, cells := range own.Columns.Cols[first:] {
 		for row, text := range cells.Strs {
