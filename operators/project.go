@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/log"
 )
 
 // Member is one member of an output row, with its name and its value.
@@ -32,6 +33,7 @@ type Project struct {
 	fixed    []bool        // by member: withdrawals have its value, see Withdraw
 	whole    int           // column of the whole record, see Whole; -1: use the stored record
 	with     []Member      // additional members of the whole record, see With
+	kept     []Kept        // see Keep
 	outputs  []*projection // by source + 1
 	latest   latestShards  // filters unchanged rows, see OnlyChanged; nil: write all
 	first    bool          // see WithdrawFirst
@@ -57,6 +59,7 @@ type projection struct {
 	}
 	out  dataflow.Batch
 	dead []Rejected
+	kept log.Headers // memory of out.Headers; when it grows, earlier rows keep the old memory
 
 	columnar  *columnarEncoder // nil until a batch has enough rows for it
 	nested    bool             // the current row may contain objects or arrays
@@ -144,6 +147,7 @@ func (o *projection) begin(most int) {
 	o.keys.text, o.keys.ends = o.keys.text[:0], o.keys.ends[:0]
 	o.out.Values, o.out.Keys = o.out.Values[:0], o.out.Keys[:0]
 	o.out.Times, o.out.Watermarks = o.out.Times[:0], o.out.Watermarks[:0]
+	o.out.Headers, o.kept = o.out.Headers[:0], o.kept[:0]
 }
 
 // encode appends the selected rows. If the Project writes only changed rows, keep decides on each. The only error is
@@ -151,7 +155,7 @@ func (o *projection) begin(most int) {
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	start := len(o.text)
 	var encoded [][]byte // the texts of the next rows
-	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows && !p.details
+	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows && !p.details && p.kept == nil
 	if byColumn && o.columnar == nil {
 		o.columnar = newColumnarEncoder(p)
 	}
@@ -181,6 +185,9 @@ func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote)
 			continue
 		}
 		o.ends = append(o.ends, len(o.text))
+		if p.kept != nil {
+			o.keep(p, b, int(row), op == dataflow.Withdraw)
+		}
 		if len(o.text) > o.most {
 			return dataflow.ErrFull
 		}
@@ -209,8 +216,9 @@ func (o *projection) release(kept int) {
 	if o.columnar != nil && cap(o.text)+o.columnar.release() > kept {
 		o.columnar = nil
 	}
-	if cap(o.text) > kept {
+	if cap(o.text)+cap(o.kept) > kept {
 		o.text, o.out.Values = nil, nil
+		o.kept, o.out.Headers = nil, nil
 	}
 }
 
@@ -260,6 +268,8 @@ func (o *projection) appendWhole(p *Project, b *dataflow.Batch, row int) error {
 		return fmt.Errorf("the output row has %d bytes, more than %d", len(text), MaxRowBytes)
 	case o.nested && codecs.NestsDeeper(text, MaxRowDepth):
 		return errDeepRow
+	case p.kept != nil:
+		return p.checkKept(b, row)
 	}
 	return nil
 }

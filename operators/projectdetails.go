@@ -45,9 +45,13 @@ func (o *projection) limitDetails(from int) (plain []byte) {
 func (o *projection) splitDetails() {
 	var all log.Headers // when it grows, earlier rows keep the old memory
 	var list []byte
+	kept := o.out.Headers // empty without Project.Keep
 	o.out.Headers = o.out.Headers[:0]
 	for row, text := range o.out.Values {
 		from := len(all)
+		if len(kept) > 0 {
+			all = append(all, kept[row]...)
+		}
 		list, o.out.Values[row] = codecs.SplitDetails(list[:0], text)
 		if len(list) > 0 {
 			all = all.Append([]byte(DetailsHeader), list)

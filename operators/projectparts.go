@@ -115,6 +115,7 @@ func (o *projection) gather(parts []*part) {
 		from := &part.out
 		o.out.Values = appendSelected(o.out.Values, from.Values, from.Selected)
 		o.out.Keys = appendSelected(o.out.Keys, from.Keys, from.Selected)
+		o.out.Headers = appendSelected(o.out.Headers, from.Headers, from.Selected)
 		o.out.Times = appendSelected(o.out.Times, from.Times, from.Selected)
 		o.out.Watermarks = appendSelected(o.out.Watermarks, from.Watermarks, from.Selected)
 		o.dead = append(o.dead, part.dead...)

@@ -109,6 +109,7 @@ func (o *projection) change(p *Project, b *dataflow.Batch, c tableChange) {
 		if err == nil {
 			o.text = append(o.text[:from], o.text[before:]...)
 			o.end(c.key, false)
+			o.keep(p, b, c.after, false)
 			return
 		}
 		o.dead = append(o.dead, Rejected{Row: c.after, Reason: err.Error()})
@@ -116,6 +117,7 @@ func (o *projection) change(p *Project, b *dataflow.Batch, c tableChange) {
 	o.text = o.text[:from]
 	if written && o.appendWithdrawn(p, b, c.before) == nil {
 		o.end(c.key, true)
+		o.keep(p, b, c.before, true)
 	}
 }
 
@@ -130,6 +132,7 @@ func (o *projection) end(key []byte, withdrawn bool) {
 
 // withdrawFirst moves the withdrawals before the other rows.
 func (o *projection) withdrawFirst() {
+	o.withdrawHeadersFirst()
 	values, keys, at := o.out.Values, o.out.Keys, len(o.out.Keys)
 	withdrawn := o.withdrawn[:0] // values and keys, from the last
 	for i := len(keys) - 1; i >= 0; i-- {

@@ -21,6 +21,7 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 		s.layOutSteps()
 		stages = append(stages, s)
 	}
+	stages[len(stages)-1].layOutKept(sinks)
 	// Only now is it known which fields of a stage its readers use.
 	for _, s := range stages {
 		for _, from := range s.sources {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"leat/queries/expr/functions"
+	"leat/queries/sink"
 )
 
 // Lack06 names a feature of the plan that release 0.6 does not have; "" if that release can run the plan.
@@ -33,6 +34,9 @@ func (p *Plan) Lack06() string {
 	if p.query.Sink.Member("keep_types") != nil {
 		return `"keep_types"`
 	}
+	if lack := p.keptLack06(); lack != "" {
+		return lack
+	}
 	// In SQL, and with groups, release 0.6 accepts "emit". Such a plan gets Semantics.Joins06.
 	if slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.EarlyPairs && !q.Changes }) {
 		return `"emit": "changes" for joins`
@@ -58,4 +62,16 @@ func addsPairsTo06(old, next *stage) bool {
 	isEarly := func(j *joinStep) bool { return j.Early }
 	return next.names.Joins06 && !next.rows.IsTable() && slices.ContainsFunc(next.joins(), isEarly) &&
 		!slices.ContainsFunc(old.joins(), isEarly)
+}
+
+// keptLack06 is Lack06 for the parts of records that a sink keeps.
+func (p *Plan) keptLack06() string {
+	switch {
+	case p.query.Sink == nil:
+	case p.query.Sink.Member("keep_headers") != nil:
+		return `"keep_headers"`
+	case p.Sinks[0].KeptKey != sink.NoKeptKey:
+		return `"key": "key()" for sinks`
+	}
+	return ""
 }

@@ -121,6 +121,9 @@ func (o *outputRows) build(b *building) error {
 			project.With(m)
 		}
 	}
+	for _, k := range o.kept {
+		project.Keep(operators.Kept{Header: k.Header, Column: b.layout.at(k.Column)})
+	}
 	b.add("select", p.selectText(), project)
 	return nil
 }

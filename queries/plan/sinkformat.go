@@ -117,7 +117,7 @@ func (b *sinkBinder) rowTypeWithoutEnvelopes() *codecs.Type {
 
 // withWithdrawals extends the type of the output rows to withdrawals, if the sink writes these as rows.
 func (b *sinkBinder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
-	if b.spec.Rows.Changes != relation.Retract || s.Key != nil || s.OmitsWithdrawals {
+	if b.spec.Rows.Changes != relation.Retract || s.Keys != nil || s.OmitsWithdrawals {
 		return row
 	}
 	more := *row

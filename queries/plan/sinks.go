@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"leat/codecs"
@@ -44,7 +45,10 @@ func (n Names) sinksOf(q *Query, r *spec.Reader) (sinks []sink.Sink) {
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
 			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
 		}
-		bindKey(q, n.Semantics, &s, r)
+		if !bindKeptKey(q, n.Semantics, &s, r) {
+			bindKey(q, n.Semantics, &s, r)
+		}
+		checkKeptHeaders(q, &s, r)
 		checkNeeds(&s, r)
 		sinks = append(sinks, s)
 	}
@@ -99,6 +103,10 @@ func bindKey(q *Query, semantics Semantics, s *sink.Sink, r *spec.Reader) {
 			e, err = expr.Parse(key.Expr, row)
 		default:
 			e, err = expr.Field(row, key.Path)
+		}
+		if err != nil && strings.Contains(key.Expr, "key()") {
+			err = fmt.Errorf(`the output row has no %s: give it a name in "select", and use that as the key; only a topic `+
+				`can keep the whole key of a record, with "key": "key()"`, key.Text)
 		}
 		if err != nil {
 			r.Invalid(key.At, "%v", err)
@@ -163,7 +171,7 @@ func (b *sinkBinder) bindSinks() {
 		}
 		b.sinkFormat(s)
 		b.warnLongNames(s)
-		if s.Keyed() && s.Key == nil && !b.spec.Flawed && b.Found() == 0 {
+		if s.Keyed() && s.Keys == nil && !b.spec.Flawed && b.Found() == 0 {
 			s.Identity = b.rowIdentity()
 		}
 		if b.Sinks == nil {

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"leat/operators"
 	"leat/queries/plan/relation"
 )
 
@@ -38,6 +39,8 @@ type stage struct {
 	key       []int    // columns that tell groups, the rows of tables or the first rows of a stream apart
 	whole     int      // column of the whole record, -1 if it is not needed
 	windowEnd int      // column with the end of the window, -1 if the rows have none
+
+	kept []operators.Kept // the parts of records that the sink keeps
 }
 
 // last returns the stage that makes the results.

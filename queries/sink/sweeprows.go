@@ -209,7 +209,9 @@ func (s *Sweep) read(
 	end, err = output.Scan(s.logs, l.Topic, from, min(l.To, from+BatchRows), BatchBytes, &s.buf,
 		func(first log.Offset, values, logKeys [][]byte) {
 			keys := l.keys
-			if keys == nil {
+			if l.version.Sink.KeptKey == KeyInIdentity {
+				keys = identityKeys(logKeys)
+			} else if keys == nil {
 				keys = groupKeys(logKeys)
 			}
 			keys.Decode(values)

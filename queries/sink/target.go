@@ -30,6 +30,8 @@ type Target struct {
 	Urgent bool
 	// OmitsWithdrawals means that the target does not get the records that withdraw a row. It has no Keys then.
 	OmitsWithdrawals bool
+	// KeepsHeaders means that each record gets the headers of the record from which its row comes.
+	KeepsHeaders bool
 	// Columns means that the members of the rows are columns, and that the key consists of them.
 	Columns bool
 	// MaxName is the number of bytes to which the name of a column is cut; 0 without Columns.
@@ -66,6 +68,9 @@ type Sink struct {
 	Target
 	Key   []KeyPart     // parts of the key of a row; nil = none
 	Paths []codecs.Path // the fields of a result row that Key reads
+	// KeptKey is set in place of Key if the rows keep the keys of their records, which come from KeyTopics.
+	KeptKey   KeptKey
+	KeyTopics []string
 	// AllKeys means that the rows are those of a view, each of which has to have a key in the target, even a null one.
 	// Unique means that no two rows of the view have the same key.
 	AllKeys, Unique bool
@@ -87,7 +92,9 @@ type KeyPart struct {
 }
 
 // Keyed reports whether the target has the latest row of each key. In files, readers find it among the changes.
-func (s *Sink) Keyed() bool { return s.Key != nil || s.InFiles && s.Changes }
+func (s *Sink) Keyed() bool {
+	return s.Key != nil || s.KeptKey == KeyInIdentity || s.InFiles && s.Changes
+}
 
 // HasTypes reports whether the target stores each member with a type.
 func (s *Sink) HasTypes() bool { return s.Columns || s.Parquet || s.Format.Name != "" }
@@ -119,11 +126,16 @@ func (s *Sink) Text() string {
 			parts[i] = part.Text
 		}
 		text += ", key " + strings.Join(parts, "/")
+	case s.KeptKey != NoKeptKey:
+		text += ", key key()"
 	case s.Topic != "" && !s.Follow:
 		text += ", partition 0"
 	}
 	if s.OmitsWithdrawals {
 		text += ", without withdrawals"
+	}
+	if s.KeepsHeaders {
+		text += ", with headers"
 	}
 	return text + s.Manner
 }
@@ -136,6 +148,9 @@ func (s *Sink) Detail() map[string]any {
 	}
 	if s.OmitsWithdrawals {
 		detail[Withdrawals.Name] = false
+	}
+	if s.KeepsHeaders {
+		detail["keep_headers"] = true
 	}
 	maps.Copy(detail, s.Settings)
 	return detail

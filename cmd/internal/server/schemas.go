@@ -6,6 +6,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/registry"
+	"leat/queries/sink/topic"
 )
 
 // schemaFormats finds the format for a spec, with the registered schemas that the spec may use.
@@ -23,4 +24,11 @@ func (f *schemaFormats) Source(ctx context.Context, spec codecs.FormatSpec) (cod
 // Sink returns the format in which rows are written.
 func (f *schemaFormats) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error) {
 	return f.all.Within(spec.SchemasOf).Sink(ctx, spec, row)
+}
+
+var _ topic.KeySchemas = (*schemaFormats)(nil)
+
+// CopyKeySchemas needs no limit on the schemas, because the query reads one of the topics and writes the other.
+func (f *schemaFormats) CopyKeySchemas(ctx context.Context, from, to string) error {
+	return f.all.CopyKeySchemas(ctx, from, to)
 }

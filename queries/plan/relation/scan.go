@@ -9,6 +9,8 @@ import (
 type Scan struct {
 	// From says what is read. Only the packages that describe topics and build operators know its type.
 	From any
+	// Topic is "" if the scan reads the results of another query.
+	Topic string
 	// Shared is the name of a stage if other scans read the same rows, and otherwise "". See ShareScans.
 	Shared string
 

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"leat/codecs"
+	"leat/operators"
 	"leat/queries/sink"
 )
 
@@ -22,4 +23,18 @@ func (k *topicKeys) Key(row int) ([]byte, error) {
 	}
 	k.buf = codecs.AppendKeyText(k.buf[:0], v)
 	return k.buf, nil
+}
+
+// keyOf returns the key of the record for a row; nil if it has none. logKey is the key of the row in its log.
+func (t *writer) keyOf(row int, logKey []byte) (key []byte, _ error) {
+	switch {
+	case t.keys != nil:
+		return t.keys.Key(row)
+	case t.Sink.KeptKey == sink.KeyInHeader:
+		key, _ = t.headers[row].Get([]byte(operators.KeptKeyHeader))
+	case t.Sink.KeptKey == sink.KeyInIdentity:
+		key = sink.IdentityKey(logKey)
+	}
+	t.noteFrame(key)
+	return key, nil
 }

@@ -24,7 +24,8 @@ var Kind = sink.Kind{
 		{Name: "topic", Doc: "created if missing, with as many partitions as the source",
 			Value: `"${}"`, Offers: []string{"@topics"}},
 		{Name: "key", Doc: "the key of the record: a path or [expression](expressions.md) over the output row. Text is " +
-			"written as it is, other values as JSON, and null as in [Null keys](#null-keys)",
+			"written as it is, other values as JSON, and null as in [Null keys](#null-keys). " +
+			"`\"key()\"` [keeps the key](keys.md#keep-keys-and-headers) of the row's record",
 			Value: `"${}"`, Offers: []string{"@outputs"}},
 		{Name: "format", Doc: "`\"json\"` (default), `\"avro\"` or `\"protobuf\"`",
 			Value: `"${json}"`, Offers: []string{"json", "avro", "protobuf"}},
@@ -32,6 +33,7 @@ var Kind = sink.Kind{
 			Value: `"${}"`},
 		sink.KeepTypes,
 		sink.Withdrawals,
+		keepHeaders,
 	},
 	Read: func(r *spec.Reader, n *spec.Node) sink.Target {
 		t := Target(r.TopicOf(n))
@@ -39,6 +41,9 @@ var Kind = sink.Kind{
 		sink.ReadFormat(r, n, &t)
 		sink.ReadKeepTypes(r, n, &t)
 		sink.ReadWithdrawals(r, n, &t)
+		if m := n.Member(keepHeaders.Name); m != nil {
+			t.KeepsHeaders = r.Flag(m)
+		}
 		return t
 	},
 }
@@ -124,11 +129,15 @@ type writer struct {
 	lastSkip *sink.Skip
 
 	encoder codecs.RowWriter // nil: the records are the rows
-	headers []log.Headers    // of the rows that are being added, if there is an encoder
+	headers []log.Headers    // of the rows that are being added, if the sink needs them
 	row     []byte           // with its details
 	record  []byte
 	keys    *topicKeys // nil: records have no key
 	buf     []byte
+
+	kept     log.Headers     // of the last record
+	keyIDs   map[uint32]bool // the schema IDs of kept keys
+	newKeyID bool            // copyKeySchemas has work to do
 }
 
 var _ sink.KeyedWriter = (*writer)(nil)
@@ -275,7 +284,7 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 		return err
 	}
 	from, rows, bytes := t.Next(), log.Offset(2*sink.BatchRows), 2*sink.BatchBytes
-	if t.copies = t.encoder == nil && t.hasNear() && !t.IsElsewhere(); t.copies {
+	if t.copies = t.encoder == nil && !t.Sink.CarriesRecords() && t.hasNear() && !t.IsElsewhere(); t.copies {
 		rows, bytes = copiedRows, copiedBytes
 		to = t.gather(ctx, to)
 		t.busy = true
@@ -286,6 +295,9 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	}
 	if end == from {
 		return sink.ErrShort(t.LogTopic(), end, to)
+	}
+	if err := t.copyKeySchemas(ctx); err != nil {
+		return err
 	}
 	return t.appendOnce(ctx, end)
 }
@@ -324,7 +336,7 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 		room = 4 * maxBytes
 	}
 	var headers *[]log.Headers
-	if t.encoder != nil {
+	if t.encoder != nil || t.Sink.CarriesRecords() {
 		headers = &t.headers
 	}
 	take := func(first log.Offset, values, keys [][]byte) {
@@ -366,7 +378,7 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 		if t.Sink.Omits(keys[i]) {
 			continue
 		}
-		key, err := t.keyOf(i)
+		key, err := t.keyOf(i, keys[i])
 		if err != nil {
 			t.skip(first+log.Offset(i), err)
 			continue
@@ -383,8 +395,12 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 			}
 			value = t.record
 		}
-		t.addRecord(partition, first+log.Offset(i), key, value)
-		bytes += len(key) + len(value)
+		r := log.Record{Key: key, Value: value}
+		if t.Sink.CarriesRecords() {
+			t.setHeaders(&r, t.headers[i])
+		}
+		t.addRecord(partition, first+log.Offset(i), &r)
+		bytes += len(key) + len(value) + len(r.Headers)
 	}
 	return len(values), bytes
 }
@@ -411,27 +427,19 @@ func (t *writer) partitionOf(s *sink.Sink, logKey, key []byte, partitions int32)
 }
 
 // addRecord adds the record of a row to the block of a partition, unless it has been appended before.
-func (t *writer) addRecord(partition int32, row log.Offset, key, value []byte) {
+func (t *writer) addRecord(partition int32, row log.Offset, r *log.Record) {
 	block := &t.blocks[partition]
 	switch {
 	case t.done != nil && row < t.done[partition].Next:
-	case t.copies && t.done[partition].near && value != nil:
-		block.AddReference(key, int(row-t.at))
-		t.copied += len(value)
+	case t.copies && t.done[partition].near && r.Value != nil:
+		block.AddReference(r.Key, int(row-t.at))
+		t.copied += len(r.Value)
 	default:
-		block.Add(key, value)
+		block.AddRecord(r)
 	}
 }
 
 func (t *writer) skip(offset log.Offset, err error) {
 	t.skips++
 	t.lastSkip = sink.NewSkip(offset, err)
-}
-
-// keyOf returns the key of a record; nil if it has none.
-func (t *writer) keyOf(row int) ([]byte, error) {
-	if t.keys == nil {
-		return nil, nil
-	}
-	return t.keys.Key(row)
 }

@@ -108,6 +108,7 @@ func (b *binder) scan(i int, in *Input) *relation.Node {
 		scan.Members, scan.OneRow, scan.NullableKey = w.Members, w.OneRow, mayHaveNullKey(w) && !b.Settings.As04()
 		scan.Key, b.stage.readsFalseKey = b.keyOfWriter(relation.New(scan), w), w.ExactKey != nil
 	} else {
+		scan.Topic = s.Topic
 		scan.Key = b.key(relation.New(scan), DeclaredKey(s))
 	}
 	return relation.New(scan)
