@@ -230,6 +230,35 @@ func TestJoinOnKeysWithSchemas(t *testing.T) {
 	})
 }
 
+// TestStreamJoinedToSimilarKeys deletes the first of two rows of a versioned table, and expects to find the second.
+func TestStreamJoinedToSimilarKeys(t *testing.T) {
+	t.Parallel()
+	for name, keys := range map[string][2]string{
+		"longs":        {withFrame(1, "\x80\x80\x01"), withFrame(2, "\x80\x80\x01")},
+		"long numbers": {`{"at":1700000000.123456781}`, `{"at":1700000000.123456782}`},
+		"Avro":         {withFrame(3, "\x02"), withFrame(3, "\x04")},
+	} {
+		for _, on := range []string{`"id","id"`, `"key()","key()"`} {
+			withKeys(t, name+" on "+on, func(t *testing.T, s *keyScene) {
+				s.registry.Put("third-key", "AVRO", idKeySchema)
+				s.registry.Put("third-key", "AVRO", idKeySchema)
+				if name == "Avro" {
+					s.registry.Put("in-key", "AVRO", idKeySchema)
+				}
+				s.put("in", keys[0], `{"id":1}`)
+				s.put("in", keys[1], `{"id":2}`)
+				s.put("in", keys[0], "")
+				s.log.Pass(1000)
+				s.put("other", keys[0], `{"id":1}`)
+				s.put("other", keys[1], `{"id":2}`)
+				s.create(named("q", `"select":{"id":"right.id"},"join":{"on":[[`+on+`]],"left":{"topic":"other","until":"end"},`+
+					`"right":{"topic":"in","until":"end","table":{"ttl":"1h"}}}`))
+				s.wantResults(`{"id":2}`)
+			})
+		}
+	}
+}
+
 func TestWarningsAboutKeysWithSchemas(t *testing.T) {
 	t.Parallel()
 	for members, want := range map[string]string{

@@ -3558,11 +3558,13 @@ export interface operations {
                         /** @constant */
                         ok: true;
                         records: {
+                            decoded_key?: unknown;
                             deleted?: boolean;
                             headers?: {
                                 [key: string]: string;
                             };
                             key: string | null;
+                            key_b64?: string;
                             offset: number;
                             partition: number;
                             reason?: string;
@@ -3616,11 +3618,13 @@ export interface operations {
                         ok: true;
                         oldest_ms: number;
                         records: {
+                            decoded_key?: unknown;
                             deleted?: boolean;
                             headers?: {
                                 [key: string]: string;
                             };
                             key: string | null;
+                            key_b64?: string;
                             offset: number;
                             partition: number;
                             reason?: string;

@@ -184,3 +184,16 @@ func TestInferredColumnsWarn(t *testing.T) {
 	n.wantNamed(Request{SQL: `SELECT count(*) FROM "in"`}, `CREATE TABLE "in" () WITH (bad_records = 'skip')`)
 	n.want(`CREATE TABLE "in" () WITH (bad_records = 'skip'); SELECT max(id / 3) FROM "in"`, "333; records of table…")
 }
+
+func TestDecodedRecordKey(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (n int, k jsonb GENERATED ALWAYS AS (record_decoded_key()),
+		id numeric GENERATED ALWAYS AS ((record_decoded_key()->>'id')::numeric));
+		CREATE MATERIALIZED VIEW v AS SELECT sum(id) FROM t`, "CREATE MATERIALIZED VIEW…")
+	for i, key := range [][]byte{[]byte(`{"id":1700000000.123456781}`), []byte("Struct{id=1}"), []byte("7"), {0xff}, nil} {
+		n.produce("t", key, fmt.Sprintf(`{"n":%d}`, i))
+	}
+	n.want(`TABLE v`, "1700000001.123456781")
+	n.want(`SELECT jsonb_typeof(k), k #>> '{}' FROM t WHERE n > 1 ORDER BY n`, `string|7; string|\xff; NULL|NULL`)
+}
