@@ -55,6 +55,10 @@ func TestAdviceForNestedValues(t *testing.T) {
 		m.wantQuiet(selects(remedyIn(t, said("s.tags.value"), `; (map.*) has that`)[0]), `{"v":[4,5]}`)
 		greatest := remedyIn(t, said("max(map(s.tags, .value))"), `write (.*\)\))`)[0]
 		m.wantQuiet(selects(strings.Replace(greatest, "list", "map(s.tags, .value)", 1)), `{"v":5}`)
+		for _, e := range []string{"s.kind == 'server'", "any(spans, .kind in ['KIND_CLIENT', 'server'])"} {
+			symbol := remedyIn(t, said(e), `did you mean "(\w+)"`)[0]
+			m.wantQuiet(selects(strings.Replace(e, "server", symbol, 1)), `{"v":true}`)
+		}
 		remedyIn(t, said("count(s.tags, .value > 1)"), `len\(filter`)
 		for _, e := range []string{"map(s.tags, .valeu)", "find(s.tags, true).valeu"} {
 			remedyIn(t, said(e), `no field "valeu".*did you mean "value"`)

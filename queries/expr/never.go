@@ -23,7 +23,7 @@ func (e *Expr) FutileComparisons() (texts []string) {
 func (e *Expr) Warnings() []string {
 	texts := e.FutileComparisons()
 	e.visit(func(part *Expr) {
-		for _, text := range slices.Concat(part.warnings, part.unknownFields()) {
+		for _, text := range slices.Concat(part.warnings, part.unknownFields(), part.unknownSymbols()) {
 			texts = append(texts, part.String()+": "+text)
 		}
 	})

@@ -1,0 +1,50 @@
+package expr
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/suggest"
+)
+
+// unknownSymbols returns a warning for each literal that e compares with an enum, and that no value of the enum equals.
+// That is no error, because a later version of the schema may add the symbol.
+func (e *Expr) unknownSymbols() (warnings []string) {
+	if e.sql != nil || e.op != opEq && e.op != opNe && e.op != opIn {
+		return nil
+	}
+	var enum *codecs.Enum
+	literals := slices.Clip(e.list)
+	for _, a := range e.args {
+		switch a.op {
+		case opLiteral:
+			literals = append(literals, a.value)
+		case opField, opPart:
+			enum = a.Type().Enum
+		}
+	}
+	for i := 0; enum != nil && i < len(literals); i++ {
+		if text := symbolWarning(enum, literals[i]); text != "" {
+			warnings = append(warnings, text)
+		}
+	}
+	return warnings
+}
+
+func symbolWarning(enum *codecs.Enum, v codecs.Value) string {
+	if i := slices.Index(enum.Numbers, int32(v.Int())); v.Kind == codecs.Int && i >= 0 {
+		return fmt.Sprintf("an enum is compared by name; did you mean %q?", enum.Symbols[i])
+	}
+	if v.Kind != codecs.String || slices.Contains(enum.Symbols, v.Str) {
+		return ""
+	}
+	hint := suggest.DidYouMean(v.Str, enum.Symbols)
+	// In Protobuf, the symbols usually begin with the name of their enum.
+	isLongForm := func(symbol string) bool { return strings.HasSuffix(symbol, "_"+strings.ToUpper(v.Str)) }
+	if i := slices.IndexFunc(enum.Symbols, isLongForm); i >= 0 {
+		hint = fmt.Sprintf("; did you mean %q?", enum.Symbols[i])
+	}
+	return fmt.Sprintf("the enum has no symbol %q%s", v.Str, hint)
+}
