@@ -11,6 +11,9 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/formats"
+	"leat/codecs/formatstest"
+	"leat/connectors"
+	"leat/queries/plan"
 	"leat/queries/querytest"
 )
 
@@ -169,5 +172,50 @@ func TestLongRowsWithDetails(t *testing.T) {
 		}
 		wantWritten(t, slices.Concat([]byte{2, 2}, stop, []byte{0}, array(tripMicros)),
 			`"source":{"topic":"in"},"select":{"v":"times"}`, `{"name":"v","type":{"type":"array","items":`+microsType+`}}`, array(c.micros))
+	}
+}
+
+func TestTimesKeepTheirUnitWhenTheyBecomeNullable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(tripFields))
+		s.register("out", s.schema)
+		trip, stop := tripRecord()
+		s.produce(trip)
+		s.create(`{"name":"q","join":{"left":{"topic":"in"},"right":{"topic":"in"},"on":[["id","id"]],"window":{"within":"1h"}},` +
+			`"emit":"changes","select":{"at":"left.at","stop":"left.stop","times":"right.times"},"sink":{"topic":"out","format":"avro"}}`)
+		settle()
+		at, notNull := avroLong(tripMicros), []byte{2}
+		want := slices.Concat(notNull, at, notNull, stop, notNull, []byte{2}, at, []byte{0})
+		if got := querytest.Records(t, s.bus, "out", 0); len(got) != 1 || !strings.HasSuffix(got[0], string(want)) {
+			t.Errorf("got %x, want %x", got, want)
+		}
+	})
+}
+
+// A node of release 0.6 could not read details in the state of a query.
+func TestQueriesOf06HaveDetailsOnlyWithoutState(t *testing.T) {
+	t.Parallel()
+	registry := formatstest.New()
+	registry.Put("in-value", "AVRO", avroRecordOf(tripFields))
+	names := plan.Names{Topics: querytest.Bus(t, nil), Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
+	names.Records06 = true
+	const sink = `,"sink":{"topic":"out","format":"avro"}`
+	for members, want := range map[string]bool{
+		`"source":{"topic":"in"}`:                                                                false,
+		`"source":{"topic":"in"},"filter":"id > 0"` + sink:                                       true,
+		`"source":{"topic":"in","table":{"key":"id"}}` + sink:                                    false,
+		`"source":{"topic":"in"},"window":{"tumbling":"1h"},"aggregate":{"a":"last(at)"}` + sink: false,
+	} {
+		p, _, problems := names.Compile(t.Context(), []byte(`{"name":"q",`+members+`}`))
+		if len(problems) > 0 {
+			t.Fatal(problems)
+		}
+		var cells codecs.Columns
+		trip, _ := tripRecord()
+		p.Sources[0].Format.Decoder([]codecs.Path{codecs.MemberPath("at")}).Decode([][]byte{trip}, &cells)
+		if got := cells.Cols[0].Value(0).Detail() != 0; got != want {
+			t.Errorf("%s: has details: %t", members, got)
+		}
 	}
 }

@@ -145,6 +145,10 @@ func (d *deriver) member(m codecs.TypeField, before *node, name string) (*avro.F
 			if t.Known() && d.fit.value(f.node, t) == nil {
 				return d.field(f, d.parsed(f.node)), nil
 			}
+			// As a plain long, a time would be milliseconds, which readers of the old version take for their own unit.
+			if wider := f.node.orNull(); f.node.hasTimeOf(t) && t.Known() && d.fit.value(wider, t) == nil {
+				return d.field(&field{name: m.Name, hasDefault: true}, d.parsed(wider)), nil
+			}
 			inside, nullable = f.node, m.Type.Kinds.Nullable() || f.node.takesNull()
 		}
 	}
@@ -153,6 +157,35 @@ func (d *deriver) member(m codecs.TypeField, before *node, name string) (*avro.F
 		return nil, err
 	}
 	return d.field(&field{name: m.Name, hasDefault: nullable}, of), nil
+}
+
+// orNull returns n if it is nullable, and otherwise a union of null and its types.
+func (n *node) orNull() *node {
+	if n.takesNull() {
+		return n
+	}
+	branches := n.branches
+	if n.kind != union {
+		branches = []*node{n}
+	}
+	return &node{kind: union, branches: append([]*node{{kind: null}}, branches...)}
+}
+
+// hasTimeOf reports whether n and t have the same kind of date or time, possibly in arrays, maps or unions. t may be
+// nil.
+func (n *node) hasTimeOf(t *codecs.Type) bool {
+	switch {
+	case t == nil:
+		return false
+	case n.kind == union:
+		return slices.ContainsFunc(n.branches, func(b *node) bool { return b.hasTimeOf(t) })
+	case n.kind == array:
+		return n.items.hasTimeOf(t.Items)
+	case n.kind == mapType:
+		return n.items.hasTimeOf(t.Values)
+	}
+	isTime := n.logical.isInstant() || n.logical.isTimeOfDay()
+	return isTime && (t.Logical == n.logicalType() || slices.ContainsFunc(t.Branches, n.hasTimeOf))
 }
 
 // value returns the type of a value.
