@@ -44,8 +44,8 @@ type UnnestConfig struct {
 	// Elements decode the values for Columns, and then the element itself if Whole is needed. The first is for rows after
 	// an exchange, then there is one for each source partition. Those of other inputs are nil.
 	Elements []Elements
-	// ArrayDecoder returns a decoder that gives the array as JSON text, from the dataflow.Batch.Value of an input row. It is
-	// called only if a row of a packed array is late or becomes a dead letter.
+	// ArrayDecoder returns a decoder that gives the array as JSON text, from the dataflow.Batch.Value of an input row.
+	// It is called only if a row of a packed array is late or becomes a dead letter.
 	ArrayDecoder func() codecs.Decoder
 
 	Index      *UnnestIndex // nil = the rows are not numbered

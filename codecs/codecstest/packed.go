@@ -35,9 +35,12 @@ func pathsIn(at codecs.Path, values []codecs.Value) (paths []codecs.Path) {
 		for name, part := range v.Parts() {
 			if v.Kind == codecs.Array {
 				elements = append(elements, part)
-			} else if members[name] = append(members[name], part); !slices.Contains(names, name) {
+				continue
+			}
+			if members[name] == nil {
 				names = append(names, name)
 			}
+			members[name] = append(members[name], part)
 		}
 	}
 	if slices.ContainsFunc(values, func(v codecs.Value) bool { return v.Kind == codecs.Array }) {

@@ -61,8 +61,8 @@ func (b *Builder) add(convert bool) {
 	b.count++
 }
 
-// asJSON returns the cell that v would be in the JSON text of its array. Results and state must not depend on whether an
-// array was packed.
+// asJSON returns the cell that v would be in the JSON text of its array. Results and state must not depend on whether
+// an array was packed.
 func (b *Builder) asJSON(v codecs.Value) codecs.Value {
 	var read codecs.Value
 	switch {

@@ -15,7 +15,8 @@ func (m *machine) pack(w *asked.Tree, f *field, h head) {
 		m.arena, m.occurrences = m.arena[:text], m.occurrences[:occurrences]
 	}
 	m.cols, m.row, m.room = cols, row, room
-	if array := builder.Finish(&m.arena); !m.full() {
+	array := builder.Finish(&m.arena)
+	if !m.full() {
 		m.set(w.Column, array)
 	}
 }

@@ -1,7 +1,7 @@
 package expr
 
-// ReadsOnlyLength reports whether the expressions, which may be nil, call len() for a column and do not use its contents
-// otherwise.
+// ReadsOnlyLength reports whether the expressions, which may be nil, call len() for a column and do not use its
+// contents otherwise.
 func ReadsOnlyLength(column int, list ...*Expr) bool {
 	lengths, others := 0, 0
 	isColumn := func(e *Expr) bool { return e.op == opField && e.col == column }

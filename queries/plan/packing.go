@@ -23,8 +23,8 @@ func (s *Source) DecodedPaths() []codecs.Path {
 	return s.Paths
 }
 
-// planPacking decides whether the rows of the source may have packed arrays. They may not if a step stores or prints all
-// of their columns.
+// planPacking decides whether the rows of the source may have packed arrays. They may not if a step stores or prints
+// all of their columns.
 func (s *source) planPacking(p *stage) {
 	s.packs = !p.storesRows && !s.versioned && !s.rows.OverTables() && s.rows.Order == relation.Partitioned
 }
