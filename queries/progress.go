@@ -144,7 +144,7 @@ func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Che
 			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0 && s.HeldBy == nil
 			watermark := p.Watermark(sources[i].WatermarkDelay())
 			w := int64(watermark)
-			if watermark != dataflow.MinTime {
+			if watermark != dataflow.MinTime && !sources[i].Static {
 				s.Watermark = &w
 			}
 			if p.Finished() {

@@ -59,6 +59,11 @@ func TestStaticJoinKeepsItsRows(t *testing.T) {
 		m := withFile(t)
 		m.create(named("q", fileJoin(`,"table":true`, "")+`,"select":{"v":"right.v"}`))
 		m.wantResults(`{"v":"new"}`)
+		for _, p := range m.status("q").Partitions {
+			if p.Topic == "file" && p.Watermark != nil {
+				t.Errorf("partition %d of the file shows the watermark %d", p.Partition, *p.Watermark)
+			}
+		}
 		m.stop()
 		if err := m.bus.Append("file", 0, []byte(`{"k":1,"v":"later"}`)); err != nil {
 			t.Fatal(err)
