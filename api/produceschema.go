@@ -51,8 +51,9 @@ func (h *produceHandler) encoding(req *transport.Request) (*records.Encoding, er
 		return nil, httperror.InvalidParameter("subject", "names a schema that cannot encode rows: %v", err)
 	case err != nil:
 		return nil, err
-	case hasMessage && codec.Name() != codecs.FormatProtobuf:
-		return nil, httperror.InvalidParameter("message", "needs a Protobuf schema, and %q is %s", subject, codec.Name())
+	case hasMessage && codec.Name() != codecs.FormatProtobuf && !codec.HasType(message):
+		return nil, httperror.InvalidParameter("message", "needs a Protobuf schema or the name of an Avro record, and %q is %s",
+			subject, codec.Name())
 	}
 	return &records.Encoding{Subject: text, Codec: codec.Strict(), Admit: h.admitEncoded(req)}, nil
 }

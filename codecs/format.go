@@ -15,6 +15,15 @@ type FormatSpec struct {
 	Name  string // a name such as FormatJSON; "" = the format of the schema, or JSON without one
 	// Schema is a subject, subject:version, or the text of a schema; "" = the subject of the topic, if it exists.
 	Schema string
+	// Message is the full or short name of a Protobuf message or an Avro record. Decoders report records of other types
+	// with the reason OtherMessage.
+	Message string
+	// Hints choose a Protobuf message if there is neither Message nor Pin; nil selects the first one.
+	Hints *MessageHints
+	// OmitExtensions treats Protobuf extensions as unknown fields, and overrides UnpackAny.
+	OmitExtensions bool
+	// UnpackAny adds the fields of the packed message to each google.protobuf.Any.
+	UnpackAny bool
 	// Written is the text of the Avro schema with which records without framing were written, such as the schema of a
 	// file; "" = Schema.
 	Written string

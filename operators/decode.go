@@ -9,8 +9,8 @@ import (
 )
 
 // Decode turns the records of a source batch into columns. A record that cannot be decoded is a dead letter. An empty
-// record, which marks its key as deleted, is counted as filtered. A batch that has already been decoded is not decoded
-// again.
+// record, which marks its key as deleted, is counted as filtered, and so is codecs.OtherMessage. A batch that has
+// already been decoded is not decoded again.
 type Decode struct {
 	decoders []codecs.Decoder // by source
 	first    int              // source of partition 0
@@ -86,25 +86,28 @@ func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		selected[row] = int32(row)
 	}
 	b.Selected = selected
-	empty := 0
+	filtered := 0
 	for row := good; row < b.Rows; row++ {
 		if len(bad) > 0 && bad[0].Row == row {
 			reason := bad[0].Reason
 			bad = bad[1:]
 			switch {
+			case reason == codecs.OtherMessage:
+				filtered++
+				continue
 			case d.keeps != nil && d.keeps(b.Values[row]):
 			case len(b.Values[row]) > 0:
 				out.Dead(b, row, reason)
 				continue
 			default:
-				empty++
+				filtered++
 				continue
 			}
 		}
 		b.Selected = append(b.Selected, int32(row))
 	}
-	if empty > 0 {
-		out.Filtered(empty)
+	if filtered > 0 {
+		out.Filtered(filtered)
 	}
 	return out.Emit(b)
 }

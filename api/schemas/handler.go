@@ -34,7 +34,6 @@ type Registry interface {
 	Types() []registry.Type
 	Lookup(ctx context.Context, subject string, d registry.Draft, deletedToo bool) (registry.Version, error)
 
-	Subjects(ctx context.Context, prefix string, hidden registry.Hidden) ([]string, error)
 	Numbers(ctx context.Context, subject string, hidden registry.Hidden) ([]int, error)
 	Version(ctx context.Context, subject string, number int, deletedToo bool) (registry.Version, error)
 	All(ctx context.Context, prefix string, deletedToo, latest bool, keep func(subject string) bool, offset,

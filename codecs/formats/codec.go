@@ -1,10 +1,13 @@
 package formats
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 
 	"leat/codecs"
 	"leat/codecs/avrocodec"
+	"leat/codecs/internal/typename"
 	"leat/codecs/protocodec"
 	"leat/codecs/registry"
 )
@@ -17,9 +20,21 @@ type Codec struct {
 }
 
 // NewCodec returns the codec of a schema. Its records are framed unless the schema ID is 0. message selects a Protobuf
-// message, "" the first one; other formats ignore it.
+// message, "" the first one, or a record of an Avro union; other schemas ignore it.
 func NewCodec(source *registry.Schema, message string) (*Codec, error) {
-	return newCodec(parse(source), message)
+	return NewReadOnly(nil).CodecOf(source, message)
+}
+
+// CodecOf is like NewCodec. It can also frame a message that one of the schema's references defines.
+func (l *Library) CodecOf(source *registry.Schema, message string) (*Codec, error) {
+	s, err := selectForCodec(l.cache.parse(source), message)
+	if err != nil {
+		return nil, invalid("%w", err)
+	}
+	if s, err = l.forWriting(s); err != nil {
+		return nil, err
+	}
+	return &Codec{schema: s, writer: s.writer()}, nil
 }
 
 // AvroCodec returns the codec for unframed records of an Avro schema.
@@ -46,28 +61,19 @@ func (l *Library) Codec(ctx context.Context, subject string, number int, message
 	if err != nil {
 		return nil, err
 	}
-	c, err := newCodec(l.cache.parse(version.Schema), message)
-	if err != nil {
-		return nil, invalid("%w", err)
-	}
-	return c, nil
+	return l.CodecOf(version.Schema, message)
 }
 
-func newCodec(s *schema, message string) (*Codec, error) {
-	if s.err != nil {
-		return nil, s.err
+func selectForCodec(s *schema, message string) (*schema, error) {
+	if message == "" || s.proto == nil && (s.avro == nil || !s.avro.IsUnion()) {
+		return s, s.err
 	}
-	if s.proto != nil && message != "" {
-		m, err := s.proto.Message(message)
-		if err != nil {
-			return nil, err
-		}
-		chosen := *s
-		chosen.message = m
-		chosen.row = m.Type()
-		s = &chosen
-	}
-	return &Codec{schema: s, writer: s.writer()}, nil
+	return s.selectType(message)
+}
+
+// HasType reports whether a full or short name is that of the codec's message or record.
+func (c *Codec) HasType(name string) bool {
+	return typename.Matches(name, []string{c.schema.typeName()}) != nil
 }
 
 // writer returns the writer for records of s, which frames them if s is registered.
@@ -78,11 +84,13 @@ func (s *schema) writer() (w rowWriter) {
 	case s.avro != nil:
 		w.encoder = avrocodec.NewEncoder(s.avro)
 	}
-	if s.id == 0 {
-		return w
+	if s.id != 0 {
+		w.frame = codecs.AppendConfluent(nil, uint32(cmp.Or(s.importID, s.id)))
 	}
-	w.frame = codecs.AppendConfluent(nil, uint32(s.id))
-	if s.message != nil {
+	if s.union != nil {
+		w.frame = binary.AppendVarint(w.frame, int64(s.branch))
+	}
+	if s.id != 0 && s.message != nil {
 		w.frame = protocodec.AppendIndex(w.frame, s.message.Index())
 	}
 	return w
@@ -115,7 +123,8 @@ func (c *Codec) IsPlain() bool { return c == nil || c.writer.encoder == nil && c
 
 // SameEncoding reports whether both codecs have Avro schemas that give the same meaning to the same bytes.
 func (c *Codec) SameEncoding(other *Codec) bool {
-	return c.schema.avro != nil && other.schema.avro != nil && c.schema.avro.SameEncoding(other.schema.avro)
+	return c.schema.union == nil && other.schema.union == nil &&
+		c.schema.avro != nil && other.schema.avro != nil && c.schema.avro.SameEncoding(other.schema.avro)
 }
 
 // AppendRecord appends the record for a row. The error is a *codecs.MemberError. A JSON codec does not check the row.
@@ -134,7 +143,7 @@ func (c *Codec) AppendEncoded(dst, value []byte) []byte {
 // Row decodes an unframed record. reason says why that is not possible, and is "" otherwise.
 func (c *Codec) Row(record []byte) (row []byte, reason string) {
 	if c.decoder == nil {
-		c.decoder, _, _ = c.schema.decoder(nil, []codecs.Path{{}}) // newCodec has returned the error
+		c.decoder, _, _ = cmp.Or(c.schema.union, c.schema).decoder(nil, []codecs.Path{{}}) // CodecOf has checked it
 	}
 	return decodeRow(c.decoder, record)
 }

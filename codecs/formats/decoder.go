@@ -20,7 +20,8 @@ const maxWriters = 64
 // records without framing.
 type decoder struct {
 	format        *format
-	paths         []codecs.Path
+	paths         []codecs.Path // without codecs.RecordType
+	typeColumns   []int         // the columns of that path
 	bare          *writer
 	byID          map[uint32]*writer
 	byFingerprint map[uint64]*writer
@@ -29,6 +30,7 @@ type decoder struct {
 	bad           []codecs.RowError
 
 	misfits []string
+	union   codecs.Decoder // see checkFirstBranch
 }
 
 // writer decodes the records of one schema.
@@ -53,19 +55,27 @@ func (f *format) Decoder(paths []codecs.Path) codecs.FramedDecoder { return f.ne
 func (*format) PacksArrays() {}
 
 func (f *format) newDecoder(paths []codecs.Path) *decoder {
-	d := &decoder{format: f, paths: slices.Clone(paths), byID: map[uint32]*writer{}, byFingerprint: map[uint64]*writer{}}
+	d := &decoder{format: f, byID: map[uint32]*writer{}, byFingerprint: map[uint64]*writer{}}
+	for column, path := range paths {
+		if path.Equal(codecs.RecordType) {
+			d.typeColumns = append(d.typeColumns, column)
+		} else {
+			d.paths = append(d.paths, path)
+		}
+	}
 	switch {
 	case f.bare != nil:
 		d.bare = d.newWriter(f.bare, "the schema of the file")
 	case f.reader == nil:
-		d.bare = &writer{decoder: jsoncodec.New(paths)}
+		d.bare = &writer{decoder: d.withTypes(jsoncodec.New(d.paths), false, "")}
 	default:
 		d.bare = d.newWriter(f.reader, f.text)
 	}
 	return d
 }
 
-func (d *decoder) newWriter(s *schema, what string) *writer {
+// newFieldWriter returns a writer that decodes d.paths from all records of s.
+func (d *decoder) newFieldWriter(s *schema, what string) *writer {
 	if d.format.exact && s.exact != nil {
 		exact, written := s.exact()
 		return &writer{decoder: avrocodec.NewDecoder(exact, d.paths), written: written}
@@ -84,10 +94,14 @@ func (d *decoder) newWriter(s *schema, what string) *writer {
 // note adds the misfits of a schema to d.misfits.
 func (d *decoder) note(what string, misfits []string) {
 	for _, m := range misfits {
-		text := fmt.Sprintf("%s is read as it is written where it does not fit the %s: %s", what, d.format.text, m)
-		if len(d.misfits) < codecs.MaxMisfits && !slices.Contains(d.misfits, text) {
-			d.misfits = append(d.misfits, text)
-		}
+		d.warn(fmt.Sprintf("%s is read as it is written where it does not fit the %s: %s", what, d.format.text, m))
+	}
+}
+
+// warn adds a sentence to d.misfits, once.
+func (d *decoder) warn(text string) {
+	if len(d.misfits) < codecs.MaxMisfits && !slices.Contains(d.misfits, text) {
+		d.misfits = append(d.misfits, text)
 	}
 }
 
@@ -155,11 +169,11 @@ func (d *decoder) add(id uint32) error {
 	noted := len(d.misfits)
 	w := &writer{}
 	if s.proto != nil && s.err == nil {
-		w.messages = newMessages(d, s.proto, what)
+		w.messages = newMessages(d, s.proto.With(d.format.expansion()), id, what)
 	} else {
 		w = d.newWriter(s, what)
 	}
-	if reader := d.format.reader; reader != nil && reader.avro != nil && !d.format.owns(id) {
+	if reader := d.format.reader; reader != nil && reader.avro != nil && !d.format.sharesTopic() && !d.format.owns(id) {
 		w.foreign = &foreign{
 			fits:    s.avro != nil && len(reader.avro.Incompatibilities(s.avro)) == 0,
 			misfits: slices.Clone(d.misfits[noted:]),
@@ -196,7 +210,7 @@ func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 		d.forget()
 		return d.bad
 	}
-	into.Reset(len(values), len(d.paths))
+	into.Reset(len(values), len(d.paths)+len(d.typeColumns))
 	for _, w := range d.used {
 		d.decode(w, into)
 	}
@@ -303,6 +317,11 @@ func (d *decoder) decode(w *writer, into *codecs.Columns) {
 		return
 	}
 	d.report(w, w.decoder.Decode(w.values, &w.columns))
+	w.scatter(into)
+}
+
+// scatter copies w.columns to w.rows of into.
+func (w *writer) scatter(into *codecs.Columns) {
 	for k := range into.Cols {
 		from, to := &w.columns.Cols[k], &into.Cols[k]
 		for i, row := range w.rows {
@@ -315,7 +334,10 @@ func (d *decoder) decode(w *writer, into *codecs.Columns) {
 func (d *decoder) report(w *writer, bad []codecs.RowError) {
 	for _, b := range bad {
 		reason := b.Reason
-		if w == d.bare {
+		if w == d.bare && reason == codecs.OtherMessage && mayBeFramed(w.values[b.Row]) {
+			reason = d.checkFirstBranch(w.values[b.Row])
+		}
+		if w == d.bare && reason != codecs.OtherMessage {
 			reason += unknownFrame(w.values[b.Row])
 		}
 		d.bad = append(d.bad, codecs.RowError{Row: w.rows[b.Row], Reason: reason})

@@ -26,3 +26,9 @@ func (d *decoder) isBare(w *writer, record, value []byte) bool {
 	f.misfits = nil
 	return false
 }
+
+// sharesTopic reports whether the format selects one type of a topic that has a subject for each type. Frames with the
+// IDs of other subjects are then expected.
+func (f *format) sharesTopic() bool {
+	return f.filters && (f.subject == f.reader.typeName() || f.subject == f.topic+"-"+f.reader.typeName())
+}

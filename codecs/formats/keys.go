@@ -64,7 +64,7 @@ type keyType struct {
 }
 
 func (l *Library) newKeyDecoder(topic string, as06 bool) *keyDecoder {
-	f := &format{library: l, topic: topic, asWritten: true}
+	f := &format{library: l, topic: topic, asWritten: true, omitsExtensions: as06}
 	return &keyDecoder{
 		format: f, frames: f.newDecoder([]codecs.Path{{}}), as06: as06,
 		origins: map[uint32]keyOrigin{}, schemas: map[uint32]*schema{}, types: map[string]*keyType{},

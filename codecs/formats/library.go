@@ -24,6 +24,7 @@ type Schemas interface {
 // Registry has the methods of registry.Registry that a Library needs.
 type Registry interface {
 	Schemas
+	Subjects(ctx context.Context, prefix string, hidden registry.Hidden) ([]string, error)
 	Register(ctx context.Context, subject string, d registry.Draft) (registry.Version, error)
 	Check(ctx context.Context, subject string, number int, d registry.Draft) (ok bool, reasons []string, err error)
 }

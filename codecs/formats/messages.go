@@ -12,6 +12,7 @@ import (
 type messages struct {
 	of      *decoder
 	schema  *protocodec.Schema
+	id      uint32
 	what    string // describes the schema, for error messages
 	first   *writer
 	others  map[string]*writer // by the shortest encoding of the message index
@@ -20,9 +21,9 @@ type messages struct {
 	key     []byte
 }
 
-func newMessages(of *decoder, schema *protocodec.Schema, what string) *messages {
+func newMessages(of *decoder, schema *protocodec.Schema, id uint32, what string) *messages {
 	return &messages{
-		of: of, schema: schema, what: what, others: map[string]*writer{},
+		of: of, schema: schema, id: id, what: what, others: map[string]*writer{},
 		unknown: &writer{refused: what + ": the record does not start with the index of one of its message types"},
 	}
 }
@@ -45,23 +46,57 @@ func (m *messages) writerOf(framed []byte) (*writer, []byte) {
 	if err != nil {
 		return m.unknown, framed
 	}
-	reader := m.of.format.target()
-	if reader != nil && reader.message != nil && reader.message.Name() == t.Name() {
-		t = t.Renamed(reader.message)
-	}
-	row := t.Type()
-	w := &writer{decoder: codecs.DecodeJoined(m.of.paths, row.Leads, func(all []codecs.Path) codecs.Decoder {
-		return protocodec.NewDecoder(t, all)
-	})}
-	if m.of.format.details {
-		codecs.KeepDetails(w.decoder)
-	}
-	m.of.note(fmt.Sprintf("%s, message %s,", m.what, t.Name()), reader.misfits(row, m.of.paths))
+	w := m.newWriter(t)
 	m.others[string(m.key)] = w
 	if len(index) == 1 && index[0] == 0 {
 		m.first = w
 	}
 	return w, message
+}
+
+// newWriter returns the writer for one message type of the schema.
+func (m *messages) newWriter(t *protocodec.Message) *writer {
+	d, reader := m.of, m.of.format.target()
+	isOther := reader != nil && reader.message != nil && reader.message.Name() != t.Name()
+	version := d.format.versionOf(t)
+	if isOther && version == nil && !d.format.sharesTopic() && !d.format.owns(m.id) {
+		d.warn(fmt.Sprintf("records have %s, which belongs to another subject, and so count as %s instead of %s; ids from "+
+			"another registry have to be imported", m.what, t.Name(), reader.message.Name()))
+	}
+	if d.format.excludes(t.Name()) {
+		return &writer{refused: codecs.OtherMessage}
+	}
+	if version != nil {
+		t = t.Renamed(version)
+	}
+	row := t.Type()
+	misfits := reader.misfits(row, d.paths)
+	if isOther && misfits != nil {
+		misfits[0] += `; the option "message" selects one message, and filters out the others`
+	}
+	d.note(fmt.Sprintf("%s, message %s,", m.what, t.Name()), misfits)
+	fields := codecs.DecodeJoined(d.paths, row.Leads, func(all []codecs.Path) codecs.Decoder {
+		return protocodec.NewDecoder(t, all)
+	})
+	if d.format.details {
+		codecs.KeepDetails(fields)
+	}
+	return &writer{decoder: d.withTypes(fields, false, t.Name())}
+}
+
+// versionOf returns the type whose field names and extensions apply to records of t, or nil. That is the message of the
+// query, or one that its schema imports and may extend.
+func (f *format) versionOf(t *protocodec.Message) *protocodec.Message {
+	if f.reader == nil || f.reader.proto == nil {
+		return nil
+	}
+	if !f.asWritten && f.reader.typeName() == t.Name() {
+		return f.reader.message
+	}
+	if m, err := f.reader.proto.Message("." + t.Name()); err == nil && m.Import() != "" && !f.omitsExtensions {
+		return m
+	}
+	return nil
 }
 
 // forget removes the stale decoders if there are more than maxWriters.

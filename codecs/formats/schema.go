@@ -19,11 +19,17 @@ type schema struct {
 	language registry.Type
 	avro     *avrocodec.Schema
 	proto    *protocodec.Schema
-	message  *protocodec.Message // the first message type of proto
+	message  *protocodec.Message // the selected message type of proto, by default the first
 	row      *codecs.Type
 	err      error // the reason why the schema cannot be used
 	// exact returns an Avro schema and its row type for codecs.FormatSpec.Exact; nil for other languages.
 	exact func() (*avrocodec.Schema, *codecs.Type)
+
+	// union is set if avro is only one branch of the registered schema, and branch is then its index.
+	union  *schema
+	branch int
+	// importID is the schema ID of the imported file that defines message; see Library.forWriting.
+	importID int
 }
 
 // parse parses a schema, registered or not. Errors are in schema.err.
@@ -41,6 +47,7 @@ func parse(text *registry.Schema) *schema {
 	case registry.Protobuf:
 		// The limits for schemas bound the work, so there is no need for a context that can be cancelled.
 		if s.proto, s.err = protocodec.ParseSchema(context.Background(), text.Text, text.Sources); s.err == nil {
+			s.proto = s.proto.With(protocodec.Extended)
 			s.message, s.err = s.proto.Message("")
 		}
 		if s.err == nil {
@@ -82,7 +89,7 @@ func typeAt(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
 	return t, err
 }
 
-// decoder returns a decoder for records that were written with s; for Protobuf, with the first message type of s.
+// decoder returns a decoder for records that were written with s; for Protobuf, with the message type of s.
 // reader is the schema of the query, or nil. If both are Avro schemas, values are converted to the reader's schema.
 // Values at paths for which this is not possible are decoded as they were written, and misfits lists these paths.
 func (s *schema) decoder(reader *schema, paths []codecs.Path) (d codecs.Decoder, misfits []string, err error) {

@@ -34,7 +34,7 @@ func (l *Library) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.
 	if spec.Pin != "" {
 		err := f.pinned(spec)
 		if err == nil {
-			err = f.check(spec)
+			err = f.narrow(nil)
 		}
 		return f, err
 	}
@@ -46,9 +46,11 @@ func (l *Library) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.
 	case isText(spec.Schema):
 		err = f.written(ctx, fields)
 	case spec.Schema != "":
-		if err = f.existing(); err == nil {
+		if err = f.existing(fields); err == nil {
 			err = f.takes(fields, false)
 		}
+	case spec.Message != "":
+		err = f.named(ctx, fields)
 	default:
 		if err = f.made(ctx, fields); err == nil {
 			f.warnOfLostTypes(cmp.Or(spec.Passed, row))
@@ -63,9 +65,10 @@ func (l *Library) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.
 // rowFormat implements codecs.RowFormat.
 type rowFormat struct {
 	*format
-	spec   codecs.FormatSpec
-	draft  *registry.Draft // the schema to register; nil = format.reader is registered
-	notice string
+	spec     codecs.FormatSpec
+	draft    *registry.Draft // the schema to register; nil = format.reader is registered
+	notice   string
+	inferred string // the full name of the message that messageFor has chosen
 }
 
 // fieldsOf returns a row type in which the members have the names of their fields in a schema (see codecs.FieldName).
@@ -95,11 +98,11 @@ func misfit(err *codecs.MemberError) error {
 func (f *rowFormat) subjectName() string { return f.spec.Topic + "-value" }
 
 // existing selects the registered schema of the spec, or else that of the topic.
-func (f *rowFormat) existing() error {
+func (f *rowFormat) existing(row *codecs.Type) error {
 	if err := f.registered(f.spec); err != nil {
 		return err
 	}
-	return f.check(f.spec)
+	return f.narrow(row)
 }
 
 // takes returns an error if rows of a type do not match the schema. With every, all rows of the type must match it,
@@ -145,7 +148,7 @@ func (f *rowFormat) written(ctx context.Context, row *codecs.Type) error {
 		language = registry.Protobuf
 	}
 	draft := registry.Draft{Type: language, Text: f.spec.Schema}
-	if err := f.propose(ctx, draft, nil, "the schema of the spec"); err != nil {
+	if err := f.propose(ctx, draft, nil, row, "the schema of the spec"); err != nil {
 		return err
 	}
 	return f.takes(row, false)
@@ -165,7 +168,7 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 	if err != nil {
 		return fmt.Errorf("look for the schema %q: %w", f.subjectName(), err)
 	}
-	if err := f.existing(); err != nil {
+	if err := f.existing(row); err != nil {
 		return err
 	}
 	newest := f.format
@@ -197,7 +200,7 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 // derive selects a new schema that is derived from the type of the rows. before is the newest version of the subject,
 // or nil.
 func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema) error {
-	name := codecs.FieldName(f.spec.Topic)
+	namespace, name := f.derivedName()
 	draft := registry.Draft{Type: registry.Avro}
 	avroOf, protoOf, protoAfter := avrocodec.SchemaOf, protocodec.SchemaOf, protocodec.SchemaAfter
 	if f.spec.KeepTypes {
@@ -222,7 +225,10 @@ func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema
 	if f.spec.Name == codecs.FormatProtobuf {
 		draft.Type = registry.Protobuf
 	}
-	if err := f.propose(ctx, draft, sources, "schema of the output rows"); err != nil {
+	if before == nil {
+		draft.Text = withNamespace(draft, namespace)
+	}
+	if err := f.propose(ctx, draft, sources, row, "schema of the output rows"); err != nil {
 		return err
 	}
 	return f.takes(row, true)
@@ -231,12 +237,12 @@ func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema
 // propose selects a schema that has yet to be registered. sources has the schemas to which it refers. It returns an
 // error if the schema is not compatible with the versions of the subject.
 func (f *rowFormat) propose(ctx context.Context, draft registry.Draft, sources []codecs.NamedSchema,
-	text string) error {
+	row *codecs.Type, text string) error {
 	if f.library.registry == nil {
 		return invalid("no schemas are registered here, and records are written behind the id of one")
 	}
 	f.reader, f.text = parse(&registry.Schema{Type: draft.Type, Text: draft.Text, Sources: sources}), text
-	if err := f.check(f.spec); err != nil {
+	if err := f.narrow(row); err != nil {
 		return err
 	}
 	_, reasons, err := f.library.whole.Check(ctx, f.subjectName(), 0, draft)
@@ -254,13 +260,13 @@ func (f *rowFormat) propose(ctx context.Context, draft registry.Draft, sources [
 // Register implements codecs.RowFormat.
 func (f *rowFormat) Register(ctx context.Context) (pin string, err error) {
 	if f.draft == nil {
-		return f.pin, nil
+		return pinWithMessage(f.pin, f.inferred), nil
 	}
 	version, err := f.library.whole.Register(ctx, f.subjectName(), *f.draft)
 	if err != nil {
 		return "", fmt.Errorf("register the %s: %w", f.text, err)
 	}
-	return pinOf(version), nil
+	return pinWithMessage(pinOf(version), f.inferred), nil
 }
 
 // Notice implements codecs.RowFormat.

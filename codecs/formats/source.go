@@ -22,6 +22,11 @@ func invalid(format string, args ...any) error {
 	return fault.New(fault.Invalid, CodeInvalid, format, args...)
 }
 
+// invalidMessage is like invalid for an error in codecs.FormatSpec.Message.
+func invalidMessage(format string, args ...any) error {
+	return fault.New(fault.Invalid, codecs.CodeNoMessage, format, args...)
+}
+
 // Source returns the format of a topic's records: that of the spec, or else that of the newest version of the subject
 // "{topic}-value", or else JSON. Errors are faults: Invalid if the spec is invalid, or those of the registry.
 func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
@@ -29,6 +34,12 @@ func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Fo
 		return nil, err
 	}
 	f := &format{library: l, topic: spec.Topic, exact: spec.Exact, details: spec.Details}
+	f.filters = spec.Message != ""
+	f.omitsExtensions = spec.OmitExtensions
+	f.unpacksAny = spec.UnpackAny
+	if f.filters && spec.Pin != "" && !l.pinHasType(spec) {
+		spec.Pin = "" // an edit has changed the message
+	}
 	if spec.Written != "" && l.registry == nil && !isText(spec.Schema) {
 		spec.Schema = "" // a subject, which does not exist without a registry
 	}
@@ -39,15 +50,17 @@ func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Fo
 	case spec.Pin == codecs.FormatJSON || spec.Name == codecs.FormatJSON && spec.Schema == "":
 		f.pin = spec.Pin
 		return f, nil
-	case spec.Pin != "":
+	case parsePin(spec.Pin).id != "":
 		err = f.pinned(spec)
 	case isText(spec.Schema):
 		f.inline(spec)
+	case f.filters && spec.Schema == "":
+		err = f.registeredType(ctx, spec)
 	default:
 		err = f.registered(spec)
 	}
 	if err == nil && f.reader != nil {
-		err = f.check(spec)
+		err = f.narrow(spec)
 	}
 	if err == nil && spec.Written != "" && spec.Schema != "" {
 		if f.bare = parse(&registry.Schema{Type: registry.Avro, Text: spec.Written}); f.bare.err != nil {
@@ -60,6 +73,25 @@ func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Fo
 		return nil, err
 	}
 	return f, nil
+}
+
+// pinHasType reports whether the pin of a spec selects a schema with the spec's message. It is also true if that schema
+// cannot be loaded, so that the caller gets the error.
+func (l *Library) pinHasType(spec codecs.FormatSpec) bool {
+	f := &format{library: l}
+	return parsePin(spec.Pin).subject != "" && (f.pinned(spec) != nil || f.reader.hasType(spec.Message))
+}
+
+// narrow selects the expansion and the message of a source's schema, and checks the result.
+func (f *format) narrow(spec codecs.FormatSpec) error {
+	f.reader = f.reader.withExpansion(f.expansion())
+	if spec.Hints != nil && spec.Pin == "" && spec.Message == "" {
+		f.inferMessage(spec.Hints)
+	}
+	if err := f.selectMessage(spec); err != nil {
+		return err
+	}
+	return f.check(spec)
 }
 
 // format implements codecs.Format.
@@ -75,6 +107,11 @@ type format struct {
 	details bool // see codecs.FormatSpec.Details
 	// asWritten means that framed records are not converted to the schema of reader.
 	asWritten bool
+
+	filters         bool // records of other types than that of reader are codecs.OtherMessage
+	unconfirmed     bool // see codecs.ProtobufFacts
+	omitsExtensions bool // see codecs.FormatSpec
+	unpacksAny      bool
 
 	mu           sync.Mutex
 	fingerprints map[uint64]*schema // the versions of the subject by fingerprint
@@ -104,6 +141,7 @@ func (f *format) inline(spec codecs.FormatSpec) {
 	}
 	f.reader = parse(&registry.Schema{Type: language, Text: spec.Schema})
 	f.text = "schema of the spec"
+	f.pin = spec.Pin
 }
 
 // registered selects the registered schema of the spec, or else that of the topic.
@@ -132,18 +170,15 @@ func (f *format) registered(spec codecs.FormatSpec) error {
 	case err != nil:
 		return fmt.Errorf("look for the schema %q: %w", subject, err)
 	}
-	f.reader, err = f.library.byID(version.Schema.ID)
-	if err != nil {
-		return err
-	}
-	f.subject, f.pin = subject, pinOf(version)
-	f.text = fmt.Sprintf("schema %s version %d", subject, version.Number)
-	return nil
+	return f.useVersion(version)
 }
 
-// pinOf returns the pin of a version of a subject, ID/NUMBER/SUBJECT. ID is the schema ID.
-func pinOf(v registry.Version) string {
-	return fmt.Sprintf("%d/%d/%s", v.Schema.ID, v.Number, v.Subject)
+// useVersion selects a version of a subject.
+func (f *format) useVersion(v registry.Version) (err error) {
+	f.subject, f.pin = v.Subject, pinOf(v)
+	f.text = fmt.Sprintf("schema %s version %d", v.Subject, v.Number)
+	f.reader, err = f.library.byID(v.Schema.ID)
+	return err
 }
 
 // subjectOf returns the subject and version number of the schema that the spec selects.
@@ -174,12 +209,12 @@ func cutLast(s string, sep byte) (before, after string, found bool) {
 	return s, "", false
 }
 
-// pinned selects the schema of a pin, ID/NUMBER/SUBJECT.
+// pinned selects the schema of a pin.
 func (f *format) pinned(spec codecs.FormatSpec) error {
-	id, rest, _ := strings.Cut(spec.Pin, "/")
-	number, subject, found := strings.Cut(rest, "/")
-	n, err := strconv.Atoi(id)
-	if err != nil || !found || f.library.registry == nil {
+	p := parsePin(spec.Pin)
+	number, subject := p.number, p.subject
+	n, err := strconv.Atoi(p.id)
+	if err != nil || subject == "" || f.library.registry == nil {
 		return fault.New(fault.Internal, "internal", "%q is no schema of this registry", spec.Pin)
 	}
 	if f.reader, err = f.library.byID(n); err != nil {
@@ -210,7 +245,7 @@ func (f *format) String() string {
 	if f.reader == nil {
 		return codecs.FormatJSON
 	}
-	return f.reader.format() + ", " + f.text
+	return f.reader.format() + ", " + f.text + f.messageText()
 }
 
 // Pin implements codecs.Format.
@@ -225,7 +260,14 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	if f.exact && f.reader.exact != nil {
 		_, row = f.reader.exact()
 	}
-	return typeAt(row, path)
+	t, err := typeAt(row, path)
+	if err != nil && f.reader.message != nil && !f.filters {
+		if other := f.reader.messageWith(path); other != "" {
+			err = fmt.Errorf(`%w (the records are read as %s; "message": %q selects one with that field)`, err,
+				f.reader.typeName(), other)
+		}
+	}
+	return t, err
 }
 
 // byFingerprint returns the schema with a fingerprint, which is f.reader or a version of the subject; nil if there is

@@ -4,6 +4,7 @@ package formatstest
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"leat/codecs"
@@ -143,6 +144,19 @@ func (r *Registry) Every(subject string) ([]registry.Version, error) {
 		}
 	}
 	return known, nil
+}
+
+// Subjects implements formats.Registry.
+func (r *Registry) Subjects(_ context.Context, prefix string, _ registry.Hidden) (names []string, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name := range r.subjects {
+		if strings.HasPrefix(name, prefix) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
 }
 
 // SubjectsOf implements formats.Registry.

@@ -68,6 +68,7 @@ type machine struct {
 	lean        bool // scan only notes the fields that complete needs
 	details     bool // see Decoder.KeepDetails
 	lacking     bool // a message in a list or map lacks a required field
+	anyDepth    int  // levels of Any around the current message
 	room        int  // maximum length of the arena while the current text is written
 }
 

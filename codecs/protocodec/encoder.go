@@ -87,6 +87,9 @@ func (w *writer) appendMessage(dst []byte, t *message, v datum.Datum) ([]byte, *
 			return w.appendMap(dst, &t.fields[0], datum.Members(v.Value.Str))
 		}
 	default:
+		if v.Value.Kind == codecs.Object && t.any != nil {
+			return w.appendAny(dst, t, datum.Members(v.Value.Str))
+		}
 		if v.Value.Kind == codecs.Object {
 			return w.appendMembers(dst, t, datum.Members(v.Value.Str))
 		}

@@ -38,6 +38,9 @@ func (m *machine) evaluateInside(w *asked.Tree, t *message, pieces int32) {
 				m.evaluateField(w.Members[k].Tree, &t.fields[place], m.heads[base+place])
 			}
 		}
+		if t.unpacks() {
+			m.evaluateContent(w, t, base)
+		}
 	}
 	m.close(base, mark)
 }

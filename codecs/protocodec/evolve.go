@@ -142,6 +142,9 @@ func (e *evolver) message(m *message, d protoreflect.MessageDescriptor, members 
 		} else {
 			var field string
 			field, err = e.field(member, name)
+			if d.Syntax() == protoreflect.Proto2 && !strings.Contains(field, " ") {
+				field = "optional " + field
+			}
 			fields = append(fields, fmt.Sprintf("%s %s = %d;", field, member.Name, numbers.take()))
 			added[jsonName(member.Name)] = true
 		}
@@ -210,7 +213,7 @@ func (f *field) fits(t *codecs.Type, typed bool) bool {
 func (e *evolver) change(f *field, d protoreflect.FieldDescriptor, body *ast.MessageBody, member codecs.TypeField,
 	name string) *codecs.MemberError {
 	t := member.Type
-	if f.fits(t, e.typed) {
+	if f.fits(t, e.typed) || f.extension {
 		return nil
 	}
 	inside, value, of := t, f, d

@@ -38,6 +38,7 @@ type message struct {
 	fill int
 	// needs is true if the type, or a type inside it, has required fields.
 	needs bool
+	any   *anyTypes // nil unless the type is google.protobuf.Any
 }
 
 // field describes a field of a message, or the key or value of a map.
@@ -58,6 +59,8 @@ type field struct {
 	absent   codecs.Value  // the cell for an unset field
 	unset    codecs.Detail // the detail of absent
 	text     []byte        // absent as JSON text; nil if unset fields are left out
+
+	extension bool
 }
 
 // enum describes an enum type. If a number has several names, the first one is used.
@@ -101,6 +104,9 @@ type builder struct {
 	programs map[*message]*program
 	types    types
 	made     []*message // created by the current call of message
+
+	expansion    Expansion
+	declarations func() *declarations
 }
 
 func newBuilder() *builder {
@@ -114,6 +120,7 @@ func (b *builder) message(d protoreflect.MessageDescriptor) *Message {
 	defer b.mu.Unlock()
 	b.made = b.made[:0]
 	root := b.build(d)
+	unpacked := b.buildContents()
 	users := map[*message][]*message{}
 	var needy []*message
 	for _, m := range b.made {
@@ -135,6 +142,9 @@ func (b *builder) message(d protoreflect.MessageDescriptor) *Message {
 				needy = append(needy, user)
 			}
 		}
+	}
+	if unpacked != nil {
+		b.setContents(unpacked)
 	}
 	return &Message{descriptor: d, root: root, built: b}
 }
@@ -159,6 +169,10 @@ func (b *builder) build(d protoreflect.MessageDescriptor) *message {
 		if f.text != nil {
 			m.fill += len(f.key)
 		}
+	}
+	b.addExtensions(m, d)
+	if m.name == anyName && d.ParentFile().Path() == standardPrefix+"any.proto" {
+		m.any = &anyTypes{built: b}
 	}
 	m.index()
 	return m

@@ -17,7 +17,7 @@ const (
 // reach returns how the value at steps is found in messages of type m.
 func reach(m *message, steps []codecs.Step) way {
 	for k, s := range steps {
-		if m.special != general {
+		if m.special != general || m.unpacks() {
 			return winding
 		}
 		place, known := m.byName[s.Member]

@@ -5,7 +5,8 @@ const maxRenamed = 1 << 14
 
 // Renamed returns the type m with the names that its fields have in another version of the type, where fields are the
 // same if they have the same number. A field is left out if its name belongs to another field there. Other fields keep
-// their names, and all keep their types.
+// their names, and all keep their types. The result also knows the extensions and the contents of Any that only
+// version has.
 func (m *Message) Renamed(version *Message) *Message {
 	r := renamer{made: map[[2]*message]*message{}}
 	root := r.message(m.root, version.root)
@@ -24,6 +25,10 @@ func (r *renamer) message(m, version *message) *message {
 	pair := [2]*message{m, version}
 	if known := r.made[pair]; known != nil {
 		return known
+	}
+	if m.any != nil && version.unpacks() && m != version {
+		r.changed = true
+		return version
 	}
 	if m.special != general || version.special != general || len(r.made) >= maxRenamed {
 		return m
@@ -44,6 +49,14 @@ func (r *renamer) message(m, version *message) *message {
 			continue
 		}
 		renamed.fields = append(renamed.fields, f)
+	}
+	renamed.index()
+	for _, f := range version.fields {
+		if _, taken := renamed.byName[f.name]; f.extension && !taken && m.find(f.number) < 0 {
+			r.changed = true
+			renamed.fields = append(renamed.fields, f)
+			renamed.fill += 8
+		}
 	}
 	renamed.index()
 	return &renamed

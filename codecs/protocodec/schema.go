@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"leat/codecs"
+	"leat/codecs/internal/typename"
 )
 
 // The limits for schemas. Schemas that exceed them are refused before they are compiled.
@@ -44,6 +46,9 @@ const standardPrefix = "google/protobuf/"
 type Schema struct {
 	file  protoreflect.FileDescriptor
 	built *builder // creates the types of its messages
+
+	declarations func() *declarations
+	views        *[Unpacked + 1]Schema // by Expansion
 }
 
 // SchemaError is the error for an invalid schema.
@@ -92,7 +97,7 @@ func compile(ctx context.Context, texts map[string]string) (*Schema, error) {
 	if err != nil {
 		return nil, schemaError(ctx, err)
 	}
-	return &Schema{file: files[0], built: newBuilder()}, nil
+	return newSchema(files[0]), nil
 }
 
 // checkTexts checks the limits for a schema and its references before they are compiled, and returns their texts by
@@ -159,50 +164,45 @@ type Message struct {
 	built      *builder
 }
 
-// Message returns the message type with the given name, which may be the full name or the name without the package of
-// the file. The names of nested types have the form Outer.Inner. An empty name selects the first message of the file.
+// Message returns the message type with a full name, or with a name that lacks leading parts and is unambiguous. The
+// types of the file itself take precedence over those of its imports. An empty name selects the first message.
 func (s *Schema) Message(name string) (*Message, error) {
-	all := s.file.Messages()
 	if name == "" {
-		if all.Len() == 0 {
+		if s.file.Messages().Len() == 0 {
 			return nil, errors.New("the Protobuf schema has no message")
 		}
-		return s.built.message(all.Get(0)), nil
+		return s.built.message(s.file.Messages().Get(0)), nil
 	}
-	full := strings.TrimPrefix(name, ".")
-	prefix := string(s.file.Package())
-	if prefix != "" {
-		prefix += "."
+	declared := s.declarations()
+	for _, full := range []string{strings.TrimPrefix(name, "."), string(s.file.Package()) + "." + name} {
+		if d := declared.messages[full]; d != nil && d.ParentFile().Path() == mainFile {
+			return s.built.message(d), nil
+		}
 	}
-	found, names := findMessage(all, full, prefix)
-	if found == nil {
-		return nil, fmt.Errorf("the Protobuf schema has no message %q%s", name, codecs.Meant(full, names))
+	names := declared.own
+	if declared.messages[name] != nil || typename.Matches(name, names) == nil {
+		names = s.AllNames()
 	}
-	return s.built.message(found), nil
+	full, err := typename.Resolve(name, names, "the Protobuf schema has no message")
+	if err != nil {
+		return nil, err
+	}
+	return s.built.message(declared.messages[full]), nil
 }
 
-// findMessage looks for a name among messages and the messages inside them. If there is none, it returns their names
-// without the package.
-func findMessage(in protoreflect.MessageDescriptors, name, prefix string) (protoreflect.MessageDescriptor, []string) {
-	var names []string
-	for i := range in.Len() {
-		d := in.Get(i)
-		if d.IsMapEntry() {
-			continue
-		}
-		full := string(d.FullName())
-		short := strings.TrimPrefix(full, prefix)
-		if full == name || short == name {
-			return d, nil
-		}
-		names = append(names, short)
-		found, inside := findMessage(d.Messages(), name, prefix)
-		if found != nil {
-			return found, nil
-		}
-		names = append(names, inside...)
+// Names returns the full names of the messages that the file itself defines, top-level ones first. Callers must not
+// modify the result.
+func (s *Schema) Names() []string { return s.declarations().own }
+
+// AllNames returns Names, followed by the messages of the imports that are not built in.
+func (s *Schema) AllNames() []string { return slices.Concat(s.Names(), s.declarations().imported) }
+
+// Import returns the name of the imported file that defines the type, "" if the schema itself does.
+func (m *Message) Import() string {
+	if path := m.descriptor.ParentFile().Path(); path != mainFile {
+		return path
 	}
-	return nil, names
+	return ""
 }
 
 // MessageAt returns the message type for a message index of Confluent framing. The entry types of maps count as

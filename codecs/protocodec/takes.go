@@ -157,6 +157,8 @@ func (f *fit) message(to *message, t *codecs.Type) *codecs.MemberError {
 	switch {
 	case err != nil || to.special != general:
 		return err
+	case to.any != nil && t.Leads(codecs.MemberPath("@type")):
+		return nil // the other members depend on the value of this one
 	case t.Fields != nil:
 		return f.members(to, t.Fields)
 	case t.Values != nil && f.every:

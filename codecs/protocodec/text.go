@@ -33,6 +33,9 @@ func (m *machine) messageText(t *message, pieces int32) {
 		m.arena = append(m.arena, f.key...)
 		m.fieldText(f, h)
 	}
+	if t.unpacks() && !m.full() {
+		m.contentText(t, base)
+	}
 	m.arena = append(m.arena, '}')
 	m.close(base, mark)
 }

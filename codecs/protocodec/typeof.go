@@ -38,10 +38,20 @@ func (all types) message(m *message) *codecs.Type {
 		t.Kinds, t.NullIsAbsent = codecs.AnyKind, false
 		t.CellKinds = codecs.Kinds(codecs.Null, codecs.Bool, codecs.Float, codecs.String, codecs.Object, codecs.Array)
 	case general:
+		if m.any != nil && m.any.built.expansion == Extended {
+			t.Name = codecs.PackedAny
+		}
+		if m.unpacks() {
+			all.unpacked(t, m)
+			break
+		}
 		t.Fields = make([]codecs.TypeField, len(m.fields))
 		for i := range m.fields {
 			f := &m.fields[i]
 			t.Fields[i] = codecs.TypeField{Name: f.name, Type: all.field(f), Default: string(f.text)}
+			if f.extension {
+				t.Fields[i].Type = t.Fields[i].Type.With(codecs.Kinds(codecs.Missing))
+			}
 		}
 		for name, place := range m.byJSONName {
 			if f := &t.Fields[place]; name != f.Name && (f.Also == "" || name < f.Also) {

@@ -51,7 +51,11 @@ func resolve(ctx context.Context, c client.Schemas, s client.Schema) (*registry.
 		return nil, err
 	}
 	language := cmp.Or(registry.Type(s.Type), registry.Avro)
-	return &registry.Schema{ID: int(s.ID), Type: language, Text: s.Text, Sources: sources}, nil
+	schema := &registry.Schema{ID: int(s.ID), Type: language, Text: s.Text, Sources: sources}
+	for _, reference := range s.References {
+		schema.References = append(schema.References, registry.Reference(reference))
+	}
+	return schema, nil
 }
 
 // Registered returns the codec of a registered schema, whose records start with a frame.
@@ -60,7 +64,7 @@ func Registered(ctx context.Context, c client.Schemas, s client.Schema, message 
 	if err != nil {
 		return nil, err
 	}
-	return formats.NewCodec(schema, message)
+	return formats.NewReadOnly(newRemoteRegistry(ctx, c)).CodecOf(schema, message)
 }
 
 // remoteRegistry implements formats.Schemas with calls of a node. It is not safe for concurrent use.

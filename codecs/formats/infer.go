@@ -1,0 +1,140 @@
+package formats
+
+import (
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/codecs/protocodec"
+)
+
+// inferMessage chooses the message of a source that names none. In order of preference, the candidates are:
+//
+//  1. the message of the stored query
+//  2. the first message, if the query names one of its fields
+//  3. the messages of the newest records, newest first
+//  4. the first message
+//  5. all others, if the topic is empty
+//
+// A later candidate wins only if it has all named fields of the preferred one, and more. The choice is pinned unless
+// nothing speaks for it, so a query that was created on an empty topic can still find its message in a rebuild.
+func (f *format) inferMessage(hints *codecs.MessageHints) {
+	first := f.reader
+	if first.proto == nil || len(first.typeNames()) < 2 && first.message != nil {
+		return
+	}
+	records := hints.Records()
+	named := hints.Named()
+	candidates := first.messagesNamed(parsePin(hints.Previous()).message)
+	if first.message != nil && len(first.fieldsAmong(named)) > 0 {
+		candidates = append(candidates, first)
+	}
+	candidates = append(candidates, first.messagesNamed(f.messagesOf(records)...)...)
+	confirmed := len(candidates)
+	if first.message != nil {
+		candidates = append(candidates, first)
+	}
+	if len(records) == 0 || hints.Checked {
+		candidates = append(candidates, first.messagesNamed(first.typeNames()...)...)
+	}
+	best := 0
+	var covered []int
+	for i, candidate := range candidates {
+		has := candidate.fieldsAmong(named)
+		lacks := func(field int) bool { return !slices.Contains(has, field) }
+		if len(has) > len(covered) && !slices.ContainsFunc(covered, lacks) {
+			best, covered = i, has
+		}
+	}
+	if best < confirmed || covered != nil {
+		f.reader = candidates[best]
+		f.pin = pinWithMessage(f.pin, f.reader.typeName())
+		f.unconfirmed = best >= confirmed
+	}
+}
+
+// maxCandidates limits the messages of a schema that are compared with a query.
+const maxCandidates = 1000
+
+// messagesNamed returns the messages of s that have the full names.
+func (s *schema) messagesNamed(names ...string) (found []*schema) {
+	for _, name := range names[:min(len(names), maxCandidates)] {
+		if name == "" {
+			continue
+		}
+		if selected, err := s.selectType("." + name); err == nil {
+			found = append(found, selected)
+		}
+	}
+	return found
+}
+
+// fieldsAmong returns the indexes of the paths that are fields of s. A column of SQL may be written in lower case.
+func (s *schema) fieldsAmong(paths []codecs.Path) (found []int) {
+	for i, path := range paths {
+		steps := path.Steps()
+		folds := func(f codecs.TypeField) bool { return strings.ToLower(f.Name) == steps[0].Member }
+		if len(steps) > 0 && s.row.Leads(path) || len(steps) == 1 && slices.ContainsFunc(s.row.Fields, folds) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// messagesOf returns the different messages that the frames of records name, beginning with the last record.
+func (f *format) messagesOf(records [][]byte) (names []string) {
+	for _, record := range slices.Backward(records) {
+		id, rest, framed := codecs.CutConfluent(record)
+		index, _, indexed := protocodec.CutIndex(nil, rest)
+		if !framed || !indexed {
+			continue
+		}
+		s, err := f.byID(id)
+		if err != nil || s.proto == nil {
+			continue
+		}
+		if m, err := s.proto.MessageAt(index); err == nil && !slices.Contains(names, m.Name()) {
+			names = append(names, m.Name())
+		}
+	}
+	return names
+}
+
+// messageWith returns a message of the file that has a field at path, "" if there is none.
+func (s *schema) messageWith(path codecs.Path) string {
+	for _, other := range s.messagesNamed(s.proto.Names()...) {
+		if other.row.Leads(path) {
+			return other.typeName()
+		}
+	}
+	return ""
+}
+
+// messageFor chooses the message of a sink that names none: the previous one while it shares a field with the rows,
+// else the first that takes all rows, else the first that takes some, else the one with most of their fields.
+// A message of an import is chosen only if it takes rows and none of the file does.
+func (s *schema) messageFor(row *codecs.Type, previous string) *schema {
+	var members []codecs.Path
+	for _, f := range row.Fields {
+		members = append(members, codecs.MemberPath(f.Name))
+	}
+	if kept := s.messagesNamed(previous); kept != nil && kept[0].fieldsAmong(members) != nil {
+		return kept[0]
+	}
+	names := s.proto.Names()
+	own := s.messagesNamed(names...)
+	for _, candidates := range [][]*schema{own, s.messagesNamed(s.typeNames()[len(names):]...)} {
+		for _, every := range []bool{true, false} {
+			if i := slices.IndexFunc(candidates, func(c *schema) bool { return c.takes(row, every) == nil }); i >= 0 {
+				return candidates[i]
+			}
+		}
+	}
+	best := s
+	for _, c := range own {
+		if len(c.fieldsAmong(members)) > len(best.fieldsAmong(members)) {
+			best = c
+		}
+	}
+	return best
+}

@@ -1,0 +1,33 @@
+package formats
+
+import (
+	"fmt"
+	"strings"
+
+	"leat/codecs/registry"
+)
+
+// pin is the parsed form of codecs.FormatSpec.Pin, ID[:MESSAGE]/NUMBER/SUBJECT. MESSAGE is the full name of an inferred
+// message. A schema whose text is in the spec has only :MESSAGE. Pins are stored with queries.
+type pin struct{ id, message, number, subject string }
+
+func parsePin(text string) (p pin) {
+	head, rest, _ := strings.Cut(text, "/")
+	p.id, p.message, _ = strings.Cut(head, ":")
+	p.number, p.subject, _ = strings.Cut(rest, "/")
+	return p
+}
+
+// pinOf returns the pin of a version of a subject.
+func pinOf(v registry.Version) string {
+	return fmt.Sprintf("%d/%d/%s", v.Schema.ID, v.Number, v.Subject)
+}
+
+// pinWithMessage adds a message, which may be "", to a pin that has none.
+func pinWithMessage(text, message string) string {
+	if message == "" {
+		return text
+	}
+	id := parsePin(text).id
+	return id + ":" + message + text[len(id):]
+}
