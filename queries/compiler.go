@@ -38,7 +38,7 @@ type compiler struct {
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
-		Tables: c.presentTables(ctx),
+		Tables: c.presentTables(ctx), History: formatHistory{c.topics, c.catalogue},
 	}
 }
 
@@ -66,6 +66,10 @@ func (c *compiler) presentNames(ctx context.Context) plan.Names {
 // that the spec does not mean what its author intends.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.presentNames(ctx)
+	if c.releases.beside06(ctx) {
+		names.Joins06, names.Records06 = true, true
+		names.SQLTables = c.tables.Resolver(ctx, names) // the columns of topics depend on Records06
+	}
 	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
 	if c.releases.beside04(ctx) {
 		names.Keys = plan.Keys04
@@ -73,8 +77,6 @@ func (c *compiler) newNames(ctx context.Context) plan.Names {
 	if c.releases.beside05(ctx) {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
 	}
-	names.Joins06 = c.releases.beside06(ctx)
-	names.Records06 = names.Joins06
 	return names
 }
 

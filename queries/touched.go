@@ -85,7 +85,7 @@ func touchedByVersion(v *catalogue.Query) (t Touched) {
 		return t
 	}
 	t = touchedBy(v.Parsed, v.Sinks)
-	for _, pin := range v.Formats { // ID/NUMBER/SUBJECT
+	for _, pin := range v.Formats { // ID[:MESSAGE]/NUMBER/SUBJECT
 		if parts := strings.SplitN(pin, "/", 3); len(parts) == 3 {
 			t.Subjects = append(t.Subjects, parts[2])
 		}

@@ -110,6 +110,11 @@ func (x *export) addQueries(ctx context.Context) error {
 		if slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.Address != "" }) {
 			x.warn("the file of query %q has the address of its sink, which may contain a secret", q.Name)
 		}
+		messages := x.queries.InferredMessages(ctx, v)
+		for _, topic := range slices.Sorted(maps.Keys(messages)) {
+			x.warn("query %q reads topic %q as %s, which was inferred; a cluster without records chooses the first message "+
+				`with the fields that the query names, unless it has the option "message"`, q.Name, topic, messages[topic])
+		}
 		if writer := inferredWriter(v); writer != "" {
 			x.warn("query %q reads columns of query %q whose types are inferred from its results, so it can be created only "+
 				`where that has results; declare them in "tables" of a spec`, q.Name, writer)

@@ -56,7 +56,7 @@ func (f *Fields) At(path codecs.Path) (t Type, err error) {
 	if f.Unchecked {
 		return t, nil
 	}
-	if err := f.checkChange(path); err != nil {
+	if err := cmp.Or(f.checkChange(path), f.checkRecordType(path)); err != nil {
 		return t, err
 	}
 	switch meta := metaType(path); {
@@ -84,7 +84,7 @@ func (f *Fields) At(path codecs.Path) (t Type, err error) {
 
 // Column returns the column of a path that At accepts, or of a part of a change that an operator reads.
 func (f *Fields) Column(path codecs.Path) (int, error) {
-	if f.WithMeta && IsMeta(path) {
+	if f.WithMeta && IsMeta(path) && !path.Equal(codecs.RecordType) {
 		return f.meta(path)
 	}
 	return f.field(path)
@@ -135,6 +135,9 @@ var ErrTooManyFields = fmt.Errorf("a query of more than %d different fields", Ma
 func metaName(path codecs.Path) string {
 	if a := attributeAt(path.Steps()[len(path.Steps())-1]); a != nil {
 		return a.name + "()"
+	}
+	if path.Equal(codecs.RecordType) {
+		return recordType + "()"
 	}
 	return "header()"
 }

@@ -59,7 +59,7 @@ func IsMeta(path codecs.Path) bool { return isTime(path) || MetaKinds(path) != 0
 // metaType returns the type of a header or an attribute of a record, nil for other paths.
 func metaType(path codecs.Path) *codecs.Type {
 	for _, step := range path.Steps() {
-		if step == headerStep {
+		if step == headerStep || isRecordType(step) {
 			return optionalText
 		}
 		if a := attributeAt(step); a != nil {
@@ -135,6 +135,9 @@ func (w *walker) headerSteps(n *ast.CallNode, depth int) (steps []codecs.Step, o
 	}
 	if a := attributeFor(func(a attribute) bool { return a.name == name }); a != nil {
 		return append(steps, a.step), plain && len(args) == 0
+	}
+	if name == recordType {
+		return append(steps, codecs.RecordType.Steps()...), plain && len(args) == 0
 	}
 	if step, ok := changeFunctions[name]; ok {
 		return append(steps, step), plain && len(args) == 0

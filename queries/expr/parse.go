@@ -31,6 +31,11 @@ func parse(text string, names Scope, timed bool) (*Expr, error) {
 	w.timed = timed
 	e := w.walk(root)
 	w.checkBounds(e)
+	if w.failure == nil {
+		if err := e.checkPacked(ownType); err != nil {
+			w.fail(root, "%v", err)
+		}
+	}
 	if w.failure != nil {
 		if strings.Contains(w.failure.message, "() is not available") {
 			w.failure.message += nameHint(text)

@@ -241,6 +241,10 @@ func FieldText(path codecs.Path) string {
 			b.WriteString(separator(i, ".") + name + "()")
 			continue
 		}
+		if isRecordType(step) {
+			b.WriteString(separator(i, ".") + recordType + "()")
+			continue
+		}
 		if step == debezium.AsSent {
 			continue
 		}

@@ -26,6 +26,8 @@ type catalog struct {
 	// withoutRowTypes ignores the types of the rows in the envelopes that the last stage reads. hasRowTypes reports that
 	// some are known. See sinkBinder.formatFor.
 	withoutRowTypes, hasRowTypes bool
+
+	named map[string][]codecs.Path // see namedFields
 }
 
 // topicSource is a source that is being described.

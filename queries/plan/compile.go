@@ -41,14 +41,15 @@ func (n Names) compileParsed(
 	case q == nil:
 		return nil, nil, problems
 	case len(problems) > 0: // a plan needs what the spec lacks
-		return nil, nil, problems.And(n.bind(ctx, q).Problems())
+		return nil, nil, problems.And(n.bindProtobuf(ctx, q).Problems())
 	}
 	return n.CompileSpec(ctx, q)
 }
 
 // CompileSpec is like Compile, for a query that was parsed without problems.
 func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings, spec.Problems) {
-	b := n.bind(ctx, q)
+	b := n.bindProtobuf(ctx, q)
+	n = b.Names
 	if b.Found() > 0 || q.Flawed {
 		return nil, nil, b.Problems()
 	}
@@ -107,5 +108,5 @@ func (p *Plan) describe(b *sinkBinder) {
 		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first
 		p.Notices = append(p.Notices, stage.Notices...)
 	}
-	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts(), p.arrivalNotices())
+	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts(), p.arrivalNotices(), p.messageNotices())
 }

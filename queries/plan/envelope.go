@@ -59,7 +59,7 @@ func (c *catalog) envelope(s *topicSource, last bool) {
 // convertAlike reports whether two sources convert the same values. Otherwise the keys in a state would not match.
 func convertAlike(a, b Source) bool {
 	none := &debezium.Options{}
-	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept
+	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.unpacksAny == b.unpacksAny
 }
 
 // filterChanges makes a stream with an envelope drop the records that are not changes of rows, such as heartbeats. It

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
@@ -34,6 +35,9 @@ func (c *catalog) format(s *topicSource) {
 		if schema := s.spec.At.Member("schema"); schema != nil {
 			c.Unsupported(schema, `"schema"`)
 		}
+		if message := s.spec.At.Member("message"); message != nil {
+			c.Unsupported(message, `"message"`)
+		}
 		return
 	}
 	q := codecs.FormatSpec{
@@ -44,12 +48,15 @@ func (c *catalog) format(s *topicSource) {
 	if s.index < len(c.Pins) {
 		q.Pin = c.Pins[s.index]
 	}
+	c.setMessage(&q, s)
 	f, err := c.Formats.Source(c.ctx, q)
 	if err != nil {
 		c.noFormat(s.spec, err)
 		return
 	}
 	s.Format, s.FormatID = f, formatID(f, q)
+	s.message = q.Message
+	s.unpacksAny = q.UnpackAny && s.Protobuf().HasAny
 	if !s.Debezium { // otherwise the schema is that of the envelope
 		s.fields.Format = f
 	}
@@ -60,19 +67,24 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {
 		id = []string{f.String(), f.Pin()}
-		if f.Pin() == "" {
+		if !strings.Contains(f.Pin(), "/") { // the schema is not registered
 			id = append(id, q.Name, q.Schema)
 		}
 	}
 	if q.Details {
 		id = append(id, "details")
 	}
+	if q.OmitExtensions {
+		id = append(id, "without extensions")
+	} else if q.UnpackAny {
+		id = append(id, "unpacked")
+	}
 	return fmt.Sprintf("%q %t %q", id, q.SchemasOf != nil, q.SchemasOf)
 }
 
 // noFormat reports why there is no format for a source.
 func (c *catalog) noFormat(s *spec.Source, err error) {
-	c.addFault(cmp.Or(s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
+	c.addFault(cmp.Or(messageNode(s.At, err), s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
 }
 
 // addFault reports an error of Formats as a problem at a node.

@@ -35,6 +35,8 @@ type Names struct {
 	// Pins is the result of Plan.Pins from the creation of the query. It selects the same formats, even if other
 	// schemas have been registered since. nil selects the current ones.
 	Pins []string
+	// History is what the messages of Protobuf schemas are inferred from; nil selects the first of each file.
+	History History
 	// Zones is the result of Plan.Zones from the creation of the query; nil selects the current rules.
 	Zones codecs.ZoneRules
 	// Columns is the result of Plan.Columns or Plan.Order for an earlier spec of the query, whose state it has.
@@ -67,6 +69,9 @@ type Names struct {
 	Existing bool
 
 	describesTable bool // the plan only serves to find the columns of a table
+	unpacksAny     bool // see bindProtobuf
+	// request is set while the columns of a table are found. It says who reads the table, and which columns.
+	request *sqltable.Request
 }
 
 // SinkCheck decides where a query may write.

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/expr/functions"
 	"leat/queries/sink"
 )
@@ -13,6 +14,12 @@ func (p *Plan) Lack06() string {
 		s := &p.Sources[i]
 		if s.MaxDelay > 0 {
 			return `"max_delay"`
+		}
+		if s.message != "" {
+			return `"message"`
+		}
+		if slices.ContainsFunc(s.Paths, codecs.RecordType.Equal) {
+			return "record_type()"
 		}
 		if s.sqlTable != nil && s.sqlTable.Lack06() != "" {
 			return s.sqlTable.Lack06()
@@ -36,6 +43,9 @@ func (p *Plan) Lack06() string {
 	}
 	if lack := p.keptLack06(); lack != "" {
 		return lack
+	}
+	if slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Format.Message != "" }) {
+		return `"message"`
 	}
 	// In SQL, and with groups, release 0.6 accepts "emit". Such a plan gets Semantics.Joins06.
 	if slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.EarlyPairs && !q.Changes }) {

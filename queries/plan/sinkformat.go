@@ -43,7 +43,7 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 		b.noPlace(at, s.Format.Name, member)
 		return
 	case err != nil:
-		b.addFault(at, err)
+		b.addFault(cmp.Or(messageNode(b.spec.Sink, err), at), err)
 		return
 	}
 	b.sinkRows = f
@@ -76,6 +76,7 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 		}
 		slices.Reverse(types)
 	}
+	format.Hints = b.hints(format.Topic)
 	for _, t := range types {
 		if f, err = b.Formats.Sink(b.ctx, format, t); err == nil {
 			break

@@ -63,6 +63,8 @@ type Source struct {
 	readerDigits func() int           // the same for the sinks of the queries that read the results; may be nil
 	appended     bool                 // it is a stream whose event times are the append times of its topic
 	replaced     []string             // see spec.ReplacedByMaxDelay
+	message      string               // its member "message"
+	unpacksAny   bool                 // see codecs.FormatSpec
 	hasLines     bool                 // its Format is a linerecord.Format
 	isStage      bool                 // it reads stages instead of a topic
 	isTable      bool                 // of either kind: keys and headers of records say which rows they replace or delete
@@ -196,7 +198,7 @@ func (s *Source) pathTexts() []string {
 
 // columnText returns the path or the expression of a column.
 func (s *Source) columnText(column int) (text string, isExpr bool) {
-	if column < len(s.Paths) && s.isStage {
+	if column < len(s.Paths) && (s.isStage || s.Paths[column].Equal(codecs.RecordType)) {
 		return expr.PathText(s.Paths[column]), false
 	}
 	if column < len(s.Paths) {

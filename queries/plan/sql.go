@@ -23,6 +23,7 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 	})
 	p, _, problems := n.compileParsed(ctx, q, problems)
 	if len(problems) == 0 {
+		p.Notices = append(p.Notices, n.guidNotices(p)...)
 		return p, nil
 	}
 	if fallback := bound.Fallback(); fallback != nil {

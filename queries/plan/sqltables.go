@@ -30,10 +30,13 @@ func (n Names) compileReader(ctx context.Context, name string, reader spec.Draft
 	}
 }
 
-// DescribeTopic gives the table of a topic the columns of its schema, or else those of some records. given has the
-// options with which it is read, and may be nil.
-func (n Names) DescribeTopic(ctx context.Context, d, given *sqltable.Definition, records func() [][]byte) error {
-	p, err := n.compileReader(ctx, d.Name, spec.OfTable(spec.Reading{Topic: d.Topic, Options: given.FormatOptions()}))
+// DescribeTopic gives the table of a topic the columns of its schema, or else those of some records. r says how it
+// is read.
+func (n Names) DescribeTopic(
+	ctx context.Context, d *sqltable.Definition, r sqltable.Request, records func() [][]byte,
+) error {
+	n.request = &r
+	p, err := n.compileReader(ctx, d.Name, spec.OfTable(spec.Reading{Topic: d.Topic, Options: r.Given.FormatOptions()}))
 	if err != nil {
 		return err
 	}
@@ -75,6 +78,7 @@ func (n Names) StageTable(
 // CheckTable returns an error if a query could not read a declared table. Its topic need not exist yet.
 func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
 	n.Topics = assumedTopics{n.Topics}
+	n.request = &sqltable.Request{Given: d}
 	for _, versioned := range []bool{false, true} { // a table with a key has event times only as a versioned one
 		reading := d.Reading(versioned)
 		if c := d.TimeColumn(); c != nil && c.Generated != "" { // the records do not have it
@@ -98,7 +102,7 @@ func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
 // asJSON returns a reading of records that may have any field.
 func asJSON(r spec.Reading) spec.Reading {
 	r.Options = maps.Clone(r.Options)
-	for _, name := range []string{"schema", "columns", "delimiter"} {
+	for _, name := range []string{"schema", "message", "columns", "delimiter"} {
 		delete(r.Options, name)
 	}
 	r.Options["format"] = codecs.AppendJSONString(nil, codecs.FormatJSON)

@@ -78,6 +78,7 @@ func ReadFormat(r *spec.Reader, n *spec.Node, t *Target) {
 	if t.Format.Name == codecs.FormatJSON {
 		t.Format.Name = ""
 	}
+	t.Format.Message = r.MessageOf(n.Member("message"), spec.HasMessages(t.Format.Name))
 	if schema != nil {
 		t.Format.Schema = r.SchemaOf(schema)
 		if t.Format.Name == "" {

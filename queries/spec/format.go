@@ -2,6 +2,7 @@ package spec
 
 import (
 	"slices"
+	"strings"
 
 	"leat/codecs"
 	"leat/queries/sql/linerecord"
@@ -12,6 +13,7 @@ var formatNames = []string{codecs.FormatJSON, codecs.FormatAvro, codecs.FormatPr
 // formatOf reads the format of a source's records.
 func (p *Reader) formatOf(n *Node, s *Source) {
 	format, schema := n.Member("format"), n.Member("schema")
+	s.Message = p.MessageOf(n.Member("message"), format == nil || HasMessages(format.Value.Str))
 	if format != nil && format.Kind == codecs.String && linerecord.IsFormat(format.Value.Str) {
 		s.Format, s.Lines = format.Value.Str, p.lines(n)
 		return
@@ -91,4 +93,27 @@ func (p *Reader) SchemaOf(n *Node) string {
 		p.Invalid(n, `"schema" is a subject, a subject with a version like "orders-value:3", or the text of a schema`)
 	}
 	return text
+}
+
+// HasMessages reports whether the member "message" goes with a format.
+func HasMessages(format string) bool {
+	return format == codecs.FormatAvro || format == codecs.FormatProtobuf
+}
+
+// MessageOf reads the member "message", which may be nil. allowed says whether the format may have messages.
+func (p *Reader) MessageOf(n *Node, allowed bool) string {
+	if n == nil {
+		return ""
+	}
+	isInvalid := func(part string) bool { return part == "" || codecs.FieldName(part) != part }
+	switch text, ok := p.Text(n); {
+	case !ok:
+	case !allowed:
+		p.Invalid(n, `"message" goes with the formats "avro" and "protobuf"`)
+	case slices.ContainsFunc(strings.Split(strings.TrimPrefix(text, "."), "."), isInvalid):
+		p.Invalid(n, `"message" is the name of a Protobuf message or an Avro record, like "Order" or "shop.Order"`)
+	default:
+		return text
+	}
+	return ""
 }

@@ -21,7 +21,7 @@ var (
 		"results", "with", "top", "sql", "tables"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
 		"max_delay", "max_out_of_orderness", "max_ahead",
-		"idle_timeout", "idle_advance", "format", "schema", "envelope", "columns", "delimiter"}
+		"idle_timeout", "idle_advance", "format", "schema", "message", "envelope", "columns", "delimiter"}
 )
 
 // Environment has what the parser needs besides the text of a query.

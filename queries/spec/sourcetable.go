@@ -124,6 +124,7 @@ func (g *graph) describeTopic(s *Source) {
 		g.root.SourceTables = append(g.root.SourceTables, *s.Described)
 	}
 	given := []*Node{s.At.Member("schema"), s.At.Member("envelope"), s.At.Member("table").Member("envelope")}
+	given = append(given, s.At.Member("message"))
 	if s.Format != codecs.FormatJSON {
 		given = append(given, s.At.Member("format"))
 	}

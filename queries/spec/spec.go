@@ -92,6 +92,7 @@ type Source struct {
 	IdleAdvance       bool               // event time advances with the clock while all partitions are idle
 	Format            string             // "" = that of the schema, or JSON
 	Schema            string             // a subject, subject:version, or text; "" = the topic's
+	Message           string             // see codecs.FormatSpec
 	Lines             *linerecord.Format // nil unless Format is one of that package
 	Envelope          string             // EnvelopeDebezium or EnvelopeConnect; "" = none
 

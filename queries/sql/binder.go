@@ -21,6 +21,8 @@ type binder struct {
 	bound     *Query            // the result
 	views     map[*Table]*named // nil for a view that is being bound
 	viewDepth int
+	// viewStatements has the statements of the views that have been reached so far.
+	viewStatements []*ast.SelectStmt
 	// constantTables counts the mentions of tables with Constants, such as those of the catalogue.
 	constantTables int
 	nowAt          int // the offset of the first now(); -1 if there is none

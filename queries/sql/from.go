@@ -113,6 +113,7 @@ func (f from) as(alias *ast.Alias, at place) from {
 	it := &item{name: alias.Aliasname, fields: renamed(f.fields, alias.Aliasname, identifiers(alias.Colnames), at)}
 	if len(f.items) == 1 {
 		it.key = f.items[0].key
+		it.records = f.items[0].records
 	}
 	f.names = names{[]*item{it}, it.fields}
 	return f
@@ -188,7 +189,14 @@ func (l *level) table(v *ast.RangeVar) from {
 		alias := cmp.Or(v.Alias.GetAliasname(), name.Table)
 		r.rows = l.New(logical.Scan{Use: Use{Table: t}, Alias: alias, Columns: valuesOf(r.fields), At: int(at)})
 	}
+	records := scannedRecords{table: t}
+	if t.HasRecordType {
+		last := len(r.fields) - 1
+		records.recordType = r.fields[last]
+		r.fields = r.fields[:last]
+	}
 	f := r.item(name.Table)
+	f.items[0].records = records
 	f.items[0].schema = cmp.Or(name.Schema, "public")
 	for _, i := range t.Key {
 		f.items[0].key = append(f.items[0].key, r.fields[i].value)
@@ -231,5 +239,7 @@ func (b *binder) bindText(text string) (_ result, err error) {
 		defer func(outer scalar.Literals) { s.Literals = outer }(s.Literals)
 		s.Literals = scalar.StoredLiterals
 	}
-	return b.query(logical.Must(ParseSelect(text)).node, nil), nil
+	node := logical.Must(ParseSelect(text)).node
+	b.viewStatements = append(b.viewStatements, node)
+	return b.query(node, nil), nil
 }

@@ -28,6 +28,7 @@ type item struct {
 	fields       []field
 	key          []*scalar.Expr // its primary key; nil if it has none
 	isValue      bool           // it is a function with one column, for which its name can stand
+	records      scannedRecords
 }
 
 // names are the names that some items of FROM define.

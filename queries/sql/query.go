@@ -126,6 +126,9 @@ func Bind(s *Select, o Options) (*Query, error) { return bindFrom(s, o, o.Planne
 // bindFrom is like Bind. If fallsBack is set, it tries the earlier versions of the planner after that of the options.
 func bindFrom(s *Select, o Options, fallsBack bool) (*Query, error) {
 	q, err := bindVersion(s, o)
+	for needsRebinding(err) {
+		q, err = bindVersion(s, o)
+	}
 	if fallsBack {
 		q.fallback = q.planner.Version.Fallback(q.userTypes != nil)
 	}

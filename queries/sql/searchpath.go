@@ -104,6 +104,7 @@ func (b *binder) findTable(v *ast.RangeVar) (*Table, Name) {
 		schema, _, _ := strings.Cut(t.Name, ".")
 		return t, Name{schema, o.Table}
 	}
+	b.announceColumns(v.Relname)
 	var system *Table
 	name, ok := b.currentPath().Choose(o, func(n Name) bool {
 		system = b.systemTable(&ast.RangeVar{Schemaname: n.Schema, Relname: n.Table, Location: v.Location})

@@ -133,7 +133,9 @@ func (l *level) withWindows(function string, table from, column *ast.Node, w rel
 		return f.name == relation.WindowStart || f.name == relation.WindowEnd
 	})
 	fields = append(fields, field{name: op.Start.Name, value: op.Start}, field{name: op.End.Name, value: op.End})
-	return result{rows: l.rows, fields: fields}.item(table.items[0].name)
+	windowed := result{rows: l.rows, fields: fields}.item(table.items[0].name)
+	windowed.items[0].records = table.items[0].records
+	return windowed
 }
 
 // roundToSeconds rounds up the lengths of windows whose bounds are integers of seconds.

@@ -33,6 +33,7 @@ const source: Member[] = [
   m('format', 'of records without a schema id', '"${json}"', { values: [...formats, 'text', 'csv'] }),
   m('columns', 'the names of the cells of CSV', '["${}"]'),
   m('delimiter', 'between the cells of CSV', '"${;}"'),
+  m('message', 'the only Protobuf message or Avro record to read', '"${}"'),
   m('schema', 'a subject, or the schema itself', '"${}"'),
 ]
 

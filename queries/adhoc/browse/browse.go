@@ -21,6 +21,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/expr"
+	"leat/queries/plan/sample"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -162,12 +163,27 @@ type scan struct {
 	oldest  int64  // append time of the first record that a search has read
 }
 
+// hints lets a filter name the fields of any Protobuf message that the newest records have.
+func (m *Browser) hints(b Request) *codecs.MessageHints {
+	return &codecs.MessageHints{
+		Previous: func() string { return "" },
+		Named: func() []codecs.Path {
+			untyped := &expr.Fields{WithMeta: true}
+			_, _ = expr.Parse(b.Filter, untyped) // newScan reports the error
+			return untyped.Paths
+		},
+		Records: func() [][]byte {
+			return sample.Reader{Topics: m.Topics, Records: m.Topics}.Newest(b.Topic, sample.MaxRecords)
+		},
+	}
+}
+
 func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	s := &scan{request: b, found: Result{Records: []Record{}, Format: codecs.FormatJSON}}
 	s.batch.StopAt(ctx.Done())
 	fields := &expr.Fields{WithMeta: true, DecodesKeys: true}
 	if topic, _ := m.Topics.Topic(b.Topic); m.Formats != nil && !topic.Owned { // a source writes JSON
-		format, err := m.Formats.Source(ctx, codecs.FormatSpec{Topic: b.Topic, SchemasOf: b.SchemasOf})
+		format, err := m.Formats.Source(ctx, codecs.FormatSpec{Topic: b.Topic, SchemasOf: b.SchemasOf, Hints: m.hints(b)})
 		if err != nil {
 			return nil, fmt.Errorf("find the format of %s: %w", b.Topic, err)
 		}

@@ -22,7 +22,7 @@ func (f fileFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs
 		}
 		spec.Written = file.in.schema()
 	}
-	if spec.Written == "" && spec.Name == "" && spec.Schema == "" {
+	if spec.Written == "" && spec.Name == "" && spec.Schema == "" && spec.Message == "" {
 		return nil, nil
 	}
 	return f.library.Source(ctx, spec)

@@ -90,7 +90,7 @@ func (t *inputTables) Resolve(r sqltable.Request) (*sqltable.Definition, error) 
 	}
 	d := &sqltable.Definition{Name: input.Topic, Kind: sqltable.Topic, Topic: input.Topic, Changes: reader.Table}
 	names := plan.Names{Topics: t.opened, Formats: t.formats()}
-	return d, within(t.ctx, func() error { return names.DescribeTopic(t.ctx, d, r.Given, f.sample) })
+	return d, within(t.ctx, func() error { return names.DescribeTopic(t.ctx, d, r, f.sample) })
 }
 
 // stage returns the table of a member of "with". Unknown types are those of its rows for the first records.

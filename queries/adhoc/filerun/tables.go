@@ -114,7 +114,7 @@ func (k *joinKey) isText(ctx context.Context, formats fileFormats) bool {
 		return text
 	}
 	format, err := formats.Source(ctx, codecs.FormatSpec{
-		Topic: k.source.Topic, Name: k.source.Format, Schema: k.source.Schema,
+		Topic: k.source.Topic, Name: k.source.Format, Schema: k.source.Schema, Message: k.source.Message,
 	})
 	if err != nil {
 		return false

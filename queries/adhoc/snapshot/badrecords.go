@@ -13,6 +13,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/plan/sample"
 	"leat/queries/results/output"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -96,11 +97,28 @@ func (b *badRecords) add(letter []byte) error {
 	if !isUnread {
 		return e.WithHint("%s", hint)
 	}
+	if !isPresent && b.count == 0 {
+		hint += b.guidHint(dead.Topic, at)
+	}
 	err := e.WithHint("%s", hint+" "+badRecordAdvice(table.Definition))
 	if !table.Changes || table.Versioned || isPresent || table.Key != nil && table.Writable() != nil {
 		return err
 	}
 	return b.postpone(table, topicPartition{dead.Topic, at.partition}, badRecord{at.offset, err})
+}
+
+// guidHint returns a further sentence for a bad record that names its schema by a GUID, otherwise "".
+func (b *badRecords) guidHint(topic string, at position) string {
+	frames, err := b.topics.reader(topic, at.partition)(at.offset, 1, nil)
+	if err != nil {
+		return ""
+	}
+	records := frames.Records(at.offset)
+	r, _ := records.Next()
+	if notices := sample.NoticeGUIDs(topic, []log.Record{r}); notices != nil {
+		return " Note that " + notices[0] + "."
+	}
+	return ""
 }
 
 // inLog returns the position in the log of a record that a run has read. isPresent is true if the run gets only records

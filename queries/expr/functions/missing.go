@@ -17,6 +17,8 @@ var missing = []*Function{
 			"`key().id` is a field of the decoded key"},
 	{Name: "decoded_key", Also: "record_decoded_key", Result: KindAny,
 		Doc: "the [value of the key](keys.md#read-a-key), decoded with its schema or as JSON"},
+	{Name: "record_type", Also: "message_type", Result: KindText | KindNull,
+		Doc: "the full name of the record's [Protobuf message or Avro record](messages.md), null in other formats"},
 	{Name: "append_time", Result: KindInt, Doc: "when the record was stored, in milliseconds since 1970"},
 	{Name: "produce_time", Also: "rowtime", Result: KindInt,
 		Doc: "the timestamp that a client of [Kafka's protocol](../kafka.md) gave to the record, otherwise `append_time()`"},

@@ -69,7 +69,7 @@ func (v computedValues) At(below codecs.Path) (expr.Type, error) {
 	if of, err := v.Of.At(below); err == nil {
 		t.Of = of
 	}
-	return t, nil
+	return t, expr.CheckPacked(v.Of, below)
 }
 
 // instants describes a bound of a window that is added to the rows.

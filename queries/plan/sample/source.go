@@ -73,6 +73,9 @@ func (s *Source) sampler(ctx context.Context, records func(topic string) [][]byt
 func (s *Source) Mistakes(ctx context.Context, r Reader) spec.Warnings {
 	sample := s.sampler(ctx, r.Last)
 	warnings := slices.Concat(s.noticeNames(sample), s.noticeNeeds(sample), s.noticeHeader(r))
+	if s.Format != nil {
+		warnings = append(warnings, NoticeGUIDs(s.Topic, r.Outer(s.Topic))...)
+	}
 	if at := s.EventTime; at >= 0 && at < len(s.Paths) {
 		if columns := sample(s.Paths[at : at+1]); columns != nil {
 			if unit := misread(&columns.Cols[0], columns.Rows, s.Unit); unit != codecs.UnstatedUnit {

@@ -29,6 +29,7 @@ var Kind = sink.Kind{
 			Value: `"${}"`, Offers: []string{"@outputs"}},
 		{Name: "format", Doc: "`\"json\"` (default), `\"avro\"` or `\"protobuf\"`",
 			Value: `"${json}"`, Offers: []string{"json", "avro", "protobuf"}},
+		{Name: "message", Doc: "the [Protobuf message or Avro record](messages.md#sinks) to write", Value: `"${}"`},
 		{Name: "schema", Doc: "a [subject or a schema](#schemas)",
 			Value: `"${}"`},
 		sink.KeepTypes,

@@ -24,6 +24,8 @@ type Table struct {
 	// that are needed, see Equalities.
 	Constants func(columns []int, needed map[int][]codecs.Value) ([][]codecs.Value, error)
 	Empty     bool // Constants never returns a row
+	// HasRecordType means that the last column is the value of record_type(), which * leaves out.
+	HasRecordType bool
 	// Declaration is set if the columns are inferred. It is the statement that would declare them.
 	Declaration string
 	// Origins has the columns that Postgres would not treat as plain text, by their names.

@@ -147,7 +147,7 @@ func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
 	case q != nil:
 		return l.query(q, r)
 	case isTopic:
-		return l.topic(topic, r.Given)
+		return l.topic(topic, r)
 	}
 	return nil, nil
 }
@@ -157,7 +157,7 @@ func (l *lookup) older(q *catalogue.Query, topic bus.Topic, r sqltable.Request) 
 	if q.WinsName(topic) {
 		d, err = l.query(q, r)
 	} else {
-		d, err = l.topic(topic, r.Given)
+		d, err = l.topic(topic, r)
 	}
 	if d == nil || err != nil || q.NameWarning(topic) == "" ||
 		cmp.Or(l.config.Allow(l.ctx, topic.Name), l.config.AllowQuery(l.ctx, q)) != nil {

@@ -186,7 +186,7 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 	found := &sqltable.Definition{Kind: sqltable.Topic, Topic: given.Topic}
 	t, exists := l.config.Topics.Topic(given.Topic)
 	if err == nil && exists {
-		found, err = l.topic(t, given)
+		found, err = l.topic(t, sqltable.Request{Given: given})
 	}
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// topic returns the table of a topic without a declaration. given may be nil.
-func (l *lookup) topic(t bus.Topic, given *sqltable.Definition) (*sqltable.Definition, error) {
+// topic returns the table of a topic without a declaration.
+func (l *lookup) topic(t bus.Topic, r sqltable.Request) (*sqltable.Definition, error) {
 	if err := l.config.Allow(l.ctx, t.Name); err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (l *lookup) topic(t bus.Topic, given *sqltable.Definition) (*sqltable.Defin
 		return nil, err
 	}
 	d := &sqltable.Definition{Name: t.Name, Kind: sqltable.Topic, Topic: t.Name, Changes: compacted, Rows: l.rows(t)}
-	return d, l.names.DescribeTopic(l.ctx, d, given, func() [][]byte { return l.newest(t.Name) })
+	return d, l.names.DescribeTopic(l.ctx, d, r, func() [][]byte { return l.newest(t.Name) })
 }
 
 func (l *lookup) source(t bus.Topic) (*sqltable.Definition, error) {

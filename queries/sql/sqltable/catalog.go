@@ -29,6 +29,21 @@ type Request struct {
 	Draft spec.Draft
 	// Fresh means that a description from a moment ago will not do.
 	Fresh bool
+	// Columns returns the names in the statement that may be columns of the table. It may be nil.
+	Columns func() []string
+}
+
+// NamedPaths returns the members of the records that the declaration or the statement names.
+func (r *Request) NamedPaths() (paths []codecs.Path) {
+	if r.Given != nil && len(r.Given.Columns) > 0 {
+		return r.Given.StoredPaths()
+	}
+	if r.Columns != nil {
+		for _, name := range r.Columns() {
+			paths = append(paths, codecs.MemberPath(name))
+		}
+	}
+	return paths
 }
 
 // Resolver finds tables.
@@ -49,6 +64,7 @@ type Catalog struct {
 	entries map[string]*entry // by the names in the statement; several of them may share one
 	missed  []sql.Name        // those for which Has has returned false
 	absent  []string          // see Absent
+	columns func() []string   // see ExpectColumns
 	failure error             // of the resolver, if it has no SQLSTATE
 }
 
@@ -77,7 +93,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	}
 	e := &entry{name: name}
 	e.given, _ = Match(name, slices.Collect(maps.Keys(c.given)))
-	r := Request{Name: name, Given: c.given[e.given]}
+	r := Request{Name: name, Given: c.given[e.given], Columns: c.columns}
 	if c.spec != nil {
 		r.Reader = c.spec.Query().Name
 		if stage, ok := Match(name, c.spec.StageNames()); ok {
@@ -115,6 +131,9 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	c.roundTogether()
 	return e.table, nil
 }
+
+// ExpectColumns sets Request.Columns for the tables that are looked up next.
+func (c *Catalog) ExpectColumns(names func() []string) { c.columns = names }
 
 // Has reports whether a table exists, and the caller may know that. After any other error it returns true, so that
 // Table reports the error.

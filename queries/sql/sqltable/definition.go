@@ -190,7 +190,7 @@ func (d *Definition) TimeColumn() *Column {
 func (d *Definition) FormatOptions() map[string]json.RawMessage {
 	options := maps.Clone(cmp.Or(d, &Definition{}).sourceOptions())
 	maps.DeleteFunc(options, func(name string, _ json.RawMessage) bool {
-		return !slices.Contains([]string{"format", "schema", "envelope", "columns", "delimiter"}, name)
+		return !slices.Contains([]string{"format", "schema", "message", "envelope", "columns", "delimiter"}, name)
 	})
 	return options
 }

@@ -28,6 +28,9 @@ func (d *Definition) Stored() *Definition {
 	return own
 }
 
+// StoredPaths returns the members of the records that have columns.
+func (d *Definition) StoredPaths() []codecs.Path { return d.Stored().paths() }
+
 func (d *Definition) hasGenerated() bool {
 	return slices.ContainsFunc(d.Columns, func(c Column) bool { return c.Generated != "" })
 }
@@ -38,7 +41,9 @@ func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
 		if text := d.Columns[i].Generated; text != "" {
 			_, calls := withoutRecordCalls(text)
 			for _, call := range calls {
-				parts = append(parts, call.part)
+				if !call.isType {
+					parts = append(parts, call.part)
+				}
 			}
 		}
 	}
@@ -52,7 +57,7 @@ func (d *Definition) HasAppendTimes() bool {
 		return false
 	}
 	text, calls := withoutRecordCalls(c.Generated)
-	return len(calls) == 1 && calls[0].part.Of == dataflow.AppendTime &&
+	return len(calls) == 1 && !calls[0].isType && calls[0].part.Of == dataflow.AppendTime &&
 		strings.Trim(text, "() \t\r\n") == strconv.Quote(calls[0].Name)
 }
 
@@ -60,6 +65,7 @@ func (d *Definition) HasAppendTimes() bool {
 type recordCall struct {
 	sql.Column // stands for the call in the expression
 	part       dataflow.MetaColumn
+	isType     bool // it is record_type(), which the decoder provides; part is then unset
 }
 
 // recordCallAt returns the call with which some tokens begin, and its number of tokens; 0 if there is none.
@@ -73,6 +79,8 @@ func recordCallAt(tokens []sqltext.Token) (call recordCall, length int) {
 		call.part.Of, call.Type = dataflow.RecordKey, sqltype.Of(sqltype.Text)
 	case "record_decoded_key":
 		call.part.Of, call.Type = dataflow.DecodedKey, sqltype.Of(sqltype.JSONB)
+	case "record_type":
+		call.isType, call.Type = true, sqltype.Of(sqltype.Text)
 	case "record_time":
 		call.part.Of, call.Type = dataflow.ProduceTime, sqltype.Of(sqltype.TimestampTZ)
 		call.Stored = call.Type.Codec().With(codecs.Kinds(codecs.Int))

@@ -13,6 +13,10 @@ func (d *Definition) Lack06() string {
 		return "max_delay"
 	case slices.ContainsFunc(d.RecordParts(), dataflow.MetaColumn.DecodesKeys):
 		return "record_decoded_key()"
+	case d.Options["message"] != nil:
+		return "message"
+	case d.readsRecordType():
+		return "record_type()"
 	case slices.ContainsFunc(d.RecordParts(), func(m dataflow.MetaColumn) bool { return m.Of == dataflow.AppendTime }):
 		return "record_append_time()"
 	}

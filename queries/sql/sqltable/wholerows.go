@@ -103,13 +103,17 @@ func (d *Definition) Decoding(
 func (w *wholeDecoder) compile(formulas []formula, read []codecs.Path) []codecs.Path {
 	columnOf := func(f formula) func(scalar.ColumnID) int {
 		return func(id scalar.ColumnID) int {
-			if call := int(id) - len(f.stored.Columns); call >= 0 {
+			call := int(id) - len(f.stored.Columns)
+			if call >= 0 && !f.calls[call].isType {
 				if !slices.Contains(w.parts, f.calls[call].part) {
 					w.parts = append(w.parts, f.calls[call].part)
 				}
 				return len(read) + slices.Index(w.parts, f.calls[call].part)
 			}
-			path := codecs.MemberPath(f.stored.Columns[id].member())
+			path := codecs.RecordType
+			if call < 0 {
+				path = codecs.MemberPath(f.stored.Columns[id].member())
+			}
 			if !slices.ContainsFunc(read, path.Equal) {
 				read = append(read, path)
 			}
@@ -122,7 +126,8 @@ func (w *wholeDecoder) compile(formulas []formula, read []codecs.Path) []codecs.
 	}
 	w.computed = make([]computedColumn, len(formulas))
 	for i, f := range formulas {
-		w.computed[i].expr, w.computed[i].needsRecord = scalar.Compile(f.expr, columnOf(f)).Value(), f.calls != nil
+		w.computed[i].expr = scalar.Compile(f.expr, columnOf(f)).Value()
+		w.computed[i].needsRecord = slices.ContainsFunc(f.calls, func(c recordCall) bool { return !c.isType })
 	}
 	return read
 }

@@ -1,0 +1,71 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan/sample"
+)
+
+// formatHistory implements plan.History.
+type formatHistory struct {
+	topics    Topics
+	catalogue *catalogue.Catalogue
+}
+
+func (h formatHistory) Newest(ctx context.Context, topic string) [][]byte {
+	ctx, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	_ = h.topics.Barrier(ctx, bus.MetaShard, topic) // a query can be created while a partition is unavailable
+	return sample.Reader{Topics: h.topics, Records: h.topics}.Newest(topic, sample.MaxRecords)
+}
+
+func (h formatHistory) Outer(topic string) []log.Record {
+	return sample.Reader{Topics: h.topics, Records: h.topics}.Outer(topic)
+}
+
+func (h formatHistory) Pin(query, topic string) string {
+	q, err := h.catalogue.Find(query)
+	if err != nil {
+		return ""
+	}
+	if q = cmp.Or(q.Rebuild, q); q.Parsed == nil {
+		return ""
+	}
+	for i, s := range q.Parsed.Topics() {
+		if s.Topic == topic && s.Message == "" && i < len(q.Formats) {
+			return q.Formats[i]
+		}
+	}
+	for i := range q.Sinks {
+		if q.Sinks[i].Topic == topic {
+			return q.Sinks[i].Format.Pin
+		}
+	}
+	return ""
+}
+
+// InferredMessages returns the Protobuf messages that a version reads without naming them, by topic. It leaves out the
+// first message of a file, and returns nothing if the version does not compile.
+func (sr *statusReader) InferredMessages(ctx context.Context, v *catalogue.Query) map[string]string {
+	if !slices.ContainsFunc(v.Formats, func(pin string) bool { return strings.Contains(pin, ":") }) {
+		return nil
+	}
+	p, err := sr.catalogue.Compile(ctx, v)
+	if err != nil {
+		return nil
+	}
+	messages := map[string]string{}
+	for i := range p.Sources {
+		if name := p.Sources[i].Protobuf().Inferred; name != "" {
+			messages[p.Sources[i].Topic] = name
+		}
+	}
+	return messages
+}

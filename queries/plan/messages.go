@@ -1,0 +1,172 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/plan/sample"
+	"leat/queries/spec"
+)
+
+// History has the records and the stored queries that exist when a plan is made.
+type History interface {
+	// Newest returns the values of the last records of a topic, oldest first.
+	Newest(ctx context.Context, topic string) [][]byte
+	// Outer is sample.Reader.Outer.
+	Outer(topic string) []log.Record
+	// Pin returns the pin with which a stored query reads or writes a topic without naming a message, or "".
+	Pin(query, topic string) string
+}
+
+// Protobuf describes the Protobuf schema of the source, if it has one.
+func (s *Source) Protobuf() codecs.ProtobufFacts {
+	if f, ok := s.Format.(codecs.ProtobufFormat); ok {
+		return f.Protobuf()
+	}
+	return codecs.ProtobufFacts{}
+}
+
+// setMessage sets the members of q that select the message of a source, and the expansion of its rows.
+func (c *catalog) setMessage(q *codecs.FormatSpec, s *topicSource) {
+	q.Message = s.spec.Message
+	q.OmitExtensions = c.Records06
+	q.UnpackAny = !c.Records06 && (c.unpacksAny || s.sqlTable != nil) // in SQL, an Any is jsonb either way
+	q.Hints = c.hints(s.Topic)
+	switch {
+	case q.Hints == nil:
+	case s.Debezium: // the query names the fields of rows, not those of the envelope
+		q.Hints = nil
+	case s.sqlTable != nil:
+		q.Hints.Named = s.sqlTable.StoredPaths
+		q.Hints.Checked = true
+	case c.request != nil:
+		q.Hints.Named = c.request.NamedPaths
+	}
+}
+
+// hints returns the hints for a topic, nil if its message must not be inferred.
+func (c *catalog) hints(topic string) *codecs.MessageHints {
+	if c.History == nil || c.Pins != nil || c.Records06 {
+		return nil
+	}
+	query := c.parsed.Name
+	if c.request != nil {
+		query = c.request.Reader
+	}
+	return &codecs.MessageHints{
+		Previous: func() string { return c.History.Pin(query, topic) },
+		Named:    func() []codecs.Path { return c.namedFields()[topic] },
+		Records:  func() [][]byte { return c.History.Newest(c.ctx, topic) },
+	}
+}
+
+// namedFields returns the fields that the spec names, by topic. It binds the spec to formats that have every field.
+func (c *catalog) namedFields() map[string][]codecs.Path {
+	if c.named == nil {
+		c.named = map[string][]codecs.Path{}
+		n := c.Names
+		n.Formats = fieldRecorder{n.Formats, c.named}
+		n.History, n.Records, n.Sinks = nil, nil, nil
+		n.bind(c.ctx, c.parsed)
+	}
+	return c.named
+}
+
+// fieldRecorder implements Formats for namedFields.
+type fieldRecorder struct {
+	formats Formats
+	named   map[string][]codecs.Path
+}
+
+func (r fieldRecorder) Source(ctx context.Context, q codecs.FormatSpec) (codecs.Format, error) {
+	untyped, err := r.formats.Source(ctx, codecs.FormatSpec{Topic: q.Topic, Name: codecs.FormatJSON})
+	if err != nil || q.Message != "" || q.Keys {
+		return untyped, err
+	}
+	return recordingFormat{untyped, func(path codecs.Path) {
+		if !slices.ContainsFunc(r.named[q.Topic], path.Equal) {
+			r.named[q.Topic] = append(r.named[q.Topic], path)
+		}
+	}}, nil
+}
+
+func (fieldRecorder) Sink(context.Context, codecs.FormatSpec, *codecs.Type) (codecs.RowFormat, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// recordingFormat reports the paths whose types are asked for.
+type recordingFormat struct {
+	codecs.Format
+	record func(codecs.Path)
+}
+
+func (f recordingFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
+	f.record(path)
+	return f.Format.TypeAt(path)
+}
+
+// bindProtobuf is like bind, but tries other expansions if the spec does not fit its Protobuf schemas. An Any is
+// unpacked only for a spec that needs it, because that changes the type of the whole value. A new spec omits
+// extensions if the schema of its sink has no place for them; a statement already has them as columns.
+func (n Names) bindProtobuf(ctx context.Context, q *Query) *sinkBinder {
+	b := n.bind(ctx, q)
+	if b.Found() == 0 || n.Records06 {
+		return b
+	}
+	var hasAny, hasExtensions bool
+	for _, s := range b.described {
+		hasAny = hasAny || s.Protobuf().HasAny
+		hasExtensions = hasExtensions || s.Protobuf().HasExtensions
+	}
+	if hasAny {
+		unpacking := n
+		unpacking.unpacksAny = true
+		if other := unpacking.bind(ctx, q); other.Found() <= b.Found() {
+			b = other
+		}
+	}
+	if b.Found() > 0 && hasExtensions && !n.Existing && n.Pins == nil && q.Sink != nil && q.Statement == nil {
+		n.Records06 = true
+		if other := n.bind(ctx, q); other.Found() == 0 {
+			other.warnings = append(other.warnings, "Protobuf extensions are left out, because the schema of the sink "+
+				"does not have them")
+			return other
+		}
+	}
+	return b
+}
+
+// messageNode returns the member "message" of a source or a sink if err is about it, otherwise nil.
+func messageNode(of *spec.Node, err error) *spec.Node {
+	if fault.CodeOf(err) != codecs.CodeNoMessage {
+		return nil
+	}
+	return of.Member("message")
+}
+
+// messageNotices warns about messages that were inferred without a record that has them.
+func (p *Plan) messageNotices() (notices []string) {
+	for i := range p.Sources {
+		if facts := p.Sources[i].Protobuf(); facts.Unconfirmed {
+			notices = append(notices, fmt.Sprintf(`topic %q is read as %s, which has the fields that the query names; no `+
+				`recent record confirms that, and the option "message" states it`, p.Sources[i].Topic, facts.Inferred))
+		}
+	}
+	return notices
+}
+
+// guidNotices returns sample.NoticeGUIDs for the tables of a statement that have a schema.
+func (n Names) guidNotices(p *Plan) (notices []string) {
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		if d := s.sqlTable; n.History != nil && d != nil && d.HasSchema {
+			notices = append(notices, sample.NoticeGUIDs(s.Topic, n.History.Outer(s.Topic))...)
+		}
+	}
+	return notices
+}
