@@ -150,7 +150,7 @@ func TestRefusedRowsStoreNothing(t *testing.T) {
 		{400, produceOne + "&subject=", orderRow, `"parameter":"subject"`},
 		{400, produceOne + "&subject=a:x", orderRow, `"parameter":"subject"`},
 		{400, produceOne + "&message=Order", orderRow, `"parameter":"message"`},
-		{400, produceOne + "&subject=a&message=Order", orderRow, `"parameter":"message"`},
+		{400, produceOne + "&subject=a&message=Refund", orderRow, `"parameter":"message"`},
 		{400, produceOne + "&subject=p&message=Ordre", orderRow, `did you mean \"Order\"`},
 		{400, produceLines + "&subject=a&encoding=b64", "e30=", `"parameter":"encoding"`},
 		{404, produceOne + "&subject=a:2", orderRow, "no version 2"},
