@@ -188,6 +188,9 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 		}
 	}
 	out, ok := n.logical.fromMilliseconds(i, v)
+	if !ok && !e.strict { // only the digits below a millisecond may be out of range
+		out, ok = n.logical.fromMilliseconds(i, datum.Datum{})
+	}
 	if !ok || n.kind == intType && out != int64(int32(out)) {
 		return nil, wrong("%d is out of the range of %s", i, n.describe())
 	}
