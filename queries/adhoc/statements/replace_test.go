@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leat/internal/testenv"
@@ -265,8 +266,13 @@ func TestViewIsCreatedWhileItsInputChanges(t *testing.T) {
 	n.wantOf(Request{SQL: `CREATE VIEW gate AS SELECT note FROM s`, Guard: watchedGuard{unguarded{}, &change}}, "42703…")
 }
 
+// TestRepeatedStatementWaitsAgain runs in virtual time, so that a timeout cannot expire before the change is stored.
 func TestRepeatedStatementWaitsAgain(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, repeatWaitingStatement)
+}
+
+func repeatWaitingStatement(t *testing.T) {
 	n := withDiamond(t)
 	n.want(`CREATE TABLE other (v int)`, "CREATE TABLE")
 	end, err := n.bus.Begin("open", "other", 0, []byte(`{"v":5}`)) // a rebuild waits for it
