@@ -90,3 +90,21 @@ func (t *Type) annotationWith(other *Type) Annotation {
 	}
 	return both
 }
+
+// IsFineTime reports whether t is a time or a duration of Avro or Protobuf whose unit is below a millisecond.
+func (t *Type) IsFineTime() bool { return t.TimeDigits > 3 || t.WellKnown == ProtoDuration }
+
+// Contains reports whether is holds for t or for a type inside it. t may be nil.
+func (t *Type) Contains(is func(*Type) bool) bool {
+	seen := map[*Type]bool{nil: true}
+	var visit func(*Type) bool
+	visit = func(t *Type) bool {
+		if seen[t] {
+			return false
+		}
+		seen[t] = true
+		return is(t) || visit(t.Items) || visit(t.Values) || slices.ContainsFunc(t.Branches, visit) ||
+			slices.ContainsFunc(t.Fields, func(f TypeField) bool { return visit(f.Type) })
+	}
+	return visit(t)
+}

@@ -9,7 +9,7 @@ import (
 // Detail is what a binary record says about a value beyond its Kind and its JSON text: the part of a time below a
 // millisecond, the bits of a float that JSON lacks, the branch of a union, or that a field is unset. 0 means none.
 //
-// Decoders attach details if FormatSpec.Details is set, and the encoders of Avro and Protobuf use them. In between, a
+// Decoders attach details if FormatSpec.Details is set, and the sinks that store typed values use them. In between, a
 // detail is copied with its Value, also into and out of Objects and Arrays. It is not part of the value: keys,
 // comparisons and AppendJSON ignore it, and a computed value has none.
 //

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
+	"slices"
 
 	"leat/codecs/internal/jsontext"
 )
@@ -75,10 +76,7 @@ func AppendNamingFloats(dst []byte, v Value) []byte {
 			part = rest
 		}
 		dst = append(dst, part...)
-		name = ""
-		if f, ok := d.Float(); ok {
-			name = FloatName(f)
-		}
+		name = d.FloatName()
 	}
 	return dst
 }
@@ -94,4 +92,51 @@ func FloatName(f float64) string {
 		return "-Infinity"
 	}
 	return ""
+}
+
+// ResolveParts appends an object or an array with details to dst. part appends each value in place of its text and its
+// detail. The name is nil in an array.
+func ResolveParts(dst, text []byte, part func(dst, name, value []byte, d Detail) []byte) []byte {
+	text = bytes.TrimSpace(text)
+	dst = append(dst, text[0])
+	first := len(dst)
+	eachPartAt(text, func(name []byte, from, to int) {
+		if len(dst) > first {
+			dst = append(dst, ',')
+		}
+		if text[0] == '{' {
+			dst = append(AppendJSONText(dst, name), ':')
+		}
+		dst = part(dst, name, text[from:to], Detail(jsontext.DetailAt(text, from)))
+	})
+	return append(dst, text[len(text)-1])
+}
+
+// AppendWithoutDetails appends a result of AppendDetailed, or a value in it, as plain JSON.
+func AppendWithoutDetails(dst, text []byte) []byte {
+	for part := range detailedParts(text) {
+		dst = append(dst, part...)
+	}
+	return dst
+}
+
+// FloatName returns the FloatName of the float in d, or "".
+func (d Detail) FloatName() string {
+	if f, ok := d.Float(); ok {
+		return FloatName(f)
+	}
+	return ""
+}
+
+// WithMicros returns the text of a timestamp or a time of day with the microseconds of d. It does not modify text.
+func (d Detail) WithMicros(text []byte) []byte {
+	micros, colon := d.Nanos()/1000, bytes.IndexByte(text, ':')
+	point := colon + len(":00:00")
+	if micros == 0 || colon < 0 || point > len(text) {
+		return text
+	}
+	rest := bytes.TrimLeft(text[point:], ".0123456789")
+	fraction := []byte{'.', '0', '0', '0', '0' + byte(micros/100), '0' + byte(micros/10%10), '0' + byte(micros%10)}
+	copy(fraction[:4], text[point:len(text)-len(rest)])
+	return slices.Concat(text[:point], fraction, rest)
 }

@@ -8,6 +8,21 @@ type MemberError struct {
 	Reason string
 	// Unknown is true if the type of the values is unknown, and NoField if the schema has no field for them.
 	Unknown, NoField bool
+	NewSymbol        *NewSymbol // nil unless the value is a string that an enum lacks
+}
+
+// NewSymbol is a string that is not among the Known symbols of an enum.
+type NewSymbol struct {
+	Symbol string
+	Known  []string
+}
+
+// WithNewSymbol sets NewSymbol if symbol is a valid name, and returns e.
+func (e *MemberError) WithNewSymbol(symbol string, known []string) *MemberError {
+	if name := FieldName(symbol); symbol != "" && name == symbol {
+		e.NewSymbol = &NewSymbol{Symbol: name, Known: known} // unlike symbol, name is not a view of the row
+	}
+	return e
 }
 
 // NoMember returns the error for a member for which the schema has no field. fields has the names of the existing ones.

@@ -65,7 +65,7 @@ func (b *builder) checked(s avro.Schema, err error) avro.Schema {
 
 // parsed builds a type of a parsed schema.
 func (b *builder) parsed(n *node) avro.Schema {
-	if b.defined[n] {
+	if b.defined[n] || n.isProtoDuration() && b.names[n.name] {
 		return b.reference(n.name)
 	}
 	if n.name != "" {

@@ -131,6 +131,9 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 			return e.entries(dst, n, datum.Members(v.Value.Str))
 		}
 	case record:
+		if v.Value.Kind == codecs.Int && n.isProtoDuration() {
+			return appendProtoDuration(dst, v), nil
+		}
 		if v.Value.Kind == codecs.Object {
 			return e.record(dst, n, datum.Members(v.Value.Str))
 		}
@@ -283,7 +286,8 @@ func appendSymbol(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberErr
 	}
 	i := slices.Index(n.symbols, v.Value.Str)
 	if i < 0 {
-		return nil, wrong("%q is not a symbol of %s%s", v.Value.Str, n.name, codecs.Meant(v.Value.Str, n.symbols))
+		err := wrong("%q is not a symbol of %s%s", v.Value.Str, n.name, codecs.Meant(v.Value.Str, n.symbols))
+		return nil, err.WithNewSymbol(v.Value.Str, n.symbols)
 	}
 	return binary.AppendVarint(dst, int64(i)), nil
 }

@@ -72,6 +72,9 @@ func (e *Encoder) noBranch(n *node, v datum.Datum) *codecs.MemberError {
 			return err
 		}
 	}
+	if b := n.only(enum); b != nil && v.Value.Kind == codecs.String {
+		return misplaced(n, v).WithNewSymbol(v.Value.Str, b.symbols)
+	}
 	return misplaced(n, v)
 }
 
@@ -106,6 +109,9 @@ func (e *Encoder) fit(b *node, v datum.Datum, members []datum.Member) fitness {
 			return convertible
 		}
 	case record:
+		if v.Value.Kind == codecs.Int && b.isProtoDuration() {
+			return convertible
+		}
 		return exactIf(v.Value.Kind == codecs.Object && e.hasShape(b, members))
 	case bytesType, fixed:
 		return e.fitBinary(b, v)

@@ -32,6 +32,8 @@ func (d *deriver) kept(t *codecs.Type, k codecs.Kind, before *node, name string)
 		return d.keptFrom(before, t, k)
 	case k == codecs.Object && t.WellKnown == codecs.AvroDuration:
 		return &node{kind: fixed, name: d.freeName(name, name), size: 12, logical: duration, meant: duration.String()}
+	case k == codecs.Int && t.WellKnown == codecs.ProtoDuration:
+		return protoDuration()
 	case k == codecs.String && t.Enum.HasPlainSymbols():
 		if d.enums[t.Enum] == nil {
 			d.enums[t.Enum] = &node{kind: enum, name: d.freeName(name, name), symbols: t.Enum.Symbols}
@@ -56,7 +58,8 @@ func (d *deriver) keptFrom(before *node, t *codecs.Type, k codecs.Kind) *node {
 			d.defined[b] = true // further uses refer to wider by its name
 			return &wider
 		case b.kind == enum && k == codecs.String, b.hasLogicalTypeOf(t),
-			b.logical == duration && t.WellKnown == codecs.AvroDuration:
+			b.logical == duration && t.WellKnown == codecs.AvroDuration,
+			b.isProtoDuration() && t.WellKnown == codecs.ProtoDuration:
 			return b
 		}
 	}
@@ -69,7 +72,7 @@ func CanKeep(t *codecs.Type) bool {
 		return t.SecondDigits() <= 6
 	}
 	return timeType(t) != nil || t.Logical == codecs.LogicalUUID || t.IsDecimal() || t.Enum.HasPlainSymbols() ||
-		t.WellKnown == codecs.AvroDuration
+		t.WellKnown == codecs.AvroDuration || t.WellKnown == codecs.ProtoDuration
 }
 
 func (n *node) hasLogicalTypeOf(t *codecs.Type) bool {

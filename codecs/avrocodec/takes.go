@@ -88,7 +88,8 @@ func (f *fit) anyBranch(branches []*node, k codecs.Kind, t *codecs.Type) *codecs
 	err := &codecs.MemberError{}
 	for _, b := range branches {
 		isOwnText := k == codecs.String && t.Logical != codecs.NoLogical && t.Logical == b.logicalType()
-		if !isOwnText && !b.holds(k, f.every) {
+		isDuration := k == codecs.Int && t.WellKnown == codecs.ProtoDuration && b.isProtoDuration()
+		if !isOwnText && !isDuration && !b.holds(k, f.every) {
 			continue
 		}
 		inside := f.inside(b, k, t)

@@ -26,6 +26,15 @@ func NewRowFile(out io.Writer, name string, row *codecs.Type, codec container.Co
 	})
 }
 
+// NewTypedRowFile is like NewRowFile, with the schema of codecs.FormatSpec.KeepTypes.
+func NewTypedRowFile(
+	out io.Writer, name string, row *codecs.Type, codec container.Codec, sync [16]byte,
+) (*RowFile, error) {
+	return newRowFile(out, row, codec, sync, func(fields *codecs.Type) (string, *codecs.MemberError) {
+		return avrocodec.TypedSchemaOf(codecs.FieldName(name), fields, nil)
+	})
+}
+
 // NewRowFile is like the function of that name, for the rows that have been added to s. It rounds none of their
 // integers.
 func (s *Shape) NewRowFile(out io.Writer, name string, codec container.Codec, sync [16]byte) (*RowFile, error) {

@@ -105,6 +105,8 @@ func (l *lostTypes) keeps(from, to *codecs.Type) bool {
 		return to.Logical == from.Logical && (to.TimeDigits == 0 || to.TimeDigits >= from.SecondDigits())
 	case from.IsDecimal():
 		return to.IsDecimal()
+	case from.WellKnown == codecs.ProtoDuration:
+		return to.Kinds.Has(codecs.Object)
 	}
 	return to.WellKnown == from.WellKnown
 }

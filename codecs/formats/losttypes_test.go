@@ -65,7 +65,7 @@ func TestKeepTypes(t *testing.T) {
 		{`{"type":"enum","name":"E","symbols":["É"]}`, lost, lost},
 		{`message M { optional E v = 1; enum E { X = 3; Y = -1; } }`, `["X","Y"]`, "OUT_V_UNSPECIFIED = 0;\n  X = 3;\n  Y = -1;"},
 		{`message M { optional google.protobuf.Timestamp v = 1; }`, `"timestamp-nanos"`, "Timestamp v"},
-		{`message M { optional google.protobuf.Duration v = 1; }`, lost, "google.protobuf.Duration v"},
+		{`message M { optional google.protobuf.Duration v = 1; }`, `"nanos"`, "google.protobuf.Duration v"},
 		{`message M { optional google.type.Date v = 1; }`, lost, "google.type.Date v"},
 	} {
 		row := typeOfSchema(t, c.source)

@@ -139,7 +139,8 @@ func (e *enum) bits(v datum.Datum) (uint64, *codecs.MemberError) {
 		if i, err := strconv.ParseInt(v.Value.Str, 10, 32); err == nil { // SQL has a number without a name as text
 			return e.bits(datum.Datum{Value: codecs.IntValue(i)})
 		}
-		return 0, wrong("%q is not a value of %s%s", v.Value.Str, e.name, codecs.Meant(v.Value.Str, e.listed))
+		err := wrong("%q is not a value of %s%s", v.Value.Str, e.name, codecs.Meant(v.Value.Str, e.listed))
+		return 0, err.WithNewSymbol(v.Value.Str, e.cells.Symbols)
 	case v.Value.Kind == codecs.Int:
 		i := v.Value.Int()
 		if _, known := e.names[int32(i)]; i != int64(int32(i)) || e.closed && !known {
