@@ -259,7 +259,7 @@ func (o *projection) appendWhole(p *Project, b *dataflow.Batch, row int) error {
 	err := o.appendRow(p, b, row)
 	text := o.text[from:]
 	if len(text) > MaxRowBytes && p.details && err == nil {
-		text = o.limitDetails(from)
+		text, err = checkDetails(text)
 	}
 	switch {
 	case err != nil:

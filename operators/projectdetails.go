@@ -1,6 +1,9 @@
 package operators
 
 import (
+	"fmt"
+	"slices"
+
 	"leat/codecs"
 	"leat/log"
 )
@@ -9,8 +12,7 @@ import (
 // sink reads it, so the row itself is the same with and without details.
 const DetailsHeader = "\x02"
 
-// maxDetailedBytes limits the text of a row with its details, so that the row and its header fit in an epoch. A longer
-// row is written without them.
+// maxDetailedBytes limits a row together with its DetailsHeader, so that they fit in an epoch.
 const maxDetailedBytes = 2 * MaxRowBytes
 
 // KeepDetails gives the output rows Headers with a DetailsHeader, if their values have any codecs.Detail.
@@ -32,13 +34,14 @@ func (p *Project) appendValueWith(dst []byte, object codecs.Value, name string, 
 	return codecs.AppendJSONWith(dst, object, name, v)
 }
 
-// limitDetails applies maxDetailedBytes to the row at o.text[from:], and returns the row without its details.
-func (o *projection) limitDetails(from int) (plain []byte) {
-	plain = codecs.AppendJSON(nil, codecs.ObjectValue(view(o.text[from:])))
-	if len(o.text)-from > maxDetailedBytes {
-		o.text = append(o.text[:from], plain...)
+// checkDetails applies maxDetailedBytes to the text of a row, and returns a copy without its details.
+func checkDetails(text []byte) (plain []byte, err error) {
+	details, plain := codecs.SplitDetails(nil, slices.Clone(text))
+	if size := len(plain) + len(details); size > maxDetailedBytes && len(plain) <= MaxRowBytes {
+		err = fmt.Errorf("with the microseconds, NaNs and union branches that its sink needs, the output row has %d "+
+			"bytes, more than %d", size, maxDetailedBytes)
 	}
-	return plain
+	return plain, err
 }
 
 // splitDetails moves the details from the texts of the output rows to their headers.

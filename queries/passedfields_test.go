@@ -79,6 +79,7 @@ func TestPassedAndComputedFields(t *testing.T) {
 		{spec("-map(stops, #.x)[0]", ""), `["null","double"]`, []byte{0}},
 		{spec("abs(map(stops, #.x)[0])", ""), `["null","double"]`, []byte{0}},
 		{grouped("max(at)"), microsType, rounded},
+		{grouped("max_by(at, at)"), microsType, at},
 		{grouped("last(at)"), microsType, at},
 		{sql("stop->'at'", ""), microsType, at},
 		{sql("stop->'x'", ""), `"double"`, infinite},
@@ -102,6 +103,10 @@ func TestPassedAndComputedFields(t *testing.T) {
 	})
 	t.Run("a record with its element", func(t *testing.T) {
 		wantWritten(t, trip, `"source":{"topic":"in"}`+stops, tripFields+`,{"name":"s","type":"Stop"}`, slices.Concat(trip, stop))
+	})
+	t.Run("distinct on", func(t *testing.T) {
+		wantWritten(t, trip, sql("DISTINCT ON (id) at", "ORDER BY id, at DESC"),
+			`{"name":"v","type":`+microsType+`},{"name":"withdrawn","type":["null","boolean"]}`, append(slices.Clone(at), 0))
 	})
 	t.Run("a table", func(t *testing.T) {
 		wantWritten(t, trip, table, tripFields+`,{"name":"withdrawn","type":["null","boolean"]}`, append(trip, 0))
@@ -165,7 +170,7 @@ func (s *passScene) firstRow(topic string) string {
 // The details of a row do not count towards its size.
 func TestLongRowsWithDetails(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ times, micros int64 }{{50_000, tripMicros}, {70_000, tripMicros - 456}} {
+	for _, c := range []struct{ times, micros int64 }{{50_000, tripMicros}, {70_000, tripMicros}} {
 		_, stop := tripRecord()
 		array := func(micros int64) []byte {
 			return slices.Concat(avroLong(c.times), slices.Repeat(avroLong(micros), int(c.times)), []byte{0})
