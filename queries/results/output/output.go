@@ -170,3 +170,9 @@ func ScanHeaders(
 func FilterWarning(first error) string {
 	return "the filter fails for some rows, which are left out: " + Truncate(first.Error(), MaxReasonBytes)
 }
+
+// Details returns the details in the headers of a result, for codecs.MergeDetails; nil if it has none.
+func Details(headers log.Headers) []byte {
+	details, _ := headers.Get([]byte(operators.DetailsHeader))
+	return details
+}

@@ -11,7 +11,6 @@ import (
 	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
-	"leat/operators"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -136,6 +135,10 @@ type writer struct {
 	keys    *topicKeys // nil: records have no key
 	buf     []byte
 
+	evolving  evolvingFormat    // nil unless the sink keeps types
+	newSymbol *codecs.NewSymbol // that the row after the current batch needs
+	rowType   *codecs.Type      // nil until a symbol is missing
+
 	kept     log.Headers     // of the last record
 	keyIDs   map[uint32]bool // the schema IDs of kept keys
 	newKeyID bool            // copyKeySchemas has work to do
@@ -224,6 +227,9 @@ func (t *writer) openFormat(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("write to topic %q: %w", t.Sink.Topic, err)
 	}
+	if t.Sink.Format.KeepTypes {
+		t.evolving, _ = f.(evolvingFormat)
+	}
 	return nil
 }
 
@@ -294,6 +300,9 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if err != nil {
 		return err
 	}
+	if end == from && t.newSymbol != nil {
+		return t.addSymbol(ctx)
+	}
 	if end == from {
 		return sink.ErrShort(t.LogTopic(), end, to)
 	}
@@ -332,6 +341,7 @@ func (t *writer) save(ctx context.Context, from log.Offset) error {
 // offset after the last row.
 func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
 	t.emptyBlocks()
+	t.newSymbol = nil
 	room, taken := math.MaxInt, from // a computed key or an encoded record may be much larger than its row
 	if maxBytes > 0 {
 		room = 4 * maxBytes
@@ -341,7 +351,7 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 		headers = &t.headers
 	}
 	take := func(first log.Offset, values, keys [][]byte) {
-		if room > 0 {
+		if room > 0 && t.newSymbol == nil {
 			rows, bytes := t.add(first, values, keys, room)
 			taken, room = first+log.Offset(rows), room-bytes
 		}
@@ -391,6 +401,9 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 		}
 		if t.encoder != nil && !withdrawn {
 			if t.record, err = t.encoder.Append(t.record[:0], t.withDetails(value, t.headers[i])); err != nil {
+				if t.needsSymbol(err) {
+					return i, bytes
+				}
 				t.skip(first+log.Offset(i), err)
 				continue
 			}
@@ -408,8 +421,8 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 
 // withDetails returns a row with the details of its values, for the encoder. It is valid until the next call.
 func (t *writer) withDetails(row []byte, headers log.Headers) []byte {
-	details, has := headers.Get([]byte(operators.DetailsHeader))
-	if !has {
+	details := output.Details(headers)
+	if details == nil {
 		return row
 	}
 	t.row = codecs.MergeDetails(t.row[:0], details, row)
