@@ -18,6 +18,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
 	"leat/cmd/internal/server"
 	"leat/codecs"
 	"leat/connectors"
@@ -39,6 +40,7 @@ type fileRun struct {
 	now        string // value of now(), "" for the default
 	encoding   string // encoding of the lines, "" or b64
 	to         string // file for the rows
+	keepTypes  bool   // in the schema of an Avro file
 	late, dead string // files for all late rows and dead letters
 	tables     tableFlags
 	zoneinfo   string // directory with the rules of time zones, "" = those of the program
@@ -74,6 +76,8 @@ All windows close at the end of the input. If the input is a pipe, Ctrl-C ends i
 			r.spec = args[0]
 			formatGiven := cmd.Flags().Changed("output")
 			switch {
+			case r.keepTypes && (len(r.inputs) == 0 || rows.FileKind(r.to) != rows.FileAvro):
+				return usage("--keep-types applies only with --input and --to FILE.avro")
 			case len(r.inputs) == 0:
 				return nodeRun{spec: r.spec, to: r.to, timeout: timeout, formatGiven: formatGiven}.run(cmd, s)
 			case cmd.Flags().Changed("timeout"):
@@ -90,6 +94,7 @@ All windows close at the end of the input. If the input is a pipe, Ctrl-C ends i
 	flags.StringVar(&r.now, "now", "", "value of now(), epoch ms or like 2024-03-05T14:07:00Z (default: --append-time if set, else the current time)")
 	flags.StringVar(&r.encoding, "encoding", "", "b64: each line is the base64 of a record")
 	flags.StringVar(&r.to, "to", "", "file to write the rows to: .parquet, .ndjson, .csv, .tsv or, with a schema like that of a sink, .avro")
+	flags.BoolVar(&r.keepTypes, "keep-types", false, "keep times, UUIDs and enums in the schema of an .avro file")
 	flags.StringVar(&r.late, "late", "", "file to write the late rows to")
 	flags.StringVar(&r.dead, "dead-letters", "", "file to write the dead letters to")
 	flags.DurationVar(&timeout, "timeout", time.Minute, "time after which a run on a node is cancelled, at most 1h")
@@ -132,9 +137,9 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 		if formatGiven && s.format == output.FormatTable {
 			return errTableToFile()
 		}
-		file := &rowFile{name: s.path(r.to), options: s.storeOptions}
+		file := &rowFile{name: s.path(r.to), options: s.storeOptions, keepsTypes: r.keepTypes}
 		defer file.drop()
-		config.Planned, put, out.file = file.begin, file.put, file
+		config.Planned, put, out.file = file.begin, file.putDetailed, file
 	}
 	if out.late.file, err = createFile(s.path(r.late)); err != nil {
 		return err
@@ -144,7 +149,8 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 	}
 	config.Output = engine.Output{
 		Results: put, Late: out.late.add, DeadLetters: out.dead.add, Committed: out.rows.flush,
-		Warned: func(warnings spec.Warnings) { out.warnings = warnings },
+		Details: out.file != nil && out.file.takesDetails(),
+		Warned:  func(warnings spec.Warnings) { out.warnings = warnings },
 	}
 	began := time.Now()
 	counts, err := r.execute(ctx, s, config)

@@ -28,6 +28,8 @@ type rowFile struct {
 	file    *os.File           // under its temporary name
 	out     rows.Writer
 	written int
+
+	keepsTypes bool // see formats.NewTypedRowFile
 }
 
 func (f *rowFile) create() (err error) {
@@ -119,7 +121,11 @@ func (f *rowFile) begin(plan *plan.Plan) (err error) {
 		f.out, err = rows.NewFile(f.file, kind, plan.Name, container.Null)
 		return err
 	}
-	rows, err := formats.NewRowFile(f.file, plan.Name, plan.Row, container.Deflate, rows.SyncMarker())
+	newFile := formats.NewRowFile
+	if f.keepsTypes {
+		newFile = formats.NewTypedRowFile
+	}
+	rows, err := newFile(f.file, plan.Name, plan.Row, container.Deflate, rows.SyncMarker())
 	f.out = planSink{rows}
 	if member, ok := errors.AsType[*codecs.MemberError](err); ok {
 		return &failure{exit: exitFailure, code: "invalid_schema", text: fmt.Sprintf(
@@ -168,6 +174,20 @@ func (f *rowFile) put(row []byte) error {
 		return fmt.Errorf("row %d, written to %s: %w", f.written, f.name, err)
 	}
 	return nil
+}
+
+// takesDetails reports whether the file can store details, see engine.Output.
+func (f *rowFile) takesDetails() bool {
+	kind := rows.FileKind(f.name)
+	return kind == rows.FileAvro || kind == rows.FileParquet
+}
+
+// putDetailed is like put for a row that may have details.
+func (f *rowFile) putDetailed(row []byte) error {
+	if p, ok := f.out.(*rows.ParquetFile); ok {
+		row = p.ResolveDetails(row)
+	}
+	return f.put(row)
 }
 
 // planSink adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.

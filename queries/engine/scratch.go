@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -16,6 +17,8 @@ import (
 // is valid during the call. An error ends the run. Rows for nil functions are dropped.
 type Output struct {
 	Results, Late, DeadLetters func(row []byte) error
+	// Details gives Results the rows with their details, as codecs.AppendDetailed writes them.
+	Details bool
 	// Committed, if not nil, is called after the rows of each epoch.
 	Committed func() error
 	// Warned, if not nil, is called at the end of the run if there are warnings.
@@ -148,7 +151,7 @@ func (s *scratch) Transact(_ context.Context, t bus.Txn) (bus.TxnResult, error) 
 		result.Bases = append(result.Bases, s.next[a.Topic])
 		s.next[a.Topic] += log.Offset(a.Block.Count)
 		if take := s.output.of(a.Topic); take != nil {
-			if err := eachRow(a.Block, take); err != nil {
+			if err := s.eachRow(a.Block, take); err != nil {
 				return result, err
 			}
 		}
@@ -166,10 +169,14 @@ func (s *scratch) Transact(_ context.Context, t bus.Txn) (bus.TxnResult, error) 
 	return result, nil
 }
 
-func eachRow(b log.Block, take func([]byte) error) error {
+func (s *scratch) eachRow(b log.Block, take func([]byte) error) error {
 	records := b.Records(0, 0)
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if err := take(r.Value); err != nil {
+		row := r.Value
+		if s.output.Details && len(r.Headers) > 0 {
+			row = codecs.MergeDetails(nil, output.Details(r.Headers), row)
+		}
+		if err := take(row); err != nil {
 			return err
 		}
 	}

@@ -102,7 +102,7 @@ func (p *Plan) describe(b *sinkBinder) {
 	p.query, p.zones, p.sinkRows = q, b.zones, b.sinkRows
 	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
 	p.Notices = slices.Clone(q.Warnings)
-	p.Row, p.Traits = rowTypeOf(q), q.Traits
+	p.Row, p.Traits = b.annotatedRow(), q.Traits
 	tree := q.Tree()
 	for _, stage := range q.All {
 		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first

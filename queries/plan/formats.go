@@ -43,18 +43,17 @@ func (c *catalog) format(s *topicSource) {
 	q := codecs.FormatSpec{
 		Topic: s.Topic, Name: s.spec.Format, Schema: s.spec.Schema, SchemasOf: c.SchemasOf, Exact: s.Options != nil,
 	}
-	s.details = !s.Debezium && c.keepsDetails()
-	q.Details = s.details
 	if s.index < len(c.Pins) {
 		q.Pin = c.Pins[s.index]
 	}
 	c.setMessage(&q, s)
-	f, err := c.Formats.Source(c.ctx, q)
+	f, err := c.sourceFormat(&q, s)
 	if err != nil {
 		c.noFormat(s.spec, err)
 		return
 	}
 	s.Format, s.FormatID = f, formatID(f, q)
+	s.details = q.Details
 	s.message = q.Message
 	s.unpacksAny = q.UnpackAny && s.Protobuf().HasAny
 	if !s.Debezium { // otherwise the schema is that of the envelope

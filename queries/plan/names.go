@@ -60,6 +60,8 @@ type Names struct {
 	Tables spec.SourceTables
 	// SQLTables finds the tables that "sql" names; nil: there are only the topics in the member "tables".
 	SQLTables sqltable.Resolver
+	// Details says that the caller stores the results with types, and can use their codecs.Detail.
+	Details bool
 	// Limited is spec.Environment.Limited.
 	Limited bool
 	// Semantics is that of the stored query.

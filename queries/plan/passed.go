@@ -6,18 +6,44 @@ import (
 	"leat/codecs"
 	"leat/codecs/temporal"
 	"leat/queries/plan/relation"
+	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/sqltype"
 )
 
-// keepsDetails reports whether the sources attach a codecs.Detail to their values. Only sinks in Avro and Protobuf use
-// them. Release 0.6 cannot read them in the state of a query.
-func (c *catalog) keepsDetails() bool {
+// detailUse says whether the results go to Avro or Protobuf records, which use every codecs.Detail, or to columns,
+// which use those of times and floats.
+func (c *catalog) detailUse() (records, columns bool) {
 	q := c.parsed
-	format := q.Sink.Member("format")
-	if q.Flawed || format == nil || format.Value.Str != codecs.FormatAvro && format.Value.Str != codecs.FormatProtobuf {
-		return false
+	if q.Flawed || q.Sink == nil {
+		return false, c.Details && !q.Flawed
 	}
+	to, _ := c.SinkKinds.Read(&spec.Reader{Reporter: q.Reporter()}, q.Sink) // bindSinks reports its problems
+	return to.Format.Name != "", c.Details || to.Columns || to.Parquet
+}
+
+// sourceFormat returns the format of a source. It sets q.Details if the sink has a use for them.
+func (c *catalog) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.Format, error) {
+	records, columns := c.detailUse()
+	allowed := (records || columns) && !s.Debezium && c.allowsDetails()
+	q.Details = allowed && records
+	f, err := c.Formats.Source(c.ctx, *q)
+	if err != nil || f == nil || !allowed || q.Details {
+		return f, err
+	}
+	row, _ := f.TypeAt(codecs.Path{}) // nil after an error
+	q.Details = row.Contains(func(t *codecs.Type) bool {
+		return t.IsFineTime() || t.Kinds.Values() == codecs.Kinds(codecs.Float)
+	})
+	if !q.Details {
+		return f, nil
+	}
+	return c.Formats.Source(c.ctx, *q)
+}
+
+// allowsDetails is false if release 0.6 may have to read the state of the query.
+func (c *catalog) allowsDetails() bool {
+	q := c.parsed
 	return !c.Records06 || !q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)
 }
 
@@ -53,6 +79,22 @@ func (b *sinkBinder) passedRows(q *sql.Query) (all, nested *codecs.Type) {
 		all.Fields[i].Type = t
 	}
 	return all, nested
+}
+
+// annotatedRow is like rowTypeOf. The columns that a statement passes on have the annotations of their sources.
+func (b *sinkBinder) annotatedRow() *codecs.Type {
+	row := rowTypeOf(b.spec)
+	if b.spec.Statement == nil {
+		return row
+	}
+	for i, from := range b.spec.Statement.Query.PassedTypes(b.schemaType) {
+		for to := row.Fields[i].Type; to != nil && from != nil; to, from = to.Items, from.Items {
+			if to.Logical != codecs.LogicalJSON && to.Enum == nil {
+				to.Annotation = from.Annotation
+			}
+		}
+	}
+	return row
 }
 
 // withTextTimes returns the type of a time, or of an array of times, as SQL writes it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"leat/codecs"
@@ -79,10 +80,37 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 	format.Hints = b.hints(format.Topic)
 	for _, t := range types {
 		if f, err = b.Formats.Sink(b.ctx, format, t); err == nil {
-			break
+			return f, nil
+		}
+	}
+	for _, t := range types {
+		dense, arrays := withoutNullElements(t)
+		if format.Name != codecs.FormatProtobuf || arrays == nil {
+			continue
+		}
+		if f, err := b.Formats.Sink(b.ctx, format, dense); err == nil {
+			b.warnings = append(b.warnings, "Protobuf has no null in lists, so the sink skips rows with a null element in "+
+				strings.Join(arrays, ", "))
+			return f, nil
 		}
 	}
 	return f, err
+}
+
+// withoutNullElements returns a row type whose array columns have no null elements, and the quoted names of those that
+// had. SQL cannot declare that an array has none.
+func withoutNullElements(row *codecs.Type) (_ *codecs.Type, arrays []string) {
+	dense := *row
+	dense.Fields = slices.Clone(row.Fields)
+	for i, f := range row.Fields {
+		array := *f.Type
+		if array.Declared != "" && array.Items != nil && array.Items.Known() && array.Items.Kinds.Nullable() {
+			array.Items = array.Items.Without(codecs.Kinds(codecs.Null, codecs.Missing))
+			dense.Fields[i].Type = &array
+			arrays = append(arrays, strconv.Quote(f.Name))
+		}
+	}
+	return &dense, arrays
 }
 
 // noPlace reports a member of the output row that the schema of the sink has no field for.

@@ -22,7 +22,7 @@ func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnin
 	remedy := sync.OnceValue(func() string { return n.WaitRemedy(ctx, p) })
 	for _, s := range p.stages {
 		if s.Final {
-			warnings = append(warnings, b.warnings...)
+			warnings = slices.Concat(warnings, b.warnings, b.precisionWarnings(p))
 		}
 		if s.spec != nil {
 			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec))

@@ -7,7 +7,7 @@ var KeepTypes = Member{
 	Name:      "keep_types",
 	Doc:       "`true`: the generated schema [has times, decimals, UUIDs and enums](#keeping-types)",
 	Value:     "true",
-	Elsewhere: `"keep_types" goes with "topic" and the formats "avro" and "protobuf"`,
+	Elsewhere: `"keep_types" goes with "postgres", or with "topic" and the formats "avro" and "protobuf"`,
 }
 
 // ReadKeepTypes reads KeepTypes, after ReadFormat.
@@ -25,3 +25,7 @@ func ReadKeepTypes(r *spec.Reader, n *spec.Node, t *Target) {
 		r.Invalid(m, `"keep_types" is for a generated schema, and "schema" already gives the types: remove one of them`)
 	}
 }
+
+// HasDetailedKeys reports whether the key of a table has the details of its values. Rows that change cannot have them,
+// because the query, its withdrawals and its sweeps identify rows by their JSON.
+func (s *Sink) HasDetailedKeys() bool { return s.Format.KeepTypes && !s.Changes && !s.AllKeys }

@@ -65,6 +65,7 @@ func (l *sweptLog) number(at log.Offset) int64 { return l.first + int64(at-l.Fro
 type SweptRow struct {
 	Key     []byte // in the target
 	Value   []byte
+	Details []byte // see output.Details
 	LogKey  []byte // see package output
 	Written bool   // the sink has certainly written it
 	Number  int64  // among the records of the current version, or among those of all earlier ones
@@ -175,6 +176,7 @@ func (s *Sweep) Each(ctx context.Context, set RowSet, take func(*Version, []Swep
 		add := func(at log.Offset, r SweptRow) {
 			if set.has(l.number(at)) {
 				r.Key, r.Value, r.LogKey = bytes.Clone(r.Key), bytes.Clone(r.Value), bytes.Clone(r.LogKey)
+				r.Details = bytes.Clone(r.Details)
 				rows = append(rows, r)
 				size += len(r.Key) + len(r.Value)
 			}
@@ -206,7 +208,8 @@ func (s *Sweep) read(
 	if ctx.Err() != nil {
 		return from, context.Cause(ctx)
 	}
-	end, err = output.Scan(s.logs, l.Topic, from, min(l.To, from+BatchRows), BatchBytes, &s.buf,
+	var headers []log.Headers
+	end, err = output.ScanHeaders(s.logs, l.Topic, from, min(l.To, from+BatchRows), BatchBytes, &s.buf, &headers,
 		func(first log.Offset, values, logKeys [][]byte) {
 			keys := l.keys
 			if l.version.Sink.KeptKey == KeyInIdentity {
@@ -218,7 +221,7 @@ func (s *Sweep) read(
 			for i, value := range values {
 				at := first + log.Offset(i)
 				if key, err := keys.Key(i); err == nil && key != nil {
-					row(at, SweptRow{key, value, logKeys[i], at < l.written, l.number(at)})
+					row(at, SweptRow{key, value, output.Details(headers[i]), logKeys[i], at < l.written, l.number(at)})
 				}
 			}
 		})

@@ -286,6 +286,11 @@ func (q *Query) PassedTypes(schema logical.SchemaTypes) []*codecs.Type {
 	return logical.PassedTypes(q.root, schema)[:len(q.Columns)]
 }
 
+// GroupedValues is logical.GroupedValues.
+func (q *Query) GroupedValues(schema logical.SchemaTypes, wanted func(*codecs.Type) bool) []string {
+	return logical.GroupedValues(q.root, schema, wanted)
+}
+
 // Explain describes the plan, with a line for each operation.
 func (q *Query) Explain() string { return logical.Explain(q.timed) }
 

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,14 @@ func NewParquetFile(out *os.File, row *codecs.Type) (p *ParquetFile, err error) 
 	}
 	p.rows, err = newSpool(out)
 	return p, err
+}
+
+// ResolveDetails converts a row that may have details (see codecs.AppendDetailed) to one for Add.
+func (p *ParquetFile) ResolveDetails(row []byte) []byte {
+	if bytes.IndexByte(row, '\n') < 0 {
+		return row
+	}
+	return p.schema.ResolveDetails(nil, row, nil)
 }
 
 // Add implements Writer.

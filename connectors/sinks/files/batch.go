@@ -82,12 +82,14 @@ func (b *fileBatch) add(s *splitter, folder, row []byte, offset log.Offset) {
 func (t *writer) load(to log.Offset, limit int) (*fileBatch, error) {
 	b, s := newFileBatch(t.saved.From), t.newSplitter()
 	full := func() bool { return limit > 0 && b.memory >= limit }
+	var headers []log.Headers
 	for b.end < to && !full() {
 		from := b.end
-		_, err := output.Scan(t.Logs, t.LogTopic(), from, to, output.ReadBytes, &t.buf,
+		_, err := output.ScanHeaders(t.Logs, t.LogTopic(), from, to, output.ReadBytes, &t.buf, &headers,
 			func(_ log.Offset, values, keys [][]byte) {
 				for i := 0; i < len(values) && !full(); i++ {
-					folder, row := s.split(values[i], keys[i], output.IsWithdrawal(keys[i]), t.saved.Base+b.end)
+					result := s.withDetails(values[i], output.Details(headers[i]))
+					folder, row := s.split(result, keys[i], output.IsWithdrawal(keys[i]), t.saved.Base+b.end)
 					b.add(s, folder, row, t.saved.Base+b.end)
 					b.end++
 				}
@@ -150,6 +152,10 @@ type splitter struct {
 	strips           bool
 	values           [][]byte // of names in the current row
 	folder, row, key []byte
+
+	// coarse has the members that get no details: those that name folders, or by which a later row replaces this one.
+	coarse             []string
+	detailed, resolved []byte
 }
 
 func (t *writer) newSplitter() *splitter {
@@ -163,7 +169,23 @@ func (t *writer) newSplitter() *splitter {
 			s.types[i] = t.saved.Columns.Fields[at].Type
 		}
 	}
+	s.coarse = slices.Clone(s.names)
+	for _, path := range t.identity.Paths {
+		if steps := path.Steps(); len(steps) > 0 {
+			s.coarse = append(s.coarse, steps[0].Member)
+		}
+	}
 	return s
+}
+
+// withDetails returns a result with the details that its Parquet columns can hold. It is valid until the next call.
+func (s *splitter) withDetails(result, details []byte) []byte {
+	if details == nil || !s.strips {
+		return result
+	}
+	s.detailed = codecs.MergeDetails(s.detailed[:0], details, result)
+	s.resolved = s.columns.ResolveDetails(s.resolved[:0], s.detailed, s.coarse)
+	return s.resolved
 }
 
 // split returns a folder and a row, which are valid until the next call.

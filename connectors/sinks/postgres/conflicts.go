@@ -194,6 +194,7 @@ func (b *tableBatch) refused() (list []refusedRow) {
 		}
 		if r.Held || row.before.Held {
 			r.Row, r.Route, r.Tries = string(row.value), row.route, row.before.Tries
+			r.Details = row.details
 		}
 		list = append(list, r)
 	}

@@ -25,6 +25,7 @@ const (
 type tableRow struct {
 	offset       log.Offset
 	value, route []byte
+	details      []byte // see output.Details
 	withdrawn    bool
 
 	cells []rowCell // of a withdrawal, only those of the key
@@ -56,6 +57,7 @@ type rowMember struct {
 	column           *tableColumn // nil if it is missing
 	columnName       string       // also if it is missing
 	nullIsJSON       bool         // null stands for the JSON document null
+	isDuration       bool         // its numbers are milliseconds; false as long as tableWriter.rowType is nil
 }
 
 // tableLayout relates the members of the rows of a transaction to the columns of the table.
@@ -68,13 +70,14 @@ type tableLayout struct {
 	open     bool            // the query does not determine the members
 	nullKeys bool            // see Sink.AllKeys
 	inUTC    map[string]bool // see tableWriter
+	fineKeys bool            // see Sink.HasDetailedKeys
 }
 
 // layOut splits the rows into their cells. A row that cannot be split gets a reason.
 func (t *tableWriter) layOut(rows []*tableRow) *tableLayout {
 	l := &tableLayout{
 		table: t.table.Sanitize(), byName: map[string]*rowMember{}, open: t.Sink.Members == nil, nullKeys: t.Sink.AllKeys,
-		inUTC: t.inUTC,
+		inUTC: t.inUTC, fineKeys: t.Sink.HasDetailedKeys(),
 	}
 	for _, name := range slices.Concat(t.Sink.Members, t.Saved.Members) {
 		l.member(name).occurs = !l.open
@@ -90,6 +93,7 @@ func (t *tableWriter) layOut(rows []*tableRow) *tableLayout {
 	for _, row := range rows {
 		l.split(row)
 	}
+	l.markDurations(t.rowType)
 	return l
 }
 
@@ -215,7 +219,8 @@ func (r *tableRow) cell(m *rowMember) []byte {
 // encode converts the cells of a row for their columns. A row with a cell that cannot be converted gets a reason.
 func (l *tableLayout) encode(row *tableRow) {
 	text := make([]byte, 0, len(row.value)+8*len(row.cells))
-	for _, c := range row.cells {
+	resolved := l.resolve(row)
+	for _, c := range resolved.cells {
 		m := c.member
 		if m.column == nil || m.column.Generated != "" && !m.isKey {
 			continue
@@ -232,7 +237,7 @@ func (l *tableLayout) encode(row *tableRow) {
 	}
 	var key, nulls []byte
 	for _, m := range l.keys {
-		value, mark := row.cell(m), byte('-')
+		value, mark := resolved.cell(m), byte('-')
 		if rawjson.IsNull(value) {
 			mark = 'n'
 		}

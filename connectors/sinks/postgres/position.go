@@ -32,9 +32,10 @@ type refusedRow struct {
 	Held bool `json:"held,omitempty"`
 	// Tries counts the attempts that have failed although no other row seemed to be in the way.
 	Tries int `json:"tries,omitempty"`
-	// Row and Route are those of a row that is or was held, because the log may have been trimmed since.
-	Row   string `json:"row,omitempty"`
-	Route []byte `json:"route,omitempty"`
+	// Row, Route and Details are those of a row that is or was held, because the log may have been trimmed since.
+	Row     string `json:"row,omitempty"`
+	Route   []byte `json:"route,omitempty"`
+	Details []byte `json:"details,omitempty"`
 }
 
 // name returns the name of the sink in the table of positions.

@@ -25,6 +25,8 @@ var Kind = sink.Kind{
 		{Name: "table", Doc: "the table, such as `sales` or `shop.sales`; created if missing", Value: `"${}"`},
 		{Name: "key", Doc: "an output field, or a list of them: a row replaces the one with the same key. " +
 			"Without it, all rows are added"},
+		{Name: sink.KeepTypes.Name, Value: "true",
+			Doc: "`true`: durations get `interval` columns, and times in the key [keep their microseconds](#precision)"},
 	},
 	Read: readTable,
 }
@@ -40,9 +42,13 @@ func readTable(r *spec.Reader, n *spec.Node) sink.Target {
 			r.Invalid(at, `"table" is the name of a table, like "sales" or "shop.sales"`)
 		}
 	}
+	var format codecs.FormatSpec
+	if m := n.Member(sink.KeepTypes.Name); m != nil {
+		format.KeepTypes = r.Flag(m)
+	}
 	return sink.Target{
 		Kind: "postgres", Name: connection + "/" + strings.Join(d.table, "."), Keys: sink.ReadKeys(r, n, spec.MaxGroupBy),
-		Columns: true, MaxName: maxColumnName, Refuses: true, Options: d,
+		Columns: true, MaxName: maxColumnName, Refuses: true, Options: d, Format: format,
 	}
 }
 

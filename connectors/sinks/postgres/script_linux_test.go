@@ -31,7 +31,8 @@ func TestPostgresTables(t *testing.T) {
 	tests := map[string]func(*testing.T, *schema){
 		"types of columns": testTypesOfColumns, "joined rows": testJoinedRowsInATable, "table of a user": testTableOfAUser,
 		"withdrawn": testWithdrawnFromATable, "every type": testEveryType, "random swaps": testRandomSwaps,
-		"pooler": func(t *testing.T, s *schema) { testPooler(t, s, server.StartPooler(t)) },
+		"details": testDetails,
+		"pooler":  func(t *testing.T, s *schema) { testPooler(t, s, server.StartPooler(t)) },
 	}
 	for _, s := range slices.Concat(ownTables, tablesOfUsers, keyScripts, conflictScripts, conditionScripts, roundScripts) {
 		tests[s.name] = s.run

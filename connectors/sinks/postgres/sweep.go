@@ -200,7 +200,7 @@ func (s *tableSweep) layOut(ctx context.Context, of *sink.Sink, rows []*tableRow
 	if slices.ContainsFunc(l.keys, func(m *rowMember) bool { return m.column == nil }) {
 		return nil, nil
 	}
-	if err := s.table.findNullDocuments(ctx, l); err != nil {
+	if err := s.table.applyRowType(ctx, l); err != nil {
 		return nil, err
 	}
 	for _, row := range rows {
@@ -279,7 +279,7 @@ func (s *tableSweep) rewrite(ctx context.Context, live []sink.SweptRow) error {
 	for len(live) > 0 {
 		b := &tableBatch{tx: s.tx, end: log.Offset(min(len(live), s.table.limit))}
 		for i := range b.end {
-			b.rows = append(b.rows, &tableRow{offset: i, value: live[i].Value})
+			b.rows = append(b.rows, &tableRow{offset: i, value: live[i].Value, details: live[i].Details})
 		}
 		var err error
 		if b.tableLayout, err = s.layOut(ctx, &s.table.Sink, b.rows); err != nil || b.tableLayout == nil {

@@ -36,7 +36,7 @@ func (t *tableWriter) convert(ctx context.Context, l *tableLayout, rows []*table
 	if err := l.usable(rows); err != nil {
 		return err
 	}
-	if err := t.findNullDocuments(ctx, l); err != nil {
+	if err := t.applyRowType(ctx, l); err != nil {
 		return err
 	}
 	for _, row := range rows {
@@ -64,7 +64,7 @@ func (l *tableLayout) fits(column string, cell rowCell) bool {
 	if column == sqlTimestamp && l.inUTC[cell.member.name] {
 		column = sqlTimestamptz
 	}
-	return fits(column, cell.value)
+	return cell.fits(column)
 }
 
 // lacks reports whether a column for the member has to be added. A user's table may do without one for a member of
@@ -301,8 +301,12 @@ func (t *tableWriter) changes(l *tableLayout, rows []*tableRow) (changes []table
 // value that contradicts the declared type of its member does not change the column: Postgres decides about it.
 func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]string {
 	types, declared := map[*rowMember]string{}, map[*rowMember]string{}
+	l.markDurations(t.rowType)
 	for _, m := range l.members {
 		declared[m] = declaredType(t.rowType, m.name)
+		if m.isDuration && t.Sink.Format.KeepTypes {
+			declared[m] = strings.Replace(declared[m], sqlBigint, sqlInterval, 1)
+		}
 		types[m] = declared[m]
 		if m.column != nil && m.column.chosen() && !m.column.note.Empty {
 			types[m] = m.column.Type
@@ -310,7 +314,7 @@ func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]
 	}
 	for _, row := range rows {
 		for _, c := range row.cells {
-			if m := c.member; !rawjson.IsNull(c.value) && !fits(types[m], c.value) {
+			if m := c.member; !rawjson.IsNull(c.value) && !c.fits(types[m]) {
 				next := cmp.Or(declared[m], valueType(c.value))
 				if next == sqlTime && !fits(sqlTime, c.value) && fits(sqlInterval, c.value) {
 					next = sqlInterval // the TIME of MySQL may be negative, or longer than a day
@@ -356,11 +360,12 @@ func (l *tableLayout) note(m *rowMember, chosen string) string {
 	return "comment on column " + l.table + "." + quoted(m.columnName) + " is " + literal(notePrefix+string(text))
 }
 
-// findNullDocuments sets nullIsJSON. Rows do not distinguish the document null from SQL's null, but if the member is a
-// document and its column forbids null, it can only be the former.
-func (t *tableWriter) findNullDocuments(ctx context.Context, l *tableLayout) (err error) {
+// applyRowType sets isDuration and nullIsJSON. Rows do not distinguish the document null from SQL's null, but if the
+// member is a document and its column forbids null, it can only be the former.
+func (t *tableWriter) applyRowType(ctx context.Context, l *tableLayout) (err error) {
 	for _, m := range l.written() {
-		if !m.column.isJSON() || m.column.Array || !m.column.NotNull || m.isKey {
+		needsDocument := m.column.isJSON() && !m.column.Array && m.column.NotNull && !m.isKey
+		if !needsDocument && m.column.Scalar != sqlInterval {
 			continue
 		}
 		if t.rowType == nil {
@@ -368,8 +373,9 @@ func (t *tableWriter) findNullDocuments(ctx context.Context, l *tableLayout) (er
 				return err
 			}
 		}
-		m.nullIsJSON = isDocument(t.rowType, m.name)
+		m.nullIsJSON = needsDocument && isDocument(t.rowType, m.name)
 	}
+	l.markDurations(t.rowType)
 	return nil
 }
 

@@ -36,12 +36,15 @@ func (t *tableWriter) Write(ctx context.Context, to log.Offset) error {
 
 // readRows reads a batch of rows from an offset on: at least one, and at most limit.
 func (t *tableWriter) readRows(from, to log.Offset, limit int) (rows []tableRow, _ error) {
-	end, err := output.Scan(t.Logs, t.LogTopic(), from, min(to, from+log.Offset(limit)), sink.BatchBytes, &t.buf,
+	var headers []log.Headers
+	last := min(to, from+log.Offset(limit))
+	end, err := output.ScanHeaders(t.Logs, t.LogTopic(), from, last, sink.BatchBytes, &t.buf, &headers,
 		func(_ log.Offset, values, keys [][]byte) {
 			for i, value := range values {
 				rows = append(rows, tableRow{
 					offset: from + log.Offset(len(rows)), value: slices.Clone(value),
 					route: slices.Clone(output.Route(keys[i])), withdrawn: output.IsWithdrawal(keys[i]),
+					details: slices.Clone(output.Details(headers[i])),
 				})
 			}
 		})
@@ -71,7 +74,9 @@ func (t *tableWriter) newBatch(refused []refusedRow, rows []tableRow) *tableBatc
 	b := &tableBatch{end: rows[len(rows)-1].offset + 1, holds: !t.StopOnError}
 	for _, r := range refused {
 		if r.Held {
-			b.rows = append(b.rows, &tableRow{offset: r.Offset, value: []byte(r.Row), route: r.Route, before: r})
+			b.rows = append(b.rows, &tableRow{
+				offset: r.Offset, value: []byte(r.Row), details: r.Details, route: r.Route, before: r,
+			})
 		}
 	}
 	for i := range rows {

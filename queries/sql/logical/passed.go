@@ -15,11 +15,36 @@ type SchemaTypes func(*Table, *TableColumn) *codecs.Type
 // PassedTypes returns a type for each column of a node. It is that in the schema if the values are those of a table's
 // column or of a part of it, and otherwise nil.
 func PassedTypes(root *Node, schema SchemaTypes) []*codecs.Type {
+	return each(root.Columns, passedByNode(root, schema)[root].of)
+}
+
+// GroupedValues returns the texts of the group keys and of the arguments of min and max that have a wanted type in a
+// schema.
+func GroupedValues(root *Node, schema SchemaTypes, wanted func(*codecs.Type) bool) (texts []string) {
+	all := passedByNode(root, schema)
+	for _, n := range root.Nodes() {
+		op, _ := n.Op.(Aggregate)
+		values := valuesOf(op.Keys)
+		for _, c := range op.Calls {
+			if c.Fn == "min" || c.Fn == "max" {
+				values = append(values, c.Arg)
+			}
+		}
+		for _, e := range values {
+			if t := all[n.Inputs[0]].of(e); t != nil && wanted(t) {
+				texts = append(texts, e.String())
+			}
+		}
+	}
+	return texts
+}
+
+func passedByNode(root *Node, schema SchemaTypes) map[*Node]passed {
 	all := map[*Node]passed{}
 	for _, n := range root.Nodes() {
 		all[n] = passedAfter(n, each(n.Inputs, func(in *Node) passed { return all[in] }), schema)
 	}
-	return each(root.Columns, all[root].of)
+	return all
 }
 
 // passed has the results of PassedTypes for one node, without the nil ones.

@@ -1,0 +1,113 @@
+package plan
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"leat/codecs"
+	"leat/queries/expr"
+	"leat/queries/plan/relation"
+	"leat/queries/spec"
+)
+
+// precisionWarnings names the times that are cut to milliseconds on their way to a sink that could store more digits.
+func (b *sinkBinder) precisionWarnings(p *Plan) (warnings spec.Warnings) {
+	if records, columns := b.detailUse(); !records && !columns || !p.Row.Contains(mayBeFineTime) {
+		return nil
+	}
+	add := func(names []string, why string) {
+		if len(names) == 0 {
+			return
+		}
+		for i, name := range names {
+			names[i] = strconv.Quote(name)
+		}
+		slices.Sort(names)
+		warnings = append(warnings, "the times in "+strings.Join(slices.Compact(names), ", ")+" are cut to milliseconds "+why)
+	}
+	stage, last := `a stage in "with"`, "first(), last(), min_by() and max_by() keep all digits"
+	if b.spec.Statement != nil {
+		stage, last = "a subquery in WITH", "DISTINCT ON keeps all digits of the row that it selects"
+	}
+	for i := range p.Sources {
+		// The times of databases are text with all their digits.
+		if s := &p.Sources[i]; s.Writer != nil && (!s.Writer.Evolves || s.Writer.HasSQL) {
+			add(s.fineTimes(), "in the results of "+s.resultsText()+": to keep all digits, make that query "+stage)
+		}
+	}
+	if p.keepsDetails() {
+		add(b.groupedFineTimes(), "in group keys, distinct rows, min() and max(); "+last)
+		add(coarseKeys(p), `in the key of the sink, so rows within one millisecond replace each other: unless the rows `+
+			`change, "keep_types" of the sink keeps all digits`)
+	}
+	return warnings
+}
+
+// mayBeFineTime also holds for the timestamps and times of SQL whose unit is unknown.
+func mayBeFineTime(t *codecs.Type) bool {
+	isTime := t.Logical == codecs.LogicalTimestamp || t.Logical == codecs.LogicalLocalTimestamp ||
+		t.Logical == codecs.LogicalTime
+	return t.IsFineTime() || isTime && t.SecondDigits() > 3
+}
+
+func hasFineTimes(t *codecs.Type) bool { return t.Contains((*codecs.Type).IsFineTime) }
+
+// fineTimes returns the fields with fine times that a source reads from the results of a query.
+func (s *Source) fineTimes() (names []string) {
+	for _, path := range s.Paths {
+		switch t, _ := s.Writer.Row.At(path); {
+		case !hasFineTimes(t):
+		case len(path.Steps()) > 0:
+			names = append(names, path.String())
+		default:
+			names = append(names, fineMembers(t)...)
+		}
+	}
+	return names
+}
+
+func fineMembers(row *codecs.Type) (names []string) {
+	for _, f := range row.Fields {
+		if hasFineTimes(f.Type) {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
+// groupedFineTimes returns the group keys and the arguments of min and max that have fine times.
+func (b *sinkBinder) groupedFineTimes() (names []string) {
+	if b.spec.Statement != nil {
+		return b.spec.Statement.Query.GroupedValues(b.schemaType, hasFineTimes)
+	}
+	add := func(e *expr.Expr) {
+		if hasFineTimes(e.Type()) {
+			names = append(names, e.String())
+		}
+	}
+	for _, stage := range b.spec.Tree() {
+		for _, n := range stage.Chain() {
+			op, _ := n.Op.(relation.Aggregate)
+			for _, k := range op.Keys {
+				add(k.Expr.Tree)
+			}
+			for _, c := range op.Calls {
+				if c.Function.Fn == "min" || c.Function.Fn == "max" {
+					add(c.Function.Arg)
+				}
+			}
+		}
+	}
+	return names
+}
+
+// coarseKeys returns the fine times in the key of a table, unless they keep their details.
+func coarseKeys(p *Plan) []string {
+	if len(p.Sinks) == 0 || !p.Sinks[0].Columns || p.Sinks[0].HasDetailedKeys() {
+		return nil
+	}
+	return slices.DeleteFunc(fineMembers(p.Row), func(name string) bool {
+		return !slices.ContainsFunc(p.Sinks[0].Paths, codecs.MemberPath(name).Equal)
+	})
+}
