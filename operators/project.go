@@ -109,7 +109,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	o, parts := p.outputs[b.Source+1], p.partsFor(b)
 	defer o.release(keptBytes(len(p.outputs)))
 	defer releaseParts(parts)
-	o.begin(maxProjected)
+	o.begin(p.maxText())
 	p.latest.begin()
 	var err error
 	switch {

@@ -12,8 +12,18 @@ import (
 // sink reads it, so the row itself is the same with and without details.
 const DetailsHeader = "\x02"
 
-// maxDetailedBytes limits a row together with its DetailsHeader, so that they fit in an epoch.
-const maxDetailedBytes = 2 * MaxRowBytes
+// maxDetailedBytes limits a row together with its DetailsHeader, so that they fit in an epoch with its key and
+// maxKeptBytes.
+const maxDetailedBytes = MaxRowBytes * 3 / 2
+
+// maxText returns the limit for the text of a batch, which must have room for one row. In that text, a detail is less
+// than six times as long as in the header.
+func (p *Project) maxText() int {
+	if p.details {
+		return 6 * maxDetailedBytes
+	}
+	return maxProjected
+}
 
 // KeepDetails gives the output rows Headers with a DetailsHeader, if their values have any codecs.Detail.
 func (p *Project) KeepDetails() { p.details = true }

@@ -162,7 +162,7 @@ func TestTooManyDetails(t *testing.T) {
 		nans := func(n int) []byte {
 			return slices.Concat(avroLong(int64(n)), slices.Repeat(binary.LittleEndian.AppendUint64(nil, math.Float64bits(math.NaN())), n), []byte{0})
 		}
-		s.produce(nans(75_000), nans(65_000))
+		s.produce(nans(53_000), nans(52_000))
 		s.create(`{"name":"q","source":{"topic":"in"},"select":{"a":"v","b":"v"},"sink":{"topic":"out","format":"avro"}}`)
 		rows := s.sinkRows()
 		q, err := s.catalogue.Find("q")
@@ -171,7 +171,7 @@ func TestTooManyDetails(t *testing.T) {
 		}
 		dead := querytest.Records(t, s.bus, output.Dead.Topic(q.ID), 0)
 		if len(rows) != 1 || len(dead) != 1 || !strings.Contains(dead[0], "that its sink needs") {
-			t.Errorf("%d rows, dead letters %.300q", len(rows), dead)
+			t.Errorf("%d rows, dead letters %.300q, %+v", len(rows), dead, s.status("q"))
 		}
 	})
 }
