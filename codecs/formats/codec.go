@@ -132,7 +132,7 @@ func (c *Codec) AppendRecord(dst, row []byte) ([]byte, error) {
 	if c.writer.encoder == nil {
 		return c.AppendEncoded(dst, row), nil
 	}
-	return c.writer.Append(dst, row)
+	return c.writer.Append(dst, withoutMarks(row))
 }
 
 // AppendEncoded appends the record for a value that is already encoded with the schema.

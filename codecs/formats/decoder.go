@@ -67,7 +67,7 @@ func (f *format) newDecoder(paths []codecs.Path) *decoder {
 	case f.bare != nil:
 		d.bare = d.newWriter(f.bare, "the schema of the file")
 	case f.reader == nil:
-		d.bare = &writer{decoder: d.withTypes(jsoncodec.New(d.paths), false, "")}
+		d.bare = &writer{decoder: d.withTypes(f.ignoringMarks(jsoncodec.New(d.paths)), false, "")}
 	default:
 		d.bare = d.newWriter(f.reader, f.text)
 	}
@@ -85,7 +85,9 @@ func (d *decoder) newFieldWriter(s *schema, what string) *writer {
 		return &writer{refused: fmt.Sprintf("%s: %v", what, err)}
 	}
 	d.note(what, misfits)
-	if d.format.details {
+	if s.avro == nil && s.proto == nil {
+		dec = d.format.ignoringMarks(dec)
+	} else if d.format.details {
 		codecs.KeepDetails(dec)
 	}
 	return &writer{decoder: dec, schema: s}
