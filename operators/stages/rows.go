@@ -2,6 +2,7 @@ package stages
 
 import (
 	"fmt"
+	"slices"
 	"unsafe"
 
 	"leat/codecs"
@@ -94,7 +95,11 @@ func (o Object) Eval(b *dataflow.Batch, row int) (whole codecs.Value, err error)
 }
 
 // Record is an expression that reads a column of objects as whole rows. Null is a row without fields.
-type Record struct{ Column int }
+type Record struct {
+	Column    int
+	Drop      []string // members to leave out
+	Ambiguous []string // members that are an error, because the query takes their names for paths
+}
 
 // Eval implements dataflow.Expr.
 func (r Record) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -103,9 +108,29 @@ func (r Record) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 		return codecs.ObjectValue("{}"), nil
 	case v.Kind != codecs.Object:
 		return v, fmt.Errorf("%s where an object is needed", v.Kind)
+	case r.Drop != nil || r.Ambiguous != nil:
+		return r.filter(v)
 	default:
 		return v, nil
 	}
+}
+
+func (r Record) filter(object codecs.Value) (codecs.Value, error) {
+	text := append(make([]byte, 0, len(object.Str)), '{')
+	for name, v := range object.Parts() {
+		if slices.Contains(r.Drop, name) {
+			continue
+		}
+		if slices.Contains(r.Ambiguous, name) {
+			return v, fmt.Errorf(`the field %q has a dot in its name: write it as %s in "select"`,
+				name, codecs.MemberPath(name))
+		}
+		if len(text) > 1 {
+			text = append(text, ',')
+		}
+		text = codecs.AppendElement(append(codecs.AppendJSONString(text, name), ':'), v)
+	}
+	return objectValue(append(text, '}')), nil
 }
 
 // objectValue returns an object without copying its text, which must not change.

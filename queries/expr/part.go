@@ -3,6 +3,7 @@ package expr
 import (
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/queries/expr/functions"
 )
 
 // Nested is a Scope some of whose fields lie within the value of another one, which has a column.
@@ -21,6 +22,18 @@ func (e *Expr) Part(below codecs.Path) *Expr {
 	}
 	return &Expr{op: opPart, args: []*Expr{e}, elements: []codecs.Path{below}, name: name, kinds: KindAny,
 		changes: e.changes.Indirect()}
+}
+
+// WithPart returns the object e with another value at a path without indexes, or without that field if value is nil.
+// Both expressions must have the same scope.
+func (e *Expr) WithPart(below codecs.Path, value *Expr) *Expr {
+	args := []*Expr{e, literal(codecs.StringValue(below.String()))}
+	if value != nil {
+		args = append(args, value)
+	}
+	edit := &Expr{op: opCall, call: functions.Edit(below), args: args, kinds: e.kinds}
+	edit.of = edit.Type()
+	return edit
 }
 
 // partOfField returns the field at a path as a part of decoded_key(), or of another field of a Nested scope;

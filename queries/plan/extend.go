@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -13,23 +14,28 @@ import (
 type extension struct {
 	of      string // the path of the object that replaces the row; "" if there is none
 	members []derived
+	// drop and ambiguous are those of stages.Record.
+	drop, ambiguous []string
 	// object is the column of that object, and record has it with {} for null. They are -1 if no whole row is needed.
 	object, record int
 }
 
 func (s *stage) layOutExtend(op relation.Extend) {
-	e := &extension{of: op.Of.String(), object: -1, record: -1}
+	e := &extension{of: op.Of.String(), ambiguous: op.Ambiguous, object: -1, record: -1}
 	for _, o := range op.Outputs {
 		value := s.columns.expr(o.Expr)
 		column := s.columns.define(o.Column, "select "+o.Name)
 		e.members = append(e.members, derived{column: column, name: o.Name, value: value})
+		if o.Hidden {
+			e.drop = append(e.drop, o.Name)
+		}
 	}
 	s.extension, s.steps = e, append(s.steps, e)
 }
 
-// asRecord returns a column with the values of another one that is certain to have objects.
+// asRecord returns a column with the values of another one that has only objects, without the dropped members.
 func (e *extension) asRecord(column int, rows *columns) int {
-	if e.of == "" {
+	if e.of == "" && e.drop == nil && e.ambiguous == nil {
 		return column
 	}
 	if e.record < 0 {
@@ -44,17 +50,24 @@ func (e *extension) build(b *building) error {
 		list = append(list, e.members[i].operator(b.layout))
 	}
 	if e.record >= 0 {
-		object := stages.Member{Name: e.of + ".*", Expr: stages.Record{Column: b.layout.at(e.object)}}
+		record := stages.Record{Column: b.layout.at(e.object), Drop: e.drop, Ambiguous: e.ambiguous}
+		object := stages.Member{Name: e.wildcard(), Expr: record}
 		list = append(list, operators.Computed{Column: b.layout.at(e.record), Expr: object})
 	}
 	b.add("select", e.title(), operators.NewCompute(list))
 	return nil
 }
 
+func (e *extension) wildcard() string { return strings.TrimPrefix(e.of+".*", ".") }
+
 func (e *extension) title() string {
-	parts := []string{strings.TrimPrefix(e.of+".*", ".")}
+	parts := []string{e.wildcard()}
 	for _, m := range e.members {
-		parts = append(parts, memberText(m.name)+" = "+m.value.String())
+		if slices.Contains(e.drop, m.name) {
+			parts = append(parts, "without "+memberText(m.name))
+		} else {
+			parts = append(parts, memberText(m.name)+" = "+m.value.String())
+		}
 	}
 	return strings.Join(parts, ", ")
 }

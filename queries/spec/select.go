@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -24,12 +25,18 @@ func (p *parser) selects(n *Node) {
 		p.Invalid(n, `"select" has more than %d members`, MaxSelect)
 		return
 	}
+	var drop []*Node
 	for _, m := range n.Children {
 		if isWildcard(m) {
 			p.wildcard(m)
+		} else if m.Kind == codecs.Bool && !m.Value.Bool() && slices.ContainsFunc(n.Children, isWildcard) {
+			drop = append(drop, m)
 		} else if text, ok := p.Text(m); ok {
 			p.spec.Select = append(p.spec.Select, Select{Name: m.Name, Expr: text, At: m})
 		}
+	}
+	if drop != nil {
+		p.spec.Wildcard.Drop = drop
 	}
 }
 

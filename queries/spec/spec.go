@@ -188,8 +188,9 @@ type Select struct {
 
 // Wildcard is the member of "select" that keeps all fields of the row, or of an object in it.
 type Wildcard struct {
-	Of codecs.Path // of the object; empty for the row
-	At *Node
+	Of   codecs.Path // of the object; empty for the row
+	Drop []*Node     // the members of "select" that are false
+	At   *Node
 }
 
 // Maximum lengths of the lists in a spec.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/queries/expr"
 )
 
 // Extend adds computed members to rows that are not grouped. Each replaces a member or a field with its name. Unlike a
@@ -12,7 +13,20 @@ import (
 type Extend struct {
 	// Of is the path of an object that replaces the row, see HasFieldsAt. If it is empty, the row stays.
 	Of      codecs.Path
-	Outputs []Output // over the input
+	Outputs []Output // over the input; see also Dropped
+	// Ambiguous has names with dots that Outputs take for paths. A record with such a member fails, because it would keep
+	// a value that the query means to replace.
+	Ambiguous []string
+}
+
+// Dropped returns the output of an Extend that removes a member. Later expressions read it as null.
+func Dropped(name string) Output {
+	return Output{Column: NewHidden(name), Expr: Expr{Tree: expr.Literal(codecs.NullValue())}}
+}
+
+// Drops reports whether e removes a member.
+func (e Extend) Drops(name string) bool {
+	return slices.ContainsFunc(e.Outputs, func(o Output) bool { return o.Hidden && o.Name == name })
 }
 
 func (Extend) facts() Facts { return Facts{} }
@@ -29,7 +43,13 @@ func (e Extend) derive(inputs []*Node) Properties {
 		}
 	}
 	var added []Column
+	p.Columns = slices.Clone(p.Columns)
 	for _, o := range e.Outputs {
+		// A column with a longer path would hide a part of the output.
+		p.Columns = slices.DeleteFunc(p.Columns, func(c Column) bool {
+			steps := c.Path.Steps()
+			return len(steps) > 0 && steps[0].Member == o.Name && (o.Hidden || len(steps) > 1)
+		})
 		added = append(added, o.with(in.valuesOf(o.Expr.Tree)))
 	}
 	return p.adding(added...)
@@ -74,12 +94,12 @@ func (c Column) below(prefix codecs.Path) (inner Column, ok bool) {
 }
 
 // extendedRow returns the type of rows that have the fields of a record, and the members that nodes have added to it.
-func (p *Properties) extendedRow() *codecs.Type {
+func (p *Properties) extendedRow(e Extend) *codecs.Type {
 	record, _ := p.Columns[0].values.At(codecs.Path{}) // there is no path that could be wrong
 	if record.Of.Fields == nil {
 		return codecs.UnknownType()
 	}
-	fields := slices.Clone(record.Of.Fields)
+	fields := slices.DeleteFunc(slices.Clone(record.Of.Fields), func(f codecs.TypeField) bool { return e.Drops(f.Name) })
 	if p.Columns[0].nullable || record.Of.Kinds.Nullable() {
 		for i := range fields {
 			fields[i].Type = fields[i].Type.With(codecs.Kinds(codecs.Missing))

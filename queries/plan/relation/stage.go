@@ -32,8 +32,8 @@ func (Stage) derive(inputs []*Node) Properties {
 		p.row.Fields = append(p.row.Fields, codecs.TypeField{Name: name, Type: p.Type(codecs.MemberPath(name)).Of})
 	}
 	looksUp := slices.ContainsFunc(p.afterRecord(), func(c Column) bool { return c.decoded && !c.synonym })
-	if p.Members == nil && Has[Extend](inputs[0]) {
-		p.row = p.extendedRow()
+	if e, n := Find[Extend](inputs[0]); p.Members == nil && n != nil {
+		p.row = p.extendedRow(e)
 	} else if p.Members == nil && looksUp {
 		p.row = codecs.UnknownType()
 	} else if p.Members == nil {
