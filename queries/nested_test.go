@@ -39,10 +39,38 @@ func TestBytesInArrays(t *testing.T) {
 		for function, want := range map[string]string{
 			"len": "3", "toHex": `"616263"`, "toBase64": `"YWJj"`, "md5": `"900150983cd24fb0d6963f7d28e17f72"`,
 		} {
-			for _, e := range []string{"@(spans[0].id)", "@(s.id)", "map(spans, @(.id))[0]", "@(find(spans, true).id)", "@(spans[-1].id)"} {
+			for _, e := range []string{"@(s.id ?? '')", "@(n > 0 ? s.id : '')", "@(n < 0 ? s.id : 'abc')", "@(try(s.id, ''))",
+				"@(spans[0].id)", "@(s.id)", "map(spans, @(.id))[0]", "@(find(spans, true).id)", "@(spans[-1].id)"} {
 				m.wantQuiet(eachSpan+`"select":{"v":"`+strings.Replace(e, "@", function, 1)+`"}`, `{"v":`+want+`}`)
 			}
 		}
+	})
+}
+
+func TestBytesInArraysEqualOtherBytes(t *testing.T) {
+	t.Parallel()
+	withTrace(t, func(_ *testing.T, m *managed) {
+		for _, e := range []string{
+			"s.id == spans[0].id", "not (spans[0].id != s.id)", "s.id <= spans[0].id", "(s.id ?? '') == spans[0].id",
+			"s.id == bytes('616263', 'hex')", "any(spans, .id == spans[0].id)", "nullif(s.id, spans[0].id) == nil",
+			"spans[0].id in map(spans, .id)", "s.id in map(spans, .id)", "spans[0].id in [s.id, s.id]",
+			"s.id == 'YWJj'", "s.id in ['YWJj', 'x']", "'YWJj' in map(spans, .id)", "s.id != bytes('YWJj')",
+		} {
+			m.wantQuiet(eachSpan+`"select":{"v":"`+e+`"}`, `{"v":true}`)
+		}
+		const (
+			spans   = `{"topic":"in","until":"end","unnest":{"path":"spans","as":"s"}}`
+			streams = `"window":{"within":"1s"},"left":` + spans + `,"right":` + spans
+		)
+		for _, join := range []string{
+			streams + `,"on":[["s.id","spans[0].id"]]`, streams + `,"on":[["spans[0].id","s.id"]]`,
+			streams + `,"on":[["s.id","s.id"]]`, streams + `,"on":[["s.id","toBase64(s.id)"]]`,
+			streams + `,"on":[["n","n"]],"filter":"left.s.id == right.spans[0].id"`,
+		} {
+			m.wantQuiet(`"join":{`+join+`},"select":{"v":"left.s.id"}`, `{"v":"YWJj"}`)
+		}
+		m.wantQuiet(`"with":{"w":{"source":`+spans+`,"group_by":[{"id":"s.id"}],"aggregate":{"l":"last(s.id)"},`+
+			`"window":{"tumbling":"1s"}}},`+fromW+`,"select":{"v":"toHex(id) + toHex(l)"}`, `{"v":"616263616263"}`)
 	})
 }
 
@@ -59,6 +87,7 @@ func TestAdviceForNestedValues(t *testing.T) {
 			symbol := remedyIn(t, said(e), `did you mean "(\w+)"`)[0]
 			m.wantQuiet(selects(strings.Replace(e, "server", symbol, 1)), `{"v":true}`)
 		}
+		remedyIn(t, said("s.kind == 'Kind.Server'"), `did you mean "KIND_SERVER"`)
 		remedyIn(t, said("count(s.tags, .value > 1)"), `len\(filter`)
 		for _, e := range []string{"map(s.tags, .valeu)", "find(s.tags, true).valeu"} {
 			remedyIn(t, said(e), `no field "valeu".*did you mean "value"`)

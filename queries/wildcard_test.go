@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/queries/querytest"
@@ -126,4 +127,81 @@ func TestWildcardKeepsMicroseconds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWildcardMasksFields(t *testing.T) {
+	t.Parallel()
+	const (
+		topic  = `{"topic":"in","until":"end"}`
+		in     = `"source":` + topic + `,`
+		join   = `"join":{"window":{"within":"1s"},"left":` + topic + `,"right":` + topic + `,"on":[["id","id"]]},`
+		groups = `"source":{"topic":"in","table":{"key":"id"}},"group_by":["a"],"aggregate":{"n":"count()"},`
+		masks  = `"with":{"w":{` + in + `"select":{"*":true,"id":false,"a.b.c":"0"}}},` + fromW
+		lists  = `"with":{"w":{` + in + `"select":{"id":"id","x.y":"2"}}},` + fromW
+		odd    = `"source":{"topic":"odd","until":"end"},`
+	)
+	synctest.Test(t, func(t *testing.T) {
+		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"a":{"b":{"c":7,"d":1.50},"n":null}}`}), "one")
+		defer m.stop()
+		m.fill("odd", `{"x.y":7,"l":[{"p":7,"q":1}],"o":{"p.q":7,"k":7,"k":7}}`)
+		for _, c := range [][2]string{
+			{in + `"select":{"*":true,"a.b.c":"'X'"}`, `{"id":1,"a":{"b":{"c":"X","d":1.50},"n":null}}`},
+			{in + `"select":{"*":true,"a.b.c":"id","a.b.d":"a.b.c","a.n":false}`, `{"id":1,"a":{"b":{"c":1,"d":7}}}`},
+			{in + `"select":{"a.b":false,"*":true,"a.n.x":"1","a.z.x":"1","a.y":"nil","a.e":"2"}`, `{"id":1,"a":{"n":null,"e":2}}`},
+			{in + `"select":{"*":true,"a":false}`, `{"id":1}`},
+			{in + `"select":{"*":true,"a":false,"id":false,"z":"id"}`, `{"z":1}`},
+			{in + `"select":{"a.*":true,"n":false,"b.c":"id"}`, `{"b":{"c":1,"d":1.50}}`},
+			{join + `"select":{"*":true,"right":false,"left.a":"right.id"}`, `{"left":{"id":1,"a":1}}`},
+			{join + `"select":{"left.*":true,"id":false,"a.b":"right.id"}`, `{"a":{"b":1,"n":null}}`},
+			{groups + `"select":{"*":true,"n":false,"a.b":"n"}`, `{"a":{"b":1,"n":null}}`},
+			{`"source":{"topic":"in","table":{"key":"id"}},"select":{"*":true,"id":false,"a.b":false}`, `{"a":{"n":null}}`},
+			{masks, `{"a":{"b":{"c":0,"d":1.50},"n":null}}`},
+			{masks + `,"select":{"c":"a.b.c","id":"id"}`, `{"c":0,"id":null}`},
+			{lists + `,"select":{"*":true,"id":false,"x.y":"3"}`, `{"x.y":3}`},
+			{odd + `"select":{"*":true,"l":false,"[\"x.y\"]":"0","o.p.q":"0","o.k":"0"}`, `{"x.y":0,"o":{"p.q":0,"k":0}}`},
+			{odd + `"unnest":{"path":"l","as":"e"},"select":{"*":true,"l":false,"o":false,"e.p":false}`, `{"x.y":7,"e":{"q":1}}`},
+			{odd + `"unnest":{"path":"l","as":"e"},"select":{"*":true,"l":false,"o":false,"e":false}`, `{"x.y":7}`},
+		} {
+			m.wantQuiet(c[0], c[1])
+		}
+		for members, want := range map[string]string{
+			in + `"select":{"*":true,"a.b":"1","a.b.c":false}`: "change the same field",
+			in + `"select":{"*":true,"a[0].b":"1"}`:            "through an array",
+			in + `"select":{"*":true,"a[*].b":"1"}`:            "through an array",
+			in + `"select":{"a.*":true,"a.b.c":"1"}`:           `write "b.c"`,
+			groups + `"select":{"*":true,"a":false,"n":false}`: "drops all fields",
+		} {
+			remedyIn(t, m.said(named("q", members)), want)
+		}
+		for name, want := range map[string]string{"x.y": "has a dot in its name", "l.p": "is array, not an object"} {
+			m.create(named("q", odd+`"select":{"*":true,"`+name+`":"0"}`))
+			settle()
+			q, _ := m.catalogue.Find("q")
+			remedyIn(t, m.firstFailure(q), want)
+			m.must(m.Delete)
+		}
+	})
+}
+
+func TestWildcardMasksFieldsOfSchemas(t *testing.T) {
+	t.Parallel()
+	const in = `"source":{"topic":"in"},"select":{"*":true,`
+	trip, stop := tripRecord()
+	at := avroLong(tripMicros)
+	wantWritten(t, trip, in+`"id":false,"at":false,"stops":false,"times":false,"stop.x":"0.0"}`,
+		`{"name":"stop","type":`+stopType+`}`, append(at, make([]byte, len(stop)-len(at))...))
+	synctest.Test(t, func(t *testing.T) {
+		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(tripFields))
+		s.produce(trip)
+		for entry, want := range map[string]string{
+			`"stop.y":"1"`: "no field", `"stopp":false`: "no field", `"id.x":"1"`: "has no members",
+			`"stops.x":"1"`: "through an array", `"n":"at.nanos"`: "read as whole milliseconds: write at",
+		} {
+			remedyIn(t, s.said(named("q", in+entry+"}")), want)
+		}
+		s.create(named("q", in+`"at":false,"times":false,"stop.at":false,"stop.x":"'X'"},"sink":{"topic":"out","format":"avro"}`))
+		if got := s.firstRow("out"); got != `{"id":1,"stop":{"x":"X"},"stops":[{"at":1700000000123,"x":"-Infinity"}]}` {
+			t.Errorf("got %s", got)
+		}
+	})
 }

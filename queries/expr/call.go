@@ -80,8 +80,8 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	if w.failure != nil {
 		return e
 	}
-	if len(args) == 1 && f.Arg(0).IsBinary && !w.scope.As06() && e.args[0].hasBytes() {
-		e.call = f.OfBase64()
+	if len(args) == 1 && f.Arg(0).IsBinary && (f.After06 || !w.scope.As06()) {
+		e.args[0] = e.args[0].restoreBytes()
 	}
 	if prepare, ok := f.Eval.(functions.Prepare); ok {
 		return w.prepare(n, args, e, prepare)
@@ -141,7 +141,7 @@ func (w *walker) null(n ast.Node, name string, args []ast.Node) *Expr {
 		if name == "nullif" {
 			// The first argument occurs twice. It is walked twice too, so that its parts count twice towards maxNodes.
 			result, equal := w.walk(args[i]), (*Expr)(nil)
-			if equal, err = newComparison(opEq, a, last); err == nil {
+			if equal, err = w.comparison(opEq, a, last); err == nil {
 				e = &Expr{op: opIf, args: []*Expr{equal, literal(codecs.NullValue()), result}}
 			}
 		}

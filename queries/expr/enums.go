@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"leat/codecs"
 	"leat/internal/suggest"
@@ -46,5 +47,14 @@ func symbolWarning(enum *codecs.Enum, v codecs.Value) string {
 	if i := slices.IndexFunc(enum.Symbols, isLongForm); i >= 0 {
 		hint = fmt.Sprintf("; did you mean %q?", enum.Symbols[i])
 	}
+	letters := withoutPunctuation(v.Str)
+	isAlike := func(symbol string) bool { return strings.EqualFold(withoutPunctuation(symbol), letters) }
+	if i := slices.IndexFunc(enum.Symbols, isAlike); i >= 0 {
+		hint = fmt.Sprintf("; did you mean %q?", enum.Symbols[i])
+	}
 	return fmt.Sprintf("the enum has no symbol %q%s", v.Str, hint)
+}
+
+func withoutPunctuation(s string) string {
+	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.IsPunct(r) || r == ' ' }), "")
 }

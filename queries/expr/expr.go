@@ -98,7 +98,7 @@ const (
 	opHasPart
 	opTry     // the second argument if the first fails
 	opAs      // a converted value as an operation needs it, see changes.go
-	opConvert // a time as its type, its key or its rank, see times.go
+	opConvert // a time as its type, its key or its rank, see times.go; or restored bytes, see bytes.go
 	opBound   // a comparison of now() with the sum of the arguments, see now.go
 	opTyped   // an operation of SQL with its own closure, see typed.go
 )
@@ -127,7 +127,7 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	}
 	col, t, err := s.Field(path)
 	if err != nil {
-		return nil, withArrayHint(err, s, path)
+		return nil, withPathHint(err, s, path)
 	}
 	e := &Expr{op: op, path: path, name: FieldText(path), col: col, kinds: t.Kinds}
 	if MetaKinds(path) != 0 {

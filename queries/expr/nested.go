@@ -10,20 +10,19 @@ import (
 
 // The functions in this file apply a schema to the values inside arrays, whose kinds expressions do not check.
 
-// hasBytes reports whether a schema says that all values are bytes or null.
-func (e *Expr) hasBytes() bool {
-	return e.changes == nil && e.Type().Kinds.Values() == codecs.Kinds(codecs.Bytes)
-}
-
-// withArrayHint adds advice to the error for an unknown path, if the path takes a member of an array.
-func withArrayHint(err error, s Scope, path codecs.Path) error {
+// withPathHint adds advice to the error for an unknown path, if the path takes a member of an array or of a time.
+func withPathHint(err error, s Scope, path codecs.Path) error {
 	if _, ok := errors.AsType[*codecs.NoFieldError](err); !ok {
 		return err
 	}
 	steps := path.Steps()
 	for i := 1; i < len(steps); i++ {
 		array, member := codecs.NewPath(steps[:i]...), codecs.NewPath(steps[i])
-		switch items := s.Type(array).Of.Items; {
+		t := s.Type(array).Of
+		switch items := t.Items; {
+		case t.WellKnown == codecs.ProtoDuration,
+			t.Logical != codecs.NoLogical && t.Kinds.Values() == codecs.Kinds(codecs.Int):
+			return fmt.Errorf("%w; times and durations are read as whole milliseconds: write %s", err, FieldText(array))
 		case items == nil || steps[i].IsIndex:
 		case items.Leads(member):
 			return fmt.Errorf(`%w; map(%s, %s) has that field of each element, and "unnest": [{"path": %q, "as": "e"}] `+

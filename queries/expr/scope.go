@@ -71,5 +71,5 @@ func (s Settings) Earlier() bool { return s.Release != CurrentRelease }
 // small quotients of decimals get no further digits.
 func (s Settings) As04() bool { return s.Arithmetic04 }
 
-// As06 reports whether functions take the bytes inside arrays for their base64 strings, as those of release 0.6 do.
+// As06 reports whether the bytes inside arrays are always base64 strings for the operations that release 0.6 has.
 func (s Settings) As06() bool { return s.Records06 }

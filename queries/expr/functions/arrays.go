@@ -206,7 +206,7 @@ func flatten(l List) (codecs.Value, error) {
 		if v.Kind != codecs.Array {
 			return v, fmt.Errorf("flatten() takes an array of arrays, and an element is %s", v.Kind)
 		}
-		if text := codecs.AppendElement(nil, v); len(text) > len("[]") {
+		if text := codecs.AppendElement(nil, v.WithoutDetail()); len(text) > len("[]") {
 			parts = append(parts, string(text[1:len(text)-1]))
 		}
 	}

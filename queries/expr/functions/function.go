@@ -101,7 +101,7 @@ type Arg struct {
 	Optional bool
 	Most     int  // the last argument may be repeated, up to so many arguments in total; 0 = it may not
 	IsTime   bool // numbers are milliseconds since 1970
-	IsBinary bool // the function works on its bytes, see Function.OfBase64
+	IsBinary bool // the function works on its bytes, see RestoreBytes
 	Element  bool // an expression that is evaluated for each element of the first argument
 }
 

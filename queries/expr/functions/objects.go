@@ -71,19 +71,17 @@ const (
 
 var binary = Arg{Name: "x", Kinds: KindText | KindBytes, IsBinary: true}
 
-// OfBase64 returns a variant of a function with one Arg.IsBinary, for a value whose schema says that it is bytes.
-// Inside an array or an object, such a value is a base64 string.
-func (f *Function) OfBase64() *Function {
-	variant, eval := *f, f.Eval.(One)
-	variant.Eval = One(func(x codecs.Value) (_ codecs.Value, err error) {
-		if x.Kind == codecs.String {
-			if x, err = toBytes(x, codecs.StringValue("base64")); err != nil {
-				return x, err
-			}
-		}
-		return eval(x)
-	})
-	return &variant
+// RestoreBytes takes a value whose schema says that it is bytes. If it comes from an array or an object, it is a base64
+// string, which RestoreBytes decodes.
+func RestoreBytes(v codecs.Value) codecs.Value {
+	if v.Kind != codecs.String {
+		return v
+	}
+	decoded, err := toBytes(v, codecs.StringValue("base64"))
+	if err != nil {
+		return v
+	}
+	return decoded
 }
 
 func arrayOf(args []codecs.Value) (codecs.Value, error) {
@@ -153,11 +151,8 @@ func objectOf(args []codecs.Value) (codecs.Value, error) {
 	return w.value()
 }
 
-// The pools have memory to read objects and arrays with, and no other state.
-var (
-	visitors = sync.Pool{New: func() any { return new(jsoncodec.Visitor) }}
-	lists    = sync.Pool{New: func() any { return &elements{decoder: jsoncodec.New([]codecs.Path{{}})} }}
-)
+// lists has memory to read arrays with, and no other state.
+var lists = sync.Pool{New: func() any { return &elements{decoder: jsoncodec.New([]codecs.Path{{}})} }}
 
 // elements has the elements of an array. Their memory is reused after close.
 type elements struct {
@@ -178,28 +173,30 @@ func (e *elements) close() {
 	lists.Put(e)
 }
 
-// visit calls f for each member of an object. Names and values are valid until f returns.
-func visit(o codecs.Value, f func(name string, v codecs.Value)) error {
-	v := visitors.Get().(*jsoncodec.Visitor)
-	defer visitors.Put(v)
-	return v.Each([]byte(o.Str), func(name string, value codecs.Value) error {
-		f(name, value)
-		return nil
-	})
+// asMember returns a member as get, merge, values and toPairs read it. They keep its detail, but take a decimal for the
+// JSON number with its digits. The results of arithmetic depend on that.
+func asMember(v codecs.Value) codecs.Value {
+	if v.Kind != codecs.Decimal {
+		return v
+	}
+	if number, ok := codecs.ParseTree(v.Str); ok {
+		return number.WithDetail(v.Detail())
+	}
+	return v
 }
 
-// addAll adds copies of the members of an object.
-func (w *objectWriter) addAll(o codecs.Value) error {
-	return visit(o, func(name string, v codecs.Value) { w.add(strings.Clone(name), v.Clone()) })
+// addAll adds the members of an object. They refer to its memory.
+func (w *objectWriter) addAll(o codecs.Value) {
+	for name, v := range o.Parts() {
+		w.add(name, asMember(v))
+	}
 }
 
 // eachMember returns the function that makes an array with an element for each member.
 func eachMember(element func(name string, v codecs.Value) codecs.Value) One {
 	return func(o codecs.Value) (codecs.Value, error) {
 		var unique objectWriter
-		if err := unique.addAll(o); err != nil {
-			return o, err
-		}
+		unique.addAll(o)
 		var w arrayWriter
 		for i, name := range unique.names {
 			if err := w.add(element(name, unique.values[i])); err != nil {
@@ -228,11 +225,12 @@ func get(of, key codecs.Value) (codecs.Value, error) {
 	found := codecs.NullValue()
 	switch {
 	case of.Kind == codecs.Object && key.Kind == codecs.String:
-		return found, visit(of, func(name string, v codecs.Value) {
+		for name, v := range of.Parts() {
 			if name == key.Str {
-				found = v.Clone()
+				found = v
 			}
-		})
+		}
+		return asMember(found).Clone(), nil
 	case of.Kind == codecs.Object || key.Kind == codecs.String:
 		return found, fmt.Errorf("get() takes an object and a name, or an array and an index, not %s and %s", of.Kind,
 			key.Kind)
@@ -251,13 +249,8 @@ func get(of, key codecs.Value) (codecs.Value, error) {
 
 func merge(o, p codecs.Value) (codecs.Value, error) {
 	var w objectWriter
-	err := w.addAll(o)
-	if err == nil {
-		err = w.addAll(p)
-	}
-	if err != nil {
-		return o, err
-	}
+	w.addAll(o)
+	w.addAll(p)
 	return w.value()
 }
 

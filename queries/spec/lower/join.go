@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -96,6 +97,9 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 			}
 		}
 		b.decodeKeys(sides, pair, &values)
+		if !b.Settings.As06() {
+			values[0].Expr.Tree, values[1].Expr.Tree = expr.ComparableBytes(values[0].Expr.Tree, values[1].Expr.Tree)
+		}
 		op.On = append(op.On, values)
 		b.comparePair(source, j.As, pair, values)
 	}

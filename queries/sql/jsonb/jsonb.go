@@ -120,6 +120,9 @@ func appendTree(dst []byte, t *codecs.Tree, printed bool) []byte {
 		if t.Kind == codecs.Object {
 			dst = append(codecs.AppendJSONString(dst, t.Parts[i].Name), colon...)
 		}
+		if part := t.Parts[i].Value; !printed && !isScalar(part) && part.Str == "" {
+			dst = codecs.AppendElement(dst, part) // without a text, this writes only its detail
+		}
 		dst = appendTree(dst, &t.Parts[i], printed)
 	}
 	return append(dst, brackets(t)[1])
