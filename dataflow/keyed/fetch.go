@@ -63,23 +63,6 @@ func (m *Multimap) FetchMembers(key []byte, members iter.Seq[[]byte]) {
 	p.fetchListed(false)
 }
 
-// FetchEntries is like FetchMembers for members of different keys.
-func (m *Multimap) FetchEntries(entries iter.Seq2[[]byte, []byte]) {
-	if m.InMemory() {
-		return
-	}
-	for key, member := range entries {
-		p := m.partOf(key)
-		name := p.nameOf(key, member)
-		if _, cached := p.find(hashOf(name), name); !cached {
-			p.list(name)
-		}
-	}
-	for p := range m.eachPart {
-		p.fetchListed(false)
-	}
-}
-
 func (p *Part) listForFetch(key []byte) {
 	name := key
 	if p.lists != nil {

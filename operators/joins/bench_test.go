@@ -85,7 +85,7 @@ func (b *benchBatch) fill(source, n, keys int, apart int64) {
 
 // counted counts joined rows.
 type counted struct {
-	b    *testing.B
+	b    testing.TB
 	rows int
 }
 

@@ -17,7 +17,8 @@ import (
 //	key    'm'; the source, u32 BE; the first offset, i64 ^ 1<<63 BE
 //	value  the distance of each further offset from the one before it, uvarints
 //
-// In the keyed store, the cells of a row follow a byte that is 1 if it is marked, and otherwise 0.
+// In the keyed store, the cells of a row follow a byte that is 1 if it is marked, and otherwise 0. A spilled
+// interval join never changes that byte, and keeps later marks in a markSet.
 
 // mark says whether a row has matched.
 type mark uint8

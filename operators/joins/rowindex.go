@@ -68,19 +68,6 @@ func (x *rowIndex) fetchPartners(rows []rowView) {
 	})
 }
 
-// fetch reads the entries of some rows from the disk.
-func (x *rowIndex) fetch(rows []rowView) {
-	x.rows.FetchEntries(func(yield func(key, member []byte) bool) {
-		for i := range rows {
-			r := &rows[i]
-			x.rank = r.appendRank(x.rank[:0])
-			if !yield(x.nameOf(r.lane.side, r.key), x.rank) {
-				return
-			}
-		}
-	})
-}
-
 // scan calls visit for the rows of a side and key in the order of their ranks, until it returns false. from is the
 // lowest rank or a prefix of it, and to the highest time. visit must neither use the index nor keep the cells.
 func (x *rowIndex) scan(side int, key, from []byte, to dataflow.Time, visit func(rowView) bool) {
@@ -94,23 +81,8 @@ func (x *rowIndex) scan(side int, key, from []byte, to dataflow.Time, visit func
 	}
 }
 
-// mark marks a row of the index, and reports whether it had no mark before.
-func (x *rowIndex) mark(r rowView) (isNew bool) {
-	name := x.nameOf(r.lane.side, r.key)
-	x.rank = r.appendRank(x.rank[:0])
-	stored, _ := x.rows.Get(name, x.rank)
-	x.readStored(&r, stored)
-	if r.mark != unmarked {
-		return false
-	}
-	r.mark = marked
-	x.value = x.appendStored(x.value[:0], &r)
-	x.rows.Put(name, x.rank, x.value)
-	return true
-}
-
-// replaceMarked is like mark for a row with its cells that is known to have no mark. It never reads the disk.
-func (x *rowIndex) replaceMarked(r rowView) {
+// mark marks a row of the index, which must have its cells. It never reads the disk.
+func (x *rowIndex) mark(r rowView) {
 	r.mark = marked
 	name := x.nameOf(r.lane.side, r.key)
 	x.rank, x.value = r.appendRank(x.rank[:0]), x.appendStored(x.value[:0], &r)

@@ -336,6 +336,9 @@ func (s *settings) lanesOf(side int) []lane {
 	return s.lanes[s.leftLanes:]
 }
 
+// laneIndex returns the index of a lane in s.lanes.
+func (s *settings) laneIndex(l *lane) int { return int(l.number) + l.side*s.leftLanes }
+
 // appendContents appends the key of a row after its length, and then as appendStored does.
 func (s *settings) appendContents(dst []byte, r *rowView) []byte {
 	return s.appendStored(entry.AppendSized(dst, r.key), r)

@@ -17,23 +17,15 @@ import (
 // The list 'd' has the rows that have not been joined, see Join.addByTime. The index has those that may be partners.
 type spilledInterval struct {
 	*Join
-	due   *blocks.Queue
-	index *rowIndex
-	bench workbench
+	due     *blocks.Queue
+	index   *rowIndex
+	matched *markSet // of rows in the index
+	bench   workbench
 
 	// The rows that have been taken from due and have not been released.
 	taken rankRange
 	left  []rowView  // those of them that the workbench has not had, by key
 	tried sideCounts // is reported when they are released
-
-	// Rows in due up to the time seen may have a mark that only the index has. repeated is how many of the next rows in
-	// due an interrupted step of an earlier job may have taken.
-	seen     dataflow.Time
-	repeated int
-
-	// The rows that have had their first pair in this step and have yet to be marked, and the memory of their keys.
-	matched     []rowView
-	matchedKeys []byte
 }
 
 // rankRange has the rows from one rank to another, both included.
@@ -45,41 +37,16 @@ const takenRowsPerStep = 8 << 10
 func newSpilledInterval(j *Join) *spilledInterval {
 	lists := j.disk.lists
 	m := &spilledInterval{Join: j, due: lists.Queue([]byte{'d'}), index: newRowIndex(&j.settings, lists)}
-	m.repeated = takenRowsPerStep
+	m.matched = newMarkSet(&j.settings)
 	m.bench.init(j)
 	m.bench.owner.only = &m.taken
-	m.bench.owner.onMark = m.noteMatch
+	m.bench.owner.onMark = m.matched.note
 	return m
 }
 
-// noteMatch is called for the first pair of a row on the workbench. Most are marked without a lookup: a row before
-// the taken ones has just come from the index, and no earlier step has seen one after m.seen.
-func (m *spilledInterval) noteMatch(r rowView) {
-	if r.t < m.taken.first.t || r.t > m.seen {
-		m.index.replaceMarked(r)
-		m.tally.unreported[r.lane.side]--
-		return
-	}
-	start := len(m.matchedKeys)
-	m.matchedKeys = append(m.matchedKeys, r.key...)
-	r.key, r.cells = m.matchedKeys[start:], nil
-	m.matched = append(m.matched, r)
+func (m *spilledInterval) spaces() []*keyed.Space {
+	return []*keyed.Space{&m.index.rows.Space, &m.matched.pages.Space}
 }
-
-// markMatched marks the rows in m.matched. It looks them up together.
-func (m *spilledInterval) markMatched() {
-	for rows := range slices.Chunk(m.matched, keyed.PrefetchedKeys) {
-		m.index.fetch(rows)
-		for _, r := range rows {
-			if m.index.mark(r) {
-				m.tally.unreported[r.lane.side]--
-			}
-		}
-	}
-	m.matched, m.matchedKeys = m.matched[:0], m.matchedKeys[:0]
-}
-
-func (m *spilledInterval) spaces() []*keyed.Space { return []*keyed.Space{&m.index.rows.Space} }
 
 func (m *spilledInterval) isBusy() bool { return m.bench.busy || len(m.left) > 0 }
 
@@ -88,9 +55,6 @@ func (m *spilledInterval) isBusy() bool { return m.bench.busy || len(m.left) > 0
 func (m *spilledInterval) isPartner(side int) bool { return side == Right || m.existence == Pairs }
 
 func (m *spilledInterval) add(rows []rowView) {
-	if m.repeated > 0 && firstTime(m.due) == dataflow.MaxTime {
-		m.repeated = 0
-	}
 	slices.SortFunc(rows, compareRows)
 	for i := range rows {
 		if r := &rows[i]; len(r.key) > 0 && m.isPartner(r.lane.side) {
@@ -122,7 +86,9 @@ func (m *spilledInterval) step(final dataflow.Time) {
 		m.bench.begin(m.taken.first.t, m.taken.last.t.Plus(1))
 	}
 	m.bench.work()
-	m.markMatched()
+	for side, rows := range m.matched.apply(marked) {
+		m.tally.unreported[side] -= rows
+	}
 	if !m.isBusy() {
 		m.due.Release()
 		m.tally.unreported.take(&m.tried)
@@ -137,11 +103,7 @@ func (m *spilledInterval) take(final dataflow.Time) {
 		m.left, size = append(m.left, m.readRow(rank, contents)), size+len(contents)
 		m.countSpilled(&m.tried, &m.left[len(m.left)-1])
 	}
-	m.seen = m.taken.last.t
 	m.taken = rankRange{m.left[0], m.left[len(m.left)-1]}
-	if m.repeated > 0 {
-		m.seen, m.repeated = m.taken.last.t, m.repeated-len(m.left)
-	}
 	slices.SortFunc(m.left, func(x, y rowView) int { return bytes.Compare(x.key, y.key) })
 }
 
@@ -204,7 +166,16 @@ func (r *rankRange) has(o *owner, left, right int64) bool {
 
 func (m *spilledInterval) expire(final dataflow.Time) (worked bool) {
 	for side := range m.index.expiring {
-		worked = m.index.expire(side, m.reach.needed(side, final), m.index.rows.Remove) || worked
+		worked = m.index.expire(side, m.reach.needed(side, final), m.remove) || worked
 	}
+	m.matched.apply(unmarked)
 	return worked
+}
+
+// remove removes an expired row from the index, and notes it so that its mark is cleared.
+func (m *spilledInterval) remove(name, rank []byte, valueBytes int) {
+	m.index.rows.Remove(name, rank, valueBytes)
+	if m.marks {
+		m.matched.note(m.readRank(rank))
+	}
 }

@@ -20,8 +20,7 @@ func (b *workbench) init(j *Join) {
 
 // add adds a row that the workbench does not have. Its key and cells are copied.
 func (b *workbench) add(r *rowView) {
-	lane := int(r.lane.number) + r.lane.side*b.join.leftLanes
-	s := b.owner.share(lane)
+	s := b.owner.share(b.join.laneIndex(r.lane))
 	c, i := s.put(r.t, r.offset, r.key, r.cells)
 	c.rows[i].mark = r.mark
 	c.saved = len(c.rows)

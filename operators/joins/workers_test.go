@@ -51,6 +51,8 @@ type graphRun struct {
 	used    int
 	log     []log.Block
 	rewrite int // index in log at which the current rewrite began; -1 = none
+
+	unmatched sideCounts
 }
 
 // start makes a new graph, and restores the state log.
@@ -162,15 +164,16 @@ func (r *graphRun) Dead(b *dataflow.Batch, row int, _, reason string) {
 	r.events = append(r.events, "dead: "+r.text(b, row)+reason)
 }
 
-func (r *graphRun) Used(rows int)           { r.used += rows }
-func (r *graphRun) Filtered(int)            {}
-func (r *graphRun) Unnested(int)            {}
-func (r *graphRun) Waiting(int)             {}
-func (r *graphRun) LateWindows(int64)       {}
-func (r *graphRun) Full() bool              { return false }
-func (r *graphRun) Enter(int) int           { return 0 }
-func (r *graphRun) Passed(int, int, int)    {}
-func (r *graphRun) Unmatched(int, [2]int64) {}
+func (r *graphRun) Used(rows int)        { r.used += rows }
+func (r *graphRun) Filtered(int)         {}
+func (r *graphRun) Unnested(int)         {}
+func (r *graphRun) Waiting(int)          {}
+func (r *graphRun) LateWindows(int64)    {}
+func (r *graphRun) Full() bool           { return false }
+func (r *graphRun) Enter(int) int        { return 0 }
+func (r *graphRun) Passed(int, int, int) {}
+
+func (r *graphRun) Unmatched(_ int, rows [2]int64) { r.unmatched.take((*sideCounts)(&rows)) }
 
 // byLog returns the rejected rows, and all other events. Only the order within each of these lists is defined.
 func (r *graphRun) byLog() (logs [2][]string) {
