@@ -177,3 +177,23 @@ func TestDoNotCache(t *testing.T) {
 		t.Errorf("the list has %d members, want %d", found, entries+1)
 	}
 }
+
+// TestFetchOfLargeMembers: Fetch caches only a few large members of a key, and a scan still finds all.
+func TestFetchOfLargeMembers(t *testing.T) {
+	t.Parallel()
+	store, lists, disk, key := &keyed.Store{}, keyed.NewMultimap(), &keyedtest.Disk{}, []byte("hot")
+	store.Add(0, &lists.Space)
+	for member := range byte(16) {
+		lists.Insert(key, []byte{member}, make([]byte, 512<<10))
+	}
+	store.Snapshot(disk, false)
+	store.Evict(disk, 0)
+	lists.Fetch(slices.Values([][]byte{key}))
+	members := 0
+	for range lists.Scan(key, nil) {
+		members++
+	}
+	if memory := store.Usage().Memory; members != 16 || memory > 3<<20 {
+		t.Errorf("%d of 16 members, and %d bytes in memory", members, memory)
+	}
+}

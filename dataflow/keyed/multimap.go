@@ -155,8 +155,9 @@ func (p *Part) loadMembers(prefix []byte) (whole bool) {
 	c := memberCursor{Cursor: p.takeCursor()}
 	more := p.seekMembers(&c, prefix)
 	none := !more
-	for n := 0; more && n < fewMembers; n, more = n+1, c.next() {
+	for n, size := 0, 0; more && n < fewMembers && size < maxFetchedBytes; n, more = n+1, c.next() {
 		name := c.Key()[headBytes:]
+		size += len(name) + len(c.Value())
 		if _, cached := p.find(hashOf(name), name); !cached {
 			p.add(hashOf(name), name, c.Value(), 0)
 		}
