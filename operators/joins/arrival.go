@@ -1,7 +1,6 @@
 package joins
 
 import (
-	"cmp"
 	"slices"
 
 	"leat/dataflow"
@@ -267,11 +266,7 @@ func (a *arrivals) removeOuter(name, rank []byte, valueBytes int) {
 // endStep stores the joined rows of the step.
 func (a *arrivals) endStep() {
 	a.index.endRun()
-	slices.SortFunc(a.made, func(p, q joined) int { return cmp.Or(cmp.Compare(p.t, q.t), p.pair.compare(&q.pair)) })
-	for i := range a.made {
-		a.disk.addJoined(&a.made[i], a.tester.failed)
-	}
-	a.disk.joined.EndRun()
+	a.disk.addRun(a.made, a.tester.failed)
 	clear(a.made)
 	a.spent, a.made, a.cells, a.tester.failed = 0, a.made[:0], a.cells[:0], false
 }

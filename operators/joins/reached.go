@@ -19,6 +19,14 @@ type reached struct {
 	deciding [Classes][]rankedRow
 }
 
+func newReached() *reached {
+	x := &reached{last: -1}
+	for class := range x.latest {
+		x.latest[class] = dataflow.MinTime
+	}
+	return x
+}
+
 type rankedRow struct {
 	t    dataflow.Time
 	rank []byte
@@ -26,10 +34,15 @@ type rankedRow struct {
 
 // rankOf returns the rank of the row in a slot. It is valid until the next call.
 func (o *owner) rankOf(side int, slot int64) []byte {
-	var cells [2][]byte
 	r := o.sides[side].row(slot)
-	cells[side] = r.chunk.cells(r.i)
-	o.fillPair(&o.tested, r.t, cells)
+	return o.rankOfCells(side, r.t, r.chunk.cells(r.i))
+}
+
+// rankOfCells is rankOf for the time and the cells of a row.
+func (o *owner) rankOfCells(side int, t dataflow.Time, cells []byte) []byte {
+	var both [2][]byte
+	both[side] = cells
+	o.fillPair(&o.tested, t, both)
 	o.rank = o.comparison.AppendRank(o.rank[:0], side, &o.tested)
 	return o.rank
 }
@@ -37,12 +50,21 @@ func (o *owner) rankOf(side int, slot int64) []byte {
 // compareRanks reports whether a left row has a partner between two times. first is the slot of the first right row
 // there. known is false if the pairs have to be tested.
 func (o *owner) compareRanks(left, first int64, from, to dataflow.Time) (found, known bool) {
-	x := o.reachedUntil(o.sides[Left].row(left).key, first, from, to)
-	rank := o.rankOf(Left, left)
+	x := o.reachedUntil(o.sides[Left].row(left).key, first, to)
+	return x.decide(o.comparison, o.rankOf(Left, left), from)
+}
+
+// decide is compareRanks for the rank of a left row. It drops the right rows before from.
+func (x *reached) decide(c *Comparison, rank []byte, from dataflow.Time) (found, known bool) {
+	for class := range x.deciding {
+		for rows := &x.deciding[class]; len(*rows) > 0 && (*rows)[0].t < from; {
+			*rows = (*rows)[1:]
+		}
+	}
 	if IsAccepted(rank) {
 		rows := x.deciding[rank[0]]
-		for _, r := range rows[:min(len(rows), o.comparison.Deciding())] {
-			if o.comparison.Matches(rank, r.rank) {
+		for _, r := range rows[:min(len(rows), c.Deciding())] {
+			if c.Matches(rank, r.rank) {
 				return true, true
 			}
 		}
@@ -55,14 +77,11 @@ func (o *owner) compareRanks(left, first int64, from, to dataflow.Time) (found, 
 	return false, true
 }
 
-// reachedUntil moves the right rows of a key on to those between two times, which begin at a slot.
-func (o *owner) reachedUntil(key uint32, slot int64, from, to dataflow.Time) *reached {
+// reachedUntil adds the right rows of a key from a slot on, up to a time.
+func (o *owner) reachedUntil(key uint32, slot int64, to dataflow.Time) *reached {
 	x, right := o.index.reached[key], &o.sides[Right]
 	if x == nil {
-		x = &reached{last: -1}
-		for class := range x.latest {
-			x.latest[class] = dataflow.MinTime
-		}
+		x = newReached()
 		if o.index.reached == nil {
 			o.index.reached = map[uint32]*reached{}
 		}
@@ -74,11 +93,6 @@ func (o *owner) reachedUntil(key uint32, slot int64, from, to dataflow.Time) *re
 	for ; slot >= 0 && right.row(slot).t <= to; slot = right.row(slot).next {
 		x.add(o.comparison, right.row(slot).t, o.rankOf(Right, slot))
 		x.last = slot
-	}
-	for class := range x.deciding {
-		for rows := &x.deciding[class]; len(*rows) > 0 && (*rows)[0].t < from; {
-			*rows = (*rows)[1:]
-		}
 	}
 	return x
 }

@@ -69,7 +69,8 @@ func (x *rowIndex) fetchPartners(rows []rowView) {
 }
 
 // scan calls visit for the rows of a side and key in the order of their ranks, until it returns false. from is the
-// lowest rank or a prefix of it, and to the highest time. visit must neither use the index nor keep the cells.
+// lowest rank or a prefix of it, and to the highest time. visit must not use the index. The cells keep memory of the
+// store alive, so they should be copied before the step ends.
 func (x *rowIndex) scan(side int, key, from []byte, to dataflow.Time, visit func(rowView) bool) {
 	for rank, stored := range x.rows.Scan(x.nameOf(side, key), from) {
 		r := x.readRank(rank)

@@ -23,6 +23,8 @@ import (
 //	interval  spilledInterval   has the rows in the order of time, and looks their partners up by key
 //	table     spilledTable      has the rows in the order of time, and the latest row of each key
 //
+// The first two join their keys on a workbench in memory, or with a hotJoin if a key is too large for that.
+//
 // Invariants:
 //
 //  1. Between two steps, each joined row after the progress is in the list, or can be made from rows on disk or in
@@ -55,10 +57,11 @@ type matcher interface {
 
 // disk has the state of a Join that has spilled.
 type disk struct {
-	lists   blocks.Lists
-	joined  *blocks.Queue
-	matcher matcher // nil with Config.OnArrival
-	spaces  []*keyed.Space
+	lists    blocks.Lists
+	joined   *blocks.Queue
+	matcher  matcher // nil with Config.OnArrival
+	spaces   []*keyed.Space
+	hotBytes int // hotKeyBytes, except in tests
 
 	moved   dataflow.Time
 	swept   dataflow.Time // see sweep.passed
@@ -75,6 +78,7 @@ const stepBytes = 1 << 20
 func (j *Join) initDisk(onArrival bool) {
 	d := &j.disk
 	d.lists, d.moved, d.swept = blocks.NewLists(), dataflow.MinTime, dataflow.MinTime
+	d.hotBytes = hotKeyBytes
 	d.joined = d.lists.Queue([]byte{'j'})
 	switch _, windowed := j.reach.(*sameWindow); {
 	case onArrival:
@@ -224,6 +228,15 @@ func (d *disk) addJoined(p *joined, mayFail bool) (size int) {
 	d.value = append(entry.AppendSized(d.value, p.cells[Left]), p.cells[Right]...)
 	d.joined.Add(d.key, d.value)
 	return len(d.key) + len(d.value)
+}
+
+// addRun sorts some joined rows, and adds them to the list as a run.
+func (d *disk) addRun(rows []joined, mayFail bool) {
+	slices.SortFunc(rows, func(p, q joined) int { return cmp.Or(cmp.Compare(p.t, q.t), p.pair.compare(&q.pair)) })
+	for i := range rows {
+		d.addJoined(&rows[i], mayFail)
+	}
+	d.joined.EndRun()
 }
 
 // takeJoined fills the batch with the next joined rows before a time, unless it has rows left. It reports whether it

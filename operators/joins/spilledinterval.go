@@ -21,6 +21,8 @@ type spilledInterval struct {
 	index   *rowIndex
 	matched *markSet // of rows in the index
 	bench   workbench
+	hot     *hotJoin  // of the key that follows those on the workbench; nil if there is none
+	found   []rowView // buffer of loadKey
 
 	// The rows that have been taken from due and have not been released.
 	taken rankRange
@@ -48,7 +50,7 @@ func (m *spilledInterval) spaces() []*keyed.Space {
 	return []*keyed.Space{&m.index.rows.Space, &m.matched.pages.Space}
 }
 
-func (m *spilledInterval) isBusy() bool { return m.bench.busy || len(m.left) > 0 }
+func (m *spilledInterval) isBusy() bool { return m.bench.busy || m.hot != nil || len(m.left) > 0 }
 
 // isPartner reports whether rows of the other side look for those of a side. A semi or an anti join emits only left
 // rows.
@@ -69,10 +71,10 @@ func (m *spilledInterval) add(rows []rowView) {
 
 func (m *spilledInterval) complete(final dataflow.Time) dataflow.Time {
 	switch {
-	case len(m.left) > 0:
+	case len(m.left) > 0 || m.hot != nil:
 		return m.taken.first.t
 	case m.bench.busy: // it has the last of the keys, and makes their joined rows in order
-		return max(m.taken.first.t, m.bench.owner.at.t)
+		return max(m.taken.first.t, m.bench.complete())
 	}
 	return min(final, firstTime(m.due))
 }
@@ -81,11 +83,15 @@ func (m *spilledInterval) step(final dataflow.Time) {
 	if !m.isBusy() {
 		m.take(final)
 	}
-	if !m.bench.busy {
+	if !m.bench.busy && m.hot == nil {
 		m.load()
 		m.bench.begin(m.taken.first.t, m.taken.last.t.Plus(1))
 	}
-	m.bench.work()
+	if m.bench.busy {
+		m.bench.work()
+	} else if m.hot.step() {
+		m.hot = nil
+	}
 	for side, rows := range m.matched.apply(marked) {
 		m.tally.unreported[side] -= rows
 	}
@@ -107,9 +113,9 @@ func (m *spilledInterval) take(final dataflow.Time) {
 	slices.SortFunc(m.left, func(x, y rowView) int { return bytes.Compare(x.key, y.key) })
 }
 
-// load fills the workbench with the rows of the next keys.
+// load fills the workbench with the rows of the next keys. It stops at a hot key.
 func (m *spilledInterval) load() {
-	for fetched := 0; len(m.left) > 0 && !m.bench.isFull(); {
+	for fetched := 0; len(m.left) > 0 && !m.bench.isFull() && m.hot == nil; {
 		if fetched <= 0 {
 			fetched = min(len(m.left), keyed.PrefetchedKeys)
 			m.index.fetchPartners(m.left[:fetched])
@@ -118,19 +124,25 @@ func (m *spilledInterval) load() {
 		for n < len(m.left) && bytes.Equal(m.left[n].key, key) {
 			n++
 		}
-		m.loadKey(key, m.left[:n])
+		if rows := m.left[:n]; !m.loadKey(key, rows) {
+			slices.SortFunc(rows, compareRows)
+			m.hot = newHotJoin(m.Join, hotInterval{m.index, rows}, m.matched.note)
+		}
 		m.left, fetched = m.left[n:], fetched-n
 	}
 }
 
-// loadKey adds the rows that have been taken for a key, and those that they may be joined to.
-func (m *spilledInterval) loadKey(key []byte, rows []rowView) {
+// loadKey adds the rows that have been taken for a key, and those that they may be joined to. If those are too
+// large, it adds nothing.
+func (m *spilledInterval) loadKey(key []byte, rows []rowView) (fits bool) {
+	defer func() { m.found = slices.Delete(m.found, 0, len(m.found)) }()
 	var needs [2]bool
 	for i := 0; i < len(rows) && len(key) > 0; i++ {
 		side := rows[i].lane.side
 		needs[1-side] = true
 		needs[Right] = needs[Right] || m.once // a left row may already be joined to an earlier right row
 	}
+	size := 0
 	for side, needed := range needs {
 		if !needed {
 			continue
@@ -139,15 +151,22 @@ func (m *spilledInterval) loadKey(key []byte, rows []rowView) {
 		entry.AppendTime(from[:0], m.reach.needed(side, m.taken.first.t))
 		_, to := m.reach.span(1-side, m.taken.last.t)
 		m.index.scan(side, key, from[:], to, func(r rowView) bool {
-			m.bench.add(&r)
-			return true
+			m.found, size = append(m.found, r), size+r.loadedBytes()
+			return size <= m.disk.hotBytes
 		})
+		if size > m.disk.hotBytes {
+			return false
+		}
+	}
+	for i := range m.found {
+		m.bench.add(&m.found[i])
 	}
 	for i := range rows {
 		if !needs[rows[i].lane.side] { // otherwise it has come from the index
 			m.bench.add(&rows[i])
 		}
 	}
+	return true
 }
 
 // has reports whether the joined row of two slots of an owner, -1 for none, is due to a row in the range.

@@ -23,8 +23,9 @@ type spilledTable struct {
 	latest, deletions keyed.Map
 	sweeps            [2]sweep // of latest and of deletions
 
-	tester *owner // evaluates the condition
-	stored []byte // buffer
+	taken  []rowView // from due; they have been neither joined nor released
+	tester *owner    // evaluates the condition
+	stored []byte    // buffer
 }
 
 func newSpilledTable(j *Join) *spilledTable {
@@ -37,7 +38,7 @@ func (m *spilledTable) spaces() []*keyed.Space {
 	return []*keyed.Space{&m.latest.Space, &m.deletions.Space}
 }
 
-func (m *spilledTable) isBusy() bool { return false }
+func (m *spilledTable) isBusy() bool { return len(m.taken) > 0 }
 
 // add stores rows. No left row before the progress is waiting, so older right rows go straight to the Maps. Otherwise
 // they would be written twice, and the state would grow at a restart without any new input.
@@ -52,6 +53,9 @@ func (m *spilledTable) add(rows []rowView) {
 }
 
 func (m *spilledTable) complete(final dataflow.Time) dataflow.Time {
+	if m.isBusy() {
+		return m.taken[0].t
+	}
 	return min(final, firstTime(m.due))
 }
 
@@ -90,8 +94,8 @@ func (m *spilledTable) latestAt(key []byte, t dataflow.Time) (r rowView, found b
 	return r, found && r.t >= from
 }
 
-func (m *spilledTable) step(final dataflow.Time) {
-	var rows []rowView
+// take returns the next rows before final, and fetches the right rows of their keys.
+func (m *spilledTable) take(final dataflow.Time) (rows []rowView) {
 	most := min(takenRowsPerStep, 1+int(4*stepBytes*m.latest.Len()/max(1, m.latest.Bytes())))
 	if m.latest.Len() == 0 {
 		most = takenRowsPerStep
@@ -107,16 +111,29 @@ func (m *spilledTable) step(final dataflow.Time) {
 			}
 		}
 	})
-	for i := range rows {
-		if rows[i].lane.side == Right {
-			m.apply(&rows[i])
+	return rows
+}
+
+// step may leave some of the taken rows to the next one, because each left row of a key repeats its right row.
+func (m *spilledTable) step(final dataflow.Time) {
+	if !m.isBusy() {
+		m.taken = m.take(final)
+	}
+	n := 0
+	for size := 0; n < len(m.taken) && size < stepBytes; n++ {
+		if r := &m.taken[n]; r.lane.side == Right {
+			m.apply(r)
 		} else {
-			m.countSpilled(&m.tally.unreported, &rows[i])
-			m.join(&rows[i])
+			m.countSpilled(&m.tally.unreported, r)
+			size += m.join(r)
 		}
 	}
 	m.disk.joined.EndRun()
-	m.due.Release()
+	m.due.ReleaseUpTo(m.taken[n-1].appendRank(nil))
+	m.taken = m.taken[n:]
+	if len(m.taken) == 0 {
+		m.taken = nil
+	}
 }
 
 // apply makes a right row the last one of its key.
@@ -131,8 +148,8 @@ func (m *spilledTable) apply(r *rowView) {
 	m.sweepOf(r.key).note(r.t)
 }
 
-// join makes the joined row of a left row, if it has one.
-func (m *spilledTable) join(l *rowView) {
+// join makes the joined row of a left row, if it has one, and returns its size.
+func (m *spilledTable) join(l *rowView) (size int) {
 	r, found := m.latestAt(l.key, l.t)
 	found = found && (m.deletions.Len() == 0 || !m.tester.isDeletedIn(m, &r, l.t))
 	var err error
@@ -144,11 +161,12 @@ func (m *spilledTable) join(l *rowView) {
 	case err != nil, found && m.existence == Pairs:
 		p.pair.right, p.cells[Right] = r.place(), r.cells
 	case found != (m.existence == Semi), m.existence == Pairs && !m.outer[Left]:
-		return
+		return 0
 	}
-	if !m.progress.covers(&p) {
-		m.disk.addJoined(&p, err != nil)
+	if m.progress.covers(&p) {
+		return 0
 	}
+	return m.disk.addJoined(&p, err != nil)
 }
 
 func (m *spilledTable) expire(final dataflow.Time) (worked bool) {

@@ -26,7 +26,15 @@ type spilledWindows struct {
 	rows  *blocks.Queue
 	bench workbench
 	start dataflow.Time // of the window that the workbench has
+
+	taken  []windowRecord   // of one bucket; neither the workbench nor copies has them
+	loaded []byte           // key of the last record on the workbench
+	hot    *hotBucket       // the bucket that follows those on the workbench; nil if it is not hot
+	copies [2]*blocks.Queue // by side, see hotBucket
 }
+
+// windowRecord is a record of the list.
+type windowRecord struct{ key, contents []byte }
 
 // bucketBytes is the length of the part of a key that all rows with the same window and join key have in common.
 const bucketBytes = 8 + 4
@@ -34,14 +42,23 @@ const bucketBytes = 8 + 4
 func newSpilledWindows(j *Join) *spilledWindows {
 	m := &spilledWindows{Join: j, rows: j.disk.lists.Queue([]byte{'w'})}
 	m.bench.init(j)
+	for side := range m.copies {
+		m.copies[side] = j.disk.lists.Queue(copyList(side))
+	}
 	return m
 }
 
 func (m *spilledWindows) spaces() []*keyed.Space { return nil }
 
-func (m *spilledWindows) isBusy() bool { return m.bench.busy }
+func (m *spilledWindows) isBusy() bool { return m.bench.busy || m.hot != nil }
 
-func (m *spilledWindows) expire(dataflow.Time) (worked bool) { return false }
+func (m *spilledWindows) expire(dataflow.Time) (worked bool) { return m.discardCopies() }
+
+// discardCopies removes some of what a hotBucket has left, and reports whether there was anything.
+func (m *spilledWindows) discardCopies() (some bool) {
+	all := func([]byte) bool { return true }
+	return m.copies[Left].Discard(all) || m.copies[Right].Discard(all)
+}
 
 // bucketed is the place of a row in the list.
 type bucketed struct {
@@ -84,39 +101,89 @@ func (m *spilledWindows) add(rows []rowView) {
 }
 
 func (m *spilledWindows) complete(final dataflow.Time) dataflow.Time {
-	if m.bench.busy {
+	if m.isBusy() {
 		return m.start
+	}
+	if key, found := m.rows.Unpurged(); found {
+		return min(final, entry.ReadTime(bucketOfKey(key)))
 	}
 	return min(final, firstTime(m.rows))
 }
 
 func (m *spilledWindows) step(final dataflow.Time) {
-	if !m.bench.busy {
+	switch {
+	case m.bench.busy:
+		m.work()
+	case m.hot != nil:
+		if m.hot.advance() {
+			m.hot = nil
+		}
+	case m.rows.Purge(), m.discardCopies():
+	default:
 		m.start = firstTime(m.rows)
 		m.load()
-		m.bench.begin(m.start, final)
+		if m.loaded != nil {
+			m.bench.begin(m.start, final)
+			m.work()
+		}
 	}
+}
+
+// work lets the workbench take a step, and releases its rows after the last one.
+func (m *spilledWindows) work() {
 	m.bench.work()
 	if !m.bench.busy {
-		m.rows.Release()
+		m.rows.ReleaseUpTo(m.loaded)
+		m.loaded = nil
 		m.tally.unreported.take(&m.bench.owner.unmatched)
 	}
 }
 
-// load fills the workbench with the next keys of a window.
+// load fills the workbench with the next buckets of a window. It stops at a hot one.
 func (m *spilledWindows) load() {
-	var bucket []byte
-	for key, contents, found := m.rows.First(); found; key, contents, found = m.rows.First() {
-		if len(key) != bucketBytes+rankBytes {
-			keyed.Fail(entry.ErrDamaged)
+	for !m.bench.isFull() {
+		key, _, found := m.rows.First()
+		if !found || entry.ReadTime(bucketOfKey(key)) != m.start {
+			break
 		}
-		if entry.ReadTime(key) != m.start || m.bench.isFull() && !bytes.HasPrefix(key, bucket) {
+		if !m.takeBucket(bucketOfKey(key), m.disk.hotBytes) {
+			m.hot = &hotBucket{spilledWindows: m}
 			return
 		}
-		r := m.readRow(key[bucketBytes:], contents)
-		m.bench.add(&r)
-		m.countSpilled(&m.bench.owner.unmatched, &r)
-		m.rows.Take()
-		bucket = key[:bucketBytes]
+		for _, record := range m.taken {
+			r := m.rowOf(record)
+			m.bench.add(&r)
+			m.countSpilled(&m.bench.owner.unmatched, &r)
+			m.loaded = record.key
+		}
 	}
+	m.taken = nil
+}
+
+// takeBucket replaces m.taken with the next records of a bucket, up to about limit bytes of memory. It reports whether
+// the bucket has no further ones.
+func (m *spilledWindows) takeBucket(bucket []byte, limit int) (ended bool) {
+	clear(m.taken)
+	m.taken = m.taken[:0]
+	for size := 0; ; m.rows.Take() {
+		key, contents, _ := m.rows.First()
+		if !bytes.HasPrefix(key, bucket) {
+			return true
+		}
+		if size >= limit {
+			return false
+		}
+		m.taken, size = append(m.taken, windowRecord{key, contents}), size+loadedRowBytes+len(contents)
+	}
+}
+
+func bucketOfKey(key []byte) []byte {
+	if len(key) != bucketBytes+rankBytes {
+		keyed.Fail(entry.ErrDamaged)
+	}
+	return key[:bucketBytes]
+}
+
+func (m *spilledWindows) rowOf(r windowRecord) rowView {
+	return m.readRow(r.key[len(bucketOfKey(r.key)):], r.contents)
 }

@@ -3,7 +3,7 @@ package joins
 import "leat/dataflow"
 
 // workbench joins some rows from the disk in memory, with an owner of its own. So a join that has spilled has the same
-// rules as one that has not. The rows of one key that can be joined to each other have to fit in memory.
+// rules as one that has not. It needs all rows of a key that can be joined to each other, see hotKeyBytes.
 type workbench struct {
 	join  *Join
 	owner *owner
@@ -41,16 +41,27 @@ func (b *workbench) begin(from, until dataflow.Time) {
 	b.owner.take(dataflow.MaxTime)
 }
 
+// complete returns the time before which a busy workbench has added all its joined rows to the list.
+func (b *workbench) complete() dataflow.Time {
+	if q := &b.owner.queue; q.len() > 0 {
+		return q.rows[q.head].t
+	}
+	return b.owner.at.t
+}
+
 // work adds the next joined rows to the list. After the last one, the workbench is empty and no longer busy.
 func (b *workbench) work() {
 	o, d := b.owner, &b.join.disk
 	defer d.joined.EndRun()
 	for size := 0; size < stepBytes; {
-		o.match(b.until, batchRows)
-		for q := &o.queue; q.len() > 0; q.head++ {
+		q := &o.queue
+		if q.len() == 0 {
+			o.match(b.until, batchRows)
+		}
+		for ; q.len() > 0 && size < stepBytes; q.head++ {
 			size += d.addJoined(&q.rows[q.head], o.failed)
 		}
-		if !o.queue.more {
+		if q.len() == 0 && !q.more {
 			o.forget([2]dataflow.Time{dataflow.MaxTime, dataflow.MaxTime})
 			for side := range o.sides {
 				o.sides[side].unjoined = o.sides[side].end()

@@ -68,8 +68,10 @@ func (r *graphRun) start(workers int) {
 	members := crew.New(crew.Config{Size: workers})
 	r.t.Cleanup(members.Wait)
 	r.graph.Divide(members, dataflow.NewLocalExchange(members))
-	if _, _, err := r.graph.Advance(dataflow.MinTime, r); err != nil { // sets the sink for the rows of asJoined
-		r.t.Fatal(err)
+	if r.config.Behind || r.config.RightBehind {
+		if _, _, err := r.graph.Advance(dataflow.MinTime, r); err != nil { // sets the sink for the rows of asJoined
+			r.t.Fatal(err)
+		}
 	}
 	r.rewrite = -1
 	for _, block := range r.log {

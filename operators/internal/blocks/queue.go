@@ -52,6 +52,19 @@ func (q *Queue) begin() {
 
 // First returns the first record that has not been taken.
 func (q *Queue) First() (key, value []byte, found bool) {
+	for c := q.front(); c != nil; c = q.front() {
+		if !q.isTaken(c.key) {
+			return c.key, c.value, true
+		}
+		q.advance()
+	}
+	return nil, nil, false
+}
+
+func (q *Queue) isTaken(key []byte) bool { return q.taken != nil && bytes.Compare(key, q.taken) <= 0 }
+
+// front returns the cursor with the lowest key, which may have been taken. It returns nil at the end of the list.
+func (q *Queue) front() *cursor {
 	for q.begin(); ; {
 		if len(q.ahead) == 0 && !q.ended {
 			q.readAhead()
@@ -60,11 +73,9 @@ func (q *Queue) First() (key, value []byte, found bool) {
 		case len(q.ahead) > 0 && (len(q.open) == 0 || bytes.Compare(q.ahead[0].member, q.open[0].key) <= 0):
 			q.openNext()
 		case len(q.open) == 0:
-			return nil, nil, false
-		case q.taken != nil && bytes.Compare(q.open[0].key, q.taken) <= 0:
-			q.advance()
+			return nil
 		default:
-			return q.open[0].key, q.open[0].value, true
+			return q.open[0]
 		}
 	}
 }
@@ -155,7 +166,7 @@ func (q *Queue) ReleaseUpTo(key []byte) {
 	}
 }
 
-// discardedBytes is how much one call of Discard reads at most.
+// discardedBytes is how much one call of Discard or Purge reads at most.
 const discardedBytes = 1 << 20
 
 // Discard takes and releases some of the first records, as long as their keys are obsolete. It reports whether there
@@ -165,6 +176,42 @@ func (q *Queue) Discard(isObsolete func(key []byte) bool) (some bool) {
 	for key, value, found := q.First(); found && size < discardedBytes && isObsolete(key); key, value, found = q.First() {
 		size += len(key) + len(value)
 		q.Take()
+	}
+	if size > 0 {
+		q.Release()
+	}
+	return size > 0
+}
+
+// Truncate releases the records of a list up to and including a key at once, however many they are. It returns a Queue
+// that replaces the previous one. The blocks of these records stay until Purge removes them.
+func (l Lists) Truncate(list, key []byte) *Queue {
+	l.blocks.Put(list, nil, key)
+	return l.Queue(list)
+}
+
+// Unpurged returns the key of the first released record that the Queue has yet to pass. First would read all of these
+// into memory, so call Purge until there is none. No record may have been taken and not released.
+func (q *Queue) Unpurged() (key []byte, found bool) {
+	if c := q.front(); c != nil && q.isTaken(c.key) {
+		return c.key, true
+	}
+	return nil, false
+}
+
+// Purge passes some of the records that Unpurged reports, and removes their blocks. It reports whether there were any.
+func (q *Queue) Purge() (some bool) {
+	size := 0
+	for c := q.front(); c != nil && q.isTaken(c.key); c = q.front() {
+		if size >= discardedBytes {
+			for _, c := range q.spent {
+				q.remove(c.block)
+			}
+			q.spent = nil
+			return true
+		}
+		size += len(c.key) + len(c.value)
+		q.advance()
 	}
 	if size > 0 {
 		q.Release()
@@ -234,7 +281,7 @@ func (q *Queue) EndRun() {
 		return
 	}
 	q.begin()
-	if bytes.Compare(member, q.from) < 0 || q.taken != nil && bytes.Compare(member, q.taken) <= 0 {
+	if bytes.Compare(member, q.from) < 0 || q.isTaken(member) {
 		q.Settle()
 		if bytes.Compare(member, q.from) < 0 {
 			q.from = append(q.from[:0], member...)
