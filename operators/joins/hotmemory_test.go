@@ -102,3 +102,22 @@ func (r *spillRun) limitSteps(random *rand.Rand, limit int) {
 		return true
 	}
 }
+
+// TestPairsOfAHotKeyDoNotPileUp: an interval join emits its pairs while it makes them.
+func TestPairsOfAHotKeyDoNotPileUp(t *testing.T) {
+	t.Parallel()
+	const n = 300
+	r := newSpillRun(t, newJoinRun(t, Interval(n, n, [2]bool{}, false), [2]bool{}, false).config, 16<<10)
+	r.feedKey(Left, 0, n, 12)
+	r.feedKey(Right, 0, n, 12)
+	r.save(true)
+	var most int64
+	r.afterStep = func() (restarted bool) {
+		most = max(most, r.graph.SpilledBytes())
+		return false
+	}
+	r.drain(dataflow.MaxTime)
+	if pairs, all := len(r.events)-1, r.join.disk.added; pairs != n*n || most > all/5 {
+		t.Errorf("%d pairs of %d have %d bytes, and the state had up to %d", pairs, n*n, all, most)
+	}
+}

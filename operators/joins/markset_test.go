@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/dataflow/keyed/keyedtest"
+	"leat/internal/testenv"
 )
 
 // countingDisk counts the entries that snapshots put.
@@ -72,6 +73,7 @@ func runSpilledInterval(t testing.TB, counts bool, batches int) map[string]float
 
 // TestDiskCostOfCounts: counting the rows without a partner adds little to the disk operations of an interval join.
 func TestDiskCostOfCounts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	with := runSpilledInterval(t, true, 40)
 	for name, without := range runSpilledInterval(t, false, 40) {

@@ -67,6 +67,7 @@ type disk struct {
 	swept   dataflow.Time // see sweep.passed
 	changed bool          // moved or swept has changed since the last snapshot
 
+	added      int64    // bytes of the rows that have been added to joined
 	batch      []joined // rows that have been taken from joined, and have not been emitted
 	mayFail    bool     // the condition may fail for one of them
 	key, value []byte   // buffers
@@ -227,7 +228,9 @@ func (d *disk) addJoined(p *joined, mayFail bool) (size int) {
 	}
 	d.value = append(entry.AppendSized(d.value, p.cells[Left]), p.cells[Right]...)
 	d.joined.Add(d.key, d.value)
-	return len(d.key) + len(d.value)
+	size = len(d.key) + len(d.value)
+	d.added += int64(size)
+	return size
 }
 
 // addRun sorts some joined rows, and adds them to the list as a run.

@@ -28,6 +28,8 @@ type spilledInterval struct {
 	taken rankRange
 	left  []rowView  // those of them that the workbench has not had, by key
 	tried sideCounts // is reported when they are released
+
+	pace pace
 }
 
 // rankRange has the rows from one rank to another, both included.
@@ -35,6 +37,30 @@ type rankRange struct{ first, last rowView }
 
 // takenRowsPerStep is how many rows a step takes at most.
 const takenRowsPerStep = 8 << 10
+
+// pace limits how many rows are taken together. Their joined rows wait on disk until all have been made, and each row
+// of a hot key may have a great many.
+type pace struct {
+	limit int
+	rows  int   // how many were taken last
+	added int64 // disk.added at that time
+}
+
+const (
+	firstTakenRows = 64
+	// waitingPieces is about how many pieces of joined rows should wait, see disk.pieceBytes.
+	waitingPieces = 32
+)
+
+// adjust sets the limit from the size of the joined rows of the last rows.
+func (p *pace) adjust(d *disk) {
+	if p.rows == 0 {
+		p.limit = firstTakenRows
+		return
+	}
+	fitting := int64(p.rows) * waitingPieces * int64(d.pieceBytes()) / max(1, d.added-p.added)
+	p.limit = int(max(1, min(fitting, 4*int64(p.limit), takenRowsPerStep)))
+}
 
 func newSpilledInterval(j *Join) *spilledInterval {
 	lists := j.disk.lists
@@ -104,11 +130,13 @@ func (m *spilledInterval) step(final dataflow.Time) {
 // take takes the next rows before final.
 func (m *spilledInterval) take(final dataflow.Time) {
 	m.left = nil
-	for size := 0; len(m.left) < takenRowsPerStep && size < stepBytes/2 && firstTime(m.due) < final; m.due.Take() {
+	m.pace.adjust(&m.disk)
+	for size := 0; len(m.left) < m.pace.limit && size < stepBytes/2 && firstTime(m.due) < final; m.due.Take() {
 		rank, contents, _ := m.due.First()
 		m.left, size = append(m.left, m.readRow(rank, contents)), size+len(contents)
 		m.countSpilled(&m.tried, &m.left[len(m.left)-1])
 	}
+	m.pace.rows, m.pace.added = len(m.left), m.disk.added
 	m.taken = rankRange{m.left[0], m.left[len(m.left)-1]}
 	slices.SortFunc(m.left, func(x, y rowView) int { return bytes.Compare(x.key, y.key) })
 }

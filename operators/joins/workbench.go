@@ -53,12 +53,12 @@ func (b *workbench) complete() dataflow.Time {
 func (b *workbench) work() {
 	o, d := b.owner, &b.join.disk
 	defer d.joined.EndRun()
-	for size := 0; size < stepBytes; {
+	for size := 0; size < d.pieceBytes(); {
 		q := &o.queue
 		if q.len() == 0 {
 			o.match(b.until, batchRows)
 		}
-		for ; q.len() > 0 && size < stepBytes; q.head++ {
+		for ; q.len() > 0 && size < d.pieceBytes(); q.head++ {
 			size += d.addJoined(&q.rows[q.head], o.failed)
 		}
 		if q.len() == 0 && !q.more {
