@@ -173,7 +173,7 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 		}
 		ok = true
 	}
-	if ok && n.logical == date && i%dayMs != 0 {
+	if ok && n.logical == date && i%datum.DayMs != 0 {
 		return nil, wrong("%s is not the start of a day in UTC; it is %s, as text or in milliseconds since 1970",
 			codecs.AppendJSON(nil, v.Value), n.logical.example())
 	}
@@ -200,13 +200,11 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 	return binary.AppendVarint(dst, out), nil
 }
 
-const dayMs = 86_400_000
-
 // checkTime returns an error if n is a time and ms is not in the range that Avro libraries commonly read.
 func (n *node) checkTime(ms int64) *codecs.MemberError {
 	const year1, year10000 = -62135596800_000, 253402300800_000
 	switch {
-	case n.logical.isTimeOfDay() && (ms < 0 || ms >= dayMs):
+	case n.logical.isTimeOfDay() && (ms < 0 || ms >= datum.DayMs):
 		return wrong(`%d is not a time of day: a number is milliseconds since midnight, whatever the unit of the type; `+
 			`for more digits, use text like "14:07:00.123456"`, ms)
 	case n.logical.isInstant() && (ms < year1 || ms >= year10000):
@@ -241,7 +239,7 @@ func (l logical) fromMilliseconds(ms int64, source datum.Datum) (v int64, ok boo
 	var factor int64
 	switch l {
 	case date:
-		return ms / dayMs, ms%dayMs == 0
+		return ms / datum.DayMs, ms%datum.DayMs == 0
 	case timeMicros, timestampMicros:
 		factor = 1000
 	case timestampNanos:

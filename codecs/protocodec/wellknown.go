@@ -71,8 +71,6 @@ func (w *writer) appendParts(dst []byte, t *message, v datum.Datum) ([]byte, *co
 	return w.appendMembers(dst, t, members)
 }
 
-const dayMs = 86_400_000
-
 func dateParts(v datum.Datum) []codecs.Value {
 	ms, ok := datum.Integer(v.Value)
 	if v.Value.Kind == codecs.String {
@@ -80,7 +78,7 @@ func dateParts(v datum.Datum) []codecs.Value {
 		ms, err = codecs.Instants{Zone: time.UTC}.Text(v.Value.Str)
 		ok = err == nil
 	}
-	if !ok || ms%dayMs != 0 || ms < firstTime || ms > lastTime {
+	if !ok || ms%datum.DayMs != 0 || ms < firstTime || ms > lastTime {
 		return nil
 	}
 	year, month, day := time.UnixMilli(ms).UTC().Date()
@@ -92,7 +90,7 @@ func timeParts(v datum.Datum) []codecs.Value {
 	if v.Value.Kind == codecs.String {
 		ms, ok = codecs.ParseTimeOfDay(v.Value.Str)
 	}
-	if !ok || ms < 0 || ms > dayMs {
+	if !ok || ms < 0 || ms > datum.DayMs {
 		return nil
 	}
 	return []codecs.Value{

@@ -119,3 +119,6 @@ func Bytes(v codecs.Value) (raw []byte, ok bool) {
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 func viewBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// DayMs is the length of a day in milliseconds.
+const DayMs = 86_400_000
