@@ -119,10 +119,11 @@ func (m *machine) unpack(t *message, base int) (inside *message, piece int32) {
 		return c.msg, -1
 	}
 	o := m.occurrences[piece]
-	validator := machine{fill: fillPerRecord + fillPerByte*int(o.to-o.from)}
+	validator := machine{fill: fillPerRecord + fillPerByte*int(o.to-o.from), ignored: m.ignored}
 	if validator.run(c.check, m.record[:o.to], int(o.from), 0, 1) < 0 {
 		return nil, -1
 	}
+	m.ignored = validator.ignored
 	return c.msg, piece
 }
 

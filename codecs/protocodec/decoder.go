@@ -36,7 +36,7 @@ const (
 // field number out of range, a group without an end or an end without a group, an unknown wire type), if a string is
 // not UTF-8, if a required field is missing, or if messages are nested deeper than 100. It is also invalid if its
 // default values or the JSON text of a requested object or array are far longer than the record. Fields that are not in
-// the schema, or have another wire type than in the schema, are ignored.
+// the schema, or have another wire type than in the schema, are ignored. So are invalid extensions.
 //
 // Not safe for concurrent use. Decode only allocates memory for invalid rows, and for batches that are larger than all
 // earlier ones.
@@ -70,6 +70,8 @@ type machine struct {
 	lacking     bool // a message in a list or map lacks a required field
 	anyDepth    int  // levels of Any around the current message
 	room        int  // maximum length of the arena while the current text is written
+
+	ignored map[int32]bool // the invalid extensions of the record, by occurrence.from
 }
 
 // NewDecoder returns a decoder whose k-th column has the values at paths[k].
@@ -120,6 +122,7 @@ func (d *Decoder) one(b []byte) bool {
 	}
 	d.stamp++
 	d.twice = false
+	d.ignored = nil
 	d.record, d.occurrences, d.heads = b, d.occurrences[:0], d.heads[:0]
 	d.fill = fillPerRecord + fillPerByte*len(b)
 	d.main.setDefaults(&d.machine)

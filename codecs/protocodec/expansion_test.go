@@ -142,3 +142,35 @@ func TestInvalidAny(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidExtensionIsIgnored(t *testing.T) {
+	s, err := ParseSchema(t.Context(), `syntax = "proto2"; import "google/protobuf/any.proto";
+		message M { required int32 a = 1; optional google.protobuf.Any load = 2; extensions 10 to 20; }
+		message Q { required int32 r = 1; optional int32 n = 2; }
+		extend M { optional int32 e = 10; optional Q q = 11; repeated Q qs = 12; optional string s = 13;
+			repeated fixed32 f = 14; optional group G = 15 { optional string t = 1; } }`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, _ := s.With(Unpacked).Message("M")
+	inside, _ := codecs.ParsePath("q.n")
+	d := NewDecoder(m, []codecs.Path{{}, inside})
+	for fields, want := range map[string]string{
+		"\x5a\x02\x10\x05":                      `{"a":1,"e":2}null`,
+		"\x5a\x03\x10\x05\x08":                  `{"a":1,"e":2}null`,
+		"\x6a\x01\xff":                          `{"a":1,"e":2}null`,
+		"\x72\x01\x00":                          `{"a":1,"e":2}null`,
+		"\x7b\x0a\x01\xff\x7c":                  `{"a":1,"e":2}null`,
+		"\x62\x00\x62\x02\x08\x03":              `{"a":1,"e":2,"qs":[{"r":3}]}null`,
+		"\x5a\x02\x10\x05\x5a\x02\x08\x03":      `{"a":1,"e":2,"q":{"r":3,"n":5}}5`,
+		"\x12\x08\x0a\x01M\x12\x03\x72\x01\x00": `{"a":1,"load":{"type_url":"M","value":"cgEA"},"e":2}null`,
+		"\x5a\x7f":                              `nullnull`, // longer than the record
+	} {
+		var cells codecs.Columns
+		bad := d.Decode([][]byte{[]byte("\x08\x01" + fields + "\x50\x02"), []byte(fields)}, &cells)
+		got := codecs.AppendJSON(codecs.AppendJSON(nil, cells.Cols[0].Value(0)), cells.Cols[1].Value(0))
+		if string(got) != want || len(bad) == 0 || bad[len(bad)-1].Row != 1 {
+			t.Errorf("%q: got %s, %v, want %s and an error for the record without a", fields, got, bad, want)
+		}
+	}
+}

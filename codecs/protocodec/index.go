@@ -71,8 +71,17 @@ func (m *machine) scanPiece(t *message, base int, b []byte, i int) {
 			to = endOfGroup(b, end, number)
 		}
 		o := occurrence{from: int32(from), to: int32(to), next: -1, packed: packed}
+		if f.extension && m.ignored[o.from] {
+			continue
+		}
 		if m.lean && f.msg != nil && (f.list || f.isMap) {
-			m.lacking = m.lacking || !m.completeOne(f, o)
+			switch {
+			case m.lacking || m.completeOne(f, o):
+			case f.extension:
+				m.ignore(o.from)
+			default:
+				m.lacking = true
+			}
 			continue
 		}
 		m.note(t, base, place, o)

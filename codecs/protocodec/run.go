@@ -67,10 +67,9 @@ func (m *machine) run(pr *program, b []byte, i int, group uint32, depth int) int
 			i = m.rare(a, b, i, depth)
 		}
 		if i < 0 {
-			if m.fault.field == "" {
-				m.fault.field = a.field.name
+			if i = m.skipInvalid(a, b, start, depth); i < 0 {
+				return -1
 			}
-			return -1
 		}
 	}
 	if group != 0 {

@@ -146,6 +146,12 @@ func (m *machine) complete(t *message, pieces int32) bool {
 			ok = false
 		case f.msg != nil && f.msg.needs && h.first >= 0:
 			ok = m.complete(f.msg, h.first)
+			if !ok && f.extension {
+				for o := h.first; o >= 0; o = m.occurrences[o].next {
+					m.ignore(m.occurrences[o].from)
+				}
+				ok = true
+			}
 		}
 	}
 	m.close(base, mark)
