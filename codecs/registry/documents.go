@@ -49,6 +49,8 @@ type record struct {
 	Hash       string      `json:"hash"`
 	References []Reference `json:"references,omitempty"`
 	Text       string      `json:"schema"`
+
+	FirstSubject string `json:"first_subject,omitempty"`
 }
 
 type identity struct {

@@ -143,6 +143,7 @@ func (s *session) add(r *Registry, subject string, record *subjectRecord, d *dra
 		return Version{}, err
 	}
 	schema := &Schema{ID: id, Type: d.Type, Text: d.Text, References: d.References, Sources: d.sources}
+	schema.FirstSubject = subject
 	if known {
 		if schema, err = s.schema(r, id); err != nil {
 			return Version{}, err
@@ -152,7 +153,7 @@ func (s *session) add(r *Registry, subject string, record *subjectRecord, d *dra
 			return Version{}, errQuota("The schemas have %d bytes together, and %d is the limit; delete some for good",
 				s.head.Bytes, r.limits.TotalBytes)
 		}
-		if err := s.addSchema(id, d); err != nil {
+		if err := s.addSchema(id, subject, d); err != nil {
 			return Version{}, err
 		}
 	}
@@ -184,7 +185,7 @@ func (s *session) chooseID(d *draft, alike []int) (id int, known bool, err error
 }
 
 // addSchema adds a new schema.
-func (s *session) addSchema(id int, d *draft) error {
+func (s *session) addSchema(id int, subject string, d *draft) error {
 	var same identity
 	if _, err := s.load(hashPrefix+d.hash, &same); err != nil {
 		return err
@@ -201,7 +202,7 @@ func (s *session) addSchema(id int, d *draft) error {
 	if complete {
 		s.put(indexedKey, indexed{To: s.head.LastID})
 	}
-	s.put(idKey(id), record{Type: d.Type, Hash: d.hash, References: d.References, Text: d.Text})
+	s.put(idKey(id), record{Type: d.Type, Hash: d.hash, References: d.References, Text: d.Text, FirstSubject: subject})
 	s.put(hashPrefix+d.hash, identity{IDs: append(slices.Clone(same.IDs), id)})
 	for _, reference := range d.References {
 		s.put(referrerKey(reference.Subject, reference.Version, id), struct{}{})

@@ -84,6 +84,8 @@ type Schema struct {
 	// Sources has all schemas that this one needs, directly or indirectly. Each of them comes after the schemas that it
 	// needs itself, and each name occurs once.
 	Sources []codecs.NamedSchema
+	// FirstSubject is the subject under which the schema got its ID; "" if that was not recorded.
+	FirstSubject string
 }
 
 // Version is a version of a subject, with its schema.

@@ -31,6 +31,7 @@ func (s *session) schema(r *Registry, id int) (*Schema, error) {
 		return nil, err
 	}
 	schema := &Schema{ID: id, Type: record.Type, Text: record.Text, References: record.References, Sources: sources}
+	schema.FirstSubject = record.FirstSubject
 	if doc.Version != 0 { // otherwise the session has added it, and may never commit
 		r.parsed.put(&entry{schema: schema, version: doc.Version})
 	}
