@@ -32,7 +32,7 @@ func parse(text string, names Scope, timed bool) (*Expr, error) {
 	e := w.walk(root)
 	w.checkBounds(e)
 	if w.failure == nil {
-		if err := e.checkPacked(ownType); err != nil {
+		if err := e.checkAny(ownType); err != nil {
 			w.fail(root, "%v", err)
 		}
 	}

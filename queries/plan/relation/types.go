@@ -69,7 +69,7 @@ func (v computedValues) At(below codecs.Path) (expr.Type, error) {
 	if of, err := v.Of.At(below); err == nil {
 		t.Of = of
 	}
-	return t, expr.CheckPacked(v.Of, below)
+	return t, expr.CheckAny(v.Of, below)
 }
 
 // instants describes a bound of a window that is added to the rows.

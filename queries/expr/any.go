@@ -7,11 +7,12 @@ import (
 	"leat/codecs"
 )
 
-// Paths into computed values and into the elements of arrays are not checked against their types. A path into a packed
+// Paths into computed values and into the elements of arrays are not checked against their types. A path into a
 // google.protobuf.Any is the exception, because the planner unpacks such values only after the query has been refused.
 
-// CheckPacked returns an error if a path within values of type t needs the content of a packed Any. t may be nil.
-func CheckPacked(t *codecs.Type, path codecs.Path) error {
+// CheckAny returns an error if a path within values of type t needs the content of an Any that is not
+// unpacked. t may be nil.
+func CheckAny(t *codecs.Type, path codecs.Path) error {
 	if t == nil || t.Leads(path) {
 		return nil
 	}
@@ -27,10 +28,10 @@ func CheckPacked(t *codecs.Type, path codecs.Path) error {
 	return fmt.Errorf("%s is inside an Any, which only a query that reads its topic can unpack", FieldText(path))
 }
 
-// checkPacked applies CheckPacked to the paths in e that no Scope has resolved.
-func (e *Expr) checkPacked(fields fieldTypes) error {
+// checkAny applies CheckAny to the paths in e that no Scope has resolved.
+func (e *Expr) checkAny(fields fieldTypes) error {
 	for _, a := range e.args {
-		if err := a.checkPacked(fields); err != nil {
+		if err := a.checkAny(fields); err != nil {
 			return err
 		}
 	}
@@ -42,12 +43,12 @@ func (e *Expr) checkPacked(fields fieldTypes) error {
 		args[i] = a.infer(fields)
 	}
 	if e.op != opEach {
-		return CheckPacked(args[0].of, e.elements[0])
+		return CheckAny(args[0].of, e.elements[0])
 	}
 	for _, path := range e.elements {
-		if err := CheckPacked(args[0].of.Items, path); err != nil {
+		if err := CheckAny(args[0].of.Items, path); err != nil {
 			return err
 		}
 	}
-	return e.body.checkPacked(e.elementTypes(args))
+	return e.body.checkAny(e.elementTypes(args))
 }
