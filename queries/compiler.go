@@ -156,6 +156,9 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
 	}
 	v.SetSemantics(p)
+	if v.KeySubjects, err = p.KeySubjects(ctx); err != nil {
+		return v, err
+	}
 	v.LabelsSeen, err = c.labelsSeen(ctx, p)
 	return v, err
 }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
+	"leat/codecs/formats"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -54,7 +54,7 @@ func (h formatHistory) Pin(query, topic string) string {
 // InferredMessages returns the Protobuf messages that a version reads without naming them, by topic. It leaves out the
 // first message of a file, and returns nothing if the version does not compile.
 func (sr *statusReader) InferredMessages(ctx context.Context, v *catalogue.Query) map[string]string {
-	if !slices.ContainsFunc(v.Formats, func(pin string) bool { return strings.Contains(pin, ":") }) {
+	if !slices.ContainsFunc(v.Formats, func(pin string) bool { return formats.PinnedMessage(pin) != "" }) {
 		return nil
 	}
 	p, err := sr.catalogue.Compile(ctx, v)

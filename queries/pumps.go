@@ -57,7 +57,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
 		DeadLetters: r.query.ID, RunShard: r.query.Shard,
 		Spaces: u.spaces, Driver: u.env.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
-		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger,
+		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
 		Query: sinkQuery{u, s}, Ended: r.ended,
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },

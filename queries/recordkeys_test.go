@@ -220,6 +220,24 @@ func TestJoinOnKeysWithSchemas(t *testing.T) {
 			s.wantResults(`{"n":7,"city":"York"}`)
 		})
 	}
+	for _, sides := range []string{streams, tables} {
+		for _, c := range []struct{ on, key, similar string }{
+			{`"key()","key()"`, withFrame(1, "\x02"), withFrame(1, "\x04")},
+			{`"k","key()"`, `{"id": 1}`, `{"id":2}`},
+			{`"k","key()"`, `"a"`, `b`},
+			{`"string(k)","key()"`, `Struct{id=1}`, `b`},
+		} {
+			withKeys(t, "as stored", func(t *testing.T, s *keyScene) {
+				s.registry.Put("in-key", "AVRO", `{"type":"long","logicalType":"timestamp-micros"}`)
+				s.put("in", c.key, `{"city":"York"}`)
+				s.put("in", c.similar, `{"city":"Hull"}`)
+				s.put("other", c.key, fmt.Sprintf(`{"n":7,"k":%s}`, codecs.AppendJSONString(nil, c.key)))
+				s.create(named("q", `"select":{"n":"left.n","city":"right.city"},"join":{"on":[[`+c.on+`]],`+sides))
+				time.Sleep(5 * time.Second)
+				s.wantResults(`{"n":7,"city":"York"}`)
+			})
+		}
+	}
 	withKeys(t, "a later subject leaves the plan alone", func(t *testing.T, s *keyScene) {
 		s.put("in", "u1", `{"city":"York"}`)
 		s.create(named("q", `"select":{"n":"left.n"},"join":{"on":[["user","key()"]],`+tables))
@@ -238,7 +256,10 @@ func TestStreamJoinedToSimilarKeys(t *testing.T) {
 		"long numbers": {`{"at":1700000000.123456781}`, `{"at":1700000000.123456782}`},
 		"Avro":         {withFrame(3, "\x02"), withFrame(3, "\x04")},
 	} {
-		for _, on := range []string{`"id","id"`, `"key()","key()"`} {
+		for _, on := range []string{`"id","id"`, `"key()","key()"`, `"k","key()"`} {
+			if on == `"k","key()"` && name != "Avro" {
+				continue
+			}
 			withKeys(t, name+" on "+on, func(t *testing.T, s *keyScene) {
 				s.registry.Put("third-key", "AVRO", idKeySchema)
 				s.registry.Put("third-key", "AVRO", idKeySchema)
@@ -249,8 +270,8 @@ func TestStreamJoinedToSimilarKeys(t *testing.T) {
 				s.put("in", keys[1], `{"id":2}`)
 				s.put("in", keys[0], "")
 				s.log.Pass(1000)
-				s.put("other", keys[0], `{"id":1}`)
-				s.put("other", keys[1], `{"id":2}`)
+				s.put("other", keys[0], `{"id":1,"k":{"id":1}}`)
+				s.put("other", keys[1], `{"id":2,"k":{"id":2}}`)
 				s.create(named("q", `"select":{"id":"right.id"},"join":{"on":[[`+on+`]],"left":{"topic":"other","until":"end"},`+
 					`"right":{"topic":"in","until":"end","table":{"ttl":"1h"}}}`))
 				s.wantResults(`{"id":2}`)
@@ -274,6 +295,95 @@ func TestWarningsAboutKeysWithSchemas(t *testing.T) {
 			if got := strings.Join(warnings, "\n"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: %q, %v", members, got, err)
 			}
+		})
+	}
+}
+
+func TestTombstonesAfterChangesOfSubjects(t *testing.T) {
+	t.Parallel()
+	for _, table := range []string{`true`, `{"key":"n"}`} {
+		withKeys(t, table, func(t *testing.T, s *keyScene) {
+			const long = "\x80\x80\x01" // with the frame, it has the size of a binary long
+			s.registry.Share("in-key", s.registry.Put("early-key", "AVRO", idKeySchema))
+			s.registry.Put("orig-key", "AVRO", idKeySchema)
+			s.create(named("q", `"source":{"topic":"in","table":`+table+`}`))
+			keys := []string{withFrame(1, long), withFrame(2, "\x02"), withFrame(2, "\x04"), withFrame(2, long), withFrame(3, long)}
+			for n, key := range append(keys, "stays") {
+				s.put("in", key, fmt.Sprintf(`{"n":%d}`, n))
+			}
+			s.wantView(`{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":3}`, `{"n":4}`, `{"n":5}`)
+			s.registry.Share("in-key", 2)
+			s.registry.Put("late-key", "AVRO", idKeySchema)
+			s.restart()
+			keys[0], keys[1] = `{"id":8192}`, `{"id":1}`
+			for _, key := range keys {
+				s.put("in", key, "")
+			}
+			s.wantView(`{"n":5}`)
+		})
+	}
+}
+
+func TestPlainProtobufKeepsKeysApart(t *testing.T) {
+	t.Parallel()
+	for _, members := range []string{
+		`"source":{"topic":"in","table":true}`, `"sql":"SELECT * FROM \"in\"","tables":{"in":{"table":true}}`,
+	} {
+		withKeys(t, "stored", func(t *testing.T, s *keyScene) {
+			const plain = `syntax = "proto2"; message M { optional int32 a = 1; extensions 2; }`
+			s.registry.Put("in-value", "PROTOBUF", plain+`extend M { optional int32 e = 2; }`)
+			s.registry.Put("out-value", "PROTOBUF", plain)
+			s.create(named("q", members+`,"sink":{"topic":"out","key":"key()","format":"protobuf","schema":"out-value"}`))
+			s.put("in", `{"at":1700000000.123456781}`, "\x08\x01\x10\x07")
+			s.restart()
+			s.put("in", `{"at":1700000000.123456782}`, "\x08\x02\x10\x07")
+			s.wantView(`{"a":1}`, `{"a":2}`)
+			s.must(s.Restart)
+			s.wantView(`{"a":1}`, `{"a":2}`)
+		})
+	}
+}
+
+// TestTextOfBinaryKeys checks _key in exports and files, and the keys of subscriptions.
+func TestTextOfBinaryKeys(t *testing.T) {
+	t.Parallel()
+	for _, stored06 := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l, s := newLake(t), &keyScene{log: querytest.Bus(t, nil)}
+			check := func(text string) {
+				t.Helper()
+				if text == "" || strings.Contains(text, "x00ff") == stored06 {
+					t.Errorf("stored by release 0.6 is %t, and the key is in %q", stored06, text)
+				}
+			}
+			s.managed = l.start(t, s.log, func(c *ManagerConfig) { c.After06 = func(context.Context) bool { return !stored06 } })
+			spec := toFiles(`,"table":true},"select":{"v":"v"}`, `,"every":"1s"`)
+			s.create(spec)
+			s.stop()
+			s.managed = l.start(t, s.log)
+			defer s.stop()
+			s.put("in", "\x00\xff", `{"v":1}`)
+			s.wantView(`{"v":1}`)
+			check(strings.Join(l.rowsIn(t, "q"), ""))
+			rows, _ := s.Results("q", 0, 1)
+			rows.Mark()
+			check(string(rows.Rows[0]))
+			changes, err := s.FollowView(t.Context(), "q", view.Order{}, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			key := ""
+			_ = changes.Next(t.Context(), func(c view.Change) error { // an error leaves key empty
+				key = string(c.Key)
+				return nil
+			})
+			changes.Close()
+			check(key)
+			if _, err := s.rebuild(strings.Replace(spec, `"v"}`, `"v + 1"}`, 1)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+			l.wantPresent(t, []string{"_key"}, "2")
 		})
 	}
 }

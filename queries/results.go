@@ -68,6 +68,7 @@ func (rr *resultReader) rows(name string, of output.Log, offset log.Offset, limi
 		return rows, err
 	}
 	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
+	rows.Keys06 = q.Semantics().Records06
 	for _, p := range s.Partitions {
 		if p.Holds {
 			rows.Watermark = p.Watermark

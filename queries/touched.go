@@ -2,9 +2,9 @@ package queries
 
 import (
 	"context"
-	"strings"
 
 	"leat/codecs"
+	"leat/codecs/formats"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -85,9 +85,9 @@ func touchedByVersion(v *catalogue.Query) (t Touched) {
 		return t
 	}
 	t = touchedBy(v.Parsed, v.Sinks)
-	for _, pin := range v.Formats { // ID[:MESSAGE]/NUMBER/SUBJECT
-		if parts := strings.SplitN(pin, "/", 3); len(parts) == 3 {
-			t.Subjects = append(t.Subjects, parts[2])
+	for _, pin := range v.Formats {
+		if subject := formats.PinnedSubject(pin); subject != "" {
+			t.Subjects = append(t.Subjects, subject)
 		}
 	}
 	return t

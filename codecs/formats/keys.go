@@ -45,6 +45,7 @@ type keyDecoder struct {
 	format  *format
 	frames  *decoder
 	as06    bool
+	pinned  *pinnedKeys // nil = the present subjects count
 	origins map[uint32]keyOrigin
 	schemas map[uint32]*schema
 	types   map[string]*keyType // by frame, including the message index
@@ -90,19 +91,26 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 		if errors.Is(err, errUnknownID) {
 			continue
 		}
-		if err == nil && !asked { // a known schema may just have been added to the subject of the topic
+		if err == nil && !asked && d.pinned == nil { // a known schema may just have been added to the subject of the topic
 			asked = true
 			err = d.format.library.catchUp(ctx)
 		}
 		if err == nil {
 			d.schemas[id] = s
-			d.origins[id], err = d.format.library.keyOrigin(d.format.topic, int(id))
+			d.origins[id], err = d.originOf(s)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d *keyDecoder) originOf(s *schema) (keyOrigin, error) {
+	if d.pinned != nil {
+		return d.pinned.originOf(s.source), nil
+	}
+	return d.format.library.keyOrigin(d.format.topic, s.id)
 }
 
 // Decode implements recordkey.Decoder.
@@ -122,11 +130,11 @@ func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
 	v = d.cells.Cols[0].Value(0)
 	switch {
 	case origin == ownKey || !binary:
-		return v, origin == valueOnly
+		return v, false
 	case d.schemas[id].proto != nil && !d.encodesTo(key, v): // Protobuf takes most bytes for unknown fields
 		return codecs.Value{}, false
 	}
-	return v, origin == otherKey || v.Kind != codecs.Object
+	return v, origin != recordName || v.Kind != codecs.Object
 }
 
 // qualifierMark precedes each part of a qualifier. No UTF-8 text has it.
@@ -170,25 +178,26 @@ func (d *keyDecoder) typeOf(key []byte) (t *keyType, payload []byte) {
 		if len(d.types) >= maxWriters {
 			clear(d.types)
 		}
-		t = newKeyType(s, d.index, d.origins[id] == ownKey)
+		t = newKeyType(s, d.index, d.origins[id])
 		d.types[string(frame)] = t
 	}
 	return t, payload
 }
 
-// newKeyType returns the type of a schema, or that of its message with a valid index. The versions of the topic's own
-// subject are one type whatever their names are, unless a file has several messages with the same fields.
-func newKeyType(s *schema, index []int, own bool) *keyType {
+// newKeyType returns the type of a schema, or that of its message with a valid index. The name of a type counts only
+// if it has a subject to itself, or if a file has several messages with the same fields.
+func newKeyType(s *schema, index []int, origin keyOrigin) *keyType {
+	own, named := origin == ownKey, origin == recordName || origin == newRecordName
 	t := &keyType{row: s.row, writer: s.writer(), exact: own && s.avro != nil && decodesExactly(s.row, true)}
 	if s.proto == nil {
-		if !own && s.row.Fields != nil {
+		if named && s.row.Fields != nil {
 			t.name = s.row.Name
 		}
 		return t
 	}
 	m, _ := s.proto.MessageAt(index)
 	t.row, t.writer.encoder = m.Type(), protocodec.NewEncoder(m)
-	if !own || len(index) > 1 || hasEarlierTwin(s.proto, index[0], t.row) {
+	if named || len(index) > 1 || hasEarlierTwin(s.proto, index[0], t.row) {
 		t.name = m.Name()
 	}
 	return t

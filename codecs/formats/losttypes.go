@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ func (f *rowFormat) warnOfLostTypes(row *codecs.Type) {
 	}
 	l := lostTypes{isProto: f.reader.message != nil, seen: map[[2]*codecs.TypeField]bool{}}
 	l.compare("", row, f.reader.row)
+	subject := cmp.Or(f.subject, f.subjectName())
 	add := func(members []string, ending string) {
 		if len(members) == 0 {
 			return
@@ -39,7 +41,7 @@ func (f *rowFormat) warnOfLostTypes(row *codecs.Type) {
 		if f.notice != "" {
 			f.notice += "; "
 		}
-		f.notice += fmt.Sprintf("the schema %s loses the type of %s%s", f.subjectName(), strings.Join(members, ", "), ending)
+		f.notice += fmt.Sprintf("the schema %s loses the type of %s%s", subject, strings.Join(members, ", "), ending)
 	}
 	if f.spec.KeepTypes {
 		add(l.avoidable, ", because registered fields keep their types: write to a topic that has no schema yet")

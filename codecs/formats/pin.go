@@ -31,3 +31,9 @@ func pinWithMessage(text, message string) string {
 	id := parsePin(text).id
 	return id + ":" + message + text[len(id):]
 }
+
+// PinnedSubject returns the subject of a pin, "" if its schema is not registered.
+func PinnedSubject(pin string) string { return parsePin(pin).subject }
+
+// PinnedMessage returns the inferred message of a pin, or "".
+func PinnedMessage(pin string) string { return parsePin(pin).message }

@@ -1,6 +1,7 @@
 package formats_test
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -11,6 +12,8 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/codecs/recordkey"
+	"leat/codecs/registry"
+	"leat/internal/fault"
 	"leat/internal/testenv"
 )
 
@@ -24,14 +27,27 @@ func framedKey(id int, payload string) string {
 
 func zigzagText(n int64) string { return string(binary.AppendVarint(nil, n)) }
 
-// keyNamer returns a function that gives the name of a key of the topic "t".
-func keyNamer(t *testing.T, r *formatstest.Registry, as06 bool) func(key string) string {
+// keyFormat returns the format of the keys of the topic "t", for a stored query or a single statement.
+func keyFormat(t *testing.T, r *formatstest.Registry, stored bool) recordkey.Format {
 	t.Helper()
 	f, err := formats.New(r).Source(t.Context(), codecs.FormatSpec{Topic: "t", Name: codecs.FormatJSON})
 	if err != nil {
 		t.Fatal(err)
 	}
-	reader := recordkey.NewReader(f.(recordkey.Format), as06)
+	keys := f.(recordkey.Format)
+	pinned, err := keys.KeySubjects(t.Context(), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored {
+		keys = keys.WithKeySubjects(pinned)
+	}
+	return keys
+}
+
+// keyNamer returns a function that gives the name of a key.
+func keyNamer(t *testing.T, keys recordkey.Format, as06 bool) func(key string) string {
+	reader := recordkey.NewReader(keys, as06)
 	return func(key string) string {
 		if err := reader.Prepare(t.Context(), [][]byte{[]byte(key)}); err != nil {
 			t.Fatal(err)
@@ -102,9 +118,9 @@ func TestDifferentKeysHaveDifferentNames(t *testing.T) {
 	r, seed := formatstest.New(), testenv.Seed(t)
 	source := rand.NewPCG(seed, 0)
 	for producer, next := range keyProducers(r, rand.New(source)) {
-		collision := func(as06 bool) string {
+		collision := func(stored, as06 bool) string {
 			source.Seed(seed, 0)
-			nameOf, keys := keyNamer(t, r, as06), map[string]string{}
+			nameOf, keys := keyNamer(t, keyFormat(t, r, stored), as06), map[string]string{}
 			for range testenv.Count(2000, 20_000) {
 				key := next()
 				name := nameOf(key)
@@ -115,10 +131,10 @@ func TestDifferentKeysHaveDifferentNames(t *testing.T) {
 			}
 			return ""
 		}
-		if found := collision(false); found != "" {
+		if found := collision(false, false) + collision(true, false); found != "" {
 			t.Errorf("%s: %s", producer, found)
 		}
-		if collision(true) == "" {
+		if collision(true, true) == "" {
 			t.Errorf("%s: stored tables no longer have the names of release 0.6", producer)
 		}
 	}
@@ -134,7 +150,7 @@ func TestSpellingsOfAKeyShareItsName(t *testing.T) {
 	named1, named2 := r.Put("N", "AVRO", keySchema("N", `"int"`)), r.Put("N", "AVRO", keySchema("N", `"long"`))
 	micros := keySchema("Key", `{"type":"long","logicalType":"timestamp-micros"}`)
 	micros1, micros2 := r.Put("t-key", "AVRO", micros), r.Put("t-key", "AVRO", micros+" ")
-	nameOf := keyNamer(t, r, false)
+	nameOf := keyNamer(t, keyFormat(t, r, false), false)
 	for range 500 {
 		id := 1 + random.Int64N(1<<random.IntN(31))
 		n, text := zigzagText(id), fmt.Sprintf(`{"id": %d}`, id)
@@ -182,5 +198,75 @@ func TestKeysForConsumers(t *testing.T) {
 		if text, complete := reader.Key([]byte(key)); fmt.Sprintf("%s %t", text, complete) != want {
 			t.Errorf("%q is %s %t, want %s", key, text, complete, want)
 		}
+	}
+}
+
+func TestNamesOfKeysOutliveChangesOfSubjects(t *testing.T) {
+	subjects := []string{"u-value", "u-key", "Key", "t-key"}
+	for _, first := range subjects {
+		for _, later := range subjects {
+			r := formatstest.New()
+			r.Put(first, "AVRO", keySchema("Key", `"int"`))
+			format := keyFormat(t, r, true)
+			r.Put(first, "AVRO", keySchema("Key", `"long"`))
+			names := func() []string {
+				nameOf, long := keyNamer(t, format, false), zigzagText(10_000)
+				return []string{
+					nameOf(framedKey(1, "\x02")), nameOf(framedKey(2, "\x02")),
+					nameOf(framedKey(1, long)), nameOf(framedKey(2, long)), nameOf(framedKey(3, long)),
+				}
+			}
+			before := names()
+			r.Share(later, 1)
+			r.Share(later, 2)
+			r.Share(later, r.Put("Unrelated", "AVRO", keySchema("Unrelated", `"long"`)))
+			if after := names(); fmt.Sprint(after) != fmt.Sprint(before) {
+				t.Errorf("%s, then %s: %q became %q", first, later, before, after)
+			}
+			trusted := first == "Key" || first == "t-key"
+			if before[0] != before[1] || first != "Key" && before[0] != `{"id":1}` || (before[2] == before[3]) != trusted {
+				t.Errorf("%s: the names are %q", first, before)
+			}
+		}
+	}
+}
+
+func TestKeysOfAMirroredTopicEvolve(t *testing.T) {
+	r := formatstest.New()
+	r.Share("t-key", r.Put("u-key", "AVRO", keySchema("Key", `"int"`)))
+	nameOf := keyNamer(t, keyFormat(t, r, true), false)
+	for id := range r.Put("u-key", "AVRO", keySchema("Key", `"long"`)) {
+		if got := nameOf(framedKey(id+1, zigzagText(10_000))); got != `{"id":10000}` {
+			t.Errorf("version %d gives %q", id+1, got)
+		}
+	}
+}
+
+// pickyRegistry has deleted the first version of each subject, and refuses the schema "string".
+type pickyRegistry struct{ *formatstest.Registry }
+
+func (r pickyRegistry) Every(subject string) ([]registry.Version, error) {
+	versions, err := r.Registry.Every(subject)
+	if len(versions) > 0 {
+		versions[0].Deleted = true
+	}
+	return versions, err
+}
+
+func (r pickyRegistry) Register(ctx context.Context, subject string, d registry.Draft) (registry.Version, error) {
+	if d.Text == `"string"` {
+		return registry.Version{}, fault.New(fault.Conflict, "incompatible_schema", "no")
+	}
+	return r.Registry.Register(ctx, subject, d)
+}
+
+func TestCopyKeySchemas(t *testing.T) {
+	r := formatstest.New()
+	for _, text := range []string{`"int"`, `"string"`, `"long"`} {
+		r.Put("a-key", "AVRO", text)
+	}
+	refusals, err := formats.New(pickyRegistry{r}).CopyKeySchemas(t.Context(), "a", "b")
+	if copied, _ := r.Every("b-key"); err != nil || len(refusals) != 1 || len(copied) != 1 || copied[0].Schema.Text != `"long"` {
+		t.Errorf("copied %v, refused %v, %v", copied, refusals, err)
 	}
 }

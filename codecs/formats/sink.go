@@ -52,12 +52,13 @@ func (l *Library) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.
 	case spec.Message != "":
 		err = f.named(ctx, fields)
 	default:
-		if err = f.made(ctx, fields); err == nil {
-			f.warnOfLostTypes(cmp.Or(spec.Passed, row))
-		}
+		err = f.made(ctx, fields)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if spec.Schema == "" {
+		f.warnOfLostTypes(cmp.Or(spec.Passed, row))
 	}
 	return f, nil
 }

@@ -36,6 +36,7 @@ func (r *Registry) Put(subject, language, text string, sources ...codecs.NamedSc
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &registry.Schema{ID: len(r.schemas) + 1, Type: registry.Type(language), Text: text, Sources: sources}
+	s.FirstSubject = subject
 	r.schemas = append(r.schemas, s)
 	r.subjects[subject] = append(r.subjects[subject], registry.Version{
 		Subject: subject, Number: len(r.subjects[subject]) + 1, Schema: s,

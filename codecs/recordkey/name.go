@@ -96,11 +96,14 @@ func hasExactName(v codecs.Value, depth int) bool {
 	return has && len(slices.Compact(names)) == len(names)
 }
 
-// Printable replaces a string that is not UTF-8 by \x and its bytes in hexadecimal. JSON would have U+FFFD for each
-// invalid byte, and so the same text for different keys.
+// Printable replaces a string that is not UTF-8 by its Hex. JSON would have U+FFFD for each invalid byte, and so
+// the same text for different keys.
 func Printable(v codecs.Value) codecs.Value {
 	if v.Kind != codecs.String || utf8.ValidString(v.Str) {
 		return v
 	}
-	return codecs.StringValue(`\x` + hex.EncodeToString(bytesOf(v.Str)))
+	return codecs.StringValue(Hex(v.Str))
 }
+
+// Hex returns \x and the bytes of a text in hexadecimal.
+func Hex(text string) string { return `\x` + hex.EncodeToString(bytesOf(text)) }

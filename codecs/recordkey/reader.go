@@ -14,7 +14,15 @@ type Format interface {
 	KeyDecoder(as06 bool) Decoder
 	// KeyType returns the type of the newest version of the subject "{topic}-key", nil if there is none.
 	KeyType() (*codecs.Type, error)
+	// KeySubjects returns the present "{topic}-key". If that does not exist and recordNames is set, it returns the
+	// subjects that belong to no topic.
+	KeySubjects(ctx context.Context, recordNames bool) (Subjects, error)
+	// WithKeySubjects returns a format that reads a key in the same way whichever subjects its schema is added to.
+	WithKeySubjects(pinned Subjects) Format
 }
+
+// Subjects has the IDs of the schemas of some subjects at one moment. Queries store it.
+type Subjects map[string][]int
 
 // Decoder decodes keys with a Confluent frame. It is not safe for concurrent use.
 type Decoder interface {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
@@ -97,6 +98,9 @@ type Version struct {
 	RecordsAfter06 bool `json:"records_after_06,omitempty"`
 	// KeySchemas is plan.Plan.KeySchemas. It is set only together with RecordsAfter06.
 	KeySchemas []string `json:"key_schemas,omitempty"`
+	// KeySubjects and PlainProtobuf are those of plan.Semantics, and also need RecordsAfter06.
+	KeySubjects   map[string]recordkey.Subjects `json:"key_subjects,omitempty"`
+	PlainProtobuf bool                          `json:"plain_protobuf,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

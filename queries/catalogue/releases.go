@@ -13,11 +13,12 @@ const (
 const CurrentSessions = 1
 
 // Semantics derives the behaviour of a version from its members Release, Sessions, ExactKeys, PushesFilters,
-// JoinsAfter06, RecordsAfter06, KeySchemas and Beside03. Only this file reads and sets them.
+// JoinsAfter06, RecordsAfter06, KeySchemas, KeySubjects, PlainProtobuf and Beside03. Only this file reads them.
 func (v *Version) Semantics() plan.Semantics {
 	s := plan.Semantics{
 		Keys: plan.Keys04, KeepsFilters: !v.PushesFilters, Beside03: v.Beside03, StrictSessions: v.Sessions == 0,
 		Joins06: !v.JoinsAfter06, Records06: !v.RecordsAfter06, KeySchemas: append([]string{}, v.KeySchemas...),
+		KeySubjects: v.KeySubjects, PlainProtobuf: v.PlainProtobuf,
 	}
 	if v.ExactKeys {
 		s.Keys = plan.ExactKeys
@@ -47,7 +48,7 @@ func (v *Version) release() string {
 func (v *Version) SetSemantics(p *plan.Plan) {
 	v.Release, v.Sessions, v.ExactKeys, v.PushesFilters = CurrentRelease, CurrentSessions, p.ExactKeys, p.PushesFilters()
 	v.JoinsAfter06, v.RecordsAfter06 = p.HasJoinsAfter06(), !p.Records06()
-	v.KeySchemas = p.KeySchemas()
+	v.KeySchemas, v.PlainProtobuf = p.KeySchemas(), p.PlainProtobuf()
 }
 
 // InheritSemantics gives a version the semantics of the one whose results it computes again. Its state is new, so it
@@ -55,7 +56,7 @@ func (v *Version) SetSemantics(p *plan.Plan) {
 func (v *Version) InheritSemantics(old *Version) {
 	v.Release, v.Sessions, v.ExactKeys, v.PushesFilters = old.Release, old.Sessions, old.ExactKeys, old.PushesFilters
 	v.JoinsAfter06, v.RecordsAfter06 = old.JoinsAfter06, old.RecordsAfter06
-	v.KeySchemas = old.KeySchemas
+	v.KeySchemas, v.KeySubjects, v.PlainProtobuf = old.KeySchemas, old.KeySubjects, old.PlainProtobuf
 }
 
 // RestartSemantics gives a version that is restarted the current rule for sessions. It keeps the rest of its semantics.

@@ -16,18 +16,18 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 	return n.CompileDraft(ctx, spec.Text(body))
 }
 
-// CompileDraft is like Compile, for a query that may have no text.
-func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
+// compileDraft is CompileDraft for one value of Semantics.PlainProtobuf.
+func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
 	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
 	if fallback, ok := n.fallbackFor(q); ok && p == nil {
-		return fallback.CompileDraft(ctx, draft)
+		return fallback.compileDraft(ctx, draft)
 	}
 	if p != nil || q == nil || n.Keys != BestKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
 		return p, warnings, problems
 	}
 	n.Keys = Keys04
-	if p, warnings, _ = n.CompileDraft(ctx, draft); p == nil {
+	if p, warnings, _ = n.compileDraft(ctx, draft); p == nil {
 		return nil, nil, problems
 	}
 	return p, warnings, nil

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
+	"leat/codecs/formats"
 	"leat/codecs/jsoncodec"
 	"leat/codecs/recordkey"
 	"leat/dataflow"
@@ -66,7 +66,7 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {
 		id = []string{f.String(), f.Pin()}
-		if !strings.Contains(f.Pin(), "/") { // the schema is not registered
+		if formats.PinnedSubject(f.Pin()) == "" {
 			id = append(id, q.Name, q.Schema)
 		}
 	}

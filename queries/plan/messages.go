@@ -34,8 +34,8 @@ func (s *Source) Protobuf() codecs.ProtobufFacts {
 // setMessage sets the members of q that select the message of a source, and the expansion of its rows.
 func (c *catalog) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Message = s.spec.Message
-	q.OmitExtensions = c.Records06
-	q.UnpackAny = !c.Records06 && (c.unpacksAny || s.sqlTable != nil) // in SQL, an Any is jsonb either way
+	q.OmitExtensions = c.Records06 || c.PlainProtobuf || c.request != nil && c.request.OmitsExtensions
+	q.UnpackAny = c.unpacksAny
 	q.Hints = c.hints(s.Topic)
 	switch {
 	case q.Hints == nil:
@@ -108,37 +108,6 @@ type recordingFormat struct {
 func (f recordingFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	f.record(path)
 	return f.Format.TypeAt(path)
-}
-
-// bindProtobuf is like bind, but tries other expansions if the spec does not fit its Protobuf schemas. An Any is
-// unpacked only for a spec that needs it, because that changes the type of the whole value. A new spec omits
-// extensions if the schema of its sink has no place for them; a statement already has them as columns.
-func (n Names) bindProtobuf(ctx context.Context, q *Query) *sinkBinder {
-	b := n.bind(ctx, q)
-	if b.Found() == 0 || n.Records06 {
-		return b
-	}
-	var hasAny, hasExtensions bool
-	for _, s := range b.described {
-		hasAny = hasAny || s.Protobuf().HasAny
-		hasExtensions = hasExtensions || s.Protobuf().HasExtensions
-	}
-	if hasAny {
-		unpacking := n
-		unpacking.unpacksAny = true
-		if other := unpacking.bind(ctx, q); other.Found() <= b.Found() {
-			b = other
-		}
-	}
-	if b.Found() > 0 && hasExtensions && !n.Existing && n.Pins == nil && q.Sink != nil && q.Statement == nil {
-		n.Records06 = true
-		if other := n.bind(ctx, q); other.Found() == 0 {
-			other.warnings = append(other.warnings, "Protobuf extensions are left out, because the schema of the sink "+
-				"does not have them")
-			return other
-		}
-	}
-	return b
 }
 
 // messageNode returns the member "message" of a source or a sink if err is about it, otherwise nil.

@@ -70,8 +70,9 @@ type Names struct {
 	// holds.
 	Existing bool
 
-	describesTable bool // the plan only serves to find the columns of a table
-	unpacksAny     bool // see bindProtobuf
+	describesTable bool     // the plan only serves to find the columns of a table
+	unpacksAny     bool     // see bindProtobuf
+	fit            *sinkFit // nil unless PlainProtobuf is being chosen
 	// request is set while the columns of a table are found. It says who reads the table, and which columns.
 	request *sqltable.Request
 }

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"context"
+	"fmt"
 	"slices"
 
 	"leat/codecs"
@@ -21,6 +23,9 @@ func (c *catalog) keyFormat(s *topicSource) {
 		}
 	}
 	s.keyFormat, _ = f.(recordkey.Format)
+	if s.keyFormat != nil && c.KeySchemas != nil {
+		s.keyFormat = s.keyFormat.WithKeySubjects(c.KeySubjects[s.Topic])
+	}
 	switch {
 	case s.keyFormat == nil || c.Records06 || s.sqlTable != nil:
 	case c.KeySchemas == nil:
@@ -43,6 +48,28 @@ func (p *Plan) KeySchemas() (topics []string) {
 		}
 	}
 	return topics
+}
+
+// KeySubjects returns the Semantics.KeySubjects for a new state of the query.
+func (p *Plan) KeySubjects(ctx context.Context) (byTopic map[string]recordkey.Subjects, _ error) {
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		if s.keyFormat == nil || !s.isTable && !s.decodesKeys() || p.Records06() {
+			continue
+		}
+		subjects, err := s.keyFormat.KeySubjects(ctx, s.isTable)
+		if err != nil {
+			return nil, fmt.Errorf("look for the key schemas of topic %q: %w", s.Topic, err)
+		}
+		if len(subjects) == 0 {
+			continue
+		}
+		if byTopic == nil {
+			byTopic = map[string]recordkey.Subjects{}
+		}
+		byTopic[s.Topic] = subjects
+	}
+	return byTopic, nil
 }
 
 func (s *Source) decodesKeys() bool {

@@ -1,6 +1,9 @@
 package plan
 
-import "leat/queries/expr"
+import (
+	"leat/codecs/recordkey"
+	"leat/queries/expr"
+)
 
 // Semantics selects the behaviour of a query where releases differ. A stored query keeps the semantics with which it
 // was created, so that an upgrade changes neither its results nor the meaning of its state. The zero value is for new
@@ -18,12 +21,21 @@ type Semantics struct {
 	// Joins06 gives joins of streams the state of release 0.6. They then wait for the watermark whatever "emit" is, and do
 	// not count the rows without a partner.
 	Joins06 bool
-	// Records06 decodes the values and the keys of records as release 0.6 did, wherever the state or the identity of a
-	// row depends on that.
+	// Records06 selects these rules of release 0.6:
+	//   - Tables trust the schema ID in any record key, and name a key by its decoded value alone.
+	//   - Joins compare the stored bytes of key(), and a sink's "key": "key()" means an output member of that name.
+	//   - Keys that are not UTF-8 have U+FFFD in rows, in _key and in subscriptions.
+	//   - Sources and sinks infer no Protobuf message, and PlainProtobuf applies.
+	//   - Values have no codecs.Detail if the query has state.
+	//   - Expressions take the bytes within arrays as base64 text, see expr.Settings.As06.
 	Records06 bool
+	// PlainProtobuf treats extensions as unknown fields, and unpacks no Any. A new query gets it if its sink needs it.
+	PlainProtobuf bool
 	// KeySchemas has the topics that had a subject for their keys when the query was created. Joins compare their key()
 	// by value. nil looks at the present subjects.
 	KeySchemas []string
+	// KeySubjects decides which schemas the keys of each topic are trusted to have. It applies unless KeySchemas is nil.
+	KeySubjects map[string]recordkey.Subjects
 }
 
 // As03 reports whether the spec has the meaning that it had in release 0.3 or an earlier one.

@@ -58,6 +58,7 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 // same holds for the types within the jsonb columns of a statement.
 func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowFormat, err error) {
 	types, format := []*codecs.Type{row}, s.Format
+	format.Hints = b.hints(format.Topic)
 	if b.Found() == 0 && !b.spec.Flawed {
 		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
 			types = []*codecs.Type{unknown, row}
@@ -66,6 +67,7 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 			all, nested := b.passedRows(b.spec.Statement.Query)
 			types = append(types, nested)
 			format.Passed = b.withWithdrawals(s, all)
+			b.noteLack(format)
 		}
 		for i := range types {
 			types[i] = b.withWithdrawals(s, types[i])
@@ -77,7 +79,6 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 		}
 		slices.Reverse(types)
 	}
-	format.Hints = b.hints(format.Topic)
 	for _, t := range types {
 		if f, err = b.Formats.Sink(b.ctx, format, t); err == nil {
 			return f, nil

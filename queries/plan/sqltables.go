@@ -41,6 +41,7 @@ func (n Names) DescribeTopic(
 		return err
 	}
 	d.SetColumns(p.Row)
+	d.Extensible = p.Sources[0].Protobuf().HasExtensions
 	d.HasSchema = !d.Sampled && !p.Sources[0].hasLines
 	if !d.Sampled {
 		return nil
@@ -59,6 +60,7 @@ func (n Names) DescribeTopic(
 func (n Names) StageTable(
 	ctx context.Context, r sqltable.Request, sample func(*Plan) ([][]byte, error),
 ) (*sqltable.Definition, error) {
+	n.PlainProtobuf = n.PlainProtobuf || r.OmitsExtensions
 	p, err := n.compileReader(ctx, r.Name, r.Draft)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,8 @@ type Config struct {
 	Spaces   Namespaces // needed for sinks that are namespaces
 	Patience *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
 	Clock    Clock
-	Logger   *slog.Logger // receives recovered panics
+	Logger   *slog.Logger // receives recovered panics and warnings
+	Keys06   bool         // see output.AppendKeyValue
 	// StopOnError makes the query fail when a target refuses a row.
 	StopOnError bool
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.

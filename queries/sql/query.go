@@ -39,6 +39,7 @@ type (
 	Table        = logical.Table
 	Column       = logical.TableColumn
 	Use          = logical.Use
+	JSONRead     = logical.JSONRead
 	StageOptions = staging.Options
 )
 
@@ -121,7 +122,24 @@ type Order struct {
 
 // Bind resolves the names in a SELECT, and plans it. The same statement, tables and version always give the same
 // plan. Errors are those of the catalog, or a *sqlstate.Error.
-func Bind(s *Select, o Options) (*Query, error) { return bindFrom(s, o, o.Planner == 0) }
+func Bind(s *Select, o Options) (*Query, error) {
+	q, err := bindFrom(s, o, o.Planner == 0)
+	misfits := err != nil || o.Assign != nil && q.HasStar && len(q.Columns) > len(o.Assign)
+	if c, ok := o.Catalog.(extensibleCatalog); ok && misfits && c.OmitExtensions() {
+		plain, plainErr := bindFrom(s, o, o.Planner == 0)
+		if plainErr == nil || err == nil { // the tables of q are no longer in the catalog
+			return plain, plainErr
+		}
+	}
+	return q, err
+}
+
+// extensibleCatalog is a Catalog whose tables may have columns for Protobuf extensions. They give way if they make a
+// statement invalid, as by an ambiguous name or in a UNION of SELECT *.
+type extensibleCatalog interface {
+	// OmitExtensions removes these columns, and reports whether there may have been any.
+	OmitExtensions() bool
+}
 
 // bindFrom is like Bind. If fallsBack is set, it tries the earlier versions of the planner after that of the options.
 func bindFrom(s *Select, o Options, fallsBack bool) (*Query, error) {
@@ -280,6 +298,11 @@ func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err
 
 // Units returns the unit of each of Columns, as Column.Unit has it.
 func (q *Query) Units() []codecs.TimeUnit { return logical.Units(q.root)[:len(q.Columns)] }
+
+// JSONReads returns the paths that the statement follows within jsonb.
+func (q *Query) JSONReads(schema logical.SchemaTypes) []JSONRead {
+	return logical.JSONReads(q.root, schema)
+}
 
 // PassedTypes returns logical.PassedTypes for each of Columns.
 func (q *Query) PassedTypes(schema logical.SchemaTypes) []*codecs.Type {

@@ -294,3 +294,79 @@ func TestMessageInFileRun(t *testing.T) {
 		}
 	}
 }
+
+func TestExtensionsRefuseNothing(t *testing.T) {
+	n := startTyped(t, "y", "z")
+	const plain = `syntax = "proto2"; message M { optional int32 a = 1; optional In n = 2; extensions 10 to 20; }
+		message In { optional int32 b = 1; extensions 10; }`
+	n.register("y-value", "y.proto", plain+`extend M { optional int32 e = 10; optional Q q = 11; }
+		extend In { optional int32 f = 10; } message Q { required int32 r = 1; }`)
+	n.register("z-value", "z.proto", plain)
+	const known = "\x08\x01\x12\x02\x08\x02"
+	n.expect("/broker/topics/y/produce", "\x08\x01\x12\x04\x08\x02\x50\x03\x50\x04\x5a\x00")
+	n.query(`"source":{"topic":"y"},"select":{"a":"a"}`, `[{"a":1}]`)
+	n.sql(`SELECT a, e, q FROM y`, `[{"a":1,"e":4,"q":null}]`)
+	n.sql(`SELECT * FROM y UNION ALL SELECT * FROM z`, `[{"a":1,"n":{`)
+	n.sql(`SELECT e FROM y JOIN (SELECT a, 9 e FROM y) o USING (a)`, `[{"e":9}]`)
+	n.expect("/sql", `CREATE TABLE c (a int, n jsonb); INSERT INTO c SELECT * FROM y`)
+	n.sql(`SELECT a FROM c`, `[{"a":1}]`)
+	n.sql(`SELECT * FROM y`, `"e":4`)
+	for i, outputs := range []string{"*", "a, n"} {
+		for k, schema := range []string{"", ", sink.schema = 'z-value'"} {
+			topic := fmt.Sprintf("o%d%d", i, k)
+			n.register(topic+"-value", "z.proto", plain)
+			n.expect("/sql", fmt.Sprintf(`CREATE MATERIALIZED VIEW to_%s WITH (sink.topic = '%[1]s', sink.format = 'protobuf'%s)
+				AS SELECT %s FROM y`, topic, schema, outputs), "extensions are left out")
+			if got := n.first(topic)[6:]; got != known {
+				t.Errorf("%s%s: got %q", outputs, schema, got)
+			}
+		}
+	}
+}
+
+func TestSQLUnpacksAnyOnlyToReadInside(t *testing.T) {
+	n := startTyped(t, "f")
+	n.register("f-value", "f.proto", `syntax = "proto3"; import "google/protobuf/any.proto";
+		message F { int32 id = 1; google.protobuf.Any load = 2; repeated google.protobuf.Any more = 3; Box box = 4; }
+		message Box { int32 kg = 1; }`)
+	n.send("f", "f-value", "F", `{"id":1,"load":{"@type":"x/Box","kg":7},"more":[{"@type":"x/Box","kg":7}],"box":{"kg":1}}`)
+	n.expect("/sql", `CREATE TABLE g (id int, load jsonb, kg text GENERATED ALWAYS AS (load->>'kg')) WITH (topic = 'f');
+		CREATE TABLE keyed (id int PRIMARY KEY, load jsonb) WITH (topic = 'f')`)
+	for _, from := range []string{
+		`f WHERE load = '{"type_url":"x/Box","value":"CAc="}' AND load->>'type_url' = 'x/Box' AND box->>'kg' = '1'`,
+		`f WHERE load #>> '{kg}' = '7'`, `f WHERE more[1]->>'kg' = '7'`, `f WHERE load @> '{"kg":7}'`, `f WHERE load ? 'kg'`,
+		`f, unnest(more) m WHERE m->>'kg' = '7'`, `f WHERE coalesce(load, box)->>'kg' = '7'`,
+		`g WHERE kg = '7'`, `keyed WHERE id = 1 AND load->>'kg' = '7'`, `keyed WHERE load->>'kg' = '7'`,
+	} {
+		n.sql(`SELECT id FROM `+from, `[{"id":1}]`)
+	}
+	if got, want := n.sink(`"sql":"SELECT * FROM f"`, "o", `"format":"protobuf"`), n.first("f"); got[5:] != want[5:] {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	n.sink(`"source":{"topic":"f"},"filter":"all(more, (#.kg ?? 1) > 0)"`, "p", `"format":"protobuf"`, "the fields inside an Any")
+}
+
+func TestLostTypesOfTheChosenMessage(t *testing.T) {
+	n := startTyped(t, "e")
+	const head = `syntax = "proto3"; import "google/protobuf/timestamp.proto";`
+	n.register("e-value", "e.proto", head+`message E { google.protobuf.Timestamp at = 1; }`)
+	n.send("e", "e-value", "E", `{"at":5}`)
+	for topic, message := range map[string]string{"inferred": "", "named": `,"message":"B"`} {
+		n.register(topic+"-value", "o.proto", head+`message A { string s = 1; } message B { int64 at = 1; }`)
+		n.sink(`"source":{"topic":"e"}`, topic, `"format":"protobuf","keep_types":true`+message, "loses the type of")
+	}
+	n.sink(`"source":{"topic":"e"}`, "made", `"format":"protobuf","message":"B"`, "loses the type of")
+}
+
+// The keys have 8 bytes, so the table decodes them only because the registry has recorded their first subject.
+func TestKeySchemaRegisteredAfterTheQuery(t *testing.T) {
+	n := startTyped(t, "k")
+	n.expect("/queries", `{"name":"q","source":{"topic":"k","table":true},"aggregate":{"n":"count()","v":"max(v)"},
+		"having":"v == 2","sink":{"topic":"o"}}`)
+	n.register("k-key", "k.avsc", `"long"`)
+	n.expect("/broker/topics/k/produce?key=%00%00%00%00%01%80%80%01", `{"v":1}`)
+	n.expect("/broker/topics/k/produce?key=8192", `{"v":2}`)
+	if got := n.first("o"); got != `{"n":1,"v":2}` {
+		t.Errorf("got %s", got)
+	}
+}

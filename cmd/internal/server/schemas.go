@@ -29,6 +29,6 @@ func (f *schemaFormats) Sink(ctx context.Context, spec codecs.FormatSpec, row *c
 var _ topic.KeySchemas = (*schemaFormats)(nil)
 
 // CopyKeySchemas needs no limit on the schemas, because the query reads one of the topics and writes the other.
-func (f *schemaFormats) CopyKeySchemas(ctx context.Context, from, to string) error {
+func (f *schemaFormats) CopyKeySchemas(ctx context.Context, from, to string) (refusals []error, _ error) {
 	return f.all.CopyKeySchemas(ctx, from, to)
 }

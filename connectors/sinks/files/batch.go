@@ -145,6 +145,7 @@ type splitter struct {
 	columns *parquetfile.Schema
 	changes bool
 	addsKey bool
+	hexKeys bool
 	// inDeletions is Identity.InDeletions. If only is not nil, a row keeps only these members and those of names.
 	inDeletions, only []string
 	nulls             nullValues
@@ -162,7 +163,7 @@ func (t *writer) newSplitter() *splitter {
 	s := &splitter{
 		names: t.partitionBy, types: make([]parquetfile.Type, len(t.partitionBy)), values: make([][]byte, len(t.partitionBy)),
 		changes: t.Sink.Changes, strips: t.format == formatParquet, addsKey: t.saved.AddsKey,
-		inDeletions: t.identity.InDeletions, columns: &t.saved.Columns,
+		inDeletions: t.identity.InDeletions, columns: &t.saved.Columns, hexKeys: t.saved.HexKeys,
 	}
 	for i, name := range s.names {
 		if at := t.saved.Columns.Position(name); at >= 0 {
@@ -241,7 +242,7 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 
 // addKey adds the start of the window, if there is one, and the key of the row, as a text with a JSON array.
 func (s *splitter) addKey(logKey []byte) {
-	s.key = output.AppendKeyText(s.key[:0], logKey)
+	s.key = output.AppendKeyText(s.key[:0], logKey, !s.hexKeys)
 	s.addMember(output.KeyMember, nil)
 	s.row = codecs.AppendJSONText(s.row, s.key)
 }

@@ -41,6 +41,7 @@ func (t *writer) identify(ctx context.Context) error {
 		return nil
 	case t.version == 0:
 		t.saved.AddsKey = id.Partial && t.After04(ctx)
+		t.saved.HexKeys = t.saved.AddsKey && !t.Keys06
 	}
 	t.identity, t.saved.Keyless = *id, id.Partial && !t.saved.AddsKey && id.InDeletions != nil
 	return nil
@@ -70,6 +71,7 @@ func (t *writer) follow(ctx context.Context) error {
 		if t.Sweeper != nil && v.Sink.Changes && before.extension() == t.extension() &&
 			slices.Equal(before.partitionBy, t.partitionBy) && old.AddsKey == t.saved.AddsKey {
 			t.saved.Continued, t.saved.Inherited, t.saved.Flawed = runs, &old.Columns, old.flawsByRun()
+			t.saved.HexKeys = old.HexKeys
 		}
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"leat/codecs"
-	"leat/codecs/recordkey"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -210,7 +209,7 @@ func (s *Subscription) deliver(ctx context.Context, rows *Rows, take func(Change
 			break
 		}
 		if take != nil {
-			if err = take(r.change(r.row)); err != nil {
+			if err = take(s.change(r.keyValues(), r.row)); err != nil {
 				break
 			}
 		}
@@ -261,9 +260,9 @@ func (s *Subscription) readChanges(
 		}
 		if row != nil && s.filter.holds(row) {
 			s.show(r.group)
-			failed = take(r.change(row))
+			failed = take(s.change(r.keyValues(), row))
 		} else if s.hide(r.group) {
-			failed = take(r.change(nil))
+			failed = take(s.change(r.keyValues(), nil))
 		}
 		return failed == nil
 	})
@@ -337,17 +336,17 @@ func (r *record) keyValues() (values []codecs.Value) {
 	return values
 }
 
-// change returns the change that gives the key of the record a row, or withdraws it.
-func (r *record) change(row []byte) Change {
+// change returns the change that gives the key with some values a row, or withdraws it.
+func (s *Subscription) change(values []codecs.Value, row []byte) Change {
 	key := []byte{'['}
-	for i, v := range r.keyValues() {
+	for i, v := range values {
 		if i > 0 {
 			key = append(key, ',')
 		}
 		if !v.IsFinite() { // as null, it would be the key of another row
 			v = codecs.StringValue(fmt.Sprint(v.AsFloat()))
 		}
-		key = codecs.AppendJSON(key, recordkey.Printable(v))
+		key = output.AppendKeyValue(key, v, s.query.Semantics().Records06)
 	}
 	if row != nil {
 		row = oneLine(output.Readable(row))

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -14,7 +15,7 @@ import (
 // Newer Confluent serializers can identify a schema in a header, instead of a frame.
 const (
 	KeySchemaHeader   = "__key_schema_id"
-	valueSchemaHeader = "__value_schema_id"
+	ValueSchemaHeader = "__value_schema_id"
 )
 
 var keepHeaders = sink.Member{
@@ -55,13 +56,13 @@ func (t *writer) setHeaders(r *log.Record, carried log.Headers) {
 
 // keepsHeader is false for the schema ID of a part of the record that the sink encodes itself.
 func (t *writer) keepsHeader(name string) bool {
-	return name != valueSchemaHeader && (name != KeySchemaHeader || t.Sink.KeptKey != sink.NoKeptKey)
+	return name != ValueSchemaHeader && (name != KeySchemaHeader || t.Sink.KeptKey != sink.NoKeptKey)
 }
 
 // KeySchemas is implemented by Formats that have a registry.
 type KeySchemas interface {
 	// CopyKeySchemas registers the schemas of the keys of one topic for another one. It is idempotent.
-	CopyKeySchemas(ctx context.Context, from, to string) error
+	CopyKeySchemas(ctx context.Context, from, to string) (refusals []error, _ error)
 }
 
 // maxKeyIDs limits writer.keyIDs, because binary keys may look like the frames of any number of schemas.
@@ -85,9 +86,18 @@ func (t *writer) copyKeySchemas(ctx context.Context) error {
 	if !has || !t.newKeyID {
 		return nil
 	}
+	if t.keyRefusals == nil {
+		t.keyRefusals = map[string]int{}
+	}
 	for _, from := range t.Sink.KeyTopics {
-		if err := schemas.CopyKeySchemas(ctx, from, t.Sink.Topic); err != nil {
+		refusals, err := schemas.CopyKeySchemas(ctx, from, t.Sink.Topic)
+		if err != nil {
 			return fmt.Errorf("register the schemas of the keys of topic %q: %w", t.Sink.Topic, err)
+		}
+		if len(refusals) > t.keyRefusals[from] && t.Logger != nil {
+			t.keyRefusals[from] = len(refusals)
+			t.Logger.Warn("the registry refuses key schemas for the topic of a sink", "query", t.Name,
+				"topic", t.Sink.Topic, "error", errors.Join(refusals...))
 		}
 	}
 	t.newKeyID = false

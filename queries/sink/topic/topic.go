@@ -139,9 +139,10 @@ type writer struct {
 	newSymbol *codecs.NewSymbol // that the row after the current batch needs
 	rowType   *codecs.Type      // nil until a symbol is missing
 
-	kept     log.Headers     // of the last record
-	keyIDs   map[uint32]bool // the schema IDs of kept keys
-	newKeyID bool            // copyKeySchemas has work to do
+	kept        log.Headers     // of the last record
+	keyIDs      map[uint32]bool // the schema IDs of kept keys
+	newKeyID    bool            // copyKeySchemas has work to do
+	keyRefusals map[string]int  // how many it has logged, by source topic
 }
 
 var _ sink.KeyedWriter = (*writer)(nil)

@@ -76,40 +76,39 @@ func (b *binder) noticeStoredKey(call string) {
 		"their value", call))
 }
 
-// decodeKeys replaces key() by decoded_key() in a pair of "on", if the keys have a schema. It leaves the pair alone if
-// the other operand may have encoded keys too, which match as they are. The operands keep their IDs, because a table by
-// key() has one row for each value.
+// decodeKeys makes key() in a pair of "on" give the value of a framed key, if the topic has a key schema. It leaves the
+// pair alone if the other operand may have encoded keys too, which match as they are. The operands keep their IDs,
+// because a table by key() has one row for each value.
 func (b *binder) decodeKeys(sides [2]*relation.Node, pair [2]spec.Field, values *[2]relation.Output) {
 	trees := [2]*expr.Expr{values[0].Expr.Tree, values[1].Expr.Tree}
-	calls := [2]string{trees[0].AsDecodedKey(), trees[1].AsDecodedKey()}
-	if calls == [2]string{} || trees[0] == nil || trees[1] == nil {
-		return
-	}
-	var keyType *codecs.Type
-	encoded := false
-	for side, call := range calls {
-		from := b.keySourcesOf(sides[side], values[side].ID)
-		if call != "" {
-			keyType = cmp.Or(keyType, from.keyType)
-		}
-		encoded = encoded || from.results || call == "" && (from.copied || readsStoredKey(trees[side]))
-	}
-	for side, call := range calls {
-		if call == "" || keyType == nil {
+	for side, tree := range trees {
+		decoded, other := tree.AsDecodedKey(), trees[1-side]
+		if decoded == "" || other == nil {
 			continue
 		}
-		if encoded {
+		own, others := b.keySourcesOf(sides[side], values[side].ID), b.keySourcesOf(sides[1-side], values[1-side].ID)
+		if own.keyType == nil {
+			continue
+		}
+		if own.results || others.results || others.copied || readsStoredKey(other) {
 			b.noticeStoredKey(pair[side].Text)
 			continue
 		}
-		if calls[1-side] == "" && keyType.Kinds.Values() == codecs.Kinds(codecs.Object) {
+		if own.keyType.Kinds.Values() == codecs.Kinds(codecs.Object) {
 			b.noticeOnce(fmt.Sprintf(`the record keys are objects, so %s matches only an object: name their field in "on", `+
 				`as in %[1]s.id`, pair[side].Text))
 		}
-		if calls[1-side] == "" && trees[1-side].Kinds()&^expr.KindNull == expr.KindText {
-			call = "string(" + call + ")"
+		if other.Kinds()&^expr.KindNull == expr.KindText {
+			decoded = "string(" + decoded + ")"
 		}
-		values[side].Expr = b.expr(sides[side], pair[side].At, call)
+		// A frame begins with NUL. If such a key has no schema, its decoded value is its text.
+		text := fmt.Sprintf(`(%s ?? "") startsWith "\u0000" ? %s : %[1]s`, expr.FieldText(tree.Field()), decoded)
+		scope := b.scope(sides[side])
+		e, err := expr.Parse(text, scope)
+		if err != nil {
+			b.Invalid(pair[side].At, "%v", err)
+		}
+		values[side].Expr = scope.Expr(e, pair[side].At)
 	}
 }
 

@@ -31,6 +31,8 @@ type Request struct {
 	Fresh bool
 	// Columns returns the names in the statement that may be columns of the table. It may be nil.
 	Columns func() []string
+	// OmitsExtensions means that Protobuf extensions do not become columns.
+	OmitsExtensions bool
 }
 
 // NamedPaths returns the members of the records that the declaration or the statement names.

@@ -85,6 +85,8 @@ type Definition struct {
 	BesideRounded bool `json:"-"`
 	// Clash is a warning that the name by which the table has been found belongs to both a query and a topic.
 	Clash string `json:"-"`
+	// Extensible means that some columns of a Topic may be Protobuf extensions.
+	Extensible bool `json:"-"`
 }
 
 // Column is a column of a table.

@@ -2,13 +2,13 @@ package sqltable
 
 import (
 	"cmp"
-	"encoding/hex"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -181,8 +181,8 @@ func (w *wholeDecoder) addParts(records *dataflow.Batch) {
 	own.AppendMeta(w.parts)
 	for _, cells := range own.Columns.Cols[first:] {
 		for row, text := range cells.Strs {
-			if !utf8.ValidString(text) || strings.Contains(text, "\x00") { // keys and headers may have any bytes
-				cells.Strs[row] = `\x` + hex.EncodeToString([]byte(text))
+			if !utf8.ValidString(text) || strings.Contains(text, "\x00") { // unlike JSON, text in SQL cannot have NUL
+				cells.Strs[row] = recordkey.Hex(text)
 			}
 		}
 	}
