@@ -155,7 +155,7 @@ func (o *projection) begin(most int) {
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	start := len(o.text)
 	var encoded [][]byte // the texts of the next rows
-	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows && !p.details && p.kept == nil
+	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows && p.kept == nil
 	if byColumn && o.columnar == nil {
 		o.columnar = newColumnarEncoder(p)
 	}

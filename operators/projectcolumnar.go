@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"slices"
 	"unsafe"
 
 	"leat/codecs"
@@ -70,9 +71,9 @@ func (e *columnarEncoder) tryEncode(b *dataflow.Batch, rows []int32) [][]byte {
 	for i, label := range e.project.labels {
 		var nested, ok bool
 		if c, isColumn := e.project.members[i].Expr.(dataflow.Column); isColumn {
-			nested, ok = label.AppendColumn(texts, &b.Columns.Cols[c], rows, maxColumnarRowBytes)
+			nested, ok = e.appendColumn(label, texts, &b.Columns.Cols[c], rows)
 		} else {
-			nested, ok = label.AppendColumn(texts, &values[0], e.all[:], maxColumnarRowBytes)
+			nested, ok = e.appendColumn(label, texts, &values[0], e.all[:len(rows)])
 			values = values[1:]
 		}
 		if !ok {
@@ -86,6 +87,24 @@ func (e *columnarEncoder) tryEncode(b *dataflow.Batch, rows []int32) [][]byte {
 		}
 	}
 	return texts
+}
+
+// appendColumn is codecs.JSONLabel.AppendColumn, with the details of the cells if the Project keeps them.
+func (e *columnarEncoder) appendColumn(
+	label codecs.JSONLabel, texts [][]byte, c *codecs.Column, rows []int32,
+) (nested, ok bool) {
+	isNested := func(row int32) bool { return c.Kinds[row] == codecs.Object || c.Kinds[row] == codecs.Array }
+	mayHaveDetails := func(row int32) bool { return isNested(row) || c.Value(int(row)).Detail() != 0 }
+	if !e.project.details || !slices.ContainsFunc(rows, mayHaveDetails) {
+		return label.AppendColumn(texts, c, rows, maxColumnarRowBytes)
+	}
+	for i, row := range rows {
+		if len(texts[i])+len(c.Strs[row]) > maxColumnarRowBytes {
+			return false, false
+		}
+		texts[i] = codecs.AppendDetailed(label.Append(texts[i]), c.Value(int(row)))
+	}
+	return slices.ContainsFunc(rows, isNested), true
 }
 
 // compute sets e.values. It goes row by row, because the work of expressions is limited for each row.

@@ -32,7 +32,8 @@ func TestColumnarEncoder(t *testing.T) {
 	}
 	usual := []codecs.Value{
 		{}, codecs.IntValue(-3), codecs.IntValue(1700000000123), codecs.FloatValue(0.5), codecs.StringValue("ab"),
-		codecs.StringValue("ä\n"), codecs.BytesValue("b"),
+		codecs.StringValue("ä\n"), codecs.BytesValue("b"), codecs.IntValue(5).WithDetail(codecs.NanosDetail(7)),
+		codecs.StringValue("c").WithDetail(codecs.Unset),
 	}
 	rare := []codecs.Value{
 		codecs.BoolValue(true), codecs.ObjectValue(`{"a": 1}`), nested(MaxRowDepth - 1), nested(MaxRowDepth),
@@ -42,6 +43,7 @@ func TestColumnarEncoder(t *testing.T) {
 	p.Withdraw([]bool{false, true, false})
 	for seed := range testenv.Seeds(t, 100) {
 		random := rand.New(rand.NewPCG(seed, 1))
+		p.details = seed%2 == 0
 		b := &dataflow.Batch{Source: -1, Rows: 5 * columnarRows, Final: true}
 		b.Columns.Reset(b.Rows, 3)
 		for row := range b.Rows {

@@ -56,13 +56,12 @@ func (m *machine) run(pr *program, b []byte, i, depth int) int {
 				}
 			}
 		case opDouble:
-			if len(b)-i < 8 || m.details {
-				i = m.double(st.col, b, i)
+			if len(b)-i < 8 {
+				i = m.fault.short(b, at, 8)
 				break
 			}
 			if st.col >= 0 {
-				c := &m.cols[st.col]
-				c.Kinds[row], c.Nums[row] = codecs.Float, binary.LittleEndian.Uint64(b[i:])
+				m.setDouble(&m.cols[st.col], binary.LittleEndian.Uint64(b[i:]))
 			}
 			i += 8
 		case opTexts:
@@ -94,11 +93,11 @@ func (m *machine) run(pr *program, b []byte, i, depth int) int {
 	return i
 }
 
-// double is the slow path of opDouble.
-func (m *machine) double(col int32, b []byte, i int) int {
-	v, end := m.scalar(&plan{wire: wireDouble, min: 8}, b, i, true)
-	m.set(col, v)
-	return end
+func (m *machine) setDouble(c *codecs.Column, bits uint64) {
+	c.Kinds[m.row], c.Nums[m.row] = codecs.Float, bits
+	if m.details {
+		c.Set(m.row, codecs.Value{Kind: codecs.Float, Num: bits}.WithFloatDetail())
+	}
 }
 
 // texts reads strings that follow each other, and returns the index after them or -1 if one of them is wrong. Those
