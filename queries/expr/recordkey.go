@@ -75,3 +75,9 @@ func (e *Expr) KeyUses() (uses []KeyUse) {
 	})
 	return uses
 }
+
+// ReadsHeader reports whether the expression calls header().
+func (e *Expr) ReadsHeader() (reads bool) {
+	e.visit(func(part *Expr) { reads = reads || slices.Contains(part.path.Steps(), headerStep) })
+	return reads
+}

@@ -55,6 +55,7 @@ func (b *binder) identifier(rows *relation.Node, f *spec.Field) relation.Output 
 
 // examineKeys warns about the stored text of keys that have a schema, and about fields that their schema lacks.
 func (b *binder) examineKeys(rows *relation.Node, e *expr.Expr) {
+	b.stage.usesStoredKey = b.stage.usesStoredKey || e.ReadsHeader() // a header may hold an encoded key
 	if b.identifies && e.AsDecodedKey() != "" {
 		return
 	}
@@ -90,7 +91,7 @@ func (b *binder) decodeKeys(sides [2]*relation.Node, pair [2]spec.Field, values 
 		if own.keyType == nil {
 			continue
 		}
-		if own.results || others.results || others.copied || readsStoredKey(other) {
+		if own.results || others.results || others.copied || readsStoredKey(other) || other.ReadsHeader() {
 			b.noticeStoredKey(pair[side].Text)
 			continue
 		}
