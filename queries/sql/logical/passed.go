@@ -108,7 +108,7 @@ func (p passed) of(e *scalar.Expr) *codecs.Type {
 	case e == nil:
 	case e.Op == scalar.OpColumn:
 		return p[e.Column]
-	case e.IsHidden() && e.Type == e.Args[0].Type, isCall(e, "jsonb_array_elements"):
+	case e.IsHidden() && e.Type == e.Args[0].Type, e.Op == scalar.OpCall && e.Name == "jsonb_array_elements":
 		return p.of(e.Args[0])
 	case isCall(e, "->", "[]") && e.Type.Is(sqltype.JSONB) && e.Args[1].Op == scalar.OpConstant:
 		return partType(p.of(e.Args[0]), e.Args[1].Value)
