@@ -169,9 +169,21 @@ func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, res
 		return most, false, w.rejectRecord(r, fmt.Sprintf("its nested arrays give more than %d rows, or too many copies "+
 			"of the whole record: filter the outer elements, and select the fields that are needed", operators.MaxElements))
 	case full && w.flow.plan.Unnests:
-		return most, false, w.rejectRecord(r, "its rows are more output than an epoch has room for")
+		return most, false, w.rejectRecord(r, w.largeOutputReason())
 	}
 	return most, true, r.explain(result)
+}
+
+// largeOutputReason returns the reason for a record whose unnested rows exceed maxEpochBytes.
+func (w *worker) largeOutputReason() string {
+	reason := fmt.Sprintf("its rows take more than %d MiB", maxEpochBytes>>20)
+	const remedy = "filter the elements, or select fewer fields"
+	for i := range w.flow.plan.Sinks {
+		if w.flow.plan.Sinks[i].KeepsHeaders {
+			return reason + `, including a copy of its headers for each: leave out "keep_headers", ` + remedy
+		}
+	}
+	return reason + ": " + remedy
 }
 
 // explain adds the position of the reader to an error of the operators, unless the state is too large.
