@@ -146,6 +146,8 @@ func (s *stage) emptyWarning(topic string, partitions []string) string {
 		waits = "row is written"
 	} else if s.hasPairs {
 		waits = "row leaves the state of the join"
+	} else if s.Window == nil && slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Static }) {
+		waits = "row is joined"
 	}
 	return fmt.Sprintf("topic %q has no records in %s %s, so no %s until %s", topic, noun,
 		strings.Join(partitions, ", "), waits, some)
