@@ -9,11 +9,11 @@ var RecordType = NewPath(Step{Index: -60, IsIndex: true})
 const OtherMessage = "the record has another message type"
 
 // MessageHints is the evidence from which the message of a .proto file is inferred. The functions are called only if
-// the schema has several messages. A sink needs only Previous.
+// the schema has several messages. A sink has no Records, and its Named has the type of each source.
 type MessageHints struct {
 	// Previous returns the pin that the stored version of the query has for the topic, or "".
 	Previous func() string
-	// Named returns the fields that the query names. It may include those of other inputs.
+	// Named returns the fields that the query names, also of other inputs. A member of RecordType is a type name.
 	Named func() []Path
 	// Records returns the newest records of the topic, oldest first.
 	Records func() [][]byte

@@ -30,25 +30,25 @@ func (h formatHistory) Outer(topic string) []log.Record {
 	return sample.Reader{Topics: h.topics, Records: h.topics}.Outer(topic)
 }
 
-func (h formatHistory) Pin(query, topic string) string {
+func (h formatHistory) Pin(query, topic string) (pin string, found bool) {
 	q, err := h.catalogue.Find(query)
 	if err != nil {
-		return ""
+		return "", false
 	}
 	if q = cmp.Or(q.Rebuild, q); q.Parsed == nil {
-		return ""
+		return "", false
 	}
 	for i, s := range q.Parsed.Topics() {
 		if s.Topic == topic && s.Message == "" && i < len(q.Formats) {
-			return q.Formats[i]
+			return q.Formats[i], true
 		}
 	}
 	for i := range q.Sinks {
 		if q.Sinks[i].Topic == topic {
-			return q.Sinks[i].Format.Pin
+			return q.Sinks[i].Format.Pin, true
 		}
 	}
-	return ""
+	return "", false
 }
 
 // InferredMessages returns the Protobuf messages that a version reads without naming them, by topic. It leaves out the

@@ -94,3 +94,33 @@ func TestMessagesBeside06(t *testing.T) {
 		m.stop()
 	})
 }
+
+func TestRebuildOfMessageFrom06(t *testing.T) {
+	t.Parallel()
+	order, beat := withFrame(1, "\x00\x08\x01"), withFrame(1, "\x02\x02\x0a\x01h")
+	for _, body := range []string{`"source":{"topic":"in"}`, `"sql":"SELECT * FROM \"in\""`} {
+		for oldest, want := range map[string]string{order: "", "\x08\x01": "", beat: "Beat"} {
+			synctest.Test(t, func(t *testing.T) {
+				registry := formatstest.New()
+				registry.Put("in-value", "PROTOBUF", `syntax = "proto3"; message Order { int64 id = 1; }
+					message Beat { string host = 1; }`)
+				var upgraded atomic.Bool
+				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *ManagerConfig) {
+					c.Formats = formats.New(registry)
+					c.After06 = func(context.Context) bool { return upgraded.Load() }
+				})
+				defer m.stop()
+				m.create(named("q", body))
+				upgraded.Store(true)
+				p, _, warnings, err := m.editor.compiler.compileLatest(t.Context(), []byte(named("q", body)))
+				if err != nil {
+					t.Fatal(err)
+				}
+				warns := strings.Contains(strings.Join(warnings, " "), "as Beat instead of Order")
+				if got := p.Sources[0].Protobuf().Inferred; got != want || warns != (want != "") {
+					t.Errorf("%s after %q: inferred %q with the warnings %q", body, oldest, got, warnings)
+				}
+			})
+		}
+	}
+}

@@ -10,7 +10,6 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -373,7 +372,7 @@ func (sr *statusReader) addWaits(s *Status, q *catalogue.Query, r *queryRun, sav
 	s.Sinks, err = sr.sinkStatus(q, now.Sinks)
 	for i := range s.Sinks {
 		if s.Sinks[i].Skipped > 0 {
-			s.Warnings = append(s.Warnings, skipWarning(q.Name, &s.Sinks[i]))
+			s.Warnings = append(s.Warnings, skipWarning(q.Name, &s.Sinks[i])+otherTypeAdvice(q, &s.Sinks[i]))
 		}
 		s.Warnings = append(s.Warnings, s.Sinks[i].warnings...)
 	}
@@ -432,14 +431,4 @@ func (sr *statusReader) sinkStatus(q *catalogue.Query, errors map[string]string)
 		list = append(list, one)
 	}
 	return list, nil
-}
-
-// skipWarning describes the rows that a sink has skipped.
-func skipWarning(query string, s *SinkStatus) string {
-	text := fmt.Sprintf("sink %s %s has skipped %d of its rows", s.Kind, s.Name, s.Skipped)
-	if s.LastSkip != nil {
-		text += fmt.Sprintf(", the last at offset %d: %s", s.LastSkip.Offset, s.LastSkip.Reason)
-	}
-	return text + fmt.Sprintf(`; to write them again, correct the query with %s, or correct the target and run %s`,
-		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
 }

@@ -10,11 +10,12 @@ import (
 
 // inferMessage chooses the message of a source that names none. In order of preference, the candidates are:
 //
-//  1. the message of the stored query
-//  2. the first message, if the query names one of its fields
-//  3. the messages of the newest records, newest first
-//  4. the first message
-//  5. all others, if the topic is empty
+//  1. the message that a filter on record_type() requires
+//  2. the message of the stored query
+//  3. the first message, if the query names one of its fields or one of the newest records has it
+//  4. the messages of the newest records, newest first
+//  5. the first message
+//  6. all others, if the topic is empty
 //
 // A later candidate wins only if it has all named fields of the preferred one, and more. The choice is pinned unless
 // nothing speaks for it, so a query that was created on an empty topic can still find its message in a rebuild.
@@ -24,12 +25,14 @@ func (f *format) inferMessage(hints *codecs.MessageHints) {
 		return
 	}
 	records := hints.Records()
-	named := hints.Named()
-	candidates := first.messagesNamed(parsePin(hints.Previous()).message)
-	if first.message != nil && len(first.fieldsAmong(named)) > 0 {
+	sampled := f.messagesOf(records)
+	named, required := splitNamed(hints.Named())
+	candidates := first.messagesNamed(append(required, parsePin(hints.Previous()).message)...)
+	if first.message != nil && (len(first.fieldsAmong(named)) > 0 || slices.Contains(sampled, first.typeName()) ||
+		slices.ContainsFunc(records, isUnframed)) {
 		candidates = append(candidates, first)
 	}
-	candidates = append(candidates, first.messagesNamed(f.messagesOf(records)...)...)
+	candidates = append(candidates, first.messagesNamed(sampled...)...)
 	confirmed := len(candidates)
 	if first.message != nil {
 		candidates = append(candidates, first)
@@ -51,6 +54,24 @@ func (f *format) inferMessage(hints *codecs.MessageHints) {
 		f.pin = pinWithMessage(f.pin, f.reader.typeName())
 		f.unconfirmed = best >= confirmed
 	}
+}
+
+// splitNamed separates the fields in codecs.MessageHints.Named from the type names.
+func splitNamed(named []codecs.Path) (fields []codecs.Path, types []string) {
+	for _, path := range named {
+		if steps := path.Steps(); len(steps) == 2 && steps[0] == codecs.RecordType.Steps()[0] {
+			types = append(types, steps[1].Member)
+		} else {
+			fields = append(fields, path)
+		}
+	}
+	return fields, types
+}
+
+// isUnframed reports whether a record has data without a schema ID. It counts as the first message.
+func isUnframed(record []byte) bool {
+	_, _, framed := codecs.CutConfluent(record)
+	return !framed && len(record) > 0
 }
 
 // maxCandidates limits the messages of a schema that are compared with a query.
@@ -112,8 +133,9 @@ func (s *schema) messageWith(path codecs.Path) string {
 
 // messageFor chooses the message of a sink that names none: the previous one while it shares a field with the rows,
 // else the first that takes all rows, else the first that takes some, else the one with most of their fields.
-// A message of an import is chosen only if it takes rows and none of the file does.
-func (s *schema) messageFor(row *codecs.Type, previous string) *schema {
+// A message of an import is chosen only if it takes rows and none of the file does. The preferred messages count as
+// the first ones.
+func (s *schema) messageFor(row *codecs.Type, previous string, preferred []*schema) *schema {
 	var members []codecs.Path
 	for _, f := range row.Fields {
 		members = append(members, codecs.MemberPath(f.Name))
@@ -122,7 +144,8 @@ func (s *schema) messageFor(row *codecs.Type, previous string) *schema {
 		return kept[0]
 	}
 	names := s.proto.Names()
-	own := s.messagesNamed(names...)
+	own := slices.DeleteFunc(slices.Clone(preferred), func(c *schema) bool { return c.message.Import() != "" })
+	own = append(own, s.messagesNamed(names...)...)
 	for _, candidates := range [][]*schema{own, s.messagesNamed(s.typeNames()[len(names):]...)} {
 		for _, every := range []bool{true, false} {
 			if i := slices.IndexFunc(candidates, func(c *schema) bool { return c.takes(row, every) == nil }); i >= 0 {
@@ -130,10 +153,10 @@ func (s *schema) messageFor(row *codecs.Type, previous string) *schema {
 			}
 		}
 	}
-	best := s
+	best, most := s, 0
 	for _, c := range own {
-		if len(c.fieldsAmong(members)) > len(best.fieldsAmong(members)) {
-			best = c
+		if shared := len(c.fieldsAmong(members)); shared > most {
+			best, most = c, shared
 		}
 	}
 	return best

@@ -2,6 +2,7 @@ package formats
 
 import (
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/codecs/protocodec"
@@ -71,6 +72,9 @@ func (m *messages) newWriter(t *protocodec.Message) *writer {
 	}
 	row := t.Type()
 	misfits := reader.misfits(row, d.paths)
+	if isOther && misfits == nil && slices.ContainsFunc(d.paths, codecs.Path{}.Equal) {
+		misfits = []string{"it is not " + reader.message.Name()}
+	}
 	if isOther && misfits != nil {
 		misfits[0] += `; the option "message" selects one message, and filters out the others`
 	}

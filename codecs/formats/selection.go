@@ -158,3 +158,11 @@ func (f *format) Protobuf() (facts codecs.ProtobufFacts) {
 	}
 	return facts
 }
+
+// TypeName returns the full name of the message or Avro record of the format, "" if it has none.
+func (f *format) TypeName() string {
+	if f.reader == nil {
+		return ""
+	}
+	return f.reader.typeName()
+}

@@ -69,7 +69,7 @@ type rowFormat struct {
 	spec     codecs.FormatSpec
 	draft    *registry.Draft // the schema to register; nil = format.reader is registered
 	notice   string
-	inferred string // the full name of the message that messageFor has chosen
+	inferred string // the full name of the message that inferType has chosen
 }
 
 // fieldsOf returns a row type in which the members have the names of their fields in a schema (see codecs.FieldName).
@@ -201,6 +201,9 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 // derive selects a new schema that is derived from the type of the rows. before is the newest version of the subject,
 // or nil.
 func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema) error {
+	if before != nil && before.union != nil {
+		return misfit(&codecs.MemberError{Reason: "a branch of a union cannot be changed"})
+	}
 	namespace, name := f.derivedName()
 	draft := registry.Draft{Type: registry.Avro}
 	avroOf, protoOf, protoAfter := avrocodec.SchemaOf, protocodec.SchemaOf, protocodec.SchemaAfter
@@ -271,7 +274,13 @@ func (f *rowFormat) Register(ctx context.Context) (pin string, err error) {
 }
 
 // Notice implements codecs.RowFormat.
-func (f *rowFormat) Notice() string { return f.notice }
+func (f *rowFormat) Notice() string {
+	message := f.messageNotice()
+	if message == "" || f.notice == "" {
+		return message + f.notice
+	}
+	return message + "; " + f.notice
+}
 
 // Writer implements codecs.RowFormat.
 func (f *rowFormat) Writer(members []string) (codecs.RowWriter, error) {

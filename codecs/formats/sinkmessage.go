@@ -3,6 +3,7 @@ package formats
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"leat/codecs"
@@ -11,17 +12,9 @@ import (
 
 // narrow selects the message of a sink's schema, and checks the result. row is nil for a pinned format.
 func (f *rowFormat) narrow(row *codecs.Type) (err error) {
-	spec, s := f.spec, f.reader
-	infers := row != nil && spec.Hints != nil && spec.Message == "" && s.proto != nil
-	if infers && f.inferred == "" && (len(s.typeNames()) > 1 || s.message == nil) {
-		// A given schema is never changed, so its first message only has to take some rows.
-		if spec.Schema == "" || s.message == nil || f.takes(row, false) != nil {
-			if passed, err := fieldsOf(cmp.Or(spec.Passed, row)); err == nil {
-				row = passed
-			}
-			s = s.messageFor(row, parsePin(spec.Hints.Previous()).message)
-		}
-		f.inferred = s.typeName()
+	spec := f.spec
+	if row != nil && spec.Hints != nil && spec.Message == "" && f.inferred == "" {
+		f.inferred = f.inferType(row)
 	}
 	if f.inferred != "" {
 		spec.Message = "." + f.inferred
@@ -33,6 +26,55 @@ func (f *rowFormat) narrow(row *codecs.Type) (err error) {
 		return err
 	}
 	return f.check(spec)
+}
+
+// inferType returns the message or the branch of a union that a sink without a message writes. It returns "" if there
+// is no choice, or if each row selects its own branch.
+func (f *rowFormat) inferType(row *codecs.Type) string {
+	s := f.reader
+	if s.proto == nil && s.avro == nil || len(s.typeNames()) < 2 && s.typeName() != "" {
+		return ""
+	}
+	passed, err := fieldsOf(cmp.Or(f.spec.Passed, row))
+	if err != nil {
+		passed = row
+	}
+	_, sources := splitNamed(f.spec.Hints.Named())
+	preferred := s.counterparts(sources)
+	for _, c := range preferred {
+		if c.takes(passed, len(sources) > 1) == nil {
+			return c.typeName()
+		}
+	}
+	switch {
+	case s.proto == nil:
+		return ""
+	case f.spec.Schema != "" && s.message != nil && f.takes(row, false) == nil:
+		return s.typeName() // a given schema is never changed, so it only has to take some rows
+	}
+	return s.messageFor(passed, parsePin(f.spec.Hints.Previous()).message, preferred).typeName()
+}
+
+// counterparts returns the types of s that have the full names, or else the same short names.
+func (s *schema) counterparts(names []string) (found []*schema) {
+	for _, name := range names {
+		_, short, _ := cutLast("."+name, '.')
+		if exact := s.messagesNamed(name); exact != nil || short == "" {
+			found = append(found, exact...)
+		} else if c, err := s.selectType(short); err == nil {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// messageNotice names an inferred message that is not the first of its file. It is "" for any other.
+func (f *rowFormat) messageNotice() string {
+	if f.inferred == "" || !f.reader.hasLaterMessage() {
+		return ""
+	}
+	return fmt.Sprintf(`the sink writes %s, which is not the first message of its schema; "message" in the sink `+
+		`states the choice`, f.inferred)
 }
 
 // named is like made for a spec with a message. Only a type in the newest version of the topic's subject can evolve,

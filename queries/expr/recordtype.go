@@ -22,3 +22,26 @@ func (f *Fields) checkRecordType(path codecs.Path) error {
 	}
 	return nil
 }
+
+// RequiredType returns the value that record_type() must equal for a condition to hold. It returns "" if there is none,
+// or if the condition is invalid.
+func RequiredType(condition string) string {
+	e, err := ParseTimed(condition, &Fields{WithMeta: true, DecodesKeys: true})
+	if err != nil {
+		return ""
+	}
+	return e.requiredType()
+}
+
+func (e *Expr) requiredType() string {
+	for i, arg := range e.args {
+		if e.op == opAnd {
+			if name := arg.requiredType(); name != "" {
+				return name
+			}
+		} else if e.op == opEq && arg.op == opField && arg.path.Equal(codecs.RecordType) && e.args[1-i].op == opLiteral {
+			return e.args[1-i].value.Str
+		}
+	}
+	return ""
+}

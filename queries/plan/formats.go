@@ -54,6 +54,7 @@ func (c *catalog) format(s *topicSource) {
 	}
 	s.Format, s.FormatID = f, formatID(f, q)
 	s.details = q.Details
+	s.replacedMessage = c.replacedMessage(s, q)
 	s.message = q.Message
 	s.unpacksAny = q.UnpackAny && s.Protobuf().HasAny
 	if !s.Debezium { // otherwise the schema is that of the envelope

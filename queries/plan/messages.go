@@ -19,8 +19,8 @@ type History interface {
 	Newest(ctx context.Context, topic string) [][]byte
 	// Outer is sample.Reader.Outer.
 	Outer(topic string) []log.Record
-	// Pin returns the pin with which a stored query reads or writes a topic without naming a message, or "".
-	Pin(query, topic string) string
+	// Pin returns the pin with which a stored query reads or writes a topic without naming a message.
+	Pin(query, topic string) (pin string, found bool)
 }
 
 // Protobuf describes the Protobuf schema of the source, if it has one.
@@ -47,6 +47,10 @@ func (c *catalog) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	case c.request != nil:
 		q.Hints.Named = c.request.NamedPaths
 	}
+	if q.Hints != nil {
+		fields := q.Hints.Named
+		q.Hints.Named = func() []codecs.Path { return append(slices.Clip(fields()), typeHint(c.requiredType(s))) }
+	}
 }
 
 // hints returns the hints for a topic, nil if its message must not be inferred.
@@ -59,9 +63,12 @@ func (c *catalog) hints(topic string) *codecs.MessageHints {
 		query = c.request.Reader
 	}
 	return &codecs.MessageHints{
-		Previous: func() string { return c.History.Pin(query, topic) },
-		Named:    func() []codecs.Path { return c.namedFields()[topic] },
-		Records:  func() [][]byte { return c.History.Newest(c.ctx, topic) },
+		Previous: func() string {
+			pin, _ := c.History.Pin(query, topic)
+			return pin
+		},
+		Named:   func() []codecs.Path { return c.namedFields()[topic] },
+		Records: func() [][]byte { return c.History.Newest(c.ctx, topic) },
 	}
 }
 
@@ -118,9 +125,14 @@ func messageNode(of *spec.Node, err error) *spec.Node {
 	return of.Member("message")
 }
 
-// messageNotices warns about messages that were inferred without a record that has them.
+// messageNotices warns about messages that were inferred without a record that has them, or that replace
+// those of the stored query.
 func (p *Plan) messageNotices() (notices []string) {
 	for i := range p.Sources {
+		if s := &p.Sources[i]; s.replacedMessage != "" {
+			notices = append(notices, fmt.Sprintf(`topic %q is now read as %s instead of %s; the option "message" selects `+
+				`one`, s.Topic, typeName(s.Format), s.replacedMessage))
+		}
 		if facts := p.Sources[i].Protobuf(); facts.Unconfirmed {
 			notices = append(notices, fmt.Sprintf(`topic %q is read as %s, which has the fields that the query names; no `+
 				`recent record confirms that, and the option "message" states it`, p.Sources[i].Topic, facts.Inferred))

@@ -58,7 +58,7 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 // same holds for the types within the jsonb columns of a statement.
 func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowFormat, err error) {
 	types, format := []*codecs.Type{row}, s.Format
-	format.Hints = b.hints(format.Topic)
+	format.Hints = b.sinkHints(format, row)
 	if b.Found() == 0 && !b.spec.Flawed {
 		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
 			types = []*codecs.Type{unknown, row}
@@ -124,11 +124,20 @@ func (b *sinkBinder) noPlace(at *spec.Node, format string, err *codecs.MemberErr
 		kind = fault.Invalid
 	}
 	if err.Unknown {
-		hint = `; the schema of the sink is made from the types of the output row: convert the value in "select", as ` +
-			`with string(x), int(x) or float(x), map(list, int(#) ?? 0), {a: int(x.a)} or toJSON(x), or register a ` +
-			`schema for the topic that is read`
+		hint = "; the schema of the sink is made from the types of the output row: " + b.unknownTypeAdvice()
 	}
 	b.Add(at, kind, spec.CodeInvalid, "the sink in %s: %v%s", format, err, hint)
+}
+
+// unknownTypeAdvice says how a member of the output row gets a type.
+func (b *sinkBinder) unknownTypeAdvice() string {
+	if b.spec.Statement != nil {
+		return `cast the value, as with x::text or (x->>'a')::bigint, register a schema for the topic of the sink, or ` +
+			`name the subject of the records that are read in the option "schema" of their table`
+	}
+	return `convert the value in "select", as with string(x), int(x) or float(x), map(list, int(#) ?? 0), ` +
+		`{a: int(x.a)} or toJSON(x), or register a schema for the topic that is read; if its records have the schema of ` +
+		`another subject, name that with "schema" in the source`
 }
 
 // rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil

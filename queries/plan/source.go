@@ -40,6 +40,8 @@ type Source struct {
 	Table bool // it is read as a table, without "ttl"
 	// Static means that its rows precede all event times, see relation.Reach.Static. It has UntilEnd.
 	Static bool
+	// replacedMessage is the Protobuf message that the stored version of the query reads, if this one infers another.
+	replacedMessage string
 	// Cuts means that the table has a state of a database only at certain offsets: those of a bus.Cut, or those at which
 	// the rounds of its Writer end.
 	Cuts bool

@@ -42,6 +42,7 @@ func (n Names) DescribeTopic(
 	}
 	d.SetColumns(p.Row)
 	d.Extensible = p.Sources[0].Protobuf().HasExtensions
+	d.MessageNotice = viewNotice(&p.Sources[0], d, &r)
 	d.HasSchema = !d.Sampled && !p.Sources[0].hasLines
 	if !d.Sampled {
 		return nil

@@ -8,10 +8,17 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 )
 
+// Usage is what the text of a statement says about one of its tables.
+type Usage struct {
+	Columns    []string // the names that may be its columns
+	RecordType string   // the value that the conditions require of record_type(); "" if there is none, or several
+	InView     bool
+}
+
 // columnExpecter is a Catalog whose tables depend on the columns that a statement names, as that of a topic with
 // several Protobuf messages does.
 type columnExpecter interface {
-	ExpectColumns(names func() []string)
+	ExpectColumns(usage func() Usage)
 }
 
 // announceColumns tells the catalog how to find the columns of the table that is looked up next.
@@ -21,7 +28,7 @@ func (b *binder) announceColumns(table string) {
 		return
 	}
 	statement, views, inView := b.statement, b.viewStatements, b.viewDepth > 0
-	c.ExpectColumns(func() []string {
+	c.ExpectColumns(func() Usage {
 		m := mentions{tables: map[string][]string{}}
 		m.walk(reflect.ValueOf(statement))
 		if inView {
@@ -30,13 +37,18 @@ func (b *binder) announceColumns(table string) {
 		for _, view := range views {
 			m.walk(reflect.ValueOf(view))
 		}
-		return m.columnsOf(table)
+		u := Usage{Columns: m.namesOf(table, m.columns), InView: inView}
+		if types := m.namesOf(table, m.types); len(types) == 1 {
+			u.RecordType = types[0]
+		}
+		return u
 	})
 }
 
 // mentions has the names in some statements, regardless of their scopes.
 type mentions struct {
 	columns [][]string          // with their qualifiers
+	types   [][]string          // the required values of record_type(), qualified by its argument
 	tables  map[string][]string // by alias
 	with    []string            // the members of WITH
 }
@@ -64,7 +76,10 @@ func (m *mentions) add(node any) {
 	switch n := node.(type) {
 	case *ast.ColumnRef:
 		m.columns = append(m.columns, identifiers(n.Fields))
+	case *ast.SelectStmt:
+		m.addCondition(n.WhereClause)
 	case *ast.JoinExpr:
+		m.addCondition(n.Quals)
 		for _, name := range identifiers(n.UsingClause) {
 			m.columns = append(m.columns, []string{name})
 		}
@@ -76,10 +91,33 @@ func (m *mentions) add(node any) {
 	}
 }
 
-// columnsOf returns the sorted names of all columns, except those whose qualifier stands for another table.
-func (m *mentions) columnsOf(table string) (names []string) {
+// addCondition adds the conjuncts of the form record_type() = 'name'. condition may be nil.
+func (m *mentions) addCondition(condition *ast.Node) {
+	if and := condition.GetBoolExpr(); and.GetBoolop() == ast.BoolExprType_AND_EXPR {
+		for _, arg := range and.Args {
+			m.addCondition(arg)
+		}
+	}
+	e := condition.GetAExpr()
+	if e.GetKind() != ast.A_Expr_Kind_AEXPR_OP || !slices.Equal(identifiers(e.Name), []string{"="}) {
+		return
+	}
+	call := cmp.Or(e.Lexpr.GetFuncCall(), e.Rexpr.GetFuncCall())
+	name := cmp.Or(e.Lexpr.GetAConst(), e.Rexpr.GetAConst()).GetSval().GetSval()
+	if name == "" || !slices.Equal(identifiers(call.GetFuncname()), []string{"record_type"}) {
+		return
+	}
+	var qualifier []string
+	if len(call.Args) == 1 {
+		qualifier = identifiers(call.Args[0].GetColumnRef().GetFields())
+	}
+	m.types = append(m.types, append(qualifier, name))
+}
+
+// namesOf returns the sorted last names of paths, except those whose qualifier stands for another table.
+func (m *mentions) namesOf(table string, paths [][]string) (names []string) {
 	mayRead := func(name string) bool { return name == table || slices.Contains(m.with, name) }
-	for _, path := range m.columns {
+	for _, path := range paths {
 		last := len(path) - 1
 		if last == 0 || m.tables[path[last-1]] == nil || slices.ContainsFunc(m.tables[path[last-1]], mayRead) {
 			names = append(names, path[last])

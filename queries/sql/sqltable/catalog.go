@@ -29,10 +29,18 @@ type Request struct {
 	Draft spec.Draft
 	// Fresh means that a description from a moment ago will not do.
 	Fresh bool
-	// Columns returns the names in the statement that may be columns of the table. It may be nil.
-	Columns func() []string
 	// OmitsExtensions means that Protobuf extensions do not become columns.
 	OmitsExtensions bool
+	// usage is nil outside a statement.
+	usage func() sql.Usage
+}
+
+// Usage returns what the statement says about the table.
+func (r *Request) Usage() sql.Usage {
+	if r.usage == nil {
+		return sql.Usage{}
+	}
+	return r.usage()
 }
 
 // NamedPaths returns the members of the records that the declaration or the statement names.
@@ -40,10 +48,8 @@ func (r *Request) NamedPaths() (paths []codecs.Path) {
 	if r.Given != nil && len(r.Given.Columns) > 0 {
 		return r.Given.StoredPaths()
 	}
-	if r.Columns != nil {
-		for _, name := range r.Columns() {
-			paths = append(paths, codecs.MemberPath(name))
-		}
+	for _, name := range r.Usage().Columns {
+		paths = append(paths, codecs.MemberPath(name))
 	}
 	return paths
 }
@@ -66,16 +72,17 @@ type Catalog struct {
 	entries map[string]*entry // by the names in the statement; several of them may share one
 	missed  []sql.Name        // those for which Has has returned false
 	absent  []string          // see Absent
-	columns func() []string   // see ExpectColumns
+	usage   func() sql.Usage  // see ExpectColumns
 	failure error             // of the resolver, if it has no SQLSTATE
 }
 
 // entry is a table that the statement names.
 type entry struct {
-	name  string      // the first one by which it was asked for
-	given string      // its member of "tables"; "" if it has none
-	found *Definition // by the resolver
-	whole *Definition // with what the spec adds
+	usage func() sql.Usage // may be nil
+	name  string           // the first one by which it was asked for
+	given string           // its member of "tables"; "" if it has none
+	found *Definition      // by the resolver
+	whole *Definition      // with what the spec adds
 	table *sql.Table
 }
 
@@ -93,9 +100,9 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	if e := c.entries[name]; e != nil {
 		return e.table, nil
 	}
-	e := &entry{name: name}
+	e := &entry{name: name, usage: c.usage}
 	e.given, _ = Match(name, slices.Collect(maps.Keys(c.given)))
-	r := Request{Name: name, Given: c.given[e.given], Columns: c.columns}
+	r := Request{Name: name, Given: c.given[e.given], usage: c.usage}
 	if c.spec != nil {
 		r.Reader = c.spec.Query().Name
 		if stage, ok := Match(name, c.spec.StageNames()); ok {
@@ -134,8 +141,8 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	return e.table, nil
 }
 
-// ExpectColumns sets Request.Columns for the tables that are looked up next.
-func (c *Catalog) ExpectColumns(names func() []string) { c.columns = names }
+// ExpectColumns sets Request.Usage for the tables that are looked up next.
+func (c *Catalog) ExpectColumns(usage func() sql.Usage) { c.usage = usage }
 
 // Has reports whether a table exists, and the caller may know that. After any other error it returns true, so that
 // Table reports the error.
@@ -169,6 +176,9 @@ func (c *Catalog) Warnings() (texts []string) {
 	for _, e := range c.entries {
 		if e.found.Clash != "" {
 			texts = append(texts, e.found.Clash)
+		}
+		if e.found.MessageNotice != "" {
+			texts = append(texts, e.found.MessageNotice)
 		}
 	}
 	slices.Sort(texts)

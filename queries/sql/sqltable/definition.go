@@ -87,6 +87,8 @@ type Definition struct {
 	Clash string `json:"-"`
 	// Extensible means that some columns of a Topic may be Protobuf extensions.
 	Extensible bool `json:"-"`
+	// MessageNotice is a warning that the columns are those of a Protobuf message that only the newest records suggest.
+	MessageNotice string `json:"-"`
 }
 
 // Column is a column of a table.

@@ -25,6 +25,7 @@ func (c *Catalog) Pins() *Pins {
 	for name, e := range c.entries {
 		stored := *e.found
 		stored.Writer, stored.Described, stored.Origins, stored.Clash = nil, nil, nil, ""
+		stored.MessageNotice = ""
 		if !c.Planner().ComparesUserTypes() {
 			stored.UserTypes = nil
 		}

@@ -30,3 +30,11 @@ func (d *Definition) readsRecordType() bool {
 		return slices.ContainsFunc(calls, func(call recordCall) bool { return call.isType })
 	})
 }
+
+// RequiredType returns sql.Usage.RecordType for the table with a name in the statement.
+func (c *Catalog) RequiredType(name string) string {
+	if e := c.entries[name]; e != nil && e.usage != nil {
+		return e.usage().RecordType
+	}
+	return ""
+}

@@ -1,0 +1,119 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/queries/expr"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// typeName returns the full name of a format's Protobuf message or Avro record, "" if it has none. f may be nil.
+func typeName(f codecs.Format) string {
+	if named, ok := f.(interface{ TypeName() string }); ok {
+		return named.TypeName()
+	}
+	return ""
+}
+
+// typeHint returns the element of codecs.MessageHints.Named for a type name, which may be "".
+func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
+
+// requiredType returns the record_type() that the query requires wherever it reads the topic of s, or "".
+func (c *catalog) requiredType(s *topicSource) string {
+	switch {
+	case s.sqlTable != nil:
+		return c.parsed.Statement.Tables.RequiredType(s.spec.SQLName)
+	case c.request != nil:
+		return c.request.Usage().RecordType
+	}
+	var names []string
+	for _, stage := range c.parsed.AllStages() {
+		filter, _ := stage.Steps["filter"].(*spec.Filter)
+		for i := range stage.Sources {
+			if from := &stage.Sources[i]; from.Topic == s.Topic && from.Message == "" {
+				names = append(names, cmp.Or(typeRequiredBy(from.Filter), typeRequiredBy(filter)))
+			}
+		}
+	}
+	if names = slices.Compact(names); len(names) == 1 {
+		return names[0]
+	}
+	return ""
+}
+
+func typeRequiredBy(f *spec.Filter) string {
+	if f == nil {
+		return ""
+	}
+	return expr.RequiredType(f.Expr)
+}
+
+// replacedMessage returns Source.replacedMessage for a source whose format has been resolved from q.
+func (c *catalog) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
+	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.formatText(), codecs.FormatProtobuf) {
+		return ""
+	}
+	pin, found := c.History.Pin(c.parsed.Name, s.Topic)
+	if !found {
+		return ""
+	}
+	q.Pin, q.Hints = pin, nil
+	before, err := c.Formats.Source(c.ctx, q)
+	if err != nil || typeName(before) == typeName(s.Format) {
+		return ""
+	}
+	return typeName(before)
+}
+
+// viewNotice returns sqltable.Definition.MessageNotice. A plain view stores no choice, so its columns can change.
+func viewNotice(s *Source, d *sqltable.Definition, r *sqltable.Request) string {
+	inferred := s.Protobuf().Inferred
+	if inferred == "" {
+		return ""
+	}
+	u := r.Usage()
+	isNamed := func(c sqltable.Column) bool { return slices.Contains(u.Columns, c.Name) }
+	if !u.InView || u.RecordType != "" || slices.ContainsFunc(d.Columns, isNamed) {
+		return ""
+	}
+	return fmt.Sprintf(`a view reads topic %q as %s, because no recent record has the first message of the schema; a `+
+		`table with the option "message" selects one`, s.Topic, inferred)
+}
+
+// sinkHints returns the hints for a sink with rows of a type. A source that has its type only by default passes it on
+// only to a copy in Protobuf: without a choice, an Avro union takes records of several types.
+func (b *sinkBinder) sinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
+	hints := b.hints(format.Topic)
+	if hints == nil {
+		return nil
+	}
+	hints.Named = func() (types []codecs.Path) {
+		for _, index := range slices.Sorted(maps.Keys(b.described)) {
+			s := b.described[index]
+			name := b.requiredType(s)
+			if s.message != "" || name == "" && format.Name == codecs.FormatProtobuf &&
+				(s.Protobuf().Inferred != "" || isCopy(row, s.Format)) {
+				name = typeName(s.Format)
+			}
+			types = append(types, typeHint(name))
+		}
+		return types
+	}
+	return hints
+}
+
+// isCopy reports whether rows have exactly the fields of a format, which may be nil.
+func isCopy(row *codecs.Type, of codecs.Format) bool {
+	if of == nil {
+		return false
+	}
+	record, err := of.TypeAt(codecs.Path{})
+	sameName := func(a, b codecs.TypeField) bool { return a.Name == b.Name }
+	return err == nil && slices.EqualFunc(row.Fields, record.Fields, sameName)
+}
