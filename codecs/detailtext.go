@@ -98,18 +98,13 @@ func FloatName(f float64) string {
 // detail. The name is nil in an array.
 func ResolveParts(dst, text []byte, part func(dst, name, value []byte, d Detail) []byte) []byte {
 	text = bytes.TrimSpace(text)
-	dst = append(dst, text[0])
-	first := len(dst)
+	copied := 0
 	eachPartAt(text, func(name []byte, from, to int) {
-		if len(dst) > first {
-			dst = append(dst, ',')
-		}
-		if text[0] == '{' {
-			dst = append(AppendJSONText(dst, name), ':')
-		}
+		dst = append(dst, bytes.TrimSpace(text[copied:from])...)
 		dst = part(dst, name, text[from:to], Detail(jsontext.DetailAt(text, from)))
+		copied = to
 	})
-	return append(dst, text[len(text)-1])
+	return append(dst, text[copied:]...)
 }
 
 // AppendWithoutDetails appends a result of AppendDetailed, or a value in it, as plain JSON.

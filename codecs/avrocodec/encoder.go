@@ -324,7 +324,7 @@ func (e *Encoder) entries(dst []byte, n *node, members []datum.Member) ([]byte, 
 // record encodes a record, with its fields in the order of the schema.
 func (e *Encoder) record(dst []byte, n *node, members []datum.Member) ([]byte, *codecs.MemberError) {
 	places := e.places(n)
-	values := make([]datum.Datum, len(n.fields))
+	values := new(datum.Scratch).Fields(len(n.fields))
 	for i := range members {
 		place, known := places[members[i].Name]
 		if !known {

@@ -20,6 +20,9 @@ func (s *Schema) ResolveDetails(dst, row []byte, except []string) []byte {
 
 func (c *Column) resolveParts(dst, text []byte, except []string) []byte {
 	return codecs.ResolveParts(dst, text, func(dst, name, value []byte, d codecs.Detail) []byte {
+		if d == 0 && value[0] != '{' && value[0] != '[' {
+			return append(dst, value...)
+		}
 		at := 0
 		if c.Type != List && c.Type != Map {
 			at = c.Position(view(name))
@@ -39,20 +42,24 @@ func (c *Column) resolve(dst, value []byte, d codecs.Detail) []byte {
 	case c.Type == Double && d.FloatName() != "":
 		return codecs.AppendJSONString(dst, d.FloatName())
 	case d.Nanos() != 0 && (c.Type == Timestamp || c.Type == LocalTimestamp || c.Type == Time):
-		return append(dst, d.WithMicros(c.timeText(value))...)
+		return c.appendTime(dst, value, d)
 	}
 	return codecs.AppendWithoutDetails(dst, value)
 }
 
-// timeText converts milliseconds to a string that rowGroup.fromText reads. It returns other values as they are.
-func (c *Column) timeText(value []byte) []byte {
+// appendTime appends milliseconds or a text, with the microseconds of d, as a string that rowGroup.fromText reads.
+func (c *Column) appendTime(dst, value []byte, d codecs.Detail) []byte {
+	if value[0] == '"' {
+		return append(dst, d.WithMicros(value)...)
+	}
 	ms, err := strconv.ParseInt(view(value), 10, 64)
-	switch t := time.UnixMilli(ms).UTC(); {
+	t := time.UnixMilli(ms).Add(time.Duration(d.Nanos()).Truncate(time.Microsecond)).UTC()
+	switch year := t.Year(); {
 	case err != nil:
 	case c.Type == Time && ms >= 0 && ms < dayMs:
-		return t.AppendFormat(nil, `"15:04:05.000"`)
-	case c.Type != Time && t.Year() >= 0 && t.Year() <= 9999:
-		return t.AppendFormat(nil, `"2006-01-02T15:04:05.000"`)
+		return t.AppendFormat(dst, `"15:04:05.000000"`)
+	case c.Type != Time && year >= 0 && year <= 9999:
+		return append(t.AppendFormat(append(dst, '"'), time.RFC3339Nano), '"')
 	}
-	return value
+	return codecs.AppendWithoutDetails(dst, value)
 }

@@ -102,7 +102,7 @@ func (w *writer) appendMembers(dst []byte, t *message, members []datum.Member) (
 	if t.special != general {
 		return nil, wrong("a row is written, and the schema is %s", t.name)
 	}
-	values := make([]datum.Datum, len(t.fields))
+	values := new(datum.Scratch).Fields(len(t.fields))
 	for i := range members {
 		place, known := t.byName[members[i].Name]
 		if !known {

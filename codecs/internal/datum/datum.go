@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math"
+	"strings"
 	"unsafe"
 
 	"leat/codecs"
@@ -31,7 +32,10 @@ type Member struct {
 func Parse(text []byte) (Datum, *codecs.MemberError) {
 	var fault jsontext.Fault
 	if start := jsontext.Validate(text, &fault); start >= 0 {
-		v, _ := read(text, start)
+		v := Datum{Value: codecs.ObjectValue(strings.TrimSpace(view(text)))}
+		if text[start] != '{' {
+			v, _ = read(text, start)
+		}
 		v.Detail = codecs.Detail(jsontext.DetailAt(text, start))
 		return v, nil
 	}
@@ -64,7 +68,9 @@ func read(b []byte, i int) (v Datum, end int) {
 }
 
 // Members returns the members of an object, given as valid JSON text.
-func Members(object string) (members []Member) {
+func Members(object string) []Member {
+	const mostReserved = 64 // nested members and strings have colons too
+	members := make([]Member, 0, min(strings.Count(object, ":"), mostReserved))
 	each(object, func(name string, v Datum) { members = append(members, Member{name, v}) })
 	return members
 }
@@ -122,3 +128,14 @@ func viewBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(
 
 // DayMs is the length of a day in milliseconds.
 const DayMs = 86_400_000
+
+// Scratch is memory for the fields of a small record, which its encoder keeps on the stack.
+type Scratch [12]Datum
+
+// Fields returns n missing values. It may be called once.
+func (s *Scratch) Fields(n int) []Datum {
+	if n > len(s) {
+		return make([]Datum, n)
+	}
+	return s[:n]
+}

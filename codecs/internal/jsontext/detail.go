@@ -1,7 +1,5 @@
 package jsontext
 
-import "strings"
-
 // A detail mark holds a codecs.Detail in the white space before a value, so code that does not know it still reads
 // valid JSON. It is detailOpen, the detail in base 3 with the lowest digit first, and detailClose. A DecimalMark may
 // follow. Consecutive marks combine their bits. Marks are stored in the state of queries, so the encoding must not
@@ -39,11 +37,12 @@ func lastDetail(b []byte) (all uint64) {
 	for endsWith(b, detailClose) {
 		var detail uint64
 		for b = b[:len(b)-len(detailClose)]; len(b) > 0; b = b[:len(b)-1] {
-			digit := strings.IndexByte(detailDigits, b[len(b)-1])
-			if digit < 0 {
+			const digits uint64 = 1<<' ' | 1<<'\t' | 1<<'\n'
+			c := b[len(b)-1]
+			if digits>>c&1 == 0 {
 				break
 			}
-			detail = 3*detail + uint64(digit)
+			detail = 3*detail + uint64(c&3) // the low bits of detailDigits are 0, 1 and 2
 		}
 		if !endsWith(b, detailOpen) {
 			break

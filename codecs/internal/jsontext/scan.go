@@ -5,7 +5,8 @@ import "encoding/binary"
 // SkipSpace returns the index of the first byte at or after i that is not white
 // space, or len(b).
 func SkipSpace(b []byte, i int) int {
-	for i < len(b) && b[i] <= ' ' && (b[i] == ' ' || b[i] == '\n' || b[i] == '\r' || b[i] == '\t') {
+	const spaces uint64 = 1<<' ' | 1<<'\n' | 1<<'\r' | 1<<'\t' // comparisons would be mispredicted in a detail mark
+	for i < len(b) && b[i] <= ' ' && spaces>>b[i]&1 != 0 {
 		i++
 	}
 	return i
