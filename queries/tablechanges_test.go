@@ -193,7 +193,9 @@ func TestDeletionsByKey(t *testing.T) {
 			records: []keyed{rec("other", `{"id":2,"b":2}`), rec(k.written, "{"+k.row+"}"), rec(k.deleted, "")},
 		})
 	}
-	checkTables(t, registry, cases)
+	last := len(cases) - 1 // it computes with key(), which gets a warning if the keys have schemas
+	checkTables(t, registry, cases[:last])
+	checkTables(t, formatstest.New(), cases[last:])
 }
 
 // TestWaysToDelete has the values that delete a row, and deletions that are hard to match.

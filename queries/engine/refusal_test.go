@@ -43,6 +43,7 @@ var refusalQueries = map[string]string{
 	"held rows":             `"source":STREAM_X,"lag":LAG,"distinct":DISTINCT,"select":{"id":"id","was":"was + 1"}`,
 	"join":                  `"join":{"type":"full",ON,"window":{"within":6},"left":STREAM_X,"right":STREAM_Y},"select":PAIR`,
 	"join with versions":    `"join":{"type":"left",ON,"left":STREAM_X,"right":{"topic":"y","event_time":"t","table":{"ttl":30}}},"select":PAIR`,
+	"join with a file":      `"join":{"type":"left",ON,"left":STREAM_X,"right":{"topic":"y","until":"end"}},"select":PAIR`,
 	"join of tables":        `"join":{"type":"left",ON,"left":TABLE_X,"right":TABLE_Y},"select":PAIR`,
 	"groups of a table":     `"source":TABLE_X,"lookup":LOOKUP,"filter":"v + 1 > 2","group_by":["l.n"],"aggregate":SUM`,
 	"intervals of a table":  `"source":{"topic":"spans","table":true},"group_by":["span"],"aggregate":{"n":"count()"}`,
@@ -192,6 +193,9 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	r.options = Options{Workers: workers, SharedRows: 1, EpochInterval: time.Hour}
 	if strings.Contains(members, `"writer"`) {
 		r.query("writer", refusalParts.Replace(`"source":TABLE_X,"group_by":["k"],"aggregate":SUM`))
+	}
+	if strings.Contains(members, `"until"`) { // a loaded file is read only at the start
+		r.check(r.AppendBlock("y", 0, refusalRecords(random, 0)))
 	}
 	var refusers []*refuser
 	r.adapt = func(j *Job) {

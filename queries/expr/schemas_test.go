@@ -58,9 +58,10 @@ var typedForms = map[string][]string{
 		"split(§, §)[1]", "get(§, 'a')", "merge(pn, §).a", "(§ ?? 0) * d"},
 	"has": {"has(pn.a)"}, "header": {"header('a')"}, "decimal": {"decimal(round(f))", "decimal(s, ',')"},
 	"fromBase64": {"fromBase64(toBase64(§))"}, "fromHex": {"fromHex(toHex(§))"},
-	"duration": {"duration('1h') + i"}, "now": nil, // which is not a value
+	"flatten":  {"flatten([[§], [§]])", "flatten(map(os, ds))"}, // no operand is an array of arrays
+	"duration": {"duration('1h') + i"}, "now": nil,              // which is not a value
 	// Nothing is known about these results. The functions of changes have their types from the envelope.
-	"fromJSON": nil, "operation": nil, "change_time": nil, "before": nil,
+	"fromJSON": nil, "operation": nil, "change_time": nil, "before": nil, "decoded_key": nil,
 }
 
 // callsOf returns calls of a function with each number of arguments up to four, and with all operands that it takes.
