@@ -182,13 +182,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	for _, topic := range topics {
 		r.check(r.CreateTopic(topic, 1))
 	}
-	number := codecs.ScalarType(codecs.Kinds(codecs.Int))
-	r.described = spec.PinnedTables{{Topic: "spans", Name: "spans", Key: []string{"id"}, Row: &codecs.Type{
-		Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{
-			{Name: "id", Type: number}, {Name: "t", Type: number},
-			{Name: "span", Type: &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: codecs.LogicalInterval}},
-		},
-	}}}
+	r.described = spansTable()
 	// Changes are emitted only when nothing is left to read, so that all runs see the same states of their tables.
 	r.options = Options{Workers: workers, SharedRows: 1, EpochInterval: time.Hour}
 	if strings.Contains(members, `"writer"`) {
@@ -243,6 +237,17 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	for _, f := range refusers {
 		refused[f.after] = refused[f.after] || f.refusals > 0
 	}
+}
+
+// spansTable describes the topic "spans", whose rows have an interval.
+func spansTable() spec.PinnedTables {
+	number := codecs.ScalarType(codecs.Kinds(codecs.Int))
+	return spec.PinnedTables{{Topic: "spans", Name: "spans", Key: []string{"id"}, Row: &codecs.Type{
+		Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{
+			{Name: "id", Type: number}, {Name: "t", Type: number},
+			{Name: "span", Type: &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: codecs.LogicalInterval}},
+		},
+	}}}
 }
 
 // onceBuilt calls dataflow.Graph.Interpose when a job has made its operators.
