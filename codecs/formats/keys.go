@@ -49,6 +49,8 @@ type keyDecoder struct {
 	origins map[uint32]keyOrigin
 	schemas map[uint32]*schema
 	types   map[string]*keyType // by frame, including the message index
+	// unpinned counts the schemas that have become key schemas of the topic since its subjects were pinned.
+	unpinned int
 
 	one           [1][]byte
 	cells         codecs.Columns
@@ -91,7 +93,8 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 		if errors.Is(err, errUnknownID) {
 			continue
 		}
-		if err == nil && !asked && d.pinned == nil { // a known schema may just have been added to the subject of the topic
+		// A known schema may just have been added to the subject of the topic.
+		if err == nil && !asked && (d.pinned == nil || d.pinned.originOf(s.source) == otherKey) {
 			asked = true
 			err = d.format.library.catchUp(ctx)
 		}
@@ -107,11 +110,22 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 }
 
 func (d *keyDecoder) originOf(s *schema) (keyOrigin, error) {
-	if d.pinned != nil {
-		return d.pinned.originOf(s.source), nil
+	present, err := d.format.library.keyOrigin(d.format.topic, s.id)
+	if d.pinned == nil || err != nil {
+		return present, err
 	}
-	return d.format.library.keyOrigin(d.format.topic, s.id)
+	pinned := d.pinned.originOf(s.source)
+	if pinned == otherKey && present == valueOnly { // both give a key the same name
+		return present, nil
+	}
+	if pinned == otherKey && present > otherKey {
+		d.unpinned++
+	}
+	return pinned, nil
 }
+
+// Outdated implements recordkey.Decoder. The keys of a single schema have distinct names in any case.
+func (d *keyDecoder) Outdated() bool { return d.unpinned > 0 && len(d.origins) > 1 }
 
 // Decode implements recordkey.Decoder.
 func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {

@@ -270,3 +270,23 @@ func TestCopyKeySchemas(t *testing.T) {
 		t.Errorf("copied %v, refused %v, %v", copied, refusals, err)
 	}
 }
+
+func TestPinnedKeysAndPresentSubjects(t *testing.T) {
+	r := formatstest.New()
+	format, long := keyFormat(t, r, true), zigzagText(10_000)
+	keys := [][]byte{
+		[]byte(framedKey(r.Put("u-value", "AVRO", keySchema("Key", `"int"`)), long)),
+		[]byte(framedKey(r.Put("u-value", "AVRO", keySchema("Key", `"long"`)), long)),
+	}
+	for _, areKeys := range []bool{false, true} {
+		if areKeys {
+			r.Share("t-key", 1)
+			r.Share("t-key", 2)
+		}
+		reader := recordkey.NewReader(format, false)
+		values, err := reader.Values(t.Context(), keys)
+		if err != nil || (values[0].Kind == codecs.Object) != areKeys || reader.Outdated() != areKeys {
+			t.Errorf("registered for keys: %t; got %v, %v, outdated %t", areKeys, values, err, reader.Outdated())
+		}
+	}
+}

@@ -33,6 +33,8 @@ type Decoder interface {
 	Decode(key []byte) (v codecs.Value, ambiguous bool)
 	// AppendQualifier appends what distinguishes a decoded key from different keys with the same canonical value.
 	AppendQualifier(dst, key []byte, canonical codecs.Value) []byte
+	// Outdated reports whether the present subjects may identify the keys so far differently from the pinned ones.
+	Outdated() bool
 }
 
 // Reader reads keys of any format. It is not safe for concurrent use, and neither are the keys that it returns.
@@ -103,3 +105,6 @@ func (r *Reader) Values(ctx context.Context, keys [][]byte) ([]codecs.Value, err
 	}
 	return r.values, nil
 }
+
+// Outdated is Decoder.Outdated.
+func (r *Reader) Outdated() bool { return r.decoder != nil && r.decoder.Outdated() }

@@ -18,6 +18,7 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if err := t.reader.begin(b); err != nil {
 		return err
 	}
+	t.noteOutdated(t.reader)
 	t.resumed[b.Source-t.First].pass(b)
 	if len(t.Computed) == 0 {
 		t.rows.Fetch(t.keysOf(b, b.Selected))

@@ -55,6 +55,7 @@ func (t *Table) Route(_ int, b *dataflow.Batch, routes *dataflow.Routes, _ dataf
 	if err := p.reader.begin(b); err != nil {
 		return err
 	}
+	t.noteOutdated(p.reader)
 	if p.texts = p.texts[:0]; cap(p.texts) > keptTextBytes {
 		p.texts = nil
 	}

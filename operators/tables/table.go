@@ -5,6 +5,7 @@ package tables
 import (
 	"bytes"
 	"sync"
+	"sync/atomic"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -64,7 +65,8 @@ type Table struct {
 	reached  dataflow.Time // the last watermark
 	resumed  []resumed     // by partition
 	warnings warnings
-	unknown  warnings // see findUnknown
+	outdated atomic.Bool // see outdatedKeys
+	unknown  warnings    // see findUnknown
 
 	workers dataflow.Workers
 	owners  []*owner // see plain.go; each is made when it is first needed

@@ -109,6 +109,9 @@ func (v *Versions) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error
 	if err := s.reader.begin(b); err != nil {
 		return err
 	}
+	if s.reader.keys.Outdated() {
+		s.warnings.add(fmt.Sprintf(outdatedKeys, v.Topic))
+	}
 	s.edits, s.names = s.edits[:0], s.names[:0]
 	rows, kept, used, passed := b, b.Selected[:0], 0, 0
 	for _, row := range b.Selected {

@@ -24,6 +24,8 @@ const (
 	unknownBeforeJoin = `topic %q: Debezium left out the unchanged value of %s, so it is null for "on" and for the ` +
 		`"filter" and "event_time" of this source; test it in the "filter" of the join, which has the earlier value, or set ` +
 		`the table's REPLICA IDENTITY to FULL`
+	outdatedKeys = `topic %q: its key schemas were registered for other topics first, and for this one only after the ` +
+		`query was created, so keys of different schemas may be matched wrongly; rebuild the query`
 	untimedDeletion = `topic %q: a deletion has no event time, so it counts from its append time on, and rows with ` +
 		`earlier event times are still joined to the deleted row; a producer can give the record an earlier timestamp`
 )
@@ -55,4 +57,16 @@ func (w *warnings) addUnknown(topic string, columns []codecs.Path) {
 }
 
 // Warnings implements dataflow.Warner. The pending ones are those that held at the last Flush.
-func (t *Table) Warnings() (lasting, pending []string) { return t.warnings, t.unknown }
+func (t *Table) Warnings() (lasting, pending []string) {
+	if t.outdated.Load() {
+		t.warnings.add(fmt.Sprintf(outdatedKeys, t.Topic))
+	}
+	return t.warnings, t.unknown
+}
+
+// noteOutdated is called by any worker whose reader has begun a batch.
+func (t *Table) noteOutdated(r *reader) {
+	if r.keys.Outdated() {
+		t.outdated.Store(true)
+	}
+}
