@@ -161,9 +161,13 @@ func TestWildcardMasksFields(t *testing.T) {
 			{odd + `"select":{"*":true,"l":false,"[\"x.y\"]":"0","o.p.q":"0","o.k":"0"}`, `{"x.y":0,"o":{"p.q":0,"k":0}}`},
 			{odd + `"unnest":{"path":"l","as":"e"},"select":{"*":true,"l":false,"o":false,"e.p":false}`, `{"x.y":7,"e":{"q":1}}`},
 			{odd + `"unnest":{"path":"l","as":"e"},"select":{"*":true,"l":false,"o":false,"e":false}`, `{"x.y":7}`},
+			{odd + `"select":{"*":true,"l":false,"x":false,"o.p":false}`, `{"o":{"k":7}}`},
 		} {
 			m.wantQuiet(c[0], c[1])
 		}
+		remedyIn(t, m.said(named("q", odd+`"unnest":{"path":"l","as":"e"},"select":{"*":true,"e.p":false}`)), `add "l": false`)
+		semi := strings.Replace(join, `{`, `{"type":"semi",`, 1)
+		remedyIn(t, m.said(named("q", semi+`"select":{"*":true,"left.a":false}`)), `cannot change .* write "a"`)
 		for members, want := range map[string]string{
 			in + `"select":{"*":true,"a.b":"1","a.b.c":false}`: "change the same field",
 			in + `"select":{"*":true,"a[0].b":"1"}`:            "through an array",

@@ -3,6 +3,7 @@ package stages
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"unsafe"
 
 	"leat/codecs"
@@ -94,7 +95,8 @@ func (o Object) Eval(b *dataflow.Batch, row int) (whole codecs.Value, err error)
 	return whole, nil
 }
 
-// Record is an expression that reads a column of objects as whole rows. Null is a row without fields.
+// Record is an expression that reads a column of objects as whole rows. Null is a row without fields. A name in
+// Drop or Ambiguous also covers the names that continue it after a dot.
 type Record struct {
 	Column    int
 	Drop      []string // members to leave out
@@ -118,10 +120,14 @@ func (r Record) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 func (r Record) filter(object codecs.Value) (codecs.Value, error) {
 	text := append(make([]byte, 0, len(object.Str)), '{')
 	for name, v := range object.Parts() {
-		if slices.Contains(r.Drop, name) {
+		covers := func(path string) bool {
+			rest, found := strings.CutPrefix(name, path)
+			return found && (rest == "" || rest[0] == '.')
+		}
+		if slices.ContainsFunc(r.Drop, covers) {
 			continue
 		}
-		if slices.Contains(r.Ambiguous, name) {
+		if slices.ContainsFunc(r.Ambiguous, covers) {
 			return v, fmt.Errorf(`the field %q has a dot in its name: write it as %s in "select"`,
 				name, codecs.MemberPath(name))
 		}

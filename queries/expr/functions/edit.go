@@ -42,6 +42,8 @@ func edited(o codecs.Value, path []codecs.Step, value *codecs.Value) (_ codecs.V
 	found := false
 	for name, v := range o.Parts() {
 		switch rest, matches := cutName(path, name); {
+		case !matches && isBelow(path, name):
+			continue
 		case !matches:
 		case len(rest) > 0:
 			if v, err = edited(v, rest, value); err != nil {
@@ -72,6 +74,16 @@ func cutName(path []codecs.Step, name string) (rest []codecs.Step, ok bool) {
 		}
 	}
 	return nil, false
+}
+
+// isBelow reports whether a name with dots stands for a part of the field at path.
+func isBelow(path []codecs.Step, name string) (is bool) {
+	for _, step := range path {
+		if name, is = strings.CutPrefix(name, step.Member+"."); !is {
+			break
+		}
+	}
+	return is
 }
 
 // editedType returns the type of the results of edited.

@@ -27,7 +27,11 @@ func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 		op.Of = codecs.Path{}
 	}
 	var written []spec.Select // by output
-	for _, edits := range b.editsByMember(op.Of, w) {
+	groups := b.editsByMember(op.Of, w)
+	if len(op.Of.Steps()) == 0 && !b.rows.Grouped {
+		b.warnOfKeptArrays(slices.Concat(groups...))
+	}
+	for _, edits := range groups {
 		first := edits[0]
 		first.Name = first.path[0].Member
 		written = append(written, first.Select)
@@ -55,6 +59,26 @@ func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 	}
 	b.apply(op)
 	return nil
+}
+
+// warnOfKeptArrays warns if a field of an unnested element is changed, and the row keeps the original in its array.
+func (b *binder) warnOfKeptArrays(edits []fieldEdit) {
+	changed := map[string]bool{}
+	for _, e := range edits {
+		changed[e.path[0].Member] = len(e.path) > 1
+	}
+	for _, n := range b.rows.Chain() { // from the innermost array to the outermost
+		op, is := n.Op.(relation.Unnest)
+		array := fieldEdit{path: op.Path.Steps()}
+		if !is || !changed[op.As.Name] || len(array.path) == 0 {
+			continue
+		}
+		changed[array.path[0].Member] = true
+		if !slices.ContainsFunc(edits, array.overlaps) {
+			b.noticeOnce(fmt.Sprintf(`the array %s keeps the original values of %s: add %q: false to "select"`,
+				op.Path, op.As.Name, op.Path))
+		}
+	}
 }
 
 // canSpread reports whether the fields of the object in a wildcard can become those of the row, and otherwise reports
@@ -144,7 +168,7 @@ func (b *binder) checkEdit(of codecs.Path, e fieldEdit) error {
 	if n := len(prefix); n > 0 && n < len(e.path) && slices.Equal(e.path[:n], prefix) {
 		advice := fmt.Sprintf(`names in "select" are paths in the output row: for the field %s of the input, write %q`,
 			e.Name, codecs.NewPath(e.path[n:]...))
-		if err != nil {
+		if err != nil || len(of.Steps()) == 0 {
 			return errors.New(advice)
 		}
 		b.noticeOnce(advice)
