@@ -147,7 +147,7 @@ func (b *binder) editedPath(of codecs.Path, name string) (codecs.Path, error) {
 }
 
 var errThroughArray = errors.New(`the path leads through an array; replace the whole array, as in ` +
-	`"items": "map(items, merge(#, {price: 0}))"`)
+	`map(items, merge(#, {price: 0}))`)
 
 // checkEdit returns an error if the rows cannot have the field of an edit.
 func (b *binder) checkEdit(of codecs.Path, e fieldEdit) error {
