@@ -130,6 +130,8 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	sizeVar(flags, &c.Limits.BodyBytes, "max-body-bytes", 16<<20, "largest request body")
 	sizeVar(flags, &c.Limits.RecordBytes, "max-record-bytes", 1<<20, "largest record, key and value together")
 	flags.IntVar(&c.Limits.Partitions, "max-partitions", 256, "most partitions of a topic")
+	sizeVar(flags, &c.MemoryBytes, "max-memory-bytes", 0,
+		"memory of the whole node, like 2GiB (default: that of the machine or container)")
 	sizeVar(flags, &c.StateBytes, "max-state-bytes", 0,
 		"memory for the state of all queries, like 4GiB; beyond it they continue on disk or fail (default: half of the memory)")
 	flags.IntVar(&c.CommitRate, "commit-rate", 400,

@@ -6,6 +6,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync/atomic"
 )
 
 // none stands for a limit that is not set or cannot be read. It is small enough for sums.
@@ -17,6 +18,13 @@ type limits struct {
 	withSwap int64 // the same with the swap space that the process may use; beyond it the kernel kills the process
 	space    int64 // address space; beyond it an allocation is a fatal error
 }
+
+// ownLimit is the argument of SetLimit. It is global because the memory of the process is.
+var ownLimit atomic.Int64
+
+// SetLimit makes the package behave as in a container with so many bytes of memory and no swap space; 0 removes that
+// limit. It returns the previous limit.
+func SetLimit(bytes int64) int64 { return ownLimit.Swap(bytes) }
 
 // readLimits reads the limits from /proc and /sys. root is the file system of the machine.
 func readLimits(root fs.FS) limits {
@@ -35,7 +43,8 @@ func readLimits(root fs.FS) limits {
 			l.withSwap = min(l.withSwap, limitIn(root, v1, "memory.memsw.limit_in_bytes"))
 		}
 	}
-	l.withSwap = min(l.withSwap, l.memory+swap)
+	own := cmp.Or(ownLimit.Load(), none)
+	l.memory, l.withSwap = min(l.memory, own), min(l.withSwap, l.memory+swap, own)
 	return l
 }
 

@@ -19,7 +19,7 @@ const ballastBytes = 64 << 20
 // is left, so that the process is not killed for garbage. If GOGC or GOMEMLIMIT configure the collector, nothing is
 // done. stateBytes is the limit for the state of all queries.
 func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
-	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
+	if !usesBallast(getenv) {
 		return func() {}
 	}
 	// The runtime clears all of an allocation if any of its pages has been used before. With pieces, that touches little
@@ -41,6 +41,10 @@ func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 		debug.SetMemoryLimit(limit)
 		runtime.KeepAlive(ballast)
 	}
+}
+
+func usesBallast(getenv func(string) string) bool {
+	return getenv("GOGC") == "" && getenv("GOMEMLIMIT") == ""
 }
 
 // softLimit returns how much of the memory the heap may fill with data and garbage. The rest is for what is allocated

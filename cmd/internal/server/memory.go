@@ -2,15 +2,45 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"io/fs"
 	"os"
+	"runtime/metrics"
 
 	"leat/internal/headroom"
 )
 
-// FileRunStateBytes returns the limit for the state of a query that runs over files: what a node would have for all.
-func FileRunStateBytes() int64 { return defaultStateBytes(os.DirFS("/")) }
+const (
+	// assumedMemory is the memory of a machine that does not tell, in bytes.
+	assumedMemory = 2 << 30
+	// minMemory is the lowest --max-memory-bytes.
+	minMemory = 128 << 20
+)
 
-// defaultStateBytes is the default limit for the state of all queries: half the available memory, 1 GiB if that is
-// unknown.
-func defaultStateBytes(root fs.FS) int64 { return cmp.Or(headroom.Available(root)/2, 1<<30) }
+// FileRunStateBytes returns the limit for the state of a query that runs over files: what a node would have for all.
+func FileRunStateBytes() int64 { return cmp.Or(headroom.Available(os.DirFS("/")), assumedMemory) / 2 }
+
+// checkMemory completes the limits on memory. root is the file system of the machine.
+func (c *Settings) checkMemory(root fs.FS) error {
+	if c.MemoryBytes != 0 && c.MemoryBytes < minMemory {
+		return wrongSetting("--max-memory-bytes has to be 134217728 (128MiB) or more")
+	}
+	if c.StateBytes != 0 && c.StateBytes < 1<<20 {
+		return wrongSetting("--max-state-bytes has to be 1048576 (1MiB) or more")
+	}
+	available := cmp.Or(headroom.Available(root), c.MemoryBytes)
+	c.memory = min(available, cmp.Or(c.MemoryBytes, available))
+	c.StateBytes = cmp.Or(c.StateBytes, cmp.Or(c.memory, assumedMemory)/2)
+	return nil
+}
+
+// balanceMemory runs the budget of the node until ctx ends.
+func (e *runningNode) balanceMemory(ctx context.Context) error {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
+	}
+	return e.memory.Run(ctx, func() (liveBytes, collections int64) {
+		metrics.Read(samples)
+		return int64(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - e.ballast, int64(samples[2].Value.Uint64())
+	})
+}

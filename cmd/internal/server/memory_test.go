@@ -32,8 +32,13 @@ func TestDefaultStateBytes(t *testing.T) {
 			"sys/fs/cgroup/memory/leat/memory.limit_in_bytes": text("1073741824\n"),
 			"sys/fs/cgroup/memory/a/memory.limit_in_bytes":    text("1024\n")}, 512 << 20},
 	} {
-		if got := defaultStateBytes(c.files); got != c.want {
-			t.Errorf("%s: %d, want %d", name, got, c.want)
+		var s Settings
+		if err := s.checkMemory(c.files); err != nil || s.StateBytes != c.want {
+			t.Errorf("%s: %d, %v, want %d", name, s.StateBytes, err, c.want)
+		}
+		s = Settings{MemoryBytes: 1 << 30}
+		if err := s.checkMemory(c.files); err != nil || s.StateBytes != min(c.want, 512<<20) {
+			t.Errorf("%s with a limit of 1 GiB: %d, %v", name, s.StateBytes, err)
 		}
 	}
 }

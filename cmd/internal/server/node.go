@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"leat/cluster"
 	"leat/cluster/backup"
 	"leat/cluster/membership"
+	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/queries"
@@ -47,6 +49,9 @@ type runningNode struct {
 	server   *transport.Server
 	listener net.Listener
 	logger   *slog.Logger
+
+	memory  *memory.Budget
+	ballast int64 // bytes of the heap that use no memory
 
 	stores     *localstore.Folder
 	storeFiles int // open files that they may use
@@ -124,6 +129,7 @@ func Open(
 		return nil, errors.Join(fmt.Errorf("read the address of the listener: %w", err), listener.Close())
 	}
 	e := &runningNode{URL: c.TLS.Scheme() + net.JoinHostPort(c.Host, port), listener: listener, logger: logger}
+	e.memory = memory.NewBudget(cmp.Or(c.memory, memory.Unlimited))
 	config, err := c.cluster(port)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
@@ -219,6 +225,7 @@ func closeNode(n *cluster.Node) error {
 func (e *runningNode) Run(ctx context.Context, ready func() error, further ...stage) error {
 	stages := append([]stage{
 		{"log", e.node.Run},
+		{"memory", e.balanceMemory},
 		{"batches", e.dropIdleBatches},
 		{"crashes", e.crashes.run},
 		{"copies", e.copies.Run},

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"runtime"
 	"time"
+
+	"leat/internal/headroom"
 )
 
 // Environment has the dependencies of a node besides its settings.
@@ -54,6 +56,7 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	if c.Pprof {
 		runtime.MemProfileRate = 512 << 10 // Go's default, which the main function has turned off
 	}
+	defer headroom.SetLimit(headroom.SetLimit(c.MemoryBytes))
 	defer carryBallast(o.Getenv, c.StateBytes)()
 	defer runDuringSyncs(o.Getenv)()
 	manager := serviceManager{o.Getenv("NOTIFY_SOCKET"), o.Logger}
@@ -72,6 +75,9 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	}
 	if err != nil {
 		return advised(err, c.Own() != nil)
+	}
+	if usesBallast(o.Getenv) {
+		n.ballast = ballastBytes
 	}
 	o.Logger.Info("starting", "version", c.Version, "data_dir", c.DataDir, "address", listener.Addr().String())
 	r := &reload{settings: c, known: o.Known, getenv: o.Getenv, set: n.server.SetTokens, logger: o.Logger}

@@ -47,6 +47,9 @@ type Settings struct {
 	Pprof                   bool   // serve the profiles of Go's runtime
 	URL                     string // URL for clients, "" = the address of the listener
 	Limits                  node.Limits
+	// MemoryBytes lowers the memory of the node below that of its machine or container; 0 = no limit of its own.
+	MemoryBytes int64
+	memory      int64 // the lower of the two; 0 if neither is known
 	// StateBytes bounds the memory of the state of all queries.
 	StateBytes int64
 	// CommitRate is how many small commits the queries may make in a second; 0 = any number.
@@ -150,11 +153,8 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 
 // checkQueries completes the settings that apply to all queries.
 func (c *Settings) checkQueries() (err error) {
-	switch {
-	case c.StateBytes == 0:
-		c.StateBytes = defaultStateBytes(os.DirFS("/"))
-	case c.StateBytes < 1<<20:
-		return wrongSetting("--max-state-bytes has to be 1048576 (1MiB) or more")
+	if err := c.checkMemory(os.DirFS("/")); err != nil {
+		return err
 	}
 	if c.Results.TTLMs, err = spec.ParseDuration(cmp.Or(c.ResultsTTL, "0s")); err != nil {
 		return wrongSetting("--results-ttl: %v", err)

@@ -1,0 +1,222 @@
+package memory
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"leat/internal/fault"
+	"leat/internal/usertext"
+)
+
+// Unlimited is the limit of a nil Pool. It is small enough for sums.
+const Unlimited = 1 << 56
+
+// pressureStep is the growth of a pool, in bytes, after which it checks whether others have to shrink.
+const pressureStep = 1 << 20
+
+// Pool counts the memory of one use. It is safe for concurrent use. A nil Pool counts nothing and has no limit.
+type Pool struct {
+	budget   *Budget
+	use      Use
+	priority priority
+	max      int64
+
+	used, waiting, refusals atomic.Int64
+	waiters                 list.List // of *waiter, guarded by budget.mu
+
+	mu        sync.Mutex // guards the fields below, and is held during their calls
+	gauges    []func() int64
+	gauged    int64 // the part of used that the gauges have reported
+	shrinkers []func(excess int64)
+}
+
+// Used returns the bytes that the pool has counted.
+func (p *Pool) Used() int64 {
+	if p == nil {
+		return 0
+	}
+	return p.used.Load()
+}
+
+// Max returns a constant upper bound of Limit.
+func (p *Pool) Max() int64 {
+	if p == nil {
+		return Unlimited
+	}
+	return p.max
+}
+
+// Limit returns the bytes that the pool may hold now. It can be less than Used.
+func (p *Pool) Limit() int64 {
+	if p == nil {
+		return Unlimited
+	}
+	b := p.budget
+	left := b.shared
+	for i := range b.pools {
+		switch other := &b.pools[i]; {
+		case other == p:
+		case other.priority == retained:
+			left -= other.Used()
+		case other.priority >= p.priority:
+			left -= max(other.Used(), b.minimum)
+		default:
+			left -= b.minimum
+		}
+	}
+	return min(max(left, b.minimum), p.max)
+}
+
+// Add counts memory even if it exceeds the limit. A negative number releases memory.
+func (p *Pool) Add(bytes int64) {
+	switch {
+	case p == nil:
+	case bytes > 0:
+		p.grow(bytes)
+	case bytes < 0:
+		p.used.Add(bytes)
+		p.admitWaiters()
+	}
+}
+
+// Release returns memory that was added or reserved.
+func (p *Pool) Release(bytes int64) { p.Add(-bytes) }
+
+func (p *Pool) grow(bytes int64) {
+	used, b := p.used.Add(bytes), p.budget
+	if used/pressureStep != (used-bytes)/pressureStep && b.used() > b.shared {
+		select {
+		case b.pressure <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// TryReserve counts memory if it fits within the limit, and reports whether it did. It overtakes callers of Wait.
+func (p *Pool) TryReserve(bytes int64) bool {
+	if p == nil {
+		return true
+	}
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	if p.Used()+bytes > p.Limit() {
+		return false
+	}
+	p.grow(bytes)
+	return true
+}
+
+type waiter struct {
+	bytes    int64
+	admitted chan struct{}
+}
+
+// Wait reserves memory, and waits for it in order of arrival until ctx ends. An empty pool admits any size, so that work
+// continues one piece at a time. The caller must not hold other memory of the pool, or it may wait for itself.
+func (p *Pool) Wait(ctx context.Context, bytes int64) error {
+	if p == nil || p.waiting.Load() == 0 && p.TryReserve(bytes) {
+		return nil
+	}
+	w := &waiter{bytes, make(chan struct{})}
+	p.budget.mu.Lock()
+	element := p.waiters.PushBack(w)
+	p.waiting.Add(1)
+	p.budget.mu.Unlock()
+	p.admitWaiters()
+	select {
+	case <-w.admitted:
+		return nil
+	case <-ctx.Done():
+	}
+	defer p.admitWaiters() // the next one may be smaller
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	select {
+	case <-w.admitted:
+		return nil
+	default:
+		p.waiters.Remove(element)
+		p.waiting.Add(-1)
+		return ctx.Err()
+	}
+}
+
+func (p *Pool) admitWaiters() {
+	if p.waiting.Load() == 0 {
+		return
+	}
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	for first := p.waiters.Front(); first != nil; first = p.waiters.Front() {
+		w := first.Value.(*waiter)
+		if used := p.Used(); used > 0 && used+w.bytes > p.Limit() {
+			return
+		}
+		p.waiters.Remove(first)
+		p.waiting.Add(-1)
+		p.grow(w.bytes)
+		close(w.admitted)
+	}
+}
+
+// Refuse counts a refusal, and returns the error for it. work names what is refused, such as "this statement".
+func (p *Pool) Refuse(work string) *fault.Error {
+	const code = "overloaded"
+	if p == nil {
+		return fault.New(fault.Unavailable, code, "the node has too little memory for %s; try again", work)
+	}
+	p.refusals.Add(1)
+	largest := p
+	for i := range p.budget.pools {
+		if other := &p.budget.pools[i]; other.priority >= p.priority && other.Used() > largest.Used() {
+			largest = other
+		}
+	}
+	return fault.New(fault.Unavailable, code,
+		"the node has too little memory for %s: it uses %s of its %s for %s; try again, or give the node more memory",
+		work, usertext.Size(largest.Used()), usertext.Size(p.budget.total), largest.use.policy().text)
+}
+
+// Track adds memory that its owner already counts. Budget.Balance calls gauge, which has to return quickly.
+func (p *Pool) Track(gauge func() (bytes int64)) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.gauges = append(p.gauges, gauge)
+}
+
+func (p *Pool) readGauges() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var sum int64
+	for _, gauge := range p.gauges {
+		sum += gauge()
+	}
+	p.used.Add(sum - p.gauged)
+	p.gauged = sum
+}
+
+// OnPressure makes Budget.Balance call shrink while the pool exceeds its limit by excess bytes. shrink frees memory, or
+// signals its owner to do so. It must not block.
+func (p *Pool) OnPressure(shrink func(excess int64)) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.shrinkers = append(p.shrinkers, shrink)
+}
+
+func (p *Pool) shrink() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, shrink := range p.shrinkers {
+		if excess := p.Used() - p.Limit(); excess > 0 {
+			shrink(excess)
+		}
+	}
+}
