@@ -170,7 +170,7 @@ func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	p, shard := i.peers, chunk.Shard
 	s := p.shards.findHere(shard)
 	if s == nil {
-		return nil // raft drops it
+		return nil // the network refuses it
 	}
 	size := chunk.Offset + chunk.Bytes
 	if status := p.leaderStatus(s.shard); status != nil && chunk.Offset == 0 && !chunk.Last {

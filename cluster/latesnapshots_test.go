@@ -5,10 +5,14 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	sm "github.com/lni/dragonboat/v4/statemachine"
+
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // recorder is a listener that keeps what came over its connections.
@@ -63,11 +67,9 @@ func (c *recordedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// TestLateSnapshot: a snapshot that comes when the follower has applied more than it holds
-// is ignored by raft. Its files are removed all the same.
-func TestLateSnapshot(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+// recordSnapshot starts a cluster, and returns the bytes of a connection over which a follower has received a snapshot.
+func recordSnapshot(t *testing.T) (*cutTrial, []byte) {
+	t.Helper()
 	g := &cutTrial{group: startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 1<<20, 20*time.Millisecond
 	})}
@@ -78,9 +80,47 @@ func TestLateSnapshot(t *testing.T) {
 	g.open(behind)
 	g.nodes[behind].awaitReady(t)
 	g.wantValues(behind, "orders", 0, g.want)
-	var late []byte
-	testenv.Eventually(t, "the end of the snapshot has come", func() bool { late = r.snapshot(); return late != nil })
+	testenv.Eventually(t, "the end of the snapshot has come", func() bool { return r.snapshot() != nil })
+	return g, r.snapshot()
+}
 
+// TestSnapshotBeforeTheReplicaStarts: a leader may begin a snapshot while the follower restarts. Dragonboat deletes
+// incomplete snapshots when it starts a replica, and would panic at the next chunk.
+func TestSnapshotBeforeTheReplicaStarts(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g, stream := recordSnapshot(t)
+	g.fallBehind(t)
+	var conn net.Conn
+	var closed atomic.Bool
+	g.configs[behind].intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
+		if shard == bus.MetaShard { // it starts before the data shard
+			conn = testenv.Dial(t, g.configs[behind].Members[behind].RaftAddress)
+			go func() {
+				_, _ = io.Copy(io.Discard, conn)
+				closed.Store(true)
+			}()
+			_, _ = conn.Write(stream[:cutAfter])
+			testenv.Eventually(t, "a chunk is stored or refused", func() bool { return closed.Load() || len(g.received()) > 0 })
+		}
+		return m
+	}
+	g.configs[behind].RaftListener = listenOn(t, g.configs[behind].Members[behind].RaftAddress)
+	g.open(behind)
+	if !closed.Load() {
+		t.Error("the snapshot was not refused")
+	}
+	_, _ = conn.Write(stream[cutAfter:])
+	g.nodes[behind].awaitReady(t)
+	g.wantValues(behind, "orders", 0, g.want)
+}
+
+// TestLateSnapshot: a snapshot that comes when the follower has applied more than it holds
+// is ignored by raft. Its files are removed all the same.
+func TestLateSnapshot(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g, late := recordSnapshot(t)
 	g.fallBehind(t) // the next snapshot takes the place of the first
 	g.restart(behind)
 	g.wantValues(behind, "orders", 0, g.want)

@@ -87,6 +87,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
 	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 	defer cancel()
+	n.peers.network.RefuseSnapshots(s.id)
 	if err := n.host.StopReplica(s.id, s.replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
 		return fmt.Errorf("stop the replica of shard %d: %w", s.id, host.RequestError(err))
 	}

@@ -395,6 +395,9 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 	if err != nil {
 		return fmt.Errorf("start shard %d: %w", s.id, err)
 	}
+	if n.peers.network != nil {
+		n.peers.network.AcceptSnapshots(s.id, s.replica)
+	}
 	return nil
 }
 

@@ -161,6 +161,7 @@ func FuzzFrames(f *testing.F) {
 			}
 			return true
 		}
+		n.AcceptSnapshots(c.ShardID, c.ReplicaID)
 		s := &arrival{network: n, from: from}
 		handle := s.chunk
 		if !snapshot {

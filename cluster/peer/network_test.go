@@ -85,6 +85,7 @@ func openWith(t *testing.T, cluster, node string, credentials *Credentials, warn
 	if s.Network, err = New(self, 3, s.roll, l, desk{}, credentials, logger); err != nil {
 		t.Fatal(err)
 	}
+	s.AcceptSnapshots(3, self.Replica)
 	s.Create(dbconfig.NodeHostConfig{}, func(b pb.MessageBatch) { s.messages <- b }, func(c pb.Chunk) bool { s.chunks <- c; return c.ChunkId < 2 })
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
@@ -261,6 +262,26 @@ func TestSnapshot(t *testing.T) {
 	}
 	if got := <-b.chunks; got.ShardID != 3 || got.ChunkId != 0 || len(got.Data) != 1<<20 {
 		t.Errorf("shard %d, chunk %d, %d bytes", got.ShardID, got.ChunkId, len(got.Data))
+	}
+}
+
+func TestSnapshotOfARemovedReplica(t *testing.T) {
+	t.Parallel()
+	b := open(t, "x", "b")
+	s := &arrival{network: b.Network, from: &Hello{Node: "a", Replica: 1}}
+	send := func(id uint64) error {
+		c := chunkOf(7, id)
+		return s.chunk(framed(t, &c, c.Size())[frameHeader:])
+	}
+	if err := send(0); err != nil {
+		t.Fatal(err)
+	}
+	b.RefuseSnapshots(3)
+	if send(1) == nil || send(0) == nil {
+		t.Error("a chunk was accepted")
+	}
+	if len(b.chunks) != 3 {
+		t.Errorf("dragonboat got %d chunks, want the first and the two that drop it", len(b.chunks))
 	}
 }
 

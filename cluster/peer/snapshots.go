@@ -12,8 +12,9 @@ import (
 
 // place receives the snapshots of a shard from one connection at a time. A newer connection replaces the current one.
 type place struct {
-	mu   sync.Mutex
-	from *arrival // nil = no snapshot is being received
+	mu      sync.Mutex
+	replica uint64   // the running replica of the shard; 0 = none
+	from    *arrival // nil = no snapshot is being received
 }
 
 // arrival receives the chunks of one snapshot from a connection. One goroutine uses it.
@@ -37,6 +38,19 @@ func (n *Network) place(shard uint64) *place {
 	}
 	return p
 }
+
+// AcceptSnapshots lets a replica receive snapshots. Call it after dragonboat has started the replica: that deletes the
+// files of incomplete snapshots, and dragonboat panics if it cannot append a chunk. Leaders repeat refused snapshots.
+func (n *Network) AcceptSnapshots(shard, replica uint64) {
+	p := n.place(shard)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.drop()
+	p.replica = replica
+}
+
+// RefuseSnapshots undoes AcceptSnapshots, and drops an incomplete snapshot. Call it before the replica is removed.
+func (n *Network) RefuseSnapshots(shard uint64) { n.AcceptSnapshots(shard, 0) }
 
 // chunk passes a chunk to dragonboat.
 func (s *arrival) chunk(body []byte) error {
@@ -65,6 +79,9 @@ func (s *arrival) chunk(body []byte) error {
 	}
 	s.place.mu.Lock()
 	defer s.place.mu.Unlock()
+	if chunk.ReplicaID != s.place.replica {
+		return errors.New("a chunk for a replica that is not running")
+	}
 	if chunk.ChunkId == 0 {
 		s.place.drop()
 		s.place.from, s.first = s, chunk
