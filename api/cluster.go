@@ -14,6 +14,7 @@ import (
 	"leat/api/queries"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -23,6 +24,7 @@ type clusterHandler struct {
 	node    *node.Node
 	version string              // of the program, "" = not shown
 	backups func() BackupStatus // see Config
+	memory  *memory.Budget
 	queries queries.Service
 }
 
@@ -108,6 +110,7 @@ type ClusterState struct {
 	Nodes        []NodeState  `json:"nodes"`
 	Blocked      []Blocked    `json:"blocked,omitempty"`
 	Backups      *BackupState `json:"backups,omitempty"` // absent unless this node makes backups on a schedule
+	Memory       *MemoryState `json:"memory,omitempty"`  // of this node; absent if it knows no limit
 }
 
 // Blocked is a background task with which a node cannot proceed, such as moving replicas.
@@ -218,6 +221,7 @@ type DiskState struct {
 func (h *clusterHandler) state(req *transport.Request) (ClusterState, error) {
 	all := h.node.AllMembers()
 	a := ClusterState{NodeID: h.node.Name, Version: h.version, RaftLogBytes: h.node.RaftLogBytes()}
+	a.Memory = memoryState(h.memory)
 	if h.backups != nil {
 		a.Backups = h.backups().state()
 	}

@@ -12,6 +12,7 @@ import (
 	"leat/api/queries"
 	"leat/api/schemas"
 	"leat/api/sources"
+	"leat/internal/memory"
 	"leat/queries/adhoc/oneshot"
 )
 
@@ -44,6 +45,8 @@ type Config struct {
 	Dev         bool        // accept the token "dev"
 	// Backups reports on the scheduled backups; nil if the node makes none.
 	Backups func() BackupStatus
+	// Memory is the budget of the node; nil = no limit.
+	Memory *memory.Budget
 	// AutoCreate makes a produce request create its topic if that does not exist.
 	AutoCreate bool
 	// OpenMetrics allows GET /metrics without a token.

@@ -18,6 +18,7 @@ import (
 	"leat/api/queries"
 	"leat/api/sources"
 	"leat/api/transport"
+	"leat/internal/memory"
 	"leat/internal/promtext"
 	"leat/log/bus"
 )
@@ -40,6 +41,7 @@ func metricTable() []metric {
 		{"leat_http_body_bytes", "gauge", nil, "Memory of large request bodies."},
 		{"leat_http_requests_total", "counter", []string{"route", "status"}, "Requests answered."},
 		{"leat_http_streams", "gauge", nil, "Open streams."},
+	}, memoryMetrics(), []metric{
 		{"leat_node_disk_free_bytes", "gauge", []string{"node"}, "Free space on the disk of a reachable node."},
 		{"leat_node_disk_full", "gauge", []string{"node"}, "1 if writes are refused for lack of space on the node's disk."},
 		{"leat_node_reachable", "gauge", []string{"node"}, "1 if the node answers this one."},
@@ -162,13 +164,14 @@ type collector struct {
 	sources   sources.Service
 	readiness Readiness
 	backups   func() BackupStatus // nil if the node makes none on a schedule
+	memory    *memory.Budget
 	now       func() time.Time
 }
 
 func newCollector(n *node.Node, config *Config) *collector {
 	return &collector{
 		node: n, queries: config.Queries, sources: config.Sources, readiness: config.Readiness, backups: config.Backups,
-		now: config.Clock,
+		memory: config.Memory, now: config.Clock,
 	}
 }
 
@@ -179,6 +182,7 @@ func (c *collector) collect() samples {
 	c.collectPartitions(out)
 	c.collectQueries(out)
 	c.collectSources(out)
+	collectMemory(out, c.memory)
 	if c.backups != nil {
 		collectBackups(out, c.backups())
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"leat/api/access"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/queries"
 	"leat/queries/monitor"
@@ -56,6 +57,7 @@ func TestMetricsTable(t *testing.T) {
 	testenv.Golden(t, "../docs/metrics.md", string(metricsMarkdown()))
 	s := withTopic(t, func(c *Config) {
 		c.Backups = func() BackupStatus { return BackupStatus{} }
+		c.Memory = memory.NewBudget(1 << 30)
 		withSources(c)
 	})
 	s.want(200, "", "POST", "/broker/topics/t/produce", "x")

@@ -55,7 +55,7 @@ func New(c Config) (*transport.Server, error) {
 		health:    &healthHandler{readiness: c.Readiness, server: server},
 		metrics:   &metricsHandler{registry: metrics, collector: newCollector(n, &c), open: c.OpenMetrics},
 		profiles:  &profileHandler{on: c.Pprof},
-		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups, queries: c.Queries},
+		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups, memory: c.Memory, queries: c.Queries},
 		members:   &memberHandler{node: n},
 		topics:    &topicHandler{node: n, schemas: c.Schemas, limits: c.Limits},
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},

@@ -67,8 +67,9 @@ func (b *Budget) Pool(use Use) *Pool {
 type Usage struct {
 	Use          Use
 	Bytes, Limit int64
-	Waiting      int64 // calls of Pool.Wait
-	Refusals     int64 // since the start
+	Waiting      int64     // calls of Pool.Wait
+	Refusals     int64     // since the start
+	LastRefusal  time.Time // valid if there are refusals
 }
 
 // Usage describes all pools.
@@ -78,7 +79,10 @@ func (b *Budget) Usage() (all []Usage) {
 	}
 	for i := range b.pools {
 		p := &b.pools[i]
-		all = append(all, Usage{p.use, p.Used(), p.Limit(), p.waiting.Load(), p.refusals.Load()})
+		all = append(all, Usage{
+			Use: p.use, Bytes: p.Used(), Limit: p.Limit(), Waiting: p.waiting.Load(), Refusals: p.refusals.Load(),
+			LastRefusal: time.UnixMilli(p.refusedMs.Load()),
+		})
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"leat/internal/fault"
 	"leat/internal/usertext"
@@ -24,7 +25,8 @@ type Pool struct {
 	max      int64
 
 	used, waiting, refusals atomic.Int64
-	waiters                 list.List // of *waiter, guarded by budget.mu
+	refusedMs               atomic.Int64 // time of the last refusal, since 1970
+	waiters                 list.List    // of *waiter, guarded by budget.mu
 
 	mu        sync.Mutex // guards the fields below, and is held during their calls
 	gauges    []func() int64
@@ -167,6 +169,7 @@ func (p *Pool) Refuse(work string) *fault.Error {
 	if p == nil {
 		return fault.New(fault.Unavailable, code, "the node has too little memory for %s; try again", work)
 	}
+	p.refusedMs.Store(time.Now().UnixMilli())
 	p.refusals.Add(1)
 	largest := p
 	for i := range p.budget.pools {
@@ -176,7 +179,7 @@ func (p *Pool) Refuse(work string) *fault.Error {
 	}
 	return fault.New(fault.Unavailable, code,
 		"the node has too little memory for %s: it uses %s of its %s for %s; try again, or give the node more memory",
-		work, usertext.Size(largest.Used()), usertext.Size(p.budget.total), largest.use.policy().text)
+		work, usertext.Size(largest.Used()), usertext.Size(p.budget.total), largest.use.Text())
 }
 
 // Track adds memory that its owner already counts. Budget.Balance calls gauge, which has to return quickly.

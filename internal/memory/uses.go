@@ -59,3 +59,9 @@ func (u Use) policy() policy {
 
 // String returns the name of the use in metrics and JSON.
 func (u Use) String() string { return u.policy().name }
+
+// Text returns the name of the use in messages.
+func (u Use) Text() string { return u.policy().text }
+
+// IsRetained reports whether the memory stays in use until somebody deletes something.
+func (u Use) IsRetained() bool { return u.policy().priority == retained }

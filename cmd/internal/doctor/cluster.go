@@ -38,11 +38,12 @@ type visit struct {
 	version string           // "" = not known
 	damage  api.ShardDamage  // of all its shards
 	backups *api.BackupState // nil if it makes none
+	memory  *api.MemoryState // nil if it is unknown
 	expires time.Time        // expiry of its HTTPS certificate, zero for none
 }
 
 // checkCluster checks the cluster as the node reports it, or, if the node does not answer, as another member named in
-// the settings does. Then it checks every member. For a lone node it checks only its records, backups and disk.
+// the settings does. Then it checks every member. For a lone node it checks its records, backups, memory and disk.
 func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 	seen, err := d.seenBy(ctx)
 	if err != nil {
@@ -53,8 +54,9 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 			"give a token with the scope admin with --token, or name a member that runs with --server"}}
 	}
 	if len(seen.Nodes) < 2 {
-		names, visits := []string{"this node"}, []visit{{damage: damageOf(&seen), backups: seen.Backups}}
+		names, visits := []string{"this node"}, []visit{{damage: damageOf(&seen), backups: seen.Backups, memory: seen.Memory}}
 		found := slices.Concat(checkTransactionRanges(seen.Shards), checkRecords(names, visits), checkBackups(names, visits))
+		found = append(found, checkMemory(names, visits)...)
 		for _, n := range seen.Nodes {
 			if n.DiskState != nil && n.Full {
 				found = append(found, fullDisk("space", d.url(), n.DiskState))
@@ -74,6 +76,7 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 	found = append(found, checkTransactionRanges(seen.Shards)...)
 	found = append(found, checkRecords(names, visits)...)
 	found = append(found, checkBackups(names, visits)...)
+	found = append(found, checkMemory(names, visits)...)
 	found = append(found, checkVersions(seen, visits), checkClocks(seen, visits))
 	found = append(found, checkCertificates(seen, visits, d.machine.now())...)
 	return slices.DeleteFunc(found, func(f Finding) bool { return f.Check == "" })
@@ -184,7 +187,7 @@ func (d *Doctor) visit(ctx context.Context, n *api.NodeState, v *visit) {
 		v.unready = err.Error()
 	}
 	if seen, err := d.askCluster(ctx, *n.URL); err == nil {
-		v.version, v.damage, v.backups = seen.Version, damageOf(&seen), seen.Backups
+		v.version, v.damage, v.backups, v.memory = seen.Version, damageOf(&seen), seen.Backups, seen.Memory
 	}
 }
 

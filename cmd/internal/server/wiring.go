@@ -107,7 +107,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
-		Statements: executor, Definitions: definer,
+		Statements: executor, Definitions: definer, Memory: e.memory,
 		Freezes:     e.node.Freezes,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Pprof: c.Pprof, Logger: logger.With("component", "api"),
