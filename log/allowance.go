@@ -5,7 +5,7 @@ import "sync"
 // allowance bounds the bytes that concurrent calls hold together. Nobody overtakes a caller that waits for bytes, so
 // small callers do not starve a large one. It is safe for concurrent use.
 type allowance struct {
-	limit int
+	limit func() int
 
 	first sync.Mutex // held by the caller that is served next
 	mu    sync.Mutex
@@ -13,7 +13,7 @@ type allowance struct {
 	used  int
 }
 
-func newAllowance(limit int) *allowance {
+func newAllowance(limit func() int) *allowance {
 	a := &allowance{limit: limit}
 	a.freed.L = &a.mu
 	return a
@@ -25,7 +25,7 @@ func (a *allowance) reserve(bytes int) (release func()) {
 	defer a.first.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for a.used > 0 && a.used+bytes > a.limit {
+	for a.used > 0 && a.used+bytes > a.limit() {
 		a.freed.Wait()
 	}
 	a.used += bytes
@@ -35,4 +35,11 @@ func (a *allowance) reserve(bytes int) (release func()) {
 		a.used -= bytes
 		a.freed.Signal()
 	}
+}
+
+// reserved returns the bytes that callers hold.
+func (a *allowance) reserved() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.used
 }

@@ -14,7 +14,7 @@ const cacheBytes = 4 * MaxUnpackedBytes
 // readers have passed, and moves the others to a file. So readers that take turns in many partitions do not cause a
 // batch to be unpacked for each read. It is safe for concurrent use.
 type batchCache struct {
-	limit   int // of bytes
+	limit   func() int // of bytes
 	buffers bufferPool
 	file    spillFile
 
@@ -148,6 +148,11 @@ func (c *batchCache) loaded(b *cachedBatch) {
 	}
 	close(b.ready)
 	c.unlock()
+	c.shrink()
+}
+
+// shrink drops or spills batches until the others fit into memory.
+func (c *batchCache) shrink() {
 	for old := c.evict(); old != nil; old = c.evict() {
 		c.spill(old)
 	}
@@ -158,10 +163,11 @@ func (c *batchCache) loaded(b *cachedBatch) {
 func (c *batchCache) evict() *cachedBatch {
 	c.mu.Lock()
 	defer c.unlock()
-	for c.bytes > c.limit && c.memory.passed.Len() > 0 {
+	limit := c.limit()
+	for c.bytes > limit && c.memory.passed.Len() > 0 {
 		c.drop(c.memory.passed.Back().Value.(*cachedBatch))
 	}
-	if c.bytes <= c.limit {
+	if c.bytes <= limit {
 		return nil
 	}
 	b := c.memory.open.Back().Value.(*cachedBatch)

@@ -27,7 +27,7 @@ func newSmallCache(dir string) *smallCache {
 		}
 		return block.Bytes, nil
 	})
-	u.cache.limit = 700_000
+	u.SetLimit(func() int64 { return 700_000 * unpackerBytes / cacheBytes })
 	return &smallCache{unpacking{Unpacker: u, indexBytes: 4 << 10}}
 }
 
@@ -77,7 +77,7 @@ func TestCacheUnderPressure(t *testing.T) {
 			})
 		}
 		running.Wait()
-		if memory, _ := c.held(); memory > c.cache.limit {
+		if memory, _ := c.held(); memory > c.cache.limit() {
 			t.Errorf("%d bytes are in memory", memory)
 		}
 		c.close()
@@ -121,10 +121,36 @@ func TestCacheFile(t *testing.T) {
 	}
 }
 
+// TestCacheShrinks: the cache follows a falling limit, and batches above the limit are still read.
+func TestCacheShrinks(t *testing.T) {
+	t.Parallel()
+	c := newSmallCache(t.TempDir())
+	defer c.close()
+	limit := int64(1 << 56)
+	c.SetLimit(func() int64 { return limit })
+	for batch := range Offset(5) {
+		c.check(t, batch*smallCacheRecords+1)
+	}
+	for _, limit = range []int64{1_000_000, 1000} {
+		before := c.MemoryBytes()
+		c.Shrink()
+		if after := c.MemoryBytes(); before <= limit || after > limit {
+			t.Errorf("limit %d: shrank from %d to %d bytes", limit, before, after)
+		}
+		for batch := range Offset(6) {
+			c.check(t, batch*smallCacheRecords+100)
+		}
+	}
+	c.check(t, 7*smallCacheRecords)
+	if held := c.MemoryBytes(); held > limit {
+		t.Errorf("%d bytes are in memory", held)
+	}
+}
+
 // TestAllowance: a caller waits for those before it, and one that wants more than the limit is served alone.
 func TestAllowance(t *testing.T) {
 	t.Parallel()
-	a := newAllowance(10)
+	a := newAllowance(func() int { return 10 })
 	var held atomic.Int64
 	var running sync.WaitGroup
 	for i := range 200 {
@@ -132,7 +158,7 @@ func TestAllowance(t *testing.T) {
 			size := 1 + i%12
 			defer a.reserve(size)()
 			defer held.Add(-int64(size))
-			if sum := held.Add(int64(size)); sum > int64(max(size, a.limit)) {
+			if sum := held.Add(int64(size)); sum > int64(max(size, a.limit())) {
 				t.Errorf("%d bytes are held", sum)
 			}
 			runtime.Gosched()

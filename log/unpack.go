@@ -11,6 +11,7 @@ const (
 	// that are being read. A frame above readingBytes is read alone.
 	unpackingBytes = 4 * MaxUnpackedBytes
 	readingBytes   = 2 * MaxUnpackedBytes
+	unpackerBytes  = cacheBytes + unpackingBytes + readingBytes
 
 	// smallBatch is the unpacked size, in multiples of Options.IndexBytes, up to which a batch is never cached. To unpack
 	// it again costs about as much as any other read.
@@ -21,13 +22,13 @@ const (
 	wholeBatch, bulkRead = 128, 16
 )
 
-// Unpacker decodes packed batches for any number of partitions and readers, within a fixed amount of memory: the sum of
-// cacheBytes, unpackingBytes and readingBytes. A reader waits if that is used up. It waits only for the processor and
-// the disk, because every reader gets a copy of its records and holds none of this memory afterwards. An Unpacker is
-// safe for concurrent use.
+// Unpacker decodes packed batches for any number of partitions and readers, within unpackerBytes of memory or a lower
+// limit. A reader waits if that is used up. It waits only for the processor and the disk, because every reader gets a
+// copy of its records and holds none of this memory afterwards. An Unpacker is safe for concurrent use.
 type Unpacker struct {
 	unpack func(dst []byte, p Packed) ([]byte, error)
 	cache  batchCache
+	limit  func() int64 // bytes
 
 	// Order of waiting: reader.readingLarge, reading, a batch that another reader unpacks, unpacking.
 	reading, unpacking *allowance
@@ -38,11 +39,32 @@ type Unpacker struct {
 // use. dir is a directory for a temporary file with the batches that do not fit into memory. If it is "", these are
 // unpacked again.
 func NewUnpacker(dir string, unpack func(dst []byte, p Packed) ([]byte, error)) *Unpacker {
-	return &Unpacker{
-		unpack: unpack, cache: batchCache{limit: cacheBytes, file: spillFile{dir: dir}},
-		reading: newAllowance(readingBytes), unpacking: newAllowance(unpackingBytes),
-	}
+	u := &Unpacker{unpack: unpack, limit: func() int64 { return unpackerBytes }}
+	u.cache = batchCache{limit: u.scaled(cacheBytes), file: spillFile{dir: dir}}
+	u.reading = newAllowance(u.scaled(readingBytes))
+	u.unpacking = newAllowance(u.scaled(unpackingBytes))
+	return u
 }
+
+// scaled returns the limit of a part that has bytes out of unpackerBytes.
+func (u *Unpacker) scaled(bytes int64) func() int {
+	return func() int { return int(min(u.limit(), unpackerBytes) * bytes / unpackerBytes) }
+}
+
+// SetLimit bounds the memory by the current result of limit, which must not block. Batches that exceed it are unpacked
+// one at a time. SetLimit must be called before the first read.
+func (u *Unpacker) SetLimit(limit func() (bytes int64)) { u.limit = limit }
+
+// MemoryBytes returns the memory of the cache and of the reads in progress.
+func (u *Unpacker) MemoryBytes() int64 {
+	active := u.reading.reserved() + u.unpacking.reserved()
+	u.cache.mu.Lock()
+	defer u.cache.mu.Unlock()
+	return int64(active + u.cache.bytes)
+}
+
+// Shrink adapts the cache to a limit that has fallen. It may write to the temporary file.
+func (u *Unpacker) Shrink() { u.cache.shrink() }
 
 // DropIdle frees the memory and the disk space of the batches that were not read since its last call.
 func (u *Unpacker) DropIdle() { u.cache.dropIdle() }
