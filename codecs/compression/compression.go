@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/flate"
@@ -79,16 +80,21 @@ func (m Method) open(packed []byte) (io.ReadCloser, error) {
 	case Zstandard:
 		return openShared(source)
 	case LZ4:
+		lz4Readers <- struct{}{}
 		return lz4Reader{lz4.NewReader(source)}, nil
 	}
 	return nil, fmt.Errorf("the method %q is unknown", m)
 }
+
+// lz4Readers has an element for each open reader. More readers than processors would only take more buffers.
+var lz4Readers = make(chan struct{}, max(maxShared, runtime.GOMAXPROCS(0)))
 
 type lz4Reader struct{ *lz4.Reader }
 
 // Close returns the buffers of the reader, which have up to 8 MiB each, to their pool.
 func (r lz4Reader) Close() error {
 	r.Reset(nil)
+	<-lz4Readers
 	return nil
 }
 

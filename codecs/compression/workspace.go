@@ -9,6 +9,10 @@ import (
 // SmallBytes is the size up to which a result does not need a Workspace.
 const SmallBytes = 2 << 20
 
+// maxOversize is how many times larger than its last result a buffer may be and still be reused. Callers account only
+// for the size that they ask for.
+const maxOversize = 4
+
 // Workspace lends a few buffers for large results. A few kilobytes can decompress to the limit of a request and then be
 // refused. If each such request allocated its own buffers, their garbage would exceed any budget. The borrower of a
 // buffer must not wait for memory or for other requests. A Workspace is safe for concurrent use.
@@ -27,6 +31,7 @@ type Result struct {
 	MaxBytes  int // the largest size that is passed to Grow
 
 	borrowed *[]byte
+	size     int // of the last call of Grow
 }
 
 // Admit reports whether Grow may be called with a size. It returns false if the Workspace has no free buffer.
@@ -58,8 +63,8 @@ func (r *Result) Wait(ctx context.Context, size int) error {
 }
 
 func (r *Result) borrow() {
-	if r.borrowed, _ = r.Workspace.idle.Get().(*[]byte); r.borrowed == nil || len(*r.borrowed) < r.MaxBytes {
-		r.borrowed = new(make([]byte, r.MaxBytes))
+	if r.borrowed, _ = r.Workspace.idle.Get().(*[]byte); r.borrowed == nil {
+		r.borrowed = new([]byte)
 	}
 }
 
@@ -68,19 +73,23 @@ func (r *Result) Borrowed() bool { return r.borrowed != nil }
 
 // Grow returns a buffer with the content of full, whose capacity is size.
 func (r *Result) Grow(full []byte, size int) []byte {
-	if r.Borrowed() {
-		return append((*r.borrowed)[:0:size], full...)
+	r.size = size
+	if !r.Borrowed() {
+		return append(make([]byte, 0, size), full...)
 	}
-	return append(make([]byte, 0, size), full...)
+	if len(*r.borrowed) < size {
+		*r.borrowed = make([]byte, size)
+	}
+	return append((*r.borrowed)[:0:size], full...)
 }
 
-// Keep is like Release, but returns the data from Grow in memory that stays valid. If the data fills most of the
-// borrowed buffer, the caller gets that buffer instead of a copy.
+// Keep is like Release, but returns the data from Grow in memory that stays valid. If the data has more than half of
+// MaxBytes, the caller gets the borrowed buffer instead of a copy.
 func (r *Result) Keep(data []byte) []byte {
 	if !r.Borrowed() {
 		return data
 	}
-	if len(data) <= len(*r.borrowed)/2 {
+	if len(data) <= r.MaxBytes/2 {
 		defer r.Release()
 		return bytes.Clone(data)
 	}
@@ -91,9 +100,12 @@ func (r *Result) Keep(data []byte) []byte {
 
 // Release returns the buffer of the Workspace, if there is one. Its content must not be used afterwards.
 func (r *Result) Release() {
-	if r.Borrowed() {
-		r.Workspace.idle.Put(r.borrowed)
-		r.borrowed = nil
-		<-r.Workspace.lent
+	if !r.Borrowed() {
+		return
 	}
+	if len(*r.borrowed) <= maxOversize*r.size {
+		r.Workspace.idle.Put(r.borrowed)
+	}
+	r.borrowed = nil
+	<-r.Workspace.lent
 }

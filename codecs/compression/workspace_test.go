@@ -27,3 +27,18 @@ func TestKeptResult(t *testing.T) {
 		}
 	}
 }
+
+// TestWorkspaceFollowsResults: a buffer has about the size of its result, also after a much larger one.
+func TestWorkspaceFollowsResults(t *testing.T) {
+	t.Parallel()
+	const usual, largest = SmallBytes + 1, 8 * SmallBytes
+	w := NewWorkspace(1)
+	for i, step := range []struct{ size, most int }{{usual, usual}, {largest, largest}, {usual, largest}, {usual, usual}} {
+		r := Result{Workspace: w, MaxBytes: largest}
+		r.Admit(step.size)
+		if got := r.Grow([]byte("a"), step.size); string(got) != "a" || len(*r.borrowed) > step.most {
+			t.Errorf("step %d: %q in a buffer of %d bytes", i, got, len(*r.borrowed))
+		}
+		r.Release()
+	}
+}
