@@ -108,6 +108,9 @@ func (c *Consumers) trySetGroup(
 	if err != nil {
 		return 0, err
 	}
+	if g.TopicID != 0 && g.TopicID != topic.ID {
+		return 0, errUnknownTopic(g.Topic)
+	}
 	id := groupID(topic, g)
 	if err := c.admitGroup(ctx, s, id); err != nil {
 		return 0, err

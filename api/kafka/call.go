@@ -38,7 +38,8 @@ type call struct {
 	correlation int32
 	client      string // name that the client gives itself
 	request     kmsg.Request
-	password    []byte // instead of a request, see login.raw
+	password    []byte    // instead of a request, see login.raw
+	settled     sync.Once // see settleTopics
 
 	token       access.Digest
 	credentials *gate.Credentials           // that the token was checked against

@@ -29,7 +29,7 @@ func calls() []served {
 	return []served{
 		{key: kmsg.Produce, min: 3, max: 12, scope: access.Produce, handle: typed((*call).produce),
 			decode: (*call).readProduce},
-		{key: kmsg.Fetch, min: 4, max: 12, scope: access.Consume, handle: typed((*call).fetch)},
+		{key: kmsg.Fetch, min: 4, max: 18, scope: access.Consume, handle: typed((*call).fetch)},
 		{key: kmsg.ListOffsets, min: 1, max: 9, scope: reading, handle: typed((*call).listOffsets)},
 		{key: kmsg.Metadata, min: 0, max: 12, scope: reading, handle: typed((*call).metadata)},
 		{key: kmsg.OffsetCommit, min: 2, max: 9, scope: access.Consume, handle: ofGroups(groupCall.commitOffsets)},
@@ -100,6 +100,9 @@ func (r *call) versions(*kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, er
 	for _, c := range calls() {
 		if c.key == kmsg.Produce {
 			c.min = 0 // librdkafka does not compress if the oldest version is higher
+		}
+		if c.key == kmsg.Fetch && !r.server.ids.after06(r.ctx) {
+			c.max = fetchTopicIDs - 1 // some clients use the versions of one node for all
 		}
 		answer.ApiKeys = append(answer.ApiKeys,
 			kmsg.ApiVersionsResponseApiKey{ApiKey: c.key.Int16(), MinVersion: c.min, MaxVersion: c.max})

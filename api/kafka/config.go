@@ -71,6 +71,8 @@ type Cluster interface {
 	PublicID() (id string, ok bool)
 	// After05 reports whether all members are known to have a release after 0.5.
 	After05(ctx context.Context) bool
+	// After06 is the same for release 0.6.
+	After06(ctx context.Context) bool
 	Shards() []bus.Shard
 	Members() []bus.Member // none for a lone node
 	// Lone reports whether this node runs without a cluster.

@@ -26,6 +26,7 @@ const (
 type fetching struct {
 	readCall
 	request *kmsg.FetchRequest
+	topics  []fetchedTopic // in the order of the request
 	answer  *kmsg.FetchResponse
 	left    int // bytes that the answer may still take
 	bytes   int // of records in the answer
@@ -47,6 +48,7 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		return answer, nil
 	}
 	f := fetching{readCall: readCall{call: r, level: r.isolation(request.IsolationLevel)}, request: request}
+	f.resolveTopics()
 	wait := time.Duration(min(max(f.request.MaxWaitMillis, 0), int32(maxTimeout.Milliseconds()))) * time.Millisecond
 	waiting, cancel := context.WithTimeout(r.polls, wait)
 	defer cancel()
@@ -80,23 +82,25 @@ func (f *fetching) gather() {
 	f.left = min(f.server.limits.AnswerBytes, int(f.request.MaxBytes))
 	ctx, cancel := context.WithTimeout(f.ctx, readTimeout)
 	defer cancel()
-	for i := range f.request.Topics {
-		asked := &f.request.Topics[i]
-		topic := kmsg.FetchResponseTopic{Topic: asked.Topic}
-		for j := range asked.Partitions {
-			out := kmsg.NewFetchResponseTopicPartition()
-			out.Partition = asked.Partitions[j].Partition
-			out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
-			out.RecordBatches = []byte{} // some clients do not expect null
-			if err := f.fill(ctx, &out, asked.Topic, &asked.Partitions[j]); err != nil {
-				out.ErrorCode, f.urgent = readCode(err), true
-			}
-			if out.ErrorCode == kerr.KafkaStorageError.Code && f.version < fetchStorageError {
-				out.ErrorCode = kerr.NotLeaderForPartition.Code
-			}
-			topic.Partitions = append(topic.Partitions, out)
-		}
-		f.answer.Topics = append(f.answer.Topics, topic)
+	for i := range f.topics {
+		f.answer.Topics = append(f.answer.Topics, f.gatherTopic(ctx, &f.topics[i], &f.request.Topics[i]))
+	}
+}
+
+// emptyPartition returns the entry of a partition without offsets and records.
+func emptyPartition(partition int32) kmsg.FetchResponseTopicPartition {
+	out := kmsg.NewFetchResponseTopicPartition()
+	out.Partition, out.HighWatermark, out.LastStableOffset, out.LogStartOffset = partition, -1, -1, -1
+	out.RecordBatches = []byte{} // some clients do not expect null
+	return out
+}
+
+// fail replaces the entry of a partition with an error.
+func (f *fetching) fail(out *kmsg.FetchResponseTopicPartition, err error) {
+	*out = emptyPartition(out.Partition)
+	out.ErrorCode, f.urgent = readCode(err), true
+	if out.ErrorCode == kerr.KafkaStorageError.Code && f.version < fetchStorageError {
+		out.ErrorCode = kerr.NotLeaderForPartition.Code
 	}
 }
 

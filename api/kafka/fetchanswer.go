@@ -16,6 +16,7 @@ const (
 	fetchZstandard    = 10
 	fetchReplica      = 11
 	fetchFlexible     = 12
+	fetchTopicIDs     = 13 // later versions add only optional tags, and fields for followers
 )
 
 // separateBytes is the size from which the records of a partition are written from their own buffer.
@@ -35,7 +36,12 @@ func appendFetchAnswer(out []byte, a *kmsg.FetchResponse) (parts net.Buffers) {
 	out = count(out, len(a.Topics))
 	for i := range a.Topics {
 		topic := &a.Topics[i]
-		out = count(text(out, topic.Topic), len(topic.Partitions))
+		if a.Version >= fetchTopicIDs {
+			out = append(out, topic.TopicID[:]...)
+		} else {
+			out = text(out, topic.Topic)
+		}
+		out = count(out, len(topic.Partitions))
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			out = kbin.AppendInt16(kbin.AppendInt32(out, p.Partition), p.ErrorCode)

@@ -100,7 +100,12 @@ func (r groupCall) commit(
 	g := bus.GroupOffset{Group: m.Group, Topic: topic, Partition: p.Partition}
 	partition := assignment.Partition{Topic: topic, Index: p.Partition}
 	for permit.Refused[partition] == coordinator.OK {
-		err := r.storeCommit(ctx, g, c, permit.Fence)
+		target, stale, err := r.commitTarget(ctx, g, c, offsetOrigin{p.LeaderEpoch, permit.Topics[partition]})
+		if stale || err != nil {
+			return groupCode(err)
+		}
+		g.TopicID = target
+		err = r.storeCommit(ctx, g, c, permit.Fence)
 		if !errors.Is(err, errSuperseded) {
 			return groupCode(err)
 		}
@@ -332,10 +337,15 @@ func (r groupCall) someOffsets(
 			}
 		}
 	}
+	epochs := r.epochsOf(ctx, asked.Topics)
 	commits, pending, err := r.server.config.Node.Commits(ctx, places)
 	for i, c := range commits {
+		found := fetchedOffset(places[i].Partition, c, stable && pending[i])
+		if epoch, known := epochs[places[i].Topic]; known && r.isWithin(places[i], found.Offset) {
+			found.LeaderEpoch = epoch
+		}
 		for _, entry := range entries[places[i]] {
-			*entry = fetchedOffset(places[i].Partition, c, stable && pending[i])
+			*entry = found
 		}
 	}
 	return all, err

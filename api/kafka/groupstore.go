@@ -243,7 +243,7 @@ func encodeRecord(r *coordinator.Record) []byte {
 		}
 	}
 	brief := *r
-	brief.Stable, brief.Members = false, slices.Clone(r.Members)
+	brief.Stable, brief.Topics, brief.Members = false, nil, slices.Clone(r.Members)
 	for i := range brief.Members {
 		brief.Members[i].Protocols, brief.Members[i].Assignment = nil, nil
 	}

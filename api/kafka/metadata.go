@@ -73,7 +73,8 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 
 // topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
 func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.MetadataResponseTopic {
-	const firstWithIDs = 10
+	const firstWithEpochs, firstWithIDs = 7, 10
+	hasEpochs := r.version >= firstWithEpochs && r.server.ids.after06(ctx)
 	announce := noID
 	if r.version >= firstWithIDs {
 		announce = r.server.ids.announcer(ctx)
@@ -83,6 +84,11 @@ func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.Metadata
 	return func(t bus.Topic) kmsg.MetadataResponseTopic {
 		out := r.describeTopic(t, leaders, replicas)
 		out.TopicID = announce(t)
+		if hasEpochs {
+			for i := range out.Partitions {
+				out.Partitions[i].LeaderEpoch = epochOf(t)
+			}
+		}
 		return out
 	}
 }

@@ -26,18 +26,30 @@ func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespons
 	for _, asked := range q.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
 		for _, p := range asked.Partitions {
-			out := kmsg.NewListOffsetsResponseTopicPartition()
-			out.Partition, out.Offset, out.Timestamp = p.Partition, -1, -1
-			offset, ms, err := reader.findOffset(ctx, asked.Topic, p.Partition, p.Timestamp)
-			out.ErrorCode = readCode(err)
-			if err == nil {
-				out.Offset, out.Timestamp = int64(offset), ms
-			}
-			topic.Partitions = append(topic.Partitions, out)
+			topic.Partitions = append(topic.Partitions, reader.listOffset(ctx, asked.Topic, &p))
 		}
 		answer.Topics = append(answer.Topics, topic)
 	}
 	return answer, nil
+}
+
+// listOffset returns the entry of a partition in the answer to ListOffsets.
+func (r *readCall) listOffset(
+	ctx context.Context, topic string, p *kmsg.ListOffsetsRequestTopicPartition,
+) kmsg.ListOffsetsResponseTopicPartition {
+	out := kmsg.NewListOffsetsResponseTopicPartition()
+	out.Partition, out.Offset, out.Timestamp = p.Partition, -1, -1
+	epoch, err := r.checkEpoch(ctx, topic, p.CurrentLeaderEpoch)
+	if err != nil {
+		out.ErrorCode = readCode(err)
+		return out
+	}
+	offset, ms, err := r.findOffset(ctx, topic, p.Partition, p.Timestamp)
+	out.ErrorCode = readCode(err)
+	if err == nil && offset >= 0 {
+		out.Offset, out.Timestamp, out.LeaderEpoch = int64(offset), ms, epoch
+	}
+	return out
 }
 
 // findOffset returns the offset at a time or place, and the timestamp of its record if the client asked for a time.
@@ -62,8 +74,7 @@ func (r *readCall) findOffset(ctx context.Context, topic string, partition int32
 	return found.Offset, found.TimestampMs, err
 }
 
-// offsetsForEpochs answers OffsetForLeaderEpoch. The log is never cut behind an acknowledged record, so every epoch
-// ends with the partition.
+// offsetsForEpochs answers OffsetForLeaderEpoch.
 func (r *call) offsetsForEpochs(q *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, readTimeout)
 	defer cancel()
@@ -73,14 +84,29 @@ func (r *call) offsetsForEpochs(q *kmsg.OffsetForLeaderEpochRequest) (*kmsg.Offs
 		for _, p := range asked.Partitions {
 			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
-			have, err := reader.latest(ctx, asked.Topic, p.Partition)
+			end, err := reader.endOfEpoch(ctx, asked.Topic, &p)
 			out.ErrorCode = readCode(err)
 			if err == nil {
-				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, int64(have.End())
+				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, int64(end)
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		answer.Topics = append(answer.Topics, topic)
 	}
 	return answer, nil
+}
+
+// endOfEpoch returns the offset at which a leader epoch ends. That is 0 for the epoch of a deleted topic. Any other
+// ends with the partition, because acknowledged records are never truncated.
+func (r *readCall) endOfEpoch(
+	ctx context.Context, topic string, asked *kmsg.OffsetForLeaderEpochRequestTopicPartition,
+) (log.Offset, error) {
+	if _, err := r.checkEpoch(ctx, topic, asked.CurrentLeaderEpoch); err != nil {
+		return 0, err
+	}
+	p, err := r.latest(ctx, topic, asked.Partition)
+	if t, _ := r.server.config.Node.Topic(topic); predates(asked.LeaderEpoch, t) {
+		return 0, err
+	}
+	return p.End(), err
 }

@@ -35,13 +35,14 @@ func idOf(t bus.Topic) (id topicID) {
 // noID is the ID of every topic for clients that are not told IDs.
 func noID(bus.Topic) topicID { return topicID{} }
 
-// upgradeTimeout limits the wait for the cluster to record that all of its nodes have topic IDs.
+// upgradeTimeout limits the wait for the cluster to record that all of its nodes have been upgraded.
 const upgradeTimeout = time.Second
 
 // topicIDs translates between topics and their IDs. It is safe for concurrent use.
 type topicIDs struct {
 	node     Node
 	upgraded atomic.Bool // all nodes have topic IDs
+	epochs   atomic.Bool // all nodes have leader epochs, and fetch by topic ID
 }
 
 // announcer returns the function that gives the ID that clients are told for a topic.
@@ -56,15 +57,26 @@ func (ids *topicIDs) announcer(ctx context.Context) func(bus.Topic) topicID {
 }
 
 func (ids *topicIDs) isUpgraded(ctx context.Context) bool {
-	if ids.upgraded.Load() {
+	return latch(ctx, &ids.upgraded, ids.node.After05)
+}
+
+// after06 reports whether clients may be told leader epochs and the versions of Fetch that have topic IDs. A client
+// that has seen an epoch might ignore the metadata from a node of release 0.6, which has none.
+func (ids *topicIDs) after06(ctx context.Context) bool {
+	return latch(ctx, &ids.epochs, ids.node.After06)
+}
+
+// latch returns the result of check. Once that is true, it sets done and no longer calls check.
+func latch(ctx context.Context, done *atomic.Bool, check func(context.Context) bool) bool {
+	if done.Load() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
 	defer cancel()
-	if ids.node.After05(ctx) {
-		ids.upgraded.Store(true)
+	if check(ctx) {
+		done.Store(true)
 	}
-	return ids.upgraded.Load()
+	return done.Load()
 }
 
 // find returns the topic with an ID, if this node knows it.

@@ -17,7 +17,8 @@ import (
 // pendingOffset is an offset of TxnOffsetCommit, with the place of its error code in the response.
 type pendingOffset struct {
 	bus.PendingCommit
-	code *int16
+	origin offsetOrigin
+	code   *int16
 }
 
 func (o pendingOffset) partition() assignment.Partition {
@@ -42,7 +43,9 @@ func (r groupCall) commitInTransaction(q *kmsg.TxnOffsetCommitRequest) (*kmsg.Tx
 			out.Partition, out.ErrorCode = p.Partition, cmp.Or(code, refusal)
 			if out.ErrorCode == 0 {
 				place := bus.GroupOffset{Group: q.Group, Topic: asked.Topic, Partition: p.Partition}
-				offsets = append(offsets, pendingOffset{bus.PendingCommit{Place: place, Commit: c}, &out.ErrorCode})
+				offsets = append(offsets, pendingOffset{
+					bus.PendingCommit{Place: place, Commit: c}, offsetOrigin{epoch: p.LeaderEpoch}, &out.ErrorCode,
+				})
 			}
 		}
 		answer.Topics = append(answer.Topics, topic)
@@ -98,6 +101,7 @@ func (r groupCall) permitPending(
 	for _, o := range offsets {
 		*o.code = memberCode(cmp.Or(code, permit.Refused[o.partition()]))
 		if *o.code == 0 {
+			o.origin.assigned = permit.Topics[o.partition()]
 			permitted = append(permitted, o)
 		}
 	}
@@ -132,7 +136,12 @@ func (r groupCall) storePending(
 	var sent []pendingOffset
 	var commits []bus.PendingCommit
 	for _, o := range offsets {
-		var err error
+		target, stale, err := r.commitTarget(ctx, o.Place, o.Commit, o.origin)
+		if stale || err != nil {
+			*o.code = pendingCode(err)
+			continue
+		}
+		o.Place.TopicID = target
 		o.Fence, err = r.conditionOf(ctx, o.Place, fence, again)
 		*o.code = pendingCode(err)
 		if err == nil {

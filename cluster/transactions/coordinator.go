@@ -136,7 +136,11 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, t bus.Transactor, offse
 	var ids []state.PartitionID
 	var known []bus.PendingCommit
 	for i, err := range errs {
-		if err == nil {
+		switch place := offsets[i].Place; {
+		case err != nil:
+		case place.TopicID != 0 && place.TopicID != all[i].Topic:
+			errs[i] = fault.New(fault.NotFound, "unknown_topic", "Topic %q has been deleted", place.Topic)
+		default:
 			ids, known = append(ids, all[i]), append(known, offsets[i])
 		}
 	}

@@ -157,6 +157,7 @@ type GroupOffset struct {
 	Group     string
 	Topic     string
 	Partition int32
+	TopicID   uint64 // if it is not 0, a commit fails with "unknown_topic" unless the topic has this ID
 }
 
 // GroupLag is how many records of a topic come after the commits of a group, in all partitions.

@@ -38,6 +38,22 @@ func compareFetchErrors(c *conversation) {
 	c.note("an unknown session", errorName(a.ErrorCode), a.SessionID, len(a.Topics))
 }
 
+func compareFetchByID(c *conversation) {
+	topic := c.topic("t", 1)
+	c.produce(topic, batchOf("a", "b"))
+	listed := c.send(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	known := listed.(*kmsg.MetadataResponse).Topics[0].TopicID
+	for version := int16(lastFetchByName + 1); version <= 18; version++ {
+		for i, id := range [][16]byte{known, {1, 2, 3}} {
+			request := fetchRequest("", 1)
+			request.Topics[0].TopicID = id
+			a := c.sendVersion(version, request).(*kmsg.FetchResponse)
+			c.note(fmt.Sprint("ID ", i, " in version ", version), errorName(a.ErrorCode), a.Topics[0].TopicID == id,
+				fetchOutcome(a.Topics[0].Partitions[0], 1))
+		}
+	}
+}
+
 func compareFetchLimits(c *conversation) {
 	topic := c.topic("t", 2)
 	for i := range int32(6) {

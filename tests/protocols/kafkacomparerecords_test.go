@@ -18,6 +18,7 @@ func recordScenarios() []scenario {
 		{"sequences of a producer", compareSequences},
 		{"unknown producers", compareUnknownProducers},
 		{"fetch errors", compareFetchErrors},
+		{"fetch by ID", compareFetchByID},
 		{"fetch limits", compareFetchLimits},
 		{"fetches that wait", compareFetchWaits},
 		{"offsets at timestamps", compareTimestamps},

@@ -45,7 +45,10 @@ func converse(t *testing.T, address string) *conversation {
 	return &conversation{t: t, address: address, versions: commonVersions(t, address), answerLog: new(answerLog)}
 }
 
-// commonVersions returns the newest version of each call that all the brokers support.
+const lastFetchByName = 12
+
+// commonVersions returns the newest version of each call that all the brokers support. For Fetch it is the newest one
+// with the names of topics.
 func commonVersions(t *testing.T, addresses ...string) map[int16]int16 {
 	versions := make(map[int16]int16)
 	for _, address := range addresses {
@@ -56,6 +59,7 @@ func commonVersions(t *testing.T, addresses ...string) map[int16]int16 {
 			}
 		}
 	}
+	versions[kmsg.Fetch.Int16()] = lastFetchByName
 	return versions
 }
 

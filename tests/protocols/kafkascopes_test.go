@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"leat/internal/testenv"
@@ -82,7 +83,10 @@ func TestKafkaScopes(t *testing.T) {
 	n := &kafkaNode{launched, port}
 	for i, scope := range scopes {
 		token := "token" + strconv.Itoa(i)
-		broker := n.client(t, kgo.SASL(plain.Auth{User: "anybody", Pass: token}.AsMechanism())).SeedBrokers()[0]
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), lastFetchByName)
+		login := kgo.SASL(plain.Auth{User: "anybody", Pass: token}.AsMechanism())
+		broker := n.client(t, login, kgo.MaxVersions(versions)).SeedBrokers()[0]
 		for _, c := range twins() {
 			request, _ := http.NewRequestWithContext(nodetest.Deadline(t), c.method, n.URL+c.path, strings.NewReader(c.body))
 			request.Header.Set("Authorization", "Bearer "+token)

@@ -183,3 +183,6 @@ func (g *Group) MayCommit(id string, epoch int32, p Partition) bool {
 		return owner == nil && epoch == m.epoch
 	}
 }
+
+// HeldIn returns the ID of the topic in which a member holds a partition. It is zero if the member does not hold it.
+func (g *Group) HeldIn(id string, p Partition) TopicID { return g.members[id].held[p].topic }

@@ -12,6 +12,8 @@ type Permit struct {
 	Fence int32
 	// Refused has a code for each partition that the member may not commit.
 	Refused map[assignment.Partition]Code
+	// Topics has the ID that the topic of each partition had when the member was assigned it, or zero if that is unknown.
+	Topics map[assignment.Partition]assignment.TopicID
 }
 
 // Committing returns a Permit if a client may commit offsets. A client that is no member has a negative generation, and
@@ -57,7 +59,11 @@ func (s *Groups) Transacting(ctx context.Context, m Member, partitions ...assign
 // permit fills in the Permit of a member, or returns the reason why it gets none.
 func (g *group) permit(m Member, partitions []assignment.Partition, p *Permit) (code Code) {
 	p.Fence = g.fence
+	p.Topics = make(map[assignment.Partition]assignment.TopicID, len(partitions))
 	if g.consumers == nil {
+		for _, partition := range partitions {
+			p.Topics[partition] = g.topics[partition.Topic]
+		}
 		_, code = g.findCurrent(m)
 		return code
 	}
@@ -66,6 +72,7 @@ func (g *group) permit(m Member, partitions []assignment.Partition, p *Permit) (
 	}
 	p.Refused = make(map[assignment.Partition]Code)
 	for _, partition := range partitions {
+		p.Topics[partition] = g.consumers.HeldIn(m.ID, partition)
 		if !g.consumers.MayCommit(m.ID, m.Generation, partition) {
 			p.Refused[partition] = StaleEpoch
 		}

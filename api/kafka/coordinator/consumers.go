@@ -19,7 +19,7 @@ const (
 // lookUpEvery is how often the heartbeats of a group look for new topics and partitions at most.
 const lookUpEvery = time.Second
 
-// Catalogue has the topics that members can subscribe to.
+// Catalogue has the topics that members can subscribe to. Its method Topic must not wait.
 type Catalogue interface {
 	assignment.Catalogue
 	// Settle waits briefly until the topics that have been created through other nodes are known.

@@ -66,6 +66,10 @@ type classicGroup struct {
 	gathering bool              // a new group waits for further members
 	beginning bool              // the next generation is being saved
 	assigned  bool              // the leader has assigned the partitions, and no rebalance has begun since
+
+	// topics has the IDs that the subscribed topics had when they were first seen in this generation, by name.
+	topics  map[string]assignment.TopicID
+	checked time.Time // when topics was last compared with the catalogue
 }
 
 // consumerGroup is the part of a group that only the consumer protocol uses.

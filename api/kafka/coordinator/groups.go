@@ -216,6 +216,7 @@ func (s *Groups) Heartbeat(ctx context.Context, m Member) Code {
 			return code
 		}
 		g.renew(found)
+		g.checkTopics()
 		if g.state == preparing {
 			return Rebalancing
 		}

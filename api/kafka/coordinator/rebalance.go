@@ -68,6 +68,7 @@ func (g *group) begin() {
 	g.latest = g.fence + 1
 	if len(g.members) == 0 {
 		g.state, g.fence, g.protocol, g.leader = empty, g.latest, "", ""
+		g.topics = nil
 		g.save(nil)
 		return
 	}
@@ -100,6 +101,7 @@ func (g *group) answerJoins() bool {
 		g.leader = joined[0].ID
 	}
 	g.state, g.fence, g.protocol = completing, g.latest, g.choose()
+	g.noteTopics()
 	for _, m := range members {
 		m.synced = false
 	}

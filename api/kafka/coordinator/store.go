@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"leat/api/kafka/assignment"
@@ -42,6 +43,8 @@ type Record struct {
 	Protocol     string        `json:"protocol,omitempty"`
 	Leader       string        `json:"leader,omitempty"`
 	Members      []MemberState `json:"members,omitempty"` // in the order in which they came
+	// Topics has the IDs of the topics that a classic group reads in this generation, by name.
+	Topics map[string]assignment.TopicID `json:"topics,omitempty"`
 	// Consumers is set if the group has the consumer protocol. Stable, Protocol and Leader are then empty.
 	Consumers *assignment.Stored `json:"consumers,omitempty"`
 }
@@ -154,6 +157,10 @@ func (g *group) restore(r *Record, consumers *assignment.Group) {
 		g.renew(g.insert(stored))
 	}
 	g.state, g.claimed, g.assigned = stable, true, true
+	g.topics = r.Topics
+	if r.Topics == nil { // release 0.6 does not store them
+		g.noteTopics()
+	}
 	if !r.Stable {
 		g.rebalance()
 	}
@@ -224,6 +231,7 @@ func (g *group) record() *Record {
 	r := &Record{
 		Version: g.version, Fence: g.latest, Stable: g.assigned,
 		ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader, Members: g.states(),
+		Topics: maps.Clone(g.topics),
 	}
 	if g.consumers != nil {
 		r.Consumers, r.Optional = g.consumers.Store(), g.changes == g.savedChanges && len(g.members) > 0

@@ -66,6 +66,15 @@ func Place(p *log.Packed, base log.Offset) {
 	}
 }
 
+// SetLeaderEpoch sets the leader epoch of consecutive batches. Their checksums do not cover it.
+func SetLeaderEpoch(batches []byte, epoch int32) {
+	for at := 0; at+headerBytes <= len(batches); {
+		at += lengthEnd
+		binary.BigEndian.PutUint32(batches[at:], uint32(epoch))
+		at += int(binary.BigEndian.Uint32(batches[at-4:]))
+	}
+}
+
 // NewUnpacker returns an unpacker for the batches that Decode has kept. For dir, see log.NewUnpacker.
 func NewUnpacker(dir string) *log.Unpacker {
 	buffers := sync.Pool{New: func() any { return new([]byte) }}

@@ -1,0 +1,99 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/api/kafka/recordbatch"
+	"leat/log/bus"
+)
+
+// fetchedTopic is a topic of a fetch, as it was when the request arrived.
+type fetchedTopic struct {
+	bus.Topic       // only the name is set if the request has a name that this node did not know
+	err       error // for all of its partitions
+}
+
+// resolveTopics looks up the topics of the request, by name or by ID.
+func (f *fetching) resolveTopics() {
+	f.topics = make([]fetchedTopic, len(f.request.Topics))
+	for i := range f.topics {
+		asked, t := &f.request.Topics[i], &f.topics[i]
+		if f.version >= fetchTopicIDs {
+			t.Topic, t.err = f.resolveID(asked.TopicID)
+			continue
+		}
+		t.Topic, _ = f.server.config.Node.Topic(asked.Topic)
+		t.Name = asked.Topic
+	}
+}
+
+// resolveID is like findTopicByID, but does not delay the other topics while the metadata shard has no leader. Clients
+// retry an unknown ID.
+func (f *fetching) resolveID(id topicID) (bus.Topic, error) {
+	if err := f.allowAny(); err != nil {
+		return bus.Topic{}, err
+	}
+	t, found := f.server.ids.find(id)
+	if !found {
+		f.settleTopics(f.ctx)
+		t, found = f.server.ids.find(id)
+	}
+	if !found {
+		return bus.Topic{}, errNoTopicID()
+	}
+	return t, f.allow(t.Name)
+}
+
+// gatherTopic returns the entry of a topic in the answer.
+func (f *fetching) gatherTopic(
+	ctx context.Context, t *fetchedTopic, asked *kmsg.FetchRequestTopic,
+) kmsg.FetchResponseTopic {
+	partitions := make([]kmsg.FetchResponseTopicPartition, len(asked.Partitions))
+	for i := range partitions {
+		p, out := &asked.Partitions[i], &partitions[i]
+		*out = emptyPartition(p.Partition)
+		if err := f.fillInEpoch(ctx, out, t, p); err != nil {
+			f.fail(out, err)
+		}
+	}
+	// Partitions are read by name, so the records may be those of a later topic unless this one still exists.
+	if err := f.checkExists(t); err != nil {
+		for i := range partitions {
+			f.fail(&partitions[i], err)
+		}
+	}
+	return kmsg.FetchResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: partitions}
+}
+
+// fillInEpoch is like fill. It also checks the client's leader epoch, and sets that of the batches.
+func (f *fetching) fillInEpoch(
+	ctx context.Context, out *kmsg.FetchResponseTopicPartition, t *fetchedTopic, asked *kmsg.FetchRequestTopicPartition,
+) (err error) {
+	if t.err != nil {
+		return t.err
+	}
+	epoch := asked.CurrentLeaderEpoch
+	if epoch != epochOf(t.Topic) {
+		if epoch, err = f.checkEpoch(ctx, t.Name, epoch); err != nil {
+			return err
+		}
+	}
+	err = f.fill(ctx, out, t.Name, asked)
+	if epoch != noEpoch {
+		recordbatch.SetLeaderEpoch(out.RecordBatches, epoch)
+	}
+	return err
+}
+
+// checkExists returns an error if a topic has been deleted since the request arrived.
+func (f *fetching) checkExists(t *fetchedTopic) error {
+	switch _, exists := f.server.config.Node.TopicByID(t.ID); {
+	case exists || t.ID == 0:
+		return nil
+	case f.version >= fetchTopicIDs:
+		return errNoTopicID()
+	}
+	return errNoTopic(t.Name)
+}
