@@ -195,11 +195,32 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("%+v has the topics %v, want %s", c.subscription, got, c.want)
 		}
 	}
-	for _, pattern := range []string{"(", "a)(b", `(?=a)`, strings.Repeat("a", 5<<10), strings.Repeat("(?:.?){1000}", 9),
+	for _, pattern := range []string{"(", "a)(b", `(?=a)`, strings.Repeat("a", 33<<10), strings.Repeat("(?:.?){1000}", 14),
+		strings.Repeat(`\pL`, 1501),
 		"(?:" + strings.Repeat("a", 3000) + "){1000}"} {
 		if CheckPattern(pattern) == nil {
 			t.Errorf("the pattern %.20q is accepted", pattern)
 		}
+	}
+}
+
+// TestManyPatterns joins patterns as librdkafka does.
+func TestManyPatterns(t *testing.T) {
+	var patterns, names, want []string
+	for i := range 1000 {
+		patterns = append(patterns, fmt.Sprintf(`(^tenant-%04d\.orders.*)`, i))
+	}
+	for _, i := range []int{0, 500, 999} {
+		name := fmt.Sprintf("tenant-%04d.orders.eu", i)
+		names, want = append(names, "old."+name, name), append(want, name)
+	}
+	s := Subscription{Pattern: strings.Join(patterns, "|") + `|\Qa.b`, Prefixes: []string{""}}
+	if err := CheckPattern(s.Pattern); err != nil {
+		t.Fatal(err)
+	}
+	got, err := s.matching(t.Context(), append(names, "tenant-1000.orders", "a.b", "a.bc", "a-b"))
+	if err != nil || !slices.Equal(got, append(want, "a.b")) {
+		t.Errorf("the patterns match %v, %v", got, err)
 	}
 }
 

@@ -37,14 +37,23 @@ func (s Subscription) equal(other Subscription) bool {
 // key returns a text that only equal subscriptions share.
 func (s Subscription) key() string { return fmt.Sprintf("%q %q %q", s.Topics, s.Pattern, s.Prefixes) }
 
-// maxPatternSize limits the length of a pattern, also with its repetitions written out. The time to match a name grows
-// with that.
-const maxPatternSize = 4 << 10
+const (
+	// maxPatternBytes limits the length of a pattern. librdkafka joins all patterns of a subscription into one.
+	maxPatternBytes = 32 << 10
+	// maxPatternSize limits the characters and operators of a pattern with its repetitions written out. The time to
+	// match a name grows with that.
+	maxPatternSize = 40_000
+	// maxUnicodeClasses limits classes such as \pL, each of which takes up to 10 KiB when it is parsed.
+	maxUnicodeClasses = 1500
+)
 
 // CheckPattern returns an error unless a text can be the Pattern of a Subscription.
 func CheckPattern(pattern string) error {
-	if len(pattern) > maxPatternSize {
-		return errors.New("it is longer than 4 KiB")
+	if len(pattern) > maxPatternBytes {
+		return errors.New("it is longer than 32 KiB")
+	}
+	if strings.Count(pattern, `\p`)+strings.Count(pattern, `\P`) > maxUnicodeClasses {
+		return errors.New("it has more than 1,500 Unicode classes")
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err == nil && sizeOf(parsed) > maxPatternSize {
@@ -71,11 +80,13 @@ func sizeOf(re *syntax.Regexp) int {
 
 // matching returns the names that the pattern selects.
 func (s Subscription) matching(ctx context.Context, names []string) (selected []string, _ error) {
-	pattern, err := regexp.Compile(s.Pattern)
+	pattern, err := regexp.Compile(`^(?:` + s.Pattern + `)$`)
+	if err != nil { // it ends inside a literal that begins with \Q
+		pattern, err = regexp.Compile(`^(?:` + s.Pattern + `\E)$`)
+	}
 	if err != nil {
 		return nil, err
 	}
-	pattern.Longest() // so that the first match is the whole name, if that matches
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -83,7 +94,7 @@ func (s Subscription) matching(ctx context.Context, names []string) (selected []
 		if !slices.ContainsFunc(s.Prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			continue
 		}
-		if at := pattern.FindStringIndex(name); at != nil && at[1]-at[0] == len(name) {
+		if pattern.MatchString(name) {
 			selected = append(selected, name)
 		}
 	}
