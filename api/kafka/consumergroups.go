@@ -25,6 +25,8 @@ const (
 	settleTimeout = time.Second
 	// franzGo is the name that the client franz-go gives in ApiVersions.
 	franzGo = "kgo"
+	// awaitsProtocolChange is the warning for coordinator.Loading, which clients retry silently.
+	awaitsProtocolChange = "a consumer waits until the static members with the other group.protocol have left its group"
 )
 
 // consumerHeartbeat answers ConsumerGroupHeartbeat.
@@ -126,6 +128,9 @@ func (r groupCall) explain(q *kmsg.ConsumerGroupHeartbeatRequest, code coordinat
 			"group", q.Group)
 		return r.refuseProtocol(int16(code),
 			"The group has members with group.protocol=classic; stop all of them before the group changes its protocol")
+	case coordinator.Loading:
+		r.server.groupStore.warn(awaitsProtocolChange, "group", q.Group)
+		return refuse(int16(code), "The group still has static members with group.protocol=classic")
 	case coordinator.InconsistentProtocol:
 		return refuse(int16(code), "The group has members over HTTP")
 	case coordinator.UnreleasedInstance:
@@ -154,7 +159,7 @@ func (r groupCall) beatOf(q *kmsg.ConsumerGroupHeartbeatRequest) coordinator.Bea
 		Client: r.client, Host: r.host(), Rack: q.RackID,
 		Rebalance: time.Duration(q.RebalanceTimeoutMillis) * time.Millisecond,
 		Topics:    slices.Clone(slices.Compact(q.SubscribedTopicNames)), Pattern: q.SubscribedTopicRegex,
-		Prefixes: r.rights.Prefixes(access.Consume), Assignor: q.ServerAssignor,
+		Prefixes: r.rights.Prefixes(access.Consume), Assignor: q.ServerAssignor, FallsBack: r.software == franzGo,
 	}
 	if q.Topics != nil {
 		beat.Owned = make(assignment.Report)

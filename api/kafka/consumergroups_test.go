@@ -206,9 +206,12 @@ func (beside05) After05(context.Context) bool { return false }
 func TestConsumerProtocolIsRefused(t *testing.T) {
 	t.Parallel()
 	upgrading := newRig(t, func(s *Server) { s.ids.node = beside05{s.ids.node} })
-	occupied := newRig(t, nil)
-	occupied.dial(t, "boss").joinAlone("g", coordinator.ConsumerType, "payroll")
-	for g, want := range map[*rig]*kerr.Error{upgrading: kerr.CoordinatorNotAvailable, occupied: kerr.GroupIDNotFound} {
+	occupied, static := newRig(t, nil), newRig(t, nil)
+	occupied.dial(t, "boss").wants("join", example(kmsg.JoinGroup, 3, "payroll", "g"))
+	static.dial(t, "boss").joinAlone("g", coordinator.ConsumerType, "payroll")
+	for g, want := range map[*rig]*kerr.Error{
+		upgrading: kerr.CoordinatorNotAvailable, occupied: kerr.GroupIDNotFound, static: kerr.CoordinatorLoadInProgress,
+	} {
 		for software, want := range map[string]*kerr.Error{"librdkafka": want, franzGo: kerr.UnsupportedVersion} {
 			c := g.dial(t, "boss")
 			c.must(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"})

@@ -167,6 +167,9 @@ func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse,
 		r.server.groupStore.warn("a classic client cannot join a group whose members use another protocol or assignor",
 			"group", q.Group)
 	}
+	if joined.Code == coordinator.Loading {
+		r.server.groupStore.warn(awaitsProtocolChange, "group", q.Group)
+	}
 	if joined.Code != coordinator.OK {
 		return answer, nil
 	}

@@ -38,6 +38,7 @@ type Beat struct {
 	Prefixes     []string // of the topics that the member's token may consume
 	Assignor     *string
 	Owned        assignment.Report
+	FallsBack    bool // the client changes to the classic protocol if the group has classic members
 }
 
 // isFull reports whether a heartbeat repeats everything, as clients do after an error or a lost answer.
@@ -100,6 +101,10 @@ type beatCall struct {
 
 // step answers the heartbeat, or returns the operation that has to come first.
 func (c *beatCall) step(g *group) operation {
+	if g.consumers == nil && c.Generation == Joining && g.awaitsStaticClassics(c.Beat) {
+		c.answer.Code = Loading
+		return nil
+	}
 	known, code := g.admitConsumer(c.Beat)
 	if code != OK {
 		c.answer.Code = code
@@ -209,7 +214,7 @@ func (g *group) seat(b *Beat, known *member) *member {
 func (c *beatCall) update(g *group, m *member, request assignment.Request) {
 	rack, rebalance := *cmp.Or(c.Rack, &m.Rack), m.Rebalance
 	if c.Rebalance >= 0 {
-		rebalance = min(c.Rebalance, g.owner.limits.Rebalance)
+		rebalance = c.Rebalance
 	}
 	if g.consumers.Update(m.ID, request, c.matches) || rack != m.Rack || rebalance != m.Rebalance {
 		g.changes++

@@ -365,3 +365,29 @@ func TestChangeOfProtocol(t *testing.T) {
 		f.want("heartbeat of the former member", a.stay(), UnknownMember)
 	})
 }
+
+// TestLongRebalanceTimeout has a member that is busy for its whole max.poll.interval.ms while another one joins.
+func TestLongRebalanceTimeout(t *testing.T) {
+	const timeout = time.Hour
+	scenario(t, "classic", func(f *fixture) {
+		slow := f.consumer("")
+		slow.request.Rebalance = timeout
+		f.settle(slow)
+		f.restart()
+		f.consumer("").ask()
+		slow.beat(timeout - time.Second)
+		f.want("commit within the timeout", slow.commit(), OK)
+		slow.beat(2 * time.Second)
+		f.want("commit after it", slow.commit(), UnknownMember)
+	})
+	scenario(t, "consumer", func(f *fixture) {
+		slow := f.beater("a", "")
+		slow.send(Beat{Member: slow.member, Rebalance: timeout, Topics: []string{"t"}})
+		f.restart()
+		f.beater("b", "").report()
+		slow.stayFor(timeout - time.Second)
+		f.want("commit within the timeout", f.commit(slow.member, 3), OK)
+		slow.stayFor(2 * time.Second)
+		f.want("commit after it", f.commit(slow.member, 3), UnknownMember)
+	})
+}

@@ -1,5 +1,5 @@
 // Package coordinator manages the membership of consumer groups. A group uses one of Kafka's two protocols, and can
-// change to the other while it has no members:
+// change to the other once its members have stopped:
 //
 //   - In the classic protocol all members join, one of them assigns the partitions, and each receives its assignment.
 //   - In the consumer protocol (KIP-848) members only send heartbeats, and package assignment divides the partitions.
@@ -26,6 +26,7 @@ const OK Code = 0
 
 // The codes of failures.
 var (
+	Loading              = Code(kerr.CoordinatorLoadInProgress.Code)
 	NotAvailable         = Code(kerr.CoordinatorNotAvailable.Code)
 	NotCoordinator       = Code(kerr.NotCoordinator.Code)
 	IllegalGeneration    = Code(kerr.IllegalGeneration.Code)
@@ -52,7 +53,6 @@ type Limits struct {
 	Groups       int           // with members, 10,000
 	Members      int           // of a group, 1,000
 	Session      time.Duration // longest session timeout, 30 min
-	Rebalance    time.Duration // longest rebalance timeout, 30 min
 	InitialDelay time.Duration // how long a new group waits for further members, 200 ms
 	Store        time.Duration // how long a call waits for the Store, 5 s
 	Refresh      time.Duration // how often a group with members is saved although it has not changed, 2 min
@@ -64,7 +64,6 @@ func (l Limits) withDefaults() Limits {
 	l.Groups = cmp.Or(l.Groups, 10_000)
 	l.Members = cmp.Or(l.Members, 1000)
 	l.Session = cmp.Or(l.Session, 30*time.Minute)
-	l.Rebalance = cmp.Or(l.Rebalance, 30*time.Minute)
 	l.InitialDelay = cmp.Or(l.InitialDelay, 200*time.Millisecond)
 	l.Store = cmp.Or(l.Store, 5*time.Second)
 	l.Refresh = cmp.Or(l.Refresh, 2*time.Minute)

@@ -43,7 +43,7 @@ func (s *Groups) Join(ctx context.Context, r JoinRequest) JoinAnswer {
 	if len(r.Protocols) == 0 || r.ProtocolType == "" {
 		return JoinAnswer{Code: InconsistentProtocol, Member: r.ID}
 	}
-	r.Rebalance = min(cmp.Or(max(r.Rebalance, 0), r.Session), s.limits.Rebalance)
+	r.Rebalance = cmp.Or(max(r.Rebalance, 0), r.Session)
 	answer := make(chan JoinAnswer, 1)
 	if code := s.use(ctx, r.Group, func(g *group) operation { return g.join(&r, answer) }); code != OK {
 		return JoinAnswer{Code: code, Member: r.ID}
@@ -58,6 +58,10 @@ func (s *Groups) Join(ctx context.Context, r JoinRequest) JoinAnswer {
 
 // join sees to it that a request gets its answer, or returns the operation that has to come first.
 func (g *group) join(r *JoinRequest, answer chan JoinAnswer) operation {
+	if g.consumers != nil && r.ID == "" && g.awaitsStaticConsumers(r) {
+		answer <- JoinAnswer{Code: Loading}
+		return nil
+	}
 	known, code := g.admit(r)
 	if code == OK && g.consumers != nil { // it has no members, so it changes to the classic protocol
 		g.consumers, g.fence, g.savedChanges = nil, g.latest, g.changes
