@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -36,9 +37,21 @@ func BindTo(certificate *x509.Certificate) Binding {
 // Offered reports whether the binding is not zero.
 func (b Binding) Offered() bool { return b.channel.IsSupported() }
 
+// SeedSource returns Terms.Seed. It may wait briefly.
+type SeedSource func(context.Context) string
+
+// Get calls the source. The seed of a nil source is "".
+func (s SeedSource) Get(ctx context.Context) string {
+	if s == nil {
+		return ""
+	}
+	return s(ctx)
+}
+
 // Terms are what a client and the server have agreed on before an exchange.
 type Terms struct {
 	Mechanism Mechanism
+	Seed      string  // makes the salts differ from those of other installations
 	User      string  // if it is not "", the name in the client's first message is ignored
 	Binding   Binding // that the server has offered
 	Bound     bool    // the client has chosen the mechanism's variant with channel binding
@@ -101,12 +114,17 @@ func (e *Exchange) challenge(first string) (string, error) {
 	if strings.HasPrefix(first, "p=") != e.terms.Bound {
 		return "", errors.New("the channel binding of the SCRAM message does not fit the mechanism")
 	}
+	keys, err := e.users.keys(e.terms.Seed)
+	if err != nil {
+		return "", err
+	}
+	first = escapeName(first)
 	nonce := rand.Text()
 	candidates := make([]*candidate, max(e.users.most, 1))
 	for i := range candidates {
 		c := new(candidate)
 		server, err := e.terms.Mechanism.hash().NewServer(func(name string) (scram.StoredCredentials, error) {
-			c.keys, c.token = e.password(cmp.Or(e.terms.User, name), i)
+			c.keys, c.token = e.password(keys, cmp.Or(e.terms.User, name), i)
 			return c.keys, nil
 		})
 		if err != nil {
@@ -127,13 +145,30 @@ func (e *Exchange) challenge(first string) (string, error) {
 	return e.serverFirst, nil
 }
 
+// escapeName returns a client's first message with "=" and "," escaped in the user name, as RFC 5802 demands. asyncpg
+// and kafka-python send the name as it is. A name that is escaped correctly stays the same.
+func escapeName(first string) string {
+	parts := strings.SplitN(first, ",", 3)
+	if len(parts) < 3 || !strings.HasPrefix(parts[2], "n=") {
+		return first
+	}
+	name, rest, found := strings.Cut(strings.TrimPrefix(parts[2], "n="), ",r=")
+	escapes := strings.Count(name, "=2C") + strings.Count(name, "=3D")
+	if !found || strings.Count(name, "=") == escapes && !strings.Contains(name, ",") {
+		return first
+	}
+	return parts[0] + "," + parts[1] + ",n=" + strings.NewReplacer("=", "=3D", ",", "=2C").Replace(name) + ",r=" + rest
+}
+
 // password returns the keys and the token of a user's password, or a decoy if the user has too few. No proof fits the
 // keys of a decoy, because the client would have to find a text whose hash is zero.
-func (e *Exchange) password(user string, index int) (scram.StoredCredentials, Digest) {
+func (e *Exchange) password(
+	keys map[*scram.Client]scram.StoredCredentials, user string, index int,
+) (scram.StoredCredentials, Digest) {
 	zeros := make([]byte, e.terms.Mechanism.hash()().Size())
-	decoy := scram.StoredCredentials{KeyFactors: factors(user), StoredKey: zeros, ServerKey: zeros}
+	decoy := scram.StoredCredentials{KeyFactors: factors(e.terms.Seed, user), StoredKey: zeros, ServerKey: zeros}
 	if list := e.users.passwords[user]; index < len(list) {
-		return list[index].keys[e.terms.Mechanism], list[index].token
+		return keys[list[index].clients[e.terms.Mechanism]], list[index].token
 	}
 	return decoy, Digest{}
 }
@@ -155,28 +190,32 @@ func (e *Exchange) verify(final string, candidates []*candidate) (string, error)
 
 // conclude passes the client's final message to a conversation.
 //
-// Before version 2.6.1, librdkafka repeats its own nonce in front of the combined one. Kafka 3 accepts that, and the
-// library does not. So such a message is corrected, and its proof is converted to that of the corrected message. The
-// proof still covers the server's nonce, and so cannot be replayed.
+// The library refuses two mistakes of clients: a name that needs escapeName, and the client's nonce repeated in front
+// of the combined one, as librdkafka sends it before version 2.6.1. So such messages are corrected, and the proof is
+// converted to that of the corrected messages. The proof still covers the server's nonce, and so cannot be replayed.
 func (e *Exchange) conclude(c *candidate, final string) (string, error) {
-	first := strings.SplitN(e.clientFirst, ",", 3)[2] // without the header; the library has checked the form
+	bare := func(first string) string { return strings.SplitN(first, ",", 3)[2] } // the library has checked the form
+	first := bare(escapeName(e.clientFirst))
 	clientNonce := strings.TrimPrefix(strings.Split(first, ",")[1], "r=")
 	nonce, _, _ := strings.Cut(strings.TrimPrefix(e.serverFirst, "r="), ",")
-	sent, encoded, _ := strings.Cut(final, ",p=")
-	binding, repeated := strings.CutSuffix(sent, ",r="+clientNonce+nonce)
+	unsigned, encoded, _ := strings.Cut(final, ",p=")
+	sent := bare(e.clientFirst) + "," + e.serverFirst + "," + unsigned
+	if binding, repeated := strings.CutSuffix(unsigned, ",r="+clientNonce+nonce); repeated {
+		unsigned = binding + ",r=" + nonce
+	}
+	corrected := first + "," + e.serverFirst + "," + unsigned
 	proof, err := base64.StdEncoding.DecodeString(encoded)
-	if !repeated || err != nil || len(proof) != len(c.keys.StoredKey) {
+	if corrected == sent || err != nil || len(proof) != len(c.keys.StoredKey) {
 		return c.conversation.Step(final)
 	}
-	sign := func(key []byte, message string) []byte {
+	sign := func(key []byte, messages string) []byte {
 		mac := hmac.New(e.terms.Mechanism.hash(), key)
-		mac.Write([]byte(first + "," + e.serverFirst + "," + message))
+		mac.Write([]byte(messages))
 		return mac.Sum(nil)
 	}
-	corrected := binding + ",r=" + nonce
 	subtle.XORBytes(proof, proof, sign(c.keys.StoredKey, sent))
 	subtle.XORBytes(proof, proof, sign(c.keys.StoredKey, corrected))
-	if answer, err := c.conversation.Step(corrected + ",p=" + base64.StdEncoding.EncodeToString(proof)); err != nil {
+	if answer, err := c.conversation.Step(unsigned + ",p=" + base64.StdEncoding.EncodeToString(proof)); err != nil {
 		return answer, err
 	}
 	return "v=" + base64.StdEncoding.EncodeToString(sign(c.keys.ServerKey, sent)), nil

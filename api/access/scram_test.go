@@ -119,7 +119,9 @@ func TestScram(t *testing.T) {
 		"an unknown user":            {scramClient{name: "eve", password: "old"}, wrong},
 		"a token without a name":     {scramClient{password: "nameless"}, wrong},
 		"an escaped name":            {scramClient{name: "b=2Co=3Db", password: "bob"}, "token 3"},
-		"a wrong escape":             {scramClient{name: "b=2Co=b", password: "bob"}, "malformed"},
+		"a wrong escape":             {scramClient{name: "b=2Co=b", password: "bob"}, wrong},
+		"an unescaped name":          {scramClient{name: "b,o=b", password: "bob"}, "token 3"},
+		"unescaped, wrong password":  {scramClient{name: "b,o=b", password: "old"}, wrong},
 		"acting for oneself":         {scramClient{header: "n,a=b=2Co=3Db,", name: "b=2Co=3Db", password: "bob"}, "token 3"},
 		"acting for another":         {scramClient{header: "n,a=prepared,", name: "ann", password: "old"}, "identity"},
 		"without SASLprep":           {scramClient{name: "prepared", password: "I\u00adX\u2168"}, "token 5"},
@@ -136,7 +138,7 @@ func TestScram(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"", "*", "prepared"} {
+	for _, name := range []string{"", "*", "prepared", "CN=svc", "CN=svc,O=shop"} {
 		client := scramClient{name: name, password: "old"}
 		if got := client.outcome(t, tokens, Terms{Mechanism: ScramSHA256, User: "ann"}); got != "token 1" {
 			t.Errorf("the name %q is not ignored: %s", name, got)
@@ -160,6 +162,24 @@ func TestScramSalt(t *testing.T) {
 	for _, tokens := range []string{"b@user=ann+admin", "a@user=bob+admin", "a"} {
 		if got := salt(tokens, "ann"); got != known {
 			t.Errorf("with the tokens %s: %s, want %s", tokens, got, known)
+		}
+	}
+}
+
+func TestScramSeed(t *testing.T) {
+	t.Parallel()
+	tokens := parse(t, "a@user=ann+admin")
+	for name, want := range map[string]string{"ann": "token 1", "eve": ErrPassword.Error()} {
+		salts := make(map[string]bool)
+		for _, seed := range []string{"", "one", "two", "one"} {
+			client := scramClient{name: name, password: "a"}
+			if got := client.outcome(t, tokens, Terms{Mechanism: ScramSHA256, Seed: seed}); got != want {
+				t.Errorf("%s with the seed %q: %s", name, seed, got)
+			}
+			salts[strings.Split(client.challenge, ",")[1]] = true
+		}
+		if len(salts) != 3 {
+			t.Errorf("three seeds give %s the salts %v", name, salts)
 		}
 	}
 }
@@ -218,7 +238,7 @@ func FuzzScram(f *testing.F) {
 	for _, final := range []string{"", "c=biws,r=NONCE" + proof, "c=biws,r=xNONCE" + proof, "c=biws,r=xNONCE,p=AA==", "s3cret"} {
 		f.Add("n,,n=ann,r=x", final)
 	}
-	for _, first := range []string{"", "\x00ann\x00s3cret", "s3cret,,n=ann,r=x", "n,,m=x,n=ann,r=x", "n,,n=ann,r=,x=y"} {
+	for _, first := range []string{"", "\x00ann\x00s3cret", "s3cret,,n=ann,r=x", "n,,m=x,n=ann,r=x", "n,,n=a=,b,r=x", "n,,n=ann,r=,x=y"} {
 		f.Add(first, "c=biws,r=NONCE"+proof)
 	}
 	known, unknown := parse(f, "a@user=ann+admin:b@user=ann+kv").Users(), parse(f, "a@user=bob+admin").Users()

@@ -51,7 +51,7 @@ func scopeNames() []string {
 	return []string{"admin", "produce", "consume", "kv", "query", "metrics", "view", "read"}
 }
 
-// Digest is the hash of a token. Tokens themselves are not kept.
+// Digest is the hash of a token. Only tokens with a user name are also kept themselves, for SCRAM.
 type Digest = [sha256.Size]byte
 
 // Tokens are the tokens that a server accepts. The zero Tokens accepts none. It is

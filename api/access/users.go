@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/xdg-go/scram"
@@ -32,17 +33,52 @@ func (m Mechanism) hash() scram.HashGeneratorFcn {
 }
 
 // Users are the user names of tokens, with the keys that SCRAM needs. Several tokens may have the same name, so that a
-// password can be rotated. The zero Users has none. It is immutable once Parse has returned.
+// password can be rotated. The zero Users has none. It is safe for concurrent use once Parse has returned.
 type Users struct {
 	passwords map[string][]password // by user name
 	most      int                   // the length of the longest list in passwords
+	derived   *keyCache             // nil if there are no passwords
 }
 
-// password is one spelling of a token. Its keys are derived in advance, so that a login costs no PBKDF2.
+// password is one spelling of a token.
 type password struct {
-	token  Digest
-	grants Grants
-	keys   map[Mechanism]scram.StoredCredentials
+	token   Digest
+	grants  Grants
+	clients map[Mechanism]*scram.Client // derive its keys once the salt is known
+}
+
+// keyCache has the keys of all passwords for one seed, so that a login costs no PBKDF2.
+type keyCache struct {
+	mu   sync.Mutex
+	seed string
+	keys map[*scram.Client]scram.StoredCredentials // replaced, never changed
+}
+
+// keys returns the keys of all passwords for a seed. They are derived together, so that the duration of a login does
+// not reveal whether its user exists.
+func (u Users) keys(seed string) (map[*scram.Client]scram.StoredCredentials, error) {
+	if u.Empty() {
+		return nil, nil
+	}
+	cache := u.derived
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.keys != nil && cache.seed == seed {
+		return cache.keys, nil
+	}
+	keys := make(map[*scram.Client]scram.StoredCredentials)
+	for user, list := range u.passwords {
+		for _, p := range list {
+			for _, client := range p.clients {
+				var err error
+				if keys[client], err = client.GetStoredCredentialsWithError(factors(seed, user)); err != nil {
+					return nil, err
+				}
+			}
+		}
+	}
+	cache.seed, cache.keys = seed, keys
+	return keys, nil
 }
 
 // Empty reports whether no token has a user name.
@@ -56,7 +92,7 @@ func (u Users) Have(name string, scopes Scope) bool {
 	return slices.ContainsFunc(u.passwords[name], func(p password) bool { return p.grants.Have(scopes) })
 }
 
-// add derives the keys of a token. The clients of Postgres normalize a password with SASLprep if that is possible, and
+// add adds a token as a password. The clients of Postgres normalize a password with SASLprep if that is possible, and
 // most clients of Kafka do not, so both spellings are accepted.
 func (u *Users) add(t token, secret string) error {
 	spellings := []string{secret}
@@ -64,18 +100,16 @@ func (u *Users) add(t token, secret string) error {
 		spellings = append(spellings, prepared)
 	}
 	if u.passwords == nil {
-		u.passwords = make(map[string][]password)
+		u.passwords, u.derived = make(map[string][]password), new(keyCache)
 	}
 	for _, spelling := range spellings {
-		p := password{token: t.digest, grants: t.grants, keys: make(map[Mechanism]scram.StoredCredentials)}
+		p := password{token: t.digest, grants: t.grants, clients: make(map[Mechanism]*scram.Client)}
 		for _, m := range []Mechanism{ScramSHA256, ScramSHA512} {
 			client, err := m.hash().NewClientUnprepped(t.user, spelling, "")
-			if err == nil {
-				p.keys[m], err = client.GetStoredCredentialsWithError(factors(t.user))
-			}
 			if err != nil {
 				return err
 			}
+			p.clients[m] = client
 		}
 		u.passwords[t.user] = append(u.passwords[t.user], p)
 	}
@@ -84,10 +118,10 @@ func (u *Users) add(t token, secret string) error {
 }
 
 // factors returns the salt and the iterations for a user name. Anybody can ask for the salt, so it depends only on the
-// name. It then reveals nothing about the token or whether the user exists, and is the same on all nodes and for all
-// tokens of the user.
-func factors(user string) scram.KeyFactors {
-	salt := sha256.Sum256([]byte("leat scram salt\x00" + user))
+// name and on Terms.Seed. It then reveals nothing about the token or whether the user exists, and is the same on all
+// nodes and for all tokens of the user.
+func factors(seed, user string) scram.KeyFactors {
+	salt := sha256.Sum256([]byte("leat scram salt" + seed + "\x00" + user))
 	return scram.KeyFactors{Salt: string(salt[:16]), Iters: Iterations}
 }
 

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"time"
 
+	"leat/api/access"
 	"leat/api/gate"
 	"leat/log"
 	"leat/log/bus"
@@ -139,6 +140,7 @@ type Config struct {
 	TLS        *tls.Config // nil = connections are not encrypted
 	Address    string      // HOST:PORT that clients are told
 	Limits     Limits
+	Seed       access.SeedSource
 	AutoCreate bool // asking for a topic that does not exist creates it, if the client allows it
 	Logger     *slog.Logger
 }

@@ -80,7 +80,8 @@ func (r *call) saslHandshake(q *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeR
 	}
 	r.login = login{begun: true, raw: r.version == 0}
 	if q.Mechanism != plain {
-		r.login.scram = users.Begin(access.Terms{Mechanism: access.Mechanism(q.Mechanism)})
+		terms := access.Terms{Mechanism: access.Mechanism(q.Mechanism), Seed: r.server.config.Seed.Get(r.ctx)}
+		r.login.scram = users.Begin(terms)
 	}
 	return answer, nil
 }

@@ -28,7 +28,7 @@ func usesScram(credentials *gate.Credentials, user string) bool {
 // exchangeScram has the client prove that it has a token of the user. As in Postgres, the user is that of the startup
 // message, and most clients leave the name in their SCRAM message empty.
 func (c *conn) exchangeScram(users access.Users, user string) error {
-	terms := access.Terms{Mechanism: access.ScramSHA256, User: user}
+	terms := access.Terms{Mechanism: access.ScramSHA256, User: user, Seed: c.config.Seed.Get(c.life)}
 	offered := []string{string(access.ScramSHA256)}
 	if c.certificate != nil {
 		terms.Binding = access.BindTo(c.certificate)

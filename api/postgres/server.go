@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/api/access"
 	"leat/api/gate"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql/sqlstate"
@@ -23,6 +24,7 @@ type Config struct {
 	Executor *statements.Executor
 	Gate     *gate.Gate  // if it has no tokens, no password is asked for
 	TLS      *tls.Config // if it is not nil, clients have to use it; channel binding needs its GetCertificate
+	Seed     access.SeedSource
 	Limits   Limits
 	Logger   *slog.Logger
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -13,7 +14,9 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"leat/internal/testenv"
@@ -144,5 +147,49 @@ func TestSQLClientJDBCWithScram(t *testing.T) {
 		url, url+"&channelBinding=require", url+"&channelBinding=disable")...)
 	if got != strings.Repeat(scramUser+"\n", 3) {
 		t.Errorf("JDBC prints %q", got)
+	}
+}
+
+// TestKafkaClientPythonWithScram uses kafka-python, which does not escape the user name.
+func TestKafkaClientPythonWithScram(t *testing.T) {
+	c := downloadKafkaClients(t, "kafka", pip("python"))
+	n := startScram(t)
+	c.run(t, "python", "", "python3", "login.py", n.address(), n.ca, scramUser, scramPassword)
+}
+
+// TestScramSalt asks both protocols of two nodes for the salt of the same user.
+func TestScramSalt(t *testing.T) {
+	t.Parallel()
+	const mechanism, first = "SCRAM-SHA-256", "n,,n=CN=svc,r=nonce"
+	var salts []string
+	for range 2 {
+		port := testenv.Ports(t, 2)
+		launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=secret@user=CN=svc+admin"},
+			"--kafka-port", strconv.Itoa(port), "--sql-port", strconv.Itoa(port+1)).Ready(t)
+		c := converse(t, fmt.Sprint("127.0.0.1:", port))
+		c.send(&kmsg.SASLHandshakeRequest{Mechanism: mechanism})
+		a := c.send(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(first)}).(*kmsg.SASLAuthenticateResponse)
+		_, salt, _ := strings.Cut(string(a.SASLAuthBytes), ",s=")
+		salts = append(salts, salt)
+
+		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port+1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		sql := pgproto3.NewFrontend(conn, conn)
+		sql.Send(&pgproto3.StartupMessage{
+			ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": "CN=svc"},
+		})
+		sql.Send(&pgproto3.SASLInitialResponse{AuthMechanism: mechanism, Data: []byte(first)})
+		_ = sql.Flush()
+		_, _ = sql.Receive() // the list of mechanisms
+		m, err := sql.Receive()
+		if challenge, ok := m.(*pgproto3.AuthenticationSASLContinue); !ok || !strings.HasSuffix(string(challenge.Data), salt) {
+			t.Errorf("Kafka's protocol has the salt %s, and that of Postgres answers %+v, %v", salt, m, err)
+		}
+	}
+	if salts[0] == salts[1] {
+		t.Errorf("both nodes have the salt %q", salts[0])
 	}
 }

@@ -25,6 +25,7 @@ func (e *runningNode) newPostgres(c *Settings, executor *statements.Executor, lo
 	}
 	return postgres.New(postgres.Config{
 		Executor: executor, Gate: e.server.Gate(), TLS: tls, Logger: logger.With("component", "sql"),
+		Seed:   e.node.Forwarding.Admin.ScramSeed,
 		Limits: postgres.Limits{MessageBytes: c.Limits.BodyBytes, Drain: drainTime},
 	})
 }

@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"leat/cluster/proposal"
+	"leat/log/bus"
+)
+
+const (
+	// scramSeedKey is the key of the document with the seed of SCRAM's salts, in the metadata shard.
+	scramSeedKey = "cluster/scram-seed"
+	// scramSeedTimeout limits how long a login waits for that document to be stored.
+	scramSeedTimeout = 3 * time.Second
+)
+
+// ScramSeed returns a random text that is the same on all nodes, and stores it on first use. Unlike PublicID it
+// survives a restore, so the keys that a connection pooler has derived from it stay valid.
+//
+// It returns "" while the cluster has a node of release 0.6, whose salts have no seed. It also does so if the seed
+// cannot be stored, so that clients can log in without a majority.
+func (a *Admin) ScramSeed(ctx context.Context) string {
+	meta := a.shards.meta()
+	if d, found := meta.store.Doc(scramSeedKey); found {
+		return string(d.Value)
+	}
+	ctx, cancel := context.WithTimeout(ctx, scramSeedTimeout)
+	defer cancel()
+	if a.commands.everywhere(ctx, proposal.KindAfter06) != nil {
+		return ""
+	}
+	// This fails if another login was first. After any other error the next login tries again.
+	_, _ = a.documents.transact(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: scramSeedKey},
+		Puts: []bus.Doc{{Key: scramSeedKey, Value: []byte(rand.Text())}},
+	}, false)
+	a.shards.settle(ctx, bus.MetaShard)
+	d, _ := meta.store.Doc(scramSeedKey)
+	return string(d.Value)
+}
