@@ -139,6 +139,7 @@ func TestKafkaClientPython(t *testing.T) {
 	c := newKafkaClients(t, "kafka", pip("python"))
 	c.run(t, "python", "", "python3", "transactions.py", c.address())
 	c.run(t, "python", "", "python3", "groups.py", c.address())
+	c.run(t, "python", "", "python3", "recreate.py", c.address())
 }
 
 // TestKafkaLibrdkafka uses it from Node.js. The package compiles it, which takes minutes.
@@ -157,6 +158,7 @@ func TestKafkaClientJava(t *testing.T) {
 	c.tools(t)
 	c.groupsTool(t)
 	c.transactionsTool(t)
+	c.java(t, "", "Changes.java", c.address())
 }
 
 // TestKafkaFranz runs those of franz-go's own tests that use a broker. They choose their cases by the calls that the node

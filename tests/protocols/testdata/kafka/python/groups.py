@@ -29,7 +29,7 @@ def join(group, protocol, subscription, more=None):
     if protocol == "classic":
         own |= {"heartbeat.interval.ms": 300, "topic.metadata.refresh.interval.ms": 500}
     consumer = Consumer(settings | own | (more or {}))
-    consumer.subscribe([subscription])
+    consumer.subscribe([subscription] if isinstance(subscription, str) else subscription)
     return consumer
 
 
@@ -112,7 +112,30 @@ def copy(protocols):
     reader.close()
 
 
+def restart(protocols):
+    """Static members stop, and start again with the other protocol long before their sessions would end."""
+    name = "restart-" + "-".join(protocols)
+    create(name, 4)
+    for protocol in protocols:
+        session = {"session.timeout.ms": 300_000} if protocol == "classic" else {}
+        pods = [join(name, protocol, name, {"group.instance.id": pod} | session) for pod in ("pod-0", "pod-1")]
+        poll_until("each has half of the partitions", lambda _: all(len(share(pod)) == 2 for pod in pods), *pods)
+        for pod in pods:
+            pod.close()
+
+
+def tenants(protocol):
+    """A consumer has a pattern for each of 200 tenants."""
+    name = f"tenants-{protocol}"
+    fill(f"{name}-199.orders", 1)
+    consumer = join(name, protocol, [rf"^{name}-{n}\.orders.*" for n in range(200)])
+    read(consumer, RECORDS)
+    consumer.close()
+
+
 for order in ("classic", "consumer"), ("consumer", "classic"):
     divide(order[0])
     match(order[0])
     copy(order)
+    restart(order)
+    tenants(order[0])
