@@ -100,12 +100,18 @@ func (r *Result) Keep(data []byte) []byte {
 
 // Release returns the buffer of the Workspace, if there is one. Its content must not be used afterwards.
 func (r *Result) Release() {
-	if !r.Borrowed() {
-		return
+	if r.Borrowed() && len(*r.borrowed) > maxOversize*r.size {
+		*r.borrowed = nil
 	}
-	if len(*r.borrowed) <= maxOversize*r.size {
+	r.Yield()
+}
+
+// Yield is like Release for a result that will be started again. Its size is not known yet, so the Workspace keeps the
+// buffer however large it is.
+func (r *Result) Yield() {
+	if r.Borrowed() {
 		r.Workspace.idle.Put(r.borrowed)
+		r.borrowed = nil
+		<-r.Workspace.lent
 	}
-	r.borrowed = nil
-	<-r.Workspace.lent
 }

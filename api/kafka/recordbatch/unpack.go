@@ -91,6 +91,7 @@ func (u *unpacker) grow(full []byte) ([]byte, error) {
 // wait waits for what grow has lacked, and returns the buffer with which to begin again. It waits for memory without a
 // buffer of the workspace, because those that have the memory may be waiting for that buffer.
 func (u *unpacker) wait(ctx context.Context) ([]byte, error) {
+	u.result.Yield()
 	u.release()
 	if !u.queued {
 		if err := u.limits.Memory.Wait(ctx, int64(u.wanted)); err != nil {
