@@ -19,7 +19,6 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/membership"
 	"leat/internal/memory"
-	"leat/internal/tick"
 	"leat/log"
 	"leat/queries"
 	"leat/queries/engine/localstore"
@@ -139,6 +138,7 @@ func Open(
 	config.Services = c.Kafka.services()
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
 	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
+	e.unpacker.SetLimit(e.memory.Pool(memory.Caches).Limit)
 	config.Unpacker = e.unpacker
 	e.storeFiles = limitFiles(&c.Limits, &config)
 	if e.kafkaListener, err = c.listenFor("Kafka", "--kafka-port", c.Kafka.Port); err == nil {
@@ -226,7 +226,7 @@ func (e *runningNode) Run(ctx context.Context, ready func() error, further ...st
 	stages := append([]stage{
 		{"log", e.node.Run},
 		{"memory", e.balanceMemory},
-		{"batches", e.dropIdleBatches},
+		{"batches", e.trimBatches},
 		{"crashes", e.crashes.run},
 		{"copies", e.copies.Run},
 		{"queries", e.manager.Run},
@@ -259,12 +259,29 @@ func (e *runningNode) Run(ctx context.Context, ready func() error, further ...st
 	}...))
 }
 
-// dropIdleBatches frees unpacked batches that are no longer read, until ctx ends.
-func (e *runningNode) dropIdleBatches(ctx context.Context) error {
-	for range tick.Every(ctx, batchIdle) {
-		e.unpacker.DropIdle()
+// trimBatches counts unpacked batches as caches, and frees them when they are no longer read or memory is short, until
+// ctx ends.
+func (e *runningNode) trimBatches(ctx context.Context) error {
+	caches, pressed := e.memory.Pool(memory.Caches), make(chan struct{}, 1)
+	caches.Track(e.unpacker.MemoryBytes)
+	caches.OnPressure(func(int64) {
+		select {
+		case pressed <- struct{}{}:
+		default:
+		}
+	})
+	idle := time.NewTicker(batchIdle)
+	defer idle.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-pressed:
+			e.unpacker.Shrink()
+		case <-idle.C:
+			e.unpacker.DropIdle()
+		}
 	}
-	return nil
 }
 
 // serveHTTP runs the HTTP server. At the end of a shutdown, connections of clients that do not read their answers are
