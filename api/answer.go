@@ -23,11 +23,11 @@ const (
 	wholeShare  = 8 // a wholeAnswer is built only while at most an eighth of the budget is in use
 )
 
-// sendLong sends the bytes in out, followed by as many further records as fit into a response. Its buffer comes from a
-// pool, while short responses use the buffer of the connection.
-func (h *consumeHandler) sendLong(req *transport.Request, r *consumption, out []byte, buffer *[]byte) error {
+// sendLong sends the bytes in out, followed by as many further records as fit into a response. If memory is short, it
+// sends no further ones.
+func (h *consumeHandler) sendLong(req *transport.Request, r *consumption, out []byte) error {
 	if size := int64(h.limits.ResponseBytes); req.Answers().TakeWithin(size, wholeShare) {
-		return h.sendWhole(req, r, out, buffer, size)
+		return h.sendWhole(req, r, out, size)
 	}
 	return h.sendParts(req, r, out)
 }
@@ -37,52 +37,57 @@ func (h *consumeHandler) sendLong(req *transport.Request, r *consumption, out []
 type partsAnswer struct {
 	writeOnly
 	handler *consumeHandler
-	budget  *gate.Budget
 	out     []byte // not yet written
 	buffer  []byte // for reading the log
 	next    consumption
 	end     consumption // state after the last message
 	size    int
-	largest int   // size of the largest message, with its comma
-	held    int64 // bytes reserved in the budget
+	largest int // size of the largest message, with its comma
 }
 
 func (h *consumeHandler) sendParts(req *transport.Request, r *consumption, out []byte) error {
 	a, _ := h.parts.Get().(*partsAnswer)
 	if a == nil {
-		a = &partsAnswer{handler: h, budget: req.Answers()}
+		a = &partsAnswer{handler: h}
 	}
-	a.out, a.next, a.size, a.largest, a.held = out, *r, len(out), 0, 0
-	err := h.records(r, &a.buffer, func(record log.Record) bool {
-		size := len(",") + r.Size(record, r.partition)
-		a.largest = max(a.largest, size)
-		a.size += size
-		return a.size < h.limits.ResponseBytes
-	})
-	if err == nil {
-		r.truncated = a.size >= h.limits.ResponseBytes && r.count < r.limit
-		a.end = *r
-		a.size += len(r.appendEnd(nil))
-		err = a.hold()
-	}
-	if err != nil {
+	a.out, a.next, a.end, a.size, a.largest = out, *r, *r, len(out), 0
+	if err := a.measure(req.Answers()); err != nil {
 		_ = a.Close()
 		return err
+	}
+	if !a.hold(req.AnswerMemory()) {
+		_ = a.Close()
+		r.truncated = true
+		return req.SendJSON(r.appendEnd(out))
 	}
 	return req.SendReader(a, a.size)
 }
 
-// hold allocates a buffer for the largest message, within the budget.
-func (a *partsAnswer) hold() error {
-	held := int64(max(cap(a.out), a.largest) + cap(a.buffer))
-	if !a.budget.Take(held) {
-		return transport.AnswersFull()
+// measure reads the records for the first time, and sets end, size and largest.
+func (a *partsAnswer) measure(budget *gate.Budget) error {
+	defer budget.BeginRead().End()
+	r, limit := &a.end, a.handler.limits.ResponseBytes
+	err := a.handler.records(r, &a.buffer, func(record log.Record) bool {
+		size := len(",") + r.Size(record, r.partition)
+		a.largest = max(a.largest, size)
+		a.size += size
+		return a.size < limit
+	})
+	r.truncated = a.size >= limit && r.count < r.limit
+	a.size += len(r.appendEnd(nil))
+	return err
+}
+
+// hold allocates a buffer for the largest message. It returns false if the budget cannot spare the memory.
+func (a *partsAnswer) hold(memory *gate.Account) bool {
+	missing := int64(max(cap(a.out), a.largest)+cap(a.buffer)) - memory.Held()
+	if missing > 0 && memory.TakeSpare(missing) < missing {
+		return false
 	}
-	a.held = held
 	if more := a.largest - len(a.out); more > 0 {
 		a.out = slices.Grow(a.out, more)
 	}
-	return nil
+	return true
 }
 
 // WriteTo writes the response in parts. If records were deleted after the first read, the JSON ends before them and is
@@ -114,9 +119,8 @@ func (a *partsAnswer) WriteTo(w io.Writer) (written int64, err error) {
 	return written, err
 }
 
-// Close releases the reserved budget and returns the object to its pool. fasthttp calls it once.
+// Close returns the object to its pool. fasthttp calls it once.
 func (a *partsAnswer) Close() error {
-	a.budget.Give(a.held)
 	a.out = nil
 	if cap(a.buffer) <= transport.PooledBytes {
 		a.handler.parts.Put(a)
@@ -142,15 +146,16 @@ type wholeAnswer struct {
 
 // sendWhole sends the bytes in out, followed by as many further records as fit. held is the number of bytes already
 // reserved in the budget.
-func (h *consumeHandler) sendWhole(
-	req *transport.Request, r *consumption, out []byte, buffer *[]byte, held int64,
-) error {
+func (h *consumeHandler) sendWhole(req *transport.Request, r *consumption, out []byte, held int64) error {
+	buffer := h.buffers.Get()
+	defer h.buffers.Put(buffer)
 	a, _ := h.whole.Get().(*wholeAnswer)
 	if a == nil {
 		a = &wholeAnswer{pool: &h.whole, budget: req.Answers()}
 	}
 	a.held = held
 	a.out = append(a.out[:0], out...)
+	req.TrimAnswer(out[:0])
 	limit := h.limits.ResponseBytes
 	err := h.records(r, buffer, func(record log.Record) bool {
 		a.out = r.Append(append(a.out, ','), record, r.partition)

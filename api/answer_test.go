@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -56,21 +55,14 @@ func TestSlowReaders(t *testing.T) {
 	testenv.Slow(t)
 	s := withTopic(t, nil)
 	value := s.fillLong(14)
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // of pools
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	const readers, each = 20, 4 << 20
-	before := heap()
+	before := liveHeap()
 	var answers []*http.Response
 	for range readers {
 		_, response := s.slowReader("/broker/consume/t/g/0?encoding=b64&limit=1000")
 		answers = append(answers, response)
 	}
-	if held := heap() - before; held > readers*each {
+	if held := liveHeap() - before; held > readers*each {
 		t.Errorf("%d slow readers hold %d MiB, %d each", readers, held>>20, held/readers)
 	}
 	if counted := s.server.Usage().AnswerBytes; counted > readers*each || counted < readers*int64(len(value)) {
@@ -92,27 +84,27 @@ func TestSlowReaders(t *testing.T) {
 	}
 }
 
-// TestAnswerBudget: where too much is held for slow clients large answers are refused, and
-// small ones are not.
+// TestAnswerBudget: where too much is held for slow clients long answers become shorter.
 func TestAnswerBudget(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	s := withTopic(t, func(c *Config) { c.Limits.AnswerBytes = 5 << 20 })
+	s := withTopic(t, func(c *Config) { c.Limits.AnswerBytes = 16 << 20 })
 	s.fillLong(14)
 	s.want(200, "", "POST", "/kv/app/large", strings.Repeat("v", 1<<20))
 	s.want(200, "", "GET", "/kv/app/large", "")
 	const long = "/broker/consume/t/g/0?encoding=b64&limit=1000"
 	var slow []net.Conn
-	refused := false
-	for !refused && len(slow) < 20 {
+	shortened := false
+	for !shortened && len(slow) < 20 {
 		c, response := s.slowReader(long)
 		slow = append(slow, c)
-		refused = response.StatusCode == 503
+		shortened = response.StatusCode == 200 && response.ContentLength < 2<<20
 	}
-	if !refused || len(slow) < 2 {
-		t.Fatalf("%d slow readers, the last refused: %v", len(slow), refused)
+	if !shortened || len(slow) < 2 {
+		t.Fatalf("%d slow readers, the last shortened: %v", len(slow), shortened)
 	}
-	s.wantError(503, "overloaded", "GET", long, "")
+	s.want(200, "", "GET", long, "")
+	s.want(200, "", "GET", "/kv/app/large", "")
 	s.want(200, "", "GET", "/broker/topics/t", "")
 	for _, c := range slow {
 		_ = c.Close()

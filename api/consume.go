@@ -2,11 +2,13 @@ package api
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/records"
@@ -65,14 +67,12 @@ func (h *consumeHandler) consume(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	buffer := h.buffers.Get()
-	defer h.buffers.Put(buffer)
 	out := append(req.Out(), `{"messages":[`...)
-	if out, err = h.fill(r, out, buffer); err == nil && r.count == 0 && wait > 0 {
-		out, err = h.longPoll(req, r, out, buffer, wait)
+	if out, err = h.fill(req, r, out); err == nil && r.count == 0 && wait > 0 {
+		out, err = h.longPoll(req, r, out, wait)
 	}
 	if err == nil && r.more {
-		return h.sendLong(req, r, out, buffer)
+		return h.sendLong(req, r, out)
 	}
 	if err != nil {
 		req.Discard(out)
@@ -224,10 +224,35 @@ func (r *consumption) skip(p bus.Partition) {
 	r.from = max(r.from, p.First)
 }
 
-// fill appends messages up to the limit, the end of the log or the size of a short answer. r.more is set if a long
-// response may hold more messages.
-func (h *consumeHandler) fill(r *consumption, out []byte, buffer *[]byte) ([]byte, error) {
-	most := min(shortAnswer, h.limits.ResponseBytes)
+// fill appends messages up to the limit, the end of the log or the size of a short answer, and fewer if memory is
+// short. r.more is set if a long response may hold more messages.
+func (h *consumeHandler) fill(req *transport.Request, r *consumption, out []byte) ([]byte, error) {
+	out, most := h.room(req, out)
+	before, start := *r, len(out)
+	out, err := h.appendMessages(req, r, out, most)
+	memory, size := req.AnswerMemory(), len(out)
+	if missing := int64(size) - memory.Held(); err == nil && missing > 0 && !memory.Take(missing) {
+		// A large message is read again, so that the request does not hold it while it waits for its memory.
+		*r, out = before, slices.Clone(out[:start])
+		if err = req.ReserveAnswer(size); err == nil {
+			out, err = h.appendMessages(req, r, out, most)
+		}
+	}
+	return req.TrimAnswer(out), err
+}
+
+// room reserves memory for a short answer. It returns out, and the size at which the answer has to end.
+func (h *consumeHandler) room(req *transport.Request, out []byte) (_ []byte, most int) {
+	const growth = 2 // for the last message, and for the spare capacity of the buffer
+	out, reserved := req.AnswerRoom(out, growth*shortAnswer)
+	return out, min(max(reserved, gate.FreeBytes)/growth, shortAnswer, h.limits.ResponseBytes)
+}
+
+// appendMessages is fill for a response that ends once it has most bytes.
+func (h *consumeHandler) appendMessages(req *transport.Request, r *consumption, out []byte, most int) ([]byte, error) {
+	defer req.Answers().BeginRead().End()
+	buffer := h.buffers.Get()
+	defer h.buffers.Put(buffer)
 	err := h.records(r, buffer, func(record log.Record) bool {
 		if r.count > 1 {
 			out = append(out, ',')
@@ -236,7 +261,8 @@ func (h *consumeHandler) fill(r *consumption, out []byte, buffer *[]byte) ([]byt
 		return len(out) < most
 	})
 	full := len(out) >= most && r.count < r.limit
-	r.more = full && most < h.limits.ResponseBytes && r.Decoder == nil // decoded sizes cannot be announced
+	r.more = full && most == shortAnswer && most < h.limits.ResponseBytes &&
+		r.Decoder == nil // decoded sizes cannot be announced
 	r.truncated = full && !r.more
 	return out, err
 }
@@ -310,8 +336,9 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 
 // longPoll waits for new records and calls fill again, until there is a message, the wait time is over or the client
 // has disconnected.
-func (h *consumeHandler) longPoll(req *transport.Request, r *consumption, out []byte, buffer *[]byte,
-	wait time.Duration) ([]byte, error) {
+func (h *consumeHandler) longPoll(
+	req *transport.Request, r *consumption, out []byte, wait time.Duration,
+) ([]byte, error) {
 	ctx := req.WhileConnected(req.Timeout(wait))
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, r.topic))
 	for r.count == 0 {
@@ -329,7 +356,7 @@ func (h *consumeHandler) longPoll(req *transport.Request, r *consumption, out []
 		if err := h.begin(r, p); err != nil { // the group may have committed meanwhile
 			return out, err
 		}
-		if out, err = h.fill(r, out, buffer); err != nil {
+		if out, err = h.fill(req, r, out); err != nil {
 			return out, err
 		}
 	}

@@ -241,18 +241,25 @@ func (r *repeat) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// TestFaultsBodyBudget: a body that stalls beyond the budget gives way to one that waits for its memory.
 func TestFaultsBodyBudget(t *testing.T) {
 	t.Parallel()
-	s := withTopic(t, func(c *Config) { c.Limits.InFlightBytes = 300 << 10 })
+	s := scarceServer(t)
 	c := s.dial()
 	defer c.Close()
-	fmt.Fprintf(c, "POST /broker/topics/t/produce HTTP/1.1\r\nHost: localhost\r\nContent-Length: 400000\r\n\r\n%s", strings.Repeat("x", 200_000))
-	testenv.Eventually(t, "the first body is in flight", func() bool { return s.server.Usage().BodyBytes > 200<<10 })
-	s.wantError(503, "overloaded", "POST", "/broker/topics/t/produce", strings.Repeat("y", 200_000))
-	s.want(200, "", "POST", "/broker/topics/t/produce", "small ones pass")
-	_ = c.Close()
-	testenv.Eventually(t, "the budget is given back", func() bool { return s.server.Usage().BodyBytes == 0 })
-	s.want(200, "", "POST", "/broker/topics/t/produce", strings.Repeat("y", 200_000))
+	const path = "/broker/topics/t/produce-ndjson"
+	lines := strings.Repeat(strings.Repeat("x", 999)+"\n", 5000)
+	fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9000000\r\n\r\n%s", path, lines)
+	testenv.Eventually(t, "the first body is in flight", func() bool { return s.server.Usage().BodyBytes > 8<<20 })
+	s.want(200, "", "POST", path, "small ones pass")
+	s.want(200, "", "POST", path, lines[:1_000_000])
+	if s.server.Usage().BodyBytes < 8<<20 {
+		t.Error("a modest body has waited for the large one")
+	}
+	s.want(200, "", "POST", path, lines)
+	if answer, _ := io.ReadAll(c); !strings.Contains(string(answer), "too little memory for a body that arrives this slowly") {
+		t.Errorf("the stalled client got %q", answer)
+	}
 }
 
 func TestFaultsNames(t *testing.T) {

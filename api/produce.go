@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/records"
@@ -49,9 +50,10 @@ func (h *produceHandler) block() *log.Block {
 	return new(log.Block)
 }
 
-// giveBlock returns a block to the pool. The caller must not use it afterwards.
+// giveBlock returns a block to the pool. The caller must not use it afterwards. A block that was mostly empty is
+// dropped, because requests reserve only what they fill.
 func (h *produceHandler) giveBlock(b *log.Block) {
-	if cap(b.Bytes) <= transport.PooledBytes {
+	if cap(b.Bytes) <= min(max(4*len(b.Bytes), gate.FreeBytes), transport.PooledBytes) {
 		b.Reset()
 		h.blocks.Put(b)
 	}
@@ -82,6 +84,9 @@ func (h *produceHandler) produce(req *transport.Request) error {
 	}
 	body, err := req.ReadBody(h.limits.RecordBytes, "record_too_large")
 	if err != nil {
+		return err
+	}
+	if err := req.Reserve(int64(len(body))); err != nil { // for the block
 		return err
 	}
 	block := h.block()
@@ -132,7 +137,7 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 		return err
 	}
 	if err := h.admit(req, p.common.Repeated(body), len(body)); err != nil {
-		return err
+		return worse(err, bodyErr)
 	}
 	if envelope {
 		return h.produceEnvelopes(req, p, body, bodyErr)
@@ -161,7 +166,7 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 // each of them repeats.
 const batchShare = 4
 
-// admit reserves memory for the bytes that the records of a body repeat.
+// admit reserves memory for the records of a body, including the bytes that they repeat.
 func (h *produceHandler) admit(req *transport.Request, repeated int64, bodyBytes int) error {
 	limit := batchShare * int64(h.limits.BodyBytes)
 	if size := repeated + int64(bodyBytes); size > limit {
@@ -169,7 +174,7 @@ func (h *produceHandler) admit(req *transport.Request, repeated int64, bodyBytes
 			"The records take %d bytes, because each repeats the key and headers of the request, and %d is the limit: send fewer lines at a time",
 			size, limit).With("limit_bytes", limit)
 	}
-	return req.Reserve(repeated)
+	return req.Reserve(repeated + int64(bodyBytes))
 }
 
 // worse returns the error for a body whose records have the error err. bodyErr is that of a body that was cut off at

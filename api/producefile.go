@@ -38,6 +38,9 @@ func (h *produceHandler) readFile(req *transport.Request, p *produceOptions, f *
 	} else if err := records.CheckRows(req, f.Bytes); err != nil {
 		return err
 	}
+	if err := req.Reserve(f.ReaderBytes()); err != nil {
+		return err
+	}
 	p.warnings, err = p.common.File(req.WhileConnected(req.UntilShutdown()), block, f,
 		batchShare*h.limits.BodyBytes, h.files, req.Reserve)
 	if err := cmp.Or(undeclared, err); err != nil {

@@ -38,6 +38,8 @@ const inVain = 10 * time.Millisecond
 // job is the state of one request for records of a queue.
 type job struct {
 	consumption // form and count
+	req         *transport.Request
+	full        bool // the response has reached its size
 	topic       bus.Topic
 	name        string // of the group
 	leaseMs     int64
@@ -58,11 +60,9 @@ func (h *queueHandler) take(req *transport.Request) error {
 		return err
 	}
 	ctx := req.Timeout(wait + h.limits.CallTimeout)
-	buffer := h.buffers.Get()
-	defer h.buffers.Put(buffer)
-	out := append(req.Out(), `{"messages":[`...)
-	if out, err = h.lease(ctx, j, out, buffer); err == nil && j.count == 0 && wait > 0 {
-		out, err = h.await(ctx, req, j, out, buffer, wait)
+	out := req.TrimAnswer(append(req.Out(), `{"messages":[`...))
+	if out, err = h.lease(ctx, j, out); err == nil && j.count == 0 && wait > 0 {
+		out, err = h.await(ctx, req, j, out, wait)
 	}
 	if err != nil && j.count == 0 {
 		req.Discard(out)
@@ -85,7 +85,7 @@ func (h *queueHandler) take(req *transport.Request) error {
 }
 
 // await waits until the queue has records for the request, and leases them, or until the wait time is over.
-func (h *queueHandler) await(ctx context.Context, req *transport.Request, j *job, out []byte, buffer *[]byte,
+func (h *queueHandler) await(ctx context.Context, req *transport.Request, j *job, out []byte,
 	wait time.Duration) ([]byte, error) {
 	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because a lease overwrites nothing
 	waiting := req.WhileConnected(req.Timeout(wait))
@@ -94,7 +94,7 @@ func (h *queueHandler) await(ctx context.Context, req *transport.Request, j *job
 		worker := h.workers.Wait(j.topic.Name, j.name)
 		called, err := permit.Await(waiting, worker.Called)
 		if called = called && !req.HungUp(); called { // a client that has gone would receive none of the records
-			out, err = h.lease(ctx, j, out, buffer)
+			out, err = h.lease(ctx, j, out)
 		}
 		worker.Finish()
 		if !called || err != nil || j.count > 0 {
@@ -112,7 +112,7 @@ func (h *queueHandler) await(ctx context.Context, req *transport.Request, j *job
 
 // job reads the path and query parameters.
 func (h *queueHandler) job(req *transport.Request) (j *job, wait time.Duration, err error) {
-	j = new(job)
+	j = &job{req: req}
 	if j.topic, j.name, err = h.group(req); err != nil {
 		return nil, 0, err
 	}
@@ -136,7 +136,7 @@ func (h *queueHandler) job(req *transport.Request) (j *job, wait time.Duration, 
 }
 
 // lease leases records from any partitions and appends them to the response.
-func (h *queueHandler) lease(ctx context.Context, j *job, out []byte, buffer *[]byte) ([]byte, error) {
+func (h *queueHandler) lease(ctx context.Context, j *job, out []byte) ([]byte, error) {
 	t, ok := h.node.Topic(j.topic.Name)
 	if !ok || t.ID != j.topic.ID {
 		return out, node.UnknownTopic(j.topic.Name)
@@ -153,14 +153,14 @@ func (h *queueHandler) lease(ctx context.Context, j *job, out []byte, buffer *[]
 			if err != nil {
 				return out, err
 			}
-			if out, err = h.deliver(ctx, j, g, leased, out, buffer); err != nil {
+			if out, err = h.deliver(ctx, j, g, leased, out); err != nil {
 				return out, err
 			}
 			more = len(j.failed) > 0 // failed records do not count towards the limit, so lease more
 			if err := h.dead.Bury(ctx, j.topic, j.name, g.Partition, j.failed); err != nil {
 				return out, err
 			}
-			if len(out) >= h.answerBytes() {
+			if j.full {
 				return out, nil
 			}
 		}
@@ -168,16 +168,36 @@ func (h *queueHandler) lease(ctx context.Context, j *job, out []byte, buffer *[]
 	return out, nil
 }
 
-func (h *queueHandler) answerBytes() int { return min(shortAnswer, h.limits.ResponseBytes) }
-
 // deliver appends the leased records of a partition. It returns the leases of records that do not fit into the
 // response, and acknowledges those that have been deleted.
 func (h *queueHandler) deliver(ctx context.Context, j *job, g bus.GroupOffset, leased []bus.Leased, out []byte,
-	buffer *[]byte) ([]byte, error) {
+) ([]byte, error) {
 	j.failed = j.failed[:0]
+	if len(leased) == 0 {
+		return out, nil
+	}
+	out, deleted, left, err := h.appendLeased(j, g, leased, out)
+	out = j.req.TrimAnswer(out)
+	if err == nil && len(deleted) > 0 {
+		_, err = h.node.Forwarding.EndLeases(ctx, g, bus.Settlement{Outcome: bus.Processed, Records: deleted})
+	}
+	if err == nil && len(left) > 0 {
+		_, err = h.node.Forwarding.EndLeases(ctx, g, bus.Settlement{Outcome: bus.Returned, Records: left})
+		h.workers.Returned(g.Topic, g.Group)
+	}
+	return out, err
+}
+
+// appendLeased appends leased records until the response is full. left are those that did not fit.
+func (h *queueHandler) appendLeased(
+	j *job, g bus.GroupOffset, leased []bus.Leased, out []byte,
+) (_ []byte, deleted, left []bus.Leased, _ error) {
+	out, most := h.room(j.req, out)
+	defer j.req.Answers().BeginRead().End()
+	buffer := h.buffers.Get()
+	defer h.buffers.Put(buffer)
 	copied := 0 // bytes in failed
-	var deleted []bus.Leased
-	full := func() bool { return len(out)+copied >= h.answerBytes() }
+	full := func() bool { return len(out)+copied >= most }
 	slices.SortFunc(leased, func(a, b bus.Leased) int { return cmp.Compare(a.Offset, b.Offset) })
 	for len(leased) > 0 && !full() {
 		run := 1
@@ -209,7 +229,7 @@ func (h *queueHandler) deliver(ctx context.Context, j *job, g bus.GroupOffset, l
 			return !full()
 		})
 		if err != nil {
-			return out, err
+			return out, nil, nil, err
 		}
 		if read < run && !full() {
 			deleted = append(deleted, leased[read:run]...)
@@ -217,18 +237,8 @@ func (h *queueHandler) deliver(ctx context.Context, j *job, g bus.GroupOffset, l
 		}
 		leased = leased[read:]
 	}
-	if len(deleted) > 0 {
-		_, err := h.node.Forwarding.EndLeases(ctx, g, bus.Settlement{Outcome: bus.Processed, Records: deleted})
-		if err != nil {
-			return out, err
-		}
-	}
-	if len(leased) == 0 {
-		return out, nil
-	}
-	_, err := h.node.Forwarding.EndLeases(ctx, g, bus.Settlement{Outcome: bus.Returned, Records: leased})
-	h.workers.Returned(g.Topic, g.Group)
-	return out, err
+	j.full = len(out) >= most
+	return out, deleted, leased, nil
 }
 
 type retriedLetters struct {

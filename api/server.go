@@ -38,7 +38,7 @@ func New(c Config) (*transport.Server, error) {
 	server := transport.New(transport.Config{
 		Beside: lags.Run,
 		Limits: c.Limits.Limits, Tokens: c.Tokens, Dev: c.Dev, URL: c.URL, TLS: c.TLS, Clock: c.Clock, Logger: c.Logger,
-		Origins: c.Origins, Freezes: c.Freezes,
+		Origins: c.Origins, Freezes: c.Freezes, Memory: c.Memory,
 		Redirects: func() bool { return len(c.Node.Members()) > 1 },
 		ErrorBody: errorBody,
 		Count:     func(route string) func(int) { return countRoute(requests, route) },

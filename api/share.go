@@ -122,13 +122,11 @@ func (h *shareHandler) consume(req *transport.Request) error {
 	if req.Method() == http.MethodHead { // it does not make a member
 		return req.SendStatus(http.StatusOK)
 	}
-	buffer := h.buffers.Get()
-	defer h.buffers.Put(buffer)
-	out := append(req.Out(), `{"messages":[`...)
-	if out, err = h.read(req.Deadline(), req, p, out, buffer); err == nil && p.count == 0 && wait > 0 {
+	out := req.TrimAnswer(append(req.Out(), `{"messages":[`...))
+	if out, err = h.read(req.Deadline(), req, p, out); err == nil && p.count == 0 && wait > 0 {
 		empty := len(out)
 		p.member.Waiting = true
-		if out, err = h.await(req, p, out, buffer, wait); errors.Is(err, groups.ErrOvertaken) {
+		if out, err = h.await(req, p, out, wait); errors.Is(err, groups.ErrOvertaken) {
 			out, err = out[:empty], nil
 			p.count, p.skipped, p.truncated, p.overtaken = 0, 0, false, true
 		}
@@ -148,9 +146,7 @@ func (h *shareHandler) consume(req *transport.Request) error {
 }
 
 // read joins the group, or renews the membership, and appends messages of the partitions assigned to the member.
-func (h *shareHandler) read(
-	ctx context.Context, req *transport.Request, p *poll, out []byte, buffer *[]byte,
-) ([]byte, error) {
+func (h *shareHandler) read(ctx context.Context, req *transport.Request, p *poll, out []byte) ([]byte, error) {
 	p.joined = time.Now()
 	for empty := len(out); ; out = out[:empty] {
 		var err error
@@ -158,7 +154,7 @@ func (h *shareHandler) read(
 			return out, err
 		}
 		var given map[int32]log.Offset
-		if out, given, err = h.readAssigned(p, out, buffer); err != nil {
+		if out, given, err = h.readAssigned(req, p, out); err != nil {
 			return out, err
 		}
 		if current, err := h.groups.Give(ctx, &p.member, &p.assignment, given); current || err != nil {
@@ -174,7 +170,7 @@ func (h *shareHandler) read(
 // readAssigned appends messages of the partitions assigned to the member. given has these partitions, each with the
 // offset after the last message.
 func (h *shareHandler) readAssigned(
-	p *poll, out []byte, buffer *[]byte,
+	req *transport.Request, p *poll, out []byte,
 ) (_ []byte, given map[int32]log.Offset, err error) {
 	partitions := p.assignment.Partitions
 	p.ends, given = make(map[int32]log.Offset, len(partitions)), make(map[int32]log.Offset)
@@ -196,7 +192,7 @@ func (h *shareHandler) readAssigned(
 		if err := h.begin(&p.consumption, have); err != nil {
 			return out, nil, err
 		}
-		if out, err = h.fill(&p.consumption, out, buffer); err != nil {
+		if out, err = h.fill(req, &p.consumption, out); err != nil {
 			return out, nil, err
 		}
 		p.ends[p.partition] = p.from
@@ -214,8 +210,7 @@ func (h *shareHandler) readAssigned(
 
 // await waits for new records or a changed assignment and reads again, until there are messages or the wait time is
 // over. If the client disconnects, await stops renewing its membership, so that the member times out.
-func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, buffer *[]byte, wait time.Duration,
-) ([]byte, error) {
+func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, wait time.Duration) ([]byte, error) {
 	ctx := req.WhileConnected(req.Timeout(wait + h.limits.CallTimeout))
 	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because the writes of a member are fenced
 	end := time.Now().Add(wait)
@@ -240,7 +235,7 @@ func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, buffer
 		if req.HungUp() {
 			return out, nil
 		}
-		if out, err = h.read(ctx, req, p, out, buffer); err != nil {
+		if out, err = h.read(ctx, req, p, out); err != nil {
 			return out, err
 		}
 	}

@@ -312,10 +312,32 @@ func (f *tail) setID() {
 	}
 }
 
+// read reads the log into the buffer of the stream, and reserves the memory to send the records.
+func (f *tail) read(c *cursor) (log.Frames, error) {
+	read := func() (log.Frames, error) {
+		defer f.BeginRead().End()
+		frames, err := f.node.Read(f.topic.Name, c.partition, c.next, firstRead, f.Buffer)
+		f.Buffer = frames.Bytes()
+		return frames, err
+	}
+	frames, err := read()
+	if err != nil || frames.Empty() {
+		return frames, err
+	}
+	size := frames.SizeBytes() * 3 / 2 // as JSON
+	if f.TryReserve(size) {
+		return frames, nil
+	}
+	if err := f.Reserve(size); err != nil {
+		return log.Frames{}, err
+	}
+	return read()
+}
+
 // fill reads the log once and writes the records to the stream, with a flush whenever the buffer is full. open is false
 // if the stream has ended.
 func (f *tail) fill(c *cursor) (found, open bool, err error) {
-	frames, err := f.node.Read(f.topic.Name, c.partition, c.next, firstRead, f.Buffer)
+	frames, err := f.read(c)
 	if deleted := f.node.StillHas(f.topic.Name, f.topic.ID); deleted != nil {
 		return false, true, deleted
 	}
@@ -325,7 +347,6 @@ func (f *tail) fill(c *cursor) (found, open bool, err error) {
 		}
 		return false, true, err
 	}
-	f.Buffer = frames.Bytes()
 	if err := f.form.Decoder.Prepare(frames, c.next, math.MaxInt); err != nil {
 		return false, true, err
 	}

@@ -2,54 +2,87 @@ package gate
 
 import (
 	"context"
-	"errors"
 	"sync"
-	"sync/atomic"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/memory"
 )
 
-// FreeBytes is how much memory a request or a response may take without counting against a budget. Small requests are
-// therefore served even when a budget is used up. The limit on connections bounds their total.
-const FreeBytes = 64 << 10
+const (
+	// maxAccountBytes is the most that one request may hold, and the size of a budget that has no pool.
+	maxAccountBytes = 256 << 20
+	// maxBudgetBytes caps the budget of a large node, where more requests in flight would only queue for the disk.
+	maxBudgetBytes = 1 << 30
+	// slackBytes is how far callers that cannot wait may exceed the limit of a pool. It fits the largest response.
+	slackBytes = 32 << 20
 
-// ErrOverBudget is the error for a request that alone needs more memory than the whole budget.
-var ErrOverBudget = errors.New("the request needs more memory than all requests together may take")
+	// readBytes is the most that a read of the log buffers for a caller that has asked for less.
+	readBytes = 2 << 20
+	// scarceReads is the number of concurrent reads of the log for which a budget has no room.
+	scarceReads = 4
+	// maxReadWait bounds the wait for such reads, which may themselves wait for a node that does not answer.
+	maxReadWait = 500 * time.Millisecond
+)
 
 // Budget bounds what many requests hold together, usually bytes of memory. It is safe for concurrent use.
 type Budget struct {
-	limit   int64
-	used    atomic.Int64
-	waiting atomic.Int32 // calls of Account.Wait that are blocked
+	size  int64         // constant upper bound of the limit
+	pool  *memory.Pool  // counts used, and lowers the limit; may be nil
+	reads chan struct{} // has an element for each read that BeginRead could not reserve
 
 	mu       sync.Mutex
-	freed    chan struct{}      // closed when memory is released; nil if nobody has waited since
-	overdraw *Account           // the account that may exceed the limit, see Account.Wait
+	used     int64
+	queue    queue
 	shortage context.Context    // see Shortage; nil if nobody has asked since the last one
 	announce context.CancelFunc // ends shortage
 }
 
 // NewBudget returns a budget of limit bytes.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+func NewBudget(limit int64) *Budget {
+	return &Budget{size: limit, reads: make(chan struct{}, scarceReads)}
+}
 
-// Take reserves bytes. It returns false and reserves nothing if that would exceed the limit.
-func (b *Budget) Take(bytes int64) bool { return b.TakeWithin(bytes, 1) }
+// NewPoolBudget returns a budget that counts in pool and follows its limit, up to maxBytes. 0 means the default.
+func NewPoolBudget(pool *memory.Pool, maxBytes int64) *Budget {
+	switch {
+	case maxBytes != 0:
+	case pool == nil:
+		maxBytes = maxAccountBytes
+	default:
+		maxBytes = maxBudgetBytes
+	}
+	b := NewBudget(maxBytes)
+	b.pool = pool
+	return b
+}
+
+func (b *Budget) limit() int64 { return min(b.size, b.pool.Limit()) }
+
+// ceiling returns the limit for callers that cannot wait.
+func (b *Budget) ceiling(slack int64) int64 { return min(b.size, b.pool.Limit()+slack) }
+
+// Take reserves bytes for a caller that cannot wait, so it may exceed the limit of the pool by slackBytes. It returns
+// false and reserves nothing if they do not fit.
+func (b *Budget) Take(bytes int64) bool { return b.takeBelow(bytes, b.ceiling(slackBytes)) }
 
 // TakeWithin is like Take, but with a lower limit: 1/share of the budget.
-func (b *Budget) TakeWithin(bytes, share int64) bool { return b.takeBelow(bytes, b.limit/share) }
-
-// accountsLimit is the part of the budget that accounts fill before they wait. Waiting requests would take all memory
-// as soon as it is free, so the rest is kept for requests that are refused instead of waiting, as HTTP's are.
-func (b *Budget) accountsLimit() int64 { return b.limit - b.limit/4 }
+func (b *Budget) TakeWithin(bytes, share int64) bool { return b.takeBelow(bytes, b.limit()/share) }
 
 func (b *Budget) takeBelow(bytes, limit int64) bool {
-	for {
-		used := b.used.Load()
-		if used+bytes > limit {
-			return false
-		}
-		if b.used.CompareAndSwap(used, used+bytes) {
-			return true
-		}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.used+bytes > limit {
+		return false
 	}
+	b.add(bytes)
+	return true
+}
+
+// add counts bytes, which may be negative. The caller holds mu.
+func (b *Budget) add(bytes int64) {
+	b.used += bytes
+	b.pool.Add(bytes)
 }
 
 // Give releases reserved bytes.
@@ -57,19 +90,49 @@ func (b *Budget) Give(bytes int64) {
 	if bytes == 0 {
 		return
 	}
-	b.used.Add(-bytes)
-	if b.waiting.Load() > 0 {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.wake()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.add(-bytes)
+	b.admit()
+}
+
+// Used returns the number of reserved bytes.
+func (b *Budget) Used() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used
+}
+
+// Refuse counts a refusal in the pool, and returns the error for it. work names what is refused.
+func (b *Budget) Refuse(work string) *fault.Error { return b.pool.Refuse(work) }
+
+// Read is a read of the log in progress.
+type Read struct {
+	budget   *Budget
+	reserved bool // it holds readBytes
+	scarce   bool // it holds an element of Budget.reads
+}
+
+// BeginRead admits a read of the log, whose size is known only afterwards. If memory is short, it waits for other
+// reads. Until End, the caller must wait neither for memory nor for its client.
+func (b *Budget) BeginRead() Read {
+	if b.TakeWithin(readBytes, 2) {
+		return Read{budget: b, reserved: true}
+	}
+	select {
+	case b.reads <- struct{}{}:
+		return Read{budget: b, scarce: true}
+	case <-time.After(maxReadWait):
+		return Read{}
 	}
 }
 
-// wake lets all blocked calls of Account.Wait try again. The caller holds mu.
-func (b *Budget) wake() {
-	if b.freed != nil {
-		close(b.freed)
-		b.freed = nil
+// End ends the read. The caller then has to charge or drop its buffer.
+func (r Read) End() {
+	if r.reserved {
+		r.budget.Give(readBytes)
+	} else if r.scarce {
+		<-r.budget.reads
 	}
 }
 
@@ -82,7 +145,7 @@ func (b *Budget) Shortage() context.Context {
 		b.shortage, b.announce = context.WithCancel(context.Background())
 	}
 	shortage := b.shortage
-	if b.overdraw != nil {
+	if len(b.queue.waiters) > 0 {
 		b.announceShortage()
 	}
 	return shortage
@@ -94,123 +157,4 @@ func (b *Budget) announceShortage() {
 		b.announce()
 		b.shortage = nil
 	}
-}
-
-// Used returns the number of reserved bytes.
-func (b *Budget) Used() int64 { return b.used.Load() }
-
-// Account is the memory that one request holds in a budget. Its first FreeBytes do not count. An Account is safe for
-// concurrent use, and must not be copied once it has been used.
-type Account struct {
-	Budget *Budget
-
-	mu        sync.Mutex
-	held      int64 // including the free bytes
-	overdrawn bool  // it is Budget.overdraw
-}
-
-// counted returns how many of the bytes that an account holds count against its budget.
-func counted(held int64) int64 { return max(held-FreeBytes, 0) }
-
-// Take charges bytes to the account. It returns false and charges nothing if the budget does not have them.
-func (a *Account) Take(bytes int64) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.take(bytes) {
-		return true
-	}
-	a.Budget.mu.Lock()
-	defer a.Budget.mu.Unlock()
-	a.Budget.announceShortage()
-	return false
-}
-
-func (a *Account) take(bytes int64) bool {
-	if more := counted(a.held+bytes) - counted(a.held); more > 0 && !a.Budget.takeBelow(more, a.Budget.accountsLimit()) {
-		return false
-	}
-	a.held += bytes
-	return true
-}
-
-// Wait is like Take, but waits for the memory until ctx ends. The error is ErrOverBudget if waiting cannot help.
-//
-// Requests hold memory while they wait for more, so they could all wait for each other. To prevent that, one account at
-// a time may exceed the budget, until it has released its memory.
-func (a *Account) Wait(ctx context.Context, bytes int64) error {
-	if a.Take(bytes) {
-		return nil
-	}
-	a.Budget.waiting.Add(1)
-	defer a.Budget.waiting.Add(-1)
-	for {
-		freed, err := a.takeOrOverdraw(bytes)
-		if freed == nil {
-			return err
-		}
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// takeOrOverdraw charges bytes, or returns a channel that is closed when it is worth trying again.
-func (a *Account) takeOrOverdraw(bytes int64) (freed <-chan struct{}, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	b := a.Budget
-	if counted(a.held+bytes) > b.limit {
-		return nil, ErrOverBudget
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if a.take(bytes) {
-		return nil, nil
-	}
-	switch {
-	case b.overdraw == nil || a.overdrawn:
-		b.overdraw, a.overdrawn = a, true
-		b.used.Add(counted(a.held+bytes) - counted(a.held))
-		a.held += bytes
-		return nil, nil
-	case b.freed == nil:
-		b.freed = make(chan struct{})
-	}
-	return b.freed, nil
-}
-
-// Give releases bytes that were charged to the account.
-func (a *Account) Give(bytes int64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.set(a.held - bytes)
-}
-
-// Set changes what the account holds, even if that exceeds the budget. It replaces an estimate by the size of memory
-// that is already allocated. Set(0) releases everything.
-func (a *Account) Set(bytes int64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.set(bytes)
-}
-
-func (a *Account) set(bytes int64) {
-	b := a.Budget
-	b.Give(counted(a.held) - counted(bytes))
-	a.held = bytes
-	if a.overdrawn && counted(bytes) == 0 {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.overdraw, a.overdrawn = nil, false
-		b.wake()
-	}
-}
-
-// Held returns the bytes that are charged to the account.
-func (a *Account) Held() int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.held
 }

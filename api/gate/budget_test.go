@@ -19,7 +19,7 @@ func TestAccount(t *testing.T) {
 	}{
 		{FreeBytes, 0, true},
 		{3 * mebibyte, 3 * mebibyte, true},
-		{1, 3 * mebibyte, false}, // the last quarter is kept for requests that do not wait
+		{1, 3 * mebibyte, false}, // the last quarter is kept for modest requests
 	} {
 		if ok := a.Take(step.take); ok != step.ok || b.Used() != step.used {
 			t.Errorf("step %d: %t with %d bytes used", i, ok, b.Used())
@@ -65,7 +65,7 @@ func TestWaitersMakeProgress(t *testing.T) {
 			}
 			ended, cancel := context.WithCancel(t.Context())
 			cancel()
-			if err := (&Account{Budget: b}).Wait(ended, mebibyte); !errors.Is(err, context.Canceled) {
+			if err := (&Account{Budget: b}).Wait(ended, 4*mebibyte); !errors.Is(err, context.Canceled) {
 				t.Errorf("a wait that is cancelled: %v", err)
 			}
 			(<-served).Set(0)

@@ -11,6 +11,7 @@ import (
 
 	"leat/api/access"
 	"leat/internal/fault"
+	"leat/internal/memory"
 )
 
 // Gate has what the servers of all protocols share. It is safe for concurrent use.
@@ -30,15 +31,17 @@ type Gate struct {
 // Limits are the limits of a Gate.
 type Limits struct {
 	Connections                 int
-	RequestBytes, ResponseBytes int64
-	LoginTimeout                time.Duration // from accepting a connection to the login of its client; 0 = 9 s
+	RequestBytes, ResponseBytes int64          // upper bounds of the budgets; 0 = the default
+	Memory                      *memory.Budget // has the pools that the budgets follow; may be nil
+	LoginTimeout                time.Duration  // from accepting a connection to the login of its client; 0 = 9 s
 }
 
 // New returns a gate. If there are no tokens, every client may do everything.
 func New(tokens access.Tokens, l Limits) *Gate {
 	g := &Gate{
 		Connections: NewConnections(l.Connections, cmp.Or(l.LoginTimeout, loginTimeout)),
-		Requests:    NewBudget(l.RequestBytes), Responses: NewBudget(l.ResponseBytes),
+		Requests:    NewPoolBudget(l.Memory.Pool(memory.Requests), l.RequestBytes),
+		Responses:   NewPoolBudget(l.Memory.Pool(memory.Responses), l.ResponseBytes),
 	}
 	g.credentials.Store(newCredentials(tokens))
 	return g

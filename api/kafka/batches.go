@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -36,15 +38,22 @@ func (r *call) decodeBatch(
 		Memory: &r.requestMemory, Workspace: r.server.workspace,
 		AppendTime: rules.appendTime, Keep: rules.keeping(time.Now().UnixMilli()),
 	}
+	decode := func() (recordbatch.Batch, error) {
+		batch, err := recordbatch.Decode(ctx, block, records, limits)
+		if errors.Is(err, recordbatch.ErrBusy) {
+			err = fmt.Errorf("%w: %v", err, r.requestMemory.Budget.Refuse("this batch"))
+		}
+		return batch, err
+	}
 	if !recordbatch.Compressed(records) {
-		return recordbatch.Decode(ctx, block, records, limits)
+		return decode()
 	}
 	r.unpacking.Lock()
 	defer r.unpacking.Unlock()
 	if r.unpacking.wasted > limits.BatchBytes || ctx.Err() != nil {
 		return recordbatch.Batch{}, recordbatch.ErrBusy
 	}
-	batch, err := recordbatch.Decode(ctx, block, records, limits)
+	batch, err := decode()
 	if err != nil {
 		r.unpacking.wasted += batch.UnpackedBytes
 	}

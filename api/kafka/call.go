@@ -100,13 +100,20 @@ func (r *call) charge(bytes int) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
 	defer cancel()
 	if err := r.responseMemory.Wait(ctx, responseCopies*int64(bytes)); err != nil {
-		return fmt.Errorf("build the response: %w", err)
+		return fmt.Errorf("%w: %w", r.responseMemory.Budget.Refuse("this response"), err)
 	}
 	return nil
 }
 
 // tryCharge is like charge for a part that the response can do without. It does not wait.
 func (r *call) tryCharge(bytes int) bool { return r.responseMemory.Take(responseCopies * int64(bytes)) }
+
+// chargeSpare charges as much of bytes as the budget can spare, and returns that amount.
+func (r *call) chargeSpare(bytes int) int {
+	taken := r.responseMemory.TakeSpare(responseCopies * int64(bytes))
+	r.responseMemory.Give(taken % responseCopies)
+	return int(taken / responseCopies)
+}
 
 // refund releases memory that was charged for a part that is not in the response after all.
 func (r *call) refund(bytes int) { r.responseMemory.Give(responseCopies * int64(bytes)) }

@@ -82,6 +82,7 @@ func (c *conn) newCall() *call {
 	r := &call{conn: c, polls: c.polls, stamp: arrival.Stamp{At: c.arrivals.Next()}}
 	r.ctx = arrival.NewContext(c.calls, &r.stamp)
 	r.requestMemory.Budget, r.responseMemory.Budget = g.Requests, g.Responses
+	r.requestMemory.Client, r.responseMemory.Client = c.Conn, c.Conn
 	return r
 }
 
@@ -104,15 +105,13 @@ func (r *call) try(step func() error) (ok bool) {
 }
 
 // receive reads a request of the size that the client has announced. The announcement itself holds no memory: the first
-// half of a large request is read in chunks, and only then is a buffer for the whole of it allocated.
+// half of a large request is read in chunks, and only then is a buffer for the whole of it allocated. If memory is
+// short, the request waits for all of it at once, so that the budget is not spread over many incomplete requests.
 func (r *call) receive(size int) ([]byte, error) {
 	deadline := time.Now().Add(r.server.limits.ReadTimeout)
 	fill := func(buffer []byte) error {
 		_ = r.SetReadDeadline(deadline)
-		if _, err := io.ReadFull(r.Conn, buffer); err != nil {
-			return errClose
-		}
-		return nil
+		return transferError(&r.requestMemory, r.requestMemory.ReadFull(r.Conn, buffer))
 	}
 	if size <= smallRequest {
 		if cap(r.buffer) < size {
@@ -120,12 +119,7 @@ func (r *call) receive(size int) ([]byte, error) {
 		}
 		return r.buffer[:size], fill(r.buffer[:size])
 	}
-	reserve := func(bytes int) error { // the time spent waiting for memory does not count against the client
-		began := time.Now()
-		err := r.reserve(bytes)
-		deadline = deadline.Add(time.Since(began))
-		return err
-	}
+	r.requestMemory.Expect(int64(size))
 	var chunks []*chunk
 	defer func() {
 		for _, c := range chunks {
@@ -133,18 +127,17 @@ func (r *call) receive(size int) ([]byte, error) {
 		}
 		r.requestMemory.Give(int64(len(chunks) * len(chunk{})))
 	}()
-	for size > gate.FreeBytes && len(chunks)*len(chunk{}) < size/2 {
-		if err := reserve(len(chunk{})); err != nil {
-			return nil, err
-		}
+	for size > gate.FreeBytes && len(chunks)*len(chunk{}) < size/2 && r.requestMemory.Take(int64(len(chunk{}))) {
 		chunks = append(chunks, r.server.chunks.Get().(*chunk))
 		if err := fill(chunks[len(chunks)-1][:]); err != nil {
 			return nil, err
 		}
 	}
-	if err := reserve(size - len(chunks)*len(chunk{})); err != nil {
+	began := time.Now()
+	if err := r.reserve(size - len(chunks)*len(chunk{})); err != nil {
 		return nil, err
 	}
+	deadline = deadline.Add(time.Since(began)) // the wait does not count against the client
 	request := make([]byte, 0, size)
 	for _, c := range chunks {
 		request = append(request, c[:]...)
@@ -162,7 +155,7 @@ func (r *call) reserve(bytes int) error {
 	}
 	r.await(0) // this request will wait for the earlier ones, so it must not take the memory that they wait for
 	if err := r.requestMemory.Wait(r.conn.polls, int64(bytes)); err != nil {
-		return fmt.Errorf("read the request: %w", err)
+		return fmt.Errorf("%w: %w", r.requestMemory.Budget.Refuse("this request"), err)
 	}
 	return nil
 }
@@ -184,8 +177,18 @@ func (r *call) respond(turn <-chan struct{}) bool {
 		<-turn
 	}
 	_ = r.SetWriteDeadline(time.Now().Add(r.server.limits.WriteTimeout))
-	_, err := out.WriteTo(r.Conn)
-	return err == nil
+	return r.try(func() error { return transferError(&r.responseMemory, r.responseMemory.WriteBuffers(r.Conn, out)) })
+}
+
+// transferError returns the error that ends a connection after a read or write of an account has returned err.
+func transferError(account *gate.Account, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, gate.ErrSlowClient):
+		return account.Budget.Refuse("a client that is this slow")
+	}
+	return errClose
 }
 
 // release gives back all memory of the request.

@@ -145,21 +145,22 @@ func (f *fetching) fill(
 
 // read returns records from an offset on as batches, and the offset after them. The first record or packed batch of an
 // answer is returned whatever its size, so that a client can get past it. The memory is charged before the records are
-// read.
+// read, and fewer are read if it is short.
 func (f *fetching) read(topic string, p *bus.Partition, from log.Offset, most int) ([]byte, log.Offset, error) {
 	most = max(min(most, f.left), 0)
 	if f.bytes > 0 && (most == 0 || f.skipped > skippedShare*f.server.limits.AnswerBytes) {
 		return []byte{}, from, nil
 	}
-	charged := most
-	if !f.tryCharge(charged) {
-		if f.bytes > 0 {
+	charged := f.chargeSpare(most)
+	defer func() { f.refund(charged) }()
+	encode := f.encode
+	if charged < most {
+		most, encode = min(most, max(charged, scarceBytes)), f.encodeUncharged
+		if f.bytes > 0 && f.bytes+f.skipped >= most {
 			return []byte{}, from, nil
 		}
-		most, charged = min(most, scarceBytes), 0
 	}
-	defer func() { f.refund(charged) }()
-	batch, next, err := f.encode(topic, p, from, most)
+	batch, next, err := encode(topic, p, from, most)
 	if err == nil && f.bytes > 0 && len(batch) > most {
 		f.skipped += len(batch)
 		return []byte{}, from, nil
@@ -172,7 +173,7 @@ func (f *fetching) read(topic string, p *bus.Partition, from log.Offset, most in
 		}
 		// The records are read again, so that neither the request nor the pool holds them while it waits for their memory.
 		f.buffer = nil
-		if f.charge(missing) != nil {
+		if f.bytes > 0 || f.charge(missing) != nil {
 			return []byte{}, from, nil
 		}
 		charged += missing

@@ -41,6 +41,14 @@ func (f *fetching) encode(topic string, p *bus.Partition, from log.Offset, most 
 	}
 }
 
+// encodeUncharged is encode for a fetch that could not charge all that it may read.
+func (f *fetching) encodeUncharged(
+	topic string, p *bus.Partition, from log.Offset, most int,
+) ([]byte, log.Offset, error) {
+	defer f.responseMemory.Budget.BeginRead().End()
+	return f.encode(topic, p, from, most)
+}
+
 // excluded returns the codecs that the client does not get from a topic.
 func (f *fetching) excluded(topic string) recordbatch.Codecs {
 	named, err := f.server.config.Node.NamedSettings(topic)

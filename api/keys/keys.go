@@ -148,6 +148,9 @@ func (h *Handler) Get(req *transport.Request) error {
 	case !conditions.noneMatch.holds(doc.Version, false):
 		return req.SendStatus(http.StatusNotModified)
 	}
+	if err := req.ReserveAnswer(len(doc.Value) * 4 / 3); err != nil { // as base64
+		return err
+	}
 	return req.SendValue(http.StatusOK, transport.TypeJSON, Value{transport.NotNil(doc.Value), doc.Version})
 }
 

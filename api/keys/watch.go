@@ -112,6 +112,10 @@ func (w *watcher) run() {
 			return
 		}
 		for i := range changes {
+			if err := w.Reserve(base64.StdEncoding.EncodedLen(len(changes[i].Value))); err != nil {
+				w.Fail(err)
+				return
+			}
 			w.change(&changes[i])
 			if w.Full() && !w.Flush() {
 				return

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -62,9 +61,11 @@ type conn struct {
 	out        []byte
 	writeUntil time.Time    // the deadline of the socket
 	broken     bool         // a write has failed, perhaps within a message
-	received   gate.Account // for the current message
-	copied     gate.Account // for the data of a COPY
-	trees      gate.Account // for the statements that are being executed
+	request    gate.Account // has the three parts below
+	received   gate.Part    // for the current message
+	copied     gate.Part    // for the data of a COPY
+	trees      gate.Part    // for the statements that are being executed
+	unread     gate.Account // for the messages that are being written
 	hangup     *gate.Hangup
 	arrivals   gate.Arrivals
 	arrived    time.Time      // of the current message
@@ -82,8 +83,9 @@ type conn struct {
 func (s *Server) serve(ctx context.Context, socket net.Conn, keepSlot func() bool) {
 	c := &conn{Server: s, socket: socket, stream: socket, arrivals: gate.NewArrivals(s.config.Gate.Freezes, socket)}
 	gate.LimitUnsent(socket, unsentBytes)
-	requests := s.config.Gate.Requests
-	c.received.Budget, c.copied.Budget, c.trees.Budget = requests, requests, requests
+	c.request.Budget, c.request.Client = s.config.Gate.Requests, socket
+	c.received.Account, c.copied.Account, c.trees.Account = &c.request, &c.request, &c.request
+	c.unread.Budget, c.unread.Client = s.config.Gate.Responses, socket
 	c.hangup = s.config.Gate.OnHangup(socket, func() { c.end(errGone) })
 	c.life, c.end = context.WithCancelCause(ctx)
 	c.ctx, c.cancel = context.WithCancel(c.life)
@@ -180,6 +182,8 @@ func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 		return kind, body, nil
 	}
 	defer c.readUntil(time.Time{})
+	c.request.Expect(int64(size))
+	defer c.request.Expect(0)
 	for len(body) < size { // the buffer grows with what has arrived
 		have, next := len(body), min(max(2*len(body), gate.FreeBytes), size)
 		if err := c.reserve(&c.received, next-have); err != nil {
@@ -187,7 +191,7 @@ func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 		}
 		body = append(make([]byte, 0, next), body...)[:next]
 		c.readUntil(time.Now().Add(c.config.Limits.Timeout))
-		if _, err := io.ReadFull(c.in, body[have:]); err != nil {
+		if err := c.request.ReadFull(c.in, body[have:]); err != nil {
 			return 0, nil, errGone
 		}
 	}
@@ -209,14 +213,14 @@ func (c *conn) awaitHead() ([]byte, error) {
 }
 
 // reserve charges memory, and waits for it if it is short.
-func (c *conn) reserve(account *gate.Account, bytes int) error {
-	if account.Take(int64(bytes)) {
+func (c *conn) reserve(part *gate.Part, bytes int) error {
+	if part.Take(int64(bytes)) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.life, c.config.Limits.Timeout)
 	defer cancel()
-	if account.Wait(ctx, int64(bytes)) != nil {
-		return sqlstate.Errorf(sqlstate.OutOfMemory, "the node has too little memory for a message of this size")
+	if part.Wait(ctx, int64(bytes)) != nil {
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "%s", part.Account.Budget.Refuse("a message of this size").Message)
 	}
 	return nil
 }
@@ -243,16 +247,15 @@ func (c *conn) Flush() error {
 	c.out = out[:0]
 	if cap(out) > gate.FreeBytes {
 		c.out = nil
-		unread := gate.Account{Budget: c.config.Gate.Responses}
-		defer unread.Set(0)
-		c.broken = c.broken || c.reserve(&unread, len(out)) != nil
+		defer c.unread.Set(0)
+		c.broken = c.broken || c.reserve(&gate.Part{Account: &c.unread}, len(out)) != nil
 	}
 	for timeout := c.config.Limits.Timeout; len(out) > 0 && !c.broken; {
 		if time.Until(c.writeUntil) < timeout { // moving it for every answer would cost too much
 			c.writeUntil = time.Now().Add(timeout + timeout/8)
 			_ = c.socket.SetWriteDeadline(c.writeUntil)
 		}
-		n, err := c.stream.Write(out[:min(len(out), gate.FreeBytes)])
+		n, err := c.unread.Write(c.stream, out[:min(len(out), gate.FreeBytes)])
 		out, c.broken = out[n:], err != nil
 	}
 	if c.broken {

@@ -81,7 +81,7 @@ func (c *conn) CopyIn(ctx context.Context, f copytext.Format, columns []statemen
 	c.send(&pgproto3.CopyInResponse{OverallFormat: code, ColumnFormatCodes: codes})
 	_ = c.Flush() // after an error, the next read fails
 	c.copied.Set(0)
-	data := copyBuffer{memory: &c.copied}
+	data := copyBuffer{conn: c}
 	if err := c.receiveCopied(ctx, &data); err != nil {
 		return "", err
 	}
@@ -93,7 +93,7 @@ func (c *conn) CopyIn(ctx context.Context, f copytext.Format, columns []statemen
 	for i, column := range columns {
 		types[i] = column.Type
 	}
-	text := copyBuffer{memory: &c.copied}
+	text := copyBuffer{conn: c}
 	err := pgvalue.CopyAsText([]byte(data.String()), types, text.add)
 	return text.String(), err
 }
@@ -137,11 +137,11 @@ func withoutEndMark(data string) string {
 // copyBuffer collects data, and charges its memory.
 type copyBuffer struct {
 	strings.Builder
-	memory *gate.Account
+	conn *conn
 }
 
 func (b *copyBuffer) add(data []byte) error {
-	if !b.memory.Take(int64(len(data) + len(data)/2)) { // with the room into which it grows
+	if b.conn.reserve(&b.conn.copied, len(data)+len(data)/2) != nil { // with the room into which it grows
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "the node cannot hold more than %d MiB for this COPY", b.Len()>>20).
 			WithHint("Copy the rows in several parts.")
 	}

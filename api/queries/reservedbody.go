@@ -21,7 +21,7 @@ type reservedBody struct {
 func (b *reservedBody) reserve() error {
 	if more := int64(len(b.out)) - b.reserved; more >= partBytes {
 		if !b.budget.Take(more) {
-			return transport.AnswersFull()
+			return transport.RefuseAnswer(b.budget)
 		}
 		b.reserved += more
 	}

@@ -39,6 +39,20 @@ type File struct {
 	IsAvro bool
 }
 
+// ReaderBytes estimates the memory that Common.File takes before it calls reserve.
+func (f *File) ReaderBytes() int64 {
+	const (
+		expansion   = 2        // of a table to JSON
+		compression = 16       // of a compressed file
+		decoder     = 16 << 20 // windows and pages
+	)
+	size := expansion * int64(len(f.Bytes))
+	if recordfile.IsCompressed(f.Bytes) {
+		return min(compression*size, smallFile+decoder)
+	}
+	return min(size, smallFile)
+}
+
 // Turns limits how many compressed files are read at the same time; the others wait. However small such a file is, its
 // reader may need some tens of megabytes. The channel has one element for each that is being read.
 type Turns chan struct{}
@@ -110,9 +124,30 @@ func fileName(req *transport.Request) (name string, ok bool) {
 // that each of them repeats. notes are sentences about what is ambiguous in a table. File ends with ctx.
 //
 // A file may decompress to much more than it has itself. So the records of a large one are read twice: the first time
-// they are only counted. reserve is called before memory is allocated for them.
+// they are only counted. reserve is called before memory is allocated for them. It may wait, so no turn is held.
 func (c *Common) File(
 	ctx context.Context, block *log.Block, file *File, limit int, turns Turns, reserve func(bytes int64) error,
+) (notes []string, err error) {
+	size := 0
+	notes, err = c.eachOfFile(ctx, file, limit, turns, func(record *log.Block) {
+		if size += len(record.Bytes); size <= smallFile {
+			block.Append(record)
+		}
+	})
+	if err != nil || size <= smallFile {
+		return notes, err
+	}
+	*block = log.Block{}
+	if err := reserve(int64(size)); err != nil {
+		return nil, err
+	}
+	*block = log.Block{Bytes: make([]byte, 0, size)}
+	return c.eachOfFile(ctx, file, limit, turns, block.Append)
+}
+
+// eachOfFile calls add with each record of a file. The record is valid during the call.
+func (c *Common) eachOfFile(
+	ctx context.Context, file *File, limit int, turns Turns, add func(record *log.Block),
 ) (notes []string, err error) {
 	if recordfile.IsCompressed(file.Bytes) {
 		select {
@@ -122,26 +157,6 @@ func (c *Common) File(
 			return nil, errEnded()
 		}
 	}
-	size := 0
-	notes, err = c.eachOfFile(ctx, file, limit, func(record *log.Block) {
-		if size += len(record.Bytes); size <= smallFile {
-			block.Append(record)
-		}
-	})
-	if err != nil || size <= smallFile {
-		return notes, err
-	}
-	if err := reserve(int64(size)); err != nil {
-		return nil, err
-	}
-	*block = log.Block{Bytes: make([]byte, 0, size)}
-	return c.eachOfFile(ctx, file, limit, block.Append)
-}
-
-// eachOfFile calls add with each record of a file. The record is valid during the call.
-func (c *Common) eachOfFile(
-	ctx context.Context, file *File, limit int, add func(record *log.Block),
-) (notes []string, err error) {
 	var codec *formats.Codec
 	if c.Encoding != nil {
 		codec = c.Encoding.Codec

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"leat/api/gate"
 	"leat/api/httperror"
@@ -30,7 +31,7 @@ const (
 )
 
 // ReadBody reads the body, at most limit bytes of it, and decompresses it. The buffer grows with the bytes that have
-// arrived, never with the announced length. The bytes are valid until the handler returns.
+// arrived, and waits for memory if that is short. The bytes are valid until the handler returns.
 //
 // If the body is over the limit, the error is TooLarge with the given code, and ReadBody also returns the first limit
 // bytes, unless the compressed body is over the limit too.
@@ -99,16 +100,23 @@ func (in *incoming) receive() ([]byte, error) {
 		in.consumed = true
 		return nil, nil
 	}
+	in.memory.Expect(int64(in.finalSize()))
+	defer in.memory.Expect(0)
 	in.body = in.server.buffers.Get()
 	b := (*in.body)[:0]
 	for {
 		if len(b) == cap(b) {
-			var err error
-			if b, err = in.grow(b); err != nil {
+			grown, err := in.grow(b)
+			if err != nil {
 				return nil, err
 			}
+			if cap(b) == freeBytes { // the next large body begins in it
+				in.server.buffers.Put(new(b))
+			}
+			b = grown
+			*in.body = b
 		}
-		n, err := stream.Read(b[len(b):cap(b)])
+		n, err := in.memory.Read(stream, b[len(b):cap(b)])
 		b = b[:len(b)+n]
 		*in.body = b
 		if len(b) > in.limit {
@@ -119,7 +127,7 @@ func (in *incoming) receive() ([]byte, error) {
 			return b, nil
 		}
 		if err != nil {
-			return nil, bodyError(err)
+			return nil, in.bodyError(err)
 		}
 	}
 }
@@ -127,16 +135,16 @@ func (in *incoming) receive() ([]byte, error) {
 // unpack replaces the body by its decompressed content.
 func (in *incoming) unpack(method compression.Method) ([]byte, error) {
 	packed := in.body
-	in.body, in.other = in.server.buffers.Get(), in.reserved
+	in.body, in.other = in.server.buffers.Get(), in.memory.Held()
 	defer func() {
-		in.server.buffers.Put(packed)
-		in.server.gate.Requests.Give(in.other)
-		in.reserved -= in.other
+		in.server.recycleBody(packed)
+		in.memory.Give(in.other)
 	}()
 	result := &compression.Result{Workspace: in.server.workspace, MaxBytes: in.limit + 1}
 	in.AtEnd(result.Release)
 	b, err := in.decompress(method, *packed, result)
 	if errors.Is(err, compression.ErrTooLong) { // the handler refuses the body, so it soon releases the result
+		in.borrows = result.Borrowed()
 		return b[:in.limit], in.tooLarge()
 	}
 	if err != nil {
@@ -151,51 +159,111 @@ func (in *incoming) unpack(method compression.Method) ([]byte, error) {
 	return b, err
 }
 
-// errQueued means that a body has to wait for a buffer of the workspace.
-var errQueued = errors.New("the workspace is in use")
+// errQueued means that a body has to wait for memory, or for a buffer of the workspace.
+var errQueued = errors.New("the body has to wait for memory")
 
 // decompress decompresses a body into a result.
 func (in *incoming) decompress(method compression.Method, packed []byte, result *compression.Result) ([]byte, error) {
 	size := 0
 	grow := func(full []byte) ([]byte, error) {
-		if size = in.nextSize(full); !result.Admit(size) {
+		size = in.nextSize(full)
+		if !result.Admit(size) || !in.memory.Take(in.missing(size)) {
 			return nil, errQueued
 		}
-		if err := in.reserveBuffer(size); err != nil {
-			return nil, err
+		if result.Borrowed() {
+			return result.Grow(full, size), nil
 		}
-		return result.Grow(full, size), nil
+		return in.enlarge(full, size), nil
 	}
 	b, err := method.Unpack((*in.body)[:0], packed, in.limit, grow)
-	if !errors.Is(err, errQueued) {
-		return b, err
+	// It waits without a decompressor and without what it has decompressed, and then begins again. Memory comes first,
+	// because its holders may be waiting for the workspace.
+	for errors.Is(err, errQueued) {
+		result.Yield()
+		in.memory.Set(in.other)
+		if err := in.server.reserve(&in.memory, in.missing(size), thisRequest); err != nil {
+			return nil, err
+		}
+		if result.Wait(in.Timeout(in.server.limits.MemoryTimeout), size) != nil {
+			return nil, in.memory.Budget.Refuse(thisRequest)
+		}
+		b, err = method.Unpack(result.Grow(nil, size), packed, in.limit, grow)
 	}
-	// It waits without a decompressor and without what it has decompressed, and then begins again.
-	in.server.gate.Requests.Give(in.reserved - in.other)
-	in.reserved, *in.body = in.other, nil
-	if result.Wait(in.Timeout(in.server.limits.ReadTimeout), size) != nil {
-		return nil, httperror.Overloaded("Too many large bodies are being decompressed")
-	}
-	return method.Unpack(nil, packed, in.limit, grow)
+	return b, err
 }
 
-// grow doubles a full buffer, within the limit and the budget of all bodies.
+// grow replaces the full buffer of a body that is arriving. If it has to wait for memory, it waits for all of an
+// announced length, so that the budget is not spread over many bodies of which none is complete.
 func (in *incoming) grow(b []byte) ([]byte, error) {
 	size := in.nextSize(b)
-	if err := in.reserveBuffer(size); err != nil {
+	if size > freeBytes {
+		size = min(size, in.finalSize()+in.finalSize()/8) // with room for the next body, which may be a little longer
+	}
+	if in.memory.Take(in.missing(size)) {
+		return in.enlarge(b, size), nil
+	}
+	if !in.Chunked() {
+		size = in.finalSize()
+	}
+	if err := in.server.reserve(&in.memory, in.missing(size), thisRequest); err != nil {
 		return nil, err
 	}
-	grown := make([]byte, len(b), size)
-	copy(grown, b)
-	return grown, nil
+	if in.conn != nil { // the wait does not count against the client
+		_ = in.conn.SetReadDeadline(time.Now().Add(in.server.limits.ReadTimeout)) // the next read reports an error
+	}
+	return in.enlarge(b, size), nil
+}
+
+// enlarge copies b to a buffer of size bytes, which are reserved, or to a larger pooled one if memory is plentiful.
+func (in *incoming) enlarge(b []byte, size int) []byte {
+	if cap(b) <= freeBytes && size > freeBytes {
+		if pooled := *in.server.bodies.Get(); cap(pooled) >= size {
+			more := in.missing(cap(pooled))
+			taken := in.memory.TakeSpare(more)
+			if taken == more {
+				return append(pooled, b...)
+			}
+			in.memory.Give(taken)
+		}
+	}
+	return append(make([]byte, 0, size), b...)
 }
 
 // nextSize returns the size of the buffer that replaces a full one.
-func (in *incoming) nextSize(full []byte) int { return min(max(2*cap(full), firstBody), in.limit+1) }
+func (in *incoming) nextSize(full []byte) int {
+	size := max(2*cap(full), firstBody)
+	if cap(full) < freeBytes {
+		size = min(size, freeBytes)
+	}
+	if size >= in.limit {
+		return in.limit + 1
+	}
+	return size
+}
 
-// reserveBuffer raises the reservation for the current buffer to size.
-func (in *incoming) reserveBuffer(size int) error {
-	return in.Reserve(int64(size) - (in.reserved - in.other))
+// finalSize returns the size of a buffer in which receive notices that the body has ended, or is over the limit.
+func (in *incoming) finalSize() int {
+	if length := in.http.Context().Request.Header.ContentLength(); length >= 0 {
+		return min(length, in.limit) + 1
+	}
+	return in.limit + 1
+}
+
+// missing returns how many more bytes have to be reserved for the current buffer to have size bytes.
+func (in *incoming) missing(size int) int64 {
+	if size <= freeBytes {
+		return 0
+	}
+	return max(0, in.other+int64(size)-in.memory.Held())
+}
+
+// recycleBody returns the buffer of a body to the pool for its size.
+func (s *Server) recycleBody(b *[]byte) {
+	if cap(*b) > freeBytes {
+		s.bodies.Put(b)
+	} else {
+		s.buffers.Put(b)
+	}
 }
 
 func (in *incoming) tooLarge() error {
@@ -203,19 +271,10 @@ func (in *incoming) tooLarge() error {
 		With("limit_bytes", in.limit)
 }
 
-// Reserve reserves memory in the budget of bodies until the handler returns. Small amounts do not count.
-func (r *Request) Reserve(bytes int64) error {
-	if bytes <= freeBytes {
-		return nil
+func (in *incoming) bodyError(err error) error {
+	if errors.Is(err, gate.ErrSlowClient) {
+		return in.memory.Budget.Refuse("a body that arrives this slowly")
 	}
-	if !r.server.gate.Requests.Take(bytes) {
-		return httperror.Overloaded("The memory for request bodies is used up")
-	}
-	r.reserved += bytes
-	return nil
-}
-
-func bodyError(err error) error {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return fault.New(fault.Invalid, httperror.CodeRequestTimeout, "The body did not arrive in time")
 	}

@@ -30,7 +30,9 @@ type conn struct {
 	listener *listener
 	login    login
 	state    atomic.Int32
-	held     atomic.Int64              // bytes reserved in the budget of answers until the client has read the response
+	answer   gate.Account              // for the response, until the client has read it
+	recycle  func()                    // returns the buffer of the response to its pool; may be nil
+	bulk     bool                      // the connection has had a large response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
 	stream   atomic.Bool               // the answer is a Stream
 	patience time.Duration             // time allowed to write a part of a download; 0 = the write timeout
@@ -43,10 +45,12 @@ type conn struct {
 	closeErr error
 }
 
-// release returns the budget that the last response reserved.
+// release returns the memory of the last response, which has been written.
 func (c *conn) release() {
-	if n := c.held.Swap(0); n > 0 {
-		c.listener.gate.Responses.Give(n)
+	c.answer.Set(0)
+	if c.recycle != nil {
+		c.recycle()
+		c.recycle = nil
 	}
 }
 
@@ -92,14 +96,14 @@ func (c *conn) readArrived(p []byte) (int, error) {
 // and one that has stopped reading is disconnected.
 func (c *conn) Write(p []byte) (n int, err error) {
 	if len(p) <= writePart && !c.stream.Load() {
-		return c.Conn.Write(p)
+		return c.answer.Write(c.Conn, p)
 	}
 	for err == nil && len(p) > 0 {
 		if err := c.SetWriteDeadline(time.Now().Add(cmp.Or(c.patience, c.listener.timeout))); err != nil {
 			return n, err
 		}
 		var written int
-		written, err = c.Conn.Write(p[:min(len(p), writePart)])
+		written, err = c.answer.Write(c.Conn, p[:min(len(p), writePart)])
 		n, p = n+written, p[written:]
 	}
 	return n, err
@@ -151,7 +155,7 @@ func ignoreClosed(err error) error {
 // Close closes the connection. If part of a request is unread, Close first discards it for up to lingerTime: closing at
 // once would send a reset, and the client's system may then drop the response.
 func (c *conn) Close() error {
-	c.release()
+	c.answer.Set(0) // the buffer is not recycled, because another goroutine may be writing it
 	if c.listener.draining.Load() && c.state.Load() == stateIdle && !c.over.Load() {
 		return nil // fasthttp closes it at once, but a request may be arriving; the drain deadline closes it
 	}

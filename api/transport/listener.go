@@ -73,7 +73,10 @@ func (l *listener) wrap(inner net.Conn, slot *gate.Slot) *conn {
 	if l.tls != nil {
 		inner = secure(inner, l.tls)
 	}
-	return &conn{Conn: inner, listener: l, login: login{gate: l.gate, slot: slot}, arrivals: arrivals}
+	return &conn{
+		Conn: inner, listener: l, login: login{gate: l.gate, slot: slot}, arrivals: arrivals,
+		answer: gate.Account{Budget: l.gate.Responses, Client: inner},
+	}
 }
 
 // drain ends idle connections, and gives clients that are sending a request a short time to complete it.

@@ -17,7 +17,6 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
-	"leat/api/httperror"
 	"leat/internal/arrival"
 	"leat/internal/fault"
 )
@@ -41,7 +40,10 @@ type Request struct {
 	http        *fiber.Ctx
 	credentials *gate.Credentials // the tokens that the request was checked against
 	body        *[]byte           // pooled
-	reserved    int64             // bytes reserved in the budget of bodies
+	conn        *conn             // nil if the request did not come through the listener
+	memory      gate.Account      // for the body and its copies
+	unconnected gate.Account      // for the response if conn is nil
+	borrows     bool              // the body is over its limit, and still in a buffer of the workspace
 	consumed    bool              // the body was read to its end
 	isUpload    bool              // the body was the field of a form
 	uploaded    string            // name of the file in that field
@@ -60,9 +62,10 @@ func (r *Request) finish() {
 		end()
 	}
 	if r.body != nil {
-		s.buffers.Put(r.body)
+		s.recycleBody(r.body)
 	}
-	s.gate.Requests.Give(r.reserved)
+	r.memory.Set(0)
+	r.unconnected.Set(0)
 	if r.consumed && s.longBody(r.http.Context()) {
 		r.http.Context().SetUserValue(bodyConsumed{}, true)
 	}
@@ -202,7 +205,13 @@ func (r *Request) SharedDeadline() context.Context {
 func (r *Request) Stopped() <-chan struct{} { return r.server.stopping }
 
 // Out returns an empty buffer for the response. Append to it and pass the result to Send.
-func (r *Request) Out() []byte { return r.http.Context().Response.SwapBody(nil)[:0] }
+func (r *Request) Out() []byte {
+	out := r.http.Context().Response.SwapBody(nil)
+	if out == nil && r.conn != nil && r.conn.bulk { // the last response was large
+		out = *r.server.answers.Get()
+	}
+	return out[:0]
+}
 
 // Discard returns the buffer from Out of a response that is not sent.
 func (r *Request) Discard(out []byte) { r.http.Context().Response.SwapBody(out[:0]) }
@@ -254,12 +263,4 @@ func setHead(response *fasthttp.Response, status int, contentType string) {
 	response.SetStatusCode(status)
 	response.Header.SetContentType(contentType)
 	response.Header.SetCanonical(contentTypeOptions, noSniff)
-}
-
-// Answers returns the budget for responses that clients have not read yet. Every large response counts against it.
-func (r *Request) Answers() *gate.Budget { return r.server.gate.Responses }
-
-// AnswersFull returns the error for a response that does not fit into the budget of answers.
-func AnswersFull() *fault.Error {
-	return httperror.Overloaded("Clients have not read so many answers yet that the memory for them is used up")
 }

@@ -76,6 +76,7 @@ func (s *Server) handler(route Route) fiber.Handler {
 			r = new(Request)
 		}
 		r.server, r.http, r.Started = s, h, s.config.Clock()
+		r.openAccounts()
 		defer r.finish()
 		err := r.run(&route)
 		if err != nil {

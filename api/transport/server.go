@@ -26,6 +26,7 @@ import (
 	"leat/api/gate"
 	"leat/codecs/compression"
 	"leat/internal/fault"
+	"leat/internal/memory"
 )
 
 const (
@@ -38,12 +39,13 @@ const (
 // Limits bound the resources that clients can use. A zero field means its default.
 type Limits struct {
 	BodyBytes     int           // request body, 16 MiB
-	InFlightBytes int64         // total size of request bodies above 64 KiB in progress, 256 MiB
-	AnswerBytes   int64         // total size of responses above 64 KiB that clients have not read, 256 MiB
+	InFlightBytes int64         // total size of request bodies above 64 KiB in progress; follows Config.Memory
+	AnswerBytes   int64         // total size of responses above 64 KiB not yet read; follows Config.Memory
 	Connections   int           // at once, 16384
 	LoginTimeout  time.Duration // of all protocols, see gate.Limits
 	ReadTimeout   time.Duration // for a whole request to arrive, 30 s
 	WriteTimeout  time.Duration // for the client to read a response, or one part of a large response or stream, 30 s
+	MemoryTimeout time.Duration // for a large request or response to get its memory, 1 min
 	IdleTimeout   time.Duration // between requests of a connection, 2 min
 	CallTimeout   time.Duration // of a request without a timeout of its own, 5 s
 	Heartbeat     time.Duration // between heartbeats of a stream, 5 s
@@ -58,12 +60,11 @@ type Limits struct {
 // WithDefaults sets the fields that are zero.
 func (l Limits) WithDefaults() Limits {
 	l.BodyBytes = cmp.Or(l.BodyBytes, 16<<20)
-	l.InFlightBytes = cmp.Or(l.InFlightBytes, 256<<20)
-	l.AnswerBytes = cmp.Or(l.AnswerBytes, 256<<20)
 	l.Connections = cmp.Or(l.Connections, 16384)
 	l.ReadTimeout = cmp.Or(l.ReadTimeout, 30*time.Second)
 	l.WriteTimeout = cmp.Or(l.WriteTimeout, 30*time.Second)
 	l.DownloadTimeout = cmp.Or(l.DownloadTimeout, 2*time.Minute)
+	l.MemoryTimeout = cmp.Or(l.MemoryTimeout, time.Minute)
 	l.IdleTimeout = cmp.Or(l.IdleTimeout, 2*time.Minute)
 	l.CallTimeout = cmp.Or(l.CallTimeout, 5*time.Second)
 	l.Heartbeat = cmp.Or(l.Heartbeat, 5*time.Second)
@@ -83,7 +84,8 @@ type Config struct {
 	Origins []string
 	Clock   func() time.Time
 	Logger  *slog.Logger
-	Freezes gate.Freezes // nil = none are noticed
+	Freezes gate.Freezes   // nil = none are noticed
+	Memory  *memory.Budget // nil = requests and responses have 256 MiB each
 
 	// Redirects reports whether a client may have been redirected here by another node.
 	Redirects func() bool
@@ -114,7 +116,9 @@ type Server struct {
 	stopping  chan struct{}  // closed when shutdown begins: long polls and streams then end
 	running   sync.WaitGroup // streams and downloads
 	streams   atomic.Int64
-	buffers   Buffers
+	buffers   Buffers // for bodies up to freeBytes
+	bodies    Buffers // for larger ones
+	answers   Buffers // for responses above freeBytes
 	workspace *compression.Workspace
 	requests  sync.Pool
 	ran       atomic.Bool
@@ -132,7 +136,7 @@ func New(c Config) *Server {
 	}
 	s.gate = gate.New(c.Tokens, gate.Limits{
 		Connections: c.Limits.Connections, RequestBytes: c.Limits.InFlightBytes, ResponseBytes: c.Limits.AnswerBytes,
-		LoginTimeout: c.Limits.LoginTimeout,
+		LoginTimeout: c.Limits.LoginTimeout, Memory: c.Memory,
 	})
 	s.gate.Freezes = c.Freezes
 	s.workspace = compression.NewWorkspace(largeBodies)

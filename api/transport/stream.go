@@ -5,11 +5,13 @@ import (
 	"math"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/internal/tick"
 )
@@ -24,7 +26,8 @@ type Stream struct {
 
 	server *Server
 	permit *Permit
-	out    []byte // not yet written
+	memory gate.Account // for out and Buffer
+	out    []byte       // not yet written
 	w      *bufio.Writer
 	sent   time.Time // of the last write that had something
 }
@@ -43,7 +46,9 @@ func (r *Request) Stream(scopes access.Scope, allow func(access.Grants) error, r
 	if r.Method() == http.MethodHead {
 		return nil
 	}
+	s.memory.Budget = r.Answers()
 	if c, ok := request.Conn().(*conn); ok {
+		s.memory.Client = c.Conn
 		c.stream.Store(true)
 		c.permit.Store(&s.permit.grounds)
 	}
@@ -58,6 +63,7 @@ func (r *Request) Stream(scopes access.Scope, allow func(access.Grants) error, r
 				s.server.logger.Error("a stream panicked", "path", path, "cause", cause, "stack", string(debug.Stack()))
 			}
 		}()
+		defer s.memory.Set(0)
 		s.w = w
 		run(s)
 	})
@@ -175,29 +181,56 @@ func (s *Stream) refuse(err error) {
 	s.write()
 }
 
-// write sends the buffered data. Large buffers count against the budget of answers until the client has read them. If
-// the budget is exhausted, the stream ends with an error and the client can resume it.
+// BeginRead is gate.Budget.BeginRead for a read into Buffer.
+func (s *Stream) BeginRead() gate.Read { return s.memory.Budget.BeginRead() }
+
+// TryReserve replaces the reservation of the stream by one for its buffers and for further items of itemBytes. It
+// returns false if memory is short.
+func (s *Stream) TryReserve(itemBytes int) bool {
+	s.memory.Set(0)
+	return s.memory.Take(int64(cap(s.Buffer) + max(cap(s.out), len(s.out)+itemBytes)))
+}
+
+// Reserve is like TryReserve, but waits for the memory. It drops Buffer before it waits.
+func (s *Stream) Reserve(itemBytes int) error {
+	if s.TryReserve(itemBytes) {
+		return nil
+	}
+	size := len(s.Buffer) + len(s.out) + itemBytes
+	s.out, s.Buffer = append([]byte(nil), s.out...), nil
+	return s.server.reserve(&s.memory, int64(size), thisResponse)
+}
+
+// pipeBytes is the largest write to fasthttp, which keeps copies of the last five while the client does not read.
+const pipeBytes = 16 << 10
+
+// write sends the buffered data. Large buffers count against the budget of answers until the stream waits. If the
+// budget is exhausted, the stream ends with an error and the client can resume it.
 func (s *Stream) write() bool {
-	held := int64(cap(s.out) + cap(s.Buffer))
-	if held > freeBytes && !s.server.gate.Responses.Take(held) {
+	fits := s.memory.TrySet(max(s.memory.Held(), int64(cap(s.out)+cap(s.Buffer))))
+	if !fits {
 		s.out, s.Buffer = nil, nil
-		s.end("error", httperror.Append(nil, AnswersFull()))
-		_, _ = s.w.Write(s.out)
-		_ = s.w.Flush()
-		return false
+		s.end("error", httperror.Append(nil, RefuseAnswer(s.memory.Budget)))
 	}
 	if len(s.out) > 0 {
 		s.sent = time.Now()
 	}
-	_, err := s.w.Write(s.out)
-	s.out = s.out[:0]
-	if err == nil {
-		err = s.w.Flush()
+	out := s.out
+	s.out = out[:0]
+	for part := range slices.Chunk(out, pipeBytes) {
+		if _, err := s.memory.Write(flushing{s.w}, part); err != nil {
+			return false
+		}
 	}
-	if held > freeBytes {
-		s.server.gate.Responses.Give(held)
-	}
-	return err == nil
+	return fits
+}
+
+// flushing is a writer that flushes after each write.
+type flushing struct{ w *bufio.Writer }
+
+func (f flushing) Write(p []byte) (int, error) {
+	n, _ := f.w.Write(p) // Flush repeats the error
+	return n, f.w.Flush()
 }
 
 // Wake is the reason why Stream.Wait returned.
@@ -246,6 +279,7 @@ func (s *Stream) wait(receive func(heartbeat <-chan time.Time) int) Wake {
 	if cap(s.out)+cap(s.Buffer) > freeBytes {
 		s.out, s.Buffer = nil, nil // keep little memory while waiting
 	}
+	s.memory.Set(0)
 	timer := time.NewTimer(s.server.limits.Heartbeat - time.Since(s.sent))
 	defer timer.Stop()
 	for {

@@ -69,24 +69,6 @@ func hangUp(c *fasthttp.RequestCtx) {
 	}
 }
 
-// holdAnswer reserves budget for a large response until the client has read it. If the budget is exhausted, it replaces
-// the response with an error.
-func (s *Server) holdAnswer(c *fasthttp.RequestCtx, connection *conn) {
-	if connection == nil || c.Response.IsBodyStream() {
-		return
-	}
-	body := c.Response.Body()
-	size := int64(cap(body))
-	switch {
-	case len(body) <= freeBytes: // sent at once, however large its buffer is
-	case s.gate.Responses.Take(size):
-		connection.held.Store(size)
-	default:
-		c.Response.SwapBody(nil)
-		s.fail(c, AnswersFull())
-	}
-}
-
 // checkHeaders returns an error for headers that HTTP implementations could interpret differently.
 func checkHeaders(h *fasthttp.RequestHeader) *fault.Error {
 	var host, length, encoding, authorization int

@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/internal/fault"
 )
@@ -21,7 +22,7 @@ func TestHoldAnswer(t *testing.T) {
 	for size, want := range map[int]int{2: http.StatusOK, freeBytes: http.StatusOK, freeBytes + 1: http.StatusServiceUnavailable} {
 		var c fasthttp.RequestCtx
 		c.Response.SwapBody(make([]byte, size, 1<<20))
-		s.holdAnswer(&c, new(conn))
+		s.holdAnswer(&c, &conn{answer: gate.Account{Budget: s.gate.Responses}})
 		if got := c.Response.StatusCode(); got != want {
 			t.Errorf("an answer of %d bytes: %d, want %d", size, got, want)
 		}
