@@ -4,6 +4,7 @@ package compaction
 import (
 	"cmp"
 	"hash/maphash"
+	"math"
 	"sort"
 
 	"leat/log"
@@ -22,11 +23,17 @@ type Options struct {
 	Aborted func(log.Offset) bool
 	// Keys is how many keys are kept in memory, 0 = 4 million. With more keys, each Run compacts a part of the segments.
 	Keys int
+	// MemoryBytes lowers Keys, and also applies within a segment; 0 = no limit. If the keys of a segment do not fit, the
+	// partition is read several times.
+	MemoryBytes int64
 	// Pace is called after that many bytes were read or written. An error ends the run.
 	Pace func(bytes int) error
 }
 
-const defaultKeys = 4 << 20
+const (
+	defaultKeys = 4 << 20
+	keyBytes    = 56 // the memory of an entry of keys.newest
+)
 
 // Run compacts sealed segments: of each key in them, the newest record remains. It returns the disk space that it
 // freed.
@@ -44,8 +51,12 @@ func Run(p *log.Partition, o Options) (freedBytes int64, err error) {
 		return 0, nil
 	}
 	k := keys{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, newest: make(map[keyHash]log.Offset)}
+	k.limit = math.MaxInt
+	if o.MemoryBytes > 0 {
+		k.limit = int(max(2, min(o.MemoryBytes/keyBytes, math.MaxInt32)))
+	}
 	end := sealed.Compact
-	for ; i < len(sealed.Ends) && len(k.newest) < o.Keys; i++ {
+	for ; i < len(sealed.Ends) && len(k.newest) < min(o.Keys, k.limit/2) && k.marked == nil; i++ {
 		if err := k.add(p, end, sealed.Ends[i], &o); err != nil {
 			return 0, err
 		}
@@ -63,6 +74,9 @@ type keyHash [2]uint64
 type keys struct {
 	seeds  [2]maphash.Seed
 	newest map[keyHash]log.Offset
+	limit  int // of the length of newest
+	// marked is a bitmap of the records that were replaced by keys that newest no longer has, by offset / 64.
+	marked map[log.Offset]uint64
 }
 
 func (k *keys) hash(key []byte) keyHash {
@@ -71,6 +85,33 @@ func (k *keys) hash(key []byte) keyHash {
 
 // add adds the records from one offset to another.
 func (k *keys) add(p *log.Partition, from, to log.Offset, o *Options) error {
+	return scan(p, from, to, o, func(key []byte, offset log.Offset) error {
+		if len(k.newest) >= k.limit {
+			if err := k.flush(p, offset, o); err != nil {
+				return err
+			}
+		}
+		k.newest[k.hash(key)] = offset
+		return nil
+	})
+}
+
+// flush marks the records before an offset that newest replaces, and empties newest.
+func (k *keys) flush(p *log.Partition, to log.Offset, o *Options) error {
+	if k.marked == nil {
+		k.marked = make(map[log.Offset]uint64)
+	}
+	defer clear(k.newest)
+	return scan(p, 0, to, o, func(key []byte, offset log.Offset) error {
+		if k.newest[k.hash(key)] > offset {
+			k.marked[offset/64] |= 1 << (offset % 64)
+		}
+		return nil
+	})
+}
+
+// scan visits the records from one offset to another that have a key and are not aborted.
+func scan(p *log.Partition, from, to log.Offset, o *Options, visit func(key []byte, offset log.Offset) error) error {
 	const readBytes = 256 << 10
 	var buf []byte
 	for from < to {
@@ -81,8 +122,11 @@ func (k *keys) add(p *log.Partition, from, to log.Offset, o *Options) error {
 		}
 		records := frames.Records(from)
 		for r, ok := records.Next(); ok && r.Offset < to; r, ok = records.Next() {
-			if r.Key != nil && !o.Aborted(r.Offset) {
-				k.newest[k.hash(r.Key)] = r.Offset
+			if r.Key == nil || o.Aborted(r.Offset) {
+				continue
+			}
+			if err := visit(r.Key, r.Offset); err != nil {
+				return err
 			}
 		}
 		if err := records.Err(); err != nil {
@@ -101,6 +145,5 @@ func (k *keys) replaced(r *log.Record) bool {
 	if r.Key == nil {
 		return false
 	}
-	newest, found := k.newest[k.hash(r.Key)]
-	return found && newest > r.Offset
+	return k.newest[k.hash(r.Key)] > r.Offset || k.marked[r.Offset/64]&(1<<(r.Offset%64)) != 0
 }

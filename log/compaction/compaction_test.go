@@ -382,3 +382,43 @@ func TestHeaders(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// TestSegmentsWithMoreKeysThanFit: a limit on memory costs more reads, and removes the same records.
+func TestSegmentsWithMoreKeysThanFit(t *testing.T) {
+	t.Parallel()
+	compact := func(memoryBytes int64) (kept []log.Offset, firstRunBytes int) {
+		p, err := log.Open(dir, log.Options{FS: crashfs.New(1), Root: "/"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.Close()
+		m, rng := new(model), rand.New(rand.NewPCG(1, 1))
+		o := Options{Until: 1 << 40, RaftIndex: 1 << 40, MemoryBytes: memoryBytes}
+		o.Aborted = func(log.Offset) bool { return false }
+		o.Pace = func(bytes int) error {
+			firstRunBytes += bytes
+			return nil
+		}
+		for range 3 {
+			for range 100 {
+				err = errors.Join(err, m.append(p, rng, 200))
+			}
+			err = errors.Join(err, p.Seal())
+			_, failed := Run(p, o)
+			err, o.Pace = errors.Join(err, failed), noPace
+		}
+		err = errors.Join(err, m.check(p, 0, 0), scan(p, 0, p.Next(), &o, func(_ []byte, offset log.Offset) error {
+			kept = append(kept, offset)
+			return nil
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return kept, firstRunBytes
+	}
+	want, few := compact(0)
+	got, many := compact(20 * keyBytes)
+	if len(want) > 200 || !slices.Equal(got, want) || many <= few {
+		t.Errorf("%d records remain after %d bytes of work, and %d after %d without a limit", len(got), many, len(want), few)
+	}
+}
