@@ -329,7 +329,7 @@ func decodeCopy(r *wire.Reader) *Copy {
 }
 
 // DecodeTxn reads the body of a KindTxn, KindCopy, KindSwitch, KindFollowing or KindExpecting. The values of its
-// documents are copies.
+// documents refer to the memory of r.
 func DecodeTxn(r *wire.Reader, kind Kind) Txn {
 	var c Txn
 	switch kind {
@@ -347,7 +347,7 @@ func DecodeTxn(r *wire.Reader, kind Kind) Txn {
 		c.Appends = append(c.Appends, DecodeAppend(r))
 	}
 	for range r.Count() {
-		c.Puts = append(c.Puts, Put{Key: r.String(), Value: r.Bytes(), TTLMs: r.Int()})
+		c.Puts = append(c.Puts, Put{Key: r.String(), Value: r.View(), TTLMs: r.Int()})
 	}
 	for range r.Count() {
 		c.Deletes = append(c.Deletes, r.String())

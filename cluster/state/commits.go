@@ -47,7 +47,12 @@ func (o Commit) Append(dst []byte) []byte {
 
 // Apply implements Op.
 func (o Commit) Apply(s *State) {
-	had, ok := s.groups.Set(groupOffset{o.ID, o.Offset, o.Note})
+	now := groupOffset{o.ID, o.Offset, o.Note}
+	had, ok := s.groups.Set(now)
+	s.usage[Metadata] += now.memory()
+	if ok {
+		s.usage[Metadata] -= had.memory()
+	}
 	s.noteBytes += o.Note.size() - had.note.size()
 	last := o.Offset
 	if o.Offset < 0 || ok && had.offset > o.Offset {
@@ -82,7 +87,10 @@ func (o DeleteCommit) Append(dst []byte) []byte { return AppendGroupID(append(ds
 
 // Apply implements Op.
 func (o DeleteCommit) Apply(s *State) {
-	had, _ := s.groups.Delete(groupOffset{id: o.ID})
+	had, ok := s.groups.Delete(groupOffset{id: o.ID})
+	if ok {
+		s.usage[Metadata] -= had.memory()
+	}
 	s.noteBytes -= had.note.size()
 	s.leases.remove(o.ID, math.MaxInt64)
 	DropPending(o).Apply(s)

@@ -25,7 +25,11 @@ type storedDoc string
 
 // read returns the key and the document, which share the memory of d.
 func (d storedDoc) read() (key string, doc Doc) {
-	r := wire.Reader{Rest: unsafe.Slice(unsafe.StringData(string(d)), len(d))}
+	return readPut(&wire.Reader{Rest: unsafe.Slice(unsafe.StringData(string(d)), len(d))})
+}
+
+// readPut reads the fields of a Put. The results share the memory of r.
+func readPut(r *wire.Reader) (key string, doc Doc) {
 	name := r.View()
 	doc = Doc{Value: r.View(), Version: r.Uint(), CreatedMs: r.Int(), UpdatedMs: r.Int(), ExpiresMs: r.Int()}
 	return unsafe.String(unsafe.SliceData(name), len(name)), doc
@@ -43,8 +47,8 @@ type Change struct {
 // RememberExpiredMs is how long, in log time, Expired reports an expired document.
 const RememberExpiredMs = 5 * 60 * 1000
 
-// docOverhead is roughly the memory of a document besides its key and value. expiredOverhead is that of the
-// record of an expired one, besides its key, which is stored twice.
+// docOverhead is what DocBytes counts for a document besides its key and value, and expiredOverhead for the record of
+// an expired one besides twice its key.
 const (
 	docOverhead     = 160
 	expiredOverhead = 110
@@ -96,7 +100,8 @@ type Revision struct {
 // ignores other documents, such as the checkpoints of queries.
 func (s *State) NamespacesRevision() Revision { return Revision{s.namespaceWrites, *s.namespaceWrites} }
 
-// DocBytes is roughly the memory of the documents and of the records of expired ones.
+// DocBytes is the size of the documents and of the records of expired ones, as the quota of a shard counts it. See
+// Usage for their memory.
 func (s *State) DocBytes() int64 { return s.docBytes }
 
 // NextExpiryMs is when the next document expires, 0 if none does.
@@ -124,11 +129,15 @@ func (s *State) SetReplaying(is bool) {
 		s.replay = nil
 	}
 	if is {
-		s.replay = &docReplay{state: s, dueMs: s.nextDueMs()}
+		s.replay = &docReplay{state: s, dueMs: s.nextDueMs(), maxBytes: math.MaxInt64}
 	}
 }
 
+// LimitReplay limits the memory that the current replay needs besides the state.
+func (s *State) LimitReplay(bytes int64) { s.replay.maxBytes = bytes }
+
 func (s *State) note(c Change) {
+	s.docSweep.step(s.docs, s.docBytes)
 	if strings.HasPrefix(c.Key, NamespacePrefix) {
 		*s.namespaceWrites++
 	}
@@ -146,9 +155,13 @@ func (s *State) putDoc(stored storedDoc) {
 	key, d := stored.read()
 	s.docVersion = max(s.docVersion, d.Version)
 	write := docWrite{key: key, doc: stored, bytes: docBytes(key, d), expiresMs: d.ExpiresMs}
-	if s.replay != nil {
+	write.memory = DocMemory(key, d.Value, d.ExpiresMs > 0)
+	switch {
+	case s.replay != nil:
 		s.replay.add(write)
-	} else {
+	case s.ascending:
+		s.storeDoc(&write, s.docs.Load)
+	default:
 		s.storeDoc(&write, s.docs.Set)
 	}
 	s.note(Change{Key: key, Version: d.Version, Value: d.Value})
@@ -168,7 +181,10 @@ func (s *State) deleteDoc(key string, version uint64) {
 func (s *State) storeDoc(w *docWrite, set func(string, storedDoc) (storedDoc, bool)) {
 	if had, ok := set(w.key, w.doc); ok {
 		s.forgetDoc(had)
+	} else {
+		s.docSweep.inserted = true
 	}
+	s.usage[PartOf(w.key)] += w.memory
 	s.docBytes += w.bytes
 	if w.expiresMs > 0 {
 		s.expiring.Insert(due(w.expiresMs, w.key))
@@ -189,6 +205,9 @@ func (s *State) unputDoc(key string) bool {
 func (s *State) forgetDoc(stored storedDoc) {
 	key, d := stored.read()
 	s.docBytes -= docBytes(key, d)
+	s.usage[PartOf(key)] -= DocMemory(key, d.Value, d.ExpiresMs > 0)
+	s.retain(d.Version, DocMemory(key, d.Value, false))
+	s.docSweep.noteRemoved(len(stored))
 	if d.ExpiresMs > 0 {
 		s.expiring.Delete(due(d.ExpiresMs, key))
 	}
@@ -250,13 +269,17 @@ func (s *State) nextDueMs() int64 {
 
 func (s *State) rememberExpired(key string, atMs int64) {
 	s.docBytes += expiredBytes(key)
+	s.usage[PartOf(key)] += expiredMemory(key)
+	forget := due(atMs+RememberExpiredMs, key)
+	_, key = splitDue(forget) // so that both share their memory
 	s.expired.Set(key, atMs)
-	s.forgetting.Insert(due(atMs+RememberExpiredMs, key))
+	s.forgetting.Insert(forget)
 }
 
 func (s *State) forgetExpired(key string) {
 	if atMs, ok := s.expired.Delete(key); ok {
 		s.docBytes -= expiredBytes(key)
+		s.usage[PartOf(key)] -= expiredMemory(key)
 		s.forgetting.Delete(due(atMs+RememberExpiredMs, key))
 	}
 }

@@ -14,6 +14,7 @@ type docWrite struct {
 	key       string
 	doc       storedDoc
 	bytes     int64 // docBytes
+	memory    int64 // DocMemory
 	expiresMs int64
 	at        int // position in its run before that is sorted
 }
@@ -27,12 +28,16 @@ type docReplay struct {
 	pending []docWrite
 	runs    []*[]docWrite // as they were made; complete once sorting is done
 	sorting sync.WaitGroup
+
+	bytes, maxBytes int64 // memory of the writes that are not applied yet
 }
 
 const (
 	// docRunWrites is the number of writes that are sorted together.
 	docRunWrites = 1 << 17
-	// maxDocRuns bounds the memory of the writes that are not applied yet.
+	// docWriteBytes is the memory of a docWrite, and of its share of a tree that is built again.
+	docWriteBytes = 192
+	// maxDocRuns bounds the number of runs that are merged.
 	maxDocRuns = 8
 	// rebuildShare is how many documents the tree may have for each write, to be built again instead of changed. Adding
 	// a document at the end of a tree takes a tenth of the time of finding its place.
@@ -44,11 +49,11 @@ func (r *docReplay) add(w docWrite) {
 		r.dueMs = min(r.dueMs, w.expiresMs)
 	}
 	w.at = len(r.pending)
-	if r.pending = append(r.pending, w); len(r.pending) < docRunWrites {
-		return
+	r.bytes += int64(max(len(w.key), len(w.doc))) + docWriteBytes
+	if r.pending = append(r.pending, w); len(r.pending) == docRunWrites {
+		r.flush()
 	}
-	r.flush()
-	if len(r.runs) == maxDocRuns {
+	if len(r.runs) == maxDocRuns || r.bytes > r.maxBytes {
 		r.settle()
 	}
 }
@@ -75,7 +80,7 @@ func (r *docReplay) settle() {
 	old, set := newMap[storedDoc](), s.docs.Set
 	if writes*rebuildShare > s.docs.Len() {
 		old, s.docs = s.docs, old
-		set = s.docs.Load
+		set, s.docSweep.inserted = s.docs.Load, true
 	}
 	kept := old.(*btree.Map[string, storedDoc]).Iter()
 	more := kept.First()
@@ -92,7 +97,8 @@ func (r *docReplay) settle() {
 	for ; more; more = kept.Next() {
 		s.docs.Load(kept.Key(), kept.Value())
 	}
-	r.runs = nil
+	r.runs, r.bytes = nil, 0
+	s.docSweep.step(s.docs, s.docBytes)
 }
 
 // next removes the write with the lowest key from the runs, of several the oldest. It returns nil if there is none.

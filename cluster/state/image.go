@@ -143,9 +143,7 @@ func (w *imageWriter) flush() error {
 // valid until the next call.
 func ReadImage(next func() ([]byte, error)) (*State, error) {
 	s := New()
-	s.SetReplaying(true)
-	s.silent = true
-	defer s.SetReplaying(false)
+	s.silent, s.ascending = true, true
 	var lastTopic, docVersion uint64
 	for first := true; ; first = false {
 		piece, err := next()
@@ -167,7 +165,8 @@ func ReadImage(next func() ([]byte, error)) (*State, error) {
 			return nil, err
 		}
 	}
-	s.lastTopic, s.docVersion, s.Slots.changedAfter, s.silent = lastTopic, docVersion, docVersion, false
+	s.lastTopic, s.docVersion, s.Slots.changedAfter = lastTopic, docVersion, docVersion
+	s.silent, s.ascending = false, false
 	return s, nil
 }
 

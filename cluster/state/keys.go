@@ -62,6 +62,8 @@ type keyed struct {
 	entry KeyEntry
 }
 
+func (w *keyWindow) memory() int64 { return int64(len(w.kept)) * keyBytes }
+
 func (w *keyWindow) find(key KeyHash) (KeyEntry, bool) {
 	number, ok := w.places[key]
 	if !ok {
@@ -148,6 +150,8 @@ func (s *State) shareKeys() {
 		return
 	}
 	for _, p := range s.partitions {
+		before := p.keys.memory()
 		p.keys.shrink(window)
+		s.usage[Idempotency] += p.keys.memory() - before
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"unsafe"
 
 	"leat/cluster/internal/wire"
 	"leat/log"
@@ -209,6 +210,7 @@ func (s *State) forget(topic uint64, gone func(PartitionID) bool) {
 			if len(p.keys.kept) > 0 {
 				s.keyed--
 			}
+			s.usage[Idempotency] -= p.keys.memory()
 			s.fenced -= countFenced(p.MoveState)
 			s.forgetTxns(p)
 			delete(s.partitions, id)
@@ -294,13 +296,18 @@ func (o Remember) Apply(s *State) {
 	if len(p.keys.kept) == 0 {
 		s.shareKeys()
 	}
+	before := p.keys.memory()
 	p.keys.add(o.Key, o.Entry, keyWindowOf(s.keyed))
+	s.usage[Idempotency] += p.keys.memory() - before
 }
 
 func (o Put) Append(dst []byte) []byte { return o.appendFields(append(dst, tagPut)) }
 
 func (o Put) appendFields(dst []byte) []byte {
-	dst = wire.AppendBytes(wire.AppendBytes(dst, o.Key), o.Doc.Value)
+	return o.appendNumbers(wire.AppendBytes(wire.AppendBytes(dst, o.Key), o.Doc.Value))
+}
+
+func (o Put) appendNumbers(dst []byte) []byte {
 	dst = wire.AppendUint(dst, o.Doc.Version)
 	dst = wire.AppendUint(dst, o.Doc.CreatedMs)
 	dst = wire.AppendUint(dst, o.Doc.UpdatedMs)
@@ -308,8 +315,10 @@ func (o Put) appendFields(dst []byte) []byte {
 }
 
 func (o Put) Apply(s *State) {
-	size := 6*binary.MaxVarintLen64 + len(o.Key) + len(o.Doc.Value)
-	s.putDoc(storedDoc(o.appendFields(make([]byte, 0, size))))
+	var scratch [6 * binary.MaxVarintLen64]byte
+	numbers := o.appendNumbers(wire.AppendUint(wire.AppendUint(scratch[:0], len(o.Key)), len(o.Doc.Value)))
+	fields := o.appendFields(make([]byte, 0, len(numbers)+len(o.Key)+len(o.Doc.Value)))
+	s.putDoc(storedDoc(unsafe.String(unsafe.SliceData(fields), len(fields))))
 }
 
 func (o Expired) Append(dst []byte) []byte {

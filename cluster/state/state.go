@@ -102,6 +102,9 @@ type State struct {
 	leases          leases
 	docs            sortedMap[storedDoc]
 	docBytes        int64
+	docSweep        docSweep
+	usage           Usage           // of documents, idempotency keys and committed offsets
+	retained        map[*View]int64 // see Retained
 	docVersion      uint64
 	namespaceWrites *uint64          // see NamespacesRevision
 	expiring        dueSet           // due(time, key) of the documents that expire
@@ -109,6 +112,7 @@ type State struct {
 	forgetting      dueSet           // due(time, key) of when to remove these
 	changes         []Change
 	silent          bool       // changes are not recorded
+	ascending       bool       // documents are written in the order of their keys
 	replay          *docReplay // nil unless operations are replayed from a file
 }
 

@@ -33,6 +33,8 @@ type sortedMap[V any] interface {
 	Values() []V
 	Scan(yield func(string, V) bool)
 	Ascend(from string, yield func(string, V) bool)
+	// AscendMut is like Ascend, but copies the nodes that the map shares with a copy.
+	AscendMut(from string, yield func(string, V) bool)
 }
 
 func newMap[V any]() sortedMap[V] { return new(btree.Map[string, V]) }
