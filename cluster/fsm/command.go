@@ -301,7 +301,7 @@ func (a *applier) compare(index uint64) {
 	}
 	a.digests.appendedSum, a.digests.complete = 0, true
 	if complete {
-		a.publish(func() { next.view = s.state.Freeze() })
+		a.publish(func() { next.view = s.freezeState() })
 		a.digests.add(&next)
 	}
 }

@@ -24,6 +24,8 @@ type digests struct {
 	appendedSum uint64 // sum of the records since the last comparison; used only by Update
 	complete    bool   // appendedSum covers all records since then; used only by Update
 
+	computing sync.Mutex // held by compute
+
 	mu      sync.Mutex
 	pending []*pendingDigest // ascending by raft index
 	last    []Digest         // ascending
@@ -92,8 +94,10 @@ func (d *digests) add(p *pendingDigest) {
 	d.pending = append(d.pending, p)
 }
 
-// compute computes the pending digests. It does not hold the lock meanwhile.
-func (d *digests) compute() {
+// compute computes the pending digests. It does not hold mu meanwhile.
+func (d *digests) compute(s *Store) {
+	d.computing.Lock()
+	defer d.computing.Unlock()
 	for {
 		d.mu.Lock()
 		if len(d.pending) == 0 {
@@ -103,6 +107,7 @@ func (d *digests) compute() {
 		first := d.pending[0]
 		d.mu.Unlock()
 		digest := first.compute()
+		s.releaseView(&first.view)
 		d.mu.Lock()
 		if len(d.pending) > 0 && d.pending[0] == first { // otherwise reset was called meanwhile
 			d.pending = d.pending[1:]

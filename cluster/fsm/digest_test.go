@@ -54,7 +54,7 @@ func (m *comparedMachine) feed(together int, entries ...[]byte) {
 			batch = nil
 		}
 	}
-	m.digests.compute()
+	m.ComputeDigests()
 }
 
 // TestDigests: machines that have applied the same entries have the same digest, whatever the batches, and any other

@@ -62,6 +62,7 @@ type images struct {
 type frozen struct {
 	ref    imageRef
 	logged int64
+	store  *Store
 	view   *state.View // nil if the state has not changed since the latest image
 }
 
@@ -80,10 +81,10 @@ func (i *images) isNamed() bool {
 }
 
 // ImageDue reports whether the state log has grown enough for a new image: the images then write no more bytes than the
-// state log, or at most twice as many while the state grows.
+// state log, or at most twice as many while the state grows. An image is also due after large deletions.
 func (m *Machine) ImageDue() bool {
 	grown, bytes := m.images.grown()
-	return grown >= max(imageLeastBytes, bytes)
+	return grown >= max(imageLeastBytes, bytes) || m.store.meter.hasShrunk()
 }
 
 // NextImageBytes returns an upper bound for the size of an image made now.
@@ -114,7 +115,7 @@ func (m *Machine) throttled(w io.Writer, done <-chan struct{}) io.Writer {
 	if m.throttle == nil {
 		return w
 	}
-	return m.throttle(w, done, m.taken.Load)
+	return hurryingWriter{store: m.store, throttled: m.throttle(w, done, m.taken.Load), direct: w}
 }
 
 // freeze returns the current state for an image. The caller holds writer.
@@ -133,14 +134,16 @@ func (m *Machine) freezeAlways() frozen {
 	if s.stateLog == nil {
 		return frozen{}
 	}
-	return frozen{imageRef{index: s.applied, next: s.stateLog.Next()}, m.images.logged.Load(), s.state.Freeze()}
+	s.meter.resetPeak()
+	return frozen{imageRef{index: s.applied, next: s.stateLog.Next()}, m.images.logged.Load(), s, s.freezeState()}
 }
 
-// save writes an image file through the writer that wrap returns. The caller holds making.
+// save writes an image file through the writer that wrap returns, and releases the view. The caller holds making.
 func (i *images) save(now frozen, wrap func(io.Writer) io.Writer) error {
 	if now.view == nil {
 		return nil
 	}
+	defer now.store.releaseView(&now.view)
 	var err error
 	if now.ref.bytes, err = i.write(now.ref, now.view, wrap); err != nil {
 		return fmt.Errorf("image of shard %d: %w", i.dir.shard, err)

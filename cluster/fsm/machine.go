@@ -15,6 +15,7 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/state"
+	"leat/internal/memory"
 	"leat/log"
 )
 
@@ -37,6 +38,10 @@ type Config struct {
 	Throttle func(to io.Writer, done <-chan struct{}, applied func() uint64) io.Writer
 	// Payloads has the records that the raft log has already written. If it is nil, all records are written again.
 	Payloads Payloads
+	// Memory counts the state until the Machine is closed. No result depends on it. nil = no limit.
+	Memory *memory.Budget
+	// ChangeBytes returns the present limit for the replaced values that are kept for watchers. nil = the default.
+	ChangeBytes func() int64
 }
 
 // Payloads are the payload files of the replica's raft log, see log.Payload.
@@ -97,6 +102,7 @@ func New(c Config) *Machine {
 		throttle: c.Throttle,
 	}
 	m.dir.exclusively, m.dir.unpacker = m.store.exclusively, c.Unpacker
+	m.store.meter.budget, m.store.changes.maxReplaced = c.Memory, c.ChangeBytes
 	m.images.dir = m.dir
 	m.checkpoints = checkpointer{dir: m.dir, store: m.store, images: &m.images, boot: c.BootID}
 	m.apply = applier{dir: m.dir, store: m.store, digests: &m.digests, frames: make(map[state.PartitionID]*openFrame)}
@@ -134,6 +140,9 @@ func (m *Machine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	last := entries[len(entries)-1].Index
 	if err := m.writeStateLog(last); err != nil {
 		return nil, fmt.Errorf("write the state log of shard %d: %w", m.dir.shard, err)
+	}
+	if int64(cap(m.apply.ops)) > m.store.meter.spare()/4 {
+		m.apply.ops = nil
 	}
 	m.store.publish(last)
 	return entries, nil
@@ -191,7 +200,7 @@ func (m *Machine) Close() error {
 func (m *Machine) Digests() []Digest { return m.digests.all() }
 
 // ComputeDigests computes the digests of the comparisons that have been applied. It can run concurrently with Update.
-func (m *Machine) ComputeDigests() { m.digests.compute() }
+func (m *Machine) ComputeDigests() { m.digests.compute(m.store) }
 
 // closeLogs closes the files of a shard; stateLog may be nil.
 func closeLogs(stateLog *log.Partition, logs map[state.PartitionID]*log.Partition) error {

@@ -55,6 +55,7 @@ func (m *Machine) open() error {
 			return err
 		}
 	}
+	m.store.account()
 	m.store.findReplays()
 	m.store.history = newHistory(m.store.state.LogTimeMs())
 	if err := m.findOrphans(); err != nil {
@@ -75,6 +76,7 @@ func (m *Machine) openFiles(c *checkpoint, latest bool) error {
 		return err
 	}
 	m.store.state = s
+	m.store.account()
 	if err := m.openStateLog(c, latest); err != nil {
 		return err
 	}
@@ -86,6 +88,8 @@ func (m *Machine) closeFiles() error {
 	s := m.store
 	err := closeLogs(s.stateLog, s.logs)
 	clear(s.logs)
+	s.state = state.New() // so that the next attempt does not need memory for two states
+	s.changes.reset(0)
 	return err
 }
 
@@ -105,6 +109,7 @@ func (m *Machine) openStateLog(c *checkpoint, latest bool) error {
 	}
 	s.changes.reset(s.state.DocVersion())
 	s.state.SetReplaying(true)
+	s.state.LimitReplay(s.meter.spare())
 	defer s.state.SetReplaying(false)
 	var frames log.Frames
 	for from := c.image.next; from < p.Next(); from = frames.Next() {

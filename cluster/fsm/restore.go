@@ -128,6 +128,7 @@ func (r *Restoration) begin(from io.Reader, done <-chan struct{}) error {
 	if r.state, err = readState(sections, done); err != nil {
 		return err
 	}
+	m.store.meter.set(Memory{Applied: r.index, Usage: r.state.Usage()}, 0)
 	if r.stateLog, err = m.dir.openStateLog(&log.SyncPoint{RaftIndex: log.RaftIndex(r.index)}); err != nil {
 		return err
 	}
@@ -169,6 +170,10 @@ func (s *Store) replace(r *Restoration) {
 	s.findReplays()
 	s.history = newHistory(s.state.LogTimeMs())
 	s.changes.reset(r.state.DocVersion())
+	if _, whole := s.Generation(); !whole {
+		s.generation.Add(1)
+	}
+	s.account()
 	s.wakeWatchers()
 	s.wakeAdvanced()
 }
@@ -186,7 +191,7 @@ func (m *Machine) exclusively(change func() error) error {
 }
 
 // discard marks the directory, then closes and removes all files that no Snapshot reads. Until the snapshot has been
-// restored, readers see the old state but cannot read records.
+// restored, readers cannot read records. They see the old state, unless it is large: see Store.Generation.
 func (m *Machine) discard() error {
 	if err := m.dir.beginRestore(); err != nil {
 		return err
@@ -197,6 +202,7 @@ func (m *Machine) discard() error {
 	s.logs, s.stateLog, s.restoring = make(map[state.PartitionID]*log.Partition), nil, true
 	s.checkpointed = 0 // the restored raft index may be lower
 	m.images.reset()
+	s.evictIfLarge()
 	s.mu.Unlock()
 	err := closeLogs(stateLog, logs)
 	m.retireFiles()

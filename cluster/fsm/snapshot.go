@@ -76,7 +76,7 @@ func (m *Machine) Cut() (*Snapshot, error) {
 func (s *Store) cut() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := &Snapshot{store: s, index: s.applied, logTimeMs: s.state.LogTimeMs(), view: s.state.Freeze()}
+	now := &Snapshot{store: s, index: s.applied, logTimeMs: s.state.LogTimeMs(), view: s.freezeState()}
 	s.snapshots[now], now.ahead = true, len(s.replayed) > 0
 	for _, id := range s.state.Partitions() {
 		p := s.state.Partition(id)
@@ -160,6 +160,8 @@ func (c *Snapshot) Release() {
 	s := c.store
 	var then func()
 	s.mu.Lock()
+	s.state.Untrack(c.view)
+	s.account()
 	delete(s.snapshots, c)
 	if len(s.snapshots) == 0 {
 		then, s.afterSnapshots = s.afterSnapshots, nil
@@ -176,7 +178,7 @@ func (c *Snapshot) SaveState(w io.Writer) error {
 		return err
 	}
 	err := writeState(w, c.view)
-	c.view = nil // free the values that have been replaced since the cut
+	c.store.releaseView(&c.view) // free the values that have been replaced since the cut
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"strings"
+	"sync/atomic"
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
@@ -16,7 +17,9 @@ import (
 // partitions. Only the Machine changes them. Its methods are safe for concurrent use, and each sees one consistent
 // state.
 type Store struct {
-	shard uint64
+	shard      uint64
+	meter      meter
+	generation atomic.Uint64 // see Generation
 
 	mu           storeLock // guards the fields below
 	state        *state.State
@@ -69,6 +72,7 @@ func (s *Store) publish(applied uint64) {
 		s.changes.last = s.state.DocVersion()
 		s.wakeWatchers()
 	}
+	s.account()
 }
 
 // wakeAdvanced wakes the callers of AwaitApplied. The caller holds mu.
@@ -94,6 +98,7 @@ func (s *Store) close() error {
 		close(s.docsChanged) // not replaced, so that later watchers return at once
 		s.wakeAdvanced()
 	}
+	s.account()
 	s.mu.Unlock()
 	return closeLogs(stateLog, logs)
 }
@@ -105,11 +110,12 @@ func (s *Store) Applied() uint64 {
 	return s.applied
 }
 
-// Serves reports whether the Machine is open and has applied the entry at a raft index.
+// Serves reports whether the Machine is open, has its whole state, and has applied the entry at a raft index.
 func (s *Store) Serves(index uint64) bool {
 	s.mu.logs.RLock()
 	defer s.mu.logs.RUnlock()
-	return !s.closed && s.applied >= index
+	_, whole := s.Generation()
+	return whole && !s.closed && s.applied >= index
 }
 
 // Restoring reports whether a snapshot is replacing the contents, so that records cannot be read.

@@ -133,7 +133,7 @@ func (r *Reader) Confirm(ctx context.Context) error {
 // leader, and retries while there is none until ctx ends, for five seconds at most.
 func Do[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
 	if r.IsCurrent() || r.catchesUp(ctx) {
-		return read.In(r.replica)
+		return local[A](r.replica, read)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -143,7 +143,7 @@ func Do[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
 			return value, err
 		}
 		if r.IsCurrent() {
-			return read.In(r.replica)
+			return local[A](r.replica, read)
 		}
 	}
 }

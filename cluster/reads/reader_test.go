@@ -17,6 +17,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log/crashfs"
 )
 
@@ -27,8 +28,10 @@ type shard struct {
 	machine *fsm.Machine
 }
 
-func newShard(t *testing.T) *shard {
-	m := fsm.New(fsm.Config{Shard: 2, Dir: "shard", FS: crashfs.New(1).FS()})
+func newShard(t *testing.T) *shard { return newShardWithin(t, nil) }
+
+func newShardWithin(t *testing.T, budget *memory.Budget) *shard {
+	m := fsm.New(fsm.Config{Shard: 2, Dir: "shard", FS: crashfs.New(1).FS(), Memory: budget})
 	if _, err := m.Open(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -301,5 +304,44 @@ func TestMovedPartition(t *testing.T) {
 	}
 	if NewReader(nil, &own.Replica, nil, nil).MayLack(id) {
 		t.Error("the replica is not used after the move")
+	}
+}
+
+// TestReadsWhileALargeStateIsRestored: a replica frees its values before it reads a snapshot, and nobody sees that they
+// are missing.
+func TestReadsWhileALargeStateIsRestored(t *testing.T) {
+	t.Parallel()
+	leader, own := newShard(t), newShardWithin(t, memory.NewBudget(1<<20))
+	read := Doc{Key: state.PrefixOf("pages") + "k"}
+	own.put(read.Key, string(make([]byte, 100_000)))
+	leader.put(read.Key, "new")
+	cut, err := leader.machine.Cut()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cut.Release()
+	var stream bytes.Buffer
+	if err := cut.SaveState(&stream); err != nil {
+		t.Fatal(err)
+	}
+	restoration, err := own.machine.Restore(&stream, func(*state.State) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, kept := own.Store.Doc(read.Key); kept {
+		t.Error("the old value is in memory together with the new one")
+	}
+	r := NewReader(nil, &own.Replica, leader.answer, nil)
+	if doc, err := Do(t.Context(), r, read); err != nil || string(doc.Value) != "new" {
+		t.Errorf("read %d bytes, %v", len(doc.Value), err)
+	}
+	if _, err := Do(t.Context(), absent(t, own.answer), read); err == nil {
+		t.Error("the replica has answered another node without its values")
+	}
+	if err := restoration.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	if doc, err := Do(t.Context(), r, read); err != nil || string(doc.Value) != "new" || !r.IsCurrent() {
+		t.Errorf("after the restore: read %d bytes, %v; current: %t", len(doc.Value), err, r.IsCurrent())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/gob"
 
 	"leat/cluster/fsm"
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
 	"leat/log"
 	"leat/log/bus"
@@ -28,6 +29,16 @@ type Read[A any] interface {
 	In(r *Replica) (A, error)
 }
 
+// local runs a read on a replica. It fails if a part of the state was missing meanwhile, see fsm.Store.Generation.
+func local[A any, R Read[A]](r *Replica, read R) (none A, _ error) {
+	before, whole := r.Store.Generation()
+	value, err := read.In(r)
+	if after, _ := r.Store.Generation(); !whole || after != before {
+		return none, raftfault.Restoring(r.Shard)
+	}
+	return value, err
+}
+
 // Question is a Read that is sent to another node.
 type Question interface {
 	Answer(r *Replica) (any, error)
@@ -41,7 +52,7 @@ type answer[A any, R Read[A]] struct{ Value A }
 
 // Answer implements Question.
 func (q question[A, R]) Answer(r *Replica) (any, error) {
-	value, err := q.Read.In(r)
+	value, err := local[A](r, q.Read)
 	return answer[A, R]{value}, err
 }
 
