@@ -36,7 +36,7 @@ func (h *Handler) List(req *transport.Request) error {
 	if watch {
 		return h.watch(req)
 	}
-	_, prefix, err := h.space(req)
+	namespace, prefix, err := h.space(req)
 	if err != nil {
 		return err
 	}
@@ -44,15 +44,18 @@ func (h *Handler) List(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	a, err := inShard(h, req, prefix, func(shard uint64) (Page, error) { return h.page(req, shard, prefix, limit) })
+	a, err := inShard(h, req, prefix, func(shard uint64) (Page, error) { return h.page(req, shard, namespace, limit) })
 	if err != nil {
 		return err
 	}
 	return req.SendValue(http.StatusOK, transport.TypeJSON, a)
 }
 
-// page reads the keys of the namespace with a prefix.
-func (h *Handler) page(req *transport.Request, shard uint64, prefix string, limit int) (a Page, err error) {
+// remoteDocs is how many documents a listing reads from another node at a time. They arrive with their values.
+const remoteDocs = 16
+
+// page reads the keys of a namespace.
+func (h *Handler) page(req *transport.Request, shard uint64, namespace string, limit int) (a Page, err error) {
 	wanted, _ := req.Params.Get("prefix")
 	after, _ := req.Params.Get("after")
 	if err := h.upToDate(req, shard); err != nil {
@@ -62,19 +65,25 @@ func (h *Handler) page(req *transport.Request, shard uint64, prefix string, limi
 	if a.Version, err = h.node.DocVersion(shard); err != nil {
 		return a, err
 	}
-	page, err := h.node.DocsPage(shard, prefix+wanted, prefix+after, limit+1)
-	if err != nil {
-		return a, err
+	prefix, step, logTimeMs := kv.PrefixOf(namespace), limit+1, h.logTime(req, shard)
+	if h.spaces.Revision(namespace) == nil { // this node has no current replica
+		step = min(step, remoteDocs)
 	}
-	if len(page) > limit {
-		page = page[:limit]
-		a.NextAfter = new(page[limit-1].Key[len(prefix):])
+	for more := true; more && len(a.Keys) <= limit; {
+		docs, err := h.node.DocsPage(shard, prefix+wanted, prefix+after, step)
+		if err != nil {
+			return a, err
+		}
+		for i := range docs {
+			after = docs[i].Key[len(prefix):]
+			a.Keys = append(a.Keys, Listed{after, metaOf(&docs[i], max(logTimeMs, docs[i].UpdatedMs))})
+		}
+		more = len(docs) == step
 	}
-	logTimeMs := h.logTime(req, shard)
-	for i := range page {
-		a.Keys = append(a.Keys, Listed{page[i].Key[len(prefix):], metaOf(&page[i], logTimeMs)})
+	if len(a.Keys) > limit {
+		a.Keys, a.NextAfter = a.Keys[:limit], new(a.Keys[limit-1].Key)
 	}
-	a.Count = len(page)
+	a.Count = len(a.Keys)
 	return a, nil
 }
 
