@@ -27,7 +27,7 @@ func (m *maintenance) neededByAbsent(s *localShard, first uint64) uint64 {
 		return needed
 	}
 	for _, other := range m.peers.members().othersIn(s.id) {
-		if status := other.status.Load(); status != nil && !status.Refusing {
+		if status := other.status.Load(); status != nil && !status.staysBehind() {
 			continue
 		}
 		has := m.peers.admission.Applied(other.ReplicaID, s.id)

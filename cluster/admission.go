@@ -57,7 +57,7 @@ func (p *peers) admitAt(ctx context.Context, other *remote, shard uint64, cost i
 		if status.admitted.Add(cost) <= room/int64(max(1, len(status.Applied))) {
 			return nil
 		}
-		_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.ask(context.WithoutCancel(ctx), other) })
+		p.askAgain(ctx, other)
 		if status = other.status.Load(); status == nil {
 			return nil
 		}
@@ -67,6 +67,11 @@ func (p *peers) admitAt(ctx context.Context, other *remote, shard uint64, cost i
 		}
 	}
 	return errNodeFull(other.ID, shard, status.Disk.Free)
+}
+
+// askAgain asks a node for its status before the next poll. Concurrent callers share one request.
+func (p *peers) askAgain(ctx context.Context, other *remote) {
+	_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.ask(context.WithoutCancel(ctx), other) })
 }
 
 func errNodeFull(node string, shard uint64, freeBytes int64) error {
@@ -118,8 +123,10 @@ func (p *peers) spare(shard uint64) (int64, error) {
 type intake struct {
 	peers    *peers
 	backlog  *backlog
+	buffers  *buffers
 	dropping atomic.Bool               // the last entries were refused
 	refused  atomic.Pointer[time.Time] // when entries or a snapshot were last refused
+	outgrown atomic.Pointer[time.Time] // the same for lack of memory
 }
 
 const (
@@ -133,13 +140,13 @@ const (
 const (
 	taskCatchUp = "catch up with the other nodes"
 	taskCopy    = "receive a copy"
+	taskHold    = "hold its replica"
 )
 
 // isRefusing reports whether this node has recently refused entries or a snapshot for lack of space.
-func (i *intake) isRefusing() bool {
-	at := i.refused.Load()
-	return at != nil && time.Since(*at) < refusalLife
-}
+func (i *intake) isRefusing() bool { return isRecentRefusal(i.refused.Load()) }
+
+func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) < refusalLife }
 
 // refuse records a refusal and returns its reason.
 func (i *intake) refuse(task string, shard uint64) error {
@@ -148,6 +155,27 @@ func (i *intake) refuse(task string, shard uint64) error {
 		i.peers.disk.State().Free>>20)
 	i.peers.obstacles.Report(task, shard, err)
 	return err
+}
+
+// checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
+// metadata is always accepted, because the node needs it to give up replicas.
+func (i *intake) checkMemory(s *shard) error {
+	if s == nil || s.id == bus.MetaShard {
+		return nil
+	}
+	err := i.peers.checkReplicaFits(s)
+	if err != nil {
+		i.outgrown.Store(new(time.Now()))
+	}
+	if i.outgrown.Load() != nil {
+		i.peers.obstacles.Report(taskHold, s.id, err)
+	}
+	return err
+}
+
+// HasMemory implements peer.Intake.
+func (i *intake) HasMemory(shard uint64) bool {
+	return i.checkMemory(i.peers.shards.find(shard)) == nil && i.buffers.acceptsEntries(shard)
 }
 
 // Entries implements peer.Intake.
@@ -176,11 +204,14 @@ func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	if status := p.leaderStatus(s.shard); status != nil && chunk.Offset == 0 && !chunk.Last {
 		size = max(size, status.Sizes[shard])
 	}
-	if i.backlog.admitChunk(s, chunk, size) {
-		p.obstacles.Report(taskCopy, shard, nil)
-		return nil
+	err := i.checkMemory(s.shard)
+	if err == nil {
+		if i.backlog.admitChunk(s, chunk, size) {
+			p.obstacles.Report(taskCopy, shard, nil)
+			return nil
+		}
+		err = i.refuse(taskCopy, shard)
 	}
-	err := i.refuse(taskCopy, shard)
 	_ = tick.Sleep(ctx, refusalPause) // the snapshot is refused either way
 	return err
 }

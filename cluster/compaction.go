@@ -11,6 +11,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -33,6 +34,7 @@ type compactionRules struct {
 	on             bool
 	minLag, maxLag int64 // see bus.MinCompactionLag and bus.MaxCompactionLag
 	deletions      int64 // how long the records that delete a key are kept
+	memoryBytes    int64 // not a setting, see compaction.Options
 }
 
 func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
@@ -42,6 +44,8 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 		minLag:    settings.Named.Number(bus.MinCompactionLag, 0),
 		maxLag:    settings.Named.Number(bus.MaxCompactionLag, math.MaxInt64),
 		deletions: cmp.Or(settings.Retention.DeletionsMs, bus.DefaultDeletionsMs),
+
+		memoryBytes: s.config.Memory.Pool(memory.Caches).Limit() / 2,
 	}, err
 }
 
@@ -305,7 +309,7 @@ func (s *localShard) compactFiles(
 	}
 	began, done := time.Now(), int64(0)
 	_, err = compaction.Run(p, compaction.Options{
-		Until: until, RaftIndex: m, Deletions: c.Deletions, Aborted: visible.HiddenTest(),
+		Until: until, RaftIndex: m, Deletions: c.Deletions, Aborted: visible.HiddenTest(), MemoryBytes: rules.memoryBytes,
 		Pace: func(n int) error {
 			done += int64(n)
 			return cmp.Or(ctx.Err(), tick.Sleep(ctx, time.Duration(done)*time.Second/compactBytesPerSecond-time.Since(began)))

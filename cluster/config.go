@@ -16,6 +16,7 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/peer"
+	"leat/internal/memory"
 	"leat/log"
 )
 
@@ -25,6 +26,8 @@ type Config struct {
 	Dir string
 	// FS is the file system for segments, state and raft log.
 	FS log.FS
+	// Memory is the budget of the node; nil = no limit.
+	Memory *memory.Budget
 	// Unpacker decodes the packed batches of producers for readers. All nodes of a cluster need one if any has it.
 	Unpacker *log.Unpacker
 	// BootID identifies the boot of the machine. Unsynced writes survive in the page cache until the next boot. The

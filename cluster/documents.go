@@ -144,14 +144,14 @@ func (d *Documents) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, err
 	return d.transact(ctx, t, !t.Frees && len(t.Appends)+len(t.Puts) > 0)
 }
 
-// transact is like Transact. If grows is true, the transaction is refused while the disk is full.
+// transact is like Transact. If grows is true, the transaction is refused if a replica has no room for it.
 func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.TxnResult, error) {
 	s := d.shards.of(t.Shard)
 	c, size, err := d.resolve(&t)
 	if err != nil {
 		return bus.TxnResult{}, err
 	}
-	request := command{size: size, encode: c.Encode, grows: grows}
+	request := command{size: size, encode: c.Encode, grows: grows, txn: &c}
 	if t.Copy != nil {
 		request.copies = t.Copy.Bytes
 	}

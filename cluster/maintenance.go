@@ -190,7 +190,7 @@ func (m *maintenance) needed(s *localShard, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.machine.Streamed(), false
 	for _, other := range m.peers.members().others {
 		status := other.status.Load()
-		if status == nil || status.Refusing {
+		if status == nil || status.staysBehind() {
 			continue
 		}
 		if applied, keeps := status.Applied[s.id]; keeps {

@@ -49,6 +49,7 @@ type Node struct {
 	shards   *shards
 	peers    *peers
 	disk     *disk.Space
+	buffers  *buffers
 	backups  backups
 
 	control     *control.Controller
@@ -110,7 +111,8 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
 	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
 	unwritten := &backlog{shards: n.shards, raftLog: n.raftLog, disk: n.disk, now: time.Now}
-	n.peers.intake = &intake{peers: n.peers, backlog: unwritten}
+	n.buffers = newBuffers(config.Memory, n.shards, n.raftLog)
+	n.peers.intake = &intake{peers: n.peers, backlog: unwritten, buffers: n.buffers}
 	n.control = &control.Controller{
 		View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger,
 	}

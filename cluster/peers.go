@@ -201,6 +201,10 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		return err
 	}
 	other.silent.Store(nil)
+	if status.Memory != nil {
+		status.Memory.arrived = time.Now()
+	}
+	other.memory.Store(status.Memory)
 	p.admission.NoteApplied(other.ReplicaID, status.Applied)
 	other.replicas.Store(int32(status.Replicas))
 	status.own, status.asked = p.shards.applied(), p.config.Clock()

@@ -58,11 +58,11 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		keyed = &Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
 	if lead := s.leader.Load(); a.Async && lead.id == s.self && s.store.Moves().State(c.Partition) == state.Settled {
-		err := t.router.submit(ctx, s, lead, command{size: c.SizeBytes(), encode: c.Encode, keyed: keyed})
+		err := t.router.submit(ctx, s, lead, command{size: c.SizeBytes(), encode: c.Encode, keyed: keyed, append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
 	encode := noting(a.Queued, c.Encode)
-	r, err := t.router.do(ctx, s, command{size: c.SizeBytes(), encode: encode, grows: true, keyed: keyed})
+	r, err := t.router.do(ctx, s, command{size: c.SizeBytes(), encode: encode, grows: true, keyed: keyed, append: &c})
 	if err == nil && r.Code == proposal.NotOpen {
 		if err = t.finishCreation(ctx, a.Topic); err == nil {
 			return t.Append(ctx, a) // perhaps to another topic of that name

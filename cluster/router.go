@@ -39,8 +39,13 @@ type command struct {
 	size   int // upper bound for the bytes that encode appends
 	encode func([]byte) []byte
 	copies int    // bytes that a node writes in addition when it applies the command
-	grows  bool   // the command needs disk space and is refused if the disk of a replica is almost full
+	grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
 	keyed  *Keyed // the command has an idempotency key and can be repeated; nil = it has none
+
+	// At most one of these is set. It has what encode appends, so that growth need not copy a large command.
+	append *proposal.Append
+	txn    *proposal.Txn
+	body   []byte
 }
 
 // call executes a command that needs no disk space; see do.
@@ -89,13 +94,18 @@ func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result
 }
 
 // doHere executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
-// of disk space, because followers have to store every committed entry. And only it is sure to know all idempotency
-// keys.
+// of disk space or memory, because followers have to store every committed entry. And only it is sure to know all
+// idempotency keys.
 func (r *router) doHere(ctx context.Context, s *shard, term uint64, c command) (batch.Result, error) {
 	if c.grows {
 		if err := r.admit(ctx, s, c.size+c.copies); err != nil {
 			return batch.Result{}, err
 		}
+		growth, err := memoryAdmission{r.peers, s}.admit(ctx, &c)
+		if err != nil {
+			return batch.Result{}, err
+		}
+		defer s.growing.release(growth)
 	}
 	if err := s.admit(c.keyed); err != nil {
 		return batch.Result{}, err
@@ -116,6 +126,11 @@ func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c comma
 	if err := r.admit(ctx, s, c.size); err != nil {
 		return err
 	}
+	growth, err := memoryAdmission{r.peers, s}.admit(ctx, &c)
+	if err != nil {
+		return err
+	}
+	defer s.growing.release(growth) // early, but the queue holds few idempotency keys
 	return s.coalescer.Submit(ctx, lead.term, c.size, c.encode)
 }
 

@@ -99,6 +99,7 @@ func (s *service) Do(c *Command, a *Answer) error {
 	}
 	r, err := s.router.doHere(ctx, shard, term, command{
 		size: len(c.Body), encode: func(dst []byte) []byte { return append(dst, c.Body...) }, grows: c.Adds, keyed: c.Keyed,
+		body: c.Body,
 	})
 	if err != nil {
 		a.Refusal = refusalOf(err)

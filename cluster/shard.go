@@ -40,6 +40,7 @@ type shard struct {
 	reads     *batch.ReadGate
 	clock     *batch.Clock
 	keys      fsm.KeyQuota
+	growing   growthInFlight
 
 	contents *reads.Reader
 	caughtUp atomic.Bool   // this node has caught up with the shard since its start

@@ -179,7 +179,7 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads
 		FS: n.files, SegmentBytes: disk.SegmentBytes(n.config.FS, n.config.Dir),
 		BootID: n.config.BootID, Repairer: repairer, Unpacker: n.config.Unpacker,
 		Throttle: host.CopyRate(n.config.CopyRate).Throttle,
-		Payloads: payloads,
+		Payloads: payloads, Memory: n.config.Memory, ChangeBytes: n.buffers.limit,
 	})
 }
 
@@ -206,6 +206,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 	}
 	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, m.Store().LogTimeMs())
 	s := newShard(id, n.identity.ReplicaID, replica, m.Store(), clock, n.peers, n.readerOf(id))
+	s.coalescer.LimitQueue(n.buffers.limit)
 	s.kept = &localShard{shard: s, machine: m, repairs: repairs, payloads: stored}
 	return s, nil
 }
@@ -277,7 +278,8 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 	}
 	if n.peers.network != nil {
 		c.Expert.TransportFactory = n.peers.network
-		c.MaxSendQueueSize, c.MaxReceiveQueueSize = queueBytes, queueBytes
+		limit := uint64(min(queueBytes, n.buffers.pool.Max()))
+		c.MaxSendQueueSize, c.MaxReceiveQueueSize = limit, limit
 	}
 	return c
 }

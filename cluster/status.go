@@ -36,11 +36,15 @@ type Status struct {
 	Backups        int  // see backups.inProgress
 	// ProposesID is true if the node has a membership.Identity.PublicID. Nodes of release 0.4 and earlier have none.
 	ProposesID bool
+	Memory     *MemoryReport // nil for nodes of release 0.6 and earlier
 
 	own      map[uint64]uint64 // Applied of the polling node at the same time
 	asked    time.Time         // when the status arrived, by the clock of the polling node
 	admitted atomic.Int64      // bytes that the polling node has admitted for that disk since then
 }
+
+// staysBehind reports whether the node refuses entries for lack of disk space or memory.
+func (s *Status) staysBehind() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
 
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
 type Leader struct{ Member, Term uint64 }
@@ -65,7 +69,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Commands: uint8(proposal.LastKind), Services: s.config.Services,
 		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
-		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "",
+		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "", Memory: peers.reportMemory(),
 	}
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
@@ -217,7 +218,8 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	return busTopic(topic), nil
 }
 
-// checkPartitions returns an error if the additional partitions would exceed Config.MaxPartitions.
+// checkPartitions returns an error if the additional partitions would exceed Config.MaxPartitions, or the memory of a
+// node.
 func (t *Topics) checkPartitions(ctx context.Context, more int) error {
 	return t.shards.withinQuota(ctx, bus.MetaShard, func() error {
 		have := 0
@@ -228,7 +230,12 @@ func (t *Topics) checkPartitions(ctx context.Context, more int) error {
 			return fault.New(fault.Exhausted, "quota_exceeded",
 				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
 		}
-		return nil
+		meta, growth := t.shards.meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
+		err := memoryAdmission{t.router.peers, meta}.reserve(ctx, growth)
+		if err == nil {
+			meta.growing.release(growth)
+		}
+		return err
 	})
 }
 

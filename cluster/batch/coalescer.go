@@ -45,6 +45,7 @@ type Proposer interface {
 type Coalescer struct {
 	target Proposer
 	now    func() int64 // log time, ms
+	limit  func() int64 // see LimitQueue
 
 	mu       sync.Mutex
 	wake     sync.Cond // signals that a batch is ready or the Coalescer is closed
@@ -107,10 +108,20 @@ type Result struct {
 // NewCoalescer returns a coalescer. now returns the log time in ms for its proposals.
 func NewCoalescer(target Proposer, now func() int64) *Coalescer {
 	c := &Coalescer{target: target, now: now, dequeued: make(chan struct{})}
+	c.limit = func() int64 { return maxQueuedBytes }
 	c.wake.L = &c.mu
 	c.timer = time.AfterFunc(maxWait, c.stopWaiting)
 	c.timer.Stop()
 	return c
+}
+
+// LimitQueue makes commands wait while the queue has more bytes than limit returns. Call it before any other method.
+func (c *Coalescer) LimitQueue(limit func() int64) { c.limit = limit }
+
+// isFull reports whether a command has to wait. The lower limit ignores its size, so that small commands cannot starve
+// a large one. The caller holds mu.
+func (c *Coalescer) isFull(size int) bool {
+	return c.queued > 0 && c.queued+size > maxQueuedBytes || c.queued > maxBytes && int64(c.queued) > c.limit()
 }
 
 // Submit queues a command of at most size bytes and does not wait for its result. encode appends the command to a
@@ -152,7 +163,7 @@ func (c *Coalescer) enqueue(
 			"a write of %d bytes is over the limit of %d", size, maxCommandBytes)
 	}
 	c.mu.Lock()
-	for !c.closed && c.queued+size > maxQueuedBytes && c.queued > 0 {
+	for !c.closed && c.isFull(size) {
 		dequeued := c.dequeued
 		c.mu.Unlock()
 		select {
@@ -232,6 +243,21 @@ func (c *Coalescer) QueuedBytes() int64 {
 	return int64(c.queued)
 }
 
+// MemoryBytes returns the memory of the queue and of the buffers that are kept for reuse.
+func (c *Coalescer) MemoryBytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(c.queued) + c.spareBytes()
+}
+
+// spareBytes returns the memory of c.spare. The caller holds mu.
+func (c *Coalescer) spareBytes() (bytes int64) {
+	for _, buf := range c.spare {
+		bytes += int64(cap(buf))
+	}
+	return bytes
+}
+
 // wait waits for the result of the command.
 func (t ticket) wait(ctx context.Context) (Result, error) {
 	b := t.batch
@@ -269,7 +295,7 @@ func (c *Coalescer) Run(ctx context.Context, depth int) {
 	c.mu.Lock()
 	c.closed = true
 	abandoned := c.queue
-	c.queue, c.queued = nil, 0
+	c.queue, c.queued, c.spare = nil, 0, nil
 	c.wakeSubmitters()
 	c.wake.Broadcast()
 	c.mu.Unlock()
@@ -351,7 +377,8 @@ func (c *Coalescer) finish(b *batch) {
 	c.noteIdle()
 	c.expectClients(b)
 	c.wakeWorker()
-	if cap(b.buf) <= 2*maxBytes && len(c.spare) < spares {
+	kept := c.spareBytes()
+	if cap(b.buf) <= 2*maxBytes && len(c.spare) < spares && !c.closed && (kept < maxBytes || kept < c.limit()/4) {
 		c.spare = append(c.spare, b.buf)
 	}
 	b.buf = nil

@@ -370,3 +370,18 @@ func TestBatchesAreProposedInOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestLimitQueue(t *testing.T) {
+	t.Parallel()
+	c, limit := NewCoalescer(newGate(), func() int64 { return 42 }), int64(2*maxBytes)
+	c.LimitQueue(func() int64 { return limit })
+	submit(t, c, "small")
+	submit(t, c, string(make([]byte, 3*maxBytes))) // a command may be larger than the limit
+	impatient, stop := context.WithCancel(t.Context())
+	stop()
+	kind(t, c.Submit(impatient, 1, proposal.CommandHeaderBytes, proposal.EncodeTick), fault.Unavailable, "no_quorum")
+	limit = c.MemoryBytes()
+	if err := c.Submit(impatient, 1, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
+		t.Errorf("with a higher limit: %v", err)
+	}
+}

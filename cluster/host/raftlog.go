@@ -49,6 +49,12 @@ func NewRaftLog(dataDir string, files log.FS, segmentBytes int64, followers bool
 	return s
 }
 
+// PaceReads sets raftlog.Options.BeforeRead. Call it before the log is opened.
+func (s *RaftLog) PaceReads(pace func(shard, first uint64)) {
+	s.options.BeforeRead = pace
+	s.factory = raftlog.NewFactory(s.dir, s.options)
+}
+
 // DB returns the log, nil before dragonboat has opened it.
 func (s *RaftLog) DB() *raftlog.DB { return s.db.Load() }
 

@@ -7,8 +7,11 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// Intake decides whether a node has disk space for what others replicate to it. It is safe for concurrent use.
+// Intake decides whether a node has disk space and memory for what others replicate to it. It is safe for concurrent
+// use.
 type Intake interface {
+	// HasMemory reports whether the replica of a shard has memory for further entries. It may wait briefly.
+	HasMemory(shard uint64) bool
 	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so. Urgent
 	// entries may be deletions, and get the last of the space.
 	Entries(bytes int, urgent bool) bool
@@ -34,8 +37,8 @@ const smallEntries = 4 << 10
 // Start.
 func (n *Network) LimitIntake(intake Intake) { n.intake = intake }
 
-// dropExcess removes the entries from a batch that do not fit on the disk. Raft treats them as lost and sends them
-// again.
+// dropExcess removes the entries from a batch that do not fit on the disk or in memory. Raft treats them as lost and
+// sends them again.
 func (n *Network) dropExcess(batch *pb.MessageBatch) {
 	if n.intake == nil {
 		return
@@ -43,6 +46,9 @@ func (n *Network) dropExcess(batch *pb.MessageBatch) {
 	dropped := false
 	for i := range batch.Requests {
 		if m := &batch.Requests[i]; m.Type == pb.Replicate && len(m.Entries) > 0 {
+			if !n.intake.HasMemory(m.ShardID) {
+				m.Entries = nil
+			}
 			if m.Entries = n.fitting(m.Entries); len(m.Entries) == 0 {
 				m.Type, dropped = pb.NoOP, true
 			}

@@ -32,6 +32,8 @@ func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, 
 	read := db.readEntries
 	if maxSize == 0 && high == low+1 {
 		read = db.readTerm
+	} else if db.beforeRead != nil {
+		db.beforeRead(shardID, low)
 	}
 	if err := read(&r); err != nil {
 		return nil, 0, fmt.Errorf("read entries %d to %d of shard %d replica %d: %w",

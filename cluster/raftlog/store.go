@@ -28,6 +28,8 @@ type Options struct {
 	// ReadBytes limits the entries of one read, 0 for no limit. Raft asks for up to 64 MiB for each message to a
 	// follower that is behind.
 	ReadBytes uint64
+	// BeforeRead is called before entries are read from the index first on, and may delay that. It may be nil.
+	BeforeRead func(shardID, first uint64)
 	// Uncached frees the page cache of large writes once they are synced. That suits a log without followers, which is
 	// hardly ever read: the next writes reuse the memory.
 	Uncached bool
@@ -83,6 +85,7 @@ type DB struct {
 	terms     knownTerms
 
 	readBytes  uint64
+	beforeRead func(shardID, first uint64)
 	unverified []part // only VerifyNext uses it
 }
 
@@ -111,7 +114,7 @@ func Open(dir string, o Options) (*DB, error) {
 	}
 	return &DB{
 		journal: r.journal, index: x, indexFile: r.indexFile,
-		readBytes: o.ReadBytes, unverified: r.unverified,
+		readBytes: o.ReadBytes, beforeRead: o.BeforeRead, unverified: r.unverified,
 	}, nil
 }
 
@@ -183,6 +186,19 @@ func (db *DB) Segments() int {
 // 0 if there are only a few small ones.
 func (db *DB) BytesAfter(shardID, replicaID, index uint64) int64 {
 	return db.index.bytesAfter(shardID, replicaID, index)
+}
+
+// CommittedBytes returns the approximate size of a replica's committed entries after one index, up to another.
+func (db *DB) CommittedBytes(shardID, replicaID, after, last uint64) int64 {
+	if last <= after {
+		return 0
+	}
+	bytes := db.BytesAfter(shardID, replicaID, after)
+	if bytes == 0 {
+		return 0
+	}
+	last = min(last, db.index.metadata(shardID, replicaID).state.Commit)
+	return max(0, bytes-db.BytesAfter(shardID, replicaID, last))
 }
 
 // ReplayBytes returns the size of the entries after the last snapshots, which a start always reads.

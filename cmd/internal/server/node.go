@@ -135,7 +135,7 @@ func Open(
 	}
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
-	config.Services = c.Kafka.services()
+	config.Services, config.Memory = c.Kafka.services(), e.memory
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
 	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
 	e.unpacker.SetLimit(e.memory.Pool(memory.Caches).Limit)

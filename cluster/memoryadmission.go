@@ -1,0 +1,235 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"leat/cluster/fsm"
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/internal/tick"
+	"leat/internal/usertext"
+)
+
+// A replica has to apply every committed entry, and keeps its state in memory. So the leader of a shard admits a write
+// only if each replica has memory for it:
+//
+//  1. Nodes report their limits and the size of their replicas, see MemoryReport. Where the leader's own replica is
+//     newer, it uses that size instead. So the report of a node that lags or is down remains valid.
+//  2. The leaders of a node's shards do not know each other's writes in flight. So each keeps them within its share of
+//     the free memory, but may always have one. A node can therefore exceed its limit by one write for each shard.
+//  3. Replaced values stay in memory while an image, a snapshot or a backup has them. If these are too many, writes to
+//     namespaces wait.
+
+const (
+	// memoryWait is how long a write waits for memory that will be freed. It is below the default timeout of a request.
+	memoryWait = 4 * time.Second
+	// reportLife is how long a MemoryReport is not requested again, however full the node is.
+	reportLife = 20 * time.Millisecond
+	// retainedShare is a node's memory divided by the size of the replaced values that it may keep beyond its limit.
+	retainedShare = 16
+)
+
+// growthInFlight is the memory that the admitted commands of a shard will take when they are applied.
+type growthInFlight struct {
+	mu    sync.Mutex // is held from the check of a command until it is counted
+	bytes state.Usage
+}
+
+// release undoes the admission of a command.
+func (f *growthInFlight) release(g fsm.Growth) {
+	if g.Added == 0 {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.bytes[g.Cause.Part()] -= g.Added
+}
+
+// growth estimates the memory that the command takes in a replica.
+func (c *command) growth(store *fsm.Store) fsm.Growth {
+	switch e := store.Estimator(); {
+	case c.append != nil:
+		return e.Append(c.append)
+	case c.txn != nil:
+		return e.Txn(c.txn)
+	case c.body != nil:
+		return e.Command(c.body)
+	default:
+		return e.Command(c.encode(make([]byte, 0, c.size)))
+	}
+}
+
+// memoryAdmission decides whether the replicas of a shard have memory for a command.
+type memoryAdmission struct {
+	peers *peers
+	shard *shard
+}
+
+// admit reserves memory for a command. Unless it fails, the caller has to pass the result to shard.growing.release.
+func (a memoryAdmission) admit(ctx context.Context, c *command) (fsm.Growth, error) {
+	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
+		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && a.tryReserve(ctx, g) == nil {
+			return g, nil
+		}
+	}
+	g := c.growth(a.shard.store)
+	return g, a.reserve(ctx, g)
+}
+
+// reserve counts growth as in flight. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
+// "overloaded" if memory was not freed in time.
+func (a memoryAdmission) reserve(ctx context.Context, g fsm.Growth) error {
+	if g.Added == 0 {
+		return nil
+	}
+	err := a.tryReserve(ctx, g)
+	if err == nil {
+		return nil
+	}
+	for end := time.Now().Add(memoryWait); fault.KindOf(err) == fault.Unavailable; err = a.tryReserve(ctx, g) {
+		if tick.Sleep(ctx, retryEvery) != nil || time.Now().After(end) {
+			break
+		}
+	}
+	if err != nil {
+		_ = fsm.PoolOf(a.peers.config.Memory, g.Cause.Part()).Refuse("this write") // counts it; err names the right node
+	}
+	return err
+}
+
+var errOldReport = errors.New("the report of a node's memory is too old")
+
+// tryReserve is like reserve, but only waits for new reports.
+func (a memoryAdmission) tryReserve(ctx context.Context, g fsm.Growth) error {
+	err := a.reserveByReports(g, true)
+	if !errors.Is(err, errOldReport) {
+		return err
+	}
+	for _, other := range a.peers.members().othersIn(a.shard.id) {
+		if room, known := a.peers.roomAt(other, g.Cause); known && room.needsNewReport(g) {
+			a.peers.askAgain(ctx, other)
+		}
+	}
+	return a.reserveByReports(g, false)
+}
+
+// reserveByReports checks all replicas, and counts the growth as in flight. With wantsFresh, it may return
+// errOldReport.
+func (a memoryAdmission) reserveByReports(g fsm.Growth, wantsFresh bool) error {
+	growing := &a.shard.growing
+	growing.mu.Lock()
+	defer growing.mu.Unlock()
+	inFlight := &growing.bytes[g.Cause.Part()]
+	own := a.peers.roomHere(g.Cause)
+	if err := own.check(g, *inFlight); err != nil {
+		return err
+	}
+	for _, other := range a.peers.members().othersIn(a.shard.id) {
+		room, known := a.peers.roomAt(other, g.Cause)
+		if !known {
+			continue
+		}
+		if wantsFresh && room.needsNewReport(g) {
+			return errOldReport
+		}
+		if err := room.check(g, *inFlight); err != nil {
+			return err
+		}
+		room.report.admitted.Add(g.Added)
+	}
+	*inFlight += g.Added
+	return nil
+}
+
+// memoryRoom is the memory of one node for one fsm.Cause. Sizes are in bytes.
+type memoryRoom struct {
+	node               string // "" for a node without a cluster
+	total, limit, used int64
+	retained           int64 // see state.State.Retained
+	shards             int64 // the number of its replicas
+	down               bool
+	report             *MemoryReport // nil for this node
+}
+
+// reserveFor returns how far growth may exceed the limit of its pool on a node with total bytes. So keys, values and
+// the state of queries, which stop at their limits, leave memory for producers, consumers and administration.
+func reserveFor(cause fsm.Cause, total int64) int64 {
+	switch cause {
+	case fsm.NewValues:
+		return 0
+	case fsm.MovedValues: // the old shard frees them after the move
+		return total / 8
+	case fsm.NewIdempotencyKey:
+		return total / 64
+	}
+	return total / 32
+}
+
+// margin returns how many bytes writes like g may add now, including those that replace others.
+func (r *memoryRoom) margin(g fsm.Growth) int64 {
+	free := r.limit - r.used
+	switch {
+	case g.Cause.Part() != state.Values:
+		return free
+	case g.Added > g.Freed:
+		return min(free, r.retainable())
+	}
+	return r.retainable()
+}
+
+// retainable returns the memory that is left for new values while the replaced ones are still there.
+func (r *memoryRoom) retainable() int64 {
+	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
+}
+
+// share returns the part of the margin that one shard may use without knowing what the others do.
+func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.shards) }
+
+// needsNewReport reports whether this node has used up its share since the last report of another one.
+func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
+	return !r.down && r.report.admitted.Load()+g.Added > r.share(g) && time.Since(r.report.arrived) > reportLife
+}
+
+// check returns an error unless the node has memory for g besides the bytes that its shard has in flight.
+func (r *memoryRoom) check(g fsm.Growth, inFlight int64) error {
+	switch part := g.Cause.Part(); {
+	case g.Added-g.Freed > max(0, r.limit-r.used):
+		return r.errFull(part)
+	case part == state.Values && r.retained > 0 && g.Added > r.retainable():
+		return fault.New(fault.Unavailable, "overloaded", "%s keeps %s of old values in memory until it has written a "+
+			"copy of its keys, such as a backup: try again, or give the node more memory",
+			r.subject(), usertext.Size(r.retained))
+	case inFlight > 0 && inFlight+g.Added > r.share(g):
+		return fault.New(fault.Unavailable, "overloaded",
+			"%s has too little memory for so many writes at once: try again, or give the node more memory", r.subject())
+	}
+	return nil
+}
+
+func (r *memoryRoom) subject() string {
+	switch {
+	case r.node == "":
+		return "The node"
+	case r.down:
+		return fmt.Sprintf("Node %q, which is down but still a member,", r.node)
+	}
+	return fmt.Sprintf("Node %q", r.node)
+}
+
+func (r *memoryRoom) errFull(part state.Part) error {
+	what, remedy := "keys and values", "delete keys"
+	switch part {
+	case state.Idempotency:
+		what, remedy = "idempotency keys and producers", "delete topics or keys"
+	case state.Metadata:
+		what, remedy = "partitions, groups and definitions", "delete topics, groups or keys"
+	}
+	return fault.New(fault.Exhausted, "quota_exceeded", "%s has no memory for more %s: they take %s, and may take %s of "+
+		"its %s; %s, or give the node more memory",
+		r.subject(), what, usertext.Size(r.used), usertext.Size(r.limit), usertext.Size(r.total), remedy).
+		With("limit_bytes", r.limit)
+}
