@@ -160,7 +160,7 @@ func (i *intake) refuse(task string, shard uint64) error {
 // checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
 // metadata is always accepted, because the node needs it to give up replicas.
 func (i *intake) checkMemory(s *shard) error {
-	if s == nil || s.id == bus.MetaShard {
+	if s.id == bus.MetaShard {
 		return nil
 	}
 	err := i.peers.checkReplicaFits(s)
@@ -174,8 +174,16 @@ func (i *intake) checkMemory(s *shard) error {
 }
 
 // HasMemory implements peer.Intake.
-func (i *intake) HasMemory(shard uint64) bool {
-	return i.checkMemory(i.peers.shards.find(shard)) == nil && i.buffers.acceptsEntries(shard)
+func (i *intake) HasMemory(shard, committed uint64, bytes int) bool {
+	s := i.peers.shards.findHere(shard)
+	if s == nil {
+		return true // raft drops them
+	}
+	if i.checkMemory(s.shard) != nil || !i.buffers.acceptsEntries(shard) {
+		return false
+	}
+	i.buffers.drain(s, committed, bytes)
+	return true
 }
 
 // Entries implements peer.Intake.

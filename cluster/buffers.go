@@ -5,8 +5,10 @@ import (
 	"math"
 	"time"
 
+	"leat/cluster/batch"
 	"leat/cluster/host"
 	"leat/internal/memory"
+	"leat/internal/tick"
 )
 
 const (
@@ -91,3 +93,19 @@ func (b *buffers) paceRead(shard, first uint64) { b.awaitApply(shard, first-1) }
 
 // acceptsEntries reports whether a replica has room for more entries from its leader.
 func (b *buffers) acceptsEntries(shard uint64) bool { return b.awaitApply(shard, math.MaxUint64) }
+
+// drain counts the bytes of entries that a follower receives. From time to time it waits until the committed entries
+// before them are applied, because only then does dragonboat free the applied ones. Package batch does the same for a
+// leader.
+func (b *buffers) drain(s *localShard, committed uint64, bytes int) {
+	received := s.received.Add(int64(bytes))
+	if received <= batch.MinDrainBytes || received <= b.limit()/2 || s.machine.Unpacking().Index != 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(b.shards.life(), applyWait)
+	defer cancel()
+	if s.store.AwaitApplied(ctx, committed) {
+		s.received.Store(0)
+		_ = tick.Sleep(ctx, time.Millisecond) // for raft's next step
+	}
+}

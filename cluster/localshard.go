@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"sync/atomic"
+
 	"leat/cluster/fsm"
 	"leat/cluster/repair"
 )
@@ -15,6 +17,7 @@ type localShard struct {
 	machine  *fsm.Machine
 	repairs  *repair.Shard
 	payloads *payloads
+	received atomic.Int64 // bytes of entries, see buffers.drain
 }
 
 // local returns the shard with its replica. ok is false if this node keeps none.

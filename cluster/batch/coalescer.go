@@ -4,6 +4,7 @@ package batch
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,7 @@ type Coalescer struct {
 	created  atomic.Uint32   // number of batches ever queued, modulo 2³²
 	taken    atomic.Uint32   // number of batches ever taken from the queue, modulo 2³²
 	hold     hold
+	drain    drain
 }
 
 // batch is one proposal and its outcome. The fields below done are written before done is closed, and read only
@@ -108,14 +110,15 @@ type Result struct {
 // NewCoalescer returns a coalescer. now returns the log time in ms for its proposals.
 func NewCoalescer(target Proposer, now func() int64) *Coalescer {
 	c := &Coalescer{target: target, now: now, dequeued: make(chan struct{})}
-	c.limit = func() int64 { return maxQueuedBytes }
+	c.limit = func() int64 { return math.MaxInt64 }
 	c.wake.L = &c.mu
 	c.timer = time.AfterFunc(maxWait, c.stopWaiting)
 	c.timer.Stop()
 	return c
 }
 
-// LimitQueue makes commands wait while the queue has more bytes than limit returns. Call it before any other method.
+// LimitQueue makes commands wait while the queue has more bytes than limit returns. It also limits the applied entries
+// that raft keeps, see drain. Call it before any other method.
 func (c *Coalescer) LimitQueue(limit func() int64) { c.limit = limit }
 
 // isFull reports whether a command has to wait. The lower limit ignores its size, so that small commands cannot starve
@@ -196,7 +199,7 @@ func (c *Coalescer) enqueue(
 
 // ready reports whether the first batch should be proposed now. The caller holds mu.
 func (c *Coalescer) ready() bool {
-	if len(c.queue) == 0 || c.hold.on || c.ordering != nil {
+	if len(c.queue) == 0 || c.hold.on || c.ordering != nil || c.inFlight > 0 && c.drain.blocks() {
 		return false
 	}
 	first := c.queue[0]
@@ -358,6 +361,7 @@ func (c *Coalescer) dequeue() *batch {
 	b.waited, c.expected = c.expected > 0, 0
 	c.queue = append(c.queue[:0], c.queue[1:]...)
 	c.taken.Add(1)
+	c.drain.note(len(b.buf), c.limit)
 	c.inFlight, c.ordering = c.inFlight+1, b
 	c.queued -= len(b.buf) - proposal.HeaderBytes
 	c.wakeSubmitters()

@@ -385,3 +385,24 @@ func TestLimitQueue(t *testing.T) {
 		t.Errorf("with a higher limit: %v", err)
 	}
 }
+
+func TestPipelineDrains(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[int64]string{1 << 30: "[14]", 2 * MinDrainBytes: "[5 1 5 1 2]"} {
+		c := NewCoalescer(newGate(), func() int64 { return 42 })
+		for range 14 {
+			submit(t, c, string(make([]byte, maxBytes-100)))
+		}
+		c.LimitQueue(func() int64 { return limit })
+		var together []int
+		for c.ready() {
+			for c.ready() {
+				c.ordered(c.dequeue())
+			}
+			together, c.inFlight = append(together, c.inFlight), 0
+		}
+		if got := fmt.Sprint(together); got != want {
+			t.Errorf("with a limit of %d, %s batches are in flight together, want %s", limit, got, want)
+		}
+	}
+}

@@ -10,8 +10,9 @@ import (
 // Intake decides whether a node has disk space and memory for what others replicate to it. It is safe for concurrent
 // use.
 type Intake interface {
-	// HasMemory reports whether the replica of a shard has memory for further entries. It may wait briefly.
-	HasMemory(shard uint64) bool
+	// HasMemory reports whether the replica of a shard has memory for entries of this size. committed is the last
+	// raft index before them that is committed. HasMemory may wait briefly.
+	HasMemory(shard, committed uint64, bytes int) bool
 	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so. Urgent
 	// entries may be deletions, and get the last of the space.
 	Entries(bytes int, urgent bool) bool
@@ -46,7 +47,7 @@ func (n *Network) dropExcess(batch *pb.MessageBatch) {
 	dropped := false
 	for i := range batch.Requests {
 		if m := &batch.Requests[i]; m.Type == pb.Replicate && len(m.Entries) > 0 {
-			if !n.intake.HasMemory(m.ShardID) {
+			if !n.intake.HasMemory(m.ShardID, min(m.Commit, m.LogIndex), sizeOf(m.Entries)) {
 				m.Entries = nil
 			}
 			if m.Entries = n.fitting(m.Entries); len(m.Entries) == 0 {
