@@ -51,7 +51,8 @@ func (f *growthInFlight) release(g fsm.Growth) {
 
 // growth estimates the memory that the command takes in a replica.
 func (c *command) growth(store *fsm.Store) fsm.Growth {
-	switch e := store.Estimator(); {
+	e := store.Estimator()
+	switch {
 	case c.append != nil:
 		return e.Append(c.append)
 	case c.txn != nil:

@@ -191,7 +191,8 @@ func TestSmallestReplicaDecides(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := startGroup(t, 3, func(c *Config) {
-				if c.Members[2].Priority = 0; c.NodeID == "c" {
+				c.Members[2].Priority = 0
+				if c.NodeID == "c" {
 					c.Memory = memory.NewBudget(smallMemory)
 				}
 			})
