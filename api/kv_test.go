@@ -251,7 +251,7 @@ func TestDocumentList(t *testing.T) {
 		want[key] = true
 	}
 	s.want(200, "", "POST", "/kv/apple/a", "v")
-	for _, prefix := range []string{"", "a", "b/", "c"} {
+	for prefix, limit := range map[string]string{"": "20", "a": "3", "b/": "3", "c": "3"} { // 20 takes two reads
 		var keys, got []string
 		for key := range want {
 			if strings.HasPrefix(key, prefix) {
@@ -261,7 +261,7 @@ func TestDocumentList(t *testing.T) {
 		sort.Strings(keys)
 		after := ""
 		for {
-			a := s.do("GET", "/kv/app?limit=3&prefix="+prefix+"&after="+url.QueryEscape(after), http.NoBody)
+			a := s.do("GET", "/kv/app?limit="+limit+"&prefix="+prefix+"&after="+url.QueryEscape(after), http.NoBody)
 			m := a.json(t)
 			if a.status != 200 {
 				t.Fatalf("%d %s", a.status, a.body)
