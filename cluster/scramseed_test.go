@@ -17,16 +17,16 @@ func TestScramSeed(t *testing.T) {
 		return seed
 	}
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
-	want := seedOf(g.nodes[0].Forwarding.Admin)
+	want := seedOf(g.nodes[0].Forwarding().Admin)
 	g.stop(0)
 	g.restart(0)
 	for i, n := range g.nodes {
-		if got := seedOf(n.Forwarding.Admin); got != want {
+		if got := seedOf(n.Forwarding().Admin); got != want {
 			t.Errorf("node %d has the seed %q, want %q", i, got, want)
 		}
 	}
 	restored := start(t, Config{Dir: t.TempDir(), Restore: g.up().backUp(t)})
-	if got := seedOf(restored.Forwarding.Admin); got != want {
+	if got := seedOf(restored.Forwarding().Admin); got != want {
 		t.Errorf("a restored node has the seed %q, want %q", got, want)
 	}
 }
