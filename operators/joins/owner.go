@@ -59,6 +59,14 @@ func (o *owner) empty() {
 		*s = share{lane: s.lane, spares: s.spares, late: s.late, unchanged: s.unchanged}
 	}
 	o.lists, o.at, o.replaced, o.toRewrite = lists{}, position{t: dataflow.MinTime}, 0, nil
+	o.runs, o.merged = nil, [2][]waitingRow{}
+}
+
+// dropSpares frees the chunks that are kept for reuse. They do not count as state.
+func (o *owner) dropSpares() {
+	for _, s := range o.shares {
+		s.spare = nil
+	}
 }
 
 // due returns roughly how many rows the owner has to move to the lists if all before arrived are there, and to join if

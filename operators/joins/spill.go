@@ -152,6 +152,9 @@ func (j *Join) eachChunk(yield func(*chunk) bool) {
 func (j *Join) moveArrived(arrived dataflow.Time) {
 	if j.moveWaiting(arrived, j.disk.matcher.add) {
 		j.disk.moved, j.disk.changed = max(j.disk.moved, arrived), true
+		for _, o := range j.owners {
+			o.dropSpares()
+		}
 	}
 }
 

@@ -212,6 +212,7 @@ func (r *rankRange) has(o *owner, left, right int64) bool {
 }
 
 func (m *spilledInterval) expire(final dataflow.Time) (worked bool) {
+	m.bench.free()
 	for side := range m.index.expiring {
 		worked = m.index.expire(side, m.reach.needed(side, final), m.remove) || worked
 	}

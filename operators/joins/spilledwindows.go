@@ -52,7 +52,10 @@ func (m *spilledWindows) spaces() []*keyed.Space { return nil }
 
 func (m *spilledWindows) isBusy() bool { return m.bench.busy || m.hot != nil }
 
-func (m *spilledWindows) expire(dataflow.Time) (worked bool) { return m.discardCopies() }
+func (m *spilledWindows) expire(dataflow.Time) (worked bool) {
+	m.bench.free()
+	return m.discardCopies()
+}
 
 // discardCopies removes some of what a hotBucket has left, and reports whether there was anything.
 func (m *spilledWindows) discardCopies() (some bool) {

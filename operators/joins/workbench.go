@@ -18,6 +18,15 @@ func (b *workbench) init(j *Join) {
 	b.owner.progress = &b.from
 }
 
+// free frees the memory of the workbench, unless it is busy.
+func (b *workbench) free() {
+	if b.busy {
+		return
+	}
+	b.owner.empty()
+	b.owner.queue = queue{}
+}
+
 // add adds a row that the workbench does not have. Its key and cells are copied.
 func (b *workbench) add(r *rowView) {
 	s := b.owner.share(b.join.laneIndex(r.lane))

@@ -131,8 +131,10 @@ func (a *Aggregate) Spill() {
 	for _, o := range a.owners {
 		if o != nil {
 			o.closing.empty()
+			o.closing.listing = listing{}
 		}
 	}
+	a.closing.owners, a.closing.groups = nil, nil
 	a.Shown.Spill(&a.disk.marks)
 	a.changed, a.dirty, a.disk.largest = nil, nil, 0
 }
