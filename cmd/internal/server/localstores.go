@@ -1,13 +1,11 @@
 package server
 
 import (
-	"cmp"
 	"log/slog"
-	"os"
 	"path/filepath"
 
 	"leat/internal/fault"
-	"leat/internal/headroom"
+	"leat/internal/memory"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/statecopy"
 	"leat/queries/engine/supervisor"
@@ -19,14 +17,13 @@ const localDir = "local"
 // maxSortBytes is the most memory that is of use for sorting the entries of local copies.
 const maxSortBytes = 256 << 20
 
-// wireLocalStores creates the folder of the local stores, and the copies of state in it. Together they get a quarter of
-// the memory for state, but no more than by default, because their caches do not shrink when memory is short. The
-// manager has to be created before the copies run.
+// wireLocalStores creates the folder of the local stores, and the copies of state in it. Together they get at most a
+// quarter of the memory for state, and no more than by default. The manager has to be created before the copies run.
 func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
-	own, memory := e.node.Forwarding, min(c.StateBytes, cmp.Or(headroom.Available(os.DirFS("/"))/2, c.StateBytes))/4
-	sorting := min(memory/2, maxSortBytes)
+	own, most := e.node.Forwarding, min(c.StateBytes, e.memory.Total()/2)/4
+	sorting := min(most/2, maxSortBytes)
 	e.stores = localstore.NewFolder(localstore.Config{
-		Dir: filepath.Join(c.DataDir, localDir), MemoryBytes: memory - sorting, OpenFiles: e.storeFiles,
+		Dir: filepath.Join(c.DataDir, localDir), MemoryBytes: most - sorting, Memory: e.memory, OpenFiles: e.storeFiles,
 		Admit: namingNode(c.NodeID, own.Storage.AdmitCopy), Logger: logger,
 	})
 	if e.crashes.inLocalStore {
@@ -35,8 +32,9 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 	e.copies = statecopy.New(statecopy.Config{
 		Node:   supervisor.Node{Leaders: e.node.Leaders, Clock: WallClock{}, Logger: logger},
 		Topics: own.Topics, Docs: own.Documents, Stores: e.stores, Spare: own.Storage.Spare, BufferBytes: sorting,
-		Jobs:  func() (map[string]uint64, error) { return e.manager.Jobs() },
-		Keeps: func(topic string) bool { return own.Topics.HasReplica(topic, 0) },
+		Memory: e.memory.Pool(memory.QueryBuffers),
+		Jobs:   func() (map[string]uint64, error) { return e.manager.Jobs() },
+		Keeps:  func(topic string) bool { return own.Topics.HasReplica(topic, 0) },
 	})
 }
 

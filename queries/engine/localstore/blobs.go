@@ -104,5 +104,9 @@ func (s *Store) Load(ctx context.Context, position []byte, fill func(*Loader)) e
 	if err := l.batch.commit(ctx, position); err != nil {
 		return err
 	}
+	if err := s.Flush(ctx); err != nil {
+		return err
+	}
+	// The array of Pebble's flush queue still refers to the last batch. One more entry makes Pebble replace that array.
 	return s.Flush(ctx)
 }

@@ -18,12 +18,14 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 )
 
 // Config configures a Folder.
@@ -32,6 +34,8 @@ type Config struct {
 	Dir string
 	// MemoryBytes is the memory for the block cache and the memtables of all stores together.
 	MemoryBytes int64
+	// Memory counts that memory, and shrinks the cache when the node is short of it. It may be nil.
+	Memory *memory.Budget
 	// OpenFiles is the number of tables that all stores together keep open.
 	OpenFiles int
 	// Admit is called before bytes are written, and returns an error if the disk has no space for them. It may be nil.
@@ -50,9 +54,10 @@ const (
 	// minMemory is the least memory that a folder works with.
 	minMemory = 2 << 20
 	// A store has at most memtableCopies memtables: one that is written, and two that are being flushed or reused.
-	memtableCopies = 3
-	minMemtable    = 256 << 10
-	maxMemtable    = 8 << 20
+	memtableCopies  = 3
+	minMemtable     = 256 << 10
+	crowdedMemtable = 64 << 10 // with Options.FewBatches, once the memtables have used up the memory
+	maxMemtable     = 8 << 20
 )
 
 // Folder has the stores of a node. It is safe for concurrent use. Without open stores it has no goroutines and takes no
@@ -65,7 +70,11 @@ type Folder struct {
 	users     int // stores that use the caches
 	cache     *pebble.Cache
 	tables    *pebble.FileCache
-	memtables int64 // bytes that the memtables of these stores may take
+	memtables int64  // bytes that the memtables of these stores may take
+	withheld  int64  // see withhold
+	giveBack  func() // undoes that
+
+	cached atomic.Int64 // the last result of fitCache
 }
 
 // NewFolder returns a folder. It does not touch the disk.
@@ -84,7 +93,9 @@ func NewFolder(config Config) *Folder {
 	}
 	config.MemoryBytes, config.OpenFiles = max(config.MemoryBytes, minMemory), max(config.OpenFiles, minOpenFiles)
 	config.pause = cmp.Or(config.pause, retryPause)
-	return &Folder{config: config, open: map[string]*Store{}}
+	f := &Folder{config: config, open: map[string]*Store{}}
+	config.Memory.Pool(memory.Caches).Track(f.fitCache)
+	return f
 }
 
 func (f *Folder) path(name string) string { return f.config.files.PathJoin(f.config.Dir, name) }
@@ -127,8 +138,11 @@ func (f *Folder) add(s *Store, options Options) error {
 	if !options.FewBatches {
 		left := f.config.MemoryBytes/2 - f.memtables
 		s.memtable = min(max(left/2/memtableCopies, minMemtable), maxMemtable)
+	} else if f.memtables >= f.config.MemoryBytes {
+		s.memtable = crowdedMemtable
 	}
 	f.open[s.name], f.memtables = s, f.memtables+memtableCopies*s.memtable
+	f.countStore(s, 1)
 	return nil
 }
 
@@ -146,10 +160,11 @@ func (f *Folder) release(s *Store) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.memtables -= memtableCopies * s.memtable
+	f.countStore(s, -1)
 	if f.users--; f.users == 0 {
 		f.cache.Unref()
 		f.tables.Unref()
-		f.cache, f.tables = nil, nil
+		f.cache, f.tables, f.withheld, f.giveBack = nil, nil, 0, nil
 	}
 }
 

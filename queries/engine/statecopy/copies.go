@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
@@ -33,7 +34,7 @@ type Documents interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 }
 
-// Config has what Copies need. Only Keeps and Spare may be nil.
+// Config has what Copies need. Only Keeps, Spare and Memory may be nil.
 type Config struct {
 	supervisor.Node
 	Topics Topics
@@ -48,6 +49,8 @@ type Config struct {
 	Spare func() int64
 	// BufferBytes is the memory in which entries are sorted, for all copies together.
 	BufferBytes int64
+	// Memory counts these buffers, and makes them smaller when it is short.
+	Memory *memory.Pool
 }
 
 const (
@@ -55,6 +58,8 @@ const (
 	maxWriters  = 4
 	minRunBytes = 1 << 20
 	maxRunBytes = 64 << 20
+	// A run takes at most 1/poolShare of the limit of Config.Memory.
+	poolShare = 8
 )
 
 // Copies are the copies of a node. They are safe for concurrent use.
@@ -76,6 +81,11 @@ func New(config Config) *Copies {
 		writers: semaphore.NewWeighted(writers), runs: sync.Pool{New: func() any { return &run{} }},
 		copies: map[string]*stateCopy{},
 	}
+}
+
+// runLimit returns the size at which a run that begins now is written.
+func (cs *Copies) runLimit() int {
+	return min(cs.runBytes, int(max(cs.config.Memory.Limit()/poolShare, minRunBytes)))
 }
 
 // Hold returns the copy of a version of a query for its job. It has no files until it is advanced.

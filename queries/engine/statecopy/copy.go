@@ -187,7 +187,13 @@ func (c *stateCopy) step(ctx context.Context, p bus.Partition, to log.Offset) (a
 		return false, context.Cause(ctx)
 	}
 	defer cs.writers.Release(1)
+	limit := cs.runLimit()
+	cs.config.Memory.Add(int64(limit))
+	defer cs.config.Memory.Release(int64(limit))
 	r := cs.runs.Get().(*run)
+	if cap(r.text) > 2*limit {
+		r.text = nil
+	}
 	defer cs.runs.Put(r)
 	defer r.reset()
 	defer c.measure(p)
@@ -195,15 +201,15 @@ func (c *stateCopy) step(ctx context.Context, p bus.Partition, to log.Offset) (a
 	// Half a run is left for the index and for the rest of the last epoch. If that is not enough, the entries so far are
 	// written with the old position. They are then applied again after a crash, which does no harm.
 	reader := keyedlog.Reader{Topics: cs.config.Topics, ID: c.id}
-	last, err := reader.Replay(ctx, c.position.next, to, int64(cs.runBytes/2), func(key, value []byte, gone bool) error {
-		if !r.reserve(len(key)+len(value), cs.runBytes) {
+	last, err := reader.Replay(ctx, c.position.next, to, int64(limit/2), func(key, value []byte, gone bool) error {
+		if !r.reserve(len(key)+len(value), limit) {
 			if err := r.write(ctx, c.store, c.position); err != nil {
 				return err
 			}
 			r.reset()
 		}
 		r.add(key, value, gone)
-		if r.bytes() < cs.runBytes {
+		if r.bytes() < limit {
 			return nil
 		}
 		defer r.reset()
