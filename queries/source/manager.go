@@ -11,6 +11,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/memory"
 	"leat/internal/suggest"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
@@ -48,6 +49,7 @@ type Config struct {
 	Topics   Topics
 	Docs     Documents
 	Stores   *localstore.Folder
+	Memory   *memory.Pool // counts the buffers of the sources
 	Kinds    []Kind
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
 	Readers func(topics []string) ([]string, error)

@@ -153,7 +153,7 @@ func (r *runner) attempt(ctx context.Context) error {
 	}
 	w, err := store.Open(ctx, store.Config{
 		Source: e.Spec.Name, Shard: r.shard, Tables: e.topics(), Topics: r.config.Topics, Docs: r.config.Docs,
-		Folder: r.config.Stores, Logger: r.logger,
+		Folder: r.config.Stores, Memory: r.config.Memory, Logger: r.logger,
 	})
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package server
 import (
 	"log/slog"
 
+	"leat/internal/memory"
 	"leat/queries/engine/supervisor"
 	"leat/queries/source"
 )
@@ -13,7 +14,7 @@ func (e *runningNode) wireSources(c Settings, logger *slog.Logger) {
 	e.sources = source.NewManager(source.Config{
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: WallClock{}, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
-		Kinds:   c.outside.SourceKinds(),
+		Kinds: c.outside.SourceKinds(), Memory: e.memory.Pool(memory.QueryBuffers),
 		Readers: e.manager.TopicReaders, After04: own.Topics.After04,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
@@ -38,6 +39,7 @@ type Config struct {
 	Docs   Documents
 	// Folder gets a store whose name begins with IndexPrefix, if the Writer has to find records by their keys.
 	Folder *localstore.Folder
+	Memory *memory.Pool // counts the buffers; may be nil
 	Logger *slog.Logger
 }
 
@@ -64,6 +66,7 @@ type Writer struct {
 	uncommitted []*TableWriter // those with changes since the last NoteCut
 	unmarked    int            // bytes of the records since the last mark
 	index       index
+	counted     int64 // bytes in Config.Memory
 
 	noted, proposed, approved draft
 	withheld                  []bool // by the number of a table
@@ -193,12 +196,19 @@ func (w *Writer) Mark(position any) error {
 	for _, t := range w.touched {
 		w.marked.take(t)
 	}
+	w.count(2*w.marked.bytes + w.index.recentBytes + w.index.multisetBytes)
 	w.moveCut()
 	w.touched, w.unmarked = w.touched[:0], 0
 	w.marked.position = position
 	w.marks++
 	w.changed.Broadcast()
 	return nil
+}
+
+// count sets the memory of the Writer in Config.Memory.
+func (w *Writer) count(bytes int) {
+	w.config.Memory.Add(int64(bytes) - w.counted)
+	w.counted = int64(bytes)
 }
 
 // Flush waits until everything up to the last mark is stored.
@@ -230,4 +240,5 @@ func (w *Writer) Close() {
 	w.fail(context.Canceled)
 	w.running.Wait()
 	w.closeIndex()
+	w.count(0)
 }
