@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
@@ -80,6 +81,8 @@ type ManagerConfig struct {
 	// StateBytes limits the memory for the state of all queries on this node together. A query
 	// that would exceed it fails. 0 means no common limit.
 	StateBytes int64
+	// Memory is the budget of the node; nil = no limit.
+	Memory *memory.Budget
 }
 
 // node returns what background work needs to know about this node.

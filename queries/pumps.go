@@ -58,7 +58,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		DeadLetters: r.query.ID, RunShard: r.query.Shard,
 		Spaces: u.spaces, Driver: u.env.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
-		Query: sinkQuery{u, s}, Ended: r.ended,
+		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}

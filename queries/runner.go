@@ -2,7 +2,6 @@ package queries
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/feeds"
 	"leat/queries/engine/supervisor"
 	"leat/queries/engine/turns"
 	"leat/queries/moments"
@@ -55,7 +53,7 @@ type runner struct {
 	holdCopy func(id string) engine.Copy
 
 	budget  *engine.Budget // nil if there is no common limit
-	feeds   *feeds.Cache
+	buffers buffers
 	turns   *turns.Allowance
 	guard   *crashGuard
 	writers *writers.Index
@@ -65,18 +63,11 @@ type runner struct {
 	tablesChanged chan struct{}
 }
 
-// feedBytes returns the limit for the decoded records that are kept for queries which are behind others. It is lower on
-// a node that has little memory for state.
-func (c *ManagerConfig) feedBytes() int64 {
-	const least, most = 4 << 20, 64 << 20
-	return min(max(cmp.Or(c.StateBytes/8, most), least), most)
-}
-
 func newRunner(c *ManagerConfig, env runnerEnv, budget *engine.Budget, queries *catalogue.Catalogue) *runner {
 	return &runner{
 		env: env, node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: queries, releases: c.releases(),
 		spaces: c.Spaces, values: c.Values, owner: c.Owner, results: c.Results, options: c.Options, holdCopy: c.HoldCopy,
-		budget: budget, feeds: feeds.New(c.feedBytes()), guard: newCrashGuard(c, queries),
+		budget: budget, buffers: newBuffers(c), guard: newCrashGuard(c, queries),
 		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
 		runs:    supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
 		tablesChanged: make(chan struct{}, 1), turns: turns.NewAllowance(c.CommitRate),
@@ -249,7 +240,7 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
 		Options: u.options, After04: u.releases.after04, After05: u.releases.after05,
-		Budget: u.budget, Feeds: u.feeds, Moments: u.env.moments,
+		Budget: u.budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.env.moments,
 	}
 	if u.holdCopy != nil {
 		c.HoldCopy = func() engine.Copy { return u.holdCopy(q.ID) }

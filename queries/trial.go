@@ -23,6 +23,7 @@ func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats
 	c.Docs, c.Formats = trialDocuments{docs, c.Docs}, formats
 	c.Topics, c.Sinks, c.Settings = topics, topics, topics.Settings
 	c.Stores, c.Crashes = nil, nil
+	c.Memory = nil // its pools would keep the trial alive
 	trial := NewManager(c)
 	trial.catalogue.Inherit(m.catalogue)
 	trial.lifecycle.runsNoJobs, trial.compiler.planned = true, plannedTables{}

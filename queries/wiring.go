@@ -28,7 +28,7 @@ func (m *Manager) wireRunning() {
 		Folder: c.Stores, StateBytes: c.StateBytes, Watch: m.waker.watch,
 	})
 	if c.StateBytes > 0 {
-		m.budget = engine.NewBudget(c.StateBytes)
+		m.budget = engine.NewBudget(c.StateBytes, c.Memory)
 	}
 	preview := func(ctx context.Context, body []byte, records, limit int) (Preview, error) {
 		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner

@@ -13,8 +13,8 @@ import (
 
 // While a partition has a backlog, the workers of a job read its next batches and prepare them, see front. They do that
 // whenever the job has no task for them. The job takes the batches in the order of the log, and its scheduler still
-// decides which partition comes next. So reading ahead changes neither the results nor their order. No record is read
-// twice.
+// decides which partition comes next. So reading ahead changes neither the results nor their order. A record is read
+// twice only if the job has to give up its buffers.
 
 // aheadState is what limits reading ahead, see keyedState.
 type aheadState interface {
@@ -30,12 +30,13 @@ type aheads struct {
 	cancel context.CancelFunc
 	// admitted: the budget counts the job among those that read ahead. Only the job uses it.
 	admitted bool
+	cramped  bool // the lease has room for only a few fronts
 
 	mu      sync.Mutex // guards the fields below, and those of each ahead
 	changed sync.Cond  // a read has ended
 	active  []*ahead   // only the job changes it, so the job may read it without mu
 	queued  int        // fronts in all queues
-	frugal  bool       // state is on disk for lack of memory, so few fronts are kept
+	frugal  bool       // memory is short, so few fronts are kept
 	free    []*front
 	buffers [][]byte // not used by any batch
 }
@@ -68,6 +69,8 @@ const (
 	frontsPerWorker    = 3
 	frontsPerPartition = 2
 	maxAheadPartitions = 64 // more are processed side by side instead, see Job.runWorkers
+	// frontBytes estimates the memory of a front, with its records and its output.
+	frontBytes = 1 << 20
 	// retryAfterRows is how many rows of a partition the job processes alone after a front was of no use.
 	retryAfterRows = 64 << 10
 )
@@ -85,8 +88,8 @@ func (s *aheads) start() {
 	if s.flow.crew.Len() == 1 || len(s.flow.sources.readers) > maxAheadPartitions {
 		return
 	}
-	if onDisk := s.state.isOnDisk(); onDisk || s.frugal {
-		s.setFrugal(onDisk)
+	if frugal := s.cramped || s.state.isOnDisk(); frugal || s.frugal {
+		s.setFrugal(frugal)
 	}
 	for source, r := range s.flow.sources.readers {
 		least := max(1, s.flow.options.Backlog/max(1, r.fanOut))
@@ -113,17 +116,29 @@ func (s *aheads) setFrugal(frugal bool) {
 }
 
 // room returns how many fronts may be queued. The caller holds mu.
-func (s *aheads) room() int {
-	if s.frugal {
-		return max(s.flow.crew.Len(), len(s.active)) + 1
+func (s *aheads) room() int { return s.roomFor(len(s.active), s.frugal) }
+
+func (s *aheads) roomFor(partitions int, frugal bool) int {
+	if frugal {
+		return max(s.flow.crew.Len(), partitions) + 1
 	}
-	return max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*len(s.active))
+	return max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*partitions)
 }
 
 // admit reports whether the job may read ahead. At most as many jobs of a node do so as there are workers. They keep
-// the processors busy, and the fronts of further jobs would only take memory.
+// the processors busy, and the fronts of further jobs would only take memory. It adds the fronts to the lease.
 func (s *aheads) admit() bool {
-	s.admitted = s.admitted || s.flow.account.budget.budget.admitAhead(s.flow.crew.Len())
+	if s.admitted || !s.flow.account.budget.budget.admitAhead(s.flow.crew.Len()) {
+		return s.admitted
+	}
+	reserve := func(frugal bool) bool {
+		return s.flow.lease.TryGrow(int64(s.roomFor(len(s.flow.sources.readers), frugal)) * frontBytes)
+	}
+	s.admitted, s.cramped = true, !reserve(false)
+	if s.cramped && !reserve(true) {
+		s.resign()
+	}
+	s.setFrugal(s.cramped || s.state.isOnDisk())
 	return s.admitted
 }
 
@@ -393,6 +408,31 @@ func (s *aheads) shrink() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free, s.buffers = nil, nil
+}
+
+// queuedBytes estimates the memory of the fronts that the job has yet to take.
+func (s *aheads) queuedBytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(s.queued) * frontBytes
+}
+
+// discard drops all fronts. The readers continue after the last record that the job has processed.
+func (s *aheads) discard() {
+	for _, a := range s.active {
+		a.end()
+	}
+	for _, a := range s.active {
+		for _, f := range a.queue {
+			<-f.prepared
+		}
+		s.flow.sources.readers[a.source].ahead = nil
+	}
+	s.mu.Lock()
+	s.active, s.queued = nil, 0
+	s.mu.Unlock()
+	s.flow.crew.SetHurry(false)
+	s.shrink()
 }
 
 // stop returns when no worker reads or prepares a batch. The readers must not be used after that.

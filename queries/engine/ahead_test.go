@@ -24,7 +24,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 	}
 	b := querytest.Bus(t, rows)
 	c := trialConfig(b, querytest.Plan(t, b, countSpec), Options{BatchRows: 40, ReadBytes: 700, Workers: 2, Backlog: 1})
-	c.Feeds = feeds.New(1 << 20)
+	c.Feeds = feeds.New(1<<20, nil, nil)
 	j := NewJob(c)
 	j.options = j.options.withDefaults(1)
 	if err := j.open(t.Context()); err != nil {
@@ -142,7 +142,7 @@ func TestFrontsOfUnnest(t *testing.T) {
 // TestFewJobsReadAhead: the memory of fronts does not grow with the number of queries that have a backlog.
 func TestFewJobsReadAhead(t *testing.T) {
 	t.Parallel()
-	budget, rows := NewBudget(1<<30), randomRows(testenv.Rand(t), 500)
+	budget, rows := NewBudget(1<<30, nil), randomRows(testenv.Rand(t), 500)
 	begins := func() (*Job, bool) {
 		j, r := readingAhead(t, sharedSpec, rows)
 		j.account.budget.budget = budget

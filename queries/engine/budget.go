@@ -1,14 +1,22 @@
 package engine
 
-import "sync"
+import (
+	"sync"
+
+	"leat/internal/memory"
+)
 
 // Budget limits the state of all jobs that share it. A job may yield: then the other jobs can take its memory, and it
 // fails. Budget is safe for concurrent use.
 //
+// It is a part of the node's budget. State that can spill gets only what the node has left. Other state is counted
+// there, but fails only at max, or when the process really runs out of memory.
+//
 // Invariant: reserved is the sum of all reservations, and lent the sum of those of yielding jobs. reserved - lent never
 // grows beyond max.
 type Budget struct {
-	max int64
+	max               int64
+	pinned, spillable *memory.Pool
 
 	mu             sync.Mutex
 	reserved, lent int64
@@ -17,8 +25,19 @@ type Budget struct {
 	ahead          int      // jobs that read ahead
 }
 
-// NewBudget returns a budget of max bytes.
-func NewBudget(max int64) *Budget { return &Budget{max: max} }
+// NewBudget returns a budget of at most max bytes within that of a node, which may be nil.
+func NewBudget(max int64, node *memory.Budget) *Budget {
+	b := &Budget{max: max, pinned: node.Pool(memory.PinnedState), spillable: node.Pool(memory.SpillableState)}
+	b.spillable.OnPressure(func(int64) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.divide(nil)
+	})
+	return b
+}
+
+// isOverdrawn reports whether the state that cannot spill takes more than the node has left for it.
+func (b *Budget) isOverdrawn() bool { return b != nil && b.pinned.Used() > b.pinned.Limit() }
 
 // admitAhead counts a job among those that read ahead, unless there are most already. A nil budget admits all.
 func (b *Budget) admitAhead(most int) bool {
@@ -74,6 +93,7 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	case bytes > r.bytes && others-lent+bytes > b.max:
 		return others - lent, false
 	}
+	b.pinned.Add(bytes - r.bytes)
 	b.reserved, r.bytes = others+bytes, bytes
 	b.lent, r.lent = lent+lend, lend
 	if b.wanted > b.shared() {

@@ -173,6 +173,12 @@ func (o *outputBuffer) reset() {
 	o.begin(0)
 }
 
+// free frees the memory of a buffer that has no records.
+func (o *outputBuffer) free() {
+	o.results, o.late, o.dead = log.Block{}, log.Block{}, log.Block{}
+	o.rejects, o.encoded = nil, nil
+}
+
 // takeOver moves the operations of another buffer to o, which has no records. The two exchange their memory.
 func (o *outputBuffer) takeOver(from *outputBuffer) {
 	o.results, from.results = from.results, o.results

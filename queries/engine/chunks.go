@@ -22,6 +22,8 @@ const (
 	// maxChunkWrites is the number of transactions in memory at which the job waits. It is enough for the usual changes
 	// of an epoch, see changedFactor.
 	maxChunkWrites = 8
+	// crowdedChunkWrites replaces it while the node has little memory for each job.
+	crowdedChunkWrites = 2
 )
 
 // chunkQueue has the chunks that are being written, one transaction after the other.
@@ -29,6 +31,7 @@ type chunkQueue struct {
 	gathered []bus.Append // the chunks of the next transaction
 	writes   []*chunkWrite
 	spare    [][]byte // buffers of chunks that have been written
+	crowded  bool     // see crowdedChunkWrites
 }
 
 // chunkWrite is a transaction with chunks.
@@ -49,7 +52,11 @@ func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block)
 	if bytes > maxWriteBytes {
 		s.writeGathered(ctx)
 	}
-	if err := q.shorten(maxChunkWrites - 1); err != nil {
+	most := maxChunkWrites
+	if q.crowded {
+		most = crowdedChunkWrites
+	}
+	if err := q.shorten(most - 1); err != nil {
 		return err
 	}
 	copied := bus.Append{Topic: to.Topic(s.id)}

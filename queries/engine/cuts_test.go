@@ -100,7 +100,7 @@ func TestCompactionPassesTheCut(t *testing.T) {
 				withBank(t, func(r *bankRig) {
 					r.options.Workers = 1
 					if shared {
-						r.feeds = feeds.New(1 << 20)
+						r.feeds = feeds.New(1<<20, nil, nil)
 					}
 					r.copied(3)
 					q, other := r.query("q", bankSums), r.query("other", bankSums)
@@ -401,7 +401,7 @@ func runTransfers(r *bankRig, random *rand.Rand) (partial int) {
 		QuietInterval: time.Duration(pick(0, 1)) * time.Second,
 	}
 	if pick(0, 1) == 1 {
-		r.feeds = feeds.New(1 << 20)
+		r.feeds = feeds.New(1<<20, nil, nil)
 	}
 	r.copied(1)
 	var all []*bankQuery

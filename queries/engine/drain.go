@@ -25,6 +25,7 @@ type drainEnv struct {
 	pace          *pacer
 	commits       *committer
 	recomputation *recomputation
+	workspace     *workspace
 	pause         func(context.Context) error // is called between two calls of the operators
 }
 
@@ -37,6 +38,11 @@ type drainer struct {
 
 // drain calls emit until the operators hold no more output, over as many epochs as that takes.
 func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error {
+	if !d.flow.lease.IsHeld() && d.flow.graph.SpilledBytes() > 0 {
+		if err := d.workspace.beforeDisk(ctx); err != nil {
+			return err
+		}
+	}
 	d.active = true
 	defer func() { d.active = false }()
 	for {
@@ -50,7 +56,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 				return err
 			}
 		}
-		d.output.before = d.epoch.bytes()
+		d.output.before, d.output.full = d.epoch.bytes(), d.workspace.outputLimit()
 		d.output.begin(0)
 		changed := d.keyed.changedBytes()
 		done, moved, err := emit(&d.output)

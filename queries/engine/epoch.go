@@ -98,3 +98,13 @@ func (e *epochOutput) next(pending int) {
 func (e *epochOutput) shrink() {
 	e.committed = slices.Delete(e.committed, min(1, len(e.committed)), len(e.committed))
 }
+
+// free frees all buffers that have no records of the current epoch. No commit may be pending.
+func (e *epochOutput) free() {
+	e.committed = nil
+	for _, b := range []*log.Block{&e.results, &e.late, &e.dead} {
+		if b.Count == 0 {
+			*b = log.Block{}
+		}
+	}
+}

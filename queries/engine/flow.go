@@ -10,6 +10,7 @@ import (
 	"leat/dataflow/crew"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/admission"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
@@ -29,6 +30,7 @@ type flow struct {
 	values  Values
 	clock   Clock
 	account *stateAccount
+	lease   *admission.Lease // only the goroutine of the job uses it
 
 	graph    *dataflow.Graph
 	crew     *crew.Crew

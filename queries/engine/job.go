@@ -11,6 +11,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/admission"
 	"leat/queries/engine/feeds"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -44,6 +45,8 @@ type Config struct {
 	Options Options
 	Budget  *Budget      // memory limit for state, shared with other jobs; nil = none
 	Feeds   *feeds.Cache // decoded records that jobs share; nil = none
+	// Admission limits the memory for buffers, shared with other jobs; nil = no limit. It excludes ReadOnce.
+	Admission *admission.Controller
 	// Turns limits how often the job commits once it has caught up; nil = it commits whenever records have come.
 	Turns Turns
 	// Yields reports whether the job gives up its part of the budget when others need it; nil = never.
@@ -81,6 +84,7 @@ type Job struct {
 	writers   Writers
 	clock     Clock
 	feeds     *feeds.Cache
+	admission *admission.Controller
 	options   Options
 	tables    string
 	transient bool
@@ -128,6 +132,7 @@ type Job struct {
 	deferral      deferral
 	account       stateAccount
 	limits        stateLimits
+	workspace     workspace
 	claimer       claimer
 	recomputation recomputation
 }
@@ -166,6 +171,8 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 		work, release = j.deferral.outlast(ctx)
 		defer release()
 	}
+	j.flow.lease = j.admission.NewLease()
+	defer j.flow.lease.Close()
 	defer j.account.budget.release()
 	defer j.keyed.close()
 	defer func() { j.flow.sources.leave() }()
@@ -296,6 +303,9 @@ func (j *Job) fitState(ctx context.Context) error {
 	if j.recomputation.active || !k.isCramped() { // nothing can be committed during a recomputation
 		return nil
 	}
+	if err := j.workspace.beforeDisk(ctx); err != nil {
+		return err
+	}
 	spilled, err := k.spill()
 	if err != nil {
 		return err
@@ -316,7 +326,7 @@ func (j *Job) fitState(ctx context.Context) error {
 }
 
 // pause is called while the operators are in the middle of their output. It ends the job if that has been stopped, and
-// keeps the state within its limits.
+// keeps the state and the buffers within their limits.
 func (j *Job) pause(ctx context.Context) error {
 	if err := j.stopIfAsked(ctx); err != nil {
 		return err
@@ -324,7 +334,10 @@ func (j *Job) pause(ctx context.Context) error {
 	if err := j.account.correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
 		return err
 	}
-	return j.fitState(ctx)
+	if err := j.fitState(ctx); err != nil {
+		return err
+	}
+	return j.workspace.duringOutput(ctx)
 }
 
 // noticeReaders adapts the job to its first reader.

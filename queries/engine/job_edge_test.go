@@ -468,7 +468,7 @@ func TestBudgetIsReleased(t *testing.T) {
 	for _, limit := range []int64{0, 1} {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"b"}`})
 		config := trialConfig(b, querytest.Plan(t, b, liveSpec), Options{StateLimit: limit, EpochRows: 1})
-		config.Budget = NewBudget(1 << 20)
+		config.Budget = NewBudget(1<<20, nil)
 		ctx, stop := context.WithTimeout(t.Context(), testenv.Patience)
 		defer stop()
 		var most int64

@@ -51,6 +51,9 @@ func (j *Job) restore(ctx context.Context) error {
 		j.commits.mode.overlap = j.options.Commits - 1
 	}
 	j.status.report(activity.Restoring)
+	if err := j.workspace.beforeRestore(ctx); err != nil {
+		return err
+	}
 	if err := state.run(ctx); err != nil {
 		return err
 	}

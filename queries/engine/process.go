@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/engine/admission"
 )
 
 // pick chooses the sources of the next step. Above a soft limit on the state that watermarks
@@ -38,6 +39,9 @@ func (j *Job) emitsEarly() bool {
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
 func (j *Job) step(ctx context.Context, sources []int) error {
+	if interrupted, err := j.workspace.beforeStep(ctx); interrupted {
+		return err
+	}
 	before := j.epoch.rows.In
 	if err := j.process(ctx, sources); err != nil {
 		return err
@@ -98,13 +102,20 @@ func (j *Job) readNext(ctx context.Context) (more bool, err error) {
 // batches that are processed at the same time, so more sources mean smaller batches.
 func (j *Job) shareOf(n int) share {
 	s := share{alone: n == 1}
-	s.batch.rows, s.batch.bytes = max(1, j.options.BatchRows/n), max(1, j.options.BatchBytes/n)
+	parts := n
+	if j.flow.lease.IsCrowded() {
+		parts = max(n, crowdedDivisor)
+	}
+	s.batch.rows, s.batch.bytes = max(1, j.options.BatchRows/parts), max(1, j.options.BatchBytes/parts)
 	s.rows = max(1, min(batchesPerStep*j.options.BatchRows, (j.options.EpochRows-j.epoch.read)/n))
 	if j.schedule.waiting {
 		s.rows = 1
 	}
 	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
 	s.rows = min(s.rows, s.wide)
+	if !j.flow.lease.IsHeld() { // the records may be larger than expected
+		s.bytes = admission.SmallBytes
+	}
 	return s
 }
 

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -40,6 +41,10 @@ type partitionReader struct {
 
 	ahead      *ahead     // nil unless the partition is being read ahead; cursor and buf are then empty
 	aloneUntil log.Offset // it is not read ahead before this offset
+
+	// For unreadBytes: the size of the partition at the last check, its growth since the check before, and the average
+	// size of the records of the last batch.
+	size, grown, recordBytes int64
 
 	fitting int // records of a batch after dataflow.ErrLargeBatch; 0 = there is no such limit
 	fanOut  int // rows that unnest has recently made of a record, see noteFanOut; 0 = not known
@@ -82,6 +87,16 @@ func (r *partitionReader) backlog() int {
 	return max(0, int(min(r.end, r.bound())-r.next))
 }
 
+// unreadBytes estimates the memory for the records that the job may read now. The average on disk alone would
+// underestimate compressed records, and large records after small ones.
+func (r *partitionReader) unreadBytes() int64 {
+	if !r.ready || r.heldBack {
+		return 0
+	}
+	average := max(r.recordBytes, r.size/max(1, int64(r.end-r.first)))
+	return max(r.grown, int64(r.backlog())*(average+recordOverhead))
+}
+
 // bound returns the offset from which records must not be read, at least for now.
 func (r *partitionReader) bound() log.Offset {
 	bound := log.Offset(math.MaxInt64)
@@ -116,6 +131,7 @@ func (r *partitionReader) hasRows(topics Topics) (bool, error) {
 	if p.Sealed {
 		r.stop = p.Next
 	}
+	r.size, r.grown = p.Bytes, p.Bytes-cmp.Or(r.size, p.Bytes)
 	r.first, r.end, r.compacted, r.withheld = p.First, p.Next, p.Compacted, p.Withheld > 0
 	return r.backlog() > 0, nil
 }
@@ -201,6 +217,7 @@ func (r *partitionReader) advance(b *recordBatch) {
 	if n := len(b.offsets); n > 0 {
 		next := b.offsets[n-1] + 1
 		r.next, r.gap = next, r.gap || next-r.next > log.Offset(n)
+		r.recordBytes = int64(b.bytes / n)
 	}
 	if r.ahead != nil {
 		r.pass(len(b.offsets))

@@ -19,6 +19,9 @@ func (j *Job) rest(ctx context.Context) error {
 		return err
 	}
 	j.deferral.noteSaves()
+	if j.flow.lease.IsHeld() && j.flow.lease.ShouldYield() { // rewriting or loading the state may take long
+		j.shrinkBuffers()
+	}
 	if due, err := j.time.await(ctx); err == nil && due && j.changes.due() {
 		return j.flush(ctx)
 	} else if err != nil {
@@ -95,9 +98,7 @@ func (j *Job) wait(ctx context.Context) error {
 			}
 		})
 	}
-	j.aheads.shrink()
-	j.store.chunks.spare = nil
-	j.epoch.shrink()
+	j.shrinkBuffers()
 	j.status.report(activity.Resting)
 	defer j.status.report(activity.Working)
 	select {

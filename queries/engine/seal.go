@@ -12,6 +12,7 @@ import (
 
 // prepareCommit is called first in each commit. It returns the idle markers to commit with the epoch.
 func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
+	j.store.chunks.crowded = j.flow.lease.IsCrowded()
 	markers, err := j.newMarkers(ctx)
 	if err == nil {
 		j.recomputation.end()

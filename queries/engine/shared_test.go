@@ -74,7 +74,7 @@ func TestQueriesAtOnce(t *testing.T) {
 			}
 			var reads, alone atomic.Int64
 			var together, jobs sync.WaitGroup
-			cache := feeds.New(1 << 20)
+			cache := feeds.New(1<<20, nil, nil)
 			together.Add(2 * len(sharedQueries))
 			for i := range 2 * len(sharedQueries) {
 				text := `{"name":"q",` + sharedQueries[i/2] + `}`
@@ -169,7 +169,7 @@ func (panickingValues) Value(string, string) ([]byte, uint64, error) { panic("no
 func TestPanicKeepsNoTurn(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})
-	cache := feeds.New(1 << 20)
+	cache := feeds.New(1<<20, nil, nil)
 	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`)
 	topic, _ := b.Topic("in")
 	near := cache.Join(feeds.Partition{Log: b, Source: &p.Sources[0], TopicID: topic.ID, MinReaders: 2, Slots: 1})
@@ -198,7 +198,7 @@ func TestFinishedKeepsNoChunk(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})
 	c := trialConfig(b, querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`), Options{Workers: 1})
-	c.Feeds = feeds.New(1 << 20)
+	c.Feeds = feeds.New(1<<20, nil, nil)
 	j := NewJob(c)
 	j.options = j.options.withDefaults(1)
 	if err := j.open(t.Context()); err != nil {

@@ -31,6 +31,7 @@ func (r *reservation) share(wanted, held int64) int64 {
 		b.claims = append(b.claims, r.claim)
 	}
 	b.wanted += wanted - r.claim.wanted
+	b.spillable.Add(held - r.claim.held)
 	r.claim.wanted, r.claim.held = wanted, held
 	if spare := b.shared() - b.wanted; spare >= 0 {
 		return max(wanted+spare, minShare)
@@ -39,7 +40,7 @@ func (r *reservation) share(wanted, held int64) int64 {
 }
 
 // shared returns the memory for the keyed state of all jobs.
-func (b *Budget) shared() int64 { return max(0, b.max-b.reserved) / 3 * 2 }
+func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
 // divide returns the largest share when the jobs want more than there is. It wakes those that hold more, except one.
 func (b *Budget) divide(except *claim) (share int64) {
@@ -83,6 +84,7 @@ func (r *reservation) release() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.wanted -= r.claim.wanted
+		b.spillable.Release(r.claim.held)
 		b.claims = slices.DeleteFunc(b.claims, func(c *claim) bool { return c == r.claim })
 		r.claim = nil
 	}

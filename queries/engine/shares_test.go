@@ -18,7 +18,7 @@ func TestKeyedStateSharesTheBudget(t *testing.T) {
 		{"one of the large ones fits", 0, []int64{20, 80, 4000}, []int64{100, 100, 100}},
 		{"windows come first", 150, []int64{500, 500}, []int64{50, 50}},
 	} {
-		b := NewBudget(300 * mib)
+		b := NewBudget(300*mib, nil)
 		windows := reservation{budget: b}
 		windows.resize(c.resident * mib)
 		jobs, got := make([]reservation, len(c.wanted)), make([]int64, len(c.wanted))
@@ -41,7 +41,7 @@ func TestRestingJobIsAskedForItsMemory(t *testing.T) {
 		"keyed state": func(r *reservation) { r.share(150*mib, 0) },
 		"windows":     func(r *reservation) { r.resize(150 * mib) },
 	} {
-		b := NewBudget(300 * mib)
+		b := NewBudget(300*mib, nil)
 		resting, other := reservation{budget: b}, reservation{budget: b}
 		resting.share(150*mib, 150*mib)
 		grow(&other)

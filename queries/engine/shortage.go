@@ -13,6 +13,8 @@ import (
 const (
 	// minWatchedBytes is the size below which a state is not to blame for a shortage.
 	minWatchedBytes = 16 << 20
+	// overdrawnStep is the growth after which even a smaller one is checked, if all together exceed the node's budget.
+	overdrawnStep = 1 << 20
 	// checksPerState is how often a state is checked while it grows by its own size. A check may collect garbage.
 	checksPerState = 32
 	// copyBytes is the memory that keyed state leaves to its local copy, besides a third of its own size. The copy takes
@@ -36,7 +38,12 @@ func (w *growthWatch) due(held int64) (next int64) {
 
 // checkHeadroom fails if state that has to stay in memory grows, and the process has no room for more of it.
 func (a *stateAccount) checkHeadroom(held int64) error {
-	if next := a.watch.due(held); next > 0 {
+	grows := held/overdrawnStep > a.watch.held/overdrawnStep
+	next := a.watch.due(held)
+	if grows && a.budget.budget.isOverdrawn() {
+		next = max(next, headroom.Step)
+	}
+	if next > 0 {
 		if err := headroom.Check(next); err != nil {
 			return a.explainShortage(err)
 		}

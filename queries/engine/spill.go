@@ -129,6 +129,7 @@ func (k *keyedState) evict(ctx context.Context) error {
 	cached, _ := k.flow.graph.Cached() // the caches will soon be as large again
 	k.flow.graph.Release()
 	k.store.Evict(k.copy, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
+	k.claim()
 	return nil
 }
 

@@ -183,8 +183,8 @@ func (s *spillTrial) wantUnmatchedOf(other *spillTrial) {
 	}
 }
 
-// checkSpilled runs a query in memory, then with little memory, and then so again with kills. All runs must have the
-// same rows, which it returns.
+// checkSpilled runs a query in memory, then with little memory, and then so again with kills and turns. All runs must
+// have the same rows, which it returns.
 func checkSpilled(t *testing.T, in spillInput, members string, o Options) (want []string) {
 	t.Helper()
 	random := testenv.Rand(t)
@@ -201,7 +201,7 @@ func checkSpilled(t *testing.T, in spillInput, members string, o Options) (want 
 	o.Workers, o.ReadSeed = []int{1, 2, 7}[random.IntN(3)], random.Uint64()
 	killed := newSpillTrial(t, in, members, o)
 	killed.killSome(random, steady.transactions)
-	got := killed.run()
+	got, _ := killed.runInTurns()
 	killed.wantRows("spilled and killed", got, want)
 	steady.wantUnmatchedOf(plain)
 	killed.wantUnmatchedOf(plain)

@@ -16,7 +16,7 @@ import (
 func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
-		options: c.Options, tables: c.Tables, transient: c.Transient, after04: c.After04,
+		options: c.Options, tables: c.Tables, transient: c.Transient, after04: c.After04, admission: c.Admission,
 		finder:  cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
@@ -49,7 +49,11 @@ func (j *Job) connectProcessing(c *Config) {
 	}
 	j.drainer.drainEnv = drainEnv{
 		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, limits: &j.limits, deferral: &j.deferral, pace: &j.pace,
-		commits: &j.commits, recomputation: &j.recomputation, pause: j.pause,
+		commits: &j.commits, recomputation: &j.recomputation, workspace: &j.workspace, pause: j.pause,
+	}
+	j.workspace.workspaceEnv = workspaceEnv{
+		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, commits: &j.commits, deferral: &j.deferral,
+		recomputation: &j.recomputation, freeBuffers: j.freeBuffers, report: j.status.report,
 	}
 }
 

@@ -228,6 +228,11 @@ func phaseWait(query string, phase activity.Phase, lasted time.Duration) (w Wait
 	case activity.Restoring:
 		return Wait{waitStart, "the query is restoring its state", "it continues by itself; a large state takes a while"},
 			lasted >= startReportedAfter
+	case activity.Queued:
+		return Wait{waitStalled, "the query is waiting for memory that other busy queries of its node are using",
+				"it continues by itself; to speed it up, pause other queries, or give the node more memory " +
+					"and a higher --max-state-bytes"},
+			lasted >= StallReportedAfter/2 // before a status calls it stalled for no known reason
 	}
 	if phase == activity.Resting || lasted < StallReportedAfter {
 		return Wait{}, false

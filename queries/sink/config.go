@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/admission"
 )
 
 // Config has what a pump needs.
@@ -35,6 +37,9 @@ type Config struct {
 	Clock    Clock
 	Logger   *slog.Logger // receives recovered panics and warnings
 	Keys06   bool         // see output.AppendKeyValue
+	// Admission limits the buffers of a ClusterWriter, and Memory counts those of other writers. Both may be nil.
+	Admission *admission.Controller
+	Memory    *memory.Pool
 	// StopOnError makes the query fail when a target refuses a row.
 	StopOnError bool
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.

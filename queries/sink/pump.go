@@ -15,6 +15,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/admission"
 	"leat/queries/results/output"
 )
 
@@ -25,6 +26,9 @@ type Pump struct {
 	progressed bool
 	sweeps     bool       // a sweep is due
 	sweepsFrom log.Offset // once the rows before this offset have been written
+
+	lease       *admission.Lease
+	bufferBytes int64 // estimate of what a ClusterWriter keeps between writes
 }
 
 // New returns a pump. It does nothing before Run.
@@ -43,6 +47,8 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 			err = fault.New(fault.Internal, "internal", "write to a sink: %v", r)
 		}
 	}()
+	p.lease = p.config.Admission.NewLease()
+	defer p.lease.Close()
 	logs := p.config.Logs
 	if err := output.Open(ctx, logs, p.config.LogTopic(), p.config.Shard); err != nil {
 		return err
@@ -70,7 +76,7 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 			return err
 		}
 		if next := min(own.Next, p.config.End); next > p.writer.Next() {
-			if err := p.writer.Write(ctx, next); err != nil {
+			if err := p.write(ctx, own, next); err != nil {
 				return err
 			}
 			p.progressed = true

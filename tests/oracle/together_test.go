@@ -143,7 +143,7 @@ func newSharedTopic(ctx context.Context, seed uint64) (*sharedTopic, error) {
 		return nil, err
 	}
 	names, register := s.names()
-	cache := feeds.New(pick[int64](g, 0, 5000, 1<<20))
+	cache := feeds.New(pick[int64](g, 0, 5000, 1<<20), nil, nil)
 	for i := range 2 + g.IntN(6) {
 		q := s.newQuery(g, i)
 		q.feeds = cache

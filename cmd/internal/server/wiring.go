@@ -74,7 +74,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
 		},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, SinkKinds: c.outside.SinkKinds(),
-		Crashes: e.crashes, HoldCopy: e.copies.Hold,
+		Crashes: e.crashes, HoldCopy: e.copies.Hold, Memory: e.memory,
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, After04: own.Topics.After04, HasReplica: own.Topics.HasReplica,
 		After05:        own.Topics.After05,

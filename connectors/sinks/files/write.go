@@ -207,8 +207,8 @@ func (t *writer) begin(ctx context.Context, end log.Offset) error {
 	if err := t.declare(ctx); err != nil {
 		return err
 	}
-	// Short rows and rare folders need more memory than their text.
-	b, err := t.load(end, max(2*t.maxBytes, minBatchMemory))
+	// Short rows and rare folders need more memory than their text. A node that is short of it writes smaller files.
+	b, err := t.load(end, max(min(2*t.maxBytes, int(t.Memory.Limit()/2)), minBatchMemory))
 	if err != nil {
 		return err
 	}
@@ -244,6 +244,8 @@ func (t *writer) deleteUnfinished(ctx context.Context, files []*fileRows) {
 
 // finish writes the files of the recorded batch that are not done.
 func (t *writer) finish(ctx context.Context, b *fileBatch) error {
+	t.Memory.Add(int64(b.memory))
+	defer t.Memory.Release(int64(b.memory))
 	encoder := t.newEncoder()
 	for files := range slices.Chunk(b.files[t.saved.Files:], filesPerStep) {
 		if err := t.put(ctx, encoder, files); err != nil {

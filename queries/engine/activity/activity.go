@@ -19,6 +19,7 @@ const (
 	Working                // processes rows
 	Committed              // an epoch has become durable, and the job continues to work
 	Resting                // has nothing that it may read, or waits for its turn
+	Queued                 // has work, and waits for memory that other jobs use
 )
 
 // Activity is what a job reports about itself, so that the status of its query can say why it stands still.

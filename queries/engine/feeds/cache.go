@@ -6,15 +6,24 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/plan"
 )
 
+// Clock limits the wait for a slot.
+type Clock interface {
+	After(d time.Duration) <-chan time.Time
+}
+
 // Cache has the chunks that the queries of a node share. Its memory is limited: beyond the limit, chunks without users
 // are evicted. It is safe for concurrent use.
 type Cache struct {
-	max int64
+	max   int64
+	pool  *memory.Pool
+	clock Clock
 
 	mu         sync.Mutex
 	bytes      int64 // of the chunks in all feeds
@@ -39,6 +48,7 @@ type feed struct {
 
 	busySlots int
 	requests  int // for a slot, so far
+	grants    int // of a slot to a waiting reader, so far
 	waiting   []*slotRequest
 }
 
@@ -46,12 +56,26 @@ const (
 	// maxDistance is the maximum distance of readers that share chunks, in records. Over a larger one, a chunk would
 	// probably be evicted before the next reader needs it.
 	maxDistance = 1 << 18
-	// maxSpare limits the spare chunks of a feed, and 1/spareShare of Cache.max the memory of all spare chunks.
+	// maxSpare limits the spare chunks of a feed, and 1/spareShare of Cache.limit the memory of all spare chunks.
 	maxSpare, spareShare = 4, 4
+	// The chunks take at most 1/poolShare of the limit of the pool.
+	poolShare = 8
 )
 
-// New returns a cache that evicts chunks without users beyond max bytes.
-func New(max int64) *Cache { return &Cache{max: max, feeds: map[feedKey]*feed{}} }
+// New returns a cache that evicts chunks without users beyond max bytes, or earlier if pool is short of memory. pool
+// and clock may be nil.
+func New(max int64, pool *memory.Pool, clock Clock) *Cache {
+	c := &Cache{max: max, pool: pool, clock: clock, feeds: map[feedKey]*feed{}}
+	pool.Track(func() int64 {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.evict()
+		return c.bytes + c.spareBytes
+	})
+	return c
+}
+
+func (c *Cache) limit() int64 { return min(c.max, c.pool.Limit()/poolShare) }
 
 // Partition describes what a reader reads.
 type Partition struct {
@@ -111,7 +135,7 @@ func (c *Cache) removePassed(f *feed) {
 // evict removes chunks without users until the others fit in the cache. It begins with the chunk that is farthest from
 // its next reader.
 func (c *Cache) evict() {
-	for c.bytes > c.max {
+	for limit := c.limit(); c.bytes > limit; {
 		var of *feed
 		at, farthest := 0, log.Offset(-1)
 		for _, f := range c.feeds {
@@ -145,7 +169,7 @@ func (c *Cache) remove(f *feed, i int) {
 // recycle keeps the memory of a removed chunk without users if there is room for it. The decoder of a chunk that could
 // not be loaded is not used again.
 func (c *Cache) recycle(f *feed, chunk *Chunk) {
-	if !chunk.failed && len(f.spare) < maxSpare && c.spareBytes+chunk.bytes <= c.max/spareShare {
+	if !chunk.failed && len(f.spare) < maxSpare && c.spareBytes+chunk.bytes <= c.limit()/spareShare {
 		f.spare = append(f.spare, chunk)
 		c.spareBytes += chunk.bytes
 	}

@@ -56,7 +56,7 @@ func TestSlowReader(t *testing.T) {
 		rows[i] = fmt.Sprintf(`{"a":"a%d","b":"b%d"}`, i, i)
 	}
 	from := &counted{Bus: querytest.Bus(t, rows)}
-	cache := New(size)
+	cache := New(size, nil, querytest.Clock{})
 	fast, other, slow := join(t, cache, from, "a"), join(t, cache, from, "b"), join(t, cache, from, "b")
 	for next := log.Offset(0); next < records; {
 		end := pass(t, fast, next, 'a')
@@ -90,7 +90,7 @@ func TestSlowReader(t *testing.T) {
 // TestSlots: at most as many readers as there are slots hold one, and the reader that is furthest behind gets the next.
 func TestSlots(t *testing.T) {
 	t.Parallel()
-	cache, c := New(0), &Chunk{from: 0, next: 10}
+	cache, c := New(0, nil, querytest.Clock{}), &Chunk{from: 0, next: 10}
 	from := &counted{Bus: querytest.Bus(t, nil)}
 	busy, ahead, behind := join(t, cache, from, "a"), join(t, cache, from, "a"), join(t, cache, from, "a")
 	ahead.SetPosition(1000)
@@ -110,5 +110,19 @@ func TestSlots(t *testing.T) {
 	ahead.ReleaseSlot()
 	if busy.requestSlot(c) != nil {
 		t.Error("the slot is free, and a reader waits")
+	}
+}
+
+func TestSlowReaderDoesNotKeepOthersWaiting(t *testing.T) {
+	t.Parallel()
+	cache, c := New(0, nil, querytest.Clock{}), &Chunk{from: 0, next: 10}
+	from := &counted{Bus: querytest.Bus(t, nil)}
+	slow, cheap := join(t, cache, from, "a"), join(t, cache, from, "a")
+	slow.AcquireSlot(t.Context(), c)
+	cheap.AcquireSlot(t.Context(), c)
+	cheap.ReleaseSlot()
+	slow.ReleaseSlot()
+	if f := slow.feed; f.busySlots != 0 || len(f.waiting) != 0 {
+		t.Errorf("%d slots are busy, and %d readers wait", f.busySlots, len(f.waiting))
 	}
 }

@@ -139,6 +139,9 @@ func (t *writer) Next() log.Offset { return t.saved.Next }
 
 func (t *writer) Rest(context.Context) error { return nil }
 
+// FreeBuffers implements sink.ClusterWriter.
+func (t *writer) FreeBuffers() { t.batch, t.buf = batch{}, nil }
+
 // begin starts a batch that continues after the given progress.
 func (t *writer) begin(from progress) {
 	t.batch = batch{next: from, at: map[string]int{}, gone: map[string]bool{}}

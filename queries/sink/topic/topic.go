@@ -313,6 +313,9 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	return t.appendOnce(ctx, end)
 }
 
+// FreeBuffers implements sink.ClusterWriter.
+func (t *writer) FreeBuffers() { t.blocks, t.headers, t.buf = nil, nil, nil }
+
 // Rest records that all rows have been appended.
 func (t *writer) Rest(ctx context.Context) error {
 	t.busy = false

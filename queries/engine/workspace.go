@@ -1,0 +1,213 @@
+package engine
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/engine/activity"
+	"leat/queries/engine/admission"
+)
+
+// A job needs a lease for all but small work: to read a backlog, to emit much output, to spill, and to restore a large
+// state. See package admission. This affects when epochs end, but never results.
+//
+// Invariants:
+//
+//  1. A job waits for its lease only while no worker runs and no commit is pending.
+//  2. A job that waits for records or for a cut holds no lease. So it cannot block the query whose results it needs.
+//  3. A recomputation keeps its lease, because it can neither commit nor spill.
+
+const (
+	// workspaceBytes estimates the memory of a busy job besides its state and its read buffers: decoded batches, the
+	// growth of the state within a step, the output of pending commits, and chunks of state that are being written.
+	workspaceBytes = 12 << 20
+	// mergeBytes estimates what operators hold in the middle of their output if they read it from disk.
+	mergeBytes = 3 << 20
+	// recordOverhead estimates the memory of a decoded record besides its text.
+	recordOverhead = 128
+	// crowdedDivisor makes batches smaller on a crowded node, because operators keep scratch memory for a batch.
+	crowdedDivisor = 4
+)
+
+// workspaceEnv is what a workspace needs from its job.
+type workspaceEnv struct {
+	flow          *flow
+	epoch         *epochOutput
+	keyed         *keyedState
+	commits       *committer
+	deferral      *deferral
+	recomputation *recomputation
+	freeBuffers   func()
+	report        func(activity.Phase)
+}
+
+// workspace acquires and yields flow.lease.
+type workspace struct {
+	workspaceEnv
+	owesStep bool // it has waited for the next step, so it does not yield before that
+}
+
+func (w *workspace) bytes() int64 {
+	return workspaceBytes + int64(len(w.flow.sources.readers)*w.flow.options.ReadBytes)
+}
+
+// beforeRestore acquires the lease unless the state is small.
+func (w *workspace) beforeRestore(ctx context.Context) error {
+	saved := w.commits.latest()
+	bytes := saved.StateLogBytes
+	if saved.Keyed != nil {
+		bytes += saved.Keyed.LogBytes
+	}
+	if bytes <= 2*w.flow.options.StateLogBytes { // even the log of a tiny state grows that long
+		bytes = min(bytes, saved.StateBytes)
+	}
+	work := admission.WorkFor(bytes)
+	if saved.Deferred != nil {
+		work = admission.Long
+	}
+	if work == admission.Small {
+		return nil
+	}
+	return w.flow.lease.Acquire(ctx, work, w.bytes(), nil)
+}
+
+// beforeStep acquires or yields the lease as the unread records require. If the job was interrupted, it has to choose
+// its sources again.
+func (w *workspace) beforeStep(ctx context.Context) (interrupted bool, err error) {
+	lease, owed := w.flow.lease, w.owesStep
+	w.owesStep = false
+	if lease.IsHeld() && (owed || !lease.ShouldYield()) {
+		return false, nil
+	}
+	var unread int64
+	for _, r := range w.flow.sources.readers {
+		unread += r.unreadBytes()
+	}
+	work := admission.WorkFor(unread)
+	if !lease.IsHeld() && (work == admission.Small || lease.TryAcquire(work, w.bytes())) {
+		return false, nil
+	}
+	if err := w.endEpoch(ctx); err != nil {
+		return true, err
+	}
+	w.owesStep = true
+	return true, w.queue(ctx, work, 0, w.flow.account.budget.pressed()) // state can spill only in a turn
+}
+
+// beforeDisk acquires the lease before state moves to or from the disk.
+func (w *workspace) beforeDisk(ctx context.Context) error {
+	if w.flow.lease.TryAcquire(admission.Brief, w.bytes()) {
+		return nil
+	}
+	return w.queue(ctx, admission.Brief, 0, nil)
+}
+
+// duringOutput acquires or yields the lease while the operators are in the middle of their output.
+func (w *workspace) duringOutput(ctx context.Context) error {
+	lease, work, suspended := w.flow.lease, admission.Long, int64(0)
+	if lease.IsHeld() {
+		if w.recomputation.active || !lease.ShouldYield() {
+			return nil
+		}
+		if w.keyed.isOnDisk() {
+			suspended = mergeBytes
+		}
+		if !lease.CanSuspend(suspended) {
+			return nil
+		}
+	} else {
+		work = admission.Brief
+		if int64(w.epoch.bytes())+w.keyed.changedBytes() < admission.SmallBytes || lease.TryAcquire(work, w.bytes()) {
+			return nil
+		}
+	}
+	if err := w.endEpoch(ctx); err != nil {
+		return err
+	}
+	return w.queue(ctx, work, suspended, nil)
+}
+
+// outputLimit returns the size of the epoch at which the operators interrupt their output.
+func (w *workspace) outputLimit() int {
+	if w.flow.lease.IsHeld() {
+		return w.flow.options.EpochBytes
+	}
+	return min(w.flow.options.EpochBytes, w.epoch.bytes()+admission.SmallBytes)
+}
+
+// endEpoch commits the output and the state, so that the job can be stopped while it waits.
+func (w *workspace) endEpoch(ctx context.Context) error {
+	if w.epoch.empty() && !w.deferral.isActive() {
+		return nil
+	}
+	return w.commits.commitState(ctx)
+}
+
+// queue frees the buffers, and waits for the next turn unless the work is small. The operators keep suspended bytes.
+func (w *workspace) queue(ctx context.Context, work admission.Work, suspended int64, hurry <-chan struct{}) error {
+	if err := w.commits.finish(0); err != nil {
+		return err
+	}
+	w.freeBuffers()
+	w.flow.lease.Suspend(suspended)
+	if work == admission.Small {
+		return nil
+	}
+	w.report(activity.Queued)
+	defer w.report(activity.Working)
+	return w.flow.lease.Acquire(ctx, work, w.bytes(), hurry)
+}
+
+// shrinkBuffers releases the lease of a job that has nothing to read. It keeps the buffers of a usual step if the node
+// has room for them. No commit may be pending.
+func (j *Job) shrinkBuffers() {
+	j.aheads.shrink()
+	j.store.chunks.spare = nil
+	j.epoch.shrink()
+	if !j.flow.lease.Keep(j.bufferBytes()) {
+		j.freeBuffers()
+	}
+}
+
+// bufferBytes estimates the memory that freeBuffers frees.
+func (j *Job) bufferBytes() int64 {
+	e, o := &j.epoch, &j.drainer.output
+	bytes := capacityOf(e.results, e.late, e.dead, o.results, o.late, o.dead, j.keyed.block) + cap(j.stateLog.memory)
+	for _, blocks := range e.committed {
+		bytes += capacityOf(blocks[:]...)
+	}
+	for _, r := range j.flow.sources.readers {
+		bytes += cap(r.buf)
+	}
+	for _, w := range j.workers {
+		rows := cap(w.records.batch.Times)
+		bytes += rows * (recordOverhead + len(w.records.batch.Columns.Cols)*dataflow.CellBytes)
+		bytes += capacityOf(w.output.results, w.output.late, w.output.dead)
+	}
+	return int64(bytes) + j.aheads.queuedBytes()
+}
+
+func capacityOf(blocks ...log.Block) (bytes int) {
+	for _, b := range blocks {
+		bytes += cap(b.Bytes)
+	}
+	return bytes
+}
+
+// freeBuffers frees the memory that the job reuses from step to step. Records that have been read and not processed are
+// read again. No commit may be pending.
+func (j *Job) freeBuffers() {
+	j.aheads.discard()
+	for _, r := range j.flow.sources.readers {
+		r.releaseChunk()
+		r.cursor, r.buf = log.Cursor{}, nil
+	}
+	for _, w := range j.workers { // the graph has pointers to them
+		w.records = recordBatch{}
+		w.output.free()
+	}
+	j.drainer.output.free()
+	j.epoch.free()
+	j.store.chunks.spare, j.stateLog.memory, j.keyed.block = nil, nil, log.Block{}
+}
