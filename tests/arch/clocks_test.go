@@ -17,6 +17,7 @@ var clocked = map[string]string{
 	"queries/engine/localstore":   "writing and closing wait for the disk for a limited time",
 	"queries/adhoc/snapshot":      "a statement has deadlines",
 	"queries/adhoc/statements":    "a statement has deadlines, and a time at which it began",
+	"queries/workload":            "statements run in time slices",
 	"queries/definitions":         "a run waits for a source to get its new columns",
 	"queries/sql/pgcatalog":       "the offset of a time zone depends on the date",
 	"connectors/sources/postgres": "connections have deadlines, and Postgres expects regular messages",

@@ -1,0 +1,269 @@
+package workload
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/usertext"
+)
+
+// A task is granted memory by the first of these rules that applies:
+//
+//  1. It is small.
+//  2. All tasks but the grower together stay within a third of the limit, the common share.
+//  3. It is the grower, or can become that. Only one task at a time grows further, so that many large ones run one
+//     after the other instead of each getting a part of what it needs.
+//  4. It is young, and a loan is enough. Rules 2 and 3 leave room for a loan, so that slow tasks cannot keep out a
+//     quick one. If the task turns out to be slow too, it has to satisfy one of these rules or start over.
+const (
+	smallBytes   = 1 << 20
+	maxLoanBytes = 16 << 20
+	grantBytes   = 64 << 10 // grants are multiples of it
+	// minLimitBytes lets a scan of a large table run, however little the pool has.
+	minLimitBytes = 16 << 20
+
+	youngTime = 250 * time.Millisecond // of Task.served
+	// maxLostTime is the Task.served up to which a task would rather start over than wait with its memory.
+	maxLostTime = time.Second
+	// growerTime is how long the grower keeps its role without growing.
+	growerTime = time.Second
+	// idleTime is the time without a turn after which a task is not expected to free its memory.
+	idleTime        = 2 * time.Second
+	recheckInterval = 100 * time.Millisecond
+)
+
+// ErrEvicted is wrapped in the error of a task that had to give up its memory.
+var ErrEvicted = errors.New("needs more memory than the node can spare")
+
+// limit returns the memory for all tasks together. The pool may have other users.
+func (s *Scheduler) limit() int64 {
+	pool := s.config.Memory
+	others := max(0, pool.Used()-s.reserved)
+	return min(max(pool.Limit()-others, pool.Max()/8, minLimitBytes), s.config.MaxBytes)
+}
+
+func loanBytes(limit int64) int64 { return min(limit/4, maxLoanBytes) }
+
+func (t *Task) need() int64 {
+	return (max(t.used.Load(), t.expected) + grantBytes - 1) / grantBytes * grantBytes
+}
+
+func (t *Task) lacksMemory() bool {
+	return max(t.used.Load(), t.expected) > t.reserved.Load() || t.borrows && t.served >= youngTime && t.tentative.Load()
+}
+
+func (t *Task) mayBorrow(limit int64) bool {
+	return t.need() <= loanBytes(limit) && (t.served < youngTime || t.borrows && !t.tentative.Load())
+}
+
+func (t *Task) isLarge() bool { return t.reserved.Load() > smallBytes }
+
+// isIdle reports whether the task has long been blocked by something else than the scheduler, such as its client.
+func (t *Task) isIdle() bool {
+	return t.turn == nil && t.awaits == awaitsNothing && min(time.Since(t.lastTurn), time.Since(t.grown)) >= idleTime
+}
+
+// isLeaving reports whether the task has been told to free its memory.
+func (t *Task) isLeaving() bool { return t.failure != nil || t.attempt != nil && t.attempt.abandoned }
+
+func (t *Task) reserve(bytes int64) {
+	s, more := t.scheduler, bytes-t.reserved.Swap(bytes)
+	s.reserved += more
+	s.config.Memory.Add(more)
+	if !t.isLarge() {
+		t.borrows = false
+		if s.grower == t {
+			s.grower = nil
+		}
+	}
+}
+
+func (t *Task) requestMemory() {
+	s := t.scheduler
+	switch limit := s.limit(); {
+	case s.grant(t, limit):
+		s.shrink(limit)
+	case t.tentative.Load() && t.served < maxLostTime && s.grower != t:
+		t.abandon()
+	default:
+		t.beginWait(awaitsMemory)
+		s.balance()
+	}
+}
+
+// grant reserves what a task needs if the rules allow it, and reports whether they do.
+func (s *Scheduler) grant(t *Task, limit int64) bool {
+	need := t.need()
+	total := s.reserved - t.reserved.Load() + need
+	regular := need <= smallBytes || s.admit(t, total, limit) && total <= limit-loanBytes(limit)
+	if !regular && (!t.mayBorrow(limit) || total > limit) {
+		return false
+	}
+	t.reserve(need)
+	t.grown, t.borrows = time.Now(), !regular
+	return true
+}
+
+// admit applies rules 2 and 3. total is the memory of all tasks after the grant.
+func (s *Scheduler) admit(t *Task, total, limit int64) bool {
+	switch g := s.grower; {
+	case g == t:
+		return true
+	case g != nil && g.awaits == awaitsMemory:
+		if t.reserved.Load() <= g.reserved.Load() {
+			return false
+		}
+		s.grower = t // otherwise two tasks could make each other start over forever
+	case g != nil && time.Since(g.grown) < growerTime:
+		return total-g.reserved.Load() <= limit/3
+	case total > limit/3 && (total <= limit-loanBytes(limit) || t.awaits == awaitsMemory):
+		s.grower = t
+	}
+	return true
+}
+
+// grantWaiting is called when memory has been freed.
+func (s *Scheduler) grantWaiting() {
+	if s.recheck != nil {
+		s.balance()
+	}
+}
+
+// balance grants memory to the waiting tasks, and evicts a task if they would otherwise wait in vain.
+func (s *Scheduler) balance() {
+	limit, waiting, borrower := s.limit(), false, false
+	for _, t := range s.tasks {
+		switch {
+		case t.awaits != awaitsMemory:
+		case s.grant(t, limit):
+			t.endWait()
+		case t.need() > limit-loanBytes(limit):
+			t.fail()
+		default:
+			waiting, borrower = true, borrower || t.mayBorrow(limit)
+		}
+	}
+	if !waiting {
+		return
+	}
+	if victim := s.obstacle(borrower); victim != nil {
+		victim.evict()
+	}
+	if s.recheck == nil {
+		s.recheck = time.AfterFunc(recheckInterval, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.recheck = nil
+			s.balance()
+		})
+	}
+}
+
+// obstacle returns the task that has to give way to the waiting ones, or nil. borrower says that one waits for a loan.
+func (s *Scheduler) obstacle(borrower bool) *Task {
+	if slices.ContainsFunc(s.tasks, func(t *Task) bool { return t.isLeaving() && !t.isIdle() }) {
+		return nil
+	}
+	if borrower {
+		if idle := s.largest(func(t *Task) bool { return t.isLarge() && t.isIdle() }); idle != nil {
+			return idle
+		}
+	}
+	if s.grower == nil || s.grower.awaits != awaitsMemory {
+		return nil
+	}
+	mayStartOver := func(t *Task) bool {
+		return t != s.grower && t.isLarge() && t.awaits == awaitsMemory && t.tentative.Load()
+	}
+	if waiter := s.largest(mayStartOver); waiter != nil {
+		return waiter
+	}
+	willFree := func(t *Task) bool { return t.isLarge() && t.awaits != awaitsMemory && (!t.isIdle() || t.isLeaving()) }
+	if slices.ContainsFunc(s.tasks, willFree) {
+		return nil
+	}
+	if victim := s.largest((*Task).isLarge); victim != s.grower {
+		return victim
+	}
+	s.grower.fail()
+	return nil
+}
+
+// shrink evicts the largest tasks while all together clearly exceed the limit. It spares small ones that are new.
+func (s *Scheduler) shrink(limit int64) {
+	excess := s.reserved - limit - limit/16
+	if excess <= 0 {
+		return
+	}
+	for _, t := range s.tasks {
+		if t.isLeaving() {
+			excess -= t.reserved.Load()
+		}
+	}
+	for excess > 0 {
+		victim := s.largest(func(t *Task) bool { return t.isLarge() || t.served >= youngTime || t.isIdle() })
+		if victim == nil {
+			return
+		}
+		excess -= victim.reserved.Load()
+		victim.evict()
+	}
+}
+
+// largest returns the eligible task with the most memory that is not leaving yet, or nil.
+func (s *Scheduler) largest(eligible func(*Task) bool) (found *Task) {
+	var most int64
+	for _, t := range s.tasks {
+		if bytes := t.reserved.Load(); bytes > most && !t.isLeaving() && eligible(t) {
+			found, most = t, bytes
+		}
+	}
+	return found
+}
+
+// evict makes a task free its memory.
+func (t *Task) evict() {
+	if t.tentative.Load() && t.isLarge() { // a small one would get its memory back at once
+		t.abandon()
+	} else {
+		t.fail()
+	}
+}
+
+// abandon makes the task start its attempt over.
+func (t *Task) abandon() {
+	t.expected, t.attempt.abandoned = t.need(), true
+	t.attempt.cancel()
+	t.stop()
+}
+
+// fail ends the task for lack of memory.
+func (t *Task) fail() {
+	s := t.scheduler
+	refusal := s.config.Memory.Refuse("this request")
+	t.failure = fault.New(refusal.Kind, refusal.Code,
+		"the request %w: it has reached %s, and all statements together may take %s now; "+
+			"read fewer rows, try again later, or give the node more memory",
+		ErrEvicted, usertext.Size(t.need()), usertext.Size(s.limit()))
+	t.cancel()
+	t.stop()
+	if t.interrupt == nil {
+		return
+	}
+	time.AfterFunc(recheckInterval, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if t.inOutput.Load() {
+			t.interrupt()
+		}
+	})
+}
+
+// stop makes the next Step, or the one that is waiting, return the error of the task.
+func (t *Task) stop() {
+	t.endWait()
+	t.endTurn()
+	t.scheduler.grantTurns()
+}
