@@ -17,6 +17,9 @@ var (
 // stopSteps is the number of steps between two checks of done.
 const stopSteps = 1 << 20
 
+// Yielder is an Account that may suspend long expressions, so that other work gets the processor.
+type Yielder interface{ Yield() }
+
 // effort counts the steps of expressions over a batch.
 type effort struct {
 	row     int64 // steps spent on the current row
@@ -48,6 +51,9 @@ func (b *Batch) Spend(steps int) error {
 	e.unseen += int64(steps)
 	if e.unseen >= stopSteps && e.done != nil {
 		e.unseen = 0
+		if y, ok := b.account.(Yielder); ok {
+			y.Yield()
+		}
 		select {
 		case <-e.done:
 			e.stopped = true

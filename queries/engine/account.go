@@ -31,11 +31,15 @@ type stateAccount struct {
 	measured int64        // state at the last call of settle
 	grown    atomic.Int64 // since then
 	watch    growthWatch
+	meter    jobMeter
 }
 
 // Charge implements dataflow.Account.
 func (a *stateAccount) Charge(bytes int64) error {
 	grown := a.grown.Add(bytes)
+	if err := a.meter.set(a.measured + grown); err != nil {
+		return err
+	}
 	if grown <= uncheckedGrowth {
 		return nil
 	}
@@ -64,6 +68,9 @@ func (a *stateAccount) settle(held int64) error {
 	a.measured = held
 	a.grown.Store(0)
 	if err := a.check(held); err != nil {
+		return err
+	}
+	if err := a.meter.set(held); err != nil {
 		return err
 	}
 	return a.checkHeadroom(held)

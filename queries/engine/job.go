@@ -70,6 +70,8 @@ type Config struct {
 	Transient bool
 	// NowMs is the value of now() for RunScratch; nil = the time of Clock at the start.
 	NowMs *int64
+	// Meter takes the place of Budget for a run that answers a request. It may be nil.
+	Meter Meter
 }
 
 // Job runs one query. It continues from the checkpoint of the query, or makes the first one.
@@ -331,6 +333,7 @@ func (j *Job) pause(ctx context.Context) error {
 	if err := j.stopIfAsked(ctx); err != nil {
 		return err
 	}
+	j.meterOutput()
 	if err := j.account.correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
 		return err
 	}

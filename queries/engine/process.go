@@ -75,6 +75,10 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 // process passes some batches of each source to the operators, and adds their output to the epoch.
 func (j *Job) process(ctx context.Context, sources []int) error {
 	j.aheads.start()
+	if err := j.meterInput(); err != nil {
+		return err
+	}
+	defer j.meterOutput()
 	if len(j.aheads.active) > 0 {
 		sources = sources[:1]
 	}

@@ -31,6 +31,7 @@ func NewJob(c Config) *Job {
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}
+	j.account.meter.report = c.Meter
 	j.connectProcessing(&c)
 	j.connectState(&c)
 	j.connectEpochs(&c)

@@ -1,0 +1,64 @@
+package engine
+
+// Meter gets the memory of a job in bytes, with its state and its buffers, after every few milliseconds of work. It may
+// block to hold the job back, and its error ends the job. It is called concurrently.
+type Meter func(bytes int64) error
+
+// Estimates for the buffers of a job, in bytes.
+const (
+	meteredJobBytes    = 128 << 10
+	meteredRecordBytes = 128 // in a read buffer, and again for its position and its time in a batch
+	meteredCellBytes   = 32
+	// maxForecastBytes limits the estimate of read buffers that do not exist yet. The job may never need them.
+	maxForecastBytes = 2 << 20
+	// outputCopies is how often the output is in memory: in the last operator, a worker, the epoch and its commit.
+	outputCopies = 4
+)
+
+// jobMeter estimates the memory of a job for its Meter. Buffers are reused, so their sizes never fall.
+type jobMeter struct {
+	report        Meter // nil if there is none
+	input, output int64 // bytes
+}
+
+// set reports the memory of a job whose state has a size. The state has spare capacity, and grows by copying.
+func (m *jobMeter) set(state int64) error {
+	if m.report == nil {
+		return nil
+	}
+	return m.report(meteredJobBytes + m.input + m.output + state + state/4)
+}
+
+// Yield implements dataflow.Yielder.
+func (a *stateAccount) Yield() {
+	_ = a.meter.set(a.measured + a.grown.Load()) // the end of the step gets the error again
+}
+
+// meterInput is called before each step. It includes the buffers that the job is about to allocate.
+func (j *Job) meterInput() error {
+	m := &j.account.meter
+	if m.report == nil {
+		return nil
+	}
+	var allocated, forecast, batch int64
+	for _, r := range j.flow.sources.readers {
+		rows := int64(max(0, r.stop-r.next))
+		allocated += int64(cap(r.buf))
+		forecast += min(rows*meteredRecordBytes, int64(j.options.ReadBytes))
+		rowBytes := int64(meteredRecordBytes + meteredCellBytes*len(r.source.Paths))
+		batch = max(batch, min(rows, int64(j.options.BatchRows))*rowBytes)
+	}
+	bytes := max(allocated, min(forecast, maxForecastBytes)) + batch
+	if len(j.aheads.active) > 0 {
+		bytes += minFronts * batch
+	}
+	m.input = max(m.input, bytes)
+	return m.set(j.account.measured + j.account.grown.Load())
+}
+
+// meterOutput is called when output may have been added to the epoch.
+func (j *Job) meterOutput() {
+	if m := &j.account.meter; m.report != nil {
+		m.output = max(m.output, outputCopies*int64(j.epoch.bytes()))
+	}
+}
