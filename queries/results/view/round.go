@@ -10,6 +10,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
+	"leat/queries/workload"
 )
 
 // A table has only the newest rows, because all readers of a node share it. A statement that needs the rows of another
@@ -49,7 +50,7 @@ func (v *Views) rowsAt(ctx context.Context, q *catalogue.Query, at Round, groups
 	if at.End == nil || *at.End == base.Offset {
 		return &rows, nil
 	}
-	p := patch{logs: v.logsOf(q), rows: map[string][]byte{}, leftBytes: at.MaxBytes}
+	p := patch{logs: v.logsOf(q), rows: map[string][]byte{}, maxBytes: at.MaxBytes, account: workload.NewAccount(ctx)}
 	if groups != nil {
 		p.wanted = map[string]bool{}
 		for _, group := range groups {
@@ -70,10 +71,12 @@ func (v *Views) rowsAt(ctx context.Context, q *catalogue.Query, at Round, groups
 
 // patch collects the rows in which one round differs from another.
 type patch struct {
-	logs      *logs
-	wanted    map[string]bool   // groups; nil for all
-	rows      map[string][]byte // entries by group; nil for a group without a row
-	leftBytes int64
+	logs     *logs
+	wanted   map[string]bool   // groups; nil for all
+	rows     map[string][]byte // entries by group; nil for a group without a row
+	bytes    int64             // of rows
+	maxBytes int64
+	account  *workload.Account
 }
 
 // firstSearch is the number of records in which the earlier row of a group is looked for at first. It then doubles.
@@ -138,10 +141,10 @@ func (p *patch) scan(ctx context.Context, from, to log.Offset, visit func(record
 		if p.wanted == nil || p.wanted[string(r.group)] {
 			visit(r)
 		}
-		return p.leftBytes >= 0
+		return p.bytes <= p.maxBytes && p.account.Set(p.bytes) == nil
 	})
 	switch {
-	case err == nil && p.leftBytes < 0:
+	case err == nil && p.bytes > p.maxBytes:
 		return fault.New(fault.OutOfRange, "offset_out_of_range", "too many rows of view %q have changed", p.logs.query.Name)
 	case err == nil && reached < to:
 		return errBehind(to - reached)
@@ -157,9 +160,9 @@ func (p *patch) set(r record) {
 	}
 	old, known := p.rows[string(r.group)]
 	if !known {
-		p.leftBytes -= int64(rowOverhead + len(r.group))
+		p.bytes += int64(rowOverhead + len(r.group))
 	}
-	p.rows[string(r.group)], p.leftBytes = value, p.leftBytes-int64(len(value)-len(old))
+	p.rows[string(r.group)], p.bytes = value, p.bytes+int64(len(value)-len(old))
 }
 
 // patchedCursor shows the entries of another cursor with some changes.

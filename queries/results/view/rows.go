@@ -181,7 +181,7 @@ func (v *Views) read(ctx context.Context, q *catalogue.Query, do func(*logs) err
 		changed := v.config.Docs.DocsChanged(q.Shard)
 		err := l.load()
 		if err == nil {
-			l.disk = v.config.Folder != nil && failures < 2 && l.isLarge(v.largeBytes)
+			l.disk = v.config.Folder != nil && failures < 2 && v.belongsOnDisk(l)
 			err = do(l)
 		}
 		_, ofDisk := errors.AsType[diskError](err)
@@ -249,10 +249,13 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 	}
 	switch {
 	case h.Next < h.Target || h.Next < l.results.Next && (!want.anyEpoch || h.Next <= l.copy.Results):
-		if left := max(h.Target, l.results.Next) - h.Next; want.yields != nil && want.yields(left) {
+		left := max(h.Target, l.results.Next) - h.Next
+		if want.yields != nil && want.yields(left) {
 			return nil, errBehind(left)
 		}
-		return nil, t.advance(ctx, l, v)
+		size := v.reserveBatch(left, v.batchBytes, v.planGroups)
+		defer v.config.Memory.Release(size.reserved)
+		return nil, t.advance(ctx, l, now, size)
 	case h.Purged < l.copy.Dropped && (want.purges || !l.disk || !v.hasReplica(l.query)):
 		return nil, t.purge(ctx, l.copy, v.batchBytes)
 	case want.by.Path == nil:
@@ -263,7 +266,9 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 			defer v.longRun.Unlock()
 			size = v.runBytes
 		}
-		return nil, t.buildIndex(ctx, want.by, now, size)
+		run := v.reserveBatch(h.Next-l.copy.first(), size, 0)
+		defer v.config.Memory.Release(run.reserved)
+		return nil, t.buildIndex(ctx, want.by, now, run.bytes)
 	}
 	rows := &Rows{
 		Offset: h.Next, table: t, index: *ix, from: want.from, filter: want.filter, keepsWindows: l.keepsWindows(),

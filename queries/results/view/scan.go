@@ -8,6 +8,7 @@ import (
 
 	"leat/log"
 	"leat/queries/catalogue"
+	"leat/queries/workload"
 )
 
 // Lookup returns the rows that some groups have in a round. A group is the canonical keys of its values. complete is
@@ -56,6 +57,7 @@ func (v *Views) Scan(ctx context.Context, q *catalogue.Query, at Round) (*Scan, 
 	s, size := &Scan{rows: rows}, scanPartBytes
 	for r := range rows.selected(ctx) {
 		if size >= scanPartBytes {
+			_ = workload.From(ctx).Step() // an error has ended ctx, which selected reports
 			s.parts, size = append(s.parts, scanPart{first: s.Count, key: bytes.Clone(rows.cursor.Key()[prefixLen:])}), 0
 		}
 		s.Count, size = s.Count+1, size+len(r.row)

@@ -136,7 +136,7 @@ func (t *table) update(ctx context.Context, prepare func(*edit) error) (err erro
 }
 
 // advance applies the next batch of records. If the table has reached its target, the end of the logs is the next one.
-func (t *table) advance(ctx context.Context, l *logs, v *Views) error {
+func (t *table) advance(ctx context.Context, l *logs, now time.Time, most batchSize) error {
 	var batch []record
 	pending, horizon := t.pending, t.horizon
 	err := t.update(ctx, func(e *edit) (err error) {
@@ -145,11 +145,11 @@ func (t *table) advance(ctx context.Context, l *logs, v *Views) error {
 			e.TargetMs, _ = output.TimeAt(l.topics, l.topic, 0, e.Target-1) // a wrong time only causes a rebuild
 		}
 		if len(pending) == 0 {
-			pending, horizon, err = t.plan(ctx, e, l, v.planGroups)
+			pending, horizon, err = t.plan(ctx, e, l, most.groups)
 		}
-		for size := 0; err == nil && len(pending) > 0 && size < v.batchBytes; {
+		for size := 0; err == nil && len(pending) > 0 && size < most.bytes; {
 			_, err = l.read(pending[0], horizon, func(at log.Offset, key, row []byte) {
-				if len(pending) > 0 && at == pending[0] && size < v.batchBytes {
+				if len(pending) > 0 && at == pending[0] && size < most.bytes {
 					value := encodeRecord(at, key, row)
 					batch, pending = append(batch, decodeRecord(value)), pending[1:]
 					size += len(value) + rowOverhead
@@ -160,7 +160,7 @@ func (t *table) advance(ctx context.Context, l *logs, v *Views) error {
 		if len(pending) > 0 {
 			e.Next = pending[0]
 		}
-		t.dropIndexes(e, func(ix index) bool { return v.config.Clock.Now().Sub(ix.used) > unusedFor })
+		t.dropIndexes(e, func(ix index) bool { return now.Sub(ix.used) > unusedFor })
 		t.apply(e, batch, l.keepsWindows())
 		return err
 	})

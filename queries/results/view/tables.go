@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -31,6 +32,9 @@ type tables struct {
 	folder *localstore.Folder
 	clock  supervisor.Clock
 	memory int64 // limit of the tables in memory together, in bytes
+
+	measured atomic.Int64 // the last result of memoryBytes
+	spilled  sync.Map     // by tableName.ID: the time.Time at which memory pressure moved the view to disk
 
 	mu     sync.Mutex
 	all    map[tableName]*table

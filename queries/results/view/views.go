@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -65,6 +66,8 @@ type Config struct {
 	Watch func(ctx context.Context, q *catalogue.Query)
 	// StateBytes is the limit for the state of all queries on the node; 0 if there is none.
 	StateBytes int64
+	// Memory counts the tables in memory, and the batches of all tables. It may be nil.
+	Memory *memory.Pool
 }
 
 // Views answers requests for the views of all queries. It is safe for concurrent use.
@@ -84,14 +87,17 @@ type Views struct {
 
 // New returns the views of the queries in a catalogue.
 func New(c Config) *Views {
-	memory := int64(maxViewBytes / 4)
+	most := int64(maxViewBytes / 4)
 	if c.StateBytes > 0 {
-		memory = min(max(c.StateBytes/4, minViewBytes), maxViewBytes)
+		most = min(max(c.StateBytes/4, minViewBytes), maxViewBytes)
 	}
-	return &Views{
-		config: c, tables: tables{folder: c.Folder, clock: c.Clock, memory: memory, all: map[tableName]*table{}},
-		largeBytes: 8 << 20, batchBytes: 4 << 20, runBytes: int(min(memory/4, maxRunBytes)), planGroups: int(memory / 128),
+	v := &Views{
+		config: c, tables: tables{folder: c.Folder, clock: c.Clock, memory: most, all: map[tableName]*table{}},
+		largeBytes: 8 << 20, batchBytes: 4 << 20, runBytes: int(min(most/4, maxRunBytes)), planGroups: int(most / 128),
 	}
+	c.Memory.Track(v.tables.memoryBytes)
+	c.Memory.OnPressure(v.tables.shrink)
+	return v
 }
 
 // Forget drops the tables of a version of a query. It reports whether there were any.

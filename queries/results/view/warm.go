@@ -57,6 +57,7 @@ func (v *Views) warm(ctx context.Context) error {
 		}
 	}
 	v.growth.keep(current)
+	v.tables.expireSpills()
 	now, windows := v.config.Clock.Now(), 0
 	v.tables.dropIf(ctx, func(t *table) bool {
 		if t.name.Windowed {
@@ -77,7 +78,7 @@ func (v *Views) hasReplica(q *catalogue.Query) bool {
 func (v *Views) warmOne(ctx context.Context, q *catalogue.Query, jobs []*catalogue.Query) (err error) {
 	defer v.config.Recover("the view of query "+q.Name, &err)
 	l := v.logsOf(q)
-	if err := l.load(); err != nil || !l.isLarge(v.largeBytes) {
+	if err := l.load(); err != nil || !v.belongsOnDisk(l) {
 		return err
 	}
 	l.disk = true
