@@ -40,6 +40,10 @@ type Result struct {
 // stepTime limits a statement. It may have to check all records of a table.
 const stepTime = time.Hour
 
+// turnTime is how long a trial keeps others waiting. A longer one is usually checking records, and the scheduler of
+// statements limits the memory for that.
+const turnTime = 2 * time.Second
+
 // run is one call of Apply.
 type run struct {
 	Request
@@ -90,7 +94,9 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, awaited []string, _ error) {
 	select {
 	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+		endTurn := sync.OnceFunc(func() { <-s.turn })
+		defer endTurn()
+		defer time.AfterFunc(turnTime, endTurn).Stop()
 	case <-ctx.Done():
 		return nil, nil, fault.New(fault.Unavailable, "overloaded", "other definitions are being checked; try again")
 	}

@@ -99,7 +99,7 @@ type Config struct {
 // Service exports and applies definitions. It is safe for concurrent use.
 type Service struct {
 	config Config
-	turn   chan struct{} // has an element during a trial, because that may take much memory
+	turn   chan struct{} // has an element at the start of a trial, because that may take much memory
 }
 
 // New returns a service.
