@@ -14,6 +14,7 @@ import (
 	"leat/api/sources"
 	"leat/internal/memory"
 	"leat/queries/adhoc/oneshot"
+	"leat/queries/workload"
 )
 
 // Readiness reports whether the node can serve: Ready returns nil, or the reason why it cannot.
@@ -28,6 +29,7 @@ type Config struct {
 	Forwarding  node.Services
 	Queries     queries.Service
 	Statements  queries.Statements
+	Scheduler   *workload.Scheduler // of Statements; nil = one without a limit on memory
 	Definitions queries.Definer
 	Sources     sources.Service
 	Browser     queries.Browser

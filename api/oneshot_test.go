@@ -8,6 +8,8 @@ import (
 
 	"leat/api/access"
 	"leat/codecs/inline"
+	"leat/internal/memory"
+	"leat/queries/workload"
 )
 
 func withOrders(t *testing.T, alter func(*Config)) *testServer {
@@ -115,27 +117,63 @@ func TestOneShotScopes(t *testing.T) {
 	s.wantError(403, "forbidden", "POST", "/broker/query", query("app.a"), reader)
 }
 
-// One-shot calls that are too many wait for their turn, and not for ever.
-func TestOneShotTurns(t *testing.T) {
+func TestSlowOneShotCallsDelayNoOthers(t *testing.T) {
 	t.Parallel()
-	s := withOrders(t, func(c *Config) { c.Limits.Questions, c.Limits.CallTimeout = 1, 300*time.Millisecond })
-	entered, release := make(chan struct{}, 9), make(chan struct{})
+	const calls = 9
+	pool := memory.NewBudget(1 << 30).Pool(memory.Statements)
+	s := withOrders(t, func(c *Config) {
+		c.Scheduler, c.Limits.CallTimeout = workload.New(workload.Config{Memory: pool, Places: 1}), time.Minute
+	})
+	entered, release := make(chan struct{}, 9*calls), make(chan struct{})
 	s.topics.mu.Lock()
 	s.topics.reading = func() { entered <- struct{}{}; <-release }
 	s.topics.mu.Unlock()
 	const body = `{"source":{"topic":"t","partition":0}}`
-	first := make(chan answer, 1)
-	go func() { first <- s.do("POST", "/broker/query", strings.NewReader(body)) }()
-	<-entered
-	if m := s.wantError(503, "overloaded", "POST", "/broker/query", body); m["retryable"] != true {
-		t.Errorf("got %v", m)
+	slow := make(chan answer, calls)
+	for range calls {
+		go func() { slow <- s.do("POST", "/broker/query", strings.NewReader(body)) }()
+		<-entered
 	}
-	s.want(200, "", "GET", "/health", "")
-	close(release)
-	if a := <-first; a.status != 200 {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	s.topics.mu.Lock()
+	s.topics.reading = nil
+	s.topics.mu.Unlock()
 	s.want(200, "", "POST", "/broker/query", body)
+	held := pool.Used()
+	close(release)
+	for range calls {
+		if a := <-slow; a.status != 200 {
+			t.Errorf("%d %s", a.status, a.body)
+		}
+	}
+	if held == 0 || pool.Used() != 0 {
+		t.Errorf("the calls held %d bytes, and have left %d", held, pool.Used())
+	}
+}
+
+func TestOneShotStopsEarlyWithLittleMemory(t *testing.T) {
+	t.Parallel()
+	const records = 40_000
+	s := withTopic(t, func(c *Config) {
+		c.Scheduler, c.Limits.CallTimeout = workload.New(workload.Config{MaxBytes: 8 << 20}), time.Minute
+	})
+	var lines strings.Builder
+	for i := 1; i <= records; i++ {
+		fmt.Fprintf(&lines, `{"k":"%030d"}`+"\n", i)
+		if i%1000 == 0 {
+			s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=0", lines.String())
+			lines.Reset()
+		}
+	}
+	const source = `{"topic":"t","partition":0}`
+	for path, body := range map[string]string{
+		"/broker/query": `{"source":` + source + `,"aggregate":{"group_by":["k"]}}`,
+		"/broker/join":  `{"left":` + source + `,"right":` + source + `,"on":{"left_key":"k","right_key":"k"}}`,
+	} {
+		a := s.do("POST", path, strings.NewReader(body))
+		if a.status != 200 || strings.Contains(string(a.body), fmt.Sprint(":", records)) {
+			t.Errorf("%s: %d %.300s", path, a.status, a.body)
+		}
+	}
 }
 
 // Records in Avro and Protobuf are read by the schema that the call brings along.

@@ -4,6 +4,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,6 +22,7 @@ import (
 	"leat/cluster/kv"
 	"leat/codecs/formats"
 	"leat/internal/fault"
+	"leat/queries/workload"
 )
 
 // New returns the server of the API. It does not listen yet.
@@ -45,7 +47,7 @@ func New(c Config) (*transport.Server, error) {
 	})
 	n := &node.Node{Services: c.Node, Forwarding: c.Forwarding, Name: c.NodeID, Server: server}
 	library := formats.New(c.Schemas)
-	slots := make(queries.Slots, c.Limits.Questions)
+	tasks := cmp.Or(c.Scheduler, workload.New(workload.Config{}))
 	consume := &consumeHandler{node: n, limits: c.Limits, formats: library}
 	spaces := kv.New(c.Node, c.Node, c.Limits.KV())
 	shared := groups.New(c.Forwarding, spaces.Room)
@@ -68,12 +70,12 @@ func New(c Config) (*transport.Server, error) {
 		consume:     consume,
 		queue:       &queueHandler{consumeHandler: consume, workers: groups.NewWorkers(n), dead: dead},
 		share:       &shareHandler{consumeHandler: consume, groups: shared},
-		once:        queries.NewOnce(n, c.Formats, c.Limits.ResponseBytes, slots),
-		browse:      queries.NewBrowse(n, c.Browser, slots),
+		once:        queries.NewOnce(n, c.Formats, c.Limits.ResponseBytes, tasks),
+		browse:      queries.NewBrowse(n, c.Browser, tasks),
 		sql:         queries.NewSQL(c.Statements, c.Limits),
 		definitions: queries.NewDefinitions(c.Definitions, c.Limits),
 		keys:        keys.New(n, spaces, c.Limits),
-		queries:     queries.New(n, c.Queries, slots),
+		queries:     queries.New(n, c.Queries, tasks),
 		sources:     sources.New(n, c.Sources, queries.ReaderFilter(c.Queries)),
 		schemas:     schemas.New(c.Schemas),
 

@@ -100,11 +100,17 @@ func (pv *previewer) closeAll(
 	defer pv.node.Recover(fmt.Sprintf("query %q", q.Name), &err)
 	options := pv.options
 	options.FixedEpochs = true
-	err = engine.NewJob(engine.Config{
+	config := pv.counted(ctx, engine.Config{
 		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: untilEnd(compiled),
 		Topics: copied, Docs: copied, Values: valuesUntil(ctx, pv.values), Clock: pv.node.Clock,
-		Options: options, Budget: pv.budget, Transient: true,
-	}).Run(ctx)
+		Options: options, Transient: true,
+	})
+	if config.Meter != nil { // the job measures its state only when it has restored all of it
+		if err := config.Meter(at.StateBytes); err != nil {
+			return nil, err
+		}
+	}
+	err = engine.NewJob(config).Run(ctx)
 	if errors.Is(err, errEnoughRows) {
 		err = nil
 	}

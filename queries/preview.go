@@ -23,6 +23,7 @@ import (
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
+	"leat/queries/workload"
 )
 
 // The limits of a preview: the records it reads from all topics, and the rows it returns.
@@ -60,15 +61,16 @@ type previewEnv struct {
 // previewer runs jobs that store nothing: over the last records of topics, or from a copy of the state of a query. It
 // is safe for concurrent use.
 type previewer struct {
-	env       previewEnv
-	node      supervisor.Node
-	topics    Topics
-	docs      Documents
-	values    Values
-	catalogue *catalogue.Catalogue
-	writers   *writers.Index
-	options   engine.Options
-	budget    *engine.Budget // shared with the jobs of queries; nil if there is no common limit
+	env        previewEnv
+	node       supervisor.Node
+	topics     Topics
+	docs       Documents
+	values     Values
+	catalogue  *catalogue.Catalogue
+	writers    *writers.Index
+	options    engine.Options
+	budget     *engine.Budget // shared with the jobs of queries; nil if there is no common limit
+	stateBytes int64          // limit of the state of one job
 }
 
 // Preview runs a spec over the last records of its topics, the same number from each topic and
@@ -121,9 +123,9 @@ func (pv *previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	late, dead := &previewRows{limit: maxPreviewFailures}, &previewRows{limit: maxPreviewFailures}
 	options := pv.options
 	options.FixedEpochs, options.StateLimit = true, cmp.Or(options.StateLimit, maxPreviewState)
-	config := engine.Config{
-		Plan: bounded, Values: valuesUntil(ctx, pv.values), Clock: pv.node.Clock, Options: options, Budget: pv.budget,
-	}
+	config := pv.counted(ctx, engine.Config{
+		Plan: bounded, Values: valuesUntil(ctx, pv.values), Clock: pv.node.Clock, Options: options,
+	})
 	last, err := engine.RunScratch(ctx, config, topics,
 		engine.Output{Results: kept.add, Late: late.add, DeadLetters: dead.add})
 	truncated := err != nil && ctx.Err() != nil
@@ -141,6 +143,17 @@ func (pv *previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 		Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated, Gaps: gaps,
 		Mistakes: mistakes,
 	}, nil
+}
+
+// counted makes the memory of a job count for the task of ctx. Without a task, it counts like the state of a query.
+func (pv *previewer) counted(ctx context.Context, c engine.Config) engine.Config {
+	if account := workload.NewAccount(ctx); account != nil {
+		c.Meter = account.Set
+		c.Options.StateLimit = min(cmp.Or(c.Options.StateLimit, pv.stateBytes), pv.stateBytes)
+	} else {
+		c.Budget = pv.budget
+	}
+	return c
 }
 
 // mistakes returns the warnings for Preview.Mistakes.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"leat/internal/memory"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
@@ -27,7 +28,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.staleOf}, Moments: m.runner.env.moments,
 		Clock: c.Clock, Options: c.Options,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
-		Budget: m.budget, ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
+		Memory: c.Memory.Pool(memory.Caches), ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
 		Values: func(ctx context.Context) engine.Values { return valuesUntil(ctx, c.Values) },
 	})
 }

@@ -1,10 +1,12 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 
 	"golang.org/x/sync/semaphore"
 
+	"leat/internal/memory"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/moments"
@@ -25,7 +27,7 @@ func (m *Manager) wireRunning() {
 	}
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
-		Folder: c.Stores, StateBytes: c.StateBytes, Watch: m.waker.watch,
+		Folder: c.Stores, StateBytes: c.StateBytes, Watch: m.waker.watch, Memory: c.Memory.Pool(memory.Views),
 	})
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes, c.Memory)
@@ -78,7 +80,7 @@ func (m *Manager) wireReading() {
 			latestCheckpoint: m.statusReader.latestCheckpoint,
 		},
 		node: node, topics: c.Topics, docs: c.Docs, values: c.Values, catalogue: m.catalogue, writers: m.runner.writers,
-		options: c.Options, budget: m.budget,
+		options: c.Options, budget: m.budget, stateBytes: cmp.Or(c.StateBytes, memory.Unlimited),
 	}
 	m.sqlTables = &sqlTables{
 		env:    sqlTablesEnv{presentNames: m.compiler.presentNames, topicReaders: m.TopicReaders},

@@ -21,7 +21,6 @@ type Limits struct {
 	RecordBytes       int           // key, headers and value of one record, 1 MiB
 	ResponseBytes     int           // a consume response ends after the message that reaches this size, 16 MiB
 	DocumentBytes     int64         // memory of the documents of one shard, 1 GiB
-	Questions         int           // concurrent one-shot queries and joins, 4; each uses up to 256 MiB
 	Partitions        int           // of a topic, 256
 	DefaultPartitions int           // of a topic that is created without a partition count, 8
 	LongPoll          time.Duration // longest wait_ms and timeout_ms, 30 s
@@ -33,7 +32,6 @@ func (l Limits) WithDefaults() Limits {
 	l.RecordBytes = cmp.Or(l.RecordBytes, 1<<20)
 	l.ResponseBytes = cmp.Or(l.ResponseBytes, 16<<20)
 	l.DocumentBytes = cmp.Or(l.DocumentBytes, 1<<30)
-	l.Questions = cmp.Or(l.Questions, 4)
 	l.Partitions = cmp.Or(l.Partitions, 256)
 	l.DefaultPartitions = cmp.Or(l.DefaultPartitions, min(8, l.Partitions))
 	l.LongPoll = cmp.Or(l.LongPoll, 30*time.Second)

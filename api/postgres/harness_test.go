@@ -15,16 +15,19 @@ import (
 	"leat/api/access"
 	"leat/api/gate"
 	"leat/connectors"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/workload"
 )
 
 // node is a server over a log in memory.
 type node struct {
 	*Server
+	budget  *memory.Budget
 	bus     *fakebus.Bus
 	address string
 	log     *testenv.Tail
@@ -51,10 +54,10 @@ func tokensOf(text string) access.Tokens {
 // testBudget is the size of each budget of a node.
 const testBudget = 8 << 20
 
-// start starts a node that runs one scan at a time, and lets two wait for their cursors.
+// start starts a node that runs one scan at a time.
 func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	b, listener := querytest.Bus(t, nil), must(net.Listen("tcp", "127.0.0.1:0"))
-	n := &node{bus: b, address: listener.Addr().String(), log: &testenv.Tail{}}
+	n := &node{bus: b, address: listener.Addr().String(), log: &testenv.Tail{}, budget: memory.NewBudget(256 << 20)}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	m := queries.NewManager(queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test", StateBytes: 64 << 20,
@@ -62,10 +65,11 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	})
 	n.Server = New(Config{
 		Executor: statements.New(statements.Config{
-			Queries: m, Log: b.SQL(), Logger: logger, Limits: statements.Limits{Running: 1, Paused: 2, MemoryBytes: 32 << 20},
+			Queries: m, Log: b.SQL(), Logger: logger, Limits: statements.Limits{MemoryBytes: 32 << 20},
+			Scheduler: workload.New(workload.Config{Memory: n.budget.Pool(memory.Statements), Places: 1}),
 		}),
 		Gate:   gate.New(tokensOf(tokens), gate.Limits{Connections: 1000, RequestBytes: testBudget, ResponseBytes: testBudget}),
-		Limits: Limits{SessionBytes: testBudget}, Logger: logger,
+		Limits: Limits{SessionBytes: testBudget}, Logger: logger, Memory: n.budget.Pool(memory.Statements),
 	})
 	for _, change := range prepare {
 		change(n.Server)
@@ -89,6 +93,10 @@ func (n *node) checkReleased(t testing.TB) {
 	g := n.config.Gate
 	if held := [...]int64{g.Connections.Used(), g.Requests.Used(), g.Responses.Used(), n.memory.Used()}; held != [4]int64{} {
 		t.Errorf("connections, requests, responses and sessions still hold %v", held)
+	}
+	n.budget.Balance()
+	if used := n.config.Memory.Used(); used != 0 {
+		t.Errorf("statements still hold %d bytes", used)
 	}
 	if log := n.log.String(); strings.Contains(log, "level=ERROR") {
 		t.Error(log)

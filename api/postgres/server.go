@@ -15,6 +15,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/internal/memory"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql/sqlstate"
 )
@@ -26,13 +27,14 @@ type Config struct {
 	TLS      *tls.Config // if it is not nil, clients have to use it; channel binding needs its GetCertificate
 	Seed     access.SeedSource
 	Limits   Limits
+	Memory   *memory.Pool // counts what sessions keep; nil = none
 	Logger   *slog.Logger
 }
 
 // Limits bound the resources that clients can use. A zero field means its default.
 type Limits struct {
 	MessageBytes int           // of one message, 16 MiB
-	SessionBytes int64         // that all sessions keep between statements, 256 MiB
+	SessionBytes int64         // that all sessions keep between statements: 256 MiB, or half of Memory
 	Timeout      time.Duration // for the rest of a message, and for a client to read on: 1 minute
 	Drain        time.Duration // for the last messages at shutdown, 2 s
 }
@@ -48,10 +50,13 @@ type Server struct {
 // New returns a server. It does not listen yet.
 func New(c Config) *Server {
 	l := &c.Limits
-	l.MessageBytes, l.SessionBytes = cmp.Or(l.MessageBytes, 16<<20), cmp.Or(l.SessionBytes, 256<<20)
+	l.MessageBytes = cmp.Or(l.MessageBytes, 16<<20)
+	l.SessionBytes = cmp.Or(l.SessionBytes, min(256<<20, c.Memory.Max()/2))
 	l.Timeout, l.Drain = cmp.Or(l.Timeout, time.Minute), cmp.Or(l.Drain, 2*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	return &Server{config: c, memory: gate.NewBudget(l.SessionBytes)}
+	s := &Server{config: c, memory: gate.NewBudget(l.SessionBytes)}
+	c.Memory.Track(s.memory.Used)
+	return s
 }
 
 // Run serves the listener until ctx ends. Then it cancels the statements, and closes all connections. A statement that

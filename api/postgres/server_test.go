@@ -9,11 +9,13 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"leat/api/gate"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log/bus"
 )
@@ -127,13 +129,33 @@ func TestWhatASessionKeepsIsBounded(t *testing.T) {
 	if strings.Count(fmt.Sprint(err, copying), "53200") != 2 {
 		t.Errorf("too many statements: %v; too much data: %v", err, copying)
 	}
-	// Cursors that wait do not take the one place for a scan, but only two may wait.
+	// Cursors that wait do not take the one place for a scan.
 	for _, name := range []string{"a", "b", "c"} {
 		c.want(`DECLARE `+name+` CURSOR WITH HOLD FOR SELECT * FROM generate_series(1, 10000)`, "[]")
 	}
 	c.want(`SELECT count(*) FROM t`, "[[0]]")
-	c.want(`MOVE ALL c`, "53000")
+	c.want(`MOVE ALL c`, "[]")
 	c.want(`MOVE 9999 a; FETCH ALL a`, "[[10000]]")
+}
+
+func TestUnreadRowsGiveWayUnderPressure(t *testing.T) {
+	t.Parallel()
+	const rows = `SELECT i || repeat('x', 4000), count(*) FROM generate_series(1, 5000) i GROUP BY 1`
+	for _, statement := range []string{rows, `COPY (` + rows + `) TO STDOUT`, `DECLARE c CURSOR WITH HOLD FOR ` + rows} {
+		n := start(t, "", func(s *Server) { s.config.Limits.Timeout = time.Hour })
+		unread, pool := connect(t, n.url("")).Conn(), n.config.Memory
+		must(unread.Write(must((&pgproto3.Query{String: statement}).Encode(nil))))
+		must(unread.Read(make([]byte, 1)))
+		other := connect(t, n.url(""))
+		other.want(`SELECT count(*) FROM generate_series(1, 10)`, "[[10]]")
+		if pool.Used() < 18<<20 {
+			t.Errorf("%s counts with %d bytes", statement, pool.Used())
+		}
+		n.budget.Pool(memory.Keys).Add(256 << 20)
+		n.budget.Balance()
+		testenv.Eventually(t, "the statement frees its memory", func() bool { return pool.Used() < 1<<20 })
+		other.want(`SELECT count(*) FROM generate_series(1, 10)`, "[[10]]")
+	}
 }
 
 func TestRollbackOfAWriteFails(t *testing.T) {

@@ -11,17 +11,20 @@ import (
 	"leat/api/transport"
 	"leat/log"
 	"leat/queries/adhoc/browse"
+	"leat/queries/workload"
 )
 
 // Browse answers the requests for decoded records.
 type Browse struct {
 	node    *node.Node
 	browser Browser
-	slots   Slots
+	tasks   *workload.Scheduler
 }
 
 // NewBrowse returns the handler.
-func NewBrowse(n *node.Node, browser Browser, slots Slots) *Browse { return &Browse{n, browser, slots} }
+func NewBrowse(n *node.Node, browser Browser, tasks *workload.Scheduler) *Browse {
+	return &Browse{n, browser, tasks}
+}
 
 // Browsed has decoded records.
 type Browsed struct {
@@ -35,35 +38,33 @@ type Browsed struct {
 
 // Records answers GET /broker/topics/{topic}/records.
 func (h *Browse) Records(req *transport.Request) (a Browsed, err error) {
-	wanted, ctx, err := beginBrowsing(h, req, browseRequest)
+	wanted, err := beginBrowsing(h, req, browseRequest)
 	if err != nil {
 		return a, err
 	}
-	reading, stop := context.WithTimeout(ctx, previewTime)
-	defer stop()
-	found, err := h.browser.Browse(reading, wanted)
+	found, err := runTask(h.tasks, req, func(ctx context.Context) (browse.Result, error) {
+		ctx, stop := context.WithTimeout(ctx, previewTime)
+		defer stop()
+		return h.browser.Browse(ctx, wanted)
+	})
 	return Browsed{
 		Records: transport.NotNil(found.Records), Scanned: found.Scanned, Format: found.Format, Warnings: found.Warnings,
 	}, err
 }
 
-// beginBrowsing reads the parameters of a request for the records of a topic with read, and takes a slot.
+// beginBrowsing reads the parameters of a request for the records of a topic with read.
 func beginBrowsing[T any](
 	h *Browse, req *transport.Request, read func(req *transport.Request, topic string, last int64) (T, error),
-) (wanted T, ctx context.Context, err error) {
+) (wanted T, err error) {
 	t, err := h.node.TopicOf(req, access.Consume)
 	if err != nil {
-		return wanted, nil, err
+		return wanted, err
 	}
 	wanted, err = node.ReadPartition(h.node, req, &t, func(last int64) (T, error) { return read(req, t.Name, last) })
 	if err == nil {
 		_, err = h.node.PartitionsOf(req, t) // waits until this node has everything acknowledged before
 	}
-	if err != nil {
-		return wanted, nil, err
-	}
-	ctx, err = h.slots.take(req)
-	return wanted, ctx, err
+	return wanted, err
 }
 
 // readFilter reads the filter, which requires the scope query, and the schemas that the token may use.

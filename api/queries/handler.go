@@ -18,17 +18,20 @@ import (
 	"leat/queries"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/spec"
+	"leat/queries/workload"
 )
 
 // Handler answers the requests for continuous queries.
 type Handler struct {
 	node    *node.Node
 	queries Service
-	slots   Slots // for previews
+	tasks   *workload.Scheduler // for previews
 }
 
 // New returns the handler for the queries of a node.
-func New(n *node.Node, queries Service, slots Slots) *Handler { return &Handler{n, queries, slots} }
+func New(n *node.Node, queries Service, tasks *workload.Scheduler) *Handler {
+	return &Handler{n, queries, tasks}
+}
 
 func (h *Handler) audience(req *transport.Request) *queries.Audience {
 	return AudienceOf(req.Grants, h.queries)
@@ -218,16 +221,14 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 	if err != nil {
 		return a, err
 	}
-	ctx, err := h.slots.take(req)
-	if err != nil {
-		return a, err
-	}
-	reading, stop := context.WithTimeout(ctx, previewTime)
-	defer stop()
-	var p queries.Preview
-	err = h.retryUnknown(req, func() (err error) {
-		p, err = h.queries.Preview(withLimits(reading, req), spec, int(records), limit)
-		return err
+	p, err := runTask(h.tasks, req, func(ctx context.Context) (p queries.Preview, err error) {
+		reading, stop := context.WithTimeout(ctx, previewTime)
+		defer stop()
+		err = h.retryUnknown(req, func() (err error) {
+			p, err = h.queries.Preview(withLimits(reading, req), spec, int(records), limit)
+			return err
+		})
+		return p, err
 	})
 	return Previewed{Rows: transport.NotNil(p.Rows), RunSummary: RunSummary{
 		Counts: p.Counts, Late: transport.NotNil(p.Late),

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"context"
 	"encoding/json"
 
 	"leat/api/access"
@@ -10,6 +11,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/adhoc/oneshot"
+	"leat/queries/workload"
 )
 
 // oneshotBytes is the approximate amount of memory that one source of a one-shot query may use. Reading the source
@@ -21,16 +23,21 @@ type Once struct {
 	node          *node.Node
 	formats       oneshot.Decoders // nil: records are JSON
 	responseBytes int
-	slots         Slots
+	tasks         *workload.Scheduler
 }
 
 // NewOnce returns the handler. An answer ends after the row that reaches responseBytes.
-func NewOnce(n *node.Node, formats oneshot.Decoders, responseBytes int, slots Slots) *Once {
-	return &Once{n, formats, responseBytes, slots}
+func NewOnce(n *node.Node, formats oneshot.Decoders, responseBytes int, tasks *workload.Scheduler) *Once {
+	return &Once{n, formats, responseBytes, tasks}
 }
 
+// limits ends the reading before the scheduler would refuse its memory. The client can continue from there.
 func (h *Once) limits() oneshot.Limits {
-	return oneshot.Limits{Records: oneshot.MaxRecords, Bytes: oneshotBytes, Answer: h.responseBytes}
+	const bufferBytes = 4 << 20
+	bytes := int(min(2*oneshotBytes, max(1, h.tasks.Load().Limit*2/3-bufferBytes)))
+	return oneshot.Limits{
+		Records: oneshot.MaxRecords, Bytes: min(bytes, oneshotBytes), Joined: bytes, Answer: h.responseBytes,
+	}
 }
 
 // readRange checks that the token covers a source and finds the range to read.
@@ -117,11 +124,9 @@ func (h *Once) Query(req *transport.Request) (a Found, err error) {
 	if err != nil {
 		return a, err
 	}
-	ctx, err := h.slots.take(req)
-	if err != nil {
-		return a, err
-	}
-	found, err := q.Run(ctx, h.node, r, h.limits())
+	found, err := runTask(h.tasks, req, func(ctx context.Context) (oneshot.QueryRows, error) {
+		return q.Run(ctx, h.node, r, h.limits())
+	})
 	return Found{
 		Rows: transport.NotNil(found.Rows), Aggregates: transport.NotNil(found.Aggregates),
 		Source: FoundIn{q.Source.Topic, transport.OrNull(q.Source.Group), q.Source.Partition, found.Next, found.Consumed},
@@ -171,11 +176,9 @@ func (h *Once) Join(req *transport.Request) (a Joined, err error) {
 	if ranges[1], err = h.readRange(req, &j.Right, "/right"); err != nil {
 		return a, err
 	}
-	ctx, err := h.slots.take(req)
-	if err != nil {
-		return a, err
-	}
-	found, err := j.Run(ctx, h.node, ranges, h.limits())
+	found, err := runTask(h.tasks, req, func(ctx context.Context) (oneshot.Joined, error) {
+		return j.Run(ctx, h.node, ranges, h.limits())
+	})
 	return Joined{
 		Rows: transport.NotNil(found.Rows), Next: JoinedOffsets{found.Next[0], found.Next[1]},
 		Stats: JoinStats{

@@ -1,10 +1,12 @@
 package queries
 
 import (
+	"context"
 	"encoding/json"
 
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/queries"
 )
 
 // OpenRows has the rows of open windows.
@@ -26,11 +28,9 @@ func (h *Handler) Open(req *transport.Request) (a OpenRows, err error) {
 	if err != nil {
 		return a, err
 	}
-	ctx, err := h.slots.take(req)
-	if err != nil {
-		return a, err
-	}
-	open, err := h.queries.OpenWindows(ctx, name, limit)
+	open, err := runTask(h.tasks, req, func(ctx context.Context) (queries.OpenRows, error) {
+		return h.queries.OpenWindows(ctx, name, limit)
+	})
 	return OpenRows{
 		Rows: transport.NotNil(open.Rows), Truncated: open.Truncated, Watermark: open.Watermark,
 		Warnings: h.warnings(req, name),

@@ -27,14 +27,16 @@ type Searched struct {
 
 // Search answers GET /broker/topics/{topic}/search.
 func (h *Browse) Search(req *transport.Request) (a Searched, err error) {
-	wanted, ctx, err := beginBrowsing(h, req, searchRequest)
+	wanted, err := beginBrowsing(h, req, searchRequest)
 	if err != nil {
 		return a, err
 	}
-	enough, stop := context.WithTimeout(ctx, searchTime)
-	defer stop()
-	wanted.Enough = enough.Done()
-	found, err := h.browser.Search(ctx, wanted)
+	found, err := runTask(h.tasks, req, func(ctx context.Context) (browse.Found, error) {
+		enough, stop := context.WithTimeout(ctx, searchTime)
+		defer stop()
+		wanted.Enough = enough.Done()
+		return h.browser.Search(ctx, wanted)
+	})
 	a = Searched{
 		Records: transport.NotNil(found.Records), Scanned: found.Scanned, Oldest: found.Oldest, Warnings: found.Warnings,
 	}

@@ -91,6 +91,7 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 	// The deadline also ends the wait for a client that does not read.
 	ctx, cancel := context.WithTimeout(req.WhileReceiving(), r.Timeout)
 	a := &streamedAnswer{csv: csv, parts: make(chan answerPart), ctx: ctx}
+	r.Interrupt = cancel
 	var failure error
 	go func() { // the handler or the download waits until parts is closed
 		defer close(a.parts)

@@ -11,6 +11,7 @@ import (
 
 	"leat/api/gate"
 	"leat/codecs"
+	"leat/internal/memory"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/copytext"
@@ -41,12 +42,18 @@ type Config struct {
 	Settings *settings.Values
 	// Memory is shared by all sessions, for what they keep between statements.
 	Memory *gate.Budget
+	// Pool includes Memory. Sessions keep less while it is short. It may be nil.
+	Pool *memory.Pool
+	// Interrupt is statements.Request.Interrupt.
+	Interrupt func()
 }
 
 const (
 	// maxBytes limits what one session keeps.
 	maxBytes = 32 << 20
-	// maxTimeout limits statement_timeout, because only a few statements run at a time.
+	// minBytes is what it may keep even if the node is short of memory.
+	minBytes = 1 << 20
+	// maxTimeout limits statement_timeout, because a statement holds memory and a snapshot.
 	maxTimeout = time.Hour
 )
 
@@ -70,7 +77,7 @@ type Session struct {
 // New returns a session, which has to be closed. Its cursors end with ctx.
 func New(ctx context.Context, c Config) *Session {
 	s := &Session{
-		config: c, life: ctx, memory: gate.Account{Budget: c.Memory}, parsed: parsedCache{memory: c.Memory},
+		config: c, life: ctx, memory: gate.Account{Budget: c.Memory}, parsed: parsedCache{memory: c.Memory, pool: c.Pool},
 		state:      state{lasting: c.Settings, current: c.Settings},
 		statements: map[string]*Statement{}, portals: map[string]*Portal{},
 	}
@@ -91,7 +98,12 @@ func (s *Session) Close() {
 func (s *Session) Settings() *settings.Values { return s.state.current }
 
 func (s *Session) keep(bytes int64) error {
-	if s.memory.Held()+bytes > maxBytes || !s.memory.Take(bytes) {
+	held := s.memory.Held() + bytes
+	if held > minBytes && s.config.Memory.Used()+bytes > s.config.Pool.Limit() {
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "%s", s.config.Pool.Refuse("this session").Message).
+			WithHint("Close prepared statements and cursors that are no longer needed.")
+	}
+	if held > maxBytes || !s.memory.Take(bytes) {
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "prepared statements, cursors and savepoints take too much memory").
 			WithHint("Close those that are no longer needed. A session can keep %d MiB.", maxBytes>>20)
 	}
@@ -102,6 +114,7 @@ func (s *Session) request(params []*scalar.Expr) statements.Request {
 	return statements.Request{
 		Params: params, Guard: s.config.Guard, Settings: s.Settings(), AwaitSources: s.Settings().AwaitsSources(),
 		Timeout: min(cmp.Or(s.Settings().Timeout(), maxTimeout), maxTimeout), ListCursors: s.listCursors,
+		Interrupt: s.config.Interrupt,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/api/gate"
+	"leat/internal/memory"
 	"leat/queries/adhoc/statements"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
@@ -178,9 +179,11 @@ func (s *Session) deallocate(name string) (tag string, err error) {
 const maxParsedBytes = 4 << 20
 
 // parsedCache has the syntax trees and the plans of some statements. The caches of all sessions take at most half of
-// the budget, so that they cannot displace what a session has to keep.
+// the budget, so that they cannot displace what a session has to keep. If the pool is short, a cache keeps only its
+// newest statement.
 type parsedCache struct {
 	memory *gate.Budget
+	pool   *memory.Pool
 	all    map[*Statement]*statements.Prepared
 	bytes  int64
 }
@@ -193,7 +196,7 @@ func (c *parsedCache) add(statement *Statement, p *statements.Prepared) {
 	if size > maxParsedBytes {
 		return
 	}
-	if c.all == nil || c.bytes+size > maxParsedBytes {
+	if c.all == nil || c.bytes+size > maxParsedBytes || c.memory.Used() > c.pool.Limit()/4 {
 		c.clear()
 	}
 	if c.memory.TakeWithin(size, 2) {

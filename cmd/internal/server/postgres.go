@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"leat/api/postgres"
+	"leat/internal/memory"
 	"leat/queries/adhoc/statements"
 )
 
@@ -27,5 +28,6 @@ func (e *runningNode) newPostgres(c *Settings, executor *statements.Executor, lo
 		Executor: executor, Gate: e.server.Gate(), TLS: tls, Logger: logger.With("component", "sql"),
 		Seed:   e.node.Forwarding.Admin.ScramSeed,
 		Limits: postgres.Limits{MessageBytes: c.Limits.BodyBytes, Drain: drainTime},
+		Memory: e.memory.Pool(memory.Statements),
 	})
 }

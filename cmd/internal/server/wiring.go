@@ -16,6 +16,7 @@ import (
 	"leat/cluster/kv"
 	"leat/codecs/inline"
 	"leat/codecs/registry"
+	"leat/internal/memory"
 	"leat/queries"
 	"leat/queries/adhoc/browse"
 	"leat/queries/adhoc/oneshot"
@@ -28,6 +29,7 @@ import (
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
+	"leat/queries/workload"
 )
 
 // Checks that the types implement the interfaces, which are declared by the packages that use them.
@@ -80,6 +82,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		After05:        own.Topics.After05,
 		After06:        own.Topics.After06,
 		Moments:        e.node.Moments,
+		Memory:         e.memory,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
@@ -90,11 +93,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.wireSources(c, logger.With("component", "sources"))
 	limits := c.Limits
 	limits.Drain = drainTime
-	executor := statements.New(statements.Config{
-		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks}, Sources: e.sources,
-		Records: own.Storage, Logger: logger.With("component", "queries"),
-		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
-	})
+	executor, scheduler := e.newExecutor(&c, logger.With("component", "queries"))
 	definer := definitions.New(definitions.Config{
 		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
 		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return newSchemaFormats(r) },
@@ -107,7 +106,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
-		Statements: executor, Definitions: definer, Memory: e.memory,
+		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory,
 		Freezes:     e.node.Freezes,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Pprof: c.Pprof, Logger: logger.With("component", "api"),
@@ -156,3 +155,19 @@ func (WallClock) Now() time.Time { return time.Now() }
 
 // After sends the time once d has passed.
 func (WallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
+
+// statementBufferBytes is what statements may take beyond --max-state-bytes, which does not cover their buffers.
+const statementBufferBytes = 256 << 20
+
+// newExecutor returns the executor of statements, and the scheduler that they share with other one-time work.
+func (e *runningNode) newExecutor(c *Settings, logger *slog.Logger) (*statements.Executor, *workload.Scheduler) {
+	own := e.node.Forwarding
+	scheduler := workload.New(workload.Config{
+		Memory: e.memory.Pool(memory.Statements), MaxBytes: min(c.StateBytes, memory.Unlimited) + statementBufferBytes,
+	})
+	return statements.New(statements.Config{
+		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks}, Sources: e.sources,
+		Records: own.Storage, Scheduler: scheduler, Logger: logger,
+		Limits: statements.Limits{RecordBytes: c.Limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
+	}), scheduler
+}

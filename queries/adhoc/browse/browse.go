@@ -24,6 +24,7 @@ import (
 	"leat/queries/plan/sample"
 	"leat/queries/results/output"
 	"leat/queries/spec"
+	"leat/queries/workload"
 )
 
 // Limits of one request.
@@ -33,6 +34,7 @@ const (
 	maxBytes    = 4 << 20 // maximum size of the values in a result
 	readAtATime = 1 << 20 // bytes of log
 	maxText     = 4 << 10 // of a record that cannot be decoded
+	recordBytes = 256     // assumed size of a record that has not been read, and of a Record without its value
 )
 
 // Topics is the log. Errors are faults.
@@ -161,6 +163,8 @@ type scan struct {
 	found   Result
 	text    []byte // of a search, in lower case
 	oldest  int64  // append time of the first record that a search has read
+	task    *workload.Task
+	account *workload.Account
 }
 
 // hints lets a filter name the fields of any Protobuf message that the newest records have.
@@ -181,6 +185,7 @@ func (m *Browser) hints(b Request) *codecs.MessageHints {
 func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	s := &scan{request: b, found: Result{Records: []Record{}, Format: codecs.FormatJSON}}
 	s.batch.StopAt(ctx.Done())
+	s.task, s.account = workload.From(ctx), workload.NewAccount(ctx)
 	fields := &expr.Fields{WithMeta: true, DecodesKeys: true}
 	if topic, _ := m.Topics.Topic(b.Topic); m.Formats != nil && !topic.Owned { // a source writes JSON
 		format, err := m.Formats.Source(ctx, codecs.FormatSpec{Topic: b.Topic, SchemasOf: b.SchemasOf, Hints: m.hints(b)})
@@ -223,7 +228,8 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 // read decodes up to limit records of a partition. When the deadline of ctx passes, it keeps the records read so far.
 func (s *scan) read(ctx context.Context, topics Topics, p int32, from, end log.Offset, limit int) error {
 	var buf []byte
-	for from < end && limit > 0 && ctx.Err() == nil {
+	for from < end && limit > 0 && s.hold(max(len(buf), min(int(end-from)*recordBytes, readAtATime))) &&
+		ctx.Err() == nil {
 		frames, err := topics.Read(s.request.Topic, p, from, readAtATime, buf)
 		if err != nil {
 			return fmt.Errorf("read %s/%d: %w", s.request.Topic, p, err)
@@ -257,6 +263,16 @@ func (s *scan) read(ctx context.Context, topics Topics, p int32, from, end log.O
 		return context.Cause(ctx)
 	}
 	return nil
+}
+
+// hold waits for the memory of the records found so far, and of a read buffer with its decoded copies. It returns false
+// if the context of the request has ended.
+func (s *scan) hold(bufferBytes int) bool {
+	bytes := 3 * bufferBytes
+	for i := range s.found.Records {
+		bytes += recordBytes + len(s.found.Records[i].Value)
+	}
+	return s.account.Set(int64(bytes)) == nil
 }
 
 // take decodes records and keeps those that pass the filter.
@@ -324,6 +340,9 @@ func (s *scan) take(ctx context.Context, p int32, records []log.Record) error {
 
 // holds reports whether the filter is true for a row. It returns false if the filter fails.
 func (s *scan) holds(row int) bool {
+	if s.task.Step() != nil {
+		return false
+	}
 	s.batch.BeginRow()
 	v, err := s.filter.Eval(&s.batch, row)
 	if err != nil && !s.failed && !errors.Is(err, dataflow.ErrStopped) {

@@ -114,17 +114,19 @@ type joinRow struct {
 func (j *Join) Run(ctx context.Context, reader Reader, ranges [2]Range, limits Limits) (Joined, error) {
 	out := Joined{Rows: []json.RawMessage{}, Once: j.once}
 	var rows [2][]joinRow
+	total := cmp.Or(limits.Joined, 2*limits.Bytes)
+	most := min(limits.Bytes, total-total/4) // the right side gets at least a quarter
 	for i, source := range []*Source{&j.Left, &j.Right} {
 		scan := &scan{source: source}
-		kept := 0
 		take := func() (bool, error) {
-			kept += j.keep(scan, &j.sides[i], &rows[i], limits.Bytes-kept)
-			return kept < limits.Bytes, nil
+			scan.kept += j.keep(scan, &j.sides[i], &rows[i], most-scan.kept)
+			return scan.kept < most, nil
 		}
 		var err error
 		if out.Next[i], out.Scanned[i], err = scan.run(ctx, reader, ranges[i], limits.Records, take); err != nil {
 			return out, err
 		}
+		most = min(limits.Bytes, total-min(most, scan.kept))
 	}
 	out.Watermark = watermarkOf(rows)
 	j.join(rows[0], rows[1], &out, limits.Answer)

@@ -14,6 +14,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/spec"
+	"leat/queries/workload"
 )
 
 // Reader reads records. Errors are faults.
@@ -45,6 +46,7 @@ type Range struct{ From, End log.Offset }
 type Limits struct {
 	Records int // per source
 	Bytes   int // kept in memory per source, about
+	Joined  int // like Bytes for both sources of a join together; 0 = twice Bytes
 	Answer  int // bytes of rows in the result
 }
 
@@ -54,6 +56,8 @@ const MaxRecords = 10_000_000
 const (
 	batchRows = 1024    // records decoded at a time
 	readBytes = 1 << 20 // read at a time
+	// assumedRecordBytes estimates the read buffer before the first read.
+	assumedRecordBytes = 256
 )
 
 // scan decodes the records of one source, batch by batch.
@@ -62,6 +66,8 @@ type scan struct {
 	batch  dataflow.Batch
 	bad    []bool // by row of the batch
 	rest   int    // rows of the batch that were not taken because ctx had ended or a limit was reached
+	kept   int    // bytes that the caller of run holds for the rows so far
+	task   *workload.Task
 }
 
 // run reads the range and calls take for every batch, until take returns false or fails. It
@@ -73,8 +79,12 @@ func (s *scan) run(
 	limit = min(limit, s.source.Limit)
 	s.batch.StopAt(ctx.Done())
 	var buf []byte
+	s.task = workload.From(ctx)
+	account := workload.NewAccount(ctx)
+	buffers := int(min(max(0, r.End-r.From), log.Offset(limit), readBytes/assumedRecordBytes)) * assumedRecordBytes
+	hold := func() error { return account.Set(int64(2*max(buffers, len(buf)) + s.kept + s.kept/4)) }
 	for next = r.From; next < r.End && consumed < limit; {
-		if ctx.Err() != nil {
+		if hold() != nil || ctx.Err() != nil {
 			return next, consumed, unfinished(ctx, consumed)
 		}
 		frames, err := reader.Read(s.source.Topic, s.source.Partition, next, readBytes, buf)
@@ -115,6 +125,9 @@ func (s *scan) run(
 			}
 			s.decode()
 			more, err := take()
+			if err == nil && hold() != nil && s.rest == 0 {
+				return next, consumed, unfinished(ctx, consumed)
+			}
 			if s.rest > 0 && err == nil {
 				next, consumed = s.batch.Offsets[s.batch.Rows-s.rest], consumed-s.rest
 				return next, consumed, unfinished(ctx, consumed)

@@ -274,6 +274,7 @@ func (a *answer) take(s *scan, to rowTaker) (more bool, err error) {
 			release(q.computed, b, int(row))
 		}
 		kept := a.kept + int(a.cells.Bytes()) + held
+		s.kept = kept + a.bytes
 		more = !stopped && kept < a.limits.Bytes && (a.bytes < a.limits.Answer || q.grouped)
 		if err != nil || !more || end == all {
 			s.rest = all - end
@@ -296,6 +297,9 @@ func (q *Query) selectRows(s *scan, from, to int) (end int, stopped bool, err er
 		}
 		if s.bad[row] {
 			continue
+		}
+		if s.task.Step() != nil {
+			return row, true, nil
 		}
 		holds, err := q.holds(b, row)
 		switch {

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -42,8 +43,9 @@ type indexes struct {
 
 // index has the place of the newest record of each key of a table.
 type index struct {
-	name string // of the topic and of all that determines the keys
-	size int    // guarded by indexes.mu
+	name string    // of the topic and of all that determines the keys
+	size int       // guarded by indexes.mu
+	used time.Time // likewise
 	seed maphash.Seed
 	// keptChanges is the number of changes that each undoLog keeps at least.
 	keptChanges int
@@ -97,7 +99,7 @@ func (s *indexes) fit(grown *index) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	grown.size = max(grown.weight(), minIndexKeys)
+	grown.size, grown.used = max(grown.weight(), minIndexKeys), time.Now()
 	total := 0
 	for _, x := range s.all {
 		total += x.size

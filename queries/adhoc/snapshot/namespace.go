@@ -8,13 +8,18 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/workload"
 )
+
+// listedDocBytes is about the size of a bus.Doc, whose key and value are shared with the store.
+const listedDocBytes = 64
 
 // readNamespace returns a record {"key", "value"} for each of the keys that exists. nil stands for all keys.
 func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, maxBytes int64) (log.Block, error) {
 	if r.config.Spaces == nil {
 		return log.Block{}, nil
 	}
+	account := workload.NewAccount(ctx)
 	return bus.RetryMoving(ctx, func() (rows log.Block, err error) {
 		shard, prefix := r.config.Spaces.Space(name)
 		if err := r.config.Confirm(ctx, shard); err != nil {
@@ -36,6 +41,9 @@ func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, 
 			if int64(len(rows.Bytes)) > maxBytes/4 { // the block grows by copying, and reading copies it too
 				return rows, sqlstate.Errorf(sqlstate.OutOfMemory, "namespace %q is too large for one statement", name).
 					WithHint("Select its rows by key.")
+			}
+			if err := account.Set(int64(cap(rows.Bytes) + len(docs)*listedDocBytes)); err != nil {
+				return rows, err
 			}
 		}
 		return rows, err

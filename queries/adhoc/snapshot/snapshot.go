@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/usertext"
 	"leat/log"
 	"leat/log/bus"
@@ -27,6 +28,7 @@ import (
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
+	"leat/queries/workload"
 )
 
 // Config has the parts of a node that a Reader uses.
@@ -41,7 +43,7 @@ type Config struct {
 	Jobs      Jobs
 	Clock     engine.Clock
 	Options   engine.Options
-	Budget    *engine.Budget
+	Memory    *memory.Pool // for indexes and zones
 	// IndexBytes limits the memory of the indexes of tables with keys. Zones may take another quarter of that.
 	IndexBytes int64
 	// ZoneBytes is the size of the records that a scan skips together; 0 for the default.
@@ -74,10 +76,13 @@ type Reader struct {
 
 // NewReader returns a reader of the tables of a node.
 func NewReader(c Config) *Reader {
-	return &Reader{
+	r := &Reader{
 		config: c, indexes: indexes{most: int(c.IndexBytes / indexedKeyBytes)},
 		zones: zoneMaps{most: int(c.IndexBytes / 4 / zoneMemory)},
 	}
+	c.Memory.Track(func() int64 { return r.indexes.bytes() + r.zones.bytes() })
+	c.Memory.OnPressure(func(excess int64) { r.zones.shrink(r.indexes.shrink(excess)) })
+	return r
 }
 
 // Table is a table that a statement reads.
@@ -133,8 +138,7 @@ type Run struct {
 }
 
 // Run runs a plan over the present rows of its tables. The first row that fails ends it with a *sqlstate.Error, except
-// as badRecords and Run.DeadLetter say. The memory of the run goes to continuous queries if they need it, and the run
-// then fails.
+// as badRecords and Run.DeadLetter say. Its memory counts for the workload.Task of ctx.
 func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	c := &r.config
 	topics, err := r.open(ctx, run, notices)
@@ -153,9 +157,10 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	if run.DeadLetter != nil {
 		out.DeadLetters = run.DeadLetter
 	}
+	account := workload.NewAccount(ctx)
+	defer account.Release()
 	last, err := engine.RunScratch(ctx, engine.Config{
-		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
-		Values: c.Values(ctx),
+		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Meter: account.Set, Values: c.Values(ctx),
 	}, topics, out)
 	if run.Counts != nil {
 		*run.Counts = last.Rows

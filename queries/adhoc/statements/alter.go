@@ -209,7 +209,6 @@ func isAboutRow(err error) bool {
 
 // readColumns decodes some columns in all rows of a table.
 func (e *execution) readColumns(ctx context.Context, d *sqltable.Definition, columns []string) error {
-	defer e.leave()
 	outputs := make([]string, len(columns))
 	for i, name := range columns {
 		outputs[i] = "max(octet_length(" + scalar.QuoteName(name) + "::text))"

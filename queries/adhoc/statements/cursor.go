@@ -1,13 +1,13 @@
 package statements
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"leat/codecs"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/workload"
 )
 
 const (
@@ -19,8 +19,8 @@ const (
 	maxPause = 10 * time.Minute
 )
 
-// Cursor is a statement that runs a little ahead of the rows that have been fetched. While it waits, it does not count
-// for Limits.Running. It is not safe for concurrent use.
+// Cursor is a statement that runs a little ahead of the rows that have been fetched. It is not safe for concurrent
+// use.
 type Cursor struct {
 	parts   chan part
 	err     error // of the statement; it is set before parts is closed
@@ -45,12 +45,12 @@ type part struct {
 func (x *Executor) Open(ctx context.Context, r Request, p *Prepared) *Cursor {
 	ctx, cancel := context.WithCancelCause(ctx)
 	c := &Cursor{parts: make(chan part, 1), cancel: func() { cancel(nil) }, endless: p.subscribes()}
-	r.endless = true
+	r.endless, r.Interrupt = true, nil
 	go func() { // Close waits for it
 		defer close(c.parts)
-		to := &handover{ctx: ctx, parts: c.parts}
+		to := &handover{parts: c.parts}
 		c.err = x.doStatement(ctx, r, &p.Statement, to, func(ctx context.Context, e *execution) error {
-			to.execution = e
+			to.execution, to.ctx, to.account = e, ctx, e.task.NewAccount()
 			if !c.endless {
 				to.timeout = time.AfterFunc(e.Timeout, func() { cancel(context.DeadlineExceeded) })
 				defer to.timeout.Stop()
@@ -118,6 +118,7 @@ type handover struct {
 	parts     chan<- part
 	timeout   *time.Timer // nil for a subscription
 	part      part
+	account   *workload.Account // for parts that exceed CursorBytes
 }
 
 func (h *handover) Begin(int)             {}
@@ -151,6 +152,11 @@ func (h *handover) Flush() error {
 func (h *handover) send() error {
 	e, full := h.execution, h.part
 	h.part = part{columns: full.columns}
+	if full.bytes <= 2*partBytes {
+		h.account.Release()
+	} else if err := h.account.Set(3 * int64(full.bytes)); err != nil {
+		return err
+	}
 	if h.timeout != nil {
 		h.timeout.Stop()
 		defer h.timeout.Reset(e.Timeout)
@@ -160,27 +166,11 @@ func (h *handover) send() error {
 		return nil
 	default:
 	}
-	// Lookups and subscriptions of ordinary rows hold little more than the parts, so any number of them may wait.
-	admitted := e.place != nil
-	if admitted || full.bytes > 2*partBytes {
-		select {
-		case e.paused <- struct{}{}:
-			defer func() { <-e.paused }()
-		default:
-			return sqlstate.Errorf(sqlstate.InsufficientResources, "%d cursors with many rows are open on the node",
-				cap(e.paused)).WithHint("Close cursors that are no longer read, or read all rows at once.")
-		}
-	}
-	e.leave()
 	select {
 	case h.parts <- full:
 	case <-h.ctx.Done():
 	case <-time.After(maxPause):
 		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement because its cursor was not read for %v", maxPause)
 	}
-	if !admitted || h.timeout == nil {
-		return h.ctx.Err()
-	}
-	h.timeout.Reset(e.Timeout)
-	return cmp.Or(h.ctx.Err(), e.admit(h.ctx))
+	return h.ctx.Err()
 }

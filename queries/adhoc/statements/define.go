@@ -89,7 +89,7 @@ func (e *execution) beforeTimeout(ctx context.Context) (context.Context, context
 
 // awaitSwitch waits until the rebuilds of some queries are complete, see queries.Redefined.Awaited.
 func (e *execution) awaitSwitch(ctx context.Context, names []string) (err error) {
-	e.leave()
+	e.trees.Release()
 	patience, cancel := e.beforeTimeout(ctx)
 	defer cancel()
 	for len(names) > 0 && err == nil && patience.Err() == nil {

@@ -6,9 +6,9 @@ import (
 	"errors"
 
 	"leat/internal/fault"
-	"leat/internal/headroom"
 	"leat/internal/howto"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/workload"
 )
 
 // Codes of faults.
@@ -31,6 +31,9 @@ func (e *execution) explain(ctx context.Context, err error) error {
 	}
 	f := cmp.Or(fault.As(err), fault.New(fault.Internal, "internal", "%w", err))
 	switch {
+	case errors.Is(err, workload.ErrEvicted):
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "%s", f.Message).
+			WithHint("%s, whose state continues on disk.", lessWorkAdvice)
 	case f.Code == codeOverloaded || f.Code == codeUnknownOutcome:
 	case f.Code == codeNoQuorum && ctx.Err() == nil: // its cause is a deadline, but not that of the statement
 	case errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded):
@@ -81,24 +84,4 @@ func stateOf(kind fault.Kind) string {
 func hasState(err error, code string) bool {
 	e := sqlstate.As(err)
 	return e != nil && e.Code == code
-}
-
-// heldRows counts the memory of the rows that a statement holds outside of the engine.
-type heldRows struct {
-	bytes, most int64
-	advice      string
-}
-
-func (e *execution) holdRows(advice string) heldRows {
-	return heldRows{most: e.config.Limits.MemoryBytes / 4, advice: advice}
-}
-
-func (h *heldRows) add(bytes int) error {
-	steps := h.bytes / headroom.Step
-	h.bytes += int64(bytes)
-	if h.bytes > h.most || h.bytes/headroom.Step > steps && headroom.Check(headroom.Step+h.bytes/2) != nil {
-		return sqlstate.Errorf(sqlstate.OutOfMemory, "the rows of the statement take more than %d MiB", h.bytes>>20).
-			WithHint("%s", h.advice)
-	}
-	return nil
 }

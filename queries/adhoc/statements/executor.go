@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"leat/internal/fault"
@@ -19,16 +18,18 @@ import (
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
+	"leat/queries/workload"
 )
 
 // Config has what an Executor needs. Queries, Log and Records are required.
 type Config struct {
-	Queries *queries.Manager
-	Log     tablewrite.Log
-	Records Records
-	Sources Sources // nil if there are none
-	Limits  Limits
-	Logger  *slog.Logger // for panics, and failed statements about the catalogue; nil = slog.Default
+	Queries   *queries.Manager
+	Log       tablewrite.Log
+	Records   Records
+	Sources   Sources // nil if there are none
+	Limits    Limits
+	Scheduler *workload.Scheduler // nil = one without a limit on memory
+	Logger    *slog.Logger        // for panics, and failed statements about the catalogue; nil = slog.Default
 	// ReadsAll makes scans read every record. Tests compare the rows of other scans with theirs.
 	ReadsAll bool
 }
@@ -40,38 +41,29 @@ type Records interface {
 
 // Limits bound what statements may use. A zero field means its default.
 type Limits struct {
-	// Running is the number of requests that scan tables or have a long text at the same time: 4. Others wait. As many
-	// further places are reserved for statements that have their turn to write, so that no SELECT holds up a table.
-	Running int
-	Paused  int           // such requests that wait for their cursors to be read: 32. Others fail.
-	Wait    time.Duration // for views to process earlier writes: 5 seconds
+	Wait time.Duration // for views to process earlier writes: 5 seconds
 	// MemoryBytes limits the state of a statement's operators: 1 GiB. The rows that it holds in order to sort or to write
-	// them may take another quarter of that. So may those of all writes together that have given up their places.
+	// them may take another quarter of that.
 	MemoryBytes int64
 	RecordBytes int // of the record for one row: 1 MiB
 }
 
 // Executor executes statements. It is safe for concurrent use.
 type Executor struct {
-	config  Config
-	running chan struct{} // has an element for each request that counts for Limits.Running
-	writing chan struct{} // likewise for the reserved places
-	paused  chan struct{} // likewise for Limits.Paused
-	yielded atomic.Int64  // the sum of writer.yieldedBytes
-	recent  recentLookups
-	writer  *tablewrite.Writer
+	config Config
+	recent recentLookups
+	writer *tablewrite.Writer
 }
 
 // New returns an executor.
 func New(c Config) *Executor {
 	l := &c.Limits
-	l.Running, l.Wait = cmp.Or(l.Running, 4), cmp.Or(l.Wait, 5*time.Second)
+	l.Wait = cmp.Or(l.Wait, 5*time.Second)
 	l.MemoryBytes, l.RecordBytes = cmp.Or(l.MemoryBytes, 1<<30), cmp.Or(l.RecordBytes, 1<<20)
-	l.Paused = cmp.Or(l.Paused, 32)
-	return &Executor{
-		config: c, running: make(chan struct{}, l.Running), paused: make(chan struct{}, l.Paused),
-		writing: make(chan struct{}, l.Running), writer: tablewrite.New(c.Log),
+	if c.Scheduler == nil {
+		c.Scheduler = workload.New(workload.Config{})
 	}
+	return &Executor{config: c, writer: tablewrite.New(c.Log)}
 }
 
 // Request is a script of statements.
@@ -98,6 +90,9 @@ type Request struct {
 	CopyColumns []Column
 	// Skipped, unless it is nil, is called for a statement that does nothing because of IF EXISTS or IF NOT EXISTS.
 	Skipped func()
+	// Interrupt makes a blocked call of the Receiver fail. Another goroutine calls it if the statement has to give up its
+	// memory. It must not block, and may be nil.
+	Interrupt func()
 
 	endless bool // Timeout applies only to steps of the request
 }
@@ -112,24 +107,23 @@ type execution struct {
 	queries *queries.Manager
 	to      Receiver
 	// definer is the guard as the request has given it. Guard is definer.Reading(), except while a definition is changed.
-	definer   Guard
-	converged *queries.Redefined // gets the result of Converge; nil for any other call
-	target    *sql.Object        // the table that the current statement changes, if any
-	place     chan struct{}      // running or writing if it has been admitted, and otherwise nil
-	hasTurn   func() bool        // nil unless the records of a write are being computed
-	now       time.Time          // at which the current statement began
-	described []sqltype.Type     // sql.Options.Describe
-	statement string             // the text of the current one
-	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
-	writes    bool               // the current statement changes rows
-	current   []uint64           // the IDs of the topics whose sources the current statement has waited for
-	sought    []string           // the unknown tables that it has waited for
-	analysis  *analysis          // nil unless it is EXPLAIN ANALYZE
-	keeping   bool               // it is being bound for a keptPlan
+	definer    Guard
+	converged  *queries.Redefined // gets the result of Converge; nil for any other call
+	target     *sql.Object        // the table that the current statement changes, if any
+	task       *workload.Task
+	trees      *workload.Account  // see holdTrees; nil until then
+	systemRows *workload.Account  // for the rows of system; nil until there are any
+	scanned    bool               // a plan has run since it was last reset
+	now        time.Time          // at which the current statement began
+	described  []sqltype.Type     // sql.Options.Describe
+	statement  string             // the text of the current one
+	system     *pgcatalog.Catalog // of the current statement; nil until it is bound
+	writes     bool               // the current statement changes rows
+	current    []uint64           // the IDs of the topics whose sources the current statement has waited for
+	sought     []string           // the unknown tables that it has waited for
+	analysis   *analysis          // nil unless it is EXPLAIN ANALYZE
+	keeping    bool               // it is being bound for a keptPlan
 }
-
-// longTextBytes is the length from which parsing and binding a text take much memory.
-const longTextBytes = 16 << 10
 
 // Execute executes the statements of a request in order, and stops at the first that fails. The earlier ones keep their
 // effect. None is executed if one cannot be parsed. The error has a *sqlstate.Error, whose position refers to the
@@ -145,26 +139,30 @@ func (x *Executor) do(
 	definer := cmp.Or[Guard](r.Guard, unguarded{})
 	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), definer.Reading()
 	ctx = Limited(ctx, r.Guard)
-	if !r.endless {
-		var cancel context.CancelFunc
+	var cancel context.CancelFunc
+	if r.endless {
+		ctx, cancel = context.WithCancel(ctx)
+	} else {
 		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
-		defer cancel()
 	}
+	defer cancel()
 	e := &execution{Executor: x, Request: r, queries: x.config.Queries, to: to, definer: definer}
+	e.task = x.config.Scheduler.Begin(ctx, cancel, r.Interrupt)
 	defer func() {
 		if p := recover(); fault.LogPanic(x.config.Logger, "a statement", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
-		e.leave()
+		// A write that may have been stored has to say so.
+		if shortage := e.task.End(); shortage != nil && err != nil && fault.CodeOf(err) != codeUnknownOutcome {
+			err = shortage
+		}
 		if err != nil {
 			err = e.explain(ctx, e.hideForeign(err))
 			e.logCatalogFailure(err)
 		}
 	}()
-	if len(e.SQL)+len(e.CopyData) >= longTextBytes {
-		if err := e.admit(ctx); err != nil {
-			return err
-		}
+	if err := e.holdTrees(len(e.SQL)); err != nil {
+		return err
 	}
 	return step(ctx, e)
 }
@@ -173,6 +171,7 @@ func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
 	e.now, e.statement, e.system, e.writes, e.target = time.Now(), text, nil, false, nil
 	e.current, e.sought = nil, nil
+	e.systemRows.Release()
 	return err
 }
 
@@ -232,42 +231,6 @@ func (e *execution) command(ctx context.Context, command any) (tag string, err e
 		return e.write(ctx, "COPY", c.Object, func(w *writer) error { return w.copyFrom(ctx, c) })
 	}
 	return e.define(ctx, command)
-}
-
-// admit waits until the request may do much work. It then may until it ends.
-func (e *execution) admit(ctx context.Context) error {
-	if e.place != nil {
-		return nil
-	}
-	if err := ctx.Err(); err != nil { // it has not waited, so the node is not overloaded
-		return err
-	}
-	var reserved chan struct{}
-	if e.hasTurn != nil && e.hasTurn() {
-		reserved = e.writing
-	}
-	select {
-	case e.running <- struct{}{}:
-		e.place = e.running
-		return nil
-	case reserved <- struct{}{}:
-		e.place = reserved
-		return nil
-	case <-ctx.Done():
-		if context.Cause(ctx) != context.DeadlineExceeded {
-			return ctx.Err()
-		}
-		return fault.New(fault.Unavailable, codeOverloaded,
-			"the node runs %d statements at a time, and none of them has ended while this one waited", cap(e.running))
-	}
-}
-
-// leave reverses admit.
-func (e *execution) leave() {
-	if e.place != nil {
-		<-e.place
-		e.place = nil
-	}
 }
 
 func (e *execution) changedNothing() {

@@ -91,8 +91,12 @@ func rowBytes(row []codecs.Value) int {
 }
 
 func (o *output) pass(row []codecs.Value) error {
+	if err := o.held.task.BeginOutput(); err != nil {
+		return err
+	}
 	o.count++
 	err := o.take(row[:len(o.query.Columns)])
+	o.held.task.EndOutput()
 	if err == nil && o.count == o.query.Limit {
 		return errEnough
 	}
@@ -106,20 +110,29 @@ func (o *output) hasFirstRows(ctx context.Context, n int64, times logical.TimeRa
 	if len(rows) == 0 || int64(len(rows)) < n {
 		return false
 	}
-	o.sorter.sort(ctx, o.query.Order)
+	o.sorter.sort(ctx, o.held.task, o.query.Order)
 	key, ok := logical.TimeKey(rows[len(rows)-1].row[len(o.query.Columns)])
 	return ok && times.Meets(logical.TimeRange{Low: key, High: key})
 }
 
 // forgetSorted drops the rows that wait to be sorted.
-func (o *output) forgetSorted() { o.sorter, o.held.bytes = sorter{}, 0 }
+func (o *output) forgetSorted() {
+	o.sorter = sorter{}
+	o.held.release()
+}
+
+// rowsPerStep is the number of sorted rows that take some milliseconds to pass on.
+const rowsPerStep = 4096
 
 // finish passes on the rows that had to be sorted.
 func (o *output) finish(ctx context.Context) error {
-	o.sorter.sort(ctx, o.query.Order)
+	o.sorter.sort(ctx, o.held.task, o.query.Order)
 	err := ctx.Err()
 	for i := 0; i < len(o.sorter.entries) && err == nil; i++ {
 		err = cmp.Or(o.pass(o.sorter.entries[i].row), ctx.Err())
+		if err == nil && (i+1)%rowsPerStep == 0 {
+			err = o.held.task.Step()
+		}
 	}
 	return err
 }

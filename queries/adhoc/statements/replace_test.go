@@ -296,7 +296,7 @@ func repeatWaitingStatement(t *testing.T) {
 func TestReadsDuringSwitches(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	n := start(t, Limits{Running: 8})
+	n := start(t, Limits{})
 	n.want(`CREATE TABLE s (k int, v int); INSERT INTO s SELECT i, 1 FROM generate_series(1, 50) i; CREATE TABLE copy (v bigint);
 		CREATE MATERIALIZED VIEW rows AS SELECT k, v FROM s; CREATE MATERIALIZED VIEW groups AS SELECT k, max(v) AS v FROM rows GROUP BY k;
 		SELECT count(*) FROM groups`, "50")

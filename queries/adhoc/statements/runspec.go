@@ -93,14 +93,14 @@ func (r *specRun) execute(ctx context.Context) error {
 	if err := moment.Fix(ctx, nil); err != nil {
 		return err
 	}
-	if err := r.admit(ctx); err != nil {
-		return err
-	}
-	counts := &r.summary.Counts
-	err = r.runPlan(ctx, snapshot.Run{
-		Plan: compiled, Tables: tables, Moment: &moment, MemoryBytes: r.config.Limits.MemoryBytes,
-		Row: r.addRow, DeadLetter: r.addDeadLetter, Counts: counts,
-	}, &notices)
+	counts, earlier := &r.summary.Counts, len(notices)
+	err = r.task.Attempt(ctx, func(ctx context.Context) error {
+		r.summary, r.deadBytes, notices = SpecSummary{}, 0, notices[:earlier]
+		return r.runPlan(ctx, snapshot.Run{
+			Plan: compiled, Tables: tables, Moment: &moment, MemoryBytes: r.config.Limits.MemoryBytes,
+			Row: r.addRow, DeadLetter: r.addDeadLetter, Counts: counts,
+		}, &notices)
+	})
 	// The result log of a query that has been rebuilt meanwhile may have looked empty.
 	if err := cmp.Or(r.queries.Snapshots().CheckVersions(tables), err); err != nil {
 		return err
@@ -116,10 +116,8 @@ func (r *specRun) execute(ctx context.Context) error {
 // compile returns the plan of the spec and its warnings, if the client may run it.
 func (r *specRun) compile(ctx context.Context) (*plan.Plan, snapshot.Notices, error) {
 	text := r.request.Spec
-	if len(text) >= longTextBytes {
-		if err := r.admit(ctx); err != nil {
-			return nil, nil, err
-		}
+	if err := r.holdTrees(len(text)); err != nil {
+		return nil, nil, err
 	}
 	// This comes first, because compile errors reveal topics and their fields.
 	if err := cmp.Or(r.Guard.Check(Read, ""), r.Guard.CheckSpec(text, r.queries.SinkKinds())); err != nil {
@@ -141,6 +139,10 @@ func (r *specRun) compile(ctx context.Context) (*plan.Plan, snapshot.Notices, er
 }
 
 func (r *specRun) addRow(row []byte) error {
+	if err := r.task.BeginOutput(); err != nil {
+		return err
+	}
+	defer r.task.EndOutput()
 	r.hasRows = true
 	return r.request.Row(row)
 }

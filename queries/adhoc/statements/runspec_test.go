@@ -8,7 +8,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"leat/queries"
 	"leat/queries/querytest"
@@ -167,15 +166,15 @@ func TestRunSpecHasTheLimitsOfASelect(t *testing.T) {
 		for i := range records {
 			records[i] = fmt.Sprintf(`{"k":"%0100d"}`, i)
 		}
-		n := newNode(t, querytest.Bus(t, records), Limits{MemoryBytes: 1 << 20, Running: 1})
+		n := newNode(t, querytest.Bus(t, records), Limits{MemoryBytes: 1 << 20})
 		const spec = `{"source":{"topic":"in"},"group_by":["k"],"max_state_bytes":"1GiB"}`
 		if _, _, err := n.runSpec(spec); !hasState(err, sqlstate.OutOfMemory) {
 			t.Errorf("with too much state: %v", err)
 		}
-		n.running <- struct{}{}
-		began := time.Now()
-		if _, _, err := n.runSpec(spec); !hasState(err, sqlstate.CannotConnectNow) || time.Since(began) != DefaultTimeout {
-			t.Errorf("without a free place: %v after %v", err, time.Since(began))
+		n.config.Limits.MemoryBytes = 1 << 30
+		n.limitMemory(3 << 20)
+		if _, _, err := n.runSpec(spec); !hasState(err, sqlstate.OutOfMemory) {
+			t.Errorf("with too little memory for all statements: %v", err)
 		}
 	})
 }

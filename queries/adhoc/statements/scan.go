@@ -35,7 +35,7 @@ func (q bound) tables() []snapshot.Table {
 	return tables
 }
 
-// scan gives out the rows of a SELECT that has been admitted.
+// scan gives out the rows of a SELECT that needs a plan.
 func (e *execution) scan(ctx context.Context, q bound, out *output, notices *snapshot.Notices) error {
 	// With as_of, the records that a statement does not need still decide which others are late.
 	if e.config.ReadsAll || slices.ContainsFunc(q.Uses, func(u sql.Use) bool { return u.Versioned }) {

@@ -217,6 +217,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 		if err = e.compute(ctx, q, tables, out, &notices); err == nil {
 			err = e.analysis.finish(ctx, out)
 		}
+		out.forgetSorted()
 		if changed := checkLabels(); changed != nil {
 			return 0, changed
 		}
@@ -254,30 +255,47 @@ func (e *execution) compute(
 		case err != nil:
 			return err
 		case found:
+			if len(rows.Bytes) > uncountedBytes {
+				account := e.task.NewAccount()
+				defer account.Release()
+				if err := account.Set(int64(cap(rows.Bytes))); err != nil {
+					return err
+				}
+			}
 			return newProjection(ctx, s).addRecords(tables[0].Definition, rows, out)
 		}
 	}
 	if err := e.Guard.Check(Read, ""); err != nil {
 		return err
 	}
-	if err := e.admit(ctx); err != nil {
+	e.scanned = true
+	earlier := len(*notices)
+	return e.task.Attempt(ctx, func(ctx context.Context) error {
+		out.forgetSorted()
+		*notices = (*notices)[:earlier]
+		err := e.scan(ctx, q, out, notices)
+		if ctx.Err() != nil { // the rows must not stay in memory until the next attempt
+			out.forgetSorted()
+			return cmp.Or(err, ctx.Err())
+		}
 		return err
-	}
-	return e.scan(ctx, q, out, notices)
+	})
 }
 
-// runPlan runs the plan of a statement that has been admitted. While it waits for the copy or the backfill of a table,
-// other statements may take its place.
+// minParallelBytes is the free memory that a scan needs to use all processors, because it then reads ahead.
+const minParallelBytes = 96 << 20
+
+// runPlan runs the plan of a statement, within an attempt of its task. It waits for the copy or backfill of a table.
 func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snapshot.Notices) error {
 	reader, until := e.queries.Snapshots(), time.Now().Add(e.patience())
 	e.analysis.watch(&run)
 	for {
-		run.Alone = len(e.running)+len(e.writing) == 1
+		load := e.config.Scheduler.Load()
+		run.Alone = load.Running+load.Waiting <= 1 && load.Limit-load.Bytes >= minParallelBytes
 		err := reader.Run(ctx, run, notices)
 		if !snapshot.IsIncomplete(err) {
 			return err
 		}
-		e.leave()
 		if kept := e.keptMoment(); kept != nil { // this statement has chosen it, and nothing has been read at it
 			kept.Release()
 		}
@@ -285,9 +303,6 @@ func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snap
 			return err
 		}
 		if err := run.Moment.Retake(ctx); err != nil {
-			return err
-		}
-		if err := e.admit(ctx); err != nil {
 			return err
 		}
 	}

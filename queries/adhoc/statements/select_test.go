@@ -3,6 +3,7 @@ package statements
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -42,10 +43,10 @@ func TestSelectSeesEarlierWrites(t *testing.T) {
 	})
 }
 
-// TestLookupsDoNotScan: a scan would wait for the only place among the running statements.
+// TestLookupsDoNotScan: a scan fails without a scheduler, which a lookup does not need.
 func TestLookupsDoNotScan(t *testing.T) {
 	t.Parallel()
-	n := start(t, Limits{Running: 1})
+	n := start(t, Limits{})
 	n.want(`CREATE TABLE t (a int, b text, v text, PRIMARY KEY (a, b)) WITH (partitions = 2);
 		INSERT INTO t SELECT i, 'b', repeat('v', 1000) FROM generate_series(1, 1000) i;
 		CREATE MATERIALIZED VIEW v AS SELECT a, max(v) v FROM t GROUP BY a; SELECT count(*), sum(a) FROM v`, "1000|500500")
@@ -55,15 +56,14 @@ func TestLookupsDoNotScan(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.want(`TABLE kv.n`, `a|{"x": 1}; b|"text"`)
-	n.running <- struct{}{}
-	n.writing <- struct{}{}
-	n.wantOf(Request{SQL: `TABLE v`, Timeout: 50 * time.Millisecond}, "57…")
+	config := n.config
+	n.config.Scheduler, n.config.Logger = nil, slog.New(slog.DiscardHandler)
+	n.want(`TABLE v`, sqlstate.InternalError)
 	n.want(`UPDATE t SET v = 'new' WHERE a = 7 AND b = 'b'; DELETE FROM t WHERE a = 8 AND b IN ('b', 'c')`, "DELETE 1")
 	n.want(`SELECT a, length(v) FROM t WHERE a IN (7, 8, 9, 9, NULL) AND b = 'b' ORDER BY a DESC`, "9|1000; 7|3")
 	n.want(`SELECT v FROM v WHERE a IN (7, 8, 9) AND v < 'v'`, "new")
 	n.want(`SELECT value ->> 'x' FROM kv.n WHERE key IN ('a', 'c')`, "1")
-	<-n.running
-	<-n.writing
+	n.config = config
 	n.bus.before.Store(new(func(topic string) { t.Errorf("%s is scanned", topic) }))
 	n.want(`SELECT count(*) FROM t JOIN v USING (v) WHERE t.a = 7 AND b = 'b' AND v.a = 7`, "1")
 }
@@ -155,7 +155,7 @@ func TestExpensiveStatementsAreStoppedWhileQueriesGoOn(t *testing.T) {
 		_, err := n.Run(ctx, Request{SQL: endless, Timeout: time.Hour})
 		ended <- err
 	}()
-	testenv.Eventually(t, "the statement runs", func() bool { return len(n.running) == 1 })
+	testenv.Eventually(t, "the statement runs", func() bool { return n.config.Scheduler.Load().Tasks == 1 })
 	n.want(`INSERT INTO live VALUES (1); TABLE v`, "1")
 	leave()
 	if err := <-ended; !hasState(err, sqlstate.QueryCanceled) {

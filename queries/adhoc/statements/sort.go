@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/sql"
+	"leat/queries/workload"
 )
 
 // sorter has the rows of a statement with ORDER BY. Each ends with a value for each element of the order.
@@ -49,11 +50,11 @@ func prefixOf(v codecs.Value) uint64 {
 }
 
 // sort leaves the rows in any order if ctx ends.
-func (s *sorter) sort(ctx context.Context, order []sql.Order) {
+func (s *sorter) sort(ctx context.Context, task *workload.Task, order []sql.Order) {
 	oneKind, comparisons, ended := s.kinds&(s.kinds-1) == 0, uint16(0), false
 	slices.SortFunc(s.entries, func(a, b sortEntry) int {
 		if comparisons++; comparisons == 0 {
-			ended = ctx.Err() != nil
+			ended = task.Step() != nil || ctx.Err() != nil
 		}
 		switch {
 		case ended: // equal rows are sorted at once

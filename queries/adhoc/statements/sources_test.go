@@ -42,7 +42,7 @@ func startShop(t *testing.T) *shop {
 			return p, err
 		}
 	}
-	s.node, s.other = newNode(t, over, Limits{Running: 1}, progress), newNode(t, over, Limits{}, progress)
+	s.node, s.other = newNode(t, over, Limits{}, progress), newNode(t, over, Limits{}, progress)
 	s.run()
 	_, errT := over.CreateOwned(t.Context(), "shop.t", fakebus.DataShard)
 	_, errU := over.CreateOwned(t.Context(), "shop.u", fakebus.DataShard)
@@ -277,7 +277,7 @@ func TestSelectWaitsForABackfill(t *testing.T) {
 		s.put(tableT, 1, "v", 10)
 		s.commit()
 		wait(`SELECT sum(v) FROM shop.t`, "30")
-		s.wantAtOnce(`SELECT sum(k) FROM shop.t`, "3") // it reads no changed column, and gets the only place to run
+		s.wantAtOnce(`SELECT sum(k) FROM shop.t`, "3") // it reads no changed column
 		time.Sleep(time.Second)
 		s.put(tableT, 2, "v", 20)
 		s.describe(tableT, store.Following, "v")

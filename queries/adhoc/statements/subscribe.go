@@ -45,7 +45,7 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 	if q.Limit == 0 {
 		return 0, nil
 	}
-	e.leave() // it has been admitted if its text is long
+	e.trees.Release() // the protocol counts what remains of them
 	e.notify(q.Warnings...)
 	var told monitor.Told
 	changes, err := e.follow(ctx, table, q.Subscription.Offset, &told)

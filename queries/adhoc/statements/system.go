@@ -138,15 +138,18 @@ func (r *relations) Cursors() []pgcatalog.Cursor {
 func (r *relations) MayCreate() bool { return r.Guard.Allows(Administer, "") }
 
 // Proceed implements pgcatalog.Source.
-func (r *relations) Proceed() error {
+func (r *relations) Proceed(bytes int) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
-	return r.admit(r.ctx)
+	if r.systemRows == nil {
+		r.systemRows = r.task.NewAccount()
+	}
+	return r.systemRows.Set(int64(bytes))
 }
 
 // onlyNames is the source while a view is described. Otherwise a view over the catalogue would describe itself forever.
 type onlyNames struct{ *relations }
 
 func (onlyNames) Describe(pgcatalog.Entry) pgcatalog.Details { return pgcatalog.Details{} }
-func (o onlyNames) Proceed() error                           { return o.ctx.Err() }
+func (o onlyNames) Proceed(int) error                        { return o.ctx.Err() }

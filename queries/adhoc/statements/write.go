@@ -34,9 +34,6 @@ type writer struct {
 	awaited        bool                // the node has the records of the table that were acknowledged before the statement
 	checksKeys     bool                // a key of the table may be ambiguous
 	rebind         bool                // an attempt has failed because a view that it reads has been rebuilt
-	scanned        bool                // an attempt has been admitted
-	// yieldedBytes is the memory that its rows had when it last gave up its place.
-	yieldedBytes int64
 
 	attempt
 }
@@ -63,8 +60,8 @@ func (e *execution) write(
 	if err != nil {
 		return "", err
 	}
-	w.collect = collect
-	defer w.release()
+	w.collect, e.scanned = collect, false
+	defer w.held.release()
 	for attempt := 1; attempt == 1 || w.rebind && attempt <= maxAttempts; attempt++ {
 		w.rebind = false
 		err = e.writer.Write(ctx, w.topic, w)
@@ -151,43 +148,16 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 
 // Compute implements tablewrite.Statement.
 func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
+	w.held.release()
 	w.attempt = attempt{records: a, seen: map[string]bool{}, held: w.holdRows("Write the rows with several statements.")}
 	client := w.to
-	defer func() { w.to, w.hasTurn = client, nil }()
-	w.to, w.hasTurn = heldNotices{client, &w.notices}, a.HasTurn
-	err := w.collect(w)
-	w.scanned = w.scanned || w.place != nil
-	if a.HasTurn() { // its commit may wait for a producer
-		w.Yield()
-	}
-	return err
+	defer func() { w.to = client }()
+	w.to = heldNotices{client, &w.notices}
+	return w.collect(w)
 }
 
 // IsCheap implements tablewrite.Statement.
-func (w *writer) IsCheap() bool { return !w.scanned }
-
-// Yield implements tablewrite.Statement. The places limit the memory for rows, so a statement keeps its place unless
-// its rows fit beside those of the others that have yielded. The statement that it waits for can use a reserved place.
-func (w *writer) Yield() {
-	if w.place == nil {
-		return
-	}
-	more := w.held.bytes - w.yieldedBytes
-	if w.yielded.Add(more) > w.held.most && more > 0 {
-		w.yielded.Add(-more)
-		return
-	}
-	w.yieldedBytes = w.held.bytes
-	w.leave()
-}
-
-// release ends the write. The rest of its script must not keep a reserved place.
-func (w *writer) release() {
-	w.yielded.Add(-w.yieldedBytes)
-	if w.place == w.writing {
-		w.leave()
-	}
-}
+func (w *writer) IsCheap() bool { return !w.scanned && len(w.SQL)+len(w.CopyData) < longTextBytes }
 
 // RowKeys implements tablewrite.Statement.
 func (w *writer) RowKeys() func(*log.Record) []byte {

@@ -105,7 +105,7 @@ func TestStatementUnderALockReadsUpToIt(t *testing.T) {
 func TestWriteWaitsForATransactionUntilItsTimeLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, querytest.Bus(t, nil), Limits{Running: 1})
+		n := newNode(t, querytest.Bus(t, nil), Limits{})
 		n.run()
 		n.want(`CREATE TABLE "in" (id int PRIMARY KEY, n int)`, "CREATE TABLE")
 		end, err := n.bus.Begin("producer", "in", 0, []byte(`{"id":1,"n":10}`))
@@ -117,35 +117,18 @@ func TestWriteWaitsForATransactionUntilItsTimeLimit(t *testing.T) {
 		var waiting sync.WaitGroup
 		waiting.Go(func() { n.want(`SELECT count(*) FROM "in"; UPDATE "in" SET n = n + 1`, "UPDATE 1") })
 		time.Sleep(30 * time.Second)
-		n.wantOf(Request{SQL: `SELECT count(*) FROM "in"`, Timeout: time.Second}, "0") // it has left its place to this scan
+		n.wantOf(Request{SQL: `SELECT count(*) FROM "in"`, Timeout: time.Second}, "0")
 		end(true)
 		waiting.Wait()
 		n.want(`TABLE "in"`, "1|11")
 	})
 }
 
-// TestSelectsDoNotHoldUpTheWritersOfATable: a statement that waited for a place in its turn would stop all of them.
-func TestSelectsDoNotHoldUpTheWritersOfATable(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, querytest.Bus(t, nil), Limits{Running: 1})
-		n.run()
-		n.want(`CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 10)`, "INSERT 0 1")
-		n.running <- struct{}{} // a slow SELECT
-		var scanning sync.WaitGroup
-		defer scanning.Wait()
-		scanning.Go(func() { n.want(`UPDATE t SET n = n + 1 WHERE n > 0`, "UPDATE 1") })
-		synctest.Wait()
-		n.wantOf(Request{SQL: `UPDATE t SET n = n + 1 WHERE id = 1`, Timeout: time.Second}, "UPDATE 1")
-		n.want(`DELETE FROM t WHERE n = 0; SELECT count(*) FROM t`, "57P03")
-		<-n.running
-	})
-}
-
 func TestRowsOfWaitingWritesAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, querytest.Bus(t, nil), Limits{Running: 1, MemoryBytes: 4 << 20})
+		n := newNode(t, querytest.Bus(t, nil), Limits{})
+		pool := n.limitMemory(8 << 20)
 		n.run()
 		n.want(`CREATE TABLE t (id int PRIMARY KEY, v text) WITH (partitions = 2)`, "CREATE TABLE")
 		topic, _ := n.bus.Topic("t")
@@ -154,20 +137,17 @@ func TestRowsOfWaitingWritesAreLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 		var clients sync.WaitGroup
-		for i, places := range []int{0, 1, 1} { // the rows of one statement fit, and the third does not begin
+		for range 12 {
 			clients.Go(func() {
 				n.want(`INSERT INTO t SELECT i, repeat('x', 1000) FROM generate_series(1, 600) i`, "INSERT 0 600")
 			})
 			synctest.Wait()
-			if len(n.running) != places {
-				t.Errorf("%d waiting statements have %d places", i+1, len(n.running))
-			}
+		}
+		if load := n.config.Scheduler.Load(); pool.Used() > 8<<20 || load.Waiting == 0 {
+			t.Errorf("the statements take %d bytes: %+v", pool.Used(), load)
 		}
 		lock.Abort()
 		clients.Wait()
-		if left := n.yielded.Load(); left != 0 {
-			t.Errorf("%d bytes are still counted", left)
-		}
 	})
 }
 

@@ -51,9 +51,6 @@ func (a *Attempt) ReadAll(ctx context.Context) error {
 // Ends returns the offsets at which the reads of the statement have to stop, for those partitions that have one.
 func (a *Attempt) Ends() map[int32]log.Offset { return a.locked }
 
-// HasTurn reports whether other statements that write to the table have to wait for this one.
-func (a *Attempt) HasTurn() bool { return a.write.turn.held != nil }
-
 func allPartitions(topic bus.Topic) (all []int32) {
 	for p := range topic.Partitions {
 		all = append(all, p)

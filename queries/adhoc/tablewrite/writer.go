@@ -51,8 +51,6 @@ type Statement interface {
 	Compute(ctx context.Context, a *Attempt) error
 	// IsCheap reports whether Compute takes about as long as a raft commit, or less.
 	IsCheap() bool
-	// Yield gives up what other statements may need in order to end. It is called before waiting for them.
-	Yield()
 	// RowKeys returns a function that gives the key of the row which a record of any producer changes. The function is for
 	// one goroutine. It is nil if the table has no key.
 	RowKeys() func(*log.Record) []byte
@@ -118,7 +116,6 @@ func (w *write) run(ctx context.Context) error {
 			continue
 		case bus.CodePartitionLocked:
 			w.contended = true
-			w.statement.Yield()
 		case bus.CodeLockLost, bus.CodeMoving, sqlstate.SerializationFailure:
 		default:
 			return err
@@ -221,10 +218,7 @@ func (w *write) transact(ctx context.Context, shard uint64, a *Attempt) error {
 // takeTurn waits until no other statement of this node is between reading the table and writing to it. See
 // turn.take for the offer, which may be nil.
 func (w *write) takeTurn(ctx context.Context, o *offer) (accepted bool, _ error) {
-	return w.turn.take(ctx, o, func() {
-		w.contended = true
-		w.statement.Yield()
-	})
+	return w.turn.take(ctx, o, func() { w.contended = true })
 }
 
 // awaitStable waits until the transactions have ended that have records before some offsets of partitions.
@@ -248,7 +242,6 @@ func (w *write) awaitPartition(ctx context.Context, partition int32, end log.Off
 			return err
 		}
 		w.contended = true
-		w.statement.Yield()
 		select {
 		case <-moved:
 		case <-ctx.Done():

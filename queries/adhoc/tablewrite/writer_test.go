@@ -187,7 +187,6 @@ type change struct {
 
 func (c change) Compute(ctx context.Context, a *Attempt) error { return c.compute(ctx, a) }
 func (c change) IsCheap() bool                                 { return !c.costly }
-func (change) Yield()                                          {}
 func (change) RowKeys() func(*log.Record) []byte               { return func(r *log.Record) []byte { return r.Key } }
 
 // insert gives some keys a value, without reading.

@@ -75,7 +75,8 @@ type Source interface {
 	// MayCreate reports whether the client may create any table.
 	MayCreate() bool
 	// Proceed is called while the statement is bound, before and after much work. Its error ends the statement.
-	Proceed() error
+	// bytes is the memory of the rows so far.
+	Proceed(bytes int) error
 }
 
 // Catalog is the catalogue as one statement sees it. It asks its Source only for what the statement needs, and at most

@@ -111,5 +111,5 @@ func (l *leatRows) Add(r map[string]any) error {
 			maxCells, maxTextBytes>>20, leatSchema).
 			WithHint("Select fewer columns, or name the views, as in WHERE name = 'totals'.")
 	}
-	return l.source.Proceed()
+	return l.source.Proceed(l.cells*cellBytes + l.textBytes)
 }

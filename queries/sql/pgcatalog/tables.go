@@ -104,6 +104,9 @@ func errContinuous(what string) error {
 // maxCells limits the values in all tables of the catalogue that one statement reads.
 const maxCells = 2 << 20
 
+// cellBytes is about the memory for one of them.
+const cellBytes = 48
+
 // builder makes the rows for logical.Table.Constants.
 type builder struct {
 	*Catalog
@@ -142,7 +145,7 @@ func (b *builder) proceed() error {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement reads at most %d values of the catalogue",
 			maxCells).WithHint("Select fewer columns, or name the tables, as in WHERE table_name = 'orders'.")
 	}
-	return b.source.Proceed()
+	return b.source.Proceed(b.cells * cellBytes)
 }
 
 // filter returns the test whether the statement may need the rows with a value in a column.

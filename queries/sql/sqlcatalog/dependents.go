@@ -145,4 +145,4 @@ func (noRelations) Schemas() []string                          { return nil }
 func (noRelations) Describe(pgcatalog.Entry) pgcatalog.Details { return pgcatalog.Details{} }
 func (noRelations) Cursors() []pgcatalog.Cursor                { return nil }
 func (noRelations) MayCreate() bool                            { return false }
-func (noRelations) Proceed() error                             { return nil }
+func (noRelations) Proceed(int) error                          { return nil }
