@@ -82,7 +82,6 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		After05:        own.Topics.After05,
 		After06:        own.Topics.After06,
 		Moments:        e.node.Moments,
-		Memory:         e.memory,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
