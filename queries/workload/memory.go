@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -17,6 +18,7 @@ import (
 //     after the other instead of each getting a part of what it needs.
 //  4. It is young, and a loan is enough. Rules 2 and 3 leave room for a loan, so that slow tasks cannot keep out a
 //     quick one. If the task turns out to be slow too, it has to satisfy one of these rules or start over.
+//     Loans go to the newest task first, because a crowd of slow tasks looks young until each has had one.
 const (
 	smallBytes   = 1 << 20
 	maxLoanBytes = 16 << 20
@@ -82,10 +84,12 @@ func (t *Task) reserve(bytes int64) {
 
 func (t *Task) requestMemory() {
 	s := t.scheduler
-	switch limit := s.limit(); {
-	case s.grant(t, limit):
+	limit := s.limit()
+	first := t.need() > smallBytes && s.firstBorrower(t, limit) == t
+	switch {
+	case s.grant(t, limit, first):
 		s.shrink(limit)
-	case t.tentative.Load() && t.served < maxLostTime && s.grower != t:
+	case t.tentative.Load() && t.served < maxLostTime && s.grower != t && !first:
 		t.abandon()
 	default:
 		t.beginWait(awaitsMemory)
@@ -93,12 +97,22 @@ func (t *Task) requestMemory() {
 	}
 }
 
+// firstBorrower returns the task that is next for a loan, among those that wait and a further one, which may be nil.
+func (s *Scheduler) firstBorrower(asking *Task, limit int64) *Task {
+	for _, t := range slices.Backward(s.tasks) {
+		if (t == asking || t.awaits == awaitsMemory) && t.mayBorrow(limit) {
+			return t
+		}
+	}
+	return nil
+}
+
 // grant reserves what a task needs if the rules allow it, and reports whether they do.
-func (s *Scheduler) grant(t *Task, limit int64) bool {
+func (s *Scheduler) grant(t *Task, limit int64, lend bool) bool {
 	need := t.need()
 	total := s.reserved - t.reserved.Load() + need
 	regular := need <= smallBytes || s.admit(t, total, limit) && total <= limit-loanBytes(limit)
-	if !regular && (!t.mayBorrow(limit) || total > limit) {
+	if !regular && (!lend || total > limit) {
 		return false
 	}
 	t.reserve(need)
@@ -133,16 +147,21 @@ func (s *Scheduler) grantWaiting() {
 
 // balance grants memory to the waiting tasks, and evicts a task if they would otherwise wait in vain.
 func (s *Scheduler) balance() {
-	limit, waiting, borrower := s.limit(), false, false
+	limit, waiting := s.limit(), false
+	borrower := s.firstBorrower(nil, limit)
+	for borrower != nil && s.grant(borrower, limit, true) {
+		borrower.endWait()
+		borrower = s.firstBorrower(nil, limit)
+	}
 	for _, t := range s.tasks {
 		switch {
 		case t.awaits != awaitsMemory:
-		case s.grant(t, limit):
+		case s.grant(t, limit, false):
 			t.endWait()
 		case t.need() > limit-loanBytes(limit):
 			t.fail()
 		default:
-			waiting, borrower = true, borrower || t.mayBorrow(limit)
+			waiting = true
 		}
 	}
 	if !waiting {
@@ -161,15 +180,13 @@ func (s *Scheduler) balance() {
 	}
 }
 
-// obstacle returns the task that has to give way to the waiting ones, or nil. borrower says that one waits for a loan.
-func (s *Scheduler) obstacle(borrower bool) *Task {
+// obstacle returns the task that has to give way to the waiting ones, or nil. borrower may be nil.
+func (s *Scheduler) obstacle(borrower *Task) *Task {
 	if slices.ContainsFunc(s.tasks, func(t *Task) bool { return t.isLeaving() && !t.isIdle() }) {
 		return nil
 	}
-	if borrower {
-		if idle := s.largest(func(t *Task) bool { return t.isLarge() && t.isIdle() }); idle != nil {
-			return idle
-		}
+	if victim := s.obstacleToLoan(borrower); victim != nil {
+		return victim
 	}
 	if s.grower == nil || s.grower.awaits != awaitsMemory {
 		return nil
@@ -189,6 +206,36 @@ func (s *Scheduler) obstacle(borrower bool) *Task {
 	}
 	s.grower.fail()
 	return nil
+}
+
+// obstacleToLoan chooses an older borrower that can start over, else the largest idle task, else the newest task that
+// can start over. It waits for borrowers that are running.
+func (s *Scheduler) obstacleToLoan(borrower *Task) *Task {
+	if borrower == nil || borrower.awaits != awaitsMemory {
+		return nil
+	}
+	var newest *Task
+	older, repays, lent := true, false, false
+	for _, t := range s.tasks {
+		switch {
+		case t == borrower:
+			older = false
+		case !t.isLarge() || t.isLeaving():
+		case t.borrows && t.tentative.Load() && older:
+			return t
+		case t.borrows:
+			repays, lent = repays || t.isRunning(), true
+		case t.tentative.Load():
+			newest = t
+		}
+	}
+	if repays {
+		return nil
+	}
+	if lent { // the other tasks may have left room for loans, and are then not to blame
+		newest = nil
+	}
+	return cmp.Or(s.largest(func(t *Task) bool { return t.isLarge() && t.isIdle() }), newest)
 }
 
 // shrink evicts the largest tasks while all together clearly exceed the limit. It spares small ones that are new.

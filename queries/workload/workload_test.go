@@ -114,6 +114,35 @@ func TestCheapTasksDoNotWaitForSlowOnes(t *testing.T) {
 	}
 }
 
+func TestNewTaskGetsItsLoanFirst(t *testing.T) {
+	for name, prepare := range map[string]func(*rig){
+		"slow tasks wait for smaller loans": func(*rig) { time.Sleep(time.Second) },
+		"the limit has fallen": func(r *rig) {
+			time.Sleep(time.Minute)
+			r.config.Memory.Add(maxLoanBytes)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(r *rig) {
+				r.start(streaming(compute(230*mib, time.Hour)))
+				time.Sleep(time.Second)
+				for range 100 {
+					r.start(compute(2*mib, time.Hour))
+				}
+				prepare(r)
+				began := time.Now()
+				ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
+				defer cancel()
+				if err := r.Do(ctx, compute(8*mib, 3*turnTime)); err != nil || time.Since(began) > 2*youngTime {
+					r.Errorf("%v after %v", err, time.Since(began))
+				}
+				synctest.Wait()
+				r.config.Memory.Release(r.config.Memory.Used() - r.Load().Bytes)
+			})
+		})
+	}
+}
+
 func TestPlacesLimitSlowTasksAndFavorTheOldest(t *testing.T) {
 	simulate(t, func(r *rig) {
 		began, oldest := time.Now(), r.start(compute(0, time.Second))
