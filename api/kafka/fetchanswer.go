@@ -23,7 +23,7 @@ const (
 const separateBytes = 16 << 10
 
 // appendFetchAnswer encodes the body of an answer behind its header, as kmsg does, but it does not copy large records:
-// they become parts of their own. The answer has neither aborted transactions nor tags.
+// they become parts of their own. The answer has no aborted transactions, and no tag but DivergingEpoch.
 func appendFetchAnswer(out []byte, a *kmsg.FetchResponse) (parts net.Buffers) {
 	count, text, noTags := kbin.AppendArrayLen, kbin.AppendString, []byte(nil)
 	if a.Version >= fetchFlexible {
@@ -59,11 +59,22 @@ func appendFetchAnswer(out []byte, a *kmsg.FetchResponse) (parts net.Buffers) {
 			} else {
 				parts, out = append(parts, out, p.RecordBatches), out[len(out):]
 			}
-			out = append(out, noTags...)
+			if a.Version >= fetchFlexible {
+				out = appendPartitionTags(out, p)
+			}
 		}
 		out = append(out, noTags...)
 	}
 	return append(parts, append(out, noTags...))
+}
+
+func appendPartitionTags(out []byte, p *kmsg.FetchResponseTopicPartition) []byte {
+	if p.DivergingEpoch.EndOffset < 0 {
+		return append(out, 0)
+	}
+	const count, tag, size = 1, 0, 4 + 8 + 1 // the value ends with an empty list of tags
+	out = kbin.AppendInt32(append(out, count, tag, size), p.DivergingEpoch.Epoch)
+	return append(kbin.AppendInt64(out, p.DivergingEpoch.EndOffset), 0)
 }
 
 // separatedBytes returns the size of the records that appendFetchAnswer does not copy.

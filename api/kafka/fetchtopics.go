@@ -80,10 +80,24 @@ func (f *fetching) fillInEpoch(
 			return err
 		}
 	}
+	if asked.FetchOffset > 0 && predates(asked.LastFetchedEpoch, t.Topic) {
+		return f.fillDiverged(ctx, out, t.Name, asked)
+	}
 	err = f.fill(ctx, out, t.Name, asked)
 	if epoch != noEpoch {
 		recordbatch.SetLeaderEpoch(out.RecordBatches, epoch)
 	}
+	return err
+}
+
+// fillDiverged tells a client whose last record is from a deleted topic that its epoch ends at offset 0. kafka-python
+// depends on that, because it may fetch in a new epoch before it has validated its position.
+func (f *fetching) fillDiverged(
+	ctx context.Context, out *kmsg.FetchResponseTopicPartition, topic string, asked *kmsg.FetchRequestTopicPartition,
+) error {
+	p, err := f.status(ctx, topic, asked.Partition)
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(p.End()), int64(p.Next), int64(p.First)
+	out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset, f.urgent = asked.LastFetchedEpoch, 0, true
 	return err
 }
 

@@ -80,6 +80,14 @@ func TestReadsOfRecreatedTopic(t *testing.T) {
 			t.Errorf("epoch %d ends at %d, want %d", asked, p.EndOffset, want)
 		}
 	}
+	for from, want := range map[int64]string{0: "-1 true", 5: "0 false"} {
+		q := fetchOf(12, id, epoch)
+		q.Topics[0].Partitions[0].FetchOffset, q.Topics[0].Partitions[0].LastFetchedEpoch = from, old
+		p := c.wants("fetch", q).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		if got := fmt.Sprint(p.DivergingEpoch.EndOffset, len(p.RecordBatches) > 0); got != want {
+			t.Errorf("from offset %d of the old topic, the divergence and whether there are records: %s, want %s", from, got, want)
+		}
+	}
 	list := example(kmsg.ListOffsets, 7, "payroll", "").(*kmsg.ListOffsetsRequest)
 	list.Topics[0].Partitions[0].Timestamp, list.Topics[0].Partitions[0].CurrentLeaderEpoch = atEnd, old
 	c.wants("the old epoch", list, kerr.FencedLeaderEpoch.Code)
