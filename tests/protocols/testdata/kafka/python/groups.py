@@ -124,11 +124,11 @@ def restart(protocols):
             pod.close()
 
 
-def tenants(protocol):
-    """A consumer has a pattern for each of 200 tenants."""
-    name = f"tenants-{protocol}"
+def tenants():
+    """A consumer has a pattern for each of 200 tenants. Only with this protocol does the broker get them."""
+    name = "tenants"
     fill(f"{name}-199.orders", 1)
-    consumer = join(name, protocol, [rf"^{name}-{n}\.orders.*" for n in range(200)])
+    consumer = join(name, "consumer", [rf"^{name}-{n}\.orders.*" for n in range(200)])
     read(consumer, RECORDS)
     consumer.close()
 
@@ -138,4 +138,4 @@ for order in ("classic", "consumer"), ("consumer", "classic"):
     match(order[0])
     copy(order)
     restart(order)
-    tenants(order[0])
+tenants()
