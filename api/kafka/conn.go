@@ -38,6 +38,7 @@ type conn struct {
 	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
 	arrivals    gate.Arrivals
 	login       login
+	positions   positions
 	slot        *gate.Slot // nil once the client has logged in
 	buffer      []byte     // for small requests
 	software    string     // the name of the client's library, if it has sent that

@@ -67,7 +67,8 @@ func (f *fetching) gatherTopic(
 	return kmsg.FetchResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: partitions}
 }
 
-// fillInEpoch is like fill. It also checks the client's leader epoch, and sets that of the batches.
+// fillInEpoch is like fill. It first checks that the client's position is not from a deleted topic, and it sets the
+// leader epoch of the batches.
 func (f *fetching) fillInEpoch(
 	ctx context.Context, out *kmsg.FetchResponseTopicPartition, t *fetchedTopic, asked *kmsg.FetchRequestTopicPartition,
 ) (err error) {
@@ -83,7 +84,14 @@ func (f *fetching) fillInEpoch(
 	if asked.FetchOffset > 0 && predates(asked.LastFetchedEpoch, t.Topic) {
 		return f.fillDiverged(ctx, out, t.Name, asked)
 	}
+	p := bus.TopicPartition{Topic: t.Name, Partition: asked.Partition}
+	if f.positions.carriedOver(p, t.ID, asked.FetchOffset) && asked.LastFetchedEpoch < minEpoch {
+		return errOutOfRange
+	}
 	err = f.fill(ctx, out, t.Name, asked)
+	if err == nil && t.ID != 0 && f.version < fetchTopicIDs {
+		f.positions.remember(p, position{t.ID, asked.FetchOffset, out.HighWatermark})
+	}
 	if epoch != noEpoch {
 		recordbatch.SetLeaderEpoch(out.RecordBatches, epoch)
 	}

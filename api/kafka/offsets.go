@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Timestamps in ListOffsets that stand for a place in the log.
@@ -39,6 +40,7 @@ func (r *readCall) listOffset(
 ) kmsg.ListOffsetsResponseTopicPartition {
 	out := kmsg.NewListOffsetsResponseTopicPartition()
 	out.Partition, out.Offset, out.Timestamp = p.Partition, -1, -1
+	r.positions.forget(bus.TopicPartition{Topic: topic, Partition: p.Partition})
 	epoch, err := r.checkEpoch(ctx, topic, p.CurrentLeaderEpoch)
 	if err != nil {
 		out.ErrorCode = readCode(err)

@@ -89,6 +89,8 @@ def recreate(case):
     old = fill(name, "old", 5)
     consumer = library(name, mode)
     assert not missed(consumer, old), name
+    for _ in range(10):  # kafka-python forgets its leader epoch after an empty fetch
+        consumer.poll()
     if paused:
         consumer.pause()
     admin.delete_topics([name])[name].result()
