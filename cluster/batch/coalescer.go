@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
@@ -25,6 +27,9 @@ const (
 	maxCommandBytes = 1 << 28
 	// maxQueuedBytes is the maximum size of the queue. While it is full, Submit and Call block.
 	maxQueuedBytes = 64 << 20
+	// smallBytes is the size up to which a command passes those that wait for room in the queue. Such commands may exceed
+	// the limit of LimitQueue by two batches.
+	smallBytes = 4 << 10
 )
 
 // Proposer proposes an entry to raft and waits for the results of its commands. It has to be safe for concurrent use.
@@ -45,13 +50,15 @@ type Proposer interface {
 // client two goroutine switches.
 type Coalescer struct {
 	target Proposer
-	now    func() int64 // log time, ms
-	limit  func() int64 // see LimitQueue
+	now    func() int64        // log time, ms
+	limit  func() int64        // see LimitQueue
+	turn   *semaphore.Weighted // held by the first caller of awaitRoom
 
 	mu       sync.Mutex
 	wake     sync.Cond // signals that a batch is ready or the Coalescer is closed
 	queue    []*batch  // batches to be proposed; commands are added to the last one
 	queued   int       // bytes in queue
+	waiting  int       // callers of awaitRoom
 	dequeued chan struct{}
 	closed   bool
 	spare    [][]byte
@@ -109,7 +116,7 @@ type Result struct {
 
 // NewCoalescer returns a coalescer. now returns the log time in ms for its proposals.
 func NewCoalescer(target Proposer, now func() int64) *Coalescer {
-	c := &Coalescer{target: target, now: now, dequeued: make(chan struct{})}
+	c := &Coalescer{target: target, now: now, turn: semaphore.NewWeighted(1), dequeued: make(chan struct{})}
 	c.limit = func() int64 { return math.MaxInt64 }
 	c.wake.L = &c.mu
 	c.timer = time.AfterFunc(maxWait, c.stopWaiting)
@@ -121,10 +128,37 @@ func NewCoalescer(target Proposer, now func() int64) *Coalescer {
 // that raft keeps, see drain. Call it before any other method.
 func (c *Coalescer) LimitQueue(limit func() int64) { c.limit = limit }
 
-// isFull reports whether a command has to wait. The lower limit ignores its size, so that small commands cannot starve
-// a large one. The caller holds mu.
+// isFull reports whether the queue has no room for a command. The caller holds mu.
 func (c *Coalescer) isFull(size int) bool {
-	return c.queued > 0 && c.queued+size > maxQueuedBytes || c.queued > maxBytes && int64(c.queued) > c.limit()
+	counted := int64(c.queued)
+	if size <= smallBytes {
+		counted -= 2 * maxBytes
+	}
+	return c.queued > 0 && c.queued+size > maxQueuedBytes || counted > maxBytes && counted > c.limit()
+}
+
+// awaitRoom waits in order of arrival until the queue has room for a command or is closed. It returns false if ctx ends
+// first. The caller holds mu, which is released meanwhile.
+func (c *Coalescer) awaitRoom(ctx context.Context, size int) bool {
+	c.waiting++
+	defer func() { c.waiting-- }()
+	c.mu.Unlock()
+	err := c.turn.Acquire(ctx, 1)
+	c.mu.Lock()
+	if err != nil {
+		return false
+	}
+	defer c.turn.Release(1)
+	for !c.closed && c.isFull(size) && ctx.Err() == nil {
+		dequeued := c.dequeued
+		c.mu.Unlock()
+		select {
+		case <-dequeued:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+	}
+	return ctx.Err() == nil
 }
 
 // Submit queues a command of at most size bytes and does not wait for its result. encode appends the command to a
@@ -166,18 +200,11 @@ func (c *Coalescer) enqueue(
 			"a write of %d bytes is over the limit of %d", size, maxCommandBytes)
 	}
 	c.mu.Lock()
-	for !c.closed && c.isFull(size) {
-		dequeued := c.dequeued
-		c.mu.Unlock()
-		select {
-		case <-dequeued:
-		case <-ctx.Done():
-			return ticket{}, false, fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
-				"the shard takes no writes at the moment: %v", context.Cause(ctx))
-		}
-		c.mu.Lock()
-	}
 	defer c.mu.Unlock()
+	if (c.isFull(size) || c.waiting > 0 && size > smallBytes) && !c.awaitRoom(ctx, size) {
+		return ticket{}, false, fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
+			"the shard takes no writes at the moment: %v", context.Cause(ctx))
+	}
 	if c.closed {
 		return ticket{}, false, raftfault.ShuttingDown()
 	}

@@ -371,19 +371,32 @@ func TestBatchesAreProposedInOrder(t *testing.T) {
 	})
 }
 
+// TestLimitQueue: large commands wait in order of arrival, and a small one passes them.
 func TestLimitQueue(t *testing.T) {
 	t.Parallel()
-	c, limit := NewCoalescer(newGate(), func() int64 { return 42 }), int64(2*maxBytes)
-	c.LimitQueue(func() int64 { return limit })
-	submit(t, c, "small")
-	submit(t, c, string(make([]byte, 3*maxBytes))) // a command may be larger than the limit
-	impatient, stop := context.WithCancel(t.Context())
-	stop()
-	kind(t, c.Submit(impatient, 1, proposal.CommandHeaderBytes, proposal.EncodeTick), fault.Unavailable, "no_quorum")
-	limit = c.MemoryBytes()
-	if err := c.Submit(impatient, 1, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
-		t.Errorf("with a higher limit: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCoalescer(newGate(), func() int64 { return 42 })
+		c.LimitQueue(func() int64 { return maxBytes })
+		var order []int
+		for i, size := range []int{2 * maxBytes, 2 * maxBytes, 2 * maxBytes, 2 * maxBytes, 2 * maxBytes, 10} {
+			go func() {
+				_ = c.Submit(t.Context(), 1, size, func(dst []byte) []byte { // order shows a failure
+					order = append(order, i)
+					return append(dst, make([]byte, size)...)
+				})
+			}()
+			synctest.Wait()
+		}
+		for c.QueuedBytes() > 0 {
+			c.mu.Lock()
+			c.dequeue()
+			c.mu.Unlock()
+			synctest.Wait()
+		}
+		if got := fmt.Sprint(order); got != "[0 5 1 2 3 4]" {
+			t.Errorf("the commands were queued in the order %s", got)
+		}
+	})
 }
 
 func TestPipelineDrains(t *testing.T) {
