@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 )
 
 // emitting is the progress of a Table in emitting its changes. It can be dropped at any time, because a ranking stays
@@ -109,7 +110,7 @@ func (t *Table) decide() {
 			break
 		}
 	}
-	e.ops = append(e.ops, rows...)
+	e.ops = append(headroom.Grow(e.ops, len(rows)), rows...)
 }
 
 // compareFirst appends the operations for the first groups of a ranking, and returns how many groups it has read. It
@@ -122,6 +123,7 @@ func (t *Table) compareFirst(rows []groupOp, per, open []byte) (_ []groupOp, see
 	if t.N == 0 || left <= 0 && !t.Ties {
 		return rows, 0
 	}
+	var read headroom.Meter // a ranking of a window may have any number of ties
 	for member, value := range t.order.Scan(per, nil) {
 		if seen++; seen <= t.Offset {
 			continue
@@ -131,13 +133,14 @@ func (t *Table) compareFirst(rows []groupOp, per, open []byte) (_ []groupOp, see
 		} else if !bytes.HasPrefix(member, last) {
 			break
 		}
+		read.Add(len(member) + len(value))
 		key, f := decodePlace(member, value)
 		op := dataflow.Upsert
 		if f&written != 0 {
-			op, e.stay = dataflow.Replace, append(e.stay, key)
+			op, e.stay = dataflow.Replace, append(headroom.Grow(e.stay, 1), key)
 		}
 		if f&settled == 0 || e.final {
-			rows = append(rows, groupOp{key, op})
+			rows = append(headroom.Grow(rows, 1), groupOp{key, op})
 		}
 		if left--; left == 0 && !t.Ties {
 			break

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 	"leat/operators/internal/entry"
 )
 
@@ -78,7 +79,7 @@ func (t *Table) decideClosed(w dataflow.Time) {
 			break
 		}
 	}
-	if e.ops = append(e.ops, rows...); len(e.ops) == 0 && len(e.rankings) == 0 {
+	if e.ops = append(headroom.Grow(e.ops, len(rows)), rows...); len(e.ops) == 0 && len(e.rankings) == 0 {
 		e.forget()
 		t.due = due
 	}
