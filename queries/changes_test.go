@@ -80,7 +80,7 @@ func TestSemantics04MaxStateBytes(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 		m := startWithDisk(t, b, 0)
 		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":10},` +
-			`"aggregate":{"keys":"collect(k)","n":"count_distinct(k)"},"max_state_bytes":100000}`)
+			`"aggregate":{"keys":"collect(k)","set":"collect_set(k)"},"max_state_bytes":100000}`)
 		m.create(strings.Replace(liveSpec, `"q"`, `"other"`, 1))
 		if s := m.status("q"); s.State != "running" || s.StateBytes == 0 || s.StateBytes > 100_000 {
 			t.Fatalf("status %+v", s)

@@ -43,8 +43,8 @@ func appendKeys(t *testing.T, b *fakebus.Bus, first, end int) {
 
 const (
 	countsByKey = `{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"aggregate":{"n":"count()"},`
-	// distinctKeys has only one group, so its state has to stay in memory.
-	distinctKeys = `{"name":"q","source":{"topic":"in","event_time":"t"},"aggregate":{"n":"count_distinct(k)"},` +
+	// distinctKeys lists the values of only one group, so its state has to stay in memory.
+	distinctKeys = `{"name":"q","source":{"topic":"in","event_time":"t"},"aggregate":{"all":"collect_set(k)"},` +
 		`"window":{"tumbling":"1h"},`
 	manyKeys = 3000
 )

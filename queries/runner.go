@@ -239,7 +239,7 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
-		Options: u.options, After04: u.releases.after04, After05: u.releases.after05,
+		Options: u.options, After04: u.releases.after04, After05: u.releases.after05, After06: u.releases.after06,
 		Budget: u.budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.env.moments,
 	}
 	if u.holdCopy != nil {

@@ -108,6 +108,8 @@ type accumulator struct {
 	sets     *sets // nil unless the list is Stored
 	common   bool  // see Stored
 	straight bool  // see distinctset.go
+
+	spilled *SpilledValues // nil unless the values of its bags can spill
 }
 
 // operand is the input of an aggregate from one row.

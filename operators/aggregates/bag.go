@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/bits"
+	"strings"
 
 	"leat/codecs"
 )
@@ -25,7 +26,7 @@ type bag struct {
 	tally *tally
 	list  []byte // items, see collect.go
 	items int
-	set   *set // only in a Stored list
+	set   *set // only in a Stored list, or if values have spilled
 
 	saved   place // end of the items in the state log; only if apart
 	pending int   // approximate bytes of the changed counts in the next snapshot; only if apart
@@ -149,6 +150,10 @@ func (a *accumulator) joinBags(p *Groups, into uint32, from Partial) {
 	if b.lost || other.lost {
 		*b = bag{lost: true}
 	} else {
+		if a.spilled != nil && other.set != nil {
+			names := a.setsOf([]Partial{p.Partial(into, 0), from})
+			b.set = &set{summary: []byte(strings.Join(names, ""))}
+		}
 		a.bag.join(a, b, other)
 		b.changes += max(other.changes, 1) // MarkChanged relies on a changed bag having changes
 	}
@@ -157,22 +162,29 @@ func (a *accumulator) joinBags(p *Groups, into uint32, from Partial) {
 
 // mergeBags returns the result over the bags of all parts.
 func (a *accumulator) mergeBags(parts []Partial) (codecs.Value, error) {
+	hasSet := false
 	for _, part := range parts {
-		if part.bag(a).lost {
+		b := part.bag(a)
+		if b.lost {
 			return codecs.NullValue(), fmt.Errorf("an older version dropped the more than %d values of %s: restart the query",
 				maxWholeValues, a.text)
 		}
+		hasSet = hasSet || b.set != nil
+	}
+	if hasSet && a.spilled != nil {
+		return a.spilledResult(parts), nil
 	}
 	return a.bag.result(a, parts), nil
 }
 
 // Flags at the beginning of a bag in the entry of its group.
 const (
-	bagWhole  = iota // the contents follow
-	bagLost          // release 0.1 or 0.2 had too many values to keep
-	bagApart         // the values have entries of their own, see values.go
-	bagSet           // the values are in a set, see set.go
-	bagListed        // a list of uniques follows, see distinctlog.go
+	bagWhole   = iota // the contents follow
+	bagLost           // release 0.1 or 0.2 had too many values to keep
+	bagApart          // the values have entries of their own, see values.go
+	bagSet            // the values are in a set, see set.go
+	bagListed         // a list of uniques follows, see distinctlog.go
+	bagSpilled        // a length and the names of sets follow, see spilled.go; then the flag for the values in memory
 )
 
 // isLarge reports whether the values should have entries of their own.
@@ -190,6 +202,9 @@ func (a *accumulator) appendBag(dst []byte, b *bag) []byte {
 		_, b.apart = a.bag.(divisible)
 	}
 	b.changes = 0
+	if a.spilled != nil && b.set != nil {
+		dst = appendSized(append(dst, bagSpilled), b.set.summary)
+	}
 	switch {
 	case b.lost:
 		return append(dst, bagLost)
@@ -212,9 +227,16 @@ func (a *accumulator) restoreBag(r *reader, p *Groups, slot uint32) {
 	b := p.bag(slot, a.bagAt)
 	memory := b.memory()
 	flag := r.Byte()
+	var spilled *set
+	if flag == bagSpilled && a.spilled != nil {
+		spilled = &set{summary: bytes.Clone(r.Sized())}
+		r.Bad = r.Bad || len(spilled.summary) == 0 || len(spilled.summary)%setNameBytes != 0
+		flag = r.Byte()
+	}
 	if flag != bagApart || !b.apart { // when a bag becomes apart, entries of all its values follow
 		*b = bag{}
 	}
+	b.set = spilled
 	switch _, divides := a.bag.(divisible); {
 	case flag == bagListed && a.isDistinct():
 		ok := a.restoreListed(r.Sized(), b)

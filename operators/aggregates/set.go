@@ -25,7 +25,8 @@ import (
 // The entry of the group has the byte bagSet and the fields of set in their order. In memory, a bag with a set has only
 // what has been added and retracted since it was last settled.
 
-// set is the part of a set that is in the entry of its group.
+// set is the part of a set that is in the entry of its group. For SpilledValues, summary has the names of the sets of a
+// bag, and the fields before it are not used.
 type set struct {
 	id      uint64
 	members uint64 // number of different values, items or blocks
@@ -33,6 +34,8 @@ type set struct {
 	bytes   uint64 // size of the values in a result that lists all of them
 	below   uint64 // see byRank and byFrequency
 	summary []byte // depends on the function; it is replaced and never changed
+
+	counts map[int64]spilledCount // by window; only for SpilledValues, and not stored
 }
 
 // storable contents can be in a set.
@@ -90,7 +93,7 @@ func (s *set) append(dst []byte) []byte {
 }
 
 func (r *reader) set() *set {
-	return &set{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), bytes.Clone(r.Sized())}
+	return &set{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), bytes.Clone(r.Sized()), nil}
 }
 
 // setSpaces has the sets of all groups of an operator.

@@ -92,6 +92,7 @@ func New(c Config) (*Aggregate, error) {
 		compute: operators.NewCompute(c.Computed), strict: c.Strict, sources: max(1, c.Partitions),
 		hasKeys: len(c.Keys) > 0, owners: make([]*owner, 1)}
 	a.disk.init(c.Output)
+	a.disk.values = aggregates.NewSpilledValues(list)
 	if a.Changes = c.Changes; a.Changes {
 		list.Repeat()
 		a.Shown = grouping.NewShown()
@@ -195,7 +196,7 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 			a.withdrawStarts()
 			if len(a.closing) == 0 {
 				a.tidy()
-				more = more || a.moveChangesToMemory()
+				more = more || a.moveChangesToMemory() || a.disk.values.Tidy(w)
 				if more {
 					dataflow.Worked(out)
 				}
@@ -312,6 +313,11 @@ func (a *Aggregate) advance(next int) {
 	emitted, last := a.closing[a.at:next], &a.closing[next-1]
 	a.progress.end, a.progress.changed = last.end, true
 	a.progress.key = append(a.progress.key[:0], last.key...)
+	if a.disk.values.Space().Len() > 0 {
+		for _, c := range emitted {
+			a.disk.values.Discard(a.owners[c.owner].partials[c.from:c.to])
+		}
+	}
 	a.each(len(emitted), func(o *owner) {
 		for ; o.at < len(o.closing) && o.closing[o.at].compare(last) <= 0; o.at++ {
 			o.forget(&o.closing[o.at], a.rewriting)

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/headroom"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
 )
@@ -28,14 +29,20 @@ func (a *Aggregate) readBack(o *owner, key []byte) {
 	a.disk.keys.Delete(key)
 	in := entry.Reader{Src: value}
 	in.Take(8)
-	if further := in.Uvarint(); further > 0 {
+	further := in.Uvarint()
+	if further > 0 {
 		in.Src = a.disk.takePieces(key, bytes.Clone(in.Src), further)
-		o.largest = max(o.largest, int64(len(in.Src)))
 	}
+	encoded, pinned := int64(len(in.Src)), int64(0)
 	for len(in.Src) > 0 || in.Bad {
-		if err := a.readSession(o, key, &in); err != nil {
+		size, err := a.readSession(o, key, &in)
+		if err != nil {
 			keyed.Fail(err)
 		}
+		pinned += size
+	}
+	if further > 0 {
+		o.largest = max(o.largest, min(encoded, pinned))
 	}
 	o.counted = false
 }
@@ -49,27 +56,29 @@ func (d *disk) takePieces(key, dst []byte, further uint64) []byte {
 			keyed.Fail(entry.ErrDamaged)
 		}
 		d.pieces.Delete(key, member)
-		dst = append(dst, piece...)
+		dst = append(headroom.Grow(dst, len(piece)), piece...)
 	}
 	return dst
 }
 
-// readSession adds a partial session that has been on disk to memory.
-func (a *Aggregate) readSession(o *owner, key []byte, in *entry.Reader) error {
+// readSession adds a partial session that has been on disk to memory. It returns its size without the values that can
+// spill.
+func (a *Aggregate) readSession(o *owner, key []byte, in *entry.Reader) (pinned int64, err error) {
 	source, start, length := in.Uvarint(), in.Take(8), in.Uvarint()
 	if in.Bad || source >= uint64(a.sources) {
-		return entry.ErrDamaged
+		return 0, entry.ErrDamaged
 	}
 	s, first := o.store(int(source)), entry.ReadTime(start)
+	before := s.bytes()
 	slot, ok := s.place(key, first, first, first+dataflow.Time(length))
 	if !ok {
-		return entry.ErrDamaged
+		return 0, entry.ErrDamaged
 	}
 	if err := o.scratch.ReadWhole(in, s.cells, slot); err != nil {
-		return err
+		return 0, err
 	}
 	s.touch(slot)
-	return nil
+	return s.bytes() - before - a.disk.values.Spillable(s.cells.Partial(slot, 0)), nil
 }
 
 // readBackAll reads back the keys of the selected rows that a store lacks, except those that are not in the routes.
@@ -101,7 +110,7 @@ func (d *disk) firstTimer() (first timerOnDisk, found bool) {
 	if !found {
 		return timerOnDisk{t: dataflow.MaxTime}, false
 	}
-	if len(record) <= 8 {
+	if len(record) < 8 {
 		keyed.Fail(entry.ErrDamaged)
 	}
 	return timerOnDisk{entry.ReadTime(record), record[8:]}, true
@@ -226,6 +235,9 @@ func (a *Aggregate) readBackChanges() {
 
 // markChanged makes OnChanges emit all sessions of a key.
 func (a *Aggregate) markChanged(key []byte) {
+	if !a.hasKeys {
+		key = nil // see noKey
+	}
 	o, hash := a.readBackKey(key)
 	o.seek(hash, key)
 	for _, c := range o.cursors {

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/internal/headroom"
+	"leat/operators/aggregates"
 	"leat/operators/internal/blocks"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
@@ -33,8 +34,9 @@ import (
 //	        value    the piece
 //	lists   see package blocks; the values of the records are empty
 //	        't'      the timers: the time, i64 ^ 1<<63, and the group key
-//	        'c'      the changes: the group key
+//	        'c'      the changes: the group key, or noKey
 //	marks   see grouping.Shown.Spill
+//	values  see aggregates.SpilledValues; they are not read back
 //
 // The pieces of a key together have, for each partial session: its source, a uvarint; its first event time,
 // i64 ^ 1<<63; the distance to its last one, a uvarint; and see grouping.Encoder.AppendWhole.
@@ -42,12 +44,16 @@ import (
 // pieceBytes is the size at which the sessions of a key are cut, so that entries stay small.
 const pieceBytes = 64 << 10
 
+// noKey stands for the empty key in the list of changes, whose records must have a key.
+const noKey = "-"
+
 // disk has the state of an Aggregate that has spilled.
 type disk struct {
 	keys   keyed.Map
 	pieces *keyed.Multimap
 	lists  blocks.Lists
 	marks  keyed.Map
+	values *aggregates.SpilledValues
 
 	timers, changes *blocks.Queue
 	postponed       []closedSession // see postponeFrom
@@ -94,18 +100,24 @@ func (d *disk) restore(value []byte) error {
 	return nil
 }
 
-// SpillSpaces implements dataflow.Spiller. Without keys there is only one group, which has to fit in memory.
+// SpillSpaces implements dataflow.Spiller. Without keys, only the values of aggregates are worth spilling.
 func (a *Aggregate) SpillSpaces() []*keyed.Space {
-	if !a.hasKeys {
+	if !a.hasKeys && !a.disk.values.Applies() {
 		return nil
 	}
 	d := &a.disk
-	return []*keyed.Space{&d.keys.Space, &d.pieces.Space, d.lists.Space(), &d.marks.Space}
+	return []*keyed.Space{&d.keys.Space, &d.pieces.Space, d.lists.Space(), &d.marks.Space, d.values.Space()}
 }
+
+// SpilledValues returns the values that large sessions have on disk.
+func (a *Aggregate) SpilledValues() *aggregates.SpilledValues { return a.disk.values }
 
 // Spillable implements dataflow.Spiller. The largest key that has been read back since the last spill would be read
 // back again at once, so it counts as state that has to stay in memory.
 func (a *Aggregate) Spillable() (bytes int64, ready bool) {
+	if !a.hasKeys && !a.disk.values.Enabled() { // release 0.6 has no spaces for such sessions
+		return 0, false
+	}
 	var largest int64
 	for _, o := range a.owners {
 		if o != nil {
@@ -117,6 +129,7 @@ func (a *Aggregate) Spillable() (bytes int64, ready bool) {
 
 // Spill implements dataflow.Spiller.
 func (a *Aggregate) Spill() {
+	a.spillValues()
 	var moved movedKeys
 	for _, o := range a.owners {
 		if o == nil {
@@ -137,6 +150,36 @@ func (a *Aggregate) Spill() {
 	a.disk.addTimers(&moved)
 	a.Shown.Spill(&a.disk.marks)
 }
+
+// spillValues moves the values of large sessions to disk. A key is read back with all of its sessions, so the more it
+// has, the less each of them may keep.
+func (a *Aggregate) spillValues() {
+	values, bytes := a.disk.values, a.StateBytes()
+	if !values.Applies() {
+		return
+	}
+	var scope []byte
+	var ring []uint32
+	for s := range a.stores {
+		for newest := range uint32(len(s.slots)) {
+			if x := &s.slots[newest]; !x.live || !s.isNewest(x) {
+				continue
+			}
+			ring = append(ring[:0], newest)
+			for slot := s.slots[newest].older; slot != newest; slot = s.slots[slot].older {
+				ring = append(ring, slot)
+			}
+			limit := values.BagLimit(bytes, int64(a.sources*min(len(ring), maxSharingSessions)))
+			for _, slot := range ring {
+				scope = entry.AppendTime(binary.BigEndian.AppendUint32(scope[:0], s.source), s.slots[slot].first)
+				values.Spill(s.cells.Partial(slot, 0), limit, scope, s.groupKey(slot), dataflow.MaxTime)
+			}
+		}
+	}
+}
+
+// maxSharingSessions keeps spillValues from making a set on disk for each of very many tiny sessions.
+const maxSharingSessions = 1024
 
 // movedKeys collects the keys that move to disk together.
 type movedKeys struct {
@@ -229,7 +272,11 @@ func (d *disk) addTimers(m *movedKeys) {
 	dirty := slices.DeleteFunc(m.list, func(k movedKey) bool { return !k.dirty })
 	slices.SortFunc(dirty, byKey)
 	for i := range dirty {
-		d.changes.Add(m.key(&dirty[i]), nil)
+		key := m.key(&dirty[i])
+		if len(key) == 0 {
+			key = []byte(noKey)
+		}
+		d.changes.Add(key, nil)
 	}
 	d.changes.EndRun()
 }

@@ -103,6 +103,7 @@ func New(c Config) (*Aggregate, error) {
 		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime}, output: c.Output,
 	}
 	a.disk.init(c.Changes || !list.JoinsExactly())
+	a.disk.values = aggregates.NewSpilledValues(list)
 	a.Changes, a.LongKeys = c.Changes, c.Transient
 	if a.Changes && c.Having != nil {
 		a.Shown = grouping.NewShown()

@@ -20,7 +20,7 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 		if !a.closing.running {
 			end, ok := a.nextEnd()
 			if !ok || end > w {
-				return a.tidyDisk(out), nil
+				return a.tidyDisk(w, out), nil
 			}
 			a.begin(end)
 		}
@@ -52,10 +52,11 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 
 // tidyDisk is called when all windows up to the watermark have been emitted. It does some of the work that is due for
 // the panes on disk, and reports whether there was none.
-func (a *Aggregate) tidyDisk(out dataflow.Emitter) (done bool) {
+func (a *Aggregate) tidyDisk(w dataflow.Time, out dataflow.Emitter) (done bool) {
 	switch {
 	case len(a.disk.overdue) > 0:
 		a.combine()
+	case a.disk.values.Tidy(w):
 	case a.disk.pending.IsEmpty():
 		return true
 	case !a.disk.changes.Discard(func(record []byte) bool { return a.segmentOf(record) == nil }):

@@ -3,6 +3,7 @@ package windows
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"leat/dataflow/keyed"
@@ -57,7 +58,7 @@ func (a *Aggregate) combine() {
 	if d.from == nil {
 		d.from, d.added, d.addedBytes, d.readBytes, d.joinedBytes = []byte{0}, 0, 0, 0, 0
 	}
-	c := combiner{Aggregate: a, queue: a.disk.groups.QueueFrom(list, d.from), cells: a.List.NewGroups()}
+	c := combiner{Aggregate: a, of: s.pane, queue: a.disk.groups.QueueFrom(list, d.from), cells: a.List.NewGroups()}
 	for c.read < combinedBytes && c.combineGroup() {
 	}
 	next, _, more := c.queue.First()
@@ -77,6 +78,7 @@ func (a *Aggregate) combine() {
 // combiner is one step.
 type combiner struct {
 	*Aggregate
+	of      pane
 	queue   *blocks.Queue
 	read    int    // bytes
 	records []byte // the result: the key and the value of each, after their lengths
@@ -103,7 +105,9 @@ func (c *combiner) combineGroup() (found bool) {
 		c.join(group)
 	}
 	c.group = c.group[:0]
+	c.name = appendPane(c.name[:0], 0, c.of)
 	for _, p := range c.partials {
+		c.disk.values.Spill(p, math.MaxInt64, c.name[1:], key, c.of.last)
 		c.group = c.AppendWhole(binary.AppendUvarint(c.group, uint64(p.Order)), c.cells, p.Slot)
 	}
 	// Run 0 comes before all later ones, and its records have been replaced.

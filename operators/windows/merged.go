@@ -132,9 +132,9 @@ func (a *Aggregate) loadChunk() {
 			key = l.key(&entries[0])
 		}
 		switch {
-		case len(m.heads) > 0 && (key == nil || bytes.Compare(m.heads[0].key, key) < 0):
+		case len(m.heads) > 0 && (e.left() == 0 || bytes.Compare(m.heads[0].key, key) < 0):
 			key = m.heads[0].key
-		case key == nil:
+		case e.left() == 0:
 			return
 		}
 		from := len(m.partials)

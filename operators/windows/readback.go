@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/headroom"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
 )
@@ -40,9 +41,11 @@ func (a *Aggregate) readBack(o *owner, e *grouping.Encoder, of pane, hash uint64
 		}
 		o.mark(p, slot, key)
 		o.recount(p)
-		size += p.GroupBytes() - before
+		size += p.GroupBytes() - before - a.disk.values.Spillable(p.Partial(slot, 0))
 	}
-	if size > pieceBytes {
+	if !a.keyed && a.every != a.size { // the one group needs all of its panes
+		a.disk.largest += size
+	} else if size > pieceBytes {
 		a.disk.mu.Lock()
 		defer a.disk.mu.Unlock()
 		a.disk.largest = max(a.disk.largest, size)
@@ -80,7 +83,7 @@ func (d *disk) take(e *grouping.Encoder, of pane, key []byte) (group []byte) {
 		if piece == 1 {
 			group = bytes.Clone(group)
 		}
-		group = append(group, more...)
+		group = append(headroom.Grow(group, len(more)), more...)
 	}
 	return group
 }

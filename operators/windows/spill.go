@@ -9,6 +9,7 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/internal/headroom"
+	"leat/operators/aggregates"
 	"leat/operators/internal/blocks"
 	"leat/operators/internal/grouping"
 )
@@ -19,6 +20,8 @@ import (
 //
 // That is not possible if an aggregate rounds when partials are merged, or if the current rows of groups are emitted.
 // Then each group is a block of its own, and is read back before it gets another row, see readback.go.
+//
+// Either way, a large group first gives its values to aggregates.SpilledValues, where they stay until its pane ends.
 //
 // The name of a list is the first and the last window end of its pane, as in the state log. Its records are:
 //
@@ -44,12 +47,13 @@ type disk struct {
 	groups  blocks.Lists
 	pending blocks.Lists // see readback.go
 	marks   keyed.Map    // see grouping.Shown.Spill
+	values  *aggregates.SpilledValues
 
 	readsBack bool
 	changes   *blocks.Queue // of pending
 	panes     int           // how many segments have spilled
 	// largest is the memory of the largest group that has been read back since the last spill. It would be read back
-	// again at once, so it counts as state that has to stay in memory.
+	// again at once, so it counts as state that has to stay in memory, except for the values that can spill.
 	largest int64
 
 	postponed []postponedGroup // by key, see postponed.go
@@ -101,16 +105,22 @@ func cutIntoPieces(buffer, groupKey []byte, run uint32, group []byte, add func(k
 	}
 }
 
-// SpillSpaces implements dataflow.Spiller. Without keys there is only one group, which has to fit in memory.
+// SpillSpaces implements dataflow.Spiller. Without keys, only the values of aggregates are worth spilling.
 func (a *Aggregate) SpillSpaces() []*keyed.Space {
-	if !a.keyed {
+	if !a.keyed && !a.disk.values.Applies() {
 		return nil
 	}
-	return []*keyed.Space{a.disk.groups.Space(), a.disk.pending.Space(), &a.disk.marks.Space}
+	return []*keyed.Space{a.disk.groups.Space(), a.disk.pending.Space(), &a.disk.marks.Space, a.disk.values.Space()}
 }
+
+// SpilledValues returns the values that large groups have on disk.
+func (a *Aggregate) SpilledValues() *aggregates.SpilledValues { return a.disk.values }
 
 // Spillable implements dataflow.Spiller.
 func (a *Aggregate) Spillable() (bytes int64, ready bool) {
+	if !a.keyed && !a.disk.values.Enabled() { // release 0.6 has no spaces for such a window
+		return 0, false
+	}
 	bytes = max(0, a.StateBytes()-a.segmentBytes()-a.disk.largest)
 	return bytes, !a.closing.running && !a.round.begun && !a.isCombining()
 }
@@ -120,9 +130,14 @@ func (a *Aggregate) Spill() {
 	a.resumeChanges(len(a.disk.postponed))
 	a.Flush()
 	a.gather()
+	partials := a.size / a.every
+	if !a.shared && !a.commonBags {
+		partials *= int64(a.sources)
+	}
+	bagLimit := a.disk.values.BagLimit(a.StateBytes(), partials)
 	for _, of := range slices.SortedFunc(maps.Keys(a.segments), pane.compare) {
 		if s := a.segments[of]; len(s.parts) > 0 {
-			a.writeRun(s)
+			a.writeRun(s, bagLimit)
 			a.removeParts(s)
 			s.changed, s.dirty = false, false
 		}
@@ -149,7 +164,7 @@ func (a *Aggregate) markSpilled(s *segment) {
 }
 
 // writeRun writes the groups that a segment has in memory to its list.
-func (a *Aggregate) writeRun(s *segment) {
+func (a *Aggregate) writeRun(s *segment, bagLimit int64) {
 	a.markSpilled(s)
 	e, list := a.sortGroups(s), listOf(s.pane)
 	defer e.finish()
@@ -168,6 +183,7 @@ func (a *Aggregate) writeRun(s *segment) {
 		group = group[:0]
 		for _, at := range entries {
 			p := parts[at.part]
+			a.disk.values.Spill(p.Partial(at.slot, 0), bagLimit, list, key, s.last)
 			group = a.AppendWhole(binary.AppendUvarint(group, uint64(p.source)), p.Groups, at.slot)
 			dirty = dirty || p.Dirty.Has(at.slot)
 		}

@@ -24,6 +24,17 @@ type changes struct {
 	consistent func() bool // see catchUp.isConsistent
 	pending    bool        // rows have been used since changes were emitted
 	last       time.Time   // time at which changes were last emitted
+	// backoff is the least interval after last. It keeps changes that read a whole group from disk from taking more than
+	// half of the job's time.
+	backoff time.Duration
+}
+
+// noteEmitted is called when all changes have been emitted. For rescanned see flow.takeRescanned.
+func (c *changes) noteEmitted(began time.Time, rescanned bool) {
+	c.pending, c.last, c.backoff = false, c.clock.Now(), 0
+	if rescanned && !c.plan.FollowsCuts() { // the readers of such a query wait for the changes of each cut
+		c.backoff = c.last.Sub(began)
+	}
 }
 
 // held reports whether there may be changes that have not been emitted.
@@ -32,7 +43,7 @@ func (c *changes) held() bool { return c.plan.Changes && c.pending }
 func (c *changes) due() bool { return c.held() && c.consistent() && c.left() <= 0 }
 
 func (c *changes) left() time.Duration {
-	every := time.Duration(c.plan.ChangesEveryMs) * time.Millisecond
+	every := max(time.Duration(c.plan.ChangesEveryMs)*time.Millisecond, c.backoff)
 	if every == 0 || c.last.IsZero() {
 		return 0
 	}

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow/crew"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/operators/aggregates"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
@@ -43,6 +44,8 @@ type flow struct {
 	sessions plan.Sessions          // see plan.Pipeline
 	branches bool                   // see plan.Plan.Branches
 	stateful bool                   // an operator keeps state
+
+	spilledValues []*aggregates.SpilledValues // see plan.Pipeline
 }
 
 // backgroundWork is what a crew does when the operators have no task for it, see crew.Config.
@@ -63,6 +66,15 @@ func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, backgroun
 	f.graph, f.decoders, f.endless = built.Graph, built.Decoders, built.Endless
 	f.stateful, f.origins, f.branches = f.graph.Stateful(), built.Origins, f.plan.Branches()
 	f.gathers, f.eager, f.sessions = built.Gathers, built.Eager, built.Sessions
+	f.spilledValues = built.SpilledValues
+}
+
+// takeRescanned reports whether the changes since the last call had to read all spilled values of a group.
+func (f *flow) takeRescanned() (rescanned bool) {
+	for _, v := range f.spilledValues {
+		rescanned = v.TakeRescanned() || rescanned
+	}
+	return rescanned
 }
 
 // setSources replaces the readers by ones that continue from a checkpoint. deletions is the result of readAgain.

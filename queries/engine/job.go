@@ -64,6 +64,8 @@ type Config struct {
 	// After05 is the same for release 0.5. Otherwise windows, sessions, joins of streams and rows that wait for the
 	// watermark have to fit in memory. It is asked when the job begins, and then again until it is true.
 	After05 func(context.Context) bool
+	// After06 is like After05 for release 0.6. Otherwise each group of a window or of sessions has to fit in memory.
+	After06 func(context.Context) bool
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
 	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.

@@ -61,13 +61,13 @@ func (l *stateLimits) set() {
 	a.limit, a.spills = l.flow.options.stateLimit(l.flow.plan), l.keyed.spills()
 	switch {
 	case !l.transient:
-		query, groupBy, top, collect := l.flow.plan.Subject(), `"group_by"`, `groups that "top" keeps`, "collect"
+		query, top, collect := l.flow.plan.Subject(), `groups that "top" keeps`, "collect"
 		if query.IsSQL {
-			groupBy, top, collect = "other columns in GROUP BY", "rows that a LIMIT or a rank keeps", "array_agg"
+			top, collect = "rows that a LIMIT or a rank keeps", "array_agg"
 		}
-		resident := fmt.Sprintf("each single group of a window or of sessions has to fit in memory, as do a window without "+
-			"%s, the list of open windows, and the %s; during a rolling upgrade, windows and joins of streams do not spill "+
-			"at all", groupBy, top)
+		resident := fmt.Sprintf("the values of one group in aggregates such as %s have to fit in memory, as do the list "+
+			"of open windows, the open sessions of one group, and the %s; during a rolling upgrade, windows and joins of "+
+			"streams may not spill at all", collect, top)
 		a.memoryAdvice = "give the node more memory, pause other queries, or rebuild the query with shorter windows, " +
 			"fewer groups, or fewer values in aggregates such as " + collect
 		a.limitAdvice = fmt.Sprintf("%s; raise %s with %s, or %s", resident, query.OptionName("max_state_bytes"),

@@ -212,6 +212,7 @@ func (j *Job) flush(ctx context.Context) error {
 		return err
 	}
 	if j.changes.due() {
+		began := j.clock.Now()
 		err := j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			if !j.plan.Tables {
 				// Skip rows that fail in a later operator. They become dead letters when their window closes, if they still fail
@@ -223,7 +224,7 @@ func (j *Job) flush(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		j.changes.pending, j.changes.last = false, j.clock.Now()
+		j.changes.noteEmitted(began, j.flow.takeRescanned())
 		j.catchUp.noteEmitted()
 		j.time.settle()
 		j.rounds.end()

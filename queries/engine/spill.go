@@ -31,7 +31,7 @@ func (k *keyedState) isOnDisk() bool { return k.spills() && k.store.IsPartial() 
 
 // spillable returns the state of the Spillers that need not stay in memory, and how much of it they can move now.
 func (k *keyedState) spillable() (all, now int64) {
-	if !k.spills() || !k.refusedAt.IsZero() {
+	if !k.spills() || k.beside05 {
 		return 0, 0
 	}
 	return k.flow.graph.Spillable()
@@ -49,7 +49,12 @@ func (k *keyedState) spill() (spilled bool, err error) {
 // cluster remembers the answer, and could not find it out in a failover.
 func (k *keyedState) ask(ctx context.Context) {
 	k.refusedAt = time.Time{}
-	if k.spills() && k.after05 != nil && !k.after05(ctx) {
+	k.beside05 = k.spills() && k.after05 != nil && !k.after05(ctx)
+	beside06 := k.spills() && len(k.flow.spilledValues) > 0 && k.after06 != nil && !k.after06(ctx)
+	for _, v := range k.flow.spilledValues {
+		v.SetEnabled(!beside06)
+	}
+	if k.beside05 || beside06 {
 		k.refusedAt = k.flow.clock.Now()
 	}
 }

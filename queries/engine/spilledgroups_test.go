@@ -85,12 +85,12 @@ func TestSpilledRowsOfLagAndDistinct(t *testing.T) {
 	}
 }
 
-// TestGroupThatIsReadBackHasToFit: a query fails if a single group that it reads back for each row is larger than its
-// limit. The same rows in many groups are no problem.
+// TestGroupThatIsReadBackHasToFit: a query fails if it reads a group back for each row, and has collected more in it
+// than its limit. The same rows in many groups are no problem.
 func TestGroupThatIsReadBackHasToFit(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	const limited = timedEvents + `"max_state_bytes":300000,"aggregate":{"n":"count_distinct(s)"`
+	const limited = timedEvents + `"max_state_bytes":300000,"aggregate":{"all":"collect(s)"`
 	for _, rest := range []string{
 		`,"d":"stddev(v)"},"window":{"tumbling":"1h"}`,
 		`},"window":{"tumbling":"1h"},"emit":"changes"`,
@@ -101,7 +101,7 @@ func TestGroupThatIsReadBackHasToFit(t *testing.T) {
 			s := newSpillTrial(t, in, limited+rest, Options{BatchRows: 50, EpochRows: 50})
 			_, err := RunTrial(t.Context(), s.config, nil)
 			f := fault.As(err)
-			failed := f != nil && f.Code == codeStateLimit
+			failed := f != nil && f.Code == codeStateLimit && strings.Contains(err.Error(), "such as collect")
 			if keys == 1 && !failed || keys > 1 && err != nil || s.marks == 0 {
 				t.Errorf("%s with %d keys: %v, after %d spills", rest, keys, err, s.marks)
 			}

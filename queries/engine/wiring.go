@@ -62,6 +62,7 @@ func (j *Job) connectProcessing(c *Config) {
 func (j *Job) connectState(c *Config) {
 	j.keyed.keyedEnv = keyedEnv{
 		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient, after05: c.After05,
+		after06:  c.After06,
 		draining: func() bool { return j.drainer.active },
 	}
 	j.stateLog.stateLogEnv = stateLogEnv{

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
+	"leat/operators/aggregates"
 	"leat/operators/joins"
 	"leat/operators/tables"
 	"leat/queries/plan/relation"
@@ -48,6 +49,8 @@ type Pipeline struct {
 	Tables   []*tables.Table // by source partition; nil for streams
 	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
 	Sessions Sessions
+	// SpilledValues are those of the windows and sessions whose aggregates can have any.
+	SpilledValues []*aggregates.SpilledValues
 	// Gathers is the node of the groups if changes should be passed on to it while the query catches up; otherwise 0.
 	Gathers int
 	// Eager are the nodes whose changes should be passed on at once, so that they do not have to be stored.

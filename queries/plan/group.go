@@ -135,8 +135,16 @@ func (g *groupedRows) build(b *building) error {
 	} else if b.writesTopic() {
 		b.Sessions, _ = op.(Sessions)
 	}
+	if s, ok := op.(valueSpiller); ok && s.SpilledValues().Applies() {
+		b.SpilledValues = append(b.SpilledValues, s.SpilledValues())
+	}
 	g.buildNotations(b)
 	return nil
+}
+
+// valueSpiller is the operator of windows or of sessions.
+type valueSpiller interface {
+	SpilledValues() *aggregates.SpilledValues
 }
 
 // assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.

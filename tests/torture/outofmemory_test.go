@@ -81,6 +81,10 @@ func hungryQueries() (all []hungryQuery) {
 				spec: in.spec + callsOf(false, longText, fn), quick: in.name == "windows" && fn != "top_k"})
 		}
 	}
+	for _, window := range []string{"tumbling", "session"} {
+		all = append(all, hungryQuery{name: "values of one group in small batches, " + window, completes: true,
+			spec: ordered + `"window":{"` + window + `":"1d"},` + callsOf(false, longText, "count_distinct", "percentile")})
+	}
 	return append(all,
 		hungryQuery{name: "rows that wait for the watermark",
 			spec: `"source":` + events + `,"lag":{"by":["s"],"values":{"p":"` + longText + `"},"within":"1d"},"select":{"id":"id"}`},

@@ -3,6 +3,7 @@ package grouping
 import (
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators/aggregates"
 )
 
@@ -108,15 +109,23 @@ func (g *Grouper) rangesOf(rows int) (tasks, each int) {
 	return (rows + each - 1) / each, each
 }
 
+// each is Workers.Each for tasks that compute results, which may read the disk.
+func (g *Grouper) each(tasks, rows int, task func(number int)) {
+	_ = keyed.Reraise(g.workers.Each(tasks, rows, func(number int) (err error) { // only the disk can fail
+		defer keyed.Recover(&err)
+		task(number)
+		return nil
+	}))
+}
+
 func (g *Grouper) fillRanges(limit int, fill func(s *Scratch, row int)) (rows int) {
 	tasks, each := g.rangesOf(limit)
-	_ = g.workers.Each(tasks, limit, func(task int) error { // no task fails
+	g.each(tasks, limit, func(task int) {
 		s := g.Scratch(task)
 		s.begin(false)
 		for s.at = task * each; s.at < min(limit, (task+1)*each) && s.size < ChunkBytes; s.at++ {
 			fill(s, s.at)
 		}
-		return nil
 	})
 	for task, size := 0, 0; rows < limit && size < ChunkBytes; rows++ {
 		if rows == (task+1)*each {
@@ -136,9 +145,9 @@ func (g *Grouper) fillOwned(owners []uint8, fill func(s *Scratch, row int)) (row
 		g.places[row] = counts[owner]
 		counts[owner]++
 	}
-	_ = g.workers.Each(g.workers.Len(), len(owners), func(owner int) error { // no task fails
+	g.each(g.workers.Len(), len(owners), func(owner int) {
 		if owner >= len(counts) || counts[owner] == 0 {
-			return nil
+			return
 		}
 		s := g.Scratch(owner)
 		s.begin(false)
@@ -150,7 +159,6 @@ func (g *Grouper) fillOwned(owners []uint8, fill func(s *Scratch, row int)) (row
 				s.at++
 			}
 		}
-		return nil
 	})
 	for size := 0; rows < len(owners) && size < ChunkBytes; rows++ {
 		size += g.takeRow(rows, g.scratch[owners[rows]])

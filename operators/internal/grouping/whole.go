@@ -1,8 +1,10 @@
 package grouping
 
 import (
+	"encoding/binary"
 	"math"
 
+	"leat/internal/headroom"
 	"leat/operators/aggregates"
 	"leat/operators/internal/entry"
 )
@@ -30,6 +32,7 @@ func (e *Encoder) AppendWhole(dst []byte, groups *aggregates.Groups, slot uint32
 
 func (e *Encoder) appendValues(dst []byte, groups *aggregates.Groups, slot uint32) []byte {
 	e.List.Values(groups, slot, true, func(name, value []byte) {
+		dst = headroom.Grow(dst, len(name)+len(value)+2*binary.MaxVarintLen32)
 		dst = entry.AppendSized(entry.AppendSized(dst, name), value)
 	})
 	return dst
