@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"leat/cluster/fsm"
 	"leat/cluster/state"
@@ -37,6 +40,17 @@ const (
 type growthInFlight struct {
 	mu    sync.Mutex // is held from the check of a command until it is counted
 	bytes state.Usage
+
+	waiting [state.Parts]atomic.Int32        // callers of reserveInTurn
+	turns   [state.Parts]*semaphore.Weighted // held by the first of them
+}
+
+func newGrowthInFlight() *growthInFlight {
+	f := new(growthInFlight)
+	for part := range f.turns {
+		f.turns[part] = semaphore.NewWeighted(1)
+	}
+	return f
 }
 
 // release undoes the admission of a command.
@@ -73,7 +87,7 @@ type memoryAdmission struct {
 // admit reserves memory for a command. Unless it fails, the caller has to pass the result to shard.growing.release.
 func (a memoryAdmission) admit(ctx context.Context, c *command) (fsm.Growth, error) {
 	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
-		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && a.tryReserve(ctx, g) == nil {
+		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && a.reserveUnlessQueued(ctx, g) == nil {
 			return g, nil
 		}
 	}
@@ -87,14 +101,9 @@ func (a memoryAdmission) reserve(ctx context.Context, g fsm.Growth) error {
 	if g.Added == 0 {
 		return nil
 	}
-	err := a.tryReserve(ctx, g)
-	if err == nil {
-		return nil
-	}
-	for end := time.Now().Add(memoryWait); fault.KindOf(err) == fault.Unavailable; err = a.tryReserve(ctx, g) {
-		if tick.Sleep(ctx, retryEvery) != nil || time.Now().After(end) {
-			break
-		}
+	err := a.reserveUnlessQueued(ctx, g)
+	if err != nil && (errors.Is(err, errQueued) || fault.KindOf(err) == fault.Unavailable) {
+		err = a.reserveInTurn(ctx, g)
 	}
 	if err != nil {
 		_ = fsm.PoolOf(a.peers.config.Memory, g.Cause.Part()).Refuse("this write") // counts it; err names the right node
@@ -102,7 +111,36 @@ func (a memoryAdmission) reserve(ctx context.Context, g fsm.Growth) error {
 	return err
 }
 
-var errOldReport = errors.New("the report of a node's memory is too old")
+var (
+	errOldReport = errors.New("the report of a node's memory is too old")
+	errQueued    = errors.New("earlier writes wait for memory")
+)
+
+// reserveUnlessQueued is like tryReserve, but does not pass waiting writes.
+func (a memoryAdmission) reserveUnlessQueued(ctx context.Context, g fsm.Growth) error {
+	if a.shard.growing.waiting[g.Cause.Part()].Load() > 0 {
+		return errQueued
+	}
+	return a.tryReserve(ctx, g)
+}
+
+// reserveInTurn waits for memory in order of arrival, for memoryWait at most.
+func (a memoryAdmission) reserveInTurn(ctx context.Context, g fsm.Growth) error {
+	growing, part := a.shard.growing, g.Cause.Part()
+	growing.waiting[part].Add(1)
+	defer growing.waiting[part].Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, memoryWait)
+	defer cancel()
+	if growing.turns[part].Acquire(ctx, 1) == nil {
+		defer growing.turns[part].Release(1)
+	}
+	for { // a write that has not got its turn makes one attempt, whose error names the node
+		err := a.tryReserve(ctx, g)
+		if fault.KindOf(err) != fault.Unavailable || tick.Sleep(ctx, retryEvery) != nil {
+			return err
+		}
+	}
+}
 
 // tryReserve is like reserve, but only waits for new reports.
 func (a memoryAdmission) tryReserve(ctx context.Context, g fsm.Growth) error {
@@ -121,7 +159,7 @@ func (a memoryAdmission) tryReserve(ctx context.Context, g fsm.Growth) error {
 // reserveByReports checks all replicas, and counts the growth as in flight. With wantsFresh, it may return
 // errOldReport.
 func (a memoryAdmission) reserveByReports(g fsm.Growth, wantsFresh bool) error {
-	growing := &a.shard.growing
+	growing := a.shard.growing
 	growing.mu.Lock()
 	defer growing.mu.Unlock()
 	inFlight := &growing.bytes[g.Cause.Part()]

@@ -40,7 +40,7 @@ type shard struct {
 	reads     *batch.ReadGate
 	clock     *batch.Clock
 	keys      fsm.KeyQuota
-	growing   growthInFlight
+	growing   *growthInFlight
 
 	contents *reads.Reader
 	caughtUp atomic.Bool   // this node has caught up with the shard since its start
@@ -76,6 +76,7 @@ func newShard(
 	s.contents = reads.NewReader(scope, own, leader, earlier)
 	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.NowMs)
+	s.growing = newGrowthInFlight()
 	s.reads = batch.NewReadGate(s.readIndex)
 	s.contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
 	return s
