@@ -26,9 +26,10 @@ const (
 	// minLimitBytes lets a scan of a large table run, however little the pool has.
 	minLimitBytes = 16 << 20
 
-	youngTime = 250 * time.Millisecond // of Task.served
+	// youngTime is of Task.served. That is elapsed time, which on a busy machine is many times the processor time.
+	youngTime = time.Second
 	// maxLostTime is the Task.served up to which a task would rather start over than wait with its memory.
-	maxLostTime = time.Second
+	maxLostTime = 2 * youngTime
 	// growerTime is how long the grower keeps its role without growing.
 	growerTime = time.Second
 	// idleTime is the time without a turn after which a task is not expected to free its memory.

@@ -133,7 +133,7 @@ func TestNewTaskGetsItsLoanFirst(t *testing.T) {
 				began := time.Now()
 				ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
 				defer cancel()
-				if err := r.Do(ctx, compute(8*mib, 3*turnTime)); err != nil || time.Since(began) > 2*youngTime {
+				if err := r.Do(ctx, compute(8*mib, 3*turnTime)); err != nil || time.Since(began) > 500*time.Millisecond {
 					r.Errorf("%v after %v", err, time.Since(began))
 				}
 				synctest.Wait()

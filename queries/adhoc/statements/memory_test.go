@@ -80,7 +80,7 @@ func TestAllRowsOfStatementsCount(t *testing.T) {
 // TestStatementsStartOverWithoutTraces: each is abandoned with some of its rows, because another task has the memory.
 func TestStatementsStartOverWithoutTraces(t *testing.T) {
 	t.Parallel()
-	const rows = `(SELECT i, i || repeat('x', 2000) AS v FROM generate_series(1, 4000) i) a`
+	const rows = `(SELECT i, i || repeat('x', 4000) AS v FROM generate_series(1, 4000) i) a`
 	for statement, want := range map[string]string{
 		`SELECT count(DISTINCT v) FROM ` + rows:                                          "4000",
 		`INSERT INTO t SELECT i FROM ` + rows + ` ORDER BY v; SELECT count(*) FROM t`:    "4000",
@@ -89,24 +89,18 @@ func TestStatementsStartOverWithoutTraces(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNode(t, querytest.Bus(t, nil), Limits{})
 			n.want(`CREATE TABLE t (i int)`, "CREATE TABLE")
-			pool := n.limitMemory(64 << 20)
-			var others []*workload.Task
-			for _, bytes := range []int64{48 << 20, 8 << 20} {
-				task := n.config.Scheduler.Begin(t.Context(), func() {}, nil)
-				if err := task.NewAccount().Set(bytes); err != nil {
-					t.Fatal(err)
-				}
-				others = append(others, task)
+			pool := n.limitMemory(128 << 20)
+			other := n.config.Scheduler.Begin(t.Context(), func() {}, nil)
+			if err := other.NewAccount().Set(112 << 20); err != nil { // only a loan is left
+				t.Fatal(err)
 			}
 			var client sync.WaitGroup
 			client.Go(func() { n.want(statement, want) })
 			synctest.Wait()
-			if load := n.config.Scheduler.Load(); load.Waiting != 1 || pool.Used() != 56<<20 {
+			if load := n.config.Scheduler.Load(); load.Waiting != 1 || pool.Used() != 112<<20 {
 				t.Errorf("%s does not wait without memory: %+v", statement, load)
 			}
-			for _, task := range others {
-				_ = task.End()
-			}
+			_ = other.End()
 			client.Wait()
 		})
 	}
