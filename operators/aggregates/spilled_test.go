@@ -148,9 +148,11 @@ func TestCompactionOfSpilledValues(t *testing.T) {
 	const values, width = 300, 3000
 	w, random := newSpillTwins(t, callOf("top_k", values), 1), testenv.Rand(t)
 	interrupted := 0
-	for range 14 {
+	for range 16 {
 		for n := range values {
-			w.add(0, codecs.StringValue(fmt.Sprintf("%-*d", width, n)))
+			if random.IntN(10) > 0 { // so that steps end within blocks
+				w.add(0, codecs.StringValue(fmt.Sprintf("%-*d", width, n)))
+			}
 		}
 		w.spill()
 		for w.values.Tidy(0) {
