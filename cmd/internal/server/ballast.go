@@ -1,13 +1,10 @@
 package server
 
 import (
-	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
-
-	"leat/internal/headroom"
 )
 
 // ballastBytes is added to the heap of a node as the garbage collector sees it.
@@ -15,11 +12,10 @@ const ballastBytes = 64 << 20
 
 // carryBallast makes the garbage collector run as seldom as with a heap of about ballastBytes, until drop is
 // called. A node has a small heap and allocates much, so the collector would run many times a second to free little.
-// The pages of the ballast are never touched and use no memory. The collector also runs more often when little memory
-// is left, so that the process is not killed for garbage. If GOGC or GOMEMLIMIT configure the collector, nothing is
-// done. stateBytes is the limit for the state of all queries.
+// The pages of the ballast are never touched and use no memory. If GOGC or GOMEMLIMIT configure the collector,
+// nothing is done. stateBytes is the limit for the state of all queries.
 func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
-	if !usesBallast(getenv) {
+	if ballastSize(getenv) == 0 {
 		return func() {}
 	}
 	// The runtime clears all of an allocation if any of its pages has been used before. With pieces, that touches little
@@ -30,21 +26,30 @@ func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 		ballast[i] = make([]byte, ballastBytes/pieces)
 	}
 	before := debug.SetGCPercent(100)
-	limit := int64(-1) // leaves the limit as it is
-	if memory := headroom.Available(os.DirFS("/")); memory > 0 {
-		limit = debug.SetMemoryLimit(softLimit(memory) + ballastBytes)
-	}
 	stop := afterCollections(func() { debug.SetGCPercent(garbagePercent(liveBytes(), uint64(stateBytes))) })
 	return func() {
 		stop()
 		debug.SetGCPercent(before)
-		debug.SetMemoryLimit(limit)
 		runtime.KeepAlive(ballast)
 	}
 }
 
-func usesBallast(getenv func(string) string) bool {
-	return getenv("GOGC") == "" && getenv("GOMEMLIMIT") == ""
+// ballastSize returns the bytes that carryBallast allocates.
+func ballastSize(getenv func(string) string) int64 {
+	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
+		return 0
+	}
+	return ballastBytes
+}
+
+// limitGarbage makes the collector run more often when little of the node's memory is left, so that the process is not
+// killed for garbage. It does nothing if GOMEMLIMIT is set, or if memory is 0.
+func limitGarbage(getenv func(string) string, memory int64) (undo func()) {
+	if memory == 0 || getenv("GOMEMLIMIT") != "" {
+		return func() {}
+	}
+	before := debug.SetMemoryLimit(softLimit(memory) + ballastSize(getenv))
+	return func() { debug.SetMemoryLimit(before) }
 }
 
 // softLimit returns how much of the memory the heap may fill with data and garbage. The rest is for what is allocated

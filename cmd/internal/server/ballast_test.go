@@ -1,13 +1,10 @@
 package server
 
 import (
-	"os"
 	"runtime"
 	"runtime/debug"
 	"testing"
 	"time"
-
-	"leat/internal/headroom"
 )
 
 func TestBallast(t *testing.T) {
@@ -15,19 +12,21 @@ func TestBallast(t *testing.T) {
 		name  string
 		env   map[string]string
 		carry bool
+		limit int64
 	}{
-		{"by default", nil, true},
-		{"with GOGC", map[string]string{"GOGC": "100"}, false},
-		{"with GOMEMLIMIT", map[string]string{"GOMEMLIMIT": "1GiB"}, false},
+		{"by default", nil, true, 512 << 20},
+		{"with GOGC", map[string]string{"GOGC": "100"}, false, 448 << 20},
+		{"with GOMEMLIMIT", map[string]string{"GOMEMLIMIT": "1GiB"}, false, debug.SetMemoryLimit(-1)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			drop := carryBallast(func(name string) string { return c.env[name] }, 1<<30)
+			getenv := func(name string) string { return c.env[name] }
+			drop := carryBallast(getenv, 1<<30)
 			runtime.ReadMemStats(&after)
-			memory := headroom.Available(os.DirFS("/"))
-			if limited := debug.SetMemoryLimit(-1) < memory+ballastBytes; memory > 0 && limited != c.carry {
-				t.Errorf("the memory limit is %d of %d bytes", debug.SetMemoryLimit(-1), memory)
+			defer limitGarbage(getenv, 512<<20)()
+			if got := debug.SetMemoryLimit(-1); got != c.limit {
+				t.Errorf("the memory limit is %d, want %d", got, c.limit)
 			}
 			drop()
 			if carried := after.TotalAlloc-before.TotalAlloc >= ballastBytes; carried != c.carry {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"runtime"
 	"time"
 
@@ -58,6 +59,7 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	}
 	defer headroom.SetLimit(headroom.SetLimit(c.MemoryBytes))
 	defer carryBallast(o.Getenv, c.StateBytes)()
+	defer limitGarbage(o.Getenv, headroom.Available(os.DirFS("/")))()
 	defer runDuringSyncs(o.Getenv)()
 	manager := serviceManager{o.Getenv("NOTIFY_SOCKET"), o.Logger}
 	ticker := time.NewTicker(startReport)
@@ -76,9 +78,7 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	if err != nil {
 		return advised(err, c.Own() != nil)
 	}
-	if usesBallast(o.Getenv) {
-		n.ballast = ballastBytes
-	}
+	n.ballast = ballastSize(o.Getenv)
 	o.Logger.Info("starting", "version", c.Version, "data_dir", c.DataDir, "address", listener.Addr().String())
 	r := &reload{settings: c, known: o.Known, getenv: o.Getenv, set: n.server.SetTokens, logger: o.Logger}
 	ctx, cancel := context.WithCancel(ctx)
