@@ -123,7 +123,7 @@ func TestQueriesOutgrowMemory(t *testing.T) {
 	if !everything {
 		return
 	}
-	within, err := withinControlGroup(t)
+	within, err := withinControlGroup(t, memoryRoom)
 	if err != nil {
 		t.Logf("summary: queries were not tried under the memory limit of a control group: %v", err)
 		return
@@ -205,9 +205,9 @@ func withinAddressSpace(t *testing.T) []string {
 	return []string{"sh", "-c", `ulimit -v "$0" && exec "$@"`, strconv.Itoa(kib + memoryRoom>>10)}
 }
 
-// withinControlGroup creates a control group with memoryRoom below that of the test, and returns a command that runs a
+// withinControlGroup creates a control group with a memory limit below that of the test, and returns a command that runs a
 // node in it. The group is removed at the end of the test.
-func withinControlGroup(t *testing.T) ([]string, error) {
+func withinControlGroup(t *testing.T, bytes int) ([]string, error) {
 	const tmpfs = 0x01021994
 	var files syscall.Statfs_t
 	if syscall.Statfs(t.TempDir(), &files) == nil && files.Type == tmpfs {
@@ -230,7 +230,7 @@ func withinControlGroup(t *testing.T) ([]string, error) {
 			t.Error(err)
 		}
 	})
-	if err := os.WriteFile(filepath.Join(dir, limit), []byte(strconv.Itoa(memoryRoom)), 0); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, limit), []byte(strconv.Itoa(bytes)), 0); err != nil {
 		return nil, err
 	}
 	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir}, nil

@@ -325,15 +325,21 @@ func (f *fleet) checkPeaks(t *testing.T) {
 	}
 }
 
-// checkPeak checks the most resident memory that a node has had since its start.
-func (f *fleet) checkPeak(t *testing.T, i int) {
+// peakBytes returns the most resident memory that a node has had since its start.
+func (n *node) peakBytes(t *testing.T) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", f.nodes[i].Cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Cmd.Process.Pid))
 	peak := regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)
 	if peak == nil {
 		t.Fatalf("no VmHWM in %q: %v", status, err)
 	}
 	kib, _ := strconv.Atoi(string(peak[1]))
+	return kib << 10
+}
+
+func (f *fleet) checkPeak(t *testing.T, i int) {
+	t.Helper()
+	kib := f.nodes[i].peakBytes(t) >> 10
 	t.Logf("summary: %s: node %d has taken at most %d MiB", t.Name(), i, kib>>10)
 	if kib<<10 >= spillPeakBytes {
 		t.Errorf("node %d has taken %d MiB of memory, want less than %d", i, kib>>10, spillPeakBytes>>20)
