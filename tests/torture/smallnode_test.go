@@ -57,6 +57,7 @@ func TestSmallNode(t *testing.T) {
 		wantSum(t, c, fmt.Sprint("q", i), orderRecords*orderBytes)
 	}
 	wantSum(t, c, "guest", guestRecords*guestBytes)
+	wantSum(t, c, "notes", guestRecords)
 	n.checkPeak(t)
 	t.Logf("summary: %s: %s", t.Name(), load)
 }
@@ -78,12 +79,13 @@ func (n *smallNode) start(t *testing.T) {
 	n.url = n.Ready(t)
 }
 
+// checkPeak fails where a control group would have killed the node. The kernel can drop the pages of the program, so
+// they do not count.
 func (n *smallNode) checkPeak(t *testing.T) {
-	peak := n.peakBytes(t)
-	t.Logf("summary: %s: the node has taken at most %d MiB", t.Name(), peak>>20)
-	// The kernel enforces the limit of a control group, and does not charge it for the shared pages of the program.
-	if n.within == nil && peak > smallNodeBytes {
-		t.Errorf("the node has taken %d MiB", peak>>20)
+	peak, program := n.statusBytes(t, "VmHWM"), n.statusBytes(t, "RssFile")
+	t.Logf("summary: %s: the node has taken at most %d MiB, of which %d are its program", t.Name(), peak>>20, program>>20)
+	if peak-program > smallNodeBytes {
+		t.Errorf("the node has taken %d MiB besides its program", (peak-program)>>20)
 	}
 }
 
@@ -120,7 +122,10 @@ func (n *smallNode) createQueries(t *testing.T) {
 		return fmt.Sprintf(`"join":{"left":%s,"right":%s,"on":[[%q,%[3]q]],%s},"select":{"size":%q}`,
 			source(left), source(right), key, window, size)
 	}
-	specs := map[string]string{"guest": join("requests", "logins", "who", "len(left.note)")}
+	specs := map[string]string{
+		"guest": join("requests", "logins", "who", "len(left.note)"),
+		"notes": `"source":` + source("requests") + `,` + window + `,"aggregate":{"size":"count_distinct(note)"}`,
+	}
 	for i := range spillingQueries {
 		spec := join("orders", "orders", "id", "left.note == right.note ? len(left.note) : 0")
 		if i%4 == 0 {
@@ -179,7 +184,7 @@ func queriesHaveCompleted(t *testing.T, c *client) bool {
 			completed++
 		}
 	}
-	return completed == spillingQueries+1
+	return completed == spillingQueries+2
 }
 
 // wantSum checks the sum of the column size in the results of a query.

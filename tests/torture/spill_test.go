@@ -325,21 +325,21 @@ func (f *fleet) checkPeaks(t *testing.T) {
 	}
 }
 
-// peakBytes returns the most resident memory that a node has had since its start.
-func (n *node) peakBytes(t *testing.T) int {
+// statusBytes returns a figure of the kernel for the process, such as VmHWM: the most resident memory since its start.
+func (n *node) statusBytes(t *testing.T, name string) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Cmd.Process.Pid))
-	peak := regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)
-	if peak == nil {
-		t.Fatalf("no VmHWM in %q: %v", status, err)
+	figure := regexp.MustCompile(name + `:\s*(\d+)`).FindSubmatch(status)
+	if figure == nil {
+		t.Fatalf("no %s in %q: %v", name, status, err)
 	}
-	kib, _ := strconv.Atoi(string(peak[1]))
+	kib, _ := strconv.Atoi(string(figure[1]))
 	return kib << 10
 }
 
 func (f *fleet) checkPeak(t *testing.T, i int) {
 	t.Helper()
-	kib := f.nodes[i].peakBytes(t) >> 10
+	kib := f.nodes[i].statusBytes(t, "VmHWM") >> 10
 	t.Logf("summary: %s: node %d has taken at most %d MiB", t.Name(), i, kib>>10)
 	if kib<<10 >= spillPeakBytes {
 		t.Errorf("node %d has taken %d MiB of memory, want less than %d", i, kib>>10, spillPeakBytes>>20)
