@@ -8,8 +8,8 @@ import (
 
 // MemoryState is the memory budget of a node in the answer of GET /cluster.
 type MemoryState struct {
-	TotalBytes int64       `json:"total_bytes"`
-	Uses       []MemoryUse `json:"uses"`
+	BudgetBytes int64       `json:"budget_bytes"`
+	Uses        []MemoryUse `json:"uses"`
 }
 
 // MemoryUse describes one pool of the budget.
@@ -27,7 +27,7 @@ func memoryState(b *memory.Budget) *MemoryState {
 	if b.Total() == memory.Unlimited {
 		return nil
 	}
-	state := &MemoryState{TotalBytes: b.Total()}
+	state := &MemoryState{BudgetBytes: b.Total()}
 	for _, u := range b.Usage() {
 		use := MemoryUse{
 			Use: u.Use.String(), Description: u.Use.Text(), Retained: u.Use.IsRetained(), Bytes: u.Bytes, LimitBytes: u.Limit,
@@ -43,8 +43,8 @@ func memoryState(b *memory.Budget) *MemoryState {
 func memoryMetrics() []metric {
 	use := []string{"use"}
 	return []metric{
+		{"leat_memory_budget_bytes", "gauge", nil, "Memory that the node has for all uses and their garbage."},
 		{"leat_memory_limit_bytes", "gauge", use, "Memory that the use may take now."},
-		{"leat_memory_node_bytes", "gauge", nil, "Memory of the machine or container, or --max-memory-bytes if that is less."},
 		{"leat_memory_refusals_total", "counter", use, "Requests that were refused for lack of memory."},
 		{"leat_memory_used_bytes", "gauge", use, "Memory that the use takes, without garbage."},
 	}
@@ -52,7 +52,7 @@ func memoryMetrics() []metric {
 
 func collectMemory(out samples, b *memory.Budget) {
 	if b.Total() != memory.Unlimited {
-		out.add("leat_memory_node_bytes", float64(b.Total()))
+		out.add("leat_memory_budget_bytes", float64(b.Total()))
 	}
 	for _, u := range b.Usage() {
 		out.add("leat_memory_limit_bytes", float64(u.Limit), u.Use.String())

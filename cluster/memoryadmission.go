@@ -32,7 +32,7 @@ const (
 	memoryWait = 4 * time.Second
 	// reportLife is how long a MemoryReport is not requested again, however full the node is.
 	reportLife = 20 * time.Millisecond
-	// retainedShare is a node's memory divided by the size of the replaced values that it may keep beyond its limit.
+	// retainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
 	retainedShare = 16
 )
 

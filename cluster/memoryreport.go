@@ -81,7 +81,7 @@ func (p *peers) roomAt(other *remote, cause fsm.Cause) (room memoryRoom, known b
 	return room, true
 }
 
-// maxStatePercent is the part of a node's memory beyond which it lets its replicas fall behind. Leaders stop writes
+// maxStatePercent is the part of a node's budget beyond which it lets its replicas fall behind. Leaders stop writes
 // much earlier, but the node may be new to a shard, or have less memory than before.
 const maxStatePercent = 80
 

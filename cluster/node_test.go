@@ -226,7 +226,7 @@ func TestAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
 	}
 }
 
-// TestMemoryOfIdlePartitions holds what docs/operations/capacity.md says an idle partition costs.
+// TestMemoryOfIdlePartitions holds what docs/operations/memory.md says an idle partition costs.
 func TestMemoryOfIdlePartitions(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)

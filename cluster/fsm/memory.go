@@ -8,7 +8,7 @@ import (
 	"leat/internal/memory"
 )
 
-// spareShare is the node's memory divided by what a replica may keep besides its state for a while: replaced documents
+// spareShare is the node's budget divided by what a replica may keep besides its state for a while: replaced documents
 // during a replay or an image, and its old state while it receives a snapshot.
 const spareShare = 32
 
@@ -35,7 +35,7 @@ type meter struct {
 	peak    int64 // the largest size of the state since the last image was begun
 }
 
-// spare returns the node's memory divided by spareShare.
+// spare returns the node's budget divided by spareShare.
 func (m *meter) spare() int64 { return m.budget.Total() / spareShare }
 
 func (m *meter) set(now Memory, changes int64) {

@@ -206,7 +206,7 @@ func TestGroupNames(t *testing.T) {
 	}
 }
 
-// TestMemoryOfIdleThings holds what docs/operations/capacity.md says an idle thing costs.
+// TestMemoryOfIdleThings holds what docs/operations/memory.md says an idle thing costs.
 func TestMemoryOfIdleThings(t *testing.T) {
 	testenv.Slow(t)
 	heap := func() int64 {

@@ -15,26 +15,25 @@ import (
 )
 
 const (
-	// The pools share livePercent of the node's memory. The rest is for garbage, and for the time that a pool needs to
-	// shrink.
+	// The pools share livePercent of the budget. The rest is for garbage, and for pools that have yet to shrink.
 	livePercent = 72
-	// The minimum of a pool is the node's memory divided by minimumDivisor, and at most maxMinimum bytes.
+	// The minimum of a pool is the budget divided by minimumDivisor, and at most maxMinimum bytes.
 	minimumDivisor = 96
 	maxMinimum     = 64 << 20
 
 	balanceInterval = 250 * time.Millisecond
 )
 
-// Budget is the memory of a node. It is safe for concurrent use. A nil Budget has no limit.
+// Budget is the memory that a node has for its heap. It is safe for concurrent use. A nil Budget has no limit.
 type Budget struct {
 	total, shared, minimum int64 // bytes
 	pools                  [numUses]Pool
 	pressure               chan struct{} // has an element if Run should call Balance
 
-	mu sync.Mutex // serializes reservations, and guards the waiters of all pools
+	mu sync.Mutex // serializes reservations
 }
 
-// NewBudget returns the budget of a node that has total bytes of memory.
+// NewBudget returns a budget of total bytes.
 func NewBudget(total int64) *Budget {
 	b := &Budget{
 		total: total, shared: total / 100 * livePercent, minimum: min(total/minimumDivisor, maxMinimum),
@@ -47,7 +46,7 @@ func NewBudget(total int64) *Budget {
 	return b
 }
 
-// Total returns the memory of the node in bytes.
+// Total returns the size of the budget in bytes.
 func (b *Budget) Total() int64 {
 	if b == nil {
 		return Unlimited
@@ -67,7 +66,6 @@ func (b *Budget) Pool(use Use) *Pool {
 type Usage struct {
 	Use          Use
 	Bytes, Limit int64
-	Waiting      int64     // calls of Pool.Wait
 	Refusals     int64     // since the start
 	LastRefusal  time.Time // valid if there are refusals
 }
@@ -80,7 +78,7 @@ func (b *Budget) Usage() (all []Usage) {
 	for i := range b.pools {
 		p := &b.pools[i]
 		all = append(all, Usage{
-			Use: p.use, Bytes: p.Used(), Limit: p.Limit(), Waiting: p.waiting.Load(), Refusals: p.refusals.Load(),
+			Use: p.use, Bytes: p.Used(), Limit: p.Limit(), Refusals: p.refusals.Load(),
 			LastRefusal: time.UnixMilli(p.refusedMs.Load()),
 		})
 	}
@@ -114,14 +112,13 @@ func (b *Budget) Run(ctx context.Context, heap func() (liveBytes, collections in
 	}
 }
 
-// Balance reads the gauges, asks the pools that exceed their limits to shrink, and admits waiters that fit.
+// Balance reads the gauges, and asks the pools that exceed their limits to shrink.
 func (b *Budget) Balance() {
 	for i := range b.pools {
 		b.pools[i].readGauges()
 	}
 	for i := range b.pools {
 		b.pools[i].shrink()
-		b.pools[i].admitWaiters()
 	}
 }
 

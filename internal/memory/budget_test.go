@@ -1,8 +1,6 @@
 package memory
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -61,42 +59,13 @@ func TestGrowthShrinksCachesAtOnce(t *testing.T) {
 	})
 }
 
-func TestWait(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p := NewBudget(testTotal).Pool(Requests) // of 1,200 units
-		wait := func(ctx context.Context, units int64) chan error {
-			done := make(chan error, 1)
-			go func() { done <- p.Wait(ctx, units*unit) }()
-			synctest.Wait()
-			return done
-		}
-		p.Add(1000 * unit)
-		impatient, cancel := context.WithCancel(t.Context())
-		large := wait(impatient, 500)
-		small := wait(t.Context(), 100)
-		huge := wait(t.Context(), 5000)
-		if len(large)+len(small)+len(huge) > 0 {
-			t.Fatal("a waiter has overtaken the first, or exceeded the limit")
-		}
-		cancel()
-		if !errors.Is(<-large, context.Canceled) || <-small != nil || p.Used() != 1100*unit {
-			t.Fatalf("after the first waiter has left, %d units are used", p.Used()/unit)
-		}
-		p.Release(1100 * unit)
-		if <-huge != nil || p.Used() != 5000*unit {
-			t.Errorf("an empty pool has admitted %d units", p.Used()/unit)
-		}
-	})
-}
-
 func TestRefusalNamesTheLargestUse(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(500e6)
 	b.Pool(Caches).Add(300e6) // they shrink, so they are not the cause
 	b.Pool(Keys).Add(200e6)
-	const want = "the node has too little memory for this statement: it uses 200.0 MB of its 500.0 MB for keys and " +
-		"values; try again, or give the node more memory"
+	const want = "the node has too little memory for this statement: it uses 200.0 MB of its budget of 500.0 MB for " +
+		"keys and values; try again, or give it more memory"
 	if got := b.Pool(Statements).Refuse("this statement"); got.Message != want || b.Usage()[Statements].Refusals != 1 {
 		t.Errorf("%v, %+v", got, b.Usage()[Statements])
 	}

@@ -1,8 +1,6 @@
 package memory
 
 import (
-	"container/list"
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,9 +22,8 @@ type Pool struct {
 	priority priority
 	max      int64
 
-	used, waiting, refusals atomic.Int64
-	refusedMs               atomic.Int64 // time of the last refusal, since 1970
-	waiters                 list.List    // of *waiter, guarded by budget.mu
+	used, refusals atomic.Int64
+	refusedMs      atomic.Int64 // time of the last refusal, since 1970
 
 	mu        sync.Mutex // guards the fields below, and is held during their calls
 	gauges    []func() int64
@@ -79,7 +76,6 @@ func (p *Pool) Add(bytes int64) {
 		p.grow(bytes)
 	case bytes < 0:
 		p.used.Add(bytes)
-		p.admitWaiters()
 	}
 }
 
@@ -96,7 +92,7 @@ func (p *Pool) grow(bytes int64) {
 	}
 }
 
-// TryReserve counts memory if it fits within the limit, and reports whether it did. It overtakes callers of Wait.
+// TryReserve counts memory if it fits within the limit, and reports whether it did.
 func (p *Pool) TryReserve(bytes int64) bool {
 	if p == nil {
 		return true
@@ -108,59 +104,6 @@ func (p *Pool) TryReserve(bytes int64) bool {
 	}
 	p.grow(bytes)
 	return true
-}
-
-type waiter struct {
-	bytes    int64
-	admitted chan struct{}
-}
-
-// Wait reserves memory, and waits for it in order of arrival until ctx ends. An empty pool admits any size, so that work
-// continues one piece at a time. The caller must not hold other memory of the pool, or it may wait for itself.
-func (p *Pool) Wait(ctx context.Context, bytes int64) error {
-	if p == nil || p.waiting.Load() == 0 && p.TryReserve(bytes) {
-		return nil
-	}
-	w := &waiter{bytes, make(chan struct{})}
-	p.budget.mu.Lock()
-	element := p.waiters.PushBack(w)
-	p.waiting.Add(1)
-	p.budget.mu.Unlock()
-	p.admitWaiters()
-	select {
-	case <-w.admitted:
-		return nil
-	case <-ctx.Done():
-	}
-	defer p.admitWaiters() // the next one may be smaller
-	p.budget.mu.Lock()
-	defer p.budget.mu.Unlock()
-	select {
-	case <-w.admitted:
-		return nil
-	default:
-		p.waiters.Remove(element)
-		p.waiting.Add(-1)
-		return ctx.Err()
-	}
-}
-
-func (p *Pool) admitWaiters() {
-	if p.waiting.Load() == 0 {
-		return
-	}
-	p.budget.mu.Lock()
-	defer p.budget.mu.Unlock()
-	for first := p.waiters.Front(); first != nil; first = p.waiters.Front() {
-		w := first.Value.(*waiter)
-		if used := p.Used(); used > 0 && used+w.bytes > p.Limit() {
-			return
-		}
-		p.waiters.Remove(first)
-		p.waiting.Add(-1)
-		p.grow(w.bytes)
-		close(w.admitted)
-	}
 }
 
 // Refuse counts a refusal, and returns the error for it. work names what is refused, such as "this statement".
@@ -178,7 +121,7 @@ func (p *Pool) Refuse(work string) *fault.Error {
 		}
 	}
 	return fault.New(fault.Unavailable, code,
-		"the node has too little memory for %s: it uses %s of its %s for %s; try again, or give the node more memory",
+		"the node has too little memory for %s: it uses %s of its budget of %s for %s; try again, or give it more memory",
 		work, usertext.Size(largest.Used()), usertext.Size(p.budget.total), largest.use.Text())
 }
 

@@ -15,9 +15,9 @@ const (
 	Replication                // proposals, raft entries and messages
 	Other                      // the live heap that no other pool has counted
 	PinnedState                // query state that cannot move to disk
-	Keys                       // the key-value store and other documents
+	Keys                       // the key-value store
 	IdempotencyKeys            // and the sequence numbers of producers
-	Metadata                   // partitions, group offsets and leases
+	Metadata                   // partitions, group offsets, leases, and documents such as definitions
 	numUses
 )
 
@@ -36,7 +36,7 @@ type policy struct {
 	name     string // in metrics and JSON
 	text     string // in messages
 	priority priority
-	divisor  int64 // the pool's maximum is the node's memory divided by this
+	divisor  int64 // the pool's maximum is the budget divided by this
 }
 
 func (u Use) policy() policy {
@@ -53,7 +53,7 @@ func (u Use) policy() policy {
 		PinnedState:     {"pinned_state", "query state that cannot spill", retained, 1},
 		Keys:            {"keys", "keys and values", retained, 2},
 		IdempotencyKeys: {"idempotency_keys", "idempotency keys", retained, 2},
-		Metadata:        {"metadata", "partitions, offsets and leases", retained, 2},
+		Metadata:        {"metadata", "partitions, offsets and definitions", retained, 2},
 	}[u]
 }
 

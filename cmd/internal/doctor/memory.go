@@ -53,7 +53,7 @@ func describeMemory(state *api.MemoryState) string {
 			largest = append(largest, usertext.Size(u.Bytes)+" for "+u.Description)
 		}
 	}
-	text := usertext.Size(sum) + " of " + usertext.Size(state.TotalBytes)
+	text := usertext.Size(sum) + " of its budget of " + usertext.Size(state.BudgetBytes)
 	if len(largest) == 0 {
 		return text
 	}

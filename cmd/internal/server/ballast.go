@@ -52,12 +52,9 @@ func limitGarbage(getenv func(string) string, memory int64) (undo func()) {
 	return func() { debug.SetMemoryLimit(before) }
 }
 
-// softLimit returns how much of the memory the heap may fill with data and garbage. The rest is for what is allocated
-// while a collection runs. A library may double a large buffer in that time, so a small process leaves a fifth.
-func softLimit(memory int64) int64 {
-	const burstBytes = 64 << 20
-	return memory - max(memory/10, min(burstBytes, memory/5))
-}
+// softLimit returns how much of the memory the heap may fill with data and garbage. A large heap leaves a tenth for
+// what is allocated while a collection runs.
+func softLimit(memory int64) int64 { return memory - max(memory/10, processReserve(memory)) }
 
 // garbagePercent returns the GOGC that allows as much garbage as there is live data, and usually ballastBytes. live
 // includes the ballast, which must not count as live data in a large heap.

@@ -14,8 +14,8 @@ func TestBallast(t *testing.T) {
 		carry bool
 		limit int64
 	}{
-		{"by default", nil, true, 512 << 20},
-		{"with GOGC", map[string]string{"GOGC": "100"}, false, 448 << 20},
+		{"by default", nil, true, 448 << 20},
+		{"with GOGC", map[string]string{"GOGC": "100"}, false, 384 << 20},
 		{"with GOMEMLIMIT", map[string]string{"GOMEMLIMIT": "1GiB"}, false, debug.SetMemoryLimit(-1)},
 	} {
 		t.Run(c.name, func(t *testing.T) {

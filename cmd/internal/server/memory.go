@@ -8,6 +8,7 @@ import (
 	"runtime/metrics"
 
 	"leat/internal/headroom"
+	"leat/internal/memory"
 )
 
 const (
@@ -33,6 +34,15 @@ func (c *Settings) checkMemory(root fs.FS) error {
 	c.StateBytes = cmp.Or(c.StateBytes, cmp.Or(c.memory, assumedMemory)/2)
 	return nil
 }
+
+// newBudget returns the budget of a node with so many bytes of memory; 0 = unknown.
+func newBudget(bytes int64) *memory.Budget {
+	return memory.NewBudget(cmp.Or(bytes-processReserve(bytes), memory.Unlimited))
+}
+
+// processReserve returns the bytes of a node's memory that are not for its heap. They are for the pages of the program,
+// the kernel's socket buffers, and what is allocated while a garbage collection runs.
+func processReserve(bytes int64) int64 { return min(128<<20, bytes/4) }
 
 // balanceMemory runs the budget of the node until ctx ends.
 func (e *runningNode) balanceMemory(ctx context.Context) error {

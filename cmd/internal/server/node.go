@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,7 +127,7 @@ func Open(
 		return nil, errors.Join(fmt.Errorf("read the address of the listener: %w", err), listener.Close())
 	}
 	e := &runningNode{URL: c.TLS.Scheme() + net.JoinHostPort(c.Host, port), listener: listener, logger: logger}
-	e.memory = memory.NewBudget(cmp.Or(c.memory, memory.Unlimited))
+	e.memory = newBudget(c.memory)
 	config, err := c.cluster(port)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
