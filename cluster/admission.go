@@ -179,10 +179,11 @@ func (i *intake) HasMemory(shard, committed uint64, bytes int) bool {
 	if s == nil {
 		return true // raft drops them
 	}
-	if i.checkMemory(s.shard) != nil || !i.buffers.acceptsEntries(shard) {
+	ctx := i.peers.shards.life()
+	if i.checkMemory(s.shard) != nil || !i.buffers.acceptsEntries(ctx, s) {
 		return false
 	}
-	i.buffers.drain(s, committed, bytes)
+	i.buffers.drain(ctx, s, committed, bytes)
 	return true
 }
 

@@ -20,6 +20,7 @@ const (
 	// applyWait is how long raft is held up for a replica that applies its entries slowly. It is far below an election
 	// timeout.
 	applyWait = 100 * time.Millisecond
+	applyPoll = time.Millisecond
 )
 
 // buffers divides the pool memory.Replication among the shards of a node.
@@ -61,51 +62,57 @@ func (b *buffers) used() (bytes int64) {
 	return bytes
 }
 
-// awaitApply waits briefly while a replica has too many unapplied entries up to a raft index, which raft keeps in
-// memory. It reports whether there is room for more. Only committed entries count, because others may need further
-// entries to be committed.
-func (b *buffers) awaitApply(shard, index uint64) bool {
-	s, db := b.shards.findHere(shard), b.raftLog.DB()
-	if s == nil || db == nil {
+// hasRoom reports whether a replica has few unapplied entries up to a raft index, which raft keeps in memory. Only
+// committed entries count, because others may need further entries to be committed.
+func (b *buffers) hasRoom(s *localShard, index uint64) bool {
+	db := b.raftLog.DB()
+	if db == nil {
 		return true
 	}
-	var applied uint64
-	hasRoom := func() bool {
-		applied = s.store.Memory().Applied
-		bytes := db.CommittedBytes(s.id, s.replica, applied, index)
-		return bytes <= minUnappliedBytes || bytes <= b.limit()
-	}
-	if hasRoom() {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(b.shards.life(), applyWait)
-	defer cancel()
-	for s.machine.Unpacking().Index == 0 && ctx.Err() == nil && s.store.AwaitApplied(ctx, applied+1) {
-		if hasRoom() {
-			return true
+	bytes := db.CommittedBytes(s.id, s.replica, s.store.Memory().Applied, index)
+	return bytes <= minUnappliedBytes || bytes <= b.limit()
+}
+
+// awaitApply waits up to applyWait until done returns true, and reports whether it did. It polls, because a replica
+// may hold the lock of its store for as long as its disk stalls.
+func (s *localShard) awaitApply(ctx context.Context, done func() bool) bool {
+	for began := time.Now(); !done(); {
+		if time.Since(began) >= applyWait || s.machine.Unpacking().Index != 0 || tick.Sleep(ctx, applyPoll) != nil {
+			return false
 		}
 	}
-	return false
+	return true
 }
 
 // paceRead slows raft down when it reads entries faster than they are applied, as it does after a power cut.
-func (b *buffers) paceRead(shard, first uint64) { b.awaitApply(shard, first-1) }
+func (b *buffers) paceRead(shard, first uint64) {
+	if s := b.shards.findHere(shard); s != nil {
+		s.awaitApply(b.shards.life(), func() bool { return b.hasRoom(s, first-1) })
+	}
+}
 
-// acceptsEntries reports whether a replica has room for more entries from its leader.
-func (b *buffers) acceptsEntries(shard uint64) bool { return b.awaitApply(shard, math.MaxUint64) }
+// acceptsEntries reports whether a replica has room for more entries from its leader. A wait delays all shards on the
+// connection, so after one has timed out there is no other until the replica has had room.
+func (b *buffers) acceptsEntries(ctx context.Context, s *localShard) bool {
+	hasRoom := func() bool { return b.hasRoom(s, math.MaxUint64) }
+	accepts := hasRoom() || !s.stalled.Load() && s.awaitApply(ctx, hasRoom)
+	s.stalled.Store(!accepts)
+	return accepts
+}
 
 // drain counts the bytes of entries that a follower receives. From time to time it waits until the committed entries
 // before them are applied, because only then does dragonboat free the applied ones. Package batch does the same for a
 // leader.
-func (b *buffers) drain(s *localShard, committed uint64, bytes int) {
+func (b *buffers) drain(ctx context.Context, s *localShard, committed uint64, bytes int) {
 	received := s.received.Add(int64(bytes))
-	if received <= batch.MinDrainBytes || received <= b.limit()/2 || s.machine.Unpacking().Index != 0 {
+	if received <= batch.MinDrainBytes || received <= b.limit()/2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(b.shards.life(), applyWait)
-	defer cancel()
-	if s.store.AwaitApplied(ctx, committed) {
+	if s.awaitApply(ctx, func() bool { return s.store.Memory().Applied >= committed }) {
 		s.received.Store(0)
-		_ = tick.Sleep(ctx, time.Millisecond) // for raft's next step
+		_ = tick.Sleep(ctx, applyPoll) // for raft's next step
+		return
 	}
+	// The replica may not have these entries yet. The next attempt is after another MinDrainBytes.
+	s.received.Store(max(0, b.limit()/2-batch.MinDrainBytes))
 }

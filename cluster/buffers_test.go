@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"math"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"leat/cluster/batch"
 	"leat/internal/memory"
 	"leat/internal/testenv"
 )
@@ -31,10 +35,31 @@ func TestUnappliedEntriesAreLimited(t *testing.T) {
 	}
 	follower := g.nodes[2]
 	s := follower.shards.findHere(firstDataShard)
-	testenv.Eventually(t, "the follower is full", func() bool { return !follower.buffers.acceptsEntries(s.id) })
+	testenv.Eventually(t, "the follower is full", func() bool { return !follower.buffers.acceptsEntries(t.Context(), s) })
+	synctest.Test(t, func(t *testing.T) {
+		if began := time.Now(); follower.buffers.acceptsEntries(t.Context(), s) || time.Since(began) > 0 {
+			t.Error("a stalled replica accepts entries, or delays its connection again")
+		}
+	})
 	if bytes := follower.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Memory().Applied); bytes > 3*minUnappliedBytes {
 		t.Errorf("%d MiB wait to be applied", bytes>>20)
 	}
 	resume()
 	testenv.Eventually(t, "the follower has caught up", func() bool { return s.store.Applied() >= writes })
+}
+
+// TestFailedDrainIsPostponed: a follower that has missed entries does not wait for them with every message.
+func TestFailedDrainIsPostponed(t *testing.T) {
+	t.Parallel()
+	r := start(t, Config{Dir: t.TempDir(), Memory: memory.NewBudget(smallMemory)})
+	s := r.shards.findHere(firstDataShard)
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		for range 250 {
+			r.buffers.drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)
+		}
+		if waited := time.Since(began); waited != 2*applyWait {
+			t.Errorf("the messages have waited %v, want %v", waited, 2*applyWait)
+		}
+	})
 }

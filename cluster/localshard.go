@@ -18,6 +18,7 @@ type localShard struct {
 	repairs  *repair.Shard
 	payloads *payloads
 	received atomic.Int64 // bytes of entries, see buffers.drain
+	stalled  atomic.Bool  // see buffers.acceptsEntries
 }
 
 // local returns the shard with its replica. ok is false if this node keeps none.

@@ -11,7 +11,8 @@ import (
 // use.
 type Intake interface {
 	// HasMemory reports whether the replica of a shard has memory for entries of this size. committed is the last
-	// raft index before them that is committed. HasMemory may wait briefly.
+	// raft index before them that is committed. HasMemory may wait briefly. It is called once for each shard
+	// in a batch of messages, because raft gets none of them before the last call has returned.
 	HasMemory(shard, committed uint64, bytes int) bool
 	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so. Urgent
 	// entries may be deletions, and get the last of the space.
@@ -44,10 +45,14 @@ func (n *Network) dropExcess(batch *pb.MessageBatch) {
 	if n.intake == nil {
 		return
 	}
-	dropped := false
+	dropped, hasMemory := false, make(map[uint64]bool)
 	for i := range batch.Requests {
 		if m := &batch.Requests[i]; m.Type == pb.Replicate && len(m.Entries) > 0 {
-			if !n.intake.HasMemory(m.ShardID, min(m.Commit, m.LogIndex), sizeOf(m.Entries)) {
+			if _, asked := hasMemory[m.ShardID]; !asked {
+				bytes := replicatedBytes(batch.Requests[i:], m.ShardID)
+				hasMemory[m.ShardID] = n.intake.HasMemory(m.ShardID, min(m.Commit, m.LogIndex), bytes)
+			}
+			if !hasMemory[m.ShardID] {
 				m.Entries = nil
 			}
 			if m.Entries = n.fitting(m.Entries); len(m.Entries) == 0 {
@@ -58,6 +63,16 @@ func (n *Network) dropExcess(batch *pb.MessageBatch) {
 	if dropped {
 		batch.Requests = slices.DeleteFunc(batch.Requests, func(m pb.Message) bool { return m.Type == pb.NoOP })
 	}
+}
+
+// replicatedBytes returns the size of the entries that messages replicate to a shard.
+func replicatedBytes(messages []pb.Message, shard uint64) (bytes int) {
+	for i := range messages {
+		if m := &messages[i]; m.Type == pb.Replicate && m.ShardID == shard {
+			bytes += sizeOf(m.Entries)
+		}
+	}
+	return bytes
 }
 
 // fitting returns a prefix of the entries for which there is space. It may be empty.
