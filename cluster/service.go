@@ -13,6 +13,7 @@ import (
 	"leat/cluster/repair"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/memory"
 )
 
 // service has the methods that other nodes call through package peer. The names of the methods and of the fields of
@@ -186,7 +187,13 @@ func (s *service) Reclaim(id uint64, _ *int) error {
 type Contents struct {
 	Result  reads.Result
 	Refusal Refusal
+
+	pool *memory.Pool
+	held int64 // bytes in pool
 }
+
+// Release implements peer.Releaser.
+func (c *Contents) Release() { c.pool.Release(c.held) }
 
 // Read reads a shard for a node whose own replica is missing or behind.
 func (s *service) Read(r *reads.Request, a *Contents) (err error) {
@@ -196,6 +203,8 @@ func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(r.TimeoutMs)*time.Millisecond)
 	defer cancel()
+	a.pool = s.config.Memory.Pool(memory.Responses)
+	a.held = r.Reserve(a.pool)
 	if a.Result, err = shard.answer(ctx, r); err != nil {
 		a.Refusal = refusalOf(err)
 	}

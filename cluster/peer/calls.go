@@ -26,17 +26,8 @@ func newServer(service any) (callServer, error) {
 	return s, nil
 }
 
-// stream reads through a buffer that may hold the first call already.
-type stream struct {
-	io.Reader
-	net.Conn
-}
-
-// Read implements io.Reader.
-func (s stream) Read(p []byte) (int, error) { return s.Reader.Read(p) }
-
 // serve answers the calls of a connection until it ends.
-func (s callServer) serve(in io.Reader, conn net.Conn) { s.server.ServeConn(stream{in, conn}) }
+func (s callServer) serve(in io.Reader, conn net.Conn) { s.server.ServeCodec(newServerCodec(in, conn)) }
 
 // caller is a connection for calls to one node.
 type caller struct {

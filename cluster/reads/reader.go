@@ -10,6 +10,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
 )
@@ -33,6 +34,23 @@ type Request struct {
 	Confirm   bool   // also wait for everything that was acknowledged before the call
 	TimeoutMs int64
 	Question  Question // nil for a confirmation alone
+}
+
+// scarceBytes is the size of a read of records for which there is no memory.
+const scarceBytes = 64 << 10
+
+// Reserve counts the records that the request asks for in a pool, and returns the bytes to release. It reduces the
+// request to half of the free memory. It never waits, because slow clients may hold the memory.
+func (r *Request) Reserve(pool *memory.Pool) int64 {
+	q, ok := r.Question.(question[[]byte, Records])
+	if !ok {
+		return 0
+	}
+	bytes := min(int64(max(0, q.Read.MaxBytes)), max(scarceBytes, (pool.Limit()-pool.Used())/2))
+	q.Read.MaxBytes = int(bytes)
+	r.Question = q
+	pool.Add(bytes)
+	return bytes
 }
 
 // Result is the answer to a Request.

@@ -345,3 +345,15 @@ func TestReadsWhileALargeStateIsRestored(t *testing.T) {
 		t.Errorf("after the restore: read %d bytes, %v; current: %t", len(doc.Value), err, r.IsCurrent())
 	}
 }
+
+func TestReadsForOthersShrink(t *testing.T) {
+	t.Parallel()
+	pool, held := memory.NewBudget(24<<20).Pool(memory.Responses), int64(0)
+	for _, want := range []int{1 << 20, 1 << 20, 512 << 10, 256 << 10, 128 << 10, scarceBytes, scarceBytes} {
+		r := throughGob(t, Request{Question: question[[]byte, Records]{Records{MaxBytes: 1 << 20}}})
+		held += r.Reserve(pool)
+		if got := r.Question.(question[[]byte, Records]).Read.MaxBytes; got != want || pool.Used() != held {
+			t.Errorf("a read of %d bytes, want %d; the pool has %d of %d", got, want, pool.Used(), held)
+		}
+	}
+}

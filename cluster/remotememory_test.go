@@ -1,0 +1,27 @@
+package cluster
+
+import (
+	"testing"
+
+	"leat/cluster/reads"
+	"leat/internal/memory"
+	"leat/internal/testenv"
+)
+
+func TestReadsForOthersReleaseMemory(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.Memory = 1, memory.NewBudget(1<<30) })
+	g.createTopic("orders", 1)
+	g.append("orders", 0, "record")
+	testenv.Succeeds(t, "a follower reads at the leader", func() error {
+		follower := g.nodes[(g.leader(firstDataShard)+1)%3]
+		contents := follower.shards.of(firstDataShard).contents
+		contents.SetLacking(true)
+		defer contents.SetLacking(false)
+		_, err := follower.Topics.readElsewhere("orders", 0, reads.Records{MaxBytes: 1 << 20})
+		return err
+	})
+	for _, c := range g.configs {
+		testenv.Eventually(t, "the pool is empty", func() bool { return c.Memory.Pool(memory.Responses).Used() == 0 })
+	}
+}
