@@ -54,6 +54,14 @@ func (d *Documents) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 	return d.DocsPage(shard, prefix, "", math.MaxInt)
 }
 
+// DocsWithin is like Docs, but transfers little more than maxBytes from another node, as reads.Docs counts them. fits
+// is false if the documents are larger, and some may then be missing.
+func (d *Documents) DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
+	read := reads.Docs{Prefix: prefix, Limit: math.MaxInt, MaxBytes: maxBytes}
+	docs, err = reads.Do(d.shards.life(), d.shards.of(shard).contents, read)
+	return docs, read.Fitting(docs) == len(docs), err
+}
+
 // DocsPage returns up to limit documents whose key begins with prefix and is greater than after, sorted by key.
 func (d *Documents) DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error) {
 	read := reads.Docs{Prefix: prefix, After: after, Limit: limit}

@@ -68,11 +68,31 @@ func (e Expired) In(r *Replica) (bool, error) {
 type Docs struct {
 	Prefix, After string
 	Limit         int
+	// MaxBytes ends the answer with the first document that does not fit, see Fitting; 0 = no limit. Releases up to 0.6
+	// ignore it.
+	MaxBytes int64
+}
+
+// Fitting returns how many of the documents fit into MaxBytes. Each counts with its value, its key without the prefix,
+// and 16 bytes.
+func (d Docs) Fitting(docs []bus.Doc) int {
+	const overhead = 16
+	left := d.MaxBytes
+	for i := 0; i < len(docs) && d.MaxBytes > 0; i++ {
+		left -= int64(len(docs[i].Key) - len(d.Prefix) + len(docs[i].Value) + overhead)
+		if left < 0 {
+			return i
+		}
+	}
+	return len(docs)
 }
 
 // In implements Read.
 func (d Docs) In(r *Replica) ([]bus.Doc, error) {
-	return served(r, d.Prefix, func() []bus.Doc { return r.Store.Docs(d.Prefix, d.After, d.Limit) })
+	return served(r, d.Prefix, func() []bus.Doc {
+		docs := r.Store.Docs(d.Prefix, d.After, d.Limit)
+		return docs[:min(len(docs), d.Fitting(docs)+1)]
+	})
 }
 
 // Changes reads the changes after the version Since of documents whose key begins with Prefix.

@@ -25,9 +25,9 @@ func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, 
 		if err := r.config.Confirm(ctx, shard); err != nil {
 			return rows, err
 		}
-		docs := make([]bus.Doc, len(keys))
+		docs, fits := make([]bus.Doc, len(keys)), true
 		if keys == nil {
-			docs, err = r.config.Docs.Docs(shard, prefix)
+			docs, fits, err = r.docsWithin(shard, prefix, maxBytes/4)
 		}
 		for i := 0; i < len(keys) && err == nil; i++ {
 			docs[i], err = r.config.Docs.Doc(shard, prefix+string(keys[i]))
@@ -38,7 +38,7 @@ func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, 
 				row = appendEntry(row[:0], doc.Key[len(prefix):], doc.Value)
 				rows.Add(nil, row)
 			}
-			if int64(len(rows.Bytes)) > maxBytes/4 { // the block grows by copying, and reading copies it too
+			if !fits || int64(len(rows.Bytes)) > maxBytes/4 { // the block grows by copying, and reading copies it too
 				return rows, sqlstate.Errorf(sqlstate.OutOfMemory, "namespace %q is too large for one statement", name).
 					WithHint("Select its rows by key.")
 			}
@@ -48,6 +48,21 @@ func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, 
 		}
 		return rows, err
 	})
+}
+
+// boundedDocuments is implemented by a Config.Docs that may have to fetch documents from another node.
+type boundedDocuments interface {
+	DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error)
+}
+
+// docsWithin returns the documents with a prefix. If fits is false, their rows exceed maxBytes, and it returns only the
+// first ones.
+func (r *Reader) docsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
+	if bounded, ok := r.config.Docs.(boundedDocuments); ok {
+		return bounded.DocsWithin(shard, prefix, maxBytes)
+	}
+	docs, err = r.config.Docs.Docs(shard, prefix)
+	return docs, true, err
 }
 
 // appendEntry appends the row of a key. A value that is not JSON becomes a string.
