@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 
+	"golang.org/x/sync/singleflight"
+
 	"leat/cluster/control"
 	"leat/cluster/host"
 	"leat/cluster/membership"
@@ -24,6 +26,7 @@ type Admin struct {
 	filler    *Filler
 	control   *control.Controller
 	backups   *backups
+	seeding   singleflight.Group // see ScramSeed
 }
 
 // ID returns the node's replica ID, which is the same in every shard.

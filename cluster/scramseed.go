@@ -26,17 +26,26 @@ func (a *Admin) ScramSeed(ctx context.Context) string {
 	if d, found := meta.store.Doc(scramSeedKey); found {
 		return string(d.Value)
 	}
-	ctx, cancel := context.WithTimeout(ctx, scramSeedTimeout)
-	defer cancel()
-	if a.commands.everywhere(ctx, proposal.KindAfter06) != nil {
+	if meta.leader.Load().id == 0 {
 		return ""
 	}
-	// This fails if another login was first. After any other error the next login tries again.
-	_, _ = a.documents.transact(ctx, bus.Txn{
+	// The callers are not authenticated yet, so they share one write. After an error the next login tries again.
+	_, _, _ = a.seeding.Do("", func() (any, error) { return nil, a.storeScramSeed(context.WithoutCancel(ctx)) })
+	d, _ := meta.store.Doc(scramSeedKey)
+	return string(d.Value)
+}
+
+// storeScramSeed makes one attempt to store a seed. It fails if there is one already.
+func (a *Admin) storeScramSeed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, scramSeedTimeout)
+	defer cancel()
+	if err := a.commands.everywhere(ctx, proposal.KindAfter06); err != nil {
+		return err
+	}
+	_, err := a.documents.transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: scramSeedKey},
 		Puts: []bus.Doc{{Key: scramSeedKey, Value: []byte(rand.Text())}},
 	}, false)
 	a.shards.settle(ctx, bus.MetaShard)
-	d, _ := meta.store.Doc(scramSeedKey)
-	return string(d.Value)
+	return err
 }

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"leat/internal/testenv"
 )
@@ -29,4 +31,20 @@ func TestScramSeed(t *testing.T) {
 	if got := seedOf(restored.Forwarding().Admin); got != want {
 		t.Errorf("a restored node has the seed %q, want %q", got, want)
 	}
+}
+
+func TestLoginsDoNotWaitForALeader(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	n := g.nodes[0]
+	testenv.Eventually(t, "the releases are known", func() bool { return n.Topics.After06(t.Context()) })
+	g.stop(1)
+	g.stop(2)
+	testenv.Eventually(t, "there is no leader", func() bool { return n.shards.meta().leader.Load().id == 0 })
+	synctest.Test(t, func(t *testing.T) {
+		if began := time.Now(); n.Forwarding().Admin.ScramSeed(t.Context()) != "" || time.Since(began) > 0 {
+			t.Error("a login has waited for a seed")
+		}
+	})
 }
