@@ -24,10 +24,10 @@ type Account struct {
 	Budget *Budget
 	Client Client // for which Read and Write wait; nil = they are never interrupted
 
-	held      atomic.Int64 // including the free bytes; the counted part changes only under Budget.mu
-	expected  atomic.Int64 // see Expect
-	overdrawn atomic.Bool  // it has an overdraft; changes only under Budget.mu
-	ticket    uint64       // its place among the waiters, 0 = none; guarded by Budget.mu
+	held      atomic.Int64  // including the free bytes; the counted part changes only under Budget.mu
+	expected  atomic.Int64  // see Expect
+	overdrawn atomic.Bool   // it has an overdraft; changes only under Budget.mu
+	ticket    atomic.Uint64 // its place among the waiters, 0 = none
 }
 
 // counted returns how many of the bytes that an account holds count against its budget.
@@ -48,8 +48,16 @@ func (a *Account) addFree(bytes int64) bool {
 			return false
 		}
 		if a.held.CompareAndSwap(held, held+bytes) {
+			a.noteHeld(held + bytes)
 			return true
 		}
+	}
+}
+
+// noteHeld drops the ticket of an empty account, so that the next request of its connection joins the end of the queue.
+func (a *Account) noteHeld(held int64) {
+	if held == 0 {
+		a.ticket.Store(0)
 	}
 }
 
@@ -57,9 +65,7 @@ func (a *Account) addFree(bytes int64) bool {
 func (a *Account) add(bytes int64) {
 	held := a.held.Add(bytes)
 	a.Budget.add(counted(held) - counted(held-bytes))
-	if held == 0 {
-		a.ticket = 0
-	}
+	a.noteHeld(held)
 	if bytes < 0 {
 		a.Budget.admit()
 	}
@@ -136,6 +142,7 @@ func (a *Account) Give(bytes int64) {
 // that is already allocated. Set(0) releases everything.
 func (a *Account) Set(bytes int64) {
 	if held := a.Held(); max(held, bytes) <= FreeBytes && a.held.CompareAndSwap(held, bytes) {
+		a.noteHeld(bytes)
 		return
 	}
 	a.Budget.mu.Lock()

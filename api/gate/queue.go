@@ -82,11 +82,11 @@ func (q *queue) mayOverdraw(a *Account, c class) bool {
 // grant charges bytes unless the account has to wait. The caller holds mu.
 func (b *Budget) grant(a *Account, bytes int64) bool {
 	q, c := &b.queue, b.classOf(a, bytes)
-	if a.ticket == 0 {
+	if a.ticket.Load() == 0 {
 		q.tickets++
-		a.ticket = q.tickets
+		a.ticket.Store(q.tickets)
 	}
-	isAhead := func(w *waiter) bool { return w.ticket < a.ticket && b.classOf(w.account, w.bytes) == c }
+	isAhead := func(w *waiter) bool { return w.ticket < a.ticket.Load() && b.classOf(w.account, w.bytes) == c }
 	ok := q.mayOverdraw(a, c) || b.fits(a, bytes, b.limit()) && !slices.ContainsFunc(q.waiters, isAhead)
 	if ok {
 		a.add(bytes)
@@ -116,7 +116,7 @@ func (b *Budget) wait(ctx context.Context, a *Account, bytes int64) error {
 func (b *Budget) enqueue(a *Account, bytes int64) *waiter {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	q, w := &b.queue, &waiter{a, bytes, a.ticket, make(chan struct{})}
+	q, w := &b.queue, &waiter{a, bytes, a.ticket.Load(), make(chan struct{})}
 	if a.overdrawn.Load() { // it has outgrown the modest overdraft, which others need
 		w.ticket = 0
 	}

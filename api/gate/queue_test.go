@@ -160,3 +160,27 @@ func TestGrowingRequests(t *testing.T) {
 		running.Wait()
 	})
 }
+
+func TestReusedAccountDoesNotOvertake(t *testing.T) {
+	t.Parallel()
+	for name, empty := range map[string]func(*Account){
+		"Set":  func(a *Account) { a.Set(0) },
+		"Give": func(a *Account) { a.Give(a.Held()) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, _ := scarceBudget(t)
+			reused, _ := await(t, b, mebibyte)
+			reused.Set(1)
+			empty(reused)
+			first, _ := await(t, b, 44*mebibyte)
+			var second sync.WaitGroup
+			second.Go(func() { await(t, b, 20*mebibyte) })
+			synctest.Wait()
+			if reused.Take(5 * mebibyte) {
+				t.Errorf("%s: a new request has overtaken one that waits", name)
+			}
+			first.Set(0)
+			second.Wait()
+		})
+	}
+}
