@@ -10,6 +10,7 @@ import (
 	"leat/cluster/batch"
 	"leat/internal/memory"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestUnappliedEntriesAreLimited: a follower that cannot apply entries stops receiving them, and catches up later.
@@ -25,7 +26,9 @@ func TestUnappliedEntriesAreLimited(t *testing.T) {
 		}
 	})
 	g.createTopic("orders", 1)
-	testenv.Eventually(t, "another node leads", func() bool { return g.leader(firstDataShard) != 2 })
+	testenv.Eventually(t, "other nodes lead", func() bool { // writeLarge writes through the leader of the metadata
+		return g.leader(firstDataShard) != 2 && g.leader(bus.MetaShard) != 2
+	})
 	slow.applying.Lock()
 	resume := sync.OnceFunc(slow.applying.Unlock)
 	defer resume()

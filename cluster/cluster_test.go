@@ -321,6 +321,9 @@ func TestEverywhere(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
+	for _, n := range g.nodes {
+		testenv.Eventually(t, "the node knows the topic", func() bool { _, ok := n.Topic("orders"); return ok })
+	}
 	g.append("orders", 0, "x")
 	p, err := g.nodes[0].Partition("orders", 0)
 	if err != nil {
