@@ -19,6 +19,7 @@ import (
 //  4. It is young, and a loan is enough. Rules 2 and 3 leave room for a loan, so that slow tasks cannot keep out a
 //     quick one. If the task turns out to be slow too, it has to satisfy one of these rules or start over.
 //     Loans go to the newest task first, because a crowd of slow tasks looks young until each has had one.
+//     Tasks that cannot start over get fewer loans, see mayLendIrrevocably.
 const (
 	smallBytes   = 1 << 20
 	maxLoanBytes = 16 << 20
@@ -33,7 +34,10 @@ const (
 	// growerTime is how long the grower keeps its role without growing.
 	growerTime = time.Second
 	// idleTime is the time without a turn after which a task is not expected to free its memory.
-	idleTime        = 2 * time.Second
+	idleTime = 2 * time.Second
+	// blockedTime replaces it for a task that cannot start over and is not waiting for its client. It covers a commit
+	// during an election, and still ends a deadlock between a lock and memory.
+	blockedTime     = 15 * time.Second
 	recheckInterval = 100 * time.Millisecond
 )
 
@@ -58,14 +62,43 @@ func (t *Task) lacksMemory() bool {
 }
 
 func (t *Task) mayBorrow(limit int64) bool {
-	return t.need() <= loanBytes(limit) && (t.served < youngTime || t.borrows && !t.tentative.Load())
+	switch {
+	case t.need() > loanBytes(limit):
+		return false
+	case t.tentative.Load() || t.expected > 0 && t.attempt == nil: // the latter is about to start over
+		return t.served < youngTime
+	}
+	return (t.served < youngTime || t.borrows) && t.scheduler.mayLendIrrevocably(t, limit)
+}
+
+// mayLendIrrevocably reports whether a task that cannot start over may borrow. Only a failure takes such a loan back,
+// so a crowd of these tasks must leave room for the grower to finish.
+func (s *Scheduler) mayLendIrrevocably(t *Task, limit int64) bool {
+	common, lent := t.need(), t.need()
+	for _, other := range s.tasks {
+		if other == t || other == s.grower {
+			continue
+		}
+		common += other.reserved.Load()
+		if other.borrows && !other.tentative.Load() {
+			lent += other.reserved.Load()
+		}
+		if common > limit/2 && lent > loanBytes(limit) {
+			return false
+		}
+	}
+	return true
 }
 
 func (t *Task) isLarge() bool { return t.reserved.Load() > smallBytes }
 
-// isIdle reports whether the task has long been blocked by something else than the scheduler, such as its client.
+// isIdle reports whether the task has long been blocked by something other than the scheduler, such as its client.
 func (t *Task) isIdle() bool {
-	return t.turn == nil && t.awaits == awaitsNothing && min(time.Since(t.lastTurn), time.Since(t.grown)) >= idleTime
+	patience := blockedTime
+	if t.inOutput.Load() || t.tentative.Load() || t.isLeaving() {
+		patience = idleTime
+	}
+	return t.turn == nil && t.awaits == awaitsNothing && min(time.Since(t.lastTurn), time.Since(t.grown)) >= patience
 }
 
 // isLeaving reports whether the task has been told to free its memory.

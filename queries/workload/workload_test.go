@@ -177,11 +177,7 @@ func TestTasksThatFitAloneAllComplete(t *testing.T) {
 				r.Errorf("%+v", load)
 			}
 		}
-		for _, result := range results {
-			if err := <-result; err != nil {
-				r.Error(err)
-			}
-		}
+		r.wantSuccess(results)
 	})
 }
 
@@ -254,4 +250,54 @@ func TestEvictionInterruptsBlockedOutput(t *testing.T) {
 			r.Errorf("interrupted: %v with %v; the next task: %v", interrupted.Load(), a, b)
 		}
 	})
+}
+
+// TestCrowdOfWritesCompletes: these tasks cannot start over, so their loans must leave room for one of them to finish.
+func TestCrowdOfWritesCompletes(t *testing.T) {
+	simulate(t, func(r *rig) {
+		var results []<-chan error
+		for range 40 {
+			results = append(results, r.start(streaming(compute(40*mib, 100*time.Millisecond))))
+		}
+		r.wantSuccess(results)
+	})
+}
+
+// TestWritesSurviveSlowCommits: unlike a task that waits for its client, one that waits for the cluster will end soon.
+func TestWritesSurviveSlowCommits(t *testing.T) {
+	simulate(t, func(r *rig) {
+		var results []<-chan error
+		for range 8 {
+			results = append(results, r.start(streaming(func(ctx context.Context) error {
+				err := NewAccount(ctx).Set(60 * mib)
+				time.Sleep(10 * time.Second)
+				return err
+			})))
+		}
+		r.wantSuccess(results)
+	})
+}
+
+// TestBlockedTaskIsEvictedEventually: it may be waiting for a lock of the task that needs its memory.
+func TestBlockedTaskIsEvictedEventually(t *testing.T) {
+	simulate(t, func(r *rig) {
+		blocked := r.start(streaming(func(ctx context.Context) error {
+			err := NewAccount(ctx).Set(200 * mib)
+			<-ctx.Done()
+			return err
+		}))
+		synctest.Wait()
+		if a, b := <-r.start(compute(100*mib, time.Second)), <-blocked; a != nil || !errors.Is(b, ErrEvicted) {
+			r.Errorf("the waiting task: %v; the blocked one: %v", a, b)
+		}
+	})
+}
+
+func (r *rig) wantSuccess(results []<-chan error) {
+	r.Helper()
+	for _, result := range results {
+		if err := <-result; err != nil {
+			r.Error(err)
+		}
+	}
 }

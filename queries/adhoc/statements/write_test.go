@@ -146,6 +146,7 @@ func TestRowsOfWaitingWritesAreLimited(t *testing.T) {
 		if load := n.config.Scheduler.Load(); pool.Used() > 8<<20 || load.Waiting == 0 {
 			t.Errorf("the statements take %d bytes: %+v", pool.Used(), load)
 		}
+		time.Sleep(4 * time.Second) // none is evicted like a client that does not read
 		lock.Abort()
 		clients.Wait()
 	})
