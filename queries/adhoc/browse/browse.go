@@ -95,7 +95,7 @@ type Result struct {
 	Records []Record
 	Format  string // format of records without a frame
 	Scanned int    // number of records read, including those that the filter dropped
-	// Warnings say why the filter may not select the records that were meant.
+	// Warnings say why these may not be the records that were meant.
 	Warnings []string
 }
 
@@ -132,6 +132,13 @@ func (m *Browser) Browse(ctx context.Context, b Request) (Result, error) {
 		}
 		s.trim()
 	}
+	if ctx.Err() == nil {
+		return s.found, nil
+	}
+	if s.found.Scanned == 0 { // it has waited all the time, and must not make the topic look empty
+		return Result{}, fault.New(fault.Unavailable, "overloaded", "The node was too busy to read any records; try again")
+	}
+	s.found.Warnings = append(s.found.Warnings, "time was up before all records were read, so some may be missing")
 	return s.found, nil
 }
 
