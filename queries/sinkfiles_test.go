@@ -18,6 +18,7 @@ import (
 	"leat/codecs/parquetfile"
 	"leat/connectors"
 	"leat/connectors/sinks/files"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -126,6 +127,30 @@ func TestFilesAreClosedByTimeOrSize(t *testing.T) {
 		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`, `q/q-2 {"n":2}`, `q/q-2 {"n":3}`, `q/q-2 {"n":null,"_rest":{"n":4.5}}`)
 		m.wantSinkWarning("q", `1 of its rows with a value in the column "_rest"`)
 	})
+}
+
+func TestFilesAreSmallerWhileMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	var rows []string
+	for i := range 100 {
+		rows = append(rows, fmt.Sprintf(`{"s":"%060000d"}`, i))
+	}
+	for keyBytes, want := range map[int64]int{0: 1, 256 << 20: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			l, node := newLake(t), memory.NewBudget(256<<20)
+			node.Pool(memory.Keys).Add(keyBytes)
+			m := l.start(t, querytest.Bus(t, rows), func(c *ManagerConfig) { c.Memory = node })
+			m.create(toFiles(`}`, `,"every":"1m"`))
+			time.Sleep(2 * time.Minute)
+			m.stop()
+			if names, written := l.names(t), len(l.rows(t)); len(names) != want || written != len(rows) {
+				t.Errorf("beside %d bytes of keys, %d rows are in %q, want %d files", keyBytes, written, names, want)
+			}
+			if left := node.Pool(memory.QueryBuffers).Used(); left != 0 {
+				t.Errorf("%d bytes are left in the pool", left)
+			}
+		})
+	}
 }
 
 func TestFileFormats(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
@@ -19,11 +20,17 @@ const shard = 2
 
 type scene struct {
 	*testing.T
-	bus *fakebus.Bus
+	bus  *fakebus.Bus
+	pool *memory.Pool
 }
 
 func newScene(t *testing.T) scene {
-	s := scene{t, fakebus.New()}
+	s := scene{t, fakebus.New(), memory.NewBudget(1 << 30).Pool(memory.QueryBuffers)}
+	t.Cleanup(func() {
+		if left := s.pool.Used(); left != 0 {
+			t.Errorf("%d bytes are left in the pool after all writers are closed", left)
+		}
+	})
 	s.check(s.bus.CreateTopicIn(shard, "shop.a", 1))
 	s.check(s.bus.CreateTopicIn(shard, "shop.b", 1))
 	return s
@@ -40,7 +47,7 @@ func (s scene) check(err error) {
 func (s scene) open() (w *store.Writer, a, b *store.TableWriter) {
 	s.Helper()
 	w, err := store.Open(s.Context(), store.Config{
-		Source: "shop", Shard: shard, Tables: []string{"shop.a", "shop.b"}, Topics: s.bus, Docs: s.bus,
+		Source: "shop", Shard: shard, Tables: []string{"shop.a", "shop.b"}, Topics: s.bus, Docs: s.bus, Memory: s.pool,
 		Folder: localstore.NewFolder(localstore.Config{MemoryBytes: 8 << 20}), Logger: slog.New(slog.DiscardHandler),
 	})
 	s.check(err)
@@ -117,6 +124,21 @@ func TestTheCutMovesOnlyWithWholeTransactions(t *testing.T) {
 	s.wantCut(w, "{3 true} {2 true} 200")
 	if w.Stored() != 6 {
 		t.Fatalf("the stored position is %v", w.Stored())
+	}
+}
+
+func TestMarkedRowsCountAsMemory(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	w, a, _ := s.open()
+	const size = 100_000
+	a.Put(nil, []byte("1"), fmt.Appendf(nil, `{"s":"%0*d"}`, size, 0))
+	s.check(w.Commit(1, 0))
+	marked := s.pool.Used()
+	s.check(w.Flush())
+	s.check(w.Commit(2, 0))
+	if stored := s.pool.Used(); marked-stored < size {
+		t.Errorf("the pool has %d bytes with a marked row, and %d once that is stored", marked, stored)
 	}
 }
 
