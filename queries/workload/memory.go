@@ -65,10 +65,16 @@ func (t *Task) mayBorrow(limit int64) bool {
 	switch {
 	case t.need() > loanBytes(limit):
 		return false
-	case t.tentative.Load() || t.expected > 0 && t.attempt == nil: // the latter is about to start over
+	case t.isRevocable():
 		return t.served < youngTime
 	}
-	return (t.served < youngTime || t.borrows) && t.scheduler.mayLendIrrevocably(t, limit)
+	return (t.served < youngTime || t.borrows && !t.tentative.Load()) && t.scheduler.mayLendIrrevocably(t, limit)
+}
+
+// isRevocable reports whether the task can be expected to give its memory back by starting over.
+func (t *Task) isRevocable() bool {
+	betweenAttempts := t.attempt == nil && t.expected > 0
+	return !t.keepsOutput.Load() && (t.tentative.Load() || betweenAttempts)
 }
 
 // mayLendIrrevocably reports whether a task that cannot start over may borrow. Only a failure takes such a loan back,
@@ -76,11 +82,11 @@ func (t *Task) mayBorrow(limit int64) bool {
 func (s *Scheduler) mayLendIrrevocably(t *Task, limit int64) bool {
 	common, lent := t.need(), t.need()
 	for _, other := range s.tasks {
-		if other == t || other == s.grower {
+		if other == t || other == s.grower || other.isRevocable() {
 			continue
 		}
 		common += other.reserved.Load()
-		if other.borrows && !other.tentative.Load() {
+		if other.borrows && !other.isIdle() { // stalled clients must not keep out quick tasks
 			lent += other.reserved.Load()
 		}
 		if common > limit/2 && lent > loanBytes(limit) {

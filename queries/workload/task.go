@@ -24,6 +24,8 @@ type Task struct {
 	used       atomic.Int64 // sum over its accounts
 	reserved   atomic.Int64 // bytes that it has been granted
 
+	keepsOutput atomic.Bool // see SetKeepsOutput
+
 	awaits  resource
 	wake    chan struct{} // is closed when the wait ends
 	failure error
@@ -137,6 +139,10 @@ func (t *Task) try(ctx context.Context, work func(context.Context) error) (aband
 	s.grantWaiting()
 	return a.abandoned, err
 }
+
+// SetKeepsOutput says whether the output of the next attempts stays in memory, as that of a write does. Such a task
+// grows most when it can no longer start over, so fewer of them get loans.
+func (t *Task) SetKeepsOutput(keeps bool) { t.keepsOutput.Store(keeps) }
 
 // BeginOutput precedes a call that passes on results, and that may block for as long as the client likes. After an
 // error, nothing must be passed on. Otherwise EndOutput has to follow.

@@ -82,6 +82,11 @@ func streaming(w work) work {
 	}
 }
 
+// answering returns work that has its output at the end.
+func answering(w work) work {
+	return func(ctx context.Context) error { return errors.Join(w(ctx), From(ctx).BeginOutput()) }
+}
+
 func TestCheapTasksDoNotWaitForSlowOnes(t *testing.T) {
 	for name, slow := range map[string]work{
 		"computing":             compute(0, time.Hour),
@@ -105,7 +110,7 @@ func TestCheapTasksDoNotWaitForSlowOnes(t *testing.T) {
 					work, most time.Duration
 				}{{mib / 2, turnTime / 2, turnTime / 2}, {6 * mib, 3 * turnTime, 10 * turnTime}} {
 					began := time.Now()
-					if err := <-r.start(compute(c.bytes, c.work)); err != nil || time.Since(began) > c.most {
+					if err := <-r.start(answering(compute(c.bytes, c.work))); err != nil || time.Since(began) > c.most {
 						r.Errorf("%+v: %v after %v", c, err, time.Since(began))
 					}
 				}
@@ -254,13 +259,24 @@ func TestEvictionInterruptsBlockedOutput(t *testing.T) {
 
 // TestCrowdOfWritesCompletes: these tasks cannot start over, so their loans must leave room for one of them to finish.
 func TestCrowdOfWritesCompletes(t *testing.T) {
-	simulate(t, func(r *rig) {
-		var results []<-chan error
-		for range 40 {
-			results = append(results, r.start(streaming(compute(40*mib, 100*time.Millisecond))))
-		}
-		r.wantSuccess(results)
-	})
+	write := streaming(compute(40*mib, 100*time.Millisecond))
+	for name, w := range map[string]work{
+		"at once": write,
+		"after a scan has borrowed its buffers": func(ctx context.Context) error {
+			From(ctx).SetKeepsOutput(true)
+			return errors.Join(compute(6*mib, 10*time.Millisecond)(ctx), write(ctx))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(r *rig) {
+				var results []<-chan error
+				for range 60 {
+					results = append(results, r.start(w))
+				}
+				r.wantSuccess(results)
+			})
+		})
+	}
 }
 
 // TestWritesSurviveSlowCommits: unlike a task that waits for its client, one that waits for the cluster will end soon.
