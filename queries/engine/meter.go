@@ -1,5 +1,7 @@
 package engine
 
+import "math"
+
 // Meter gets the memory of a job in bytes, with its state and its buffers, after every few milliseconds of work. It may
 // block to hold the job back, and its error ends the job. It is called concurrently.
 type Meter func(bytes int64) error
@@ -54,6 +56,21 @@ func (j *Job) meterInput() error {
 	}
 	m.input = max(m.input, bytes)
 	return m.set(j.account.measured + j.account.grown.Load())
+}
+
+// A metered step reads at most 1/meteredStepDivisor of the size of the state, or minMeteredStepBytes if that is more.
+const (
+	meteredStepDivisor  = 8
+	minMeteredStepBytes = 128 << 10
+)
+
+// meteredStepBytes limits the input of a step, because the Meter gets most growth of the state only afterwards, and any
+// number of jobs may be in a step at once. A job with several workers needs long steps to keep them busy.
+func (j *Job) meteredStepBytes() int {
+	if j.account.meter.report == nil || !j.flow.stateful || j.options.Workers > 1 {
+		return math.MaxInt
+	}
+	return int(max(minMeteredStepBytes, j.account.measured/meteredStepDivisor))
 }
 
 // meterOutput is called when output may have been added to the epoch.

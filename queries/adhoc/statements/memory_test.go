@@ -3,6 +3,7 @@ package statements
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -124,4 +125,19 @@ func TestIndexesShrinkUnderPressure(t *testing.T) {
 		}
 		n.want(lookup, "7")
 	})
+}
+
+// TestJoinReportsItsGrowthEarly: if statements could far exceed their memory unnoticed, a crowd would end the node.
+func TestJoinReportsItsGrowthEarly(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (v text); INSERT INTO t SELECT i || repeat('x', 1000) FROM generate_series(1, 6000) i`,
+		"INSERT 0 6000")
+	n.limitMemory(6 << 20)
+	_, err := n.Run(t.Context(), Request{SQL: `SELECT a.v FROM t a JOIN t b USING (v)`})
+	_, size, _ := strings.Cut(fmt.Sprint(err), "it has reached ")
+	var megabytes float64
+	if _, bad := fmt.Sscanf(size, "%f MB", &megabytes); bad != nil || megabytes > 7 {
+		t.Errorf("with 6 MiB for all statements: %v", err)
+	}
 }
