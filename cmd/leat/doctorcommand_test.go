@@ -28,12 +28,12 @@ func TestDoctorOfARunningNode(t *testing.T) {
 		OK     bool
 		Checks []doctor.Finding
 	}
-	if err := json.Unmarshal([]byte(got.out), &report); err != nil || len(report.Checks) != 8 {
+	if err := json.Unmarshal([]byte(got.out), &report); err != nil || len(report.Checks) != 9 {
 		t.Fatalf("%v: %s%s", err, got.out, got.err)
 	}
 	for _, check := range report.Checks {
 		switch check.Check {
-		case "port", "server", "directory", "settings":
+		case "port", "server", "directory", "settings", "memory":
 			if check.Status != doctor.StatusOK {
 				t.Errorf("%+v", check)
 			}
