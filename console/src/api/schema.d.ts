@@ -3676,6 +3676,17 @@ export interface operations {
                             shard?: number;
                             task: string;
                         }[];
+                        memory?: {
+                            budget_bytes: number;
+                            uses: {
+                                bytes: number;
+                                description: string;
+                                limit_bytes: number;
+                                refused_ago_ms?: number;
+                                retained: boolean;
+                                use: string;
+                            }[];
+                        };
                         node_id: string;
                         nodes: {
                             disk_bytes?: number;
