@@ -41,7 +41,7 @@ type conn struct {
 	positions   positions
 	slot        *gate.Slot // nil once the client has logged in
 	buffer      []byte     // for small requests
-	software    string     // the name of the client's library, if it has sent that
+	software    software
 }
 
 // errClose closes the connection without a log line of its own.

@@ -145,7 +145,7 @@ func (r groupCall) explain(q *kmsg.ConsumerGroupHeartbeatRequest, code coordinat
 // refuseProtocol returns the error for a client that could join its group with the classic protocol. franz-go changes
 // to that by itself after UNSUPPORTED_VERSION, as it does with a node that lacks the consumer protocol.
 func (r groupCall) refuseProtocol(code int16, reason string) error {
-	if r.software == franzGo {
+	if r.software.name == franzGo {
 		code = kerr.UnsupportedVersion.Code
 	}
 	return refuse(code, "%s", reason)
@@ -159,7 +159,7 @@ func (r groupCall) beatOf(q *kmsg.ConsumerGroupHeartbeatRequest) coordinator.Bea
 		Client: r.client, Host: r.host(), Rack: q.RackID,
 		Rebalance: time.Duration(q.RebalanceTimeoutMillis) * time.Millisecond,
 		Topics:    slices.Clone(slices.Compact(q.SubscribedTopicNames)), Pattern: q.SubscribedTopicRegex,
-		Prefixes: r.rights.Prefixes(access.Consume), Assignor: q.ServerAssignor, FallsBack: r.software == franzGo,
+		Prefixes: r.rights.Prefixes(access.Consume), Assignor: q.ServerAssignor, FallsBack: r.software.name == franzGo,
 	}
 	if q.Topics != nil {
 		beat.Owned = make(assignment.Report)

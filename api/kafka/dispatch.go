@@ -87,11 +87,12 @@ func (r *call) read(size int) error {
 	return r.decode(header.Src, loggedIn)
 }
 
-// readSoftware notes the name of the client's library, with which the body of ApiVersions begins from version 3 on.
+// readSoftware notes the client's library, with which the body of ApiVersions begins from version 3 on.
 func (r *call) readSoftware(rest kbin.Reader) {
-	if r.version >= 3 && r.software == "" {
+	if r.version >= 3 && r.software.name == "" {
 		kmsg.SkipTags(&rest)
-		r.software = fault.Clip(rest.CompactString(), maxClientName)
+		r.software.name = fault.Clip(rest.CompactString(), maxClientName)
+		r.software.version = fault.Clip(rest.CompactString(), maxClientName)
 	}
 }
 

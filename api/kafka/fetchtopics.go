@@ -89,7 +89,7 @@ func (f *fetching) fillInEpoch(
 		return errOutOfRange
 	}
 	err = f.fill(ctx, out, t.Name, asked)
-	if err == nil && t.ID != 0 && f.version < fetchTopicIDs {
+	if err == nil && t.ID != 0 && (f.version < fetchTopicIDs || epoch == noEpoch) {
 		f.positions.remember(p, position{t.ID, asked.FetchOffset, out.HighWatermark})
 	}
 	if epoch != noEpoch {

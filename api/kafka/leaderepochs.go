@@ -38,6 +38,11 @@ func predates(epoch int32, t bus.Topic) bool { return epoch >= minEpoch && epoch
 
 var errFencedEpoch = refuse(kerr.FencedLeaderEpoch.Code, "The topic has been deleted and created again")
 
+// getsEpochs reports whether the client is told leader epochs.
+func (r *call) getsEpochs(ctx context.Context) bool {
+	return r.software.usesEpochs() && r.server.ids.after06(ctx)
+}
+
 // settleTopics waits briefly for topics that have been created through other nodes, at most once in a request.
 func (r *call) settleTopics(ctx context.Context) {
 	r.settled.Do(func() { catalogue{r.server.config.Node}.Settle(ctx) })

@@ -57,7 +57,7 @@ func TestLeaderEpochsAreStable(t *testing.T) {
 func TestReadsOfRecreatedTopic(t *testing.T) {
 	t.Parallel()
 	g := newRig(t, nil)
-	c := g.dial(t, "other")
+	c := g.dial(t, "other").asJava()
 	oldID, old := c.topicID("payroll"), c.leaderEpoch("payroll")
 	g.recreate(t, "payroll")
 	id, epoch := c.topicID("payroll"), c.leaderEpoch("payroll")
@@ -171,7 +171,7 @@ func TestCommitsOfRecreatedTopic(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", transactional ", transactional), func(t *testing.T) {
 				t.Parallel()
 				g, n := newSlowRig(t)
-				c := g.dial(t, "boss")
+				c := g.dial(t, "boss").asJava()
 				m, old := join(c), c.leaderEpoch("t")
 				try := func(what string, epoch int32, want int64, codes ...int16) {
 					c.commitFive(m, transactional, epoch, codes...)
@@ -203,7 +203,7 @@ func (n beside06) After06(context.Context) bool { return n.done.Load() }
 func TestNoLeaderEpochsBeside06(t *testing.T) {
 	t.Parallel()
 	var done atomic.Bool
-	c := newRig(t, func(s *Server) { s.ids.node = beside06{s.config.Node, &done} }).dial(t, "boss")
+	c := newRig(t, func(s *Server) { s.ids.node = beside06{s.config.Node, &done} }).dial(t, "boss").asJava()
 	c.wants("commit", example(kmsg.OffsetCommit, 7, "payroll", "g"))
 	for _, want := range []string{"12 false false", "18 true true"} {
 		fetch := c.must(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys[kmsg.Fetch]

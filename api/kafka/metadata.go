@@ -74,7 +74,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 // topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
 func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.MetadataResponseTopic {
 	const firstWithEpochs, firstWithIDs = 7, 10
-	hasEpochs := r.version >= firstWithEpochs && r.server.ids.after06(ctx)
+	hasEpochs := r.version >= firstWithEpochs && r.getsEpochs(ctx)
 	announce := noID
 	if r.version >= firstWithIDs {
 		announce = r.server.ids.announcer(ctx)

@@ -5,8 +5,8 @@ import "leat/log/bus"
 // maxPositions limits the positions of a connection to about 100 KiB.
 const maxPositions = 1024
 
-// positions remembers where a connection has last fetched each partition by name. It finds the clients that carry an
-// offset over to a later topic without a leader epoch, as kafka-python does after an empty fetch. They are told that
+// positions remembers where a connection has last fetched each partition by name or without a leader epoch. It finds
+// the clients that carry an offset over to a later topic, as kafka-python does after an empty fetch. They are told that
 // the offset is out of range, as they would have been while the new topic was still empty.
 //
 // The zero value is empty. It is not safe for concurrent use.

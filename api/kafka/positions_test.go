@@ -9,9 +9,14 @@ import (
 
 func TestPositionWithoutEpoch(t *testing.T) {
 	t.Parallel()
+	t.Run("by name", func(t *testing.T) { testPositionWithoutEpoch(t, 11) })
+	t.Run("by ID", func(t *testing.T) { testPositionWithoutEpoch(t, fetchTopicIDs) })
+}
+
+func testPositionWithoutEpoch(t *testing.T, version int16) {
 	g := newRig(t, nil)
 	from := func(offset int64) *kmsg.FetchRequest {
-		q := fetchOf(11, topicID{}, noEpoch)
+		q := fetchOf(version, g.dial(t, "boss").topicID("payroll"), noEpoch)
 		q.Topics[0].Partitions[0].FetchOffset = offset
 		return q
 	}
