@@ -3,7 +3,6 @@ package statements
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -56,16 +55,38 @@ func TestLookupsDoNotScan(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.want(`TABLE kv.n`, `a|{"x": 1}; b|"text"`)
-	config := n.config
-	n.config.Scheduler, n.config.Logger = nil, slog.New(slog.DiscardHandler)
-	n.want(`TABLE v`, sqlstate.InternalError)
-	n.want(`UPDATE t SET v = 'new' WHERE a = 7 AND b = 'b'; DELETE FROM t WHERE a = 8 AND b IN ('b', 'c')`, "DELETE 1")
+	for _, c := range []struct {
+		sql   string
+		tasks int
+	}{
+		{`TABLE v`, 1},
+		{`UPDATE t SET v = 'new' WHERE a = 7 AND b = 'b'; DELETE FROM t WHERE a = 8 AND b IN ('b', 'c')`, 0},
+		{`SELECT a, length(v) FROM t WHERE a IN (7, 8, 9, 9, NULL) AND b = 'b' ORDER BY a DESC`, 0},
+		{`SELECT v FROM v WHERE a IN (7, 8, 9) AND v < 'v'`, 0},
+		{`SELECT value ->> 'x' FROM kv.n WHERE key IN ('a', 'c')`, 0},
+	} {
+		to := &taskCounter{node: n}
+		if err := n.Execute(t.Context(), Request{SQL: c.sql}, to); err != nil || to.tasks != c.tasks {
+			t.Errorf("%s: %d tasks, %v; want %d", c.sql, to.tasks, err, c.tasks)
+		}
+	}
 	n.want(`SELECT a, length(v) FROM t WHERE a IN (7, 8, 9, 9, NULL) AND b = 'b' ORDER BY a DESC`, "9|1000; 7|3")
 	n.want(`SELECT v FROM v WHERE a IN (7, 8, 9) AND v < 'v'`, "new")
 	n.want(`SELECT value ->> 'x' FROM kv.n WHERE key IN ('a', 'c')`, "1")
-	n.config = config
 	n.bus.before.Store(new(func(topic string) { t.Errorf("%s is scanned", topic) }))
 	n.want(`SELECT count(*) FROM t JOIN v USING (v) WHERE t.a = 7 AND b = 'b' AND v.a = 7`, "1")
+}
+
+// taskCounter is a Receiver that counts the tasks of the scheduler when a statement completes. Every scan is one.
+type taskCounter struct {
+	collector
+	node  *node
+	tasks int
+}
+
+func (c *taskCounter) Complete(string) error {
+	c.tasks = c.node.config.Scheduler.Load().Tasks
+	return nil
 }
 
 func TestReadsOfOneShapeFollowTheirKeyAndTable(t *testing.T) {

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"weak"
 
 	"leat/internal/memory"
+	"leat/internal/testenv"
 )
 
 // loadStore opens a store, and loads so many mebibytes of large values.
@@ -14,12 +16,14 @@ func loadStore(t *testing.T, f *Folder, number, mib int) *Store {
 	s, err := f.Open(fmt.Sprint("test-", number), Options{Format: "test", FewBatches: true})
 	must(t, err)
 	t.Cleanup(s.Close)
-	must(t, s.Load(t.Context(), []byte{1}, func(l *Loader) {
-		for k := range uint32(mib << 10) {
-			l.Put(binary.BigEndian.AppendUint32(nil, k), make([]byte, 1<<10))
-		}
-	}))
+	must(t, s.Load(t.Context(), []byte{1}, func(l *Loader) { putValues(l, mib) }))
 	return s
+}
+
+func putValues(l *Loader, mib int) {
+	for k := range uint32(mib << 10) {
+		l.Put(binary.BigEndian.AppendUint32(nil, k), make([]byte, 1<<10))
+	}
 }
 
 func TestCacheFollowsTheBudget(t *testing.T) {
@@ -58,21 +62,21 @@ func TestCacheFollowsTheBudget(t *testing.T) {
 	}
 }
 
-// TestIdleStoresKeepNoBatches is not parallel, because it measures the heap.
 func TestIdleStoresKeepNoBatches(t *testing.T) {
-	live := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.GC() // empties the sync.Pools
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
-	const stores = 4
-	f, before := NewFolder(Config{Dir: t.TempDir()}), live()
-	for i := range stores {
-		loadStore(t, f, i, 3+i%2*3)
-	}
-	if each := (live() - before) / stores; each > 3<<19 {
-		t.Errorf("an idle store takes %d bytes", each)
+	t.Parallel()
+	f := NewFolder(Config{Dir: t.TempDir()})
+	for _, mib := range []int{3, 6} {
+		s, err := f.Open(fmt.Sprint("test-", mib), Options{Format: "test", FewBatches: true})
+		must(t, err)
+		t.Cleanup(s.Close)
+		var last weak.Pointer[byte]
+		must(t, s.Load(t.Context(), []byte{1}, func(l *Loader) {
+			putValues(l, mib)
+			last = weak.Make(&l.batch.batch.Repr()[0])
+		}))
+		testenv.Eventually(t, "the last batch is freed", func() bool {
+			runtime.GC()
+			return last.Value() == nil
+		})
 	}
 }
