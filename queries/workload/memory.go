@@ -13,13 +13,13 @@ import (
 // A task is granted memory by the first of these rules that applies:
 //
 //  1. It is small.
-//  2. All tasks but the grower together stay within a third of the limit, the common share.
+//  2. All tasks but the grower together stay within a quarter of the limit, the common share. A task that is
+//     not large yet also leaves room for the large ones to grow, so most of a crowd waits before it has done any work.
 //  3. It is the grower, or can become that. Only one task at a time grows further, so that many large ones run one
 //     after the other instead of each getting a part of what it needs.
 //  4. It is young, and a loan is enough. Rules 2 and 3 leave room for a loan, so that slow tasks cannot keep out a
 //     quick one. If the task turns out to be slow too, it has to satisfy one of these rules or start over.
 //     Loans go to the newest task first, because a crowd of slow tasks looks young until each has had one.
-//     Tasks that cannot start over get fewer loans, see mayLendIrrevocably.
 const (
 	smallBytes   = 1 << 20
 	maxLoanBytes = 16 << 20
@@ -29,8 +29,8 @@ const (
 
 	// youngTime is of Task.served. That is elapsed time, which on a busy machine is many times the processor time.
 	youngTime = time.Second
-	// maxLostTime is the Task.served up to which a task would rather start over than wait with its memory.
-	maxLostTime = 2 * youngTime
+	// crowdTime is the time within which tasks count as arriving together, and a task as still growing.
+	crowdTime = 250 * time.Millisecond
 	// growerTime is how long the grower keeps its role without growing.
 	growerTime = time.Second
 	// idleTime is the time without a turn after which a task is not expected to free its memory.
@@ -62,38 +62,49 @@ func (t *Task) lacksMemory() bool {
 }
 
 func (t *Task) mayBorrow(limit int64) bool {
-	switch {
-	case t.need() > loanBytes(limit):
-		return false
-	case t.isRevocable():
-		return t.served < youngTime
+	return t.need() <= loanBytes(limit) && (t.served < youngTime || t.borrows && !t.tentative.Load())
+}
+
+// forecast returns the memory that a large task is assumed to hold soon.
+func (t *Task) forecast(limit int64) int64 {
+	if t.awaits == awaitsMemory || time.Since(t.grown) < crowdTime {
+		return max(t.reserved.Load(), loanBytes(limit))
 	}
-	return (t.served < youngTime || t.borrows && !t.tentative.Load()) && t.scheduler.mayLendIrrevocably(t, limit)
+	return t.reserved.Load()
 }
 
-// isRevocable reports whether the task can be expected to give its memory back by starting over.
-func (t *Task) isRevocable() bool {
-	betweenAttempts := t.attempt == nil && t.expected > 0
-	return !t.keepsOutput.Load() && (t.tentative.Load() || betweenAttempts)
-}
+func (t *Task) arrivedLongBefore(other *Task) bool { return other.arrived.Sub(t.arrived) >= crowdTime }
 
-// mayLendIrrevocably reports whether a task that cannot start over may borrow. Only a failure takes such a loan back,
-// so a crowd of these tasks must leave room for the grower to finish.
-func (s *Scheduler) mayLendIrrevocably(t *Task, limit int64) bool {
-	common, lent := t.need(), t.need()
-	for _, other := range s.tasks {
-		if other == t || other == s.grower || other.isRevocable() {
+// mayLend limits the sum of loans. After its first output, only a failure takes the loan of a task back, so borrowers
+// must leave room for the grower to finish. A crowd gets half of the sum, which leaves the rest to later tasks.
+func (s *Scheduler) mayLend(t *Task, limit int64) bool {
+	all, crowd := t.need(), t.need()
+	for _, other := range s.large {
+		if other == t || !other.borrows || other.isIdle() { // stalled clients must not keep out quick tasks
 			continue
 		}
-		common += other.reserved.Load()
-		if other.borrows && !other.isIdle() { // stalled clients must not keep out quick tasks
-			lent += other.reserved.Load()
-		}
-		if common > limit/2 && lent > loanBytes(limit) {
-			return false
+		all += other.reserved.Load()
+		switch {
+		case other.arrivedLongBefore(t):
+		case t.borrows:
+			crowd += other.reserved.Load()
+		default:
+			crowd += other.forecast(limit)
 		}
 	}
-	return true
+	half := max(loanBytes(limit), limit/16)
+	return crowd <= half && all <= 2*half
+}
+
+// loanReserve returns the memory that a task has to leave free for loans.
+func (s *Scheduler) loanReserve(t *Task, limit int64) int64 {
+	bytes := loanBytes(limit)
+	for _, other := range s.large {
+		if other != t && other.borrows && other.awaits == awaitsMemory { // it may be waiting for t to end
+			bytes -= other.reserved.Load()
+		}
+	}
+	return max(0, bytes)
 }
 
 func (t *Task) isLarge() bool { return t.reserved.Load() > smallBytes }
@@ -111,10 +122,15 @@ func (t *Task) isIdle() bool {
 func (t *Task) isLeaving() bool { return t.failure != nil || t.attempt != nil && t.attempt.abandoned }
 
 func (t *Task) reserve(bytes int64) {
+	wasLarge := t.isLarge()
 	s, more := t.scheduler, bytes-t.reserved.Swap(bytes)
 	s.reserved += more
 	s.config.Memory.Add(more)
-	if !t.isLarge() {
+	switch {
+	case t.isLarge() && !wasLarge:
+		s.large = append(s.large, t)
+	case !t.isLarge():
+		s.large = slices.DeleteFunc(s.large, func(other *Task) bool { return other == t })
 		t.borrows = false
 		if s.grower == t {
 			s.grower = nil
@@ -125,11 +141,11 @@ func (t *Task) reserve(bytes int64) {
 func (t *Task) requestMemory() {
 	s := t.scheduler
 	limit := s.limit()
-	first := t.need() > smallBytes && s.firstBorrower(t, limit) == t
+	first := t.need() > smallBytes && t.mayBorrow(limit) && (t.borrows || s.firstBorrower(t, limit) == t)
 	switch {
 	case s.grant(t, limit, first):
 		s.shrink(limit)
-	case t.tentative.Load() && t.served < maxLostTime && s.grower != t && !first:
+	case t.tentative.Load() && !t.isLarge() && t.served < youngTime && s.grower != t: // it has little to lose
 		t.abandon()
 	default:
 		t.beginWait(awaitsMemory)
@@ -151,8 +167,8 @@ func (s *Scheduler) firstBorrower(asking *Task, limit int64) *Task {
 func (s *Scheduler) grant(t *Task, limit int64, lend bool) bool {
 	need := t.need()
 	total := s.reserved - t.reserved.Load() + need
-	regular := need <= smallBytes || s.admit(t, total, limit) && total <= limit-loanBytes(limit)
-	if !regular && (!lend || total > limit) {
+	regular := need <= smallBytes || s.admit(t, total, limit) && total <= limit-s.loanReserve(t, limit)
+	if !regular && (!lend || total > limit || !s.mayLend(t, limit)) {
 		return false
 	}
 	t.reserve(need)
@@ -162,6 +178,14 @@ func (s *Scheduler) grant(t *Task, limit int64, lend bool) bool {
 
 // admit applies rules 2 and 3. total is the memory of all tasks after the grant.
 func (s *Scheduler) admit(t *Task, total, limit int64) bool {
+	expected := total
+	if !t.isLarge() {
+		for _, other := range s.large {
+			if other != s.grower {
+				expected += other.forecast(limit) - other.reserved.Load()
+			}
+		}
+	}
 	switch g := s.grower; {
 	case g == t:
 		return true
@@ -171,8 +195,8 @@ func (s *Scheduler) admit(t *Task, total, limit int64) bool {
 		}
 		s.grower = t // otherwise two tasks could make each other start over forever
 	case g != nil && time.Since(g.grown) < growerTime:
-		return total-g.reserved.Load() <= limit/3
-	case total > limit/3 && (total <= limit-loanBytes(limit) || t.awaits == awaitsMemory):
+		return expected-g.reserved.Load() <= limit/4
+	case expected > limit/4 && (total <= limit-loanBytes(limit) || t.awaits == awaitsMemory):
 		s.grower = t
 	}
 	return true
@@ -188,6 +212,13 @@ func (s *Scheduler) grantWaiting() {
 // balance grants memory to the waiting tasks, and evicts a task if they would otherwise wait in vain.
 func (s *Scheduler) balance() {
 	limit, waiting := s.limit(), false
+	// The largest tasks come first, so that a new one does not become the grower while they hold memory in vain.
+	slices.SortStableFunc(s.large, func(a, b *Task) int { return cmp.Compare(b.reserved.Load(), a.reserved.Load()) })
+	for _, t := range slices.Clone(s.large) {
+		if t.awaits == awaitsMemory && s.grant(t, limit, false) {
+			t.endWait()
+		}
+	}
 	borrower := s.firstBorrower(nil, limit)
 	for borrower != nil && s.grant(borrower, limit, true) {
 		borrower.endWait()
@@ -248,20 +279,19 @@ func (s *Scheduler) obstacle(borrower *Task) *Task {
 	return nil
 }
 
-// obstacleToLoan chooses an older borrower that can start over, else the largest idle task, else the newest task that
-// can start over. It waits for borrowers that are running.
+// obstacleToLoan chooses a borrower that can start over and is older or stuck, else the largest idle task, else the
+// newest task that can start over. It waits for borrowers that are running.
 func (s *Scheduler) obstacleToLoan(borrower *Task) *Task {
 	if borrower == nil || borrower.awaits != awaitsMemory {
 		return nil
 	}
 	var newest *Task
-	older, repays, lent := true, false, false
+	repays, lent := false, false
 	for _, t := range s.tasks {
+		stuck := t.awaits == awaitsMemory && time.Since(t.grown) >= crowdTime
 		switch {
-		case t == borrower:
-			older = false
-		case !t.isLarge() || t.isLeaving():
-		case t.borrows && t.tentative.Load() && older:
+		case t == borrower || !t.isLarge() || t.isLeaving():
+		case t.borrows && t.tentative.Load() && (stuck || t.arrivedLongBefore(borrower)):
 			return t
 		case t.borrows:
 			repays, lent = repays || t.isRunning(), true
@@ -269,7 +299,7 @@ func (s *Scheduler) obstacleToLoan(borrower *Task) *Task {
 			newest = t
 		}
 	}
-	if repays {
+	if repays || !s.mayLend(borrower, s.limit()) {
 		return nil
 	}
 	if lent { // the other tasks may have left room for loans, and are then not to blame

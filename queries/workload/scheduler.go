@@ -4,8 +4,8 @@
 // Processors (turns.go): a task runs in time slices, called turns. The first is free. Each further one needs one of a
 // few places, and a task that blocks for any reason loses its place.
 //
-// Memory (memory.go): a task reports what it holds through an Account. If there is no room, the task waits. It first
-// frees its memory if it can start over, see Task.Attempt. If waiting cannot help, the largest task is evicted.
+// Memory (memory.go): a task reports what it holds through an Account. If there is no room, the task waits. If others
+// need its memory, it starts over, see Task.Attempt. If neither can help, the largest task is evicted.
 package workload
 
 import (
@@ -35,6 +35,7 @@ type Scheduler struct {
 	oldestNext bool // see nextInTurn
 
 	reserved int64       // sum over tasks; the pool has counted it
+	large    []*Task     // the tasks that have more than smallBytes
 	grower   *Task       // the task that may grow beyond the common share, or nil
 	recheck  *time.Timer // not nil while tasks wait for memory
 }
@@ -58,6 +59,9 @@ type Load struct {
 	Waiting      int   // tasks that wait for memory
 	Bytes, Limit int64 // memory of all tasks
 }
+
+// TaskLimit returns the most memory that one task can get.
+func (l Load) TaskLimit() int64 { return l.Limit - loanBytes(l.Limit) }
 
 // Load returns the present load.
 func (s *Scheduler) Load() Load {

@@ -24,8 +24,7 @@ type Task struct {
 	used       atomic.Int64 // sum over its accounts
 	reserved   atomic.Int64 // bytes that it has been granted
 
-	keepsOutput atomic.Bool // see SetKeepsOutput
-
+	arrived time.Time // when it was registered
 	awaits  resource
 	wake    chan struct{} // is closed when the wait ends
 	failure error
@@ -140,9 +139,17 @@ func (t *Task) try(ctx context.Context, work func(context.Context) error) (aband
 	return a.abandoned, err
 }
 
-// SetKeepsOutput says whether the output of the next attempts stays in memory, as that of a write does. Such a task
-// grows most when it can no longer start over, so fewer of them get loans.
-func (t *Task) SetKeepsOutput(keeps bool) { t.keepsOutput.Store(keeps) }
+// minParallelBytes is the free memory that a task needs to use all processors, because it then reads ahead.
+const minParallelBytes = 96 << 20
+
+// MayRunParallel reports whether the task may use all processors: no other one is running, and memory is plentiful.
+func (t *Task) MayRunParallel() bool {
+	if t == nil {
+		return true
+	}
+	load := t.scheduler.Load()
+	return load.Running+load.Waiting <= 1 && load.Limit-load.Bytes >= minParallelBytes
+}
 
 // BeginOutput precedes a call that passes on results, and that may block for as long as the client likes. After an
 // error, nothing must be passed on. Otherwise EndOutput has to follow.
@@ -184,7 +191,7 @@ func (t *Task) proceed() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.ctx.Err() == nil && !t.registered.Swap(true) {
-		s.tasks = append(s.tasks, t)
+		s.tasks, t.arrived = append(s.tasks, t), time.Now()
 	}
 	for {
 		if err := t.err(); err != nil {

@@ -172,7 +172,7 @@ func TestTasksThatFitAloneAllComplete(t *testing.T) {
 		for range 40 {
 			w := compute(random.Int64N(230*mib), time.Duration(random.Int64N(int64(time.Second))))
 			if random.IntN(4) == 0 { // it grows late, and so waits with its memory
-				early, late := compute(20*mib, maxLostTime), compute(200*mib, 200*time.Millisecond)
+				early, late := compute(20*mib, 2*youngTime), compute(200*mib, 200*time.Millisecond)
 				w = func(ctx context.Context) error { return errors.Join(early(ctx), late(ctx)) }
 			}
 			results = append(results, r.start(w))
@@ -257,18 +257,64 @@ func TestEvictionInterruptsBlockedOutput(t *testing.T) {
 	})
 }
 
-// TestCrowdOfWritesCompletes: these tasks cannot start over, so their loans must leave room for one of them to finish.
-func TestCrowdOfWritesCompletes(t *testing.T) {
+func TestCrowdRepeatsLittleWork(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.config.MaxBytes = 96 * mib
+		for _, size := range []int64{8, 14, 24, 48} {
+			var steps atomic.Int64
+			var results []<-chan error
+			for range 30 {
+				results = append(results, r.start(func(ctx context.Context) error {
+					for range size {
+						if err := compute(mib, 2*time.Millisecond)(ctx); err != nil {
+							return err
+						}
+						steps.Add(1)
+					}
+					return nil
+				}))
+			}
+			r.wantSuccess(results)
+			if steps.Load() > 30*size*5/4 {
+				r.Errorf("30 tasks of %d steps took %d", size, steps.Load())
+			}
+		}
+	})
+}
+
+func TestQuickTaskOvertakesGrowingCrowd(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.config.MaxBytes = 96 * mib
+		for range 40 {
+			r.start(streaming(func(ctx context.Context) (err error) {
+				for i := 0; i < 20 && err == nil; i++ {
+					err = compute(2*mib, 200*time.Millisecond)(ctx)
+				}
+				return err
+			}))
+		}
+		for range 20 {
+			time.Sleep(time.Second)
+			began := time.Now()
+			if err := <-r.start(answering(compute(6*mib, turnTime))); err != nil || time.Since(began) > 10*turnTime {
+				r.Errorf("%v after %v", err, time.Since(began))
+			}
+		}
+	})
+}
+
+// TestCrowdThatGrowsLateCompletes: these tasks cannot start over, so they must leave room for one of them to finish.
+func TestCrowdThatGrowsLateCompletes(t *testing.T) {
 	write := streaming(compute(40*mib, 100*time.Millisecond))
 	for name, w := range map[string]work{
 		"at once": write,
 		"after a scan has borrowed its buffers": func(ctx context.Context) error {
-			From(ctx).SetKeepsOutput(true)
 			return errors.Join(compute(6*mib, 10*time.Millisecond)(ctx), write(ctx))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(r *rig) {
+				r.config.MaxBytes = 96 * mib
 				var results []<-chan error
 				for range 60 {
 					results = append(results, r.start(w))

@@ -78,7 +78,7 @@ func TestAllRowsOfStatementsCount(t *testing.T) {
 	n.want(`SELECT count(*) FROM t`, "0")
 }
 
-// TestStatementsStartOverWithoutTraces: each is abandoned with some of its rows, because another task has the memory.
+// TestStatementsStartOverWithoutTraces: each is abandoned with some of its rows, because another task needs its loan.
 func TestStatementsStartOverWithoutTraces(t *testing.T) {
 	t.Parallel()
 	const rows = `(SELECT i, i || repeat('x', 4000) AS v FROM generate_series(1, 4000) i) a`
@@ -97,6 +97,11 @@ func TestStatementsStartOverWithoutTraces(t *testing.T) {
 			}
 			var client sync.WaitGroup
 			client.Go(func() { n.want(statement, want) })
+			time.Sleep(time.Second) // in virtual time
+			takeLoan := func(ctx context.Context) error { return workload.NewAccount(ctx).Set(16 << 20) }
+			if err := n.config.Scheduler.Do(t.Context(), takeLoan); err != nil {
+				t.Error(err)
+			}
 			synctest.Wait()
 			if load := n.config.Scheduler.Load(); load.Waiting != 1 || pool.Used() != 112<<20 {
 				t.Errorf("%s does not wait without memory: %+v", statement, load)

@@ -282,16 +282,12 @@ func (e *execution) compute(
 	})
 }
 
-// minParallelBytes is the free memory that a scan needs to use all processors, because it then reads ahead.
-const minParallelBytes = 96 << 20
-
 // runPlan runs the plan of a statement, within an attempt of its task. It waits for the copy or backfill of a table.
 func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snapshot.Notices) error {
 	reader, until := e.queries.Snapshots(), time.Now().Add(e.patience())
 	e.analysis.watch(&run)
 	for {
-		load := e.config.Scheduler.Load()
-		run.Alone = load.Running+load.Waiting <= 1 && load.Limit-load.Bytes >= minParallelBytes
+		run.Alone = e.task.MayRunParallel()
 		err := reader.Run(ctx, run, notices)
 		if !snapshot.IsIncomplete(err) {
 			return err

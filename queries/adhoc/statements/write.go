@@ -61,8 +61,6 @@ func (e *execution) write(
 		return "", err
 	}
 	w.collect, e.scanned = collect, false
-	e.task.SetKeepsOutput(true)
-	defer e.task.SetKeepsOutput(false)
 	defer w.held.release()
 	for attempt := 1; attempt == 1 || w.rebind && attempt <= maxAttempts; attempt++ {
 		w.rebind = false
