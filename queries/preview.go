@@ -150,6 +150,9 @@ func (pv *previewer) counted(ctx context.Context, c engine.Config) engine.Config
 	if account := workload.NewAccount(ctx); account != nil {
 		c.Meter = account.Set
 		c.Options.StateLimit = min(cmp.Or(c.Options.StateLimit, pv.stateBytes), pv.stateBytes)
+		if !workload.From(ctx).MayRunParallel() {
+			c.Options.Workers = 1
+		}
 	} else {
 		c.Budget = pv.budget
 	}

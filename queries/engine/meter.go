@@ -62,15 +62,17 @@ func (j *Job) meterInput() error {
 const (
 	meteredStepDivisor  = 8
 	minMeteredStepBytes = 128 << 10
+	// workerStepBytes is added to that minimum for each further worker, because short steps would leave them idle.
+	workerStepBytes = 1 << 20
 )
 
 // meteredStepBytes limits the input of a step, because the Meter gets most growth of the state only afterwards, and any
-// number of jobs may be in a step at once. A job with several workers needs long steps to keep them busy.
+// number of jobs may be in a step at once.
 func (j *Job) meteredStepBytes() int {
-	if j.account.meter.report == nil || !j.flow.stateful || j.options.Workers > 1 {
+	if j.account.meter.report == nil || !j.flow.stateful {
 		return math.MaxInt
 	}
-	return int(max(minMeteredStepBytes, j.account.measured/meteredStepDivisor))
+	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.measured/meteredStepDivisor))
 }
 
 // meterOutput is called when output may have been added to the epoch.

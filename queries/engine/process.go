@@ -116,7 +116,7 @@ func (j *Job) shareOf(n int) share {
 		s.rows = 1
 	}
 	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
-	s.rows, s.bytes = min(s.rows, s.wide), min(s.bytes, j.meteredStepBytes())
+	s.rows, s.bytes = min(s.rows, s.wide), min(s.bytes, j.meteredStepBytes()/n)
 	if !j.flow.lease.IsHeld() { // the records may be larger than expected
 		s.bytes = admission.SmallBytes
 	}
