@@ -33,10 +33,8 @@ func NewOnce(n *node.Node, formats oneshot.Decoders, responseBytes int, tasks *w
 
 // limits ends the reading before the scheduler would refuse its memory. The client can continue from there.
 func (h *Once) limits() oneshot.Limits {
-	const bufferBytes = 4 << 20
-	bytes := int(min(2*oneshotBytes, max(1, h.tasks.Load().Limit*2/3-bufferBytes)))
 	return oneshot.Limits{
-		Records: oneshot.MaxRecords, Bytes: min(bytes, oneshotBytes), Joined: bytes, Answer: h.responseBytes,
+		Records: oneshot.MaxRecords, Bytes: oneshotBytes, Memory: h.tasks.Load().TaskLimit(), Answer: h.responseBytes,
 	}
 }
 

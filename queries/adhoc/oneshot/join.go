@@ -14,6 +14,7 @@ import (
 	"leat/log"
 	"leat/queries/expr"
 	"leat/queries/spec"
+	"leat/queries/workload"
 )
 
 // Join is a checked body of POST /broker/join.
@@ -107,36 +108,38 @@ type joinRow struct {
 	key  string // canonical key; "" if a part is null, which matches nothing
 	text string // key in readable form
 	time int64
-	row  []byte // JSON
+	row  string // JSON; "" if it has been dropped to save memory
+
+	offset log.Offset
+	size   int32 // of the JSON
+	wanted bool  // the JSON has been dropped, and the result needs it
 }
 
 // Run reads both ranges and joins them.
 func (j *Join) Run(ctx context.Context, reader Reader, ranges [2]Range, limits Limits) (Joined, error) {
 	out := Joined{Rows: []json.RawMessage{}, Once: j.once}
-	var rows [2][]joinRow
-	total := cmp.Or(limits.Joined, 2*limits.Bytes)
-	most := min(limits.Bytes, total-total/4) // the right side gets at least a quarter
-	for i, source := range []*Source{&j.Left, &j.Right} {
-		scan := &scan{source: source}
-		take := func() (bool, error) {
-			scan.kept += j.keep(scan, &j.sides[i], &rows[i], most-scan.kept)
-			return scan.kept < most, nil
-		}
+	in := &joinInput{join: j, reader: reader, limits: limits, account: workload.NewAccount(ctx)}
+	for side, r := range ranges {
 		var err error
-		if out.Next[i], out.Scanned[i], err = scan.run(ctx, reader, ranges[i], limits.Records, take); err != nil {
+		if out.Next[side], out.Scanned[side], err = in.read(ctx, side, r); err != nil {
 			return out, err
 		}
-		most = min(limits.Bytes, total-min(most, scan.kept))
 	}
-	out.Watermark = watermarkOf(rows)
-	j.join(rows[0], rows[1], &out, limits.Answer)
+	if in.keysOnly {
+		j.join(in.rows[0], in.rows[1], &Joined{}, limits.Answer) // marks the wanted rows
+		if err := cmp.Or(in.reload(ctx, 0), in.reload(ctx, 1)); err != nil {
+			return out, err
+		}
+	}
+	out.Watermark = watermarkOf(in.rows)
+	j.join(in.rows[0], in.rows[1], &out, limits.Answer)
 	return out, nil
 }
 
 // keep adds the rows of a batch and returns roughly how much memory they take. If they exceed room by far, it
 // leaves the rest of the batch.
 func (j *Join) keep(scan *scan, side *joinSide, rows *[]joinRow, room int) (kept int) {
-	var key, text []byte
+	var key, text, object []byte
 	for row := range scan.batch.Rows {
 		if kept > room+dataflow.MaxBatchBytes {
 			scan.rest = scan.batch.Rows - row
@@ -159,9 +162,10 @@ func (j *Join) keep(scan *scan, side *joinSide, rows *[]joinRow, room int) (kept
 		if null {
 			key = key[:0]
 		}
+		object = side.rows.append(object[:0], &scan.batch, row)
 		r := joinRow{
 			key: string(key), text: string(text), time: int64(scan.batch.Times[row]),
-			row: side.rows.append(nil, &scan.batch, row),
+			row: string(object), offset: scan.batch.Offsets[row], size: int32(len(object)),
 		}
 		*rows = append(*rows, r)
 		kept += len(r.key) + len(r.text) + len(r.row) + 96
@@ -286,6 +290,10 @@ func appendTime(dst []byte, name string, r *joinRow) []byte {
 func (e *emission) appendSide(dst []byte, name string, r *joinRow) []byte {
 	dst = append(dst, name...)
 	switch {
+	case r != nil && r.row == "":
+		r.wanted = true
+		e.room -= int(r.size)
+		return dst
 	case r != nil:
 		return append(dst, r.row...)
 	case e.join.blanks:

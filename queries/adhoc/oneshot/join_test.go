@@ -213,7 +213,7 @@ func TestOneShotJoinSkew(t *testing.T) {
 	t.Parallel()
 	rows := make([]joinRow, 50_000)
 	for i := range rows {
-		rows[i] = joinRow{key: "k", text: "k", time: int64(i), row: []byte("{}")}
+		rows[i] = joinRow{key: "k", text: "k", time: int64(i), row: "{}"}
 	}
 	j := &Join{span: maxTime, outer: [2]bool{true, true}, most: math.MaxInt32}
 	out := Joined{}

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -44,10 +45,18 @@ type Range struct{ From, End log.Offset }
 
 // Limits end the reading early. The result has the offset at which it ended.
 type Limits struct {
-	Records int // per source
-	Bytes   int // kept in memory per source, about
-	Joined  int // like Bytes for both sources of a join together; 0 = twice Bytes
-	Answer  int // bytes of rows in the result
+	Records int   // per source
+	Bytes   int   // kept in memory per source, about
+	Memory  int64 // that the call may ask of its task, in bytes; 0 = no limit
+	Answer  int   // bytes of rows in the result
+}
+
+// room returns the most that scan.kept may reach. The rest of Memory is for buffers and spare capacity.
+func (l Limits) room() int {
+	if l.Memory == 0 {
+		return math.MaxInt
+	}
+	return int(min(max(1, (l.Memory-8*readBytes)/5*4), math.MaxInt))
 }
 
 // MaxRecords is the highest limit of records that a source may have, and the default.
@@ -62,12 +71,13 @@ const (
 
 // scan decodes the records of one source, batch by batch.
 type scan struct {
-	source *Source
-	batch  dataflow.Batch
-	bad    []bool // by row of the batch
-	rest   int    // rows of the batch that were not taken because ctx had ended or a limit was reached
-	kept   int    // bytes that the caller of run holds for the rows so far
-	task   *workload.Task
+	source  *Source
+	batch   dataflow.Batch
+	bad     []bool // by row of the batch
+	rest    int    // rows of the batch that were not taken because ctx had ended or a limit was reached
+	kept    int    // bytes that the caller of run holds for the rows so far
+	task    *workload.Task
+	account *workload.Account // for kept and the buffers; may be nil
 }
 
 // run reads the range and calls take for every batch, until take returns false or fails. It
@@ -80,9 +90,8 @@ func (s *scan) run(
 	s.batch.StopAt(ctx.Done())
 	var buf []byte
 	s.task = workload.From(ctx)
-	account := workload.NewAccount(ctx)
 	buffers := int(min(max(0, r.End-r.From), log.Offset(limit), readBytes/assumedRecordBytes)) * assumedRecordBytes
-	hold := func() error { return account.Set(int64(2*max(buffers, len(buf)) + s.kept + s.kept/4)) }
+	hold := func() error { return s.account.Set(int64(2*max(buffers, len(buf)) + s.kept + s.kept/4)) }
 	for next = r.From; next < r.End && consumed < limit; {
 		if hold() != nil || ctx.Err() != nil {
 			return next, consumed, unfinished(ctx, consumed)

@@ -21,6 +21,7 @@ import (
 	"leat/operators/distinct"
 	"leat/queries/expr"
 	"leat/queries/spec"
+	"leat/queries/workload"
 )
 
 // Query is a checked body of POST /broker/query.
@@ -234,7 +235,7 @@ func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) 
 	if q.grouped && len(q.keys) == 0 && q.windowMs == 0 {
 		a.group(q.groupKey(nil, nil, 0), 0) // counts, even nothing
 	}
-	scan := &scan{source: &q.Source}
+	scan := &scan{source: &q.Source, account: workload.NewAccount(ctx)}
 	var rows rowTaker = rowsTo(a.add)
 	if q.distinct != nil {
 		rows = newDistinctRows(*q.distinct, q.Source.eventTime < 0, rows)
@@ -275,7 +276,7 @@ func (a *answer) take(s *scan, to rowTaker) (more bool, err error) {
 		}
 		kept := a.kept + int(a.cells.Bytes()) + held
 		s.kept = kept + a.bytes
-		more = !stopped && kept < a.limits.Bytes && (a.bytes < a.limits.Answer || q.grouped)
+		more = !stopped && kept < a.limits.Bytes && s.kept < a.limits.room() && (a.bytes < a.limits.Answer || q.grouped)
 		if err != nil || !more || end == all {
 			s.rest = all - end
 			return more, err
