@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"leat/codecs"
@@ -56,6 +57,9 @@ func RunScratch(
 	}
 	c.ID, c.Owner, c.Topics, c.Docs, c.Transient = scratchID, scratchID, s, s, true
 	err = runRecovered(ctx, c, out.Steps)
+	if errors.Is(err, errOutputFailed) {
+		err = s.outputErr
+	}
 	last, _, lost := checkpoint.Load(s, 0, scratchID)
 	if err == nil {
 		err = lost
@@ -86,7 +90,12 @@ type scratch struct {
 	doc    bus.Doc
 	next   map[string]log.Offset // ends of the job's own logs
 	now    func() int64          // returns the value of now()
+
+	outputErr error // the cause of errOutputFailed
 }
+
+// errOutputFailed hides a retryable error of an Output from the job. A retried commit would pass on its rows again.
+var errOutputFailed = errors.New("the output has failed")
 
 func ownLog(name string) bool {
 	return strings.HasPrefix(name, "$") && strings.HasSuffix(name, "/"+scratchID)
@@ -146,6 +155,14 @@ func (s *scratch) DocsChanged(uint64) <-chan struct{} { return nil }
 
 // Transact implements Documents.
 func (s *scratch) Transact(_ context.Context, t bus.Txn) (bus.TxnResult, error) {
+	result, err := s.apply(t)
+	if err != nil && fault.Retryable(err) {
+		s.outputErr, err = err, errOutputFailed
+	}
+	return result, err
+}
+
+func (s *scratch) apply(t bus.Txn) (bus.TxnResult, error) {
 	var result bus.TxnResult
 	for _, a := range t.Appends {
 		result.Bases = append(result.Bases, s.next[a.Topic])
