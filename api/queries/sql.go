@@ -75,13 +75,12 @@ func (h *SQL) Execute(req *transport.Request) error {
 	if format != "json" {
 		return h.download(req, r, guard, format == "csv", notices == "line")
 	}
-	a := &jsonAnswer{reservedBody: reservedBody{out: req.Out(), budget: req.Answers()}, most: h.limits.ResponseBytes}
+	a := &jsonAnswer{out: req.Out(), memory: req.AnswerMemory(), most: h.limits.ResponseBytes}
 	if err := h.statements.Execute(req.WhileConnected(req.UntilShutdown()), r, a); err != nil {
-		_ = a.Close() // cannot fail
 		return sqlFault(err, r.SQL, a.completed)
 	}
 	a.end()
-	return a.send(req)
+	return req.SendJSON(a.out)
 }
 
 // download sends the rows while they are computed. The answer begins when the first part of them is there, so that most

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"leat/api/gate"
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
@@ -92,15 +93,17 @@ func (w *rowWriter) appendJSON(dst []byte, values []codecs.Value) ([]byte, error
 // partBytes is the size in which the memory for an answer is reserved, and in which a download is sent.
 const partBytes = 256 << 10
 
-// jsonAnswer is the statements.Receiver that writes a SQLAnswer.
+// jsonAnswer is the statements.Buffer that writes a SQLAnswer.
 type jsonAnswer struct {
-	reservedBody
-	most int
+	out    []byte
+	most   int
+	memory *gate.Account // of the response
 
 	completed int
 	// These describe the current statement.
 	writer  *rowWriter // nil if it returns no rows
 	rows    int
+	rowsAt  int // where they begin in out
 	notices []string
 }
 
@@ -124,7 +127,8 @@ func (a *jsonAnswer) Notice(text string) { a.notices = append(a.notices, text) }
 func (a *jsonAnswer) Columns(columns []statements.Column) error {
 	a.writer = newRowWriter(columns)
 	a.out = append(a.writer.appendColumns(append(a.out, `"columns":`...)), `,"rows":[`...)
-	return a.reserve()
+	a.rowsAt = len(a.out)
+	return a.checkSize()
 }
 
 func (a *jsonAnswer) Row(values []codecs.Value) (err error) {
@@ -132,15 +136,30 @@ func (a *jsonAnswer) Row(values []codecs.Value) (err error) {
 		return err
 	}
 	a.rows++
-	return a.reserve()
+	return a.checkSize()
 }
 
-func (a *jsonAnswer) reserve() error {
+func (a *jsonAnswer) checkSize() error {
 	if len(a.out) > a.most {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the rows take more than the %d bytes of an answer", a.most).
 			WithHint("Add a LIMIT, or stream the rows with %s.", howto.ExportCSV)
 	}
-	return a.reservedBody.reserve()
+	return nil
+}
+
+func (a *jsonAnswer) Size() int { return len(a.out) }
+
+func (a *jsonAnswer) DropRows() {
+	if a.rows > 0 { // the old writer refers to the buffers of the scan
+		a.out, a.rows, a.writer = slices.Clone(a.out[:a.rowsAt]), 0, newRowWriter(a.writer.columns)
+	}
+}
+
+func (a *jsonAnswer) Reserve(ctx context.Context) error {
+	if more := int64(cap(a.out)) - a.memory.Held(); more > 0 && a.memory.Wait(ctx, more) != nil {
+		return transport.RefuseAnswer(a.memory.Budget)
+	}
+	return nil
 }
 
 func (a *jsonAnswer) Complete(tag string) error {

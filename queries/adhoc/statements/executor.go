@@ -129,7 +129,12 @@ type execution struct {
 // effect. None is executed if one cannot be parsed. The error has a *sqlstate.Error, whose position refers to the
 // script. It also has a fault if the cause is in the node or the token, not in the statement.
 func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) error {
-	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error { return e.script(ctx) })
+	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error {
+		if buffer, ok := to.(Buffer); ok {
+			e.to = &meteredBuffer{Buffer: buffer, ctx: ctx, task: e.task}
+		}
+		return e.script(ctx)
+	})
 }
 
 // do runs a step within the limits of a request, and gives its error a SQLSTATE.

@@ -25,6 +25,8 @@ type output struct {
 	query *sql.Query
 	take  func([]codecs.Value) error
 	count int64 // of the rows that take has got
+	// buffer has these rows, or is nil if they cannot be taken back.
+	buffer Buffer
 
 	// A row has the columns of the query, and then the values by which it is sorted.
 	decode  *scalar.RowCoder
@@ -91,8 +93,10 @@ func rowBytes(row []codecs.Value) int {
 }
 
 func (o *output) pass(row []codecs.Value) error {
-	if err := o.held.task.BeginOutput(); err != nil {
-		return err
+	if o.buffer == nil {
+		if err := o.held.task.BeginOutput(); err != nil {
+			return err
+		}
 	}
 	o.count++
 	err := o.take(row[:len(o.query.Columns)])
@@ -119,6 +123,15 @@ func (o *output) hasFirstRows(ctx context.Context, n int64, times logical.TimeRa
 func (o *output) forgetSorted() {
 	o.sorter = sorter{}
 	o.held.release()
+}
+
+// forget drops all rows that can be taken back.
+func (o *output) forget() {
+	o.forgetSorted()
+	if o.buffer != nil && o.count > 0 {
+		o.buffer.DropRows()
+		o.count = 0
+	}
 }
 
 // rowsPerStep is the number of sorted rows that take some milliseconds to pass on.

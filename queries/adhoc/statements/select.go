@@ -27,6 +27,7 @@ type bound struct {
 	catalog *sqltable.Catalog
 	changed changedTopic
 	moment  *snapshot.Moment // nil until its tables have been awaited
+	buffer  Buffer           // see output.buffer
 }
 
 // changedTopic is the topic to which a statement writes, which has been awaited before its SELECT runs. It is zero for
@@ -134,6 +135,7 @@ func (e *execution) answerBound(
 	ctx context.Context, s *sql.Select, q bound, describe func() error,
 ) (count int64, err error) {
 	if q.Sets == nil && q.Subscription == nil {
+		q.buffer, _ = e.to.(Buffer)
 		return e.rows(ctx, q, func(row []codecs.Value) error {
 			if err := describe(); err != nil {
 				return err
@@ -208,12 +210,15 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 		if err := checkLabels(); err != nil {
 			return err
 		}
-		notify()
+		if q.buffer == nil { // otherwise the scan may start over, and find its notices again
+			notify()
+		}
 		return take(row)
 	}
 	for attempt := 1; ; attempt++ {
 		checkLabels = sync.OnceValue(q.checkLabels)
 		out := newOutput(q.Query, notifyAndTake, e.holdRows("Add a LIMIT, select fewer columns, or leave out ORDER BY."))
+		out.buffer = q.buffer
 		if err = e.compute(ctx, q, tables, out, &notices); err == nil {
 			err = e.analysis.finish(ctx, out)
 		}
@@ -271,11 +276,11 @@ func (e *execution) compute(
 	e.scanned = true
 	earlier := len(*notices)
 	return e.task.Attempt(ctx, func(ctx context.Context) error {
-		out.forgetSorted()
+		out.forget()
 		*notices = (*notices)[:earlier]
 		err := e.scan(ctx, q, out, notices)
-		if ctx.Err() != nil { // the rows must not stay in memory until the next attempt
-			out.forgetSorted()
+		if ctx.Err() != nil && !errors.Is(err, errEnough) { // the rows must not stay in memory until the next attempt
+			out.forget()
 			return cmp.Or(err, ctx.Err())
 		}
 		return err
