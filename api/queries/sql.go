@@ -90,7 +90,11 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 	// The deadline also ends the wait for a client that does not read.
 	ctx, cancel := context.WithTimeout(req.WhileReceiving(), r.Timeout)
 	a := &streamedAnswer{csv: csv, parts: make(chan answerPart), ctx: ctx}
-	r.Interrupt = cancel
+	disconnect := req.Disconnector()
+	r.Interrupt = func() {
+		cancel()
+		disconnect()
+	}
 	var failure error
 	go func() { // the handler or the download waits until parts is closed
 		defer close(a.parts)
@@ -100,6 +104,7 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 		} else if noticeLine {
 			a.rows = append(a.rows, a.noticesJSON()+"\n"...)
 		}
+		a.writer, a.fields = nil, nil // they refer to the buffers of the scan, which no longer count
 	}()
 	first, more := <-a.parts
 	if !more {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"leat/api/access"
 	"leat/api/gate"
@@ -82,6 +83,20 @@ func (r *Request) DownloadAs(
 			s.logger.Warn("a download was cut off", "path", path, "error", err)
 		}
 	})
+}
+
+// disconnectGrace lets a client that still reads get the reason why its download ends.
+const disconnectGrace = 2 * time.Second
+
+// Disconnector returns a function that makes writes to the client fail after disconnectGrace, also a blocked one. Any
+// goroutine may call it until the response has been sent.
+func (r *Request) Disconnector() func() {
+	c := r.conn
+	return func() {
+		if end := time.Now().Add(disconnectGrace); c != nil && c.revoked.CompareAndSwap(nil, &end) {
+			_ = c.SetWriteDeadline(end) // fails only if the connection is closed
+		}
+	}
 }
 
 // UntilShutdown returns a context that ends when the server has shut down. It outlives the handler.

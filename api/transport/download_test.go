@@ -75,3 +75,31 @@ func TestDownloadAfterHalfClose(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(file), err)
 	}
 }
+
+func TestDisconnectorEndsStalledDownload(t *testing.T) {
+	t.Parallel()
+	ended := make(chan struct{})
+	_, address := serveRoute(t, http.MethodGet, func(r *Request) error {
+		disconnect := r.Disconnector()
+		r.Download(access.Public, func(access.Grants) error { return nil }, func(w io.Writer) (err error) {
+			defer close(ended)
+			disconnect()
+			for part := make([]byte, 1<<20); err == nil; {
+				_, err = w.Write(part)
+			}
+			return err
+		})
+		return nil
+	})
+	client, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Close() })
+	_, _ = io.WriteString(client, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n") // after an error, nothing ends
+	select {
+	case <-ended:
+	case <-time.After(30 * time.Second):
+		t.Error("the download goes on")
+	}
+}
