@@ -363,3 +363,19 @@ func (r *rig) wantSuccess(results []<-chan error) {
 		}
 	}
 }
+
+// TestCrowdOfDownloadsCompletes: these tasks borrow while they can start over, and grow a little after their first row.
+func TestCrowdOfDownloadsCompletes(t *testing.T) {
+	simulate(t, func(r *rig) {
+		var results []<-chan error
+		for range 60 {
+			results = append(results, r.start(func(ctx context.Context) error {
+				if err := compute(8*mib, 10*time.Millisecond)(ctx); err != nil {
+					return err
+				}
+				return errors.Join(streaming(compute(0, 5*turnTime))(ctx), compute(2*mib, 5*turnTime)(ctx))
+			}))
+		}
+		r.wantSuccess(results)
+	})
+}
