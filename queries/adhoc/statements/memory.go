@@ -17,7 +17,8 @@ const (
 	uncountedBytes = 64 << 10
 )
 
-// holdTrees waits for the memory to parse and bind a text. The estimate is too rough to refuse a text for it.
+// holdTrees waits for the memory to parse and bind a text. The estimate is too rough to refuse a text for it, so
+// it is capped at half of the limit. That still keeps a small node from parsing two such texts at once.
 func (e *execution) holdTrees(textBytes int) error {
 	if textBytes < longTextBytes {
 		return nil
@@ -25,7 +26,7 @@ func (e *execution) holdTrees(textBytes int) error {
 	if e.trees == nil {
 		e.trees = e.task.NewAccount()
 	}
-	return e.trees.Set(min(treeFactor*int64(min(textBytes, sql.MaxTextBytes)), e.config.Scheduler.Load().Limit/3))
+	return e.trees.Set(min(treeFactor*int64(min(textBytes, sql.MaxTextBytes)), e.config.Scheduler.Load().Limit/2))
 }
 
 // heldRows counts the memory of the rows that a statement holds outside of the engine.

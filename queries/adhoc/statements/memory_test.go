@@ -146,3 +146,24 @@ func TestJoinReportsItsGrowthEarly(t *testing.T) {
 		t.Errorf("with 6 MiB for all statements: %v", err)
 	}
 }
+
+// TestSmallNodeParsesOneLongTextAtATime: the trees of two such texts can end a node of 256 MiB.
+func TestSmallNodeParsesOneLongTextAtATime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{})
+		n.limitMemory(96 << 20)
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		ctx, leave := context.WithCancel(t.Context())
+		defer leave()
+		long := Request{SQL: "SELECT" + strings.Repeat(" ", 900_000) + "1"}
+		for range 2 {
+			clients.Go(func() { _ = n.Execute(ctx, long, &unreadRows{ctx: ctx}) })
+		}
+		synctest.Wait()
+		if load := n.config.Scheduler.Load(); load.Waiting != 1 {
+			t.Errorf("%+v", load)
+		}
+	})
+}
