@@ -52,6 +52,15 @@ func (a *Account) Set(bytes int64) error {
 	return t.Step()
 }
 
+// Estimate is like Set for a size that is too rough to refuse work for, so it is capped at half of the limit. That
+// still keeps a small node from running two such tasks at once.
+func (a *Account) Estimate(bytes int64) error {
+	if a == nil {
+		return nil
+	}
+	return a.Set(min(bytes, a.task.scheduler.Load().Limit/2))
+}
+
 // Release empties the account. It does not wait.
 func (a *Account) Release() {
 	if a == nil {

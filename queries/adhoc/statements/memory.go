@@ -15,10 +15,11 @@ const (
 	// uncountedBytes is the size up to which rows are not reported to the scheduler, which lookups and small writes
 	// therefore never call.
 	uncountedBytes = 64 << 10
+	// uncountedWork is the number of steps after which a projection waits for memory. A step may allocate a byte.
+	uncountedWork = 2 << 20
 )
 
-// holdTrees waits for the memory to parse and bind a text. The estimate is too rough to refuse a text for it, so
-// it is capped at half of the limit. That still keeps a small node from parsing two such texts at once.
+// holdTrees waits for the memory to parse and bind a text.
 func (e *execution) holdTrees(textBytes int) error {
 	if textBytes < longTextBytes {
 		return nil
@@ -26,7 +27,7 @@ func (e *execution) holdTrees(textBytes int) error {
 	if e.trees == nil {
 		e.trees = e.task.NewAccount()
 	}
-	return e.trees.Set(min(treeFactor*int64(min(textBytes, sql.MaxTextBytes)), e.config.Scheduler.Load().Limit/2))
+	return e.trees.Estimate(treeFactor * int64(min(textBytes, sql.MaxTextBytes)))
 }
 
 // heldRows counts the memory of the rows that a statement holds outside of the engine.

@@ -150,6 +150,16 @@ func TestJoinReportsItsGrowthEarly(t *testing.T) {
 // TestSmallNodeParsesOneLongTextAtATime: the trees of two such texts can end a node of 256 MiB.
 func TestSmallNodeParsesOneLongTextAtATime(t *testing.T) {
 	t.Parallel()
+	wantOneAtATime(t, "SELECT"+strings.Repeat(" ", 900_000)+"1")
+}
+
+func TestSmallNodeComputesOneLargeValueAtATime(t *testing.T) {
+	t.Parallel()
+	wantOneAtATime(t, "SELECT repeat('x', 10000000)")
+}
+
+// wantOneAtATime checks that the second of two equal statements waits for the memory of the first.
+func wantOneAtATime(t *testing.T, statement string) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, querytest.Bus(t, nil), Limits{})
 		n.limitMemory(96 << 20)
@@ -157,9 +167,8 @@ func TestSmallNodeParsesOneLongTextAtATime(t *testing.T) {
 		defer clients.Wait()
 		ctx, leave := context.WithCancel(t.Context())
 		defer leave()
-		long := Request{SQL: "SELECT" + strings.Repeat(" ", 900_000) + "1"}
 		for range 2 {
-			clients.Go(func() { _ = n.Execute(ctx, long, &unreadRows{ctx: ctx}) })
+			clients.Go(func() { _ = n.Execute(ctx, Request{SQL: statement}, &unreadRows{ctx: ctx}) })
 		}
 		synctest.Wait()
 		if load := n.config.Scheduler.Load(); load.Waiting != 1 {

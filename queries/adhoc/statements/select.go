@@ -385,25 +385,40 @@ func (p *projection) addValues(row []codecs.Value, out *output) error {
 }
 
 // add gives out the row in the batch, if it passes the filter.
-func (p *projection) add(out *output) (err error) {
+func (p *projection) add(out *output) error {
+	holds, err := p.evaluate(uncountedWork)
+	if errors.Is(p.batch.Spend(0), dataflow.ErrTooMuchWork) {
+		account := out.held.task.NewAccount()
+		defer account.Release()
+		if err := account.Estimate(dataflow.MaxIndivisibleBytes); err != nil {
+			return err
+		}
+		holds, err = p.evaluate(dataflow.MaxRowWork)
+	}
+	if err != nil || !holds {
+		return err
+	}
+	return out.addCells(p.cells)
+}
+
+// evaluate computes the filter, and the cells if it holds, within a number of steps.
+func (p *projection) evaluate(steps int) (bool, error) {
 	p.batch.BeginRow()
-	holds := codecs.BoolValue(true)
-	if p.filter != nil {
+	holds, err := codecs.BoolValue(true), p.batch.Spend(dataflow.MaxRowWork-steps)
+	if err == nil && p.filter != nil {
 		holds, err = p.filter.Eval(&p.batch, 0)
 	}
 	for i, size := 0, 0; i < len(p.outputs) && err == nil && holds.Bool(); i++ {
 		p.cells[i], err = p.outputs[i].Eval(&p.batch, 0)
 		if size += len(p.cells[i].Str); size > dataflow.MaxIndivisibleBytes {
-			return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a row has at most %d MiB", dataflow.MaxIndivisibleBytes>>20)
+			return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a row has at most %d MiB",
+				dataflow.MaxIndivisibleBytes>>20)
 		}
 	}
-	switch {
-	case err != nil:
-		return sqlstate.OfRow(err.Error())
-	case !holds.Bool():
-		return nil
+	if err != nil {
+		return false, sqlstate.OfRow(err.Error())
 	}
-	return out.addCells(p.cells)
+	return holds.Bool(), nil
 }
 
 // describePlan executes EXPLAIN.
