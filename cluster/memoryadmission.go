@@ -105,11 +105,16 @@ func (a memoryAdmission) reserve(ctx context.Context, g fsm.Growth) error {
 	if err != nil && (errors.Is(err, errQueued) || fault.KindOf(err) == fault.Unavailable) {
 		err = a.reserveInTurn(ctx, g)
 	}
-	if err != nil {
-		_ = fsm.PoolOf(a.peers.config.Memory, g.Cause.Part()).Refuse("this write") // counts it; err names the right node
+	if err != nil && !errors.As(err, new(peerShortage)) {
+		_ = fsm.PoolOf(a.peers.config.Memory, g.Cause.Part()).Refuse("this write") // only counts it
 	}
 	return err
 }
+
+// peerShortage marks a refusal for which another node lacks the memory, so that this one is not reported as short.
+type peerShortage struct{ error }
+
+func (e peerShortage) Unwrap() error { return e.error }
 
 var (
 	errOldReport = errors.New("the report of a node's memory is too old")
@@ -176,7 +181,7 @@ func (a memoryAdmission) reserveByReports(g fsm.Growth, wantsFresh bool) error {
 			return errOldReport
 		}
 		if err := room.check(g, *inFlight); err != nil {
-			return err
+			return peerShortage{err}
 		}
 		room.report.admitted.Add(g.Added)
 	}
@@ -268,7 +273,7 @@ func (r *memoryRoom) errFull(part state.Part) error {
 		what, remedy = "partitions, groups and definitions", "delete topics, groups or keys"
 	}
 	return fault.New(fault.Exhausted, "quota_exceeded", "%s has no memory for more %s: they take %s, and may take %s of "+
-		"its %s; %s, or give the node more memory",
+		"its budget of %s; %s, or give the node more memory",
 		r.subject(), what, usertext.Size(r.used), usertext.Size(r.limit), usertext.Size(r.total), remedy).
 		With("limit_bytes", r.limit)
 }

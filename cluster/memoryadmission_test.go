@@ -192,6 +192,7 @@ func TestSmallestReplicaDecides(t *testing.T) {
 			t.Parallel()
 			g := startGroup(t, 3, func(c *Config) {
 				c.Members[2].Priority = 0
+				c.Memory = memory.NewBudget(1 << 30)
 				if c.NodeID == "c" {
 					c.Memory = memory.NewBudget(smallMemory)
 				}
@@ -204,6 +205,11 @@ func TestSmallestReplicaDecides(t *testing.T) {
 				g.stop(2)
 			}
 			g.nodes[0].fillPages(t, `Node "c"`)
+			for _, u := range append(g.configs[0].Memory.Usage(), g.configs[1].Memory.Usage()...) {
+				if u.Refusals > 0 {
+					t.Errorf("a large node counts refusals: %+v", u)
+				}
+			}
 			if isDown {
 				g.restart(2)
 			}
