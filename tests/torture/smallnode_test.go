@@ -59,6 +59,9 @@ func TestSmallNode(t *testing.T) {
 	wantSum(t, c, "guest", guestRecords*guestBytes)
 	wantSum(t, c, "notes", guestRecords)
 	n.checkPeak(t)
+	if load.selects.Load() == 0 {
+		t.Error("no large SELECT was answered")
+	}
 	t.Logf("summary: %s: %s", t.Name(), load)
 }
 

@@ -2,7 +2,9 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -30,14 +32,14 @@ type smallNodeLoad struct {
 	lastID        atomic.Int64 // of keys and records
 	keys, records sync.Map     // the acknowledged IDs
 
-	keyBytes, refusedKeys, produced, consumed, selects, refusedSelects, smallRequests, slowestMs atomic.Int64
+	keyBytes, refusedKeys, produced, consumed, selects, refusedSelects, late, smallRequests, slowestMs atomic.Int64
 }
 
 func (l *smallNodeLoad) String() string {
 	return fmt.Sprintf("%d MiB of keys stored and %d keys refused, %d records produced and %d consumed, "+
-		"%d large SELECTs answered and %d refused, %d small requests answered within %d ms",
+		"%d large SELECTs answered and %d refused, %d keys or SELECTs timed out, %d small requests answered within %d ms",
 		l.keyBytes.Load()>>20, l.refusedKeys.Load(), l.produced.Load(), l.consumed.Load(), l.selects.Load(),
-		l.refusedSelects.Load(), l.smallRequests.Load(), l.slowestMs.Load())
+		l.refusedSelects.Load(), l.late.Load(), l.smallRequests.Load(), l.slowestMs.Load())
 }
 
 // start runs the clients until ctx ends.
@@ -141,6 +143,8 @@ func (l *smallNodeLoad) writeKey(ctx context.Context, c *client) error {
 	case a.status == http.StatusOK:
 		l.keys.Store(id, true)
 		l.keyBytes.Add(int64(len(value)))
+	case a.isLate(): // it is not acknowledged
+		l.late.Add(1)
 	case !a.lacksMemory():
 		return fmt.Errorf("key %d: status %d, %v: %.300s", id, a.status, a.err, a.body)
 	case a.status != http.StatusServiceUnavailable: // the store is full, not just busy
@@ -154,8 +158,10 @@ func (l *smallNodeLoad) selectLarge(ctx context.Context, c *client, statement st
 	switch a := c.call(ctx, http.MethodPost, "/sql?format=csv", nil, statement); {
 	case a.status == http.StatusOK:
 		l.selects.Add(1)
-	case a.lacksMemory():
+	case a.lacksMemory(), errors.Is(a.err, io.ErrUnexpectedEOF): // an evicted download is cut off
 		l.refusedSelects.Add(1)
+	case strings.Contains(string(a.body), `"sqlstate":"57014"`):
+		l.late.Add(1)
 	default:
 		return fmt.Errorf("%s: status %d, %v: %.300s", statement, a.status, a.err, a.body)
 	}
