@@ -188,7 +188,7 @@ func (h *queueHandler) deliver(ctx context.Context, j *job, g bus.GroupOffset, l
 	return out, err
 }
 
-// appendLeased appends leased records until the response is full. left are those that did not fit.
+// appendLeased appends leased records until the response is full. left has the remaining records.
 func (h *queueHandler) appendLeased(
 	j *job, g bus.GroupOffset, leased []bus.Leased, out []byte,
 ) (_ []byte, deleted, left []bus.Leased, _ error) {

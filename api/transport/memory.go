@@ -42,7 +42,7 @@ func (r *Request) Reserve(bytes int64) error {
 	if bytes <= freeBytes {
 		return nil
 	}
-	if r.borrows { // those who have the memory may be waiting for that buffer
+	if r.borrows { // requests that hold the memory may be waiting for that buffer
 		if !r.memory.TrySet(r.memory.Held() + bytes) {
 			return r.memory.Budget.Refuse(thisRequest)
 		}
