@@ -36,7 +36,7 @@ func (f *files) disconnect(remove bool) {
 func (f *files) change(do func() error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if f.disconnected {
+	if f.disconnected || f.store.Err() != nil {
 		return errClosed
 	}
 	return do()
@@ -54,15 +54,19 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	if strings.HasSuffix(name, ".blob") {
 		return &blobFile{file{File: created, files: f}}, nil
 	}
+	if strings.HasPrefix(f.PathBase(name), "MANIFEST-") {
+		return &manifestFile{file{File: created, files: f}}, nil
+	}
 	return &file{File: created, files: f, isTable: strings.HasSuffix(name, ".sst")}, nil
 }
 
-// writeFailed returns the error of a write, as a fault if the disk is full. Then it also pauses.
+// writeFailed returns the error of a write, as a fault if the disk is full. It pauses if Pebble would repeat the
+// write in vain. Pebble releases its mutex for a write, so the pause blocks nobody else.
 func (f *files) writeFailed(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		err = fault.New(fault.DiskFull, "disk_full", "the disk is full: %w", err)
 	}
-	if fault.KindOf(err) == fault.DiskFull {
+	if fault.KindOf(err) == fault.DiskFull || f.store.Err() != nil {
 		f.store.pause()
 	}
 	return err
@@ -126,6 +130,15 @@ func (f *file) synced(err error) error {
 
 func (f *file) Sync() error     { return f.synced(f.File.Sync()) }
 func (f *file) SyncData() error { return f.synced(f.File.SyncData()) }
+
+// manifestFile is a manifest that is being written. An error makes the store fail, and is hidden from Pebble. Pebble
+// would remember it, and repeat a flush in a busy loop that never reaches the file system.
+type manifestFile struct{ file }
+
+func (f *manifestFile) Write(p []byte) (int, error) {
+	_, err := f.file.Write(p)
+	return len(p), f.synced(err)
+}
 
 // blobFile is a blob file that is being written. It returns no errors: after one, Pebble would leave the file behind,
 // and may panic. So it is completed even if Config.Admit refuses that. The flush or compaction then fails at the table

@@ -86,12 +86,10 @@ func (s *Store) write(ctx context.Context, position []byte, apply func() error) 
 	return err
 }
 
-// backgroundError is called when background work has failed. If the disk is full, Pebble tries again.
+// backgroundError is called when background work has failed. If the disk is full, Pebble tries again. Pebble
+// holds its mutex during the call, so it must not wait.
 func (s *Store) backgroundError(err error) {
 	err = s.check(err)
-	if s.Err() != nil {
-		s.pause() // only now, because Pebble may hold a lock that readers need
-	}
 	s.refused.Store(&err)
 }
 
