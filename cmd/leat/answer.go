@@ -12,7 +12,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/internal/usertext"

@@ -8,7 +8,7 @@ import (
 
 	"leat/client"
 	"leat/cluster/backup"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/diskfile"
 	"leat/internal/objectstore"
 	"leat/internal/usertext"

@@ -16,7 +16,7 @@ import (
 	"leat/api"
 	"leat/client"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/usertext"
 )
 

@@ -14,7 +14,7 @@ import (
 	"leat/client"
 	"leat/cluster/membership"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 )
 
 func newClusterMembers(s *session) *cobra.Command {

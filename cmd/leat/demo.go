@@ -14,7 +14,7 @@ import (
 
 	"leat/api/node"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 )
 
 // demoTime is the maximum time for loading the data and for the queries to catch up.

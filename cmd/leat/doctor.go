@@ -8,7 +8,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cmd/internal/doctor"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/howto"
 
 	"github.com/spf13/cobra"

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/usertext"
 	"leat/queries/spec"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 )
 
 // TestMessagesNameTheOrigin: for every setting, the message about a wrong value names the variable or the key of the

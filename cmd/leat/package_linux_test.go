@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 )
 
 // TestPrecedence: flag, environment, file, default, for every option of a node.

@@ -19,7 +19,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/rows"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/codecs"
 	"leat/connectors"
 	"leat/internal/fault"

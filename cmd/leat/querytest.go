@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/connectors"
 	"leat/internal/howto"
 	"leat/queries/adhoc/filerun"

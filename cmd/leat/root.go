@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/howto"
 	"leat/queries/spec"
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"leat/cluster"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 
 	"github.com/spf13/cobra"
 )

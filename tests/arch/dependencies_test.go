@@ -40,7 +40,7 @@ var doors = map[string]string{
 	"github.com/getkin/kin-openapi":     "(tests)",
 	"github.com/spf13/cobra":            "cmd/leat",
 	"github.com/jedib0t/go-pretty":      "cmd/internal/output",
-	"github.com/pelletier/go-toml":      "cmd/internal/server",
+	"github.com/pelletier/go-toml":      "cmd/server",
 	"github.com/HdrHistogram":           "cmd/leat",
 	"github.com/ncruces/go-sqlite3":     "(tests)",
 	"github.com/anishathalye/porcupine": "(tests)",

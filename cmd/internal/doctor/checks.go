@@ -14,7 +14,7 @@ import (
 
 	"leat/client"
 	"leat/cluster/disk"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/usertext"
 )
 

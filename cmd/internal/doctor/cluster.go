@@ -14,7 +14,7 @@ import (
 
 	"leat/api"
 	"leat/client"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/internal/usertext"
 )
 

@@ -16,7 +16,7 @@ import (
 	"leat/api/transport"
 	"leat/client"
 	"leat/cluster/membership"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 )
 
 // ward is a cluster of three nodes that answer as a test has it.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/client"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 )
 
 // The status of a check.

@@ -15,7 +15,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/client"
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/log/bus"
 )
 

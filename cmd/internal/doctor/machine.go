@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"leat/cmd/internal/server"
+	"leat/cmd/server"
 	"leat/log"
 )
 
