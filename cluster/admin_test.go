@@ -351,7 +351,7 @@ func TestSecureMembers(t *testing.T) {
 	knock := func(name string, replica uint64) string {
 		c := Config{Dir: t.TempDir(), NodeID: name, Members: g.configs[0].Members, RaftListener: listenOn(t, "127.0.0.1:0")}
 		self := peer.Hello{Cluster: g.nodes[0].identity.Cluster, Node: name, Replica: replica, Incarnation: "new"}
-		network, err := peer.New(self, 4, admissionOf(t, &c), c.RaftListener, &service{}, ca.issue(t, name), c.withDefaults().Logger)
+		network, err := peer.New(self, 4, admissionOf(t, &c), c.RaftListener, c.withDefaults().Dialer, &service{}, ca.issue(t, name), c.withDefaults().Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,7 @@ func (g *group) broken(t *testing.T, i int, credentials *peer.Credentials) *peer
 	g.stop(i)
 	c.Dir = t.TempDir()
 	self := peer.Hello{Cluster: id.Cluster, Node: c.NodeID, Replica: id.ReplicaID, Incarnation: id.Incarnation}
-	network, err := peer.New(self, 4, admissionOf(t, &c), listenOn(g.t, c.Members[i].RaftAddress), mute{}, credentials, c.withDefaults().Logger)
+	network, err := peer.New(self, 4, admissionOf(t, &c), listenOn(g.t, c.Members[i].RaftAddress), c.withDefaults().Dialer, mute{}, credentials, c.withDefaults().Logger)
 	must(t, err)
 	t.Cleanup(func() { _ = network.Close() })
 	network.Create(dbconfig.NodeHostConfig{}, func(pb.MessageBatch) {}, func(pb.Chunk) bool { return false })

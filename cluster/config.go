@@ -52,6 +52,8 @@ type Config struct {
 	Services map[string]string
 	// RaftListener accepts the connections of the other nodes. Open takes ownership of it.
 	RaftListener net.Listener
+	// Dialer connects to the other nodes.
+	Dialer peer.Dialer
 	// Credentials secure the connections between the nodes; nil = the connections are not secured.
 	Credentials *peer.Credentials
 	// DataShards is the number of raft groups over which topics are distributed. The default is 1 for a single node; in
@@ -149,6 +151,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.FS == nil {
 		c.FS = log.OS()
+	}
+	if c.Dialer == nil {
+		c.Dialer = new(net.Dialer)
 	}
 	if c.BootID == "" {
 		c.BootID = kernelBootID(c.Clock)

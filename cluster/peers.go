@@ -72,8 +72,8 @@ func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail 
 		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation,
 	}
 	reads.Register()
-	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.RaftListener, handler,
-		c.Credentials, c.Logger)
+	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.RaftListener, c.Dialer,
+		handler, c.Credentials, c.Logger)
 	if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func TestSecureCluster(t *testing.T) {
 		stranger := g.configs[down]
 		stranger.Dir, stranger.Credentials, stranger.RaftListener = t.TempDir(), credentials, listenOn(t, "127.0.0.1:0")
 		self := peer.Hello{Cluster: g.nodes[up].identity.Cluster, Node: stranger.NodeID, Incarnation: g.nodes[down].identity.Incarnation}
-		network, err := peer.New(self, 4, admissionOf(t, &stranger), stranger.RaftListener, &service{}, credentials, stranger.withDefaults().Logger)
+		network, err := peer.New(self, 4, admissionOf(t, &stranger), stranger.RaftListener, stranger.withDefaults().Dialer, &service{}, credentials, stranger.withDefaults().Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,6 +33,11 @@ type Members interface {
 	Refused(by string, refusal *fault.Error)
 }
 
+// Dialer opens TCP connections, like a net.Dialer.
+type Dialer interface {
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
 // Network has the connections of a node. It is dragonboat's transport factory and transport: dragonboat
 // starts and closes it. Before that, other nodes can only send probes, and are not recorded: this node
 // may not have its final identity yet.
@@ -45,6 +50,7 @@ type Network struct {
 	shards     uint64 // their numbers are 1 to this
 	members    Members
 	listener   net.Listener
+	dialer     Dialer
 	guard      guard
 	logger     *slog.Logger
 	complaints complaints
@@ -81,11 +87,11 @@ var (
 // the numbers 1 to shards. Other nodes can call the exported methods of service, as net/rpc defines them.
 // With credentials, connections use TLS 1.3, and both sides verify that the other one is the member that it
 // claims to be. Close ends it.
-func New(self Hello, shards uint64, members Members, listener net.Listener, service any, credentials *Credentials,
-	logger *slog.Logger) (*Network, error) {
+func New(self Hello, shards uint64, members Members, listener net.Listener, dialer Dialer, service any,
+	credentials *Credentials, logger *slog.Logger) (*Network, error) {
 	self.Version, self.After05 = helloVersion, true
 	n := &Network{
-		self: self, shards: shards, members: members, listener: listener, logger: logger,
+		self: self, shards: shards, members: members, listener: listener, dialer: dialer, logger: logger,
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
 		started: make(chan struct{}), heard: lastMessages{since: time.Now()},
 		open: make(map[net.Conn]*Hello), calls: make(map[callsTo]*caller),
@@ -161,6 +167,17 @@ func (n *Network) Close() error {
 		err = nil
 	}
 	return err
+}
+
+// setUserTimeout closes a connection when sent data has not been acknowledged within limit. Otherwise the kernel
+// retransmits at ever longer intervals: after a network failure of a minute it may take another minute until it tries
+// again, while a new connection would work at once.
+func setUserTimeout(conn net.Conn, limit time.Duration) {
+	if simulated, ok := conn.(interface{ SetUserTimeout(time.Duration) }); ok {
+		simulated.SetUserTimeout(limit)
+		return
+	}
+	setSocketTimeout(conn, limit)
 }
 
 // track registers a connection for Close. It returns false if Close has been called. It has to be called again with the
@@ -264,7 +281,7 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	defer context.AfterFunc(n.life, cancel)()
-	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	tcp, err := n.dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("connect to node %q: %w", node, err)
 	}

@@ -82,7 +82,7 @@ func openWith(t *testing.T, cluster, node string, credentials *Credentials, warn
 	s := &side{roll: &roll{addresses: make(map[string]string)}, messages: make(chan pb.MessageBatch, 16), chunks: make(chan pb.Chunk, 16)}
 	self := Hello{Cluster: cluster, Node: node, Replica: uint64(node[0]-'a') + 1, Incarnation: node + "1", URL: "http://" + node}
 	logger := slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if s.Network, err = New(self, 3, s.roll, l, desk{}, credentials, logger); err != nil {
+	if s.Network, err = New(self, 3, s.roll, l, new(net.Dialer), desk{}, credentials, logger); err != nil {
 		t.Fatal(err)
 	}
 	s.AcceptSnapshots(3, self.Replica)

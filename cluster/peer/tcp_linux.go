@@ -7,10 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout makes the kernel close a connection when sent data has not been acknowledged for that
-// long. Otherwise the kernel retransmits at ever longer intervals: after a network failure of a minute
-// it may take another minute until it tries again, while a new connection would work at once.
-func setUserTimeout(conn net.Conn, limit time.Duration) {
+// setSocketTimeout sets TCP_USER_TIMEOUT.
+func setSocketTimeout(conn net.Conn, limit time.Duration) {
 	onSocket(conn, func(fd int) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
 	})

@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// setUserTimeout does nothing: the operating system decides when to close a connection whose data is not acknowledged.
-func setUserTimeout(net.Conn, time.Duration) {}
+// setSocketTimeout does nothing: the kernel decides when to close a connection whose data is not acknowledged.
+func setSocketTimeout(net.Conn, time.Duration) {}

@@ -64,7 +64,8 @@ type runningNode struct {
 
 // Listen listens on the address of the settings.
 func Listen(c Settings) (net.Listener, error) {
-	listener, err := net.Listen("tcp", c.Address())
+	c.Machine = c.Machine.withDefaults()
+	listener, err := c.Machine.Network.Listen(c.Address())
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, &Error{Code: "address_in_use", text: fmt.Sprintf(
 			"%s is in use, perhaps by another leat; choose another --port, 0 for any free one", c.Address())}
@@ -80,7 +81,7 @@ func Listen(c Settings) (net.Listener, error) {
 		return nil, errors.Join(fmt.Errorf("read the address of the listener: %w", err), listener.Close())
 	}
 	address := net.JoinHostPort(c.alsoOn, port)
-	second, err := net.Listen("tcp", address)
+	second, err := c.Machine.Network.Listen(address)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen on %s, the host of node %q in the list of nodes; --host names another one: %w", address, c.NodeID, err), listener.Close())
 	}
@@ -98,7 +99,7 @@ func (c *Settings) listenFor(system, flag string, port int) (net.Listener, error
 			continue
 		}
 		address := net.JoinHostPort(host, strconv.Itoa(port))
-		l, err := net.Listen("tcp", address)
+		l, err := c.Machine.Network.Listen(address)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			err = &Error{Code: "address_in_use", text: fmt.Sprintf(
 				"%s is in use, perhaps by %s itself; choose another %s", address, system, flag)}
@@ -122,6 +123,7 @@ func (c *Settings) listenFor(system, flag string, port int) (net.Listener, error
 func Open(
 	ctx context.Context, c Settings, listener net.Listener, logger *slog.Logger, abort func(error),
 ) (*runningNode, error) {
+	c.Machine = c.Machine.withDefaults()
 	_, port, err := net.SplitHostPort(listener.Addr().String())
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("read the address of the listener: %w", err), listener.Close())
@@ -134,6 +136,8 @@ func Open(
 	}
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
+	config.FS, config.BootID = c.Machine.FS, c.Machine.BootID
+	config.Dialer, config.Clock = c.Machine.Network, c.Machine.Clock.Now
 	config.Services, config.Memory = c.Kafka.services(), e.memory
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
 	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
@@ -199,7 +203,7 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 		})
 	}
 	address := net.JoinHostPort(own.Host, strconv.Itoa(own.RaftPort))
-	listener, err := net.Listen("tcp", address)
+	listener, err := c.Machine.Network.Listen(address)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return config, &Error{Code: "address_in_use", text: fmt.Sprintf("the raft port %s of node %q is in use", address,
 			c.NodeID)}

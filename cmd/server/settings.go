@@ -80,6 +80,7 @@ type Settings struct {
 	LogLevel string
 	Level    slog.Level
 	Version  string // of the program
+	Machine  Machine
 }
 
 // DefaultPort is the default port for HTTP.

@@ -12,7 +12,7 @@ import (
 func (e *runningNode) wireSources(c Settings, logger *slog.Logger) {
 	own := e.node.Forwarding
 	e.sources = source.NewManager(source.Config{
-		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: WallClock{}, Logger: logger},
+		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: c.Machine.Clock, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
 		Kinds: c.outside.SourceKinds(), Memory: e.memory.Pool(memory.QueryBuffers),
 		Readers: e.manager.TopicReaders, After04: own.Topics.After04,

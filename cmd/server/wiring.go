@@ -51,7 +51,6 @@ var (
 	_ plan.Formats       = (*schemaFormats)(nil)
 	_ supervisor.Leaders = (*cluster.Leaders)(nil)
 	_ retention.Storage  = (*cluster.Storage)(nil)
-	_ engine.Clock       = WallClock{}
 
 	_ oneshot.Decoders = inline.Formats{}
 )
@@ -70,7 +69,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.wireLocalStores(c, logger.With("component", "queries"))
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
-		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
+		Formats: newSchemaFormats(subjects), Clock: c.Machine.Clock, Leaders: e.node.Leaders, Owner: rand.Text(),
 		NodeName: name, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
 		Options: engine.Options{
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
@@ -145,15 +144,6 @@ func asNode(s cluster.Services) node.Services {
 		node.Cluster
 	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin}
 }
-
-// WallClock is the clock of the machine.
-type WallClock struct{}
-
-// Now returns the current time.
-func (WallClock) Now() time.Time { return time.Now() }
-
-// After sends the time once d has passed.
-func (WallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
 // statementBufferBytes is what statements may take beyond --max-state-bytes, which does not cover their buffers.
 const statementBufferBytes = 256 << 20

@@ -1,0 +1,54 @@
+package server
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"leat/log"
+	"leat/queries/engine"
+)
+
+// Machine is what a node runs on. The zero value is the real machine; package tests/sim has a simulated one.
+type Machine struct {
+	// Network carries the connections of clients and of other nodes.
+	Network Network
+	// FS has the data directory.
+	FS log.FS
+	// BootID changes whenever unsynced writes may have been lost, see cluster.Config.
+	BootID string
+	// Clock is the wall clock.
+	Clock engine.Clock
+}
+
+// Network opens TCP connections.
+type Network interface {
+	Listen(address string) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+func (m Machine) withDefaults() Machine {
+	if m.Network == nil {
+		m.Network = new(kernelNetwork)
+	}
+	if m.FS == nil {
+		m.FS = log.OS()
+	}
+	if m.Clock == nil {
+		m.Clock = WallClock{}
+	}
+	return m
+}
+
+type kernelNetwork struct{ net.Dialer }
+
+func (*kernelNetwork) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
+// WallClock is the clock of the real machine.
+type WallClock struct{}
+
+// Now returns the current time.
+func (WallClock) Now() time.Time { return time.Now() }
+
+// After sends the time once d has passed.
+func (WallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
