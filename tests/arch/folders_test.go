@@ -81,7 +81,7 @@ func height(pkg string) int {
 
 // forTests reports whether a package only helps tests, as its name says.
 func forTests(pkg string) bool {
-	return strings.HasSuffix(pkg, "test") || within(pkg, "internal/testenv log/crashfs queries/querytest tests")
+	return strings.HasSuffix(pkg, "test") || within(pkg, "internal/testenv internal/simnet log/crashfs queries/querytest tests")
 }
 
 // importRefusal returns why a package must not import another package of the module, or "" if it may.
