@@ -51,6 +51,34 @@ func (d *Disk) Crash() *Disk {
 	return after
 }
 
+// Clone returns a copy of the disk as the next process finds it after a kill: it has all writes, and a power cut can
+// still lose the unsynced ones. Injected failures are not copied.
+func (d *Disk) Clone() *Disk {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	copies := map[*node]*node{nil: nil}
+	copyOf := func(n *node) *node {
+		if _, ok := copies[n]; !ok {
+			copies[n] = &node{
+				dir: n.dir, data: slices.Clone(n.data), durable: slices.Clone(n.durable), pending: slices.Clone(n.pending),
+			}
+		}
+		return copies[n]
+	}
+	clone := New(d.seed + 1)
+	for name, n := range d.entries {
+		clone.entries[name] = copyOf(n)
+	}
+	for name, n := range d.durable {
+		clone.durable[name] = copyOf(n)
+	}
+	for _, op := range d.pending {
+		op.node = copyOf(op.node)
+		clone.pending = append(clone.pending, op)
+	}
+	return clone
+}
+
 // reachable reports whether all parent directories of a name exist.
 func reachable(names map[string]*node, name string) bool {
 	for name != "/" && name != "." {

@@ -107,7 +107,21 @@ func (d *Disk) Limit(sizeBytes int64) {
 	d.room = sizeBytes
 }
 
-// Before sets a function that is called before each Op. f may call Crash, but no other method of the disk.
+// UsedBytes returns the size of all files that have a name.
+func (d *Disk) UsedBytes() (used int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	counted := make(map[*node]bool, len(d.entries))
+	for _, n := range d.entries {
+		if !counted[n] {
+			counted[n] = true
+			used += int64(len(n.data))
+		}
+	}
+	return used
+}
+
+// Before sets a function that is called before each Op. f may block, and may call Crash or Clone.
 func (d *Disk) Before(f func(Op)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,0 +1,140 @@
+// Package sim runs whole nodes in virtual time, on a simulated network and on disks that can lose power.
+//
+// A Scenario runs workloads (the packages in workloads) under faults (package faults). The workloads check safety, and
+// the scenario checks progress. Other tests use Test and Start to script their own steps.
+//
+// Virtual time saves waiting but not computing, so loads are small. It stands still while a goroutine waits for a
+// mutex, so nobody may hold one during a request or a sleep.
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"leat/cmd/server"
+	"leat/internal/simnet"
+	"leat/internal/testenv"
+)
+
+// Cluster is a set of nodes with their clients. Only the goroutine of the test may change it, or use Rand.
+type Cluster struct {
+	T    *testing.T
+	Net  *simnet.Network
+	Rand *rand.Rand
+	// Admin is a client for the goroutine of the test.
+	Admin *Client
+
+	configure []func(*server.Settings)
+	addresses int // the number of nodes so far
+	clients   int
+	workers   workers
+
+	mu    sync.Mutex
+	nodes []*Node
+}
+
+// New returns a cluster whose nodes have not been started. configure changes the settings of each node.
+func New(t *testing.T, seed uint64, nodes int, configure ...func(*server.Settings)) *Cluster {
+	c := &Cluster{T: t, Net: simnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 2)), configure: configure}
+	var founders []string
+	for range nodes {
+		n := c.AddNode()
+		founders = append(founders, fmt.Sprintf("%s:%s:%d:1:%d", n.ID, n.IP, RaftPort, HTTPPort))
+	}
+	for _, n := range c.Nodes() {
+		n.Settings.Nodes = strings.Join(founders, ",")
+	}
+	c.Admin = c.NewClient("admin")
+	return c
+}
+
+// Start is New, and waits until all nodes are ready.
+func Start(t *testing.T, seed uint64, nodes int, configure ...func(*server.Settings)) *Cluster {
+	t.Helper()
+	c := New(t, seed, nodes, configure...)
+	for _, n := range c.Nodes() {
+		n.Start()
+	}
+	c.AwaitReady()
+	return c
+}
+
+// AddNode adds a machine with an empty disk to the nodes that clients know. It is neither a member nor started.
+func (c *Cluster) AddNode() *Node {
+	c.addresses++
+	n := newNode(c, c.addresses)
+	for _, configure := range c.configure {
+		configure(&n.Settings)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes = append(c.nodes, n)
+	return n
+}
+
+// RemoveNode removes a node from the nodes that clients know.
+func (c *Cluster) RemoveNode(n *Node) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes = slices.DeleteFunc(c.nodes, func(other *Node) bool { return other == n })
+}
+
+// Nodes returns the nodes that clients know, whether or not they are running.
+func (c *Cluster) Nodes() []*Node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.nodes)
+}
+
+// Shuffled returns Nodes in random order.
+func (c *Cluster) Shuffled() []*Node {
+	nodes := c.Nodes()
+	c.Rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	return nodes
+}
+
+// AwaitReady waits until all running nodes are ready.
+func (c *Cluster) AwaitReady() {
+	c.T.Helper()
+	for _, n := range c.Nodes() {
+		if n.Running() {
+			testenv.Succeeds(c.T, n.ID+" is ready", func() error { return c.Admin.CallAt(n, "GET", "/ready", "").Failure() })
+		}
+	}
+}
+
+// Sleep waits for a random time between two limits.
+func (c *Cluster) Sleep(least, most time.Duration) {
+	time.Sleep(least + time.Duration(c.Rand.Int64N(int64(most-least))))
+}
+
+// Logf adds a line with the virtual time to the output of the test. Any goroutine may call it.
+func (c *Cluster) Logf(format string, args ...any) {
+	fmt.Println(time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}
+
+// Debugf is Logf if LEAT_SIM_LOG is set.
+func (c *Cluster) Debugf(format string, args ...any) {
+	if os.Getenv(logVariable) != "" {
+		c.Logf(format, args...)
+	}
+}
+
+// Fatalf ends the simulation as failed. Any goroutine may call it.
+func (c *Cluster) Fatalf(format string, args ...any) {
+	c.Logf("FAIL: "+format, args...)
+	os.Exit(1)
+}
+
+// Must calls Fatalf if there is an error.
+func (c *Cluster) Must(err error) {
+	if err != nil {
+		c.Fatalf("%v", err)
+	}
+}

@@ -1,0 +1,176 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"leat/api/node"
+	"leat/cmd/server"
+	"leat/internal/simnet"
+	"leat/log/crashfs"
+)
+
+// The ports of each node.
+const (
+	HTTPPort  = 1109
+	KafkaPort = 9092
+	SQLPort   = 5432
+	RaftPort  = 7000
+)
+
+const (
+	// logVariable names the lowest level at which the nodes log. If it is set, requests are logged too.
+	logVariable = "LEAT_SIM_LOG"
+	// exitLimit is how long the goroutines of a node may take to end.
+	exitLimit = time.Minute
+)
+
+// Node is a machine that runs "leat serve".
+type Node struct {
+	ID, IP string
+	// Settings apply from the next Start.
+	Settings server.Settings
+	Clock    *Clock
+	// Disk is replaced by Kill and CutPower.
+	Disk *Disk
+
+	cluster *Cluster
+	boots   int
+	process *process // nil if the node is down
+}
+
+// process is one run of a node.
+type process struct {
+	host   *simnet.Host
+	cancel context.CancelFunc
+	level  slog.LevelVar
+	ended  chan struct{}
+	err    error // valid once ended is closed
+	mayEnd atomic.Bool
+}
+
+func newNode(c *Cluster, number int) *Node {
+	n := &Node{
+		ID: fmt.Sprint("n", number), IP: fmt.Sprint("127.0.0.", number), cluster: c,
+		Clock: new(Clock), Disk: newDisk(crashfs.New(c.Rand.Uint64())),
+	}
+	n.Settings = server.Settings{
+		Host: n.IP, Port: HTTPPort, SQLPort: SQLPort, Kafka: server.Kafka{Port: KafkaPort}, DataDir: c.T.TempDir() + "/data",
+		StateBytes: 256 << 20, CommitRate: 400, AutoCreate: true, Limits: node.Limits{}.WithDefaults(),
+		Replication: server.Replication{NodeID: n.ID, CatchUpBytes: 32 << 30, CompareEvery: "5s"},
+	}
+	return n
+}
+
+// Address returns the address of one of the node's ports.
+func (n *Node) Address(port int) string { return net.JoinHostPort(n.IP, strconv.Itoa(port)) }
+
+// URL returns the URL of the node's HTTP interface.
+func (n *Node) URL() string { return "http://" + n.Address(HTTPPort) }
+
+func (n *Node) String() string { return n.ID }
+
+// Running reports whether the node has been started, and not been ended since.
+func (n *Node) Running() bool { return n.process != nil }
+
+// Start starts the node, and does not wait until it is ready. The simulation fails if the node ends by itself.
+func (n *Node) Start() {
+	n.cluster.Logf("%s starts", n)
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &process{host: n.cluster.Net.Boot(n.IP), cancel: cancel, ended: make(chan struct{})}
+	if p.level.UnmarshalText([]byte(os.Getenv(logVariable))) != nil {
+		p.silence()
+	}
+	settings := n.Settings
+	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, BootID: strconv.Itoa(n.boots), Clock: n.Clock}
+	n.process = p
+	go func() {
+		defer close(p.ended)
+		p.err = n.serve(ctx, settings, slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: &p.level})))
+		if !p.mayEnd.Load() {
+			n.cluster.Fatalf("%s has ended by itself: %v", n, p.err)
+		}
+	}()
+}
+
+func (p *process) silence() { p.level.Set(slog.LevelError + 1) }
+
+func (n *Node) serve(ctx context.Context, settings server.Settings, logger *slog.Logger) error {
+	if _, err := settings.Check(func(string) string { return "" }); err != nil {
+		return err
+	}
+	listener, err := server.Listen(settings)
+	if err != nil {
+		return err
+	}
+	running, err := server.Open(ctx, settings, listener, logger.With("at", n.ID), nil)
+	if err != nil {
+		return err
+	}
+	return running.Run(ctx, func() error { return nil })
+}
+
+// Stop shuts the node down, as SIGTERM does.
+func (n *Node) Stop() {
+	n.cluster.Logf("%s shuts down", n)
+	p := n.process
+	n.cluster.Must(n.end(p))
+	p.host.Kill()
+	n.process = nil
+}
+
+// end ends the goroutines of a process.
+func (n *Node) end(p *process) error {
+	p.mayEnd.Store(true)
+	p.cancel()
+	select {
+	case <-p.ended:
+	case <-time.After(exitLimit):
+		n.cluster.Fatalf("%s has not ended after %s", n, exitLimit)
+	}
+	return p.err
+}
+
+// Kill ends nodes as SIGKILL does. Their unsynced writes remain in the page cache.
+func Kill(nodes ...*Node) {
+	crash(nodes, "killed", (*simnet.Host).Kill, (*crashfs.Disk).Clone)
+}
+
+// CutPower turns the machines of nodes off. They lose some or all of their unsynced writes.
+func CutPower(nodes ...*Node) {
+	crash(nodes, "powered off", (*simnet.Host).PowerOff, (*crashfs.Disk).Crash)
+	for _, n := range nodes {
+		n.boots++
+	}
+}
+
+// crash ends nodes together, just before one of the next operations on the disk of the first one. Goroutines cannot be
+// killed, so they shut down with a host and a disk that nobody else sees any longer.
+func crash(nodes []*Node, how string, disconnect func(*simnet.Host), remains func(*crashfs.Disk) *crashfs.Disk) {
+	c := nodes[0].cluster
+	left := make([]*crashfs.Disk, len(nodes))
+	nodes[0].Disk.interrupt(1+c.Rand.Int64N(20), func() {
+		for _, n := range nodes {
+			n.process.mayEnd.Store(true)
+			n.process.silence()
+			disconnect(n.process.host)
+		}
+		for i, n := range nodes {
+			left[i] = remains(n.Disk.Disk)
+			_ = os.CopyFS(n.Settings.DataDir+".kept", os.DirFS(n.Settings.DataDir))
+		}
+	})
+	c.Logf("%s %s", nodes, how)
+	for i, n := range nodes {
+		_ = n.end(n.process)
+		c.Must(os.RemoveAll(n.Settings.DataDir))
+		_ = os.Rename(n.Settings.DataDir+".kept", n.Settings.DataDir)
+		n.process, n.Disk = nil, newDisk(left[i])
+	}
+}

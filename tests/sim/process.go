@@ -1,0 +1,96 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/cryptotest"
+	"time"
+
+	"github.com/lni/goutils/random"
+
+	"leat/internal/testenv"
+)
+
+const (
+	// childVariable is set in the process that runs a simulation.
+	childVariable = "LEAT_SIM_CHILD"
+	// realTimeLimit ends a simulation in which a goroutine spins.
+	realTimeLimit = 10 * time.Minute
+	// passed ends the output of a simulation that has passed.
+	passed = "the simulation has passed\n"
+)
+
+// Test runs f in virtual time, in a new process of the test binary. It has to be the last call of a test or subtest.
+// It calls t.Parallel, which neither the test nor its parents may do.
+//
+// Libraries keep timers and channels in global pools, which two bubbles cannot share. With a process of its own, a
+// simulation also depends on no earlier one, and its seed is reported after a panic too.
+func Test(t *testing.T, f func(t *testing.T, seed uint64)) {
+	t.Helper()
+	seed := testenv.Seed(t)
+	if os.Getenv(childVariable) == "" {
+		t.Parallel()
+		runChild(t, seed)
+		return
+	}
+	cryptotest.SetGlobalRandom(t, seed)
+	testenv.VirtualTime(t, func(t *testing.T) {
+		defer exit(t)
+		// Dragonboat seeds its election timeouts with the time.
+		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, int(seed%1e9), time.UTC)))
+		random.LockGuardedRand = random.NewLockedRand()
+		f(t, seed)
+	})
+}
+
+// exit ends the process of a simulation. Its bubble would never end, because fasthttp has a goroutine that does not.
+func exit(t *testing.T) {
+	if cause := recover(); cause != nil {
+		panic(cause)
+	}
+	if t.Failed() {
+		os.Exit(1)
+	}
+	fmt.Print(passed)
+	os.Exit(0)
+}
+
+func runChild(t *testing.T, seed uint64) {
+	t.Helper()
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	short := testenv.Count(0, 1) == 0
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run="+pattern,
+		fmt.Sprint("-test.short=", short), fmt.Sprint("-test.timeout=", realTimeLimit))
+	// One thread is the cheapest way to run goroutines that mostly wake each other.
+	child.Env = append([]string{"GOMAXPROCS=1", "GOGC=400"}, os.Environ()...)
+	child.Env = append(child.Env, childVariable+"=1", fmt.Sprint("LEAT_SEED=", seed), "TMPDIR="+t.TempDir())
+	output, err := child.CombinedOutput()
+	output, ok := bytes.CutSuffix(output, []byte(passed))
+	for line := range bytes.Lines(output) {
+		if !bytes.HasPrefix(line, []byte("=== ")) {
+			_, _ = t.Output().Write(line)
+		}
+	}
+	if err != nil || !ok {
+		t.Fatalf("the simulation has failed: %v\nrun it again, with the logs of the nodes:\n"+
+			"LEAT_SEED=%d %sLEAT_SIM_LOG=info go test ./tests/sim -count=1 -short=%t -run '%s'",
+			err, seed, selection(), short, pattern)
+	}
+	t.Logf("%.1f processor seconds", (child.ProcessState.UserTime() + child.ProcessState.SystemTime()).Seconds())
+}
+
+// selection returns the environment variables that determine what a seed runs, as assignments for a shell.
+func selection() (assignments string) {
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		if strings.HasPrefix(name, "LEAT_SIM_") && name != logVariable {
+			assignments += fmt.Sprintf("%s='%s' ", name, value)
+		}
+	}
+	return assignments
+}

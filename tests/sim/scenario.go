@@ -1,0 +1,95 @@
+package sim
+
+import (
+	"cmp"
+	"os"
+	"testing"
+	"time"
+
+	"leat/cmd/server"
+)
+
+// ProgressLimit is the time within which each client has to complete a step: after a fault has begun that leaves a
+// majority connected, and after any fault has ended. It includes the timeouts of clients that call a dead node.
+const ProgressLimit = 30 * time.Second
+
+// Workload is a set of clients, with the checks of their answers. It has to work beside all other workloads, and under
+// all faults.
+type Workload struct {
+	Name string
+	// Configure changes the settings of each node. It may be nil.
+	Configure func(*server.Settings)
+	// Start prepares a healthy cluster, and starts clients with Cluster.Go. check is called after the clients have
+	// stopped, when all nodes are ready again.
+	Start func(c *Cluster) (check func())
+}
+
+// Fault is something that happens to a cluster.
+type Fault struct {
+	Name string
+	// Configure changes the settings of each node. It may be nil.
+	Configure func(*server.Settings)
+	// Inject begins the fault, while all nodes are running. After heal, they are all running again.
+	Inject func(c *Cluster) (heal func())
+	// Outage says that clients need not make progress during the fault, for example because no majority is left.
+	Outage bool
+	// KnownStalls are prefixes of the names of clients that should make progress during the fault, but that a known
+	// defect of the product can stop. With LEAT_SIM_STRICT=1 they are checked too.
+	KnownStalls []string
+}
+
+// Scenario is a run of workloads under one fault after the other.
+type Scenario struct {
+	Nodes     int // 3 by default
+	Workloads []Workload
+	Faults    []Fault
+}
+
+// Run runs the scenario within Test.
+func (s Scenario) Run(t *testing.T, seed uint64) {
+	c := Start(t, seed, cmp.Or(s.Nodes, 3), s.configure)
+	var checks []func()
+	for _, w := range s.Workloads {
+		c.Logf("workload: %s", w.Name)
+		checks = append(checks, w.Start(c))
+	}
+	c.AwaitProgress(ProgressLimit)
+	for _, f := range s.Faults {
+		c.Sleep(0, 2*time.Second)
+		f.run(c)
+	}
+	c.StopClients()
+	for _, check := range checks {
+		check()
+	}
+}
+
+func (s Scenario) configure(settings *server.Settings) {
+	for _, w := range s.Workloads {
+		if w.Configure != nil {
+			w.Configure(settings)
+		}
+	}
+	for _, f := range s.Faults {
+		if f.Configure != nil {
+			f.Configure(settings)
+		}
+	}
+}
+
+// run injects the fault and heals it. A third of the faults end while the cluster is still reacting to them.
+func (f Fault) run(c *Cluster) {
+	c.Logf("fault: %s", f.Name)
+	heal := f.Inject(c)
+	c.Sleep(0, 3*time.Second)
+	if c.Rand.IntN(3) > 0 && !f.Outage {
+		if os.Getenv("LEAT_SIM_STRICT") != "" {
+			f.KnownStalls = nil
+		}
+		c.Logf("progress during the fault after %s", c.AwaitProgress(ProgressLimit, f.KnownStalls...))
+	}
+	heal()
+	c.Logf("healed")
+	c.Logf("progress after %s", c.AwaitProgress(ProgressLimit))
+	c.AwaitReady()
+}

@@ -1,0 +1,88 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// workers are the clients that run in a loop.
+type workers struct {
+	all     []*worker
+	stopped atomic.Bool
+	running sync.WaitGroup
+}
+
+type worker struct {
+	name string
+
+	mu        sync.Mutex
+	succeeded time.Time // when its last successful step began
+	err       error     // of its last failed step
+}
+
+// Go calls step in a loop until StopClients, with a new client and with pauses of about the given length.
+//
+// step returns nil if it has made progress, such as an acknowledged write or a read of new records. Otherwise it
+// returns the reason, after a bounded time. It reports a wrong answer with Fatalf. name is like "kafka/consumer", and
+// need not be unique.
+func (c *Cluster) Go(name string, pause time.Duration, step func(*Client) error) {
+	w, client := &worker{name: name}, c.NewClient(name)
+	c.workers.all = append(c.workers.all, w)
+	c.workers.running.Go(func() {
+		for !c.workers.stopped.Load() {
+			began := time.Now()
+			w.record(began, step(client))
+			time.Sleep(time.Duration(client.Rand.Int64N(int64(2 * pause))))
+		}
+	})
+}
+
+func (w *worker) record(began time.Time, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.err = err
+	if err == nil {
+		w.succeeded = began
+	}
+}
+
+// stall describes the worker if it has completed no step that began after since. Otherwise it returns "".
+func (w *worker) stall(since time.Time) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.succeeded.After(since) {
+		return ""
+	}
+	return fmt.Sprintf("\n  %s: last error: %v", w.name, w.err)
+}
+
+// AwaitProgress waits until each client of Go has begun and completed a step, and returns how long that took. The
+// simulation fails if it takes longer than limit. It ignores the clients whose names begin with a prefix in except.
+func (c *Cluster) AwaitProgress(limit time.Duration, except ...string) time.Duration {
+	for since := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		stalls := ""
+		for _, w := range c.workers.all {
+			if !slices.ContainsFunc(except, func(prefix string) bool { return strings.HasPrefix(w.name, prefix) }) {
+				stalls += w.stall(since)
+			}
+		}
+		if stalls == "" {
+			return time.Since(since)
+		}
+		if time.Since(since) > limit {
+			c.Fatalf("clients have made no progress for %s:%s", limit, stalls)
+		}
+	}
+}
+
+// StopClients ends the clients of Go after their current steps.
+func (c *Cluster) StopClients() {
+	c.workers.stopped.Store(true)
+	c.workers.running.Wait()
+	c.workers.all = nil
+	c.workers.stopped.Store(false)
+}
