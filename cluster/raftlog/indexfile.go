@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 
 	"github.com/lni/dragonboat/v4/raftio"
 
+	"leat/internal/iolock"
 	"leat/log"
 )
 
@@ -87,7 +87,7 @@ type indexFile struct {
 
 	bytes atomic.Int64 // of the file, if this process has saved it
 
-	mu        sync.Mutex
+	mu        iolock.Mutex
 	end       uint64 // LSN that the file reaches, 0 for none
 	discarded bool   // the log is damaged: the next start has to read all of it
 }

@@ -13,6 +13,7 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"leat/internal/fault"
+	"leat/internal/iolock"
 	"leat/log"
 )
 
@@ -40,11 +41,11 @@ type journal struct {
 	payloads     *payloads
 	uncached     bool // Options.Uncached
 
-	reclaiming sync.Mutex     // held while segments are removed; taken before mu
+	reclaiming iolock.Mutex   // held while segments are removed; taken before mu
 	closing    sync.WaitGroup // closes removed segments; used while reclaiming is held
 
-	mu        sync.Mutex // guards the following fields; taken before the mutexes of commit and index
-	segments  []*segment // oldest first, the last one is active
+	mu        iolock.Mutex // guards the following fields; taken before the mutexes of commit and index
+	segments  []*segment   // oldest first, the last one is active
 	watermark watermarkFile
 	zeros     []byte
 	large     bool           // the last batch was too large for zeros

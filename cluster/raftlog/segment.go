@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 
+	"leat/internal/iolock"
 	"leat/log"
 )
 
@@ -29,8 +29,8 @@ type segment struct {
 	cached int64 // the bytes before here were given to log.Advised.Uncache; guarded by syncing
 	spans  int   // live spans in it; guarded by index.mu
 
-	syncing sync.Mutex // held during a sync
-	failed  error      // the first failed sync; guarded by syncing
+	syncing iolock.Mutex // held during a sync
+	failed  error        // the first failed sync; guarded by syncing
 
 	// users is the number of references to the file: one for the log, as long as the segment belongs to it, and one for
 	// each goroutine that reads or syncs the file. The last one to release it closes the file.
