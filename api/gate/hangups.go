@@ -13,16 +13,20 @@ const HangupPoll = 250 * time.Millisecond
 
 // Hangup notices that a client has closed its connection while nobody reads from it. A nil *Hangup notices nothing.
 type Hangup struct {
-	hangups *hangups
-	socket  int32
-	notify  func()
+	hangups   *hangups
+	socket    int32
+	simulated simulatedSocket // replaces socket
+	notify    func()
 }
 
 // OnHangup returns the Hangup of a socket, or nil if the system cannot tell. notify is called at every poll between
 // Begin and End that finds the client gone, and possibly once shortly after End.
 func (g *Gate) OnHangup(c net.Conn, notify func()) *Hangup {
 	if socket, ok := socketOf(c); ok {
-		return &Hangup{&g.hangups, socket, notify}
+		return &Hangup{hangups: &g.hangups, socket: socket, notify: notify}
+	}
+	if simulated, ok := c.(simulatedSocket); ok {
+		return &Hangup{hangups: &g.hangups, simulated: simulated, notify: notify}
 	}
 	return nil
 }

@@ -22,9 +22,9 @@ func socketOf(c net.Conn) (socket int32, ok bool) {
 	return socket, err == nil
 }
 
-// notifyHungUp notifies for the clients that have closed their connection. It does not consume any data. The
-// socket of a request that has just ended may belong to another connection; to cancel that request has no effect.
-func notifyHungUp(clients []*Hangup) {
+// pollSockets is notifyHungUp for the kernel's sockets. The socket of a request that has just ended may belong to
+// another connection; to cancel that request has no effect.
+func pollSockets(clients []*Hangup) {
 	asked := make([]unix.PollFd, len(clients))
 	for i, client := range clients {
 		asked[i] = unix.PollFd{Fd: client.socket, Events: unix.POLLRDHUP}
@@ -39,9 +39,7 @@ func notifyHungUp(clients []*Hangup) {
 	}
 }
 
-// lastReceived returns how long ago a socket last received data, and whether the client has closed it. It returns 0 and
-// false if the system cannot tell.
-func lastReceived(c net.Conn) (idle time.Duration, closed bool) {
+func kernelLastReceived(c net.Conn) (idle time.Duration, closed bool) {
 	socket, ok := socketOf(c)
 	if !ok {
 		return 0, false
@@ -53,8 +51,7 @@ func lastReceived(c net.Conn) (idle time.Duration, closed bool) {
 	return time.Duration(info.Last_data_recv) * time.Millisecond, info.State != unix.BPF_TCP_ESTABLISHED
 }
 
-// hasUnread reports whether a socket has data that has not been read.
-func hasUnread(c net.Conn) bool {
+func kernelHasUnread(c net.Conn) bool {
 	socket, ok := socketOf(c)
 	if !ok {
 		return false

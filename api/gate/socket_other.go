@@ -10,12 +10,12 @@ import (
 // socketOf is only implemented on Linux. Elsewhere a request whose client has disconnected runs until its deadline.
 func socketOf(net.Conn) (socket int32, ok bool) { return 0, false }
 
-func notifyHungUp([]*Hangup) {}
+func pollSockets([]*Hangup) {}
 
-// lastReceived is only implemented on Linux. Elsewhere a request counts as having arrived when it is read.
-func lastReceived(net.Conn) (idle time.Duration, closed bool) { return 0, false }
+// kernelLastReceived is only implemented on Linux. Elsewhere a request counts as having arrived when it is read.
+func kernelLastReceived(net.Conn) (idle time.Duration, closed bool) { return 0, false }
 
-func hasUnread(net.Conn) bool { return false }
+func kernelHasUnread(net.Conn) bool { return false }
 
 // LimitUnsent is only implemented on Linux.
 func LimitUnsent(net.Conn, int) {}
