@@ -99,6 +99,8 @@ type Config struct {
 	// Clock is the wall clock. Log time follows it on a single node; in a cluster, log time follows the time that the
 	// clocks of the nodes agree on.
 	Clock func() time.Time
+	// After is the timer by whose delay the node notices that it was frozen, time.After by default.
+	After func(time.Duration) <-chan time.Time
 	// Logger receives the node's messages and dragonboat's errors. dragonboat's other messages are logged at the debug
 	// level.
 	Logger *slog.Logger

@@ -105,7 +105,7 @@ func newNode(config *Config, lock *os.File) *Node {
 		config: config, identity: new(membership.Identity), lock: lock,
 		files: log.NewFileCache(config.FS, config.OpenFiles),
 		life:  &lifecycle{failure: make(chan error, 1)}, shards: newShards(),
-		disk: new(disk.Space), Freezes: new(arrival.Freezes),
+		disk: new(disk.Space), Freezes: &arrival.Freezes{After: config.After},
 	}
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir), config.clustered())
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}

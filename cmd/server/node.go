@@ -137,7 +137,7 @@ func Open(
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
 	config.FS, config.BootID = c.Machine.FS, c.Machine.BootID
-	config.Dialer, config.Clock = c.Machine.Network, c.Machine.Clock.Now
+	config.Dialer, config.Clock, config.After = c.Machine.Network, c.Machine.Clock.Now, c.Machine.Clock.After
 	config.Services, config.Memory = c.Kafka.services(), e.memory
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
 	e.unpacker = recordbatch.NewUnpacker(c.DataDir)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
-
-	"leat/internal/tick"
 )
 
 const (
@@ -20,6 +18,9 @@ const (
 // Freezes notices when the process has stood still, for example after SIGSTOP or in a paused container. It notices
 // nothing unless Run is running, and neither does a nil *Freezes. It is safe for concurrent use.
 type Freezes struct {
+	// After replaces time.After, if it is not nil.
+	After func(time.Duration) <-chan time.Time
+
 	beat atomic.Pointer[beat] // nil unless Run is running
 }
 
@@ -41,7 +42,16 @@ func (b *beat) wokeBy(now time.Time) time.Time {
 func (f *Freezes) Run(ctx context.Context) {
 	defer f.beat.Store(nil)
 	f.beat.Store(&beat{at: time.Now()})
-	for range tick.Every(ctx, beatEvery) {
+	after := f.After
+	if after == nil {
+		after = time.After
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-after(beatEvery):
+		}
 		now := time.Now()
 		f.beat.Store(&beat{at: now, woke: f.beat.Load().wokeBy(now)})
 	}

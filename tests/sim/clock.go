@@ -1,12 +1,44 @@
 package sim
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+	"unsafe"
+)
 
-// Clock is the wall clock of a node.
-type Clock struct{}
+// Clock is the clock of a node. The zero value shows the virtual time.
+type Clock struct {
+	offset atomic.Int64 // nanoseconds
+	frozen gate
+}
+
+// SetOffset sets how far the wall clock is ahead. As on a real machine, the monotonic clock does not jump.
+func (c *Clock) SetOffset(offset time.Duration) { c.offset.Store(int64(offset)) }
 
 // Now implements engine.Clock.
-func (*Clock) Now() time.Time { return time.Now() }
+func (c *Clock) Now() time.Time {
+	now := time.Now()
+	return withMonotonic(now.Add(time.Duration(c.offset.Load())), now.UnixNano())
+}
 
-// After implements engine.Clock.
-func (*Clock) After(d time.Duration) <-chan time.Time { return time.After(d) }
+// After implements engine.Clock. Nothing is sent while the node is frozen.
+func (c *Clock) After(d time.Duration) <-chan time.Time {
+	due := make(chan time.Time, 1)
+	time.AfterFunc(d, func() {
+		c.frozen.pass()
+		due <- c.Now()
+	})
+	return due
+}
+
+// withMonotonic returns t with a monotonic reading. Package time has no call for that, and times in a bubble have no
+// such reading. TestClockOffset fails if the representation of time.Time changes.
+func withMonotonic(t time.Time, nanoseconds int64) time.Time {
+	const hasMonotonic, secondsFrom1885To1970 = 1 << 63, 2682288000
+	fields := (*[2]uint64)(unsafe.Pointer(&t))
+	*fields = [2]uint64{
+		hasMonotonic | uint64(t.Unix()+secondsFrom1885To1970)<<30 | uint64(t.Nanosecond()),
+		uint64(nanoseconds),
+	}
+	return t
+}

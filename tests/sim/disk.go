@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"bytes"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +15,10 @@ const diskBytes = 256 << 20
 // Disk is the disk of a node.
 type Disk struct {
 	*crashfs.Disk
-	beforeOp atomic.Pointer[func()]
+	beforeOp  atomic.Pointer[func()]
+	hanging   gate
+	syncDelay atomic.Int64 // nanoseconds
+	foreign   atomic.Int64 // bytes that another program has taken
 }
 
 func newDisk(files *crashfs.Disk) *Disk {
@@ -22,15 +27,40 @@ func newDisk(files *crashfs.Disk) *Disk {
 	return d
 }
 
-func (d *Disk) before(crashfs.Op) {
+func (d *Disk) before(op crashfs.Op) {
+	delay := time.Duration(d.syncDelay.Load())
+	if op.Kind == "sync" && (delay > 0 || d.hanging.isShut()) && savesRaftState() {
+		time.Sleep(delay)
+		d.hanging.pass()
+	}
 	if f := d.beforeOp.Load(); f != nil {
 		(*f)()
 	}
 }
 
+// savesRaftState reports whether the goroutine is appending to the raft log, for which each write waits. Other
+// syncs may hold a mutex of dragonboat or Pebble, so they cannot take virtual time.
+func savesRaftState() bool { return bytes.Contains(debug.Stack(), []byte(").SaveRaftState(")) }
+
+// Hang blocks the syncs of the raft log until Heal.
+func (d *Disk) Hang() { d.hanging.shut() }
+
+// SetSyncDelay sets how long a sync of the raft log takes.
+func (d *Disk) SetSyncDelay(delay time.Duration) { d.syncDelay.Store(int64(delay)) }
+
+// Fill lets another program take all but some bytes of the free space.
+func (d *Disk) Fill(leftBytes int64) { d.foreign.Store(max(0, diskBytes-d.UsedBytes()-leftBytes)) }
+
+// Heal undoes Hang, SetSyncDelay and Fill. So does a crash of the node.
+func (d *Disk) Heal() {
+	d.hanging.open()
+	d.syncDelay.Store(0)
+	d.foreign.Store(0)
+}
+
 // Space implements disk.StatFS.
 func (d *Disk) Space(string) (free, total int64, err error) {
-	return max(0, diskBytes-d.UsedBytes()), diskBytes, nil
+	return max(0, diskBytes-d.UsedBytes()-d.foreign.Load()), diskBytes, nil
 }
 
 // interrupt calls f just before the nth operation from now, or after a second if there are fewer. It waits for that.

@@ -125,10 +125,27 @@ func (n *Node) Stop() {
 	n.process = nil
 }
 
+// Freeze stops the node as SIGSTOP does, until thaw is called. It reads and sends nothing, its raft log stands still,
+// and it notices the pause afterwards. Unlike in a stopped process, timers that do not use its Clock keep firing.
+func (n *Node) Freeze() (thaw func()) {
+	n.cluster.Logf("%s freezes", n)
+	host, disk := n.process.host, n.Disk
+	host.Freeze(true)
+	disk.hanging.shut()
+	n.Clock.frozen.shut()
+	return func() {
+		n.Clock.frozen.open()
+		disk.hanging.open()
+		host.Freeze(false)
+	}
+}
+
 // end ends the goroutines of a process.
 func (n *Node) end(p *process) error {
 	p.mayEnd.Store(true)
 	p.cancel()
+	n.Disk.hanging.open()
+	n.Clock.frozen.open()
 	select {
 	case <-p.ended:
 	case <-time.After(exitLimit):

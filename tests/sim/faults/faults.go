@@ -11,6 +11,7 @@ import (
 func All() []sim.Fault {
 	return slices.Concat(
 		Crashes(),
+		Machines(),
 		Network(),
 	)
 }

@@ -1,0 +1,59 @@
+package faults
+
+import (
+	"time"
+
+	"leat/tests/sim"
+)
+
+// Machines returns the faults of the processor, the disk and the clock of a running node.
+func Machines() []sim.Fault {
+	return []sim.Fault{
+		{Name: "freeze", Inject: func(c *sim.Cluster) func() { return c.Shuffled()[0].Freeze() }},
+		{Name: "hanging-disk", Inject: oneDisk((*sim.Disk).Hang)},
+		{Name: "slow-disk", Inject: oneDisk(func(d *sim.Disk) { d.SetSyncDelay(slowSync) })},
+		{Name: "power-during-syncs", Inject: powerDuringSyncs, Outage: true},
+		// Writes are refused while any replica lacks space.
+		{Name: "full-disk", Inject: oneDisk(func(d *sim.Disk) { d.Fill(withinReserve) }), Outage: true},
+		{Name: "clock", Inject: wrongClock},
+	}
+}
+
+const (
+	slowSync = 100 * time.Millisecond
+	// withinReserve is less free space than a node keeps in reserve, in bytes.
+	withinReserve = 16 << 20
+)
+
+func oneDisk(inject func(*sim.Disk)) func(*sim.Cluster) func() {
+	return func(c *sim.Cluster) func() {
+		n := c.Shuffled()[0]
+		c.Logf("the disk of %s fails", n)
+		inject(n.Disk)
+		time.Sleep(time.Second)
+		return n.Disk.Heal
+	}
+}
+
+// powerDuringSyncs cuts the power of all nodes while syncs take longer than messages. That loses any write whose
+// acknowledgement has not waited for its sync.
+func powerDuringSyncs(c *sim.Cluster) func() {
+	for _, n := range c.Nodes() {
+		n.Disk.SetSyncDelay(slowSync)
+	}
+	c.Sleep(slowSync, time.Second)
+	return endAll(sim.CutPower)(c)
+}
+
+// wrongClock sets the wall clock of a node forward or back. Half of the time, the node also starts with that clock.
+func wrongClock(c *sim.Cluster) func() {
+	offsets := []time.Duration{-time.Hour, -2 * time.Second, 2 * time.Second, time.Hour}
+	n, offset := c.Shuffled()[0], offsets[c.Rand.IntN(len(offsets))]
+	c.Logf("the clock of %s is off by %s", n, offset)
+	n.Clock.SetOffset(offset)
+	if c.Rand.IntN(2) == 0 {
+		sim.Kill(n)
+		n.Start()
+	}
+	return func() { n.Clock.SetOffset(0) }
+}
