@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/cryptotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/lni/goutils/random"
@@ -19,6 +20,8 @@ import (
 const (
 	// childVariable is set in the process that runs a simulation.
 	childVariable = "LEAT_SIM_CHILD"
+	// exactVariable is set by the script "exact".
+	exactVariable = "LEAT_EXACT_RUNTIME"
 	// realTimeLimit ends a simulation in which a goroutine spins.
 	realTimeLimit = 10 * time.Minute
 	// passed ends the output of a simulation that has passed.
@@ -39,7 +42,11 @@ func Test(t *testing.T, f func(t *testing.T, seed uint64)) {
 		return
 	}
 	cryptotest.SetGlobalRandom(t, seed)
-	testenv.VirtualTime(t, func(t *testing.T) {
+	inBubble := testenv.VirtualTime
+	if os.Getenv(exactVariable) != "" {
+		inBubble = synctest.Test // a watchdog in real time would change the schedule
+	}
+	inBubble(t, func(t *testing.T) {
 		defer exit(t)
 		// Dragonboat seeds its election timeouts with the time.
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, int(seed%1e9), time.UTC)))
@@ -62,13 +69,7 @@ func exit(t *testing.T) {
 
 func runChild(t *testing.T, seed uint64) {
 	t.Helper()
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	short := testenv.Count(0, 1) == 0
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run="+pattern,
-		fmt.Sprint("-test.short=", short), fmt.Sprint("-test.timeout=", realTimeLimit))
-	// One thread is the cheapest way to run goroutines that mostly wake each other.
-	child.Env = append([]string{"GOMAXPROCS=1", "GOGC=400"}, os.Environ()...)
-	child.Env = append(child.Env, childVariable+"=1", fmt.Sprint("LEAT_SEED=", seed), "TMPDIR="+t.TempDir())
+	child, replay := childCommand(t, seed)
 	output, err := child.CombinedOutput()
 	output, ok := bytes.CutSuffix(output, []byte(passed))
 	for line := range bytes.Lines(output) {
@@ -77,11 +78,31 @@ func runChild(t *testing.T, seed uint64) {
 		}
 	}
 	if err != nil || !ok {
-		t.Fatalf("the simulation has failed: %v\nrun it again, with the logs of the nodes:\n"+
-			"LEAT_SEED=%d %sLEAT_SIM_LOG=info go test ./tests/sim -count=1 -short=%t -run '%s'",
-			err, seed, selection(), short, pattern)
+		t.Fatalf("the simulation has failed: %v\nrun it again, with the logs of the nodes:\n%s", err, replay)
 	}
 	t.Logf("%.1f processor seconds", (child.ProcessState.UserTime() + child.ProcessState.SystemTime()).Seconds())
+}
+
+// childCommand returns the process of a simulation, and the shell command with which a developer runs it again.
+func childCommand(t *testing.T, seed uint64) (child *exec.Cmd, replay string) {
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	short := testenv.Count(0, 1) == 0
+	args := []string{os.Args[0], "-test.v", "-test.run=" + pattern, fmt.Sprint("-test.short=", short)}
+	// One thread is the cheapest way to run goroutines that mostly wake each other.
+	env := append([]string{"GOMAXPROCS=1", "GOGC=400"}, os.Environ()...)
+	runner := "go test ./tests/sim -count=1"
+	if os.Getenv(exactVariable) == "" {
+		args = append(args, fmt.Sprint("-test.timeout=", realTimeLimit))
+	} else {
+		// Dragonboat's random numbers depend on the process ID, which is 1 in a new namespace.
+		args = append([]string{"unshare", "--map-root-user", "--pid", "--kill-child"}, args...)
+		env = append(env, "GOMAXPROCS=1", "GOGC=off")
+		runner = "tests/sim/exact"
+	}
+	child = exec.CommandContext(t.Context(), args[0], args[1:]...)
+	child.Env = append(env, childVariable+"=1", fmt.Sprint("LEAT_SEED=", seed), "TMPDIR="+t.TempDir())
+	return child, fmt.Sprintf("LEAT_SEED=%d %sLEAT_SIM_LOG=info %s -short=%t -run '%s'",
+		seed, selection(), runner, short, pattern)
 }
 
 // selection returns the environment variables that determine what a seed runs, as assignments for a shell.
