@@ -43,7 +43,7 @@ var doors = map[string]string{
 	"github.com/pelletier/go-toml":      "cmd/server",
 	"github.com/HdrHistogram":           "cmd/leat",
 	"github.com/ncruces/go-sqlite3":     "(tests)",
-	"github.com/anishathalye/porcupine": "(tests)",
+	"github.com/anishathalye/porcupine": "(tests) tests/history tests/sim",
 	"github.com/rogpeppe/go-internal":   "queries/definitions",
 }
 
