@@ -3,12 +3,20 @@ package workloads
 
 import (
 	"leat/tests/sim"
+	"leat/tests/sim/workloads/commits"
 	"leat/tests/sim/workloads/counter"
+	"leat/tests/sim/workloads/keys"
+	"leat/tests/sim/workloads/records"
+	"leat/tests/sim/workloads/retention"
 )
 
 // All returns all workloads.
 func All() []sim.Workload {
 	return []sim.Workload{
 		counter.Workload(),
+		commits.Workload(),
+		keys.Workload(),
+		records.Workload(),
+		retention.Workload(),
 	}
 }
