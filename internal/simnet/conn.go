@@ -48,6 +48,7 @@ type conn struct {
 	receivedAt   time.Time
 	receivedEnd  error // of the peer's last packet
 	readDeadline time.Time
+	capture      *bytes.Buffer // all that was received; nil unless the host captures
 }
 
 func newConn(h *Host, address *net.TCPAddr) *conn {
@@ -115,6 +116,9 @@ func (c *conn) receive(p packet) {
 	case c.err == nil:
 		c.received.Write(p.bytes)
 		c.receivedAt = time.Now()
+		if c.capture != nil {
+			c.capture.Write(p.bytes)
+		}
 	}
 	c.changed.Broadcast()
 }

@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"net"
@@ -30,6 +31,8 @@ type Host struct {
 	ended     bool
 	off       bool
 	frozen    bool
+	capturing bool
+	captured  []*conn
 }
 
 // Boot returns a new host. An earlier host with that IP address has to have ended.
@@ -146,6 +149,10 @@ func (h *Host) connect(ip string, port uint16) (net.Conn, error) {
 	near, far := newConn(h, h.address(0)), newConn(other, l.address)
 	near.peer, far.peer, near.dialed = far, near, true
 	n.conns = append(n.conns, near, far)
+	if other.capturing {
+		far.capture = new(bytes.Buffer)
+		other.captured = append(other.captured, far)
+	}
 	l.backlog = append(l.backlog, far)
 	l.changed.Broadcast()
 	return near, nil
