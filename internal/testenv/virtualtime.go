@@ -27,14 +27,26 @@ func VirtualTime(t *testing.T, f func(*testing.T)) {
 	bubble, ended := make(chan string, 1), make(chan struct{})
 	defer close(ended)
 	go watchBubble(t.Name(), bubble, ended) // it ends when the test does
+	skipped := false
 	synctest.Test(t, func(t *testing.T) {
-		id := ""
-		if header := bubbleHeader.FindSubmatch(debug.Stack()); header != nil {
-			id = string(header[2])
-		}
-		bubble <- id
+		defer func() { skipped = t.Skipped() }()
+		bubble <- currentBubble()
 		f(t)
 	})
+	if skipped { // synctest reports a skipped test as passed
+		t.SkipNow()
+	}
+}
+
+// InVirtualTime reports whether the calling goroutine is in a bubble.
+func InVirtualTime() bool { return currentBubble() != "" }
+
+// currentBubble returns the number of the calling goroutine's bubble, or "".
+func currentBubble() string {
+	if header := bubbleHeader.FindSubmatch(debug.Stack()); header != nil {
+		return string(header[2])
+	}
+	return ""
 }
 
 // watchBubble ends the process if three searches in a row find the same stall.
