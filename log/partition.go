@@ -3,6 +3,8 @@ package log
 import (
 	"fmt"
 	"sync"
+
+	"leat/internal/iolock"
 )
 
 // Options are the settings of a partition. A zero value means the default.
@@ -92,10 +94,10 @@ type Partition struct {
 	rewritten  Offset // see RewrittenTo; guarded by layout.mu
 
 	// Lock order: timestamps.mu, repairing, writer, maintenance, layout.mu, then the locks of handles.
-	repairing   sync.Mutex // one repair at a time
-	exchanging  Offset     // the segment whose damage can only be repaired by exchanging it; guarded by repairing
-	writer      sync.Mutex // Append, CutAfter, Close
-	maintenance sync.Mutex // Sync, DropTrimmed, CutAfter, Close
+	repairing   iolock.Mutex // one repair at a time; held while Options.Repair asks other nodes
+	exchanging  Offset       // the segment whose damage can only be repaired by exchanging it; guarded by repairing
+	writer      sync.Mutex   // Append, CutAfter, Close
+	maintenance sync.Mutex   // Sync, DropTrimmed, CutAfter, Close
 
 	out       gather // guarded by writer
 	indexFile File   // of the active segment; guarded by writer

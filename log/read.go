@@ -7,8 +7,9 @@ import (
 	"io/fs"
 	"iter"
 	"slices"
-	"sync"
 	"syscall"
+
+	"leat/internal/iolock"
 )
 
 // Frames are verified frames that follow each other in a segment, or a part of one. They are views into the buffer that
@@ -158,7 +159,7 @@ type reader struct {
 	replay     replayHint
 	unpacking  unpacking
 
-	readingLarge sync.Mutex // held by readLarge, which takes layout.mu
+	readingLarge iolock.Mutex // held by readLarge, which takes layout.mu
 }
 
 // Read returns about maxBytes of frames, at least one, from a single segment. They begin with the frame that holds the

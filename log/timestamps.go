@@ -1,9 +1,8 @@
 package log
 
 import (
-	"sync"
-
 	"leat/internal/fault"
+	"leat/internal/iolock"
 )
 
 // LargestTimestamp makes SearchTimestamp look for the largest timestamp of the partition.
@@ -40,7 +39,7 @@ type scanned struct {
 //
 // Spans are ranges of offsets and not of files, so they stay valid when segments are rewritten or removed.
 type timestampIndex struct {
-	mu        sync.Mutex // held during a search
+	mu        iolock.Mutex // held during a search
 	loaded    bool
 	cuts      int    // layout.cuts when it was loaded
 	spans     []span // ascending

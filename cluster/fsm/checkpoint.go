@@ -12,6 +12,7 @@ import (
 	"leat/cluster/internal/durable"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
+	"leat/internal/iolock"
 	"leat/log"
 )
 
@@ -22,7 +23,7 @@ type checkpointer struct {
 	images *images
 	boot   string
 
-	mu     sync.Mutex                          // one checkpoint at a time
+	mu     iolock.Mutex                        // one checkpoint at a time
 	points map[state.PartitionID]log.SyncPoint // of the last one
 
 	syncs atomic.Int64 // see Machine.PartitionSyncs

@@ -9,12 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/state"
+	"leat/internal/iolock"
 	"leat/internal/memory"
 	"leat/log"
 )
@@ -89,7 +89,7 @@ type Machine struct {
 
 	// writer prevents Update from running while the state is cut. Locks are acquired in this order: images.making,
 	// checkpoints.mu, writer, dir.mu, store.mu, images.mu.
-	writer sync.Mutex
+	writer iolock.Mutex
 }
 
 var _ sm.IOnDiskStateMachine = (*Machine)(nil)
