@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/internal/iolock"
 )
 
 // serviceName is the name of the service in net/rpc.
@@ -33,6 +34,15 @@ func (s callServer) serve(in io.Reader, conn net.Conn) { s.server.ServeCodec(new
 type caller struct {
 	client *rpc.Client
 	conn   *listening
+	// sending queues calls in front of the client's own mutex, which it holds while a write waits for the network.
+	sending iolock.Mutex
+}
+
+// send writes a call, whose result goes to done. It returns after the write, or when the connection ends.
+func (c *caller) send(method string, args, reply any, done chan *rpc.Call) {
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	c.client.Go(serviceName+"."+method, args, reply, done)
 }
 
 // listening is a connection that detects when the other side has closed it.
@@ -79,7 +89,7 @@ func (n *Network) call(ctx context.Context, to callsTo, method string, args, rep
 		return fmt.Errorf("call %s of node %q: %w: %w", method, node, ErrNotSent, err)
 	}
 	done := make(chan *rpc.Call, 1)
-	go c.client.Go(serviceName+"."+method, args, reply, done) // ends after the write, or with the connection
+	go c.send(method, args, reply, done) // ends after the write, or with the connection
 	select {
 	case call := <-done:
 		err = call.Error

@@ -9,8 +9,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/internal/simnet"
+	"leat/internal/testenv"
 )
 
 // framed is a message as one frame.
@@ -104,10 +108,9 @@ func sendings(t *testing.T) map[string]sending {
 func TestRefusedFrames(t *testing.T) {
 	t.Parallel()
 	for name, c := range sendings(t) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			warnings := new(tap)
-			a, b := open(t, "x", "a"), openWith(t, "x", "b", nil, warnings)
+		runVirtual(t, name, func(t *testing.T) {
+			host, warnings := newHost(t, simnet.Link{}), new(strings.Builder)
+			a, b := open(t, host, "x", "a"), openWith(t, host, "x", "b", nil, warnings)
 			a.knows("b", b)
 			conn, err := a.dial(t.Context(), "b", c.kind)
 			if err != nil {
@@ -116,22 +119,23 @@ func TestRefusedFrames(t *testing.T) {
 			if _, err := conn.Write(c.sent); err != nil {
 				t.Fatal(err)
 			}
-			if c.told == "" {
-				if err := conn.Conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if got, _ := io.ReadAll(conn); len(got) > 0 {
-				t.Errorf("answered %q", got)
+			_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+			if got, err := io.ReadAll(conn); len(got) > 0 || c.told != "" && err != nil {
+				t.Errorf("answered %q, or the connection has not ended: %v", got, err)
 			}
 			conn.Close()
+			testenv.Eventually(t, "the receiver ends the connection", func() bool {
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				return len(b.Network.open) == 0
+			})
 			if err := b.Close(); err != nil { // all is taken
 				t.Fatal(err)
 			}
 			if got := len(b.messages) + len(b.chunks); got != c.taken {
 				t.Errorf("%d were taken, not %d", got, c.taken)
 			}
-			if got := string(warnings.bytes()); !strings.Contains(got, c.told) || (got == "") != (c.told == "") {
+			if got := warnings.String(); !strings.Contains(got, c.told) || (got == "") != (c.told == "") {
 				t.Errorf("told %q", got)
 			}
 		})

@@ -21,7 +21,12 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"leat/internal/fault"
+	"leat/internal/simnet"
+	"leat/internal/testenv"
 )
+
+// validFrom is before the beginning of virtual time, so that certificates made in real time are valid there too.
+var validFrom = time.Unix(0, 0)
 
 // authority is a CA of a test.
 type authority struct {
@@ -34,7 +39,7 @@ func newAuthority(t *testing.T) *authority {
 	t.Helper()
 	a := &authority{cert: &x509.Certificate{
 		Subject: pkix.Name{CommonName: "CA"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		NotBefore: validFrom, NotAfter: time.Now().Add(time.Hour),
 	}}
 	a.pem, a.key = sign(t, a.cert, a.cert, nil)
 	return a
@@ -60,7 +65,7 @@ func sign(t *testing.T, cert, parent *x509.Certificate, by *ecdsa.PrivateKey) ([
 // subject is who a certificate of a test is for: a common name, and alternative
 // names, those that are addresses as such.
 func subject(common string, names ...string) *x509.Certificate {
-	cert := &x509.Certificate{Subject: pkix.Name{CommonName: common}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	cert := &x509.Certificate{Subject: pkix.Name{CommonName: common}, NotBefore: validFrom, NotAfter: time.Now().Add(time.Hour)}
 	for _, name := range names {
 		if ip := net.ParseIP(name); ip != nil {
 			cert.IPAddresses = append(cert.IPAddresses, ip)
@@ -120,10 +125,10 @@ func TestWhoIsLetIn(t *testing.T) {
 		"a trusts b of two CAs":   {a: other.trusting(ca).issue(t, subject("a")), b: ca.issue(t, subject("b")), refused: true},
 		"b of another CA, really": {a: ca.issue(t, subject("a")), b: other.trusting(ca).issue(t, subject("b")), refused: true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
+			host := newHost(t, simnet.Link{})
 			said := make(signal, 2)
-			a, b := openWith(t, "x", "a", c.a, said), openWith(t, "x", "b", c.b, said)
+			a, b := openWith(t, host, "x", "a", c.a, said), openWith(t, host, "x", "b", c.b, said)
 			a.knows("b", b)
 			a.roll.addresses["a"], a.roll.addresses["c"] = "127.0.0.9:1", "127.0.0.1:1"
 			b.roll.addresses = map[string]string{"a": "127.0.0.9:1", "b": "127.0.0.1:1", "c": "127.0.0.9:1"}
@@ -166,11 +171,12 @@ func (a *authority) trusting(b *authority) *authority {
 
 // TestHandshakeOfStrangers: who speaks TLS and is no node of the cluster gets no
 // answer to a hello.
-func TestHandshakeOfStrangers(t *testing.T) {
-	t.Parallel()
+func TestHandshakeOfStrangers(t *testing.T) { testenv.VirtualTime(t, testHandshakeOfStrangers) }
+func testHandshakeOfStrangers(t *testing.T) {
 	ca := newAuthority(t)
+	host := newHost(t, simnet.Link{})
 	node := ca.issue(t, subject("a"))
-	b := openWith(t, "x", "b", ca.issue(t, subject("b")), io.Discard)
+	b := openWith(t, host, "x", "b", ca.issue(t, subject("b")), io.Discard)
 	b.roll.addresses = map[string]string{"a": "127.0.0.9:1", "b": "127.0.0.1:1"}
 	for name, c := range map[string]struct {
 		config *tls.Config
@@ -181,7 +187,8 @@ func TestHandshakeOfStrangers(t *testing.T) {
 		"TLS 1.2":        {config: &tls.Config{Certificates: []tls.Certificate{node.own}, MaxVersion: tls.VersionTLS12}},
 	} {
 		c.config.InsecureSkipVerify = true
-		conn, err := tls.Dial("tcp", b.listener.Addr().String(), c.config)
+		conn := tls.Client(b.dialRaw(t), c.config)
+		err := conn.Handshake()
 		if err == nil {
 			if err = writeHello(conn, Hello{Version: helloVersion, Kind: kindProbe, Cluster: "x", Node: "a", To: "b"}); err == nil {
 				var answer welcome
@@ -195,11 +202,7 @@ func TestHandshakeOfStrangers(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	plain, err := net.Dial("tcp", b.listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer plain.Close()
+	plain := b.dialRaw(t)
 	if err := writeHello(plain, Hello{Version: helloVersion, Kind: kindCalls, Cluster: "x", Node: "a", To: "b"}); err != nil {
 		t.Fatal(err)
 	}
@@ -210,13 +213,15 @@ func TestHandshakeOfStrangers(t *testing.T) {
 
 // TestSecureTraffic: calls, messages and snapshots go over secure connections, and
 // what they carry is not on the wire as it is.
-func TestSecureTraffic(t *testing.T) {
-	t.Parallel()
+func TestSecureTraffic(t *testing.T) { testenv.VirtualTime(t, testSecureTraffic) }
+func testSecureTraffic(t *testing.T) {
 	ca := newAuthority(t)
-	a, b := openWith(t, "x", "a", ca.issue(t, subject("a")), io.Discard), openWith(t, "x", "b", ca.issue(t, subject("b")), io.Discard)
+	host := newHost(t, simnet.Link{})
+	host.Capture()
+	a := openWith(t, host, "x", "a", ca.issue(t, subject("a")), io.Discard)
+	b := openWith(t, host, "x", "b", ca.issue(t, subject("b")), io.Discard)
 	b.roll.addresses["a"] = "127.0.0.9:1"
-	wire := &tap{to: b.listener.Addr().String()}
-	a.roll.addresses["b"] = wire.listen(t)
+	a.knows("b", b)
 	var got int
 	if err := a.Call(t.Context(), "b", "Double", 4, &got); err != nil || got != 8 {
 		t.Fatalf("%d, %v", got, err)
@@ -246,7 +251,11 @@ func TestSecureTraffic(t *testing.T) {
 		t.Error("another chunk has come")
 	}
 	c.Close()
-	if seen := wire.bytes(); len(seen) < 2*len(secret) || bytes.Contains(seen, []byte("secret")) || bytes.Contains(seen, []byte(helloMagic)) {
+	var seen []byte
+	for _, stream := range host.Captured() {
+		seen = append(seen, stream.Bytes...)
+	}
+	if len(seen) < 2*len(secret) || bytes.Contains(seen, []byte("secret")) || bytes.Contains(seen, []byte(helloMagic)) {
 		t.Errorf("of %d bytes on the wire some can be read", len(seen))
 	}
 }

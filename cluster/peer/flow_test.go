@@ -1,16 +1,14 @@
 package peer
 
 import (
-	"net"
-	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 )
 
@@ -171,67 +169,14 @@ func TestFlowAfterRefusal(t *testing.T) {
 	wantSent(t, &f, entries(5, 14, 10), true, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14)
 }
 
-// narrow forwards connections, of each no more than so many bytes, and pauses after each few of them.
-type narrow struct {
-	to    string
-	bytes int64
-	pause time.Duration
-}
-
-func (p narrow) listen(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go p.forward(t, in)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func (p narrow) forward(t *testing.T, in net.Conn) {
-	out, err := net.Dial("tcp", p.to)
-	if err != nil {
-		in.Close()
-		return
-	}
-	var both sync.WaitGroup
-	both.Go(func() { copyUpTo(in, out, 1<<40, 0) })
-	copyUpTo(out, in, p.bytes, p.pause)
-	<-t.Context().Done()
-	in.Close()
-	out.Close()
-	both.Wait()
-}
-
-func copyUpTo(to, from net.Conn, limit int64, pause time.Duration) {
-	buf := make([]byte, 4<<10)
-	for limit > 0 {
-		n, err := from.Read(buf[:min(limit, int64(len(buf)))])
-		if err != nil {
-			return
-		}
-		if _, err := to.Write(buf[:n]); err != nil {
-			return
-		}
-		limit -= int64(n)
-		time.Sleep(pause)
-	}
-}
+// narrow is a link on which a MiB takes longer than a test waits.
+var narrow = simnet.Link{BytesPerSecond: 10_000}
 
 // TestHeartbeatsPassEntries: a heartbeat arrives while entries in front of it are stuck.
-func TestHeartbeatsPassEntries(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
-	a.roll.addresses["b"] = narrow{to: b.listener.Addr().String(), bytes: 64 << 10}.listen(t)
+func TestHeartbeatsPassEntries(t *testing.T) { testenv.VirtualTime(t, testHeartbeatsPassEntries) }
+func testHeartbeatsPassEntries(t *testing.T) {
+	a, b := openPair(t, narrow)
+	a.knows("b", b)
 	c, err := a.GetConnection(t.Context(), "b")
 	if err != nil {
 		t.Fatal(err)
@@ -258,9 +203,9 @@ func TestHeartbeatsPassEntries(t *testing.T) {
 }
 
 // TestCampaignIsInsistedOn: a replica that is to take over is told so until it campaigns.
-func TestCampaignIsInsistedOn(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestCampaignIsInsistedOn(t *testing.T) { testenv.VirtualTime(t, testCampaignIsInsistedOn) }
+func testCampaignIsInsistedOn(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	b.knows("a", a)
 	send := func(from *side, to string, m pb.Message) {
@@ -297,46 +242,36 @@ func TestCampaignIsInsistedOn(t *testing.T) {
 	}
 }
 
-// slowConn is a connection that transmits so many bytes a second, but without waiting.
-type slowConn struct {
-	net.Conn
-	perSecond int
-	left      time.Duration // until the deadline
-	sent      int
-}
-
-// SetWriteDeadline sets the deadline.
-func (c *slowConn) SetWriteDeadline(at time.Time) error {
-	c.left = time.Until(at)
-	return nil
-}
-
-// Write fails if the bytes need longer than until the deadline.
-func (c *slowConn) Write(b []byte) (int, error) {
-	if c.left -= time.Duration(len(b)) * time.Second / time.Duration(c.perSecond); c.left < 0 {
-		return 0, os.ErrDeadlineExceeded
-	}
-	c.sent += len(b)
-	return len(b), nil
-}
-
 // TestLargeEntryOnSlowLink: the largest entries cross a link of half a megabit a second.
-func TestLargeEntryOnSlowLink(t *testing.T) {
-	t.Parallel()
+func TestLargeEntryOnSlowLink(t *testing.T) { testenv.VirtualTime(t, testLargeEntryOnSlowLink) }
+func testLargeEntryOnSlowLink(t *testing.T) {
 	const size = 16 << 20
-	link := &slowConn{perSecond: 500_000 / 8}
-	batch := pb.MessageBatch{Requests: []pb.Message{entries(1, 1, size)}}
-	if err := (&sender{conn: link}).send(&batch, batch.SizeUpperLimit()); err != nil || link.sent < size {
-		t.Errorf("%d bytes have crossed: %v", link.sent, err)
+	a, b := openPair(t, simnet.Link{BytesPerSecond: 500_000 / 8})
+	a.knows("b", b)
+	c, err := a.GetConnection(t.Context(), "b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.SendMessageBatch(pb.MessageBatch{SourceAddress: "a", Requests: []pb.Message{entries(1, 1, size)}}); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case got := <-b.messages:
+		if n := len(got.Requests[0].Entries[0].Cmd); n != size {
+			t.Errorf("%d bytes have crossed", n)
+		}
+	case <-time.After(5 * time.Minute):
+		t.Error("the entry has not crossed")
 	}
 }
 
 // TestSlowLinkGetsEntriesOnce: entries that are still crossing a slow link are not sent again, however often raft
 // repeats them.
-func TestSlowLinkGetsEntriesOnce(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
-	a.roll.addresses["b"] = narrow{to: b.listener.Addr().String(), bytes: 64 << 10}.listen(t)
+func TestSlowLinkGetsEntriesOnce(t *testing.T) { testenv.VirtualTime(t, testSlowLinkGetsEntriesOnce) }
+func testSlowLinkGetsEntriesOnce(t *testing.T) {
+	a, b := openPair(t, narrow)
+	a.knows("b", b)
 	c, err := a.GetConnection(t.Context(), "b")
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"leat/internal/fault"
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 )
 
@@ -63,26 +64,56 @@ func (desk) Length(b []byte, into *int) error { *into = len(b); return nil }
 // side is a network with what it has received.
 type side struct {
 	*Network
+	host     stack
 	roll     *roll
 	messages chan pb.MessageBatch
 	chunks   chan pb.Chunk
 }
 
-func open(t *testing.T, cluster, node string) *side {
-	t.Helper()
-	return openWith(t, cluster, node, nil, io.Discard)
+// runVirtual runs a subtest in virtual time.
+func runVirtual(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { testenv.VirtualTime(t, test) })
 }
 
-func openWith(t *testing.T, cluster, node string, credentials *Credentials, warnings io.Writer) *side {
+// stack is the TCP of the machine on which all sides of a test run.
+type stack interface {
+	Dialer
+	Listen(address string) (net.Listener, error)
+}
+
+// newHost returns a simulated machine. Its connections to itself cross link.
+func newHost(t *testing.T, link simnet.Link) *simnet.Host {
+	const ip = "127.0.0.1"
+	n := simnet.New(testenv.Seed(t))
+	n.SetLink(ip, ip, link)
+	return n.Boot(ip)
+}
+
+// openPair opens the nodes a and b of the cluster x. Neither knows the address of the other.
+func openPair(t *testing.T, link simnet.Link) (a, b *side) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	host := newHost(t, link)
+	return open(t, host, "x", "a"), open(t, host, "x", "b")
+}
+
+func open(t *testing.T, host stack, cluster, node string) *side {
+	t.Helper()
+	return openWith(t, host, cluster, node, nil, io.Discard)
+}
+
+func openWith(t *testing.T, host stack, cluster, node string, credentials *Credentials, warnings io.Writer) *side {
+	t.Helper()
+	l, err := host.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &side{roll: &roll{addresses: make(map[string]string)}, messages: make(chan pb.MessageBatch, 16), chunks: make(chan pb.Chunk, 16)}
+	s := &side{
+		host: host, roll: &roll{addresses: make(map[string]string)},
+		messages: make(chan pb.MessageBatch, 16), chunks: make(chan pb.Chunk, 16),
+	}
 	self := Hello{Cluster: cluster, Node: node, Replica: uint64(node[0]-'a') + 1, Incarnation: node + "1", URL: "http://" + node}
 	logger := slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if s.Network, err = New(self, 3, s.roll, l, new(net.Dialer), desk{}, credentials, logger); err != nil {
+	if s.Network, err = New(self, 3, s.roll, l, host, desk{}, credentials, logger); err != nil {
 		t.Fatal(err)
 	}
 	s.AcceptSnapshots(3, self.Replica)
@@ -103,6 +134,17 @@ func (s *side) knows(node string, other *side) {
 	s.roll.addresses[node] = other.listener.Addr().String()
 }
 
+// dialRaw connects to a side without a hello, until the test ends.
+func (s *side) dialRaw(t *testing.T) net.Conn {
+	t.Helper()
+	conn, err := s.host.DialContext(t.Context(), "tcp", s.listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
 func code(err error) string {
 	if f := fault.As(err); f != nil {
 		return f.Code
@@ -110,9 +152,10 @@ func code(err error) string {
 	return ""
 }
 
-func TestHello(t *testing.T) {
-	t.Parallel()
-	a, b, stranger := open(t, "x", "a"), open(t, "x", "b"), open(t, "y", "c")
+func TestHello(t *testing.T) { testenv.VirtualTime(t, testHello) }
+func testHello(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
+	stranger := open(t, a.host, "y", "c")
 	a.knows("b", b)
 	a.knows("d", b) // a wrong address
 	a.knows("c", stranger)
@@ -138,9 +181,9 @@ func TestHello(t *testing.T) {
 
 // TestStrangers: what is no hello ends the connection, without much being read or
 // kept, and the others are served on.
-func TestStrangers(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestStrangers(t *testing.T) { testenv.VirtualTime(t, testStrangers) }
+func testStrangers(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	long := binary.LittleEndian.AppendUint32([]byte(helloMagic), maxHelloBytes+1)
 	for name, sent := range map[string][]byte{
@@ -151,16 +194,12 @@ func TestStrangers(t *testing.T) {
 		"no JSON":    append(binary.LittleEndian.AppendUint32([]byte(helloMagic), 3), "abc"...),
 		"dragonboat": append([]byte{0xAE, 0x7D}, bytes.Repeat([]byte{1}, 40)...),
 	} {
-		conn, err := net.Dial("tcp", b.listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := b.dialRaw(t)
 		if _, err := conn.Write(sent); err != nil {
 			t.Fatal(err)
 		}
 		if name == "nothing" {
 			// It may stay silent as long as a hello may take; the others do not wait.
-			defer conn.Close()
 			continue
 		}
 		if got, err := io.ReadAll(conn); err == nil && len(got) > 0 {
@@ -173,9 +212,9 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-func TestMessages(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestMessages(t *testing.T) { testenv.VirtualTime(t, testMessages) }
+func testMessages(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	c, err := a.GetConnection(t.Context(), "b")
 	if err != nil {
 		t.Fatal(err)
@@ -241,9 +280,9 @@ func chunkOf(index, id uint64) pb.Chunk {
 
 // TestSnapshot: all chunks are taken by the time the last one has been sent. Raft would otherwise begin the next
 // snapshot while a slow receiver still reads this one.
-func TestSnapshot(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestSnapshot(t *testing.T) { testenv.VirtualTime(t, testSnapshot) }
+func testSnapshot(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	c, err := a.GetSnapshotConnection(t.Context(), "b")
 	if err != nil {
@@ -266,8 +305,10 @@ func TestSnapshot(t *testing.T) {
 }
 
 func TestSnapshotOfARemovedReplica(t *testing.T) {
-	t.Parallel()
-	b := open(t, "x", "b")
+	testenv.VirtualTime(t, testSnapshotOfARemovedReplica)
+}
+func testSnapshotOfARemovedReplica(t *testing.T) {
+	_, b := openPair(t, simnet.Link{})
 	s := &arrival{network: b.Network, from: &Hello{Node: "a", Replica: 1}}
 	send := func(id uint64) error {
 		c := chunkOf(7, id)
@@ -287,8 +328,10 @@ func TestSnapshotOfARemovedReplica(t *testing.T) {
 
 // TestSnapshotToAStalledReceiver: the wait for the receiver ends when raft shuts down.
 func TestSnapshotToAStalledReceiver(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+	testenv.VirtualTime(t, testSnapshotToAStalledReceiver)
+}
+func testSnapshotToAStalledReceiver(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	for range cap(b.chunks) - 1 { // there is room for the first chunk only
 		b.chunks <- pb.Chunk{}
@@ -312,6 +355,7 @@ func TestSnapshotToAStalledReceiver(t *testing.T) {
 		c.Close()
 	}()
 	testenv.Eventually(t, "the first chunk is taken", func() bool { return len(b.chunks) == cap(b.chunks) })
+	time.Sleep(stallTimeout / 4)
 	select {
 	case <-ended:
 		t.Fatal("the sender has not waited for the receiver")
@@ -327,9 +371,9 @@ func TestSnapshotToAStalledReceiver(t *testing.T) {
 
 // TestSnapshotCut: of a snapshot that does not come to its end, and of one that another
 // takes the place of, what has been stored is dropped.
-func TestSnapshotCut(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestSnapshotCut(t *testing.T) { testenv.VirtualTime(t, testSnapshotCut) }
+func testSnapshotCut(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	begin := func(index uint64) raftio.ISnapshotConnection {
 		t.Helper()
@@ -374,9 +418,9 @@ func TestSnapshotCut(t *testing.T) {
 	}
 }
 
-func TestCalls(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestCalls(t *testing.T) { testenv.VirtualTime(t, testCalls) }
+func testCalls(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	var got int
 	if err := a.Call(t.Context(), "b", "Double", 4, &got); !errors.Is(err, ErrNotSent) {
 		t.Errorf("a call of nobody: %v", err)
@@ -390,71 +434,68 @@ func TestCalls(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again := open(t, "x", "b")
+	again := open(t, b.host, "x", "b")
 	a.roll.mu.Lock()
 	a.knows("b", again)
 	a.roll.mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
-	defer cancel()
-	for a.Call(ctx, "b", "Double", 5, &got) != nil {
-		if ctx.Err() != nil {
-			t.Fatal("the node that is back is not called")
-		}
-	}
+	testenv.Succeeds(t, "the node that is back is called", func() error { return a.Call(t.Context(), "b", "Double", 5, &got) })
 	if got != 10 {
 		t.Errorf("got %d", got)
 	}
 }
 
 // TestCallsAtOnce: calls at the same time wait for one connection, and do not make one each.
-func TestCallsAtOnce(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestCallsAtOnce(t *testing.T) { testenv.VirtualTime(t, testCallsAtOnce) }
+func testCallsAtOnce(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	const callers = 64
 	var calls sync.WaitGroup
 	for range callers {
-		calls.Go(func() { // on a busy machine a connection may take too long, and the next one is tried
-			testenv.Succeeds(t, "the call is answered", func() error { return a.Call(t.Context(), "b", "Double", 4, new(int)) })
+		calls.Go(func() {
+			if err := a.Call(t.Context(), "b", "Double", 4, new(int)); err != nil {
+				t.Error(err)
+			}
 		})
 	}
 	calls.Wait()
 	b.roll.mu.Lock()
 	defer b.roll.mu.Unlock()
-	if made := len(b.roll.greeted); made > callers/4 {
+	if made := len(b.roll.greeted); made != 1 {
 		t.Errorf("%d connections were made", made)
 	}
 }
 
 // TestLargeCall: a large call has its own connection, so that others do not wait until a slow network has transmitted
 // it. Its caller can give up meanwhile.
-func TestLargeCall(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
-	slow := narrow{to: b.listener.Addr().String(), bytes: 1 << 40, pause: 10 * time.Millisecond}
-	a.roll.addresses["b"] = slow.listen(t)
+func TestLargeCall(t *testing.T) { testenv.VirtualTime(t, testLargeCall) }
+func testLargeCall(t *testing.T) {
+	a, b := openPair(t, simnet.Link{BytesPerSecond: 400_000})
+	a.knows("b", b)
 	ctx, giveUp := context.WithCancel(t.Context())
 	var large sync.WaitGroup
-	large.Go(func() {
-		for ctx.Err() == nil {
-			_ = a.CallLarge(ctx, "b", "Length", make([]byte, 8<<20), new(int))
-		}
-	})
-	testenv.Eventually(t, "another call is answered beside it", func() bool {
-		err := a.Call(t.Context(), "b", "Double", 4, new(int))
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return err == nil && len(a.calls) == 2
-	})
+	for range 2 { // the second one waits until the first is written
+		large.Go(func() {
+			if err := a.CallLarge(ctx, "b", "Length", make([]byte, 8<<20), new(int)); !errors.Is(err, context.Canceled) {
+				t.Errorf("a large call ends with %v", err)
+			}
+		})
+	}
+	time.Sleep(time.Second)
+	began := time.Now()
+	err := a.Call(t.Context(), "b", "Double", 4, new(int))
 	giveUp()
 	large.Wait()
+	if took := time.Since(began); err != nil || len(a.calls) != 2 || took > 20*time.Millisecond {
+		t.Errorf("the calls have taken %v and %d connections: %v", took, len(a.calls), err)
+	}
 }
 
 // TestDrop: the removal of a member closes its connections in both directions, but not those of its replacement, which
 // has the same name.
-func TestDrop(t *testing.T) {
-	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+func TestDrop(t *testing.T) { testenv.VirtualTime(t, testDrop) }
+func testDrop(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
 	a.knows("b", b)
 	b.knows("a", a)
 	var doubled int
@@ -466,7 +507,7 @@ func TestDrop(t *testing.T) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		for conn := range a.open {
-			if conn.SetDeadline(time.Time{}) == nil {
+			if _, err := conn.Write(nil); err == nil {
 				n++
 			}
 		}

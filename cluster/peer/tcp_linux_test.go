@@ -8,11 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// kernel is the stack of the real machine.
+type kernel struct{ net.Dialer }
+
+func (*kernel) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
 // TestUserTimeout: the operating system closes both ends of a connection between nodes when the other side stops
 // answering. The receiver of a snapshot has more time, because its disk may stall.
 func TestUserTimeout(t *testing.T) {
 	t.Parallel()
-	a, b := open(t, "x", "a"), open(t, "x", "b")
+	a, b := open(t, new(kernel), "x", "a"), open(t, new(kernel), "x", "b")
 	a.knows("b", b)
 	var twice int
 	if err := a.Call(t.Context(), "b", "Double", 2, &twice); err != nil || twice != 4 {
