@@ -84,8 +84,8 @@ func submit(t *testing.T, c *Coalescer, name string) ticket {
 }
 
 // TestBatches: while one proposal is in flight all commands gather in the next, and every caller gets its own answer.
-func TestBatches(t *testing.T) {
-	t.Parallel()
+func TestBatches(t *testing.T) { testenv.VirtualTime(t, testBatches) }
+func testBatches(t *testing.T) {
 	g := newGate()
 	c, _ := runCoalescer(t, g, 1)
 	tickets := []ticket{submit(t, c, "t0")}
@@ -112,8 +112,8 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-func TestFailures(t *testing.T) {
-	t.Parallel()
+func TestFailures(t *testing.T) { testenv.VirtualTime(t, testFailures) }
+func testFailures(t *testing.T) {
 	g := newGate()
 	g.fail = raftfault.NoQuorum(errors.New("no leader"))
 	c, cancel := runCoalescer(t, g, 1)
@@ -138,13 +138,11 @@ func TestFailures(t *testing.T) {
 
 // TestDirectProposal: a single command is proposed without a worker. Its own context ends it, and so does the end of
 // the coalescer.
-func TestDirectProposal(t *testing.T) {
-	t.Parallel()
+func TestDirectProposal(t *testing.T) { testenv.VirtualTime(t, testDirectProposal) }
+func testDirectProposal(t *testing.T) {
 	g := newGate()
 	c, cancel := runCoalescer(t, g, 0)
-	for !c.runs() {
-		runtime.Gosched()
-	}
+	synctest.Wait()
 	call := func(ctx context.Context) error {
 		const name = "t"
 		got, err := c.Call(ctx, 1, len(name)+16, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
@@ -175,13 +173,11 @@ func TestDirectProposal(t *testing.T) {
 
 // TestPipeline: while a proposal is in flight a small batch waits for more commands, a large one does not; the end of
 // the proposal has the small one proposed.
-func TestPipeline(t *testing.T) {
-	t.Parallel()
+func TestPipeline(t *testing.T) { testenv.VirtualTime(t, testPipeline) }
+func testPipeline(t *testing.T) {
 	g := newGate()
 	c, _ := runCoalescer(t, g, 2)
-	for !c.runs() {
-		runtime.Gosched()
-	}
+	synctest.Wait()
 	led := make(chan error, 2)
 	lead := func() {
 		_, err := c.Call(context.Background(), 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
@@ -196,15 +192,11 @@ func TestPipeline(t *testing.T) {
 	if _, err := follower.wait(context.Background()); err != nil {
 		t.Error(err)
 	}
-	for c.proposing() > 0 {
-		runtime.Gosched()
-	}
+	synctest.Wait()
 	go lead()
 	<-g.arrived
 	small := submit(t, c, "small")
-	for range 100 {
-		runtime.Gosched() // a worker that is too eager takes it now
-	}
+	synctest.Wait() // a worker that is too eager takes it now
 	large := submit(t, c, string(make([]byte, pipelinedBytes)))
 	if n := <-g.arrived; n != 2 {
 		t.Fatalf("%d commands were proposed behind the one in flight, want both", n)
@@ -228,16 +220,9 @@ func TestPipeline(t *testing.T) {
 	}
 }
 
-// proposing is how many batches are in flight.
-func (c *Coalescer) proposing() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.inFlight
-}
-
 // TestEveryCommandIsAnswered: whatever the sizes and the depth, every command gets its own answer.
-func TestEveryCommandIsAnswered(t *testing.T) {
-	t.Parallel()
+func TestEveryCommandIsAnswered(t *testing.T) { testenv.VirtualTime(t, testEveryCommandIsAnswered) }
+func testEveryCommandIsAnswered(t *testing.T) {
 	seed := testenv.Seed(t)
 	for depth := range 4 {
 		g := echo{}
@@ -279,13 +264,11 @@ func (echo) Propose(_ context.Context, _ uint64, p []byte, _ func()) (uint64, []
 	return 1, answers, err
 }
 
-func TestEndOfDirectProposal(t *testing.T) {
-	t.Parallel()
+func TestEndOfDirectProposal(t *testing.T) { testenv.VirtualTime(t, testEndOfDirectProposal) }
+func testEndOfDirectProposal(t *testing.T) {
 	g := newGate()
 	c, cancel := runCoalescer(t, g, 0)
-	for !c.runs() {
-		runtime.Gosched()
-	}
+	synctest.Wait()
 	outcome := make(chan error)
 	go func() {
 		_, err := c.Call(context.Background(), 1, 64, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, "t") })
@@ -296,16 +279,9 @@ func TestEndOfDirectProposal(t *testing.T) {
 	kind(t, <-outcome, fault.Timeout, "unknown_outcome")
 }
 
-// runs tells whether run has begun.
-func (c *Coalescer) runs() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.life != nil
-}
-
 // TestBounds: a batch stays near its size, which a single command may exceed, and the queue is bounded.
-func TestBounds(t *testing.T) {
-	t.Parallel()
+func TestBounds(t *testing.T) { testenv.VirtualTime(t, testBounds) }
+func testBounds(t *testing.T) {
 	g := newGate()
 	c, _ := runCoalescer(t, g, 1)
 	half := make([]byte, maxBytes/2+100)

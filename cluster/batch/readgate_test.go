@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"leat/cluster/internal/raftfault"
 	"leat/internal/fault"
@@ -11,8 +12,8 @@ import (
 )
 
 // TestReadsShareConfirmations: reads that come together share a confirmation, and none takes one that began before it.
-func TestReadsShareConfirmations(t *testing.T) {
-	t.Parallel()
+func TestReadsShareConfirmations(t *testing.T) { testenv.VirtualTime(t, testReadsShareConfirmations) }
+func testReadsShareConfirmations(t *testing.T) {
 	began, let := make(chan struct{}), make(chan error)
 	g := NewReadGate(func(context.Context) error {
 		began <- struct{}{}
@@ -28,7 +29,7 @@ func TestReadsShareConfirmations(t *testing.T) {
 	for range 10 {
 		go read()
 	}
-	testenv.Eventually(t, "the readers wait", func() bool { g.mu.Lock(); defer g.mu.Unlock(); return g.next != nil })
+	synctest.Wait()
 	let <- nil
 	if err := <-answers; err != nil {
 		t.Fatal(err)
@@ -39,17 +40,8 @@ func TestReadsShareConfirmations(t *testing.T) {
 	case <-began:
 	}
 	let <- raftfault.NoQuorum(errors.New("gone"))
-	failed := 0
-	for failed < 10 {
-		select {
-		case err := <-answers:
-			if err != nil {
-				kind(t, err, fault.Unavailable, "no_quorum")
-			}
-			failed++
-		case <-began: // readers that came too late for the second one
-			let <- nil
-		}
+	for range 10 {
+		kind(t, <-answers, fault.Unavailable, "no_quorum")
 	}
 	cancel()
 	<-ended

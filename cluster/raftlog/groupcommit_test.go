@@ -40,8 +40,8 @@ func (g *gated) Create(name string) (log.File, error) {
 
 // TestGroupCommit: batches written while a sync is under way share the next one,
 // and no caller returns before a sync that began after its write has ended.
-func TestGroupCommit(t *testing.T) {
-	t.Parallel()
+func TestGroupCommit(t *testing.T) { testenv.VirtualTime(t, testGroupCommit) }
+func testGroupCommit(t *testing.T) {
 	const workers = 16
 	g := &gated{FS: crashfs.New(1), gate: make(chan struct{})}
 	db := open(t, "/raft", Options{FS: g})

@@ -7,11 +7,13 @@ import (
 	"io"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"leat/internal/testenv"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
 	sm "github.com/lni/dragonboat/v4/statemachine"
 )
 
@@ -40,10 +42,22 @@ func (c *counter) RecoverFromSnapshot(r io.Reader, _ []sm.SnapshotFile, _ <-chan
 
 func (c *counter) Close() error { return nil }
 
+// idleTransport is the transport of a host without peers. It opens no socket.
+type idleTransport struct{ raftio.ITransport }
+
+func (i idleTransport) Create(config.NodeHostConfig, raftio.MessageHandler, raftio.ChunkHandler) raftio.ITransport {
+	return i
+}
+
+func (idleTransport) Validate(string) bool { return true }
+func (idleTransport) Name() string         { return "idle" }
+func (idleTransport) Start() error         { return nil }
+func (idleTransport) Close() error         { return nil }
+
 func startHost(t *testing.T, dir, addr string, f *Factory) *dragonboat.NodeHost {
 	t.Helper()
 	expert := config.GetDefaultExpertConfig()
-	expert.LogDBFactory = f
+	expert.LogDBFactory, expert.TransportFactory = f, idleTransport{}
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
 		NodeHostDir: filepath.Join(dir, "host"), RTTMillisecond: 5, RaftAddress: addr, Expert: expert,
 	})
@@ -64,9 +78,9 @@ func startHost(t *testing.T, dir, addr string, f *Factory) *dragonboat.NodeHost 
 
 // TestNodeHost runs a real node host on the log: proposals, snapshots and
 // compaction, and restarts that replay.
-func TestNodeHost(t *testing.T) {
-	t.Parallel()
-	addr := fmt.Sprintf("127.0.0.1:%d", testenv.Ports(t, 1))
+func TestNodeHost(t *testing.T) { testenv.VirtualTime(t, testNodeHost) }
+func testNodeHost(t *testing.T) {
+	const addr = "alone"
 	dir := t.TempDir()
 	f := NewFactory(filepath.Join(dir, "raft"), Options{SegmentBytes: 16 << 10})
 	ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
@@ -90,6 +104,7 @@ func TestNodeHost(t *testing.T) {
 			if r, err := host.SyncPropose(ctx, session, cmd); err != nil || r.Value != want.n {
 				t.Fatalf("proposal %d: %v %v", want.n, r, err)
 			}
+			time.Sleep(time.Millisecond) // for snapshots
 		}
 		if got := f.DB().DurableIndex(1, 1); got < want.n {
 			t.Errorf("durable index %d after %d proposals", got, want.n)
