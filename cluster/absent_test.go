@@ -58,7 +58,7 @@ func startAbsence(t *testing.T, restart bool, change func(*Config)) *absence {
 	for i := range a.nodes {
 		if restart && i != a.down {
 			a.stop(i)
-			a.reopen(i)
+			a.restart(i)
 		}
 	}
 	for range 300 {
@@ -106,16 +106,16 @@ func (a *absence) wantDropped() {
 // comeBack starts the stopped node, waits until it has all records, and returns whether that took a snapshot.
 func (a *absence) comeBack() (restored bool) {
 	a.t.Helper()
-	a.reopen(a.down)
+	a.restart(a.down)
 	a.wantValues(a.down, "orders", 0, a.written)
 	return a.snapshots.Load() > 0
 }
 
 // TestReturningNodeNeedsNoSnapshot: the others keep the entries that a stopped node misses, even if they have not heard
 // from it since they started. They remove the entries once the node has them, without further writes.
-func TestReturningNodeNeedsNoSnapshot(t *testing.T) {
+func TestReturningNodeNeedsNoSnapshot(t *testing.T) { virtual(t, testReturningNodeNeedsNoSnapshot) }
+func testReturningNodeNeedsNoSnapshot(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		a := startAbsence(t, restart, func(*Config) {})
 		a.wantKept()
@@ -128,15 +128,16 @@ func TestReturningNodeNeedsNoSnapshot(t *testing.T) {
 
 // TestReturningNodeWritesLargeAppendsOnce: it uses payload files from its start, and not only after a checkpoint.
 func TestReturningNodeWritesLargeAppendsOnce(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+	virtual(t, testReturningNodeWritesLargeAppendsOnce)
+}
+func testReturningNodeWritesLargeAppendsOnce(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.CheckpointEvery = 1, time.Hour })
 	g.createTopic("orders", 1)
 	down := g.follower(firstDataShard)
 	g.stop(down)
 	value := strings.Repeat("x", 200_000)
 	g.append("orders", 0, value)
-	g.reopen(down)
+	g.restart(down)
 	g.wantValues(down, "orders", 0, []string{value})
 	if files, err := filepath.Glob(filepath.Join(g.configs[down].Dir, "raft", "*.payload")); err != nil || len(files) != 1 {
 		t.Errorf("the node has the payload files %q, want one: %v", files, err)
@@ -148,16 +149,14 @@ func TestReturningNodeWritesLargeAppendsOnce(t *testing.T) {
 func TestEntriesForAbsentNodeAreBounded(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	t.Run("more than the setting allows", func(t *testing.T) {
-		t.Parallel()
+	runVirtual(t, "more than the setting allows", func(t *testing.T) {
 		a := startAbsence(t, false, func(c *Config) { c.CatchUpBytes = 1 << 20 })
 		a.wantDropped()
 		if !a.comeBack() {
 			t.Error("the node has restored no snapshot")
 		}
 	})
-	t.Run("the disk gets low", func(t *testing.T) {
-		t.Parallel()
+	runVirtual(t, "the disk gets low", func(t *testing.T) {
 		a := startAbsence(t, false, func(*Config) {})
 		a.wantKept()
 		for _, d := range a.disks {
@@ -168,8 +167,7 @@ func TestEntriesForAbsentNodeAreBounded(t *testing.T) {
 			t.Errorf("the node lacks %d bytes, so it would have deleted results", lack)
 		}
 	})
-	t.Run("the records are deleted", func(t *testing.T) {
-		t.Parallel()
+	runVirtual(t, "the records are deleted", func(t *testing.T) {
 		a := startAbsence(t, false, func(*Config) {})
 		a.wantKept()
 		a.do(bus.MetaShard, func(n *running) error { return n.DeleteTopic(within(t, 10*time.Second), "orders") })

@@ -48,16 +48,14 @@ func (g *group) invitation() *membership.Invitation {
 // add adds a node and opens it, and returns where it is in the group.
 func (g *group) add(id string, change ...func(*Config)) int {
 	g.t.Helper()
-	l := listenOn(g.t, "127.0.0.1:0")
+	c := Config{Dir: g.t.TempDir(), NodeID: id, URL: "http://" + id, Dialer: g.newHost()}
 	m := g.change(func(ctx context.Context, n *running) (bus.Member, error) {
-		return n.AddMember(ctx, bus.Member{ID: id, RaftAddress: l.Addr().String(), URL: "http://" + id, Priority: 1}, 0)
+		return n.AddMember(ctx, bus.Member{ID: id, RaftAddress: raftAddress(c), URL: c.URL, Priority: 1}, 0)
 	})
 	if m.State != membership.Joining {
 		g.t.Fatalf("%+v", m)
 	}
-	c := Config{
-		Dir: g.t.TempDir(), NodeID: id, URL: "http://" + id, RaftListener: l, Invitation: g.invitation(),
-	}
+	c.Invitation = g.invitation()
 	for _, f := range change {
 		f(&c)
 	}
@@ -110,9 +108,9 @@ func (g *group) voters(shard uint64) []string {
 
 // TestAddAndRemove: a node that is added votes in the metadata shard, gets its share of the others, can restart and
 // lead, and answers about all data. One that is removed hands over what it keeps, ends, and is refused from then on.
-func TestAddAndRemove(t *testing.T) {
+func TestAddAndRemove(t *testing.T) { virtual(t, testAddAndRemove) }
+func testAddAndRemove(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3)
 	g.createTopic("orders", 3)
 	want := make([][]string, 3)
@@ -144,7 +142,7 @@ func TestAddAndRemove(t *testing.T) {
 	for range 2 { // with its entries in the log, and once more
 		g.stop(d)
 		write(24, 27)
-		g.reopen(d)
+		g.restart(d)
 		g.settled("a", "b", "c", "d")
 		check(d)
 		write(27, 30)
@@ -167,9 +165,7 @@ func TestAddAndRemove(t *testing.T) {
 		if m := g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, id) }); m.State != membership.Removed {
 			t.Errorf("removed again: %+v", m)
 		}
-		c := g.configs[i]
-		c.RaftListener = listenOn(t, c.RaftListener.Addr().String())
-		n, err := Open(t.Context(), c)
+		n, err := Open(t.Context(), listening(t, g.configs[i]))
 		if err == nil { // nobody answered it in time
 			err = n.Run(t.Context())
 		}
@@ -179,9 +175,8 @@ func TestAddAndRemove(t *testing.T) {
 }
 
 // TestLeavesBeforeItIsReady: a member that is removed while it starts hands over the shards that it already leads.
-func TestLeavesBeforeItIsReady(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestLeavesBeforeItIsReady(t *testing.T) { virtual(t, testLeavesBeforeItIsReady) }
+func testLeavesBeforeItIsReady(t *testing.T) {
 	g := startGroup(t, 3)
 	d := g.add("d")
 	g.nodes[d].awaitReady(t)
@@ -212,19 +207,10 @@ func (g *group) ended(i int) error {
 	}
 }
 
-// reopen starts a node again where it was, and waits until it is ready.
-func (g *group) reopen(i int) {
-	g.t.Helper()
-	g.configs[i].RaftListener = listenOn(g.t, g.configs[i].RaftListener.Addr().String())
-	g.open(i)
-	g.nodes[i].awaitReady(g.t)
-}
-
 // TestReplace: a node that has lost its directory is refused until it has rejoined under a new number; then it has
 // all data again. The old directory stays refused.
-func TestReplace(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestReplace(t *testing.T) { virtual(t, testReplace) }
+func testReplace(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	var want []string
@@ -258,7 +244,7 @@ func TestReplace(t *testing.T) {
 	if again, err := membership.Rejoin(lost, "c", invitation); err != nil || again != "" {
 		t.Fatal(again, err)
 	}
-	g.reopen(2)
+	g.restart(2)
 	g.settled("a", "b", "c")
 	write(10)
 	g.wantValues(2, "orders", 0, want)
@@ -267,13 +253,13 @@ func TestReplace(t *testing.T) {
 	}
 	g.stop(2)
 	write(3)
-	g.reopen(2)
+	g.restart(2)
 	g.wantValues(2, "orders", 0, want)
 	// The directory that was set aside, and an empty one, are refused.
 	g.stop(2)
 	for name, dir := range map[string]string{"old": aside, "empty": t.TempDir()} {
-		old.Dir, old.RaftListener = dir, listenOn(t, old.Members[2].RaftAddress)
-		n, err := Open(t.Context(), old)
+		old.Dir = dir
+		n, err := Open(t.Context(), listening(t, old))
 		if err == nil {
 			err = n.Run(t.Context())
 		}
@@ -282,14 +268,14 @@ func TestReplace(t *testing.T) {
 		}
 	}
 	fresh := g.configs[2]
-	fresh.Dir, fresh.RaftListener, fresh.Invitation = t.TempDir(), listenOn(t, old.Members[2].RaftAddress), g.invitation()
-	_, err = Open(t.Context(), fresh)
+	fresh.Dir, fresh.Invitation = t.TempDir(), g.invitation()
+	_, err = Open(t.Context(), listening(t, fresh))
 	kind(t, err, fault.Conflict, "identity_lost")
 }
 
 // TestRefusedChanges: impossible changes are refused, and those that would leave too few members.
-func TestRefusedChanges(t *testing.T) {
-	t.Parallel()
+func TestRefusedChanges(t *testing.T) { virtual(t, testRefusedChanges) }
+func testRefusedChanges(t *testing.T) {
 	lone := start(t, Config{Dir: t.TempDir()})
 	_, err := lone.AddMember(t.Context(), bus.Member{ID: "x"}, 0)
 	kind(t, err, fault.Conflict, "not_clustered")
@@ -341,17 +327,17 @@ func TestRefusedChanges(t *testing.T) {
 
 // TestSecureMembers: with certificates a new member may connect with its own, from when it is added until it is
 // removed.
-func TestSecureMembers(t *testing.T) {
+func TestSecureMembers(t *testing.T) { virtual(t, testSecureMembers) }
+func testSecureMembers(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })
 	g.createTopic("orders", 1)
 	g.append("orders", 0, "x")
 	knock := func(name string, replica uint64) string {
-		c := Config{Dir: t.TempDir(), NodeID: name, Members: g.configs[0].Members, RaftListener: listenOn(t, "127.0.0.1:0")}
+		c := listening(t, Config{Dir: t.TempDir(), NodeID: name, Members: g.configs[0].Members, Dialer: g.newHost()})
 		self := peer.Hello{Cluster: g.nodes[0].identity.Cluster, Node: name, Replica: replica, Incarnation: "new"}
-		network, err := peer.New(self, 4, admissionOf(t, &c), c.RaftListener, c.withDefaults().Dialer, &service{}, ca.issue(t, name), c.withDefaults().Logger)
+		network, err := peer.New(self, 4, admissionOf(t, &c), c.RaftListener, c.Dialer, &service{}, ca.issue(t, name), c.withDefaults().Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

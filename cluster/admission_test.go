@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -28,7 +27,7 @@ type smallDisk struct {
 	log.FS
 	capacity atomic.Int64
 	least    atomic.Int64 // free bytes at the fullest measurement
-	applying sync.RWMutex // large writes to the files of shards wait while it is locked
+	applying gate         // for large writes to the files of shards
 	noLinks  bool         // so large appends are written twice
 }
 
@@ -82,16 +81,15 @@ func (d *smallDisk) gated(name string, open func(string) (log.File, error)) (log
 	return gatedFile{f, &d.applying}, nil
 }
 
-// gatedFile is a file whose large writes wait for a lock.
+// gatedFile is a file whose large writes wait at a gate.
 type gatedFile struct {
 	log.File
-	gate *sync.RWMutex
+	gate *gate
 }
 
 func (f gatedFile) WriteAt(p []byte, offset int64) (int, error) {
 	if len(p) >= 64<<10 {
-		f.gate.RLock()
-		defer f.gate.RUnlock()
+		f.gate.pass()
 	}
 	return f.File.WriteAt(p, offset)
 }
@@ -114,9 +112,9 @@ func (g *group) writeLarge(partition int32) (refused bool) {
 // TestFullClusterGrows: three full nodes get a fourth. That one gets a shard and takes replicas from all
 // of them. Writes then go on until the cluster is full again, and no node fills its disk, not even one that gets
 // replicas back from a node that was full before it.
-func TestFullClusterGrows(t *testing.T) {
+func TestFullClusterGrows(t *testing.T) { virtual(t, testFullClusterGrows) }
+func testFullClusterGrows(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	var disks []*smallDisk
 	g := startGroup(t, 3, func(c *Config) {
 		disks = append(disks, newSmallDisk(reserve+54<<20))
@@ -163,8 +161,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for name, raftLogBytes := range map[string]int64{"entries": 0, "snapshot": 1 << 20} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			small := newSmallDisk(reserve + 4<<20)
 			small.noLinks = true
 			g := startGroup(t, 3, func(c *Config) {
@@ -188,11 +185,9 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			if raftLogBytes > 0 {
 				leader.maintenance.compact(within(t, testenv.Patience))
 			}
-			g.configs[2].RaftListener = listenOn(t, g.configs[2].RaftListener.Addr().String())
-			small.applying.Lock()
-			apply := sync.OnceFunc(small.applying.Unlock)
+			apply := small.applying.shut()
 			defer apply()
-			n, err := Open(t.Context(), g.configs[2])
+			n, err := Open(t.Context(), listening(t, g.configs[2]))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -102,11 +102,9 @@ func snapshotOf(t *testing.T, r *running, mebibytes int) (stream []byte, index u
 // next measurement, until the snapshot has been unpacked or never will be.
 func TestSnapshotsClaimTheirSpace(t *testing.T) {
 	t.Parallel()
-	r := start(t, Config{Dir: t.TempDir()})
-	stream, index := snapshotOf(t, r, 4)
 
-	t.Run("others are refused", func(t *testing.T) {
-		c := newTestBacklog(t, r, 40<<20)
+	runVirtual(t, "others are refused", func(t *testing.T) {
+		c := newTestBacklog(t, start(t, Config{Dir: t.TempDir()}), 40<<20)
 		first, second := c.replica("first"), c.replica("second")
 		for range 2 { // the second claim replaces the first
 			if !c.completes(first, 1, 30<<20) {
@@ -127,8 +125,8 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 		c.wantFree("after the replica was closed", 40)
 	})
 
-	t.Run("chunks count before they are measured", func(t *testing.T) {
-		c := newTestBacklog(t, r, 40<<20)
+	runVirtual(t, "chunks count before they are measured", func(t *testing.T) {
+		c := newTestBacklog(t, start(t, Config{Dir: t.TempDir()}), 40<<20)
 		s, chunk := c.replica("only"), peer.Chunk{Index: 1, Bytes: 2 << 20}
 		for c.admitChunk(s, chunk, chunk.Offset+chunk.Bytes) {
 			chunk.Offset += chunk.Bytes
@@ -138,7 +136,9 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 		}
 	})
 
-	t.Run("unpacking counts once", func(t *testing.T) {
+	runVirtual(t, "unpacking counts once", func(t *testing.T) {
+		r := start(t, Config{Dir: t.TempDir()})
+		stream, index := snapshotOf(t, r, 4)
 		c := newTestBacklog(t, r, 40<<20)
 		s := c.replica("only")
 		c.completes(s, index, int64(len(stream)))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,9 +60,8 @@ func (l lagging) Update(entries []sm.Entry) ([]sm.Entry, error) {
 
 // TestBackupIsOneMoment: a client writes each number to one shard after the other, while shards change their leaders.
 // Whatever a backup holds was once all that had been written, also on a node that is late in one of the shards.
-func TestBackupIsOneMoment(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestBackupIsOneMoment(t *testing.T) { virtual(t, testBackupIsOneMoment) }
+func testBackupIsOneMoment(t *testing.T) {
 	const shards, backups = 3, 4
 	g := startGroup(t, 3, func(c *Config) {
 		if c.NodeID != "c" {
@@ -124,9 +122,8 @@ func TestBackupIsOneMoment(t *testing.T) {
 
 // TestRestoredCluster: new nodes with other names continue where the backup ends. They survive restarts, and a node that
 // joins them gets everything.
-func TestRestoredCluster(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestRestoredCluster(t *testing.T) { virtual(t, testRestoredCluster) }
+func testRestoredCluster(t *testing.T) {
 	old := start(t, Config{Dir: t.TempDir(), DataShards: 3})
 	ctx := within(t, testenv.Patience)
 	_, err := old.CreateTopic(ctx, "orders", 3)
@@ -181,8 +178,8 @@ func TestRestoredCluster(t *testing.T) {
 }
 
 // TestWrongRestores: a node is not made from a damaged backup, over other data, or from another backup than its peers.
-func TestWrongRestores(t *testing.T) {
-	t.Parallel()
+func TestWrongRestores(t *testing.T) { virtual(t, testWrongRestores) }
+func testWrongRestores(t *testing.T) {
 	source := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)
 	if _, err := source.CreateTopic(ctx, "orders", 1); err != nil {
@@ -237,22 +234,15 @@ func TestWrongRestores(t *testing.T) {
 	must(t, source.stop())
 	refused(Config{Dir: source.config.Dir, Restore: file}, "not_empty")
 
-	a, b := listenOn(t, "127.0.0.1:0"), listenOn(t, "127.0.0.1:0")
-	members := []membership.Node{
-		{ID: "a", RaftAddress: a.Addr().String(), Priority: 1}, {ID: "b", RaftAddress: b.Addr().String(), Priority: 1},
-	}
-	config := func(id string, l net.Listener, restore string) Config {
-		return Config{Dir: t.TempDir(), NodeID: id, Members: members, RaftListener: l, DataShards: 1, Restore: restore}
-	}
-	n, err := Open(t.Context(), config("a", a, file))
-	must(t, err)
-	run(t, n)
-	refused(config("b", b, ""), "other_cluster")
+	g := newGroup(t, 2, func(c *Config) { c.DataShards = 1 })
+	g.configs[0].Restore = file
+	g.open(0)
+	refused(listening(t, g.configs[1]), "other_cluster")
 }
 
 // TestRepeatedRestore: a node that is restarted with the same settings keeps its data, and says so.
-func TestRepeatedRestore(t *testing.T) {
-	t.Parallel()
+func TestRepeatedRestore(t *testing.T) { virtual(t, testRepeatedRestore) }
+func testRepeatedRestore(t *testing.T) {
 	source := start(t, Config{Dir: t.TempDir()})
 	config := Config{Dir: t.TempDir(), Restore: source.backUp(t)}
 	must(t, source.stop())

@@ -63,9 +63,9 @@ func (g *group) awaitNoBackup() {
 
 // TestBackupsWhileMembersChange: backups that begin before a node joins or leaves are read after the replicas and
 // partitions have moved. Each has what the cluster had at its beginning.
-func TestBackupsWhileMembersChange(t *testing.T) {
+func TestBackupsWhileMembersChange(t *testing.T) { virtual(t, testBackupsWhileMembersChange) }
+func testBackupsWhileMembersChange(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	const partitions = 8
 	g, dir := startGroup(t, 3), t.TempDir()
 	g.createTopic("orders", partitions)
@@ -137,9 +137,8 @@ type failingWriter struct{}
 func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
 // TestAbandonedBackup: a backup whose receiver fails, or that is cancelled, releases its cuts on all nodes at once.
-func TestAbandonedBackup(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestAbandonedBackup(t *testing.T) { virtual(t, testAbandonedBackup) }
+func testAbandonedBackup(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 3)
 	g.append("orders", 0, string(make([]byte, 1<<20)))
@@ -176,8 +175,8 @@ func (s sluggish) Update(entries []sm.Entry) ([]sm.Entry, error) {
 }
 
 // TestBackupOnASlowDisk: a cut is made even if its two marks take longer than the first attempt may.
-func TestBackupOnASlowDisk(t *testing.T) {
-	t.Parallel()
+func TestBackupOnASlowDisk(t *testing.T) { virtual(t, testBackupOnASlowDisk) }
+func testBackupOnASlowDisk(t *testing.T) {
 	slow := make(chan struct{})
 	delay := func() time.Duration {
 		select {

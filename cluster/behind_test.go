@@ -17,9 +17,9 @@ import (
 
 // TestFollowerBehindCompaction: a follower gets a snapshot when the others have dropped the entries that it lacks. It
 // then has the same records with their headers, topics, groups and documents, also after a restart.
-func TestFollowerBehindCompaction(t *testing.T) {
+func TestFollowerBehindCompaction(t *testing.T) { virtual(t, testFollowerBehindCompaction) }
+func testFollowerBehindCompaction(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 256<<10, 20*time.Millisecond
 	})
@@ -69,7 +69,6 @@ func TestFollowerBehindCompaction(t *testing.T) {
 	}
 	// It is stopped again and again on its way.
 	for i := range 6 {
-		g.configs[down].RaftListener = listenOn(t, g.configs[down].Members[down].RaftAddress)
 		g.open(down)
 		<-time.After(time.Duration(i) * 60 * time.Millisecond)
 		g.stop(down)
@@ -146,8 +145,8 @@ func (h held) Update(entries []sm.Entry) ([]sm.Entry, error) {
 
 // TestBehindNodeServes: a node that catches up with a shard answers from the leader's replica, with everything that was
 // acknowledged, and its own writes.
-func TestBehindNodeServes(t *testing.T) {
-	t.Parallel()
+func TestBehindNodeServes(t *testing.T) { virtual(t, testBehindNodeServes) }
+func testBehindNodeServes(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 2)
 	g.append("orders", 0, "old")
@@ -163,7 +162,6 @@ func TestBehindNodeServes(t *testing.T) {
 		}
 		return held{m, known, released}
 	}
-	g.configs[down].RaftListener = listenOn(t, g.configs[down].Members[down].RaftAddress)
 	g.open(down)
 	t.Cleanup(func() { close(released) }) // before the node ends
 	n, ctx := g.nodes[down].Forwarding(), within(t, testenv.Patience)

@@ -41,7 +41,7 @@ func (g *group) broken(t *testing.T, i int, credentials *peer.Credentials) *peer
 	g.stop(i)
 	c.Dir = t.TempDir()
 	self := peer.Hello{Cluster: id.Cluster, Node: c.NodeID, Replica: id.ReplicaID, Incarnation: id.Incarnation}
-	network, err := peer.New(self, 4, admissionOf(t, &c), listenOn(g.t, c.Members[i].RaftAddress), c.withDefaults().Dialer, mute{}, credentials, c.withDefaults().Logger)
+	network, err := peer.New(self, 4, admissionOf(t, &c), listening(t, c).RaftListener, c.Dialer, mute{}, credentials, c.withDefaults().Logger)
 	must(t, err)
 	t.Cleanup(func() { _ = network.Close() })
 	network.Create(dbconfig.NodeHostConfig{}, func(pb.MessageBatch) {}, func(pb.Chunk) bool { return false })
@@ -72,9 +72,9 @@ func chunkTo(index, id uint64) pb.Chunk {
 // TestBrokenMember: a member with the right certificate sends malformed messages and snapshots. The node that
 // receives them keeps running, and so does the cluster. It cuts more snapshot streams than dragonboat keeps track of:
 // the next one is received all the same.
-func TestBrokenMember(t *testing.T) {
+func TestBrokenMember(t *testing.T) { virtual(t, testBrokenMember) }
+func testBrokenMember(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })
 	g.createTopic("orders", 1)
@@ -139,6 +139,7 @@ func sayNonsense(t *testing.T, network *peer.Network) {
 	t.Helper()
 	messages, err := network.GetConnection(t.Context(), "a")
 	must(t, err)
+	t.Cleanup(messages.Close)
 	for _, bad := range []func(*pb.MessageBatch){
 		func(b *pb.MessageBatch) { b.Requests[0].To = 0 },
 		func(b *pb.MessageBatch) { b.Requests[0].To = 77 },

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"math"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"leat/cluster/batch"
@@ -14,9 +12,9 @@ import (
 )
 
 // TestUnappliedEntriesAreLimited: a follower that cannot apply entries stops receiving them, and catches up later.
-func TestUnappliedEntriesAreLimited(t *testing.T) {
+func TestUnappliedEntriesAreLimited(t *testing.T) { virtual(t, testUnappliedEntriesAreLimited) }
+func testUnappliedEntriesAreLimited(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	slow := newSmallDisk(8 << 30)
 	slow.noLinks = true
 	g := startGroup(t, 3, func(c *Config) {
@@ -29,8 +27,7 @@ func TestUnappliedEntriesAreLimited(t *testing.T) {
 	testenv.Eventually(t, "other nodes lead", func() bool { // writeLarge writes through the leader of the metadata
 		return g.leader(firstDataShard) != 2 && g.leader(bus.MetaShard) != 2
 	})
-	slow.applying.Lock()
-	resume := sync.OnceFunc(slow.applying.Unlock)
+	resume := slow.applying.shut()
 	defer resume()
 	const writes = 6 * minUnappliedBytes / (256 << 10)
 	for range writes {
@@ -39,11 +36,9 @@ func TestUnappliedEntriesAreLimited(t *testing.T) {
 	follower := g.nodes[2]
 	s := follower.shards.findHere(firstDataShard)
 	testenv.Eventually(t, "the follower is full", func() bool { return !follower.buffers.acceptsEntries(t.Context(), s) })
-	synctest.Test(t, func(t *testing.T) {
-		if began := time.Now(); follower.buffers.acceptsEntries(t.Context(), s) || time.Since(began) > 0 {
-			t.Error("a stalled replica accepts entries, or delays its connection again")
-		}
-	})
+	if began := time.Now(); follower.buffers.acceptsEntries(t.Context(), s) || time.Since(began) > 0 {
+		t.Error("a stalled replica accepts entries, or delays its connection again")
+	}
 	if bytes := follower.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Memory().Applied); bytes > 3*minUnappliedBytes {
 		t.Errorf("%d MiB wait to be applied", bytes>>20)
 	}
@@ -52,17 +47,15 @@ func TestUnappliedEntriesAreLimited(t *testing.T) {
 }
 
 // TestFailedDrainIsPostponed: a follower that has missed entries does not wait for them with every message.
-func TestFailedDrainIsPostponed(t *testing.T) {
-	t.Parallel()
+func TestFailedDrainIsPostponed(t *testing.T) { virtual(t, testFailedDrainIsPostponed) }
+func testFailedDrainIsPostponed(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), Memory: memory.NewBudget(smallMemory)})
 	s := r.shards.findHere(firstDataShard)
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		for range 250 {
-			r.buffers.drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)
-		}
-		if waited := time.Since(began); waited != 2*applyWait {
-			t.Errorf("the messages have waited %v, want %v", waited, 2*applyWait)
-		}
-	})
+	began := time.Now()
+	for range 250 {
+		r.buffers.drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)
+	}
+	if waited := time.Since(began); waited != 2*applyWait {
+		t.Errorf("the messages have waited %v, want %v", waited, 2*applyWait)
+	}
 }

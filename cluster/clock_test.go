@@ -17,12 +17,10 @@ import (
 // TestClockOfOneNode: a node starts with a wall clock that is an hour off. Whichever node leads the shard then, no
 // document or record expires early, and log time is that of the other nodes.
 func TestClockOfOneNode(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	const odd = 1
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
-		t.Run(jump.String(), func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, jump.String(), func(t *testing.T) {
 			var off atomic.Int64
 			i := 0
 			g := startGroup(t, 3, func(c *Config) {
@@ -112,9 +110,8 @@ func TestClockAfterSleep(t *testing.T) {
 
 // TestLogTimesAfterFailover: no record is appended before a time that LogTimes has returned, and log time keeps moving
 // for every node, although the next leader starts with a clock that is an hour behind it.
-func TestLogTimesAfterFailover(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestLogTimesAfterFailover(t *testing.T) { virtual(t, testLogTimesAfterFailover) }
+func testLogTimesAfterFailover(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 1)
 	var promised int64

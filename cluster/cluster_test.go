@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -12,39 +11,46 @@ import (
 
 	"leat/cluster/membership"
 	"leat/internal/fault"
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 	"leat/log/bus"
 )
 
-// group is a cluster of nodes in this process, connected by TCP on loopback.
+// group is a cluster of nodes in this process, on a simulated network of its own.
 type group struct {
 	t       testing.TB
+	net     *simnet.Network
+	hosts   int // the number of machines so far
 	configs []Config
 	nodes   []*running // nil = stopped
 }
 
-// startGroup starts n nodes.
-func startGroup(t testing.TB, n int, change ...func(*Config)) *group {
+// newGroup returns n nodes that have not been started.
+func newGroup(t testing.TB, n int, change ...func(*Config)) *group {
 	t.Helper()
-	g := &group{t: t, configs: make([]Config, n), nodes: make([]*running, n)}
-	listeners := make([]net.Listener, n)
+	g := &group{t: t, net: simnet.New(testenv.Seed(t)), nodes: make([]*running, n)}
 	var members []membership.Node
-	port := testenv.Ports(t, n)
 	for i := range n {
-		listeners[i] = listenOn(t, fmt.Sprintf("127.0.0.1:%d", port+i))
-		members = append(members, membership.Node{
-			ID: string(rune('a' + i)), RaftAddress: listeners[i].Addr().String(), URL: fmt.Sprintf("http://node-%d", i), Priority: 1,
-		})
-	}
-	for i := range n {
-		g.configs[i] = Config{
-			Dir: t.TempDir(), NodeID: members[i].ID, URL: members[i].URL, Members: slices.Clone(members), RaftListener: listeners[i],
+		c := Config{
+			Dir: t.TempDir(), NodeID: string(rune('a' + i)), URL: fmt.Sprintf("http://node-%d", i), Dialer: g.newHost(),
 			DataShards: 3,
 		}
+		g.configs = append(g.configs, c)
+		members = append(members, membership.Node{ID: c.NodeID, RaftAddress: raftAddress(c), URL: c.URL, Priority: 1})
+	}
+	for i := range n {
+		g.configs[i].Members = slices.Clone(members)
 		for _, f := range change {
 			f(&g.configs[i])
 		}
 	}
+	return g
+}
+
+// startGroup starts n nodes, and waits until they are ready.
+func startGroup(t testing.TB, n int, change ...func(*Config)) *group {
+	t.Helper()
+	g := newGroup(t, n, change...)
 	var opening sync.WaitGroup
 	for i := range n {
 		opening.Go(func() { g.open(i) })
@@ -59,23 +65,10 @@ func startGroup(t testing.TB, n int, change ...func(*Config)) *group {
 	return g
 }
 
-// listenOn listens for a node. Port 0 stands for one that stays free for the node while it is down.
-func listenOn(t testing.TB, address string) net.Listener {
-	t.Helper()
-	if address == "127.0.0.1:0" {
-		address = fmt.Sprintf("127.0.0.1:%d", testenv.Ports(t, 1))
-	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
 // open starts a node and does not wait until it is ready.
 func (g *group) open(i int) {
 	g.t.Helper()
-	n, err := Open(context.Background(), g.configs[i])
+	n, err := Open(context.Background(), listening(g.t, g.configs[i]))
 	if err != nil {
 		g.t.Errorf("open node %d: %v", i, err)
 		return
@@ -92,10 +85,9 @@ func (g *group) stop(i int) {
 	g.nodes[i] = nil
 }
 
-// restart starts a node again where it was.
+// restart starts a node again where it was, and waits until it is ready.
 func (g *group) restart(i int) {
 	g.t.Helper()
-	g.configs[i].RaftListener = listenOn(g.t, g.configs[i].Members[i].RaftAddress)
 	g.open(i)
 	g.nodes[i].awaitReady(g.t)
 }
@@ -134,6 +126,7 @@ func (g *group) do(shard uint64, what func(*running) error) {
 		if time.Now().After(deadline) {
 			g.t.Fatal(err)
 		}
+		time.Sleep(retryEvery)
 	}
 }
 
@@ -187,7 +180,7 @@ func (g *group) wantValues(i int, topic string, partition int32, want []string) 
 func TestClusters(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{3, 5, 7} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
+		runVirtual(t, fmt.Sprint(n), func(t *testing.T) {
 			g := startGroup(t, n)
 			g.createTopic("orders", 4)
 			want := make([][]string, 4)
@@ -215,8 +208,8 @@ func TestClusters(t *testing.T) {
 
 // TestWritesOfFollowers: a follower refuses a write and names the leader. If it forwards, the leader does the write,
 // which can be read on the follower afterwards.
-func TestWritesOfFollowers(t *testing.T) {
-	t.Parallel()
+func TestWritesOfFollowers(t *testing.T) { virtual(t, testWritesOfFollowers) }
+func testWritesOfFollowers(t *testing.T) {
 	g := startLed(t) // among equal nodes, the first leader may hand its shard over to the follower at any moment
 	ctx := within(t, 60*time.Second)
 	f := g.nodes[g.follower(bus.MetaShard)]
@@ -255,8 +248,8 @@ func TestWritesOfFollowers(t *testing.T) {
 
 // TestMinority: a node without a majority refuses writes and linearizable reads in time, and is ready again once the
 // others are back.
-func TestMinority(t *testing.T) {
-	t.Parallel()
+func TestMinority(t *testing.T) { virtual(t, testMinority) }
+func testMinority(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	g.append("orders", 0, "x")
@@ -282,8 +275,8 @@ func TestMinority(t *testing.T) {
 }
 
 // TestPriorities: the nodes with the highest priority share the shards; when one ends, another one leads its shards.
-func TestPriorities(t *testing.T) {
-	t.Parallel()
+func TestPriorities(t *testing.T) { virtual(t, testPriorities) }
+func testPriorities(t *testing.T) {
 	g := startGroup(t, 3)
 	leaders := func() map[int]int {
 		found := make(map[int]int)
@@ -304,21 +297,20 @@ func TestPriorities(t *testing.T) {
 }
 
 // TestLostIdentity: a node that comes back with an empty directory is refused.
-func TestLostIdentity(t *testing.T) {
-	t.Parallel()
+func TestLostIdentity(t *testing.T) { virtual(t, testLostIdentity) }
+func testLostIdentity(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	g.stop(1)
 	g.configs[1].Dir = t.TempDir()
-	g.configs[1].RaftListener = listenOn(t, g.configs[1].Members[1].RaftAddress)
-	_, err := Open(t.Context(), g.configs[1])
+	_, err := Open(t.Context(), listening(t, g.configs[1]))
 	kind(t, err, fault.Conflict, "identity_lost")
 }
 
 // TestEverywhere: an append with Everywhere waits for all nodes, also for one that is starting. If one stays down,
 // the error says that the append is committed, and which node lacks it.
-func TestEverywhere(t *testing.T) {
-	t.Parallel()
+func TestEverywhere(t *testing.T) { virtual(t, testEverywhere) }
+func testEverywhere(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	for _, n := range g.nodes {

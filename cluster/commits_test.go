@@ -12,8 +12,8 @@ import (
 
 // TestCommits changes the commit in one partition of a topic in every way. Each commit reads back as it was written,
 // also after a restart, and the other partition keeps its own.
-func TestCommits(t *testing.T) {
-	t.Parallel()
+func TestCommits(t *testing.T) { virtual(t, testCommits) }
+func testCommits(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r, ctx := start(t, c), within(t, testenv.Patience)
 	_, err := r.CreateTopic(ctx, "orders", 2)

@@ -100,9 +100,9 @@ func (c *table) compacted(most int) {
 
 // TestCompactedTopic: every replica keeps the newest record of each key, also after a restart, damage, a snapshot and a
 // backup.
-func TestCompactedTopic(t *testing.T) {
+func TestCompactedTopic(t *testing.T) { virtual(t, testCompactedTopic) }
+func testCompactedTopic(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	clock := newWallClock()
 	c := &table{rng: rand.New(rand.NewPCG(1, 1)), values: map[string]string{}}
 	c.group = startGroup(t, 3, func(c *Config) {
@@ -161,8 +161,8 @@ func TestCompactedTopic(t *testing.T) {
 
 // TestCompactionThreshold: a partition is compacted once it has compactLeast bytes of new records, in whichever
 // segments they are. Fewer stay until they are due, see TestCompactionLags.
-func TestCompactionThreshold(t *testing.T) {
-	t.Parallel()
+func TestCompactionThreshold(t *testing.T) { virtual(t, testCompactionThreshold) }
+func testCompactionThreshold(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir(), DataShards: 1, CheckpointEvery: time.Hour})
 	ctx, shard := within(t, testenv.Patience), n.shards.findHere(firstDataShard)
 	_, err := n.CreateTopicWith(ctx, "prices", 1, bus.XXHash, bus.TopicSettings{

@@ -21,8 +21,7 @@ func TestReplicaDiverges(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for _, leads := range []bool{false, true} {
-		t.Run(fmt.Sprintf("leads=%t", leads), func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, fmt.Sprintf("leads=%t", leads), func(t *testing.T) {
 			strays := make(map[string]*stray)
 			g := startGroup(t, 3, func(c *Config) {
 				c.CompareEvery = 50 * time.Millisecond
@@ -51,7 +50,7 @@ func TestReplicaDiverges(t *testing.T) {
 				t.Fatalf("it ended with %v", err)
 			}
 			g.nodes[victim] = nil
-			if _, err := Open(t.Context(), g.configs[victim]); err == nil || fault.As(err).Code != "diverged" {
+			if _, err := Open(t.Context(), listening(t, g.configs[victim])); err == nil || fault.As(err).Code != "diverged" {
 				t.Errorf("it starts again: %v", err)
 			}
 			g.append("orders", 0, "last")

@@ -28,7 +28,9 @@ func (r *running) beginCoordinated(t *testing.T, id string) bus.Transactor {
 // An open transaction can be committed after a restart. After a restore it cannot, because the backup may lack some of
 // its records, and the node aborts it without any call.
 func TestOpenTransactionAfterRestartAndRestore(t *testing.T) {
-	t.Parallel()
+	virtual(t, testOpenTransactionAfterRestartAndRestore)
+}
+func testOpenTransactionAfterRestartAndRestore(t *testing.T) {
 	ctx, config := within(t, testenv.Patience), Config{Dir: t.TempDir(), DataShards: 2}
 	r := start(t, config)
 	_, err := r.CreateTopic(ctx, "t", 2)

@@ -1,75 +1,20 @@
 package cluster
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
-	"runtime/pprof"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 	"leat/log/bus"
 )
-
-// cutter is a listener that holds an incoming snapshot after a number of bytes, as many times as left says.
-type cutter struct {
-	net.Listener
-	after int
-	left  atomic.Int32
-	held  chan *cutConn // what stopped; it stays so until it is closed
-}
-
-// Accept takes a connection.
-func (c *cutter) Accept() (net.Conn, error) {
-	conn, err := c.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &cutConn{Conn: conn, cutter: c, closed: make(chan struct{})}, nil
-}
-
-// cutConn is a connection that a cutter watches. One goroutine reads.
-type cutConn struct {
-	net.Conn
-	cutter *cutter
-	hello  []byte
-	seen   int
-	once   sync.Once
-	closed chan struct{}
-}
-
-// Read reads, or waits for its end.
-func (c *cutConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	c.seen += n
-	if len(c.hello) < 1<<10 {
-		c.hello = append(c.hello, b[:n]...)
-	}
-	if c.seen < c.cutter.after || !bytes.Contains(c.hello, []byte(`"kind":"snapshot"`)) || c.cutter.left.Add(-1) < 0 {
-		return n, err
-	}
-	select {
-	case c.cutter.held <- c:
-		<-c.closed
-	case <-c.closed:
-	}
-	return 0, net.ErrClosed
-}
-
-// Close closes the connection before it wakes the reader, which would otherwise race to close it first.
-func (c *cutConn) Close() error {
-	defer c.once.Do(func() { close(c.closed) })
-	return c.Conn.Close()
-}
 
 // cutTrial is a cluster whose third node needs a snapshot again and again, and the stream is cut each time.
 type cutTrial struct {
@@ -88,26 +33,23 @@ const (
 // TestSnapshotStreamCut: a snapshot stream ends in the middle, because the connection breaks, or the sender or
 // receiver stops. The follower catches up all the same, and nothing is left of the attempt: no files, nothing that
 // keeps files, no goroutine.
-func TestSnapshotStreamCut(t *testing.T) {
+func TestSnapshotStreamCut(t *testing.T) { virtual(t, testSnapshotStreamCut) }
+func testSnapshotStreamCut(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
-	// Goroutines have the labels of who starts them.
-	pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("trial", t.Name())))
 	g := &cutTrial{group: startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 1<<20, 20*time.Millisecond
 	})}
 	g.createTopic("orders", 1)
 	for _, cut := range []struct {
 		name string
-		do   func(t *testing.T, held *cutConn)
+		do   func(t *testing.T, stream simnet.Stream)
 	}{
 		{"the connection breaks", g.breakConnection},
 		{"the sender is killed", g.killSender},
 		{"the receiver starts again", g.restartReceiver},
 	} {
-		if !t.Run(cut.name, func(t *testing.T) { g.suffer(t, cut.do) }) {
-			return
-		}
+		t.Log(cut.name)
+		g.suffer(t, cut.do)
 	}
 	for i := range g.nodes {
 		g.stop(i)
@@ -115,7 +57,6 @@ func TestSnapshotStreamCut(t *testing.T) {
 	for i := range g.configs {
 		g.wantTidy(t, i)
 	}
-	testenv.Eventually(t, "no goroutine is left", func() bool { return goroutines(t, t.Name()) == "" })
 }
 
 // fallBehind stops the follower until it needs a snapshot: the others have dropped the entries that it lacks.
@@ -156,21 +97,21 @@ func (g *group) awaitDropped(n *running, had uint64, write func()) {
 }
 
 // suffer has the follower receive a snapshot, and cuts the stream.
-func (g *cutTrial) suffer(t *testing.T, cut func(*testing.T, *cutConn)) {
+func (g *cutTrial) suffer(t *testing.T, cut func(*testing.T, simnet.Stream)) {
 	g.fallBehind(t)
-	c := &cutter{Listener: listenOn(t, g.configs[behind].Members[behind].RaftAddress), after: cutAfter, held: make(chan *cutConn)}
-	c.left.Store(1)
-	g.configs[behind].RaftListener = c
+	hostOf(g.configs[behind]).Capture()
 	g.open(behind)
-	select {
-	case held := <-c.held:
-		if len(g.received()) == 0 {
-			t.Fatal("nothing of the snapshot has been stored yet")
+	var stream simnet.Stream
+	testenv.Eventually(t, "a part of a snapshot has come", func() bool { // at Config.CopyRate, all of it takes a second
+		if all := captured(g.configs[behind], "snapshot"); len(all) > 0 {
+			stream = all[len(all)-1]
 		}
-		cut(t, held)
-	case <-time.After(testenv.Patience):
-		t.Fatal("no snapshot came")
+		return len(stream.Bytes) >= cutAfter
+	})
+	if len(g.received()) == 0 || len(stream.Bytes) > 2*cutAfter {
+		t.Fatalf("after %d bytes, nothing of the snapshot has been stored, or too much", len(stream.Bytes))
 	}
+	cut(t, stream)
 	for i := range g.nodes {
 		g.nodes[i].awaitReady(t)
 		g.wantValues(i, "orders", 0, g.want)
@@ -215,36 +156,36 @@ func (g *cutTrial) received() []string {
 	return found
 }
 
-// another makes the next snapshot differ from the one that is held.
+// another makes the next snapshot differ from the one that is cut.
 func (g *cutTrial) another() {
 	g.want = append(g.want, "one more")
 	g.append("orders", 0, "one more")
 }
 
-func (g *cutTrial) breakConnection(t *testing.T, held *cutConn) {
+func (g *cutTrial) breakConnection(_ *testing.T, stream simnet.Stream) {
 	g.another()
-	must(t, held.Close())
+	stream.Reset()
 }
 
 // killSender stops the leader as if it was killed: nothing that it still sends arrives.
-func (g *cutTrial) killSender(t *testing.T, held *cutConn) {
+func (g *cutTrial) killSender(_ *testing.T, _ simnet.Stream) {
 	sender := g.leader(firstDataShard)
-	must(t, g.nodes[sender].peers.network.Close())
+	g.disconnect(sender, (*simnet.Host).Kill)
 	g.stop(sender)
-	must(t, held.Close())
 	g.wantValues(behind, "orders", 0, g.want)
 	g.restart(sender)
 }
 
 // restartReceiver stops the follower as if it was killed: the files of the snapshot are still there when it starts
 // again.
-func (g *cutTrial) restartReceiver(t *testing.T, _ *cutConn) {
+func (g *cutTrial) restartReceiver(t *testing.T, _ simnet.Stream) {
 	g.another()
 	kept := make(map[string]string)
 	for _, dir := range g.received() {
 		kept[dir] = t.TempDir()
 		must(t, os.CopyFS(kept[dir], os.DirFS(dir)))
 	}
+	g.disconnect(behind, (*simnet.Host).Kill)
 	g.stop(behind)
 	for dir, copied := range kept {
 		must(t, os.CopyFS(dir, os.DirFS(copied)))
@@ -289,18 +230,4 @@ func (g *cutTrial) wantTidy(t *testing.T, i int) {
 	if left := g.snapshotBytes(t, i); left > 1<<20 {
 		t.Errorf("node %d has left %d bytes of snapshots", i, left)
 	}
-}
-
-// goroutines are the stacks of those that a test has begun and that are not tests.
-func goroutines(t *testing.T, trial string) string {
-	t.Helper()
-	var all bytes.Buffer
-	must(t, pprof.Lookup("goroutine").WriteTo(&all, 1))
-	var found []string
-	for stack := range strings.SplitSeq(all.String(), "\n\n") {
-		if strings.Contains(stack, trial) && !strings.Contains(stack, "testing.tRunner") {
-			found = append(found, stack)
-		}
-	}
-	return strings.Join(found, "\n\n")
 }

@@ -19,6 +19,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/raftlog"
 	"leat/internal/fault"
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -280,9 +281,7 @@ func (g *damageTrial) everything(n *running) []byte {
 // kill stops the victim as if its process was killed: nothing that it still sends or writes has an effect.
 func (g *damageTrial) kill() {
 	g.t.Helper()
-	if err := g.nodes[victim].peers.network.Close(); err != nil {
-		g.t.Fatal(err)
-	}
+	g.disconnect(victim, (*simnet.Host).Kill)
 	g.disks[victim].dead.Store(true)
 	g.stop(victim)
 	g.disks[victim].dead.Store(false)
@@ -291,9 +290,9 @@ func (g *damageTrial) kill() {
 // TestDamagedRaftLog: one of three nodes is killed, and its raft log with 2,000 acknowledged entries is damaged in
 // every way of the table. The node never starts without them: it refuses with the reason, or repairs what was never
 // acknowledged. The others keep running, and after a rejoin all have the same.
-func TestDamagedRaftLog(t *testing.T) {
+func TestDamagedRaftLog(t *testing.T) { virtual(t, testDamagedRaftLog) }
+func testDamagedRaftLog(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := &damageTrial{}
 	for range 3 {
 		g.disks = append(g.disks, &metered{FS: log.OS()})
@@ -305,9 +304,8 @@ func TestDamagedRaftLog(t *testing.T) {
 	})
 	g.createTopic("orders", 1)
 	for _, h := range harms() {
-		if !t.Run(h.name, func(t *testing.T) { g.suffer(t, &h) }) {
-			break
-		}
+		t.Log(h.name)
+		g.suffer(t, &h)
 	}
 }
 
@@ -322,7 +320,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	}
 	g.kill()
 	must(t, errors.Join(os.CopyFS(d.early, os.DirFS(filepath.Join(c.Dir, "raft"))), os.CopyFS(d.whole, os.DirFS(c.Dir))))
-	g.reopen(victim)
+	g.restart(victim)
 	had = g.level(had + g.write(1000))
 	testenv.Eventually(t, "the others have seen it with all", func() bool {
 		for _, i := range []int{0, 2} {
@@ -335,9 +333,8 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	})
 	g.kill()
 	h.do(t, &d)
-	c.RaftListener = listenOn(t, c.RaftListener.Addr().String())
 	had += g.write(20) // the others go on
-	n, err := Open(t.Context(), *c)
+	n, err := Open(t.Context(), listening(t, *c))
 	if err == nil {
 		g.nodes[victim] = run(g.t, n)
 	}
@@ -371,6 +368,6 @@ func (g *damageTrial) rejoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Invitation = nil
-	g.reopen(victim)
+	g.restart(victim)
 	g.settled("a", "b", "c")
 }

@@ -14,9 +14,8 @@ import (
 
 // TestTopicDeletedWhileItMoves: at whatever step of a move a topic or the log of a query is deleted, its files are
 // removed from both shards on every node, without waiting for a comparison.
-func TestTopicDeletedWhileItMoves(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestTopicDeletedWhileItMoves(t *testing.T) { virtual(t, testTopicDeletedWhileItMoves) }
+func testTopicDeletedWhileItMoves(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.CompareEvery, c.CheckpointEvery = time.Hour, 50*time.Millisecond })
 	const old, next = firstDataShard, firstDataShard + 1
 	// The leader of the metadata shard checks its own shards when it is elected, so another node has to lead these.

@@ -51,7 +51,9 @@ func (d *tightDisk) set(free int64) {
 }
 
 func TestFullDiskRefusesWritesAndRecovers(t *testing.T) {
-	t.Parallel()
+	virtual(t, testFullDiskRefusesWritesAndRecovers)
+}
+func testFullDiskRefusesWritesAndRecovers(t *testing.T) {
 	disk := newTightDisk(60 << 20)
 	r := start(t, Config{Dir: t.TempDir(), FS: disk})
 	ctx := within(t, 60*time.Second)
@@ -91,8 +93,8 @@ func TestFullDiskRefusesWritesAndRecovers(t *testing.T) {
 // TestFullDiskOfOneNode: a node whose disk is full hands over its shards and gets none back until it has space again.
 // The new leaders refuse writes that it would have to store, except for metadata. If all disks are full nothing moves,
 // and all writes are refused, forwarded ones too.
-func TestFullDiskOfOneNode(t *testing.T) {
-	t.Parallel()
+func TestFullDiskOfOneNode(t *testing.T) { virtual(t, testFullDiskOfOneNode) }
+func testFullDiskOfOneNode(t *testing.T) {
 	disks := make(map[string]*tightDisk)
 	g := startGroup(t, 3, func(c *Config) {
 		disks[c.NodeID] = newTightDisk(60 << 20)
@@ -163,8 +165,8 @@ func TestFullDiskOfOneNode(t *testing.T) {
 }
 
 // TestFailedMeasurement: the free space is measured again after the file system has failed to tell it.
-func TestFailedMeasurement(t *testing.T) {
-	t.Parallel()
+func TestFailedMeasurement(t *testing.T) { virtual(t, testFailedMeasurement) }
+func testFailedMeasurement(t *testing.T) {
 	disk := newTightDisk(60 << 20)
 	r := start(t, Config{Dir: t.TempDir(), FS: disk})
 	disk.broken.Store(true)
@@ -178,8 +180,8 @@ func TestFailedMeasurement(t *testing.T) {
 
 // TestStartOnAFullDisk: a start that could not write its checkpoints is refused with the space that it needs; with as
 // much it succeeds.
-func TestStartOnAFullDisk(t *testing.T) {
-	t.Parallel()
+func TestStartOnAFullDisk(t *testing.T) { virtual(t, testStartOnAFullDisk) }
+func testStartOnAFullDisk(t *testing.T) {
 	disk := newTightDisk(60 << 20)
 	c := Config{Dir: t.TempDir(), FS: disk}
 	r := start(t, c)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leat/internal/fault"
@@ -10,8 +11,8 @@ import (
 	"leat/log/bus"
 )
 
-func TestDocumentsExpireByLogTime(t *testing.T) {
-	t.Parallel()
+func TestDocumentsExpireByLogTime(t *testing.T) { virtual(t, testDocumentsExpireByLogTime) }
+func testDocumentsExpireByLogTime(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -33,6 +34,7 @@ func TestDocumentsExpireByLogTime(t *testing.T) {
 	if !expired("short") || expired("never was") {
 		t.Fatal("an expired document is remembered as such, and nothing else is")
 	}
+	synctest.Wait() // changes are published at the end of the Update
 	changes, next, err := r.DocChanges(shard, since, "")
 	if err != nil || len(changes) != 4 || !changes[3].Expired || changes[3].Version <= done.Versions[2] || next != changes[3].Version {
 		t.Fatalf("changes %+v, next %d", changes, next)
@@ -57,8 +59,8 @@ func TestDocumentsExpireByLogTime(t *testing.T) {
 }
 
 // TestExpiredWhileStopped: the first read after a start does not return what has expired since the stop.
-func TestExpiredWhileStopped(t *testing.T) {
-	t.Parallel()
+func TestExpiredWhileStopped(t *testing.T) { virtual(t, testExpiredWhileStopped) }
+func testExpiredWhileStopped(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -79,8 +81,8 @@ func TestExpiredWhileStopped(t *testing.T) {
 	}
 }
 
-func TestDocumentPagesAndDeletes(t *testing.T) {
-	t.Parallel()
+func TestDocumentPagesAndDeletes(t *testing.T) { virtual(t, testDocumentPagesAndDeletes) }
+func testDocumentPagesAndDeletes(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	shard := r.DataShard("kv/ns")
@@ -114,8 +116,8 @@ func TestDocumentPagesAndDeletes(t *testing.T) {
 }
 
 // TestFollows: a transaction can be fenced by the value of a document.
-func TestFollows(t *testing.T) {
-	t.Parallel()
+func TestFollows(t *testing.T) { virtual(t, testFollows) }
+func testFollows(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx, shard := within(t, 60*time.Second), r.DataShard("any")
 	put := func(value string, follows *bus.Doc) error {
@@ -132,8 +134,8 @@ func TestFollows(t *testing.T) {
 }
 
 // TestSlowWatchers: a watcher that falls behind is told so, and not given a part of the changes.
-func TestSlowWatchers(t *testing.T) {
-	t.Parallel()
+func TestSlowWatchers(t *testing.T) { virtual(t, testSlowWatchers) }
+func testSlowWatchers(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	shard := r.DataShard("kv/ns")

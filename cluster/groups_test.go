@@ -10,8 +10,8 @@ import (
 )
 
 // TestGroupsGoBack: a group is reset and deleted, which a restart keeps.
-func TestGroupsGoBack(t *testing.T) {
-	t.Parallel()
+func TestGroupsGoBack(t *testing.T) { virtual(t, testGroupsGoBack) }
+func testGroupsGoBack(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)

@@ -85,9 +85,9 @@ func (o *oldTopic) check(t *testing.T, g *group) {
 
 // TestAddedShards: a cluster that began with the backup of a lone node has one data shard. Others are added while a node
 // is down and clients write, and when a node joins. They survive restarts and backups.
-func TestAddedShards(t *testing.T) {
+func TestAddedShards(t *testing.T) { virtual(t, testAddedShards) }
+func testAddedShards(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	alone := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)
 	_, err := alone.CreateTopic(ctx, "old", 3)
@@ -134,9 +134,9 @@ func TestAddedShards(t *testing.T) {
 
 // TestRestoreContinuesFilling: a cluster is restored from a backup that was made before the added shards had their
 // share. They get it then, also the namespaces that were just being copied.
-func TestRestoreContinuesFilling(t *testing.T) {
+func TestRestoreContinuesFilling(t *testing.T) { virtual(t, testRestoreContinuesFilling) }
+func testRestoreContinuesFilling(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	alone := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)
 	_, err := alone.CreateTopic(ctx, "old", 3)
@@ -169,8 +169,8 @@ func TestRestoreContinuesFilling(t *testing.T) {
 
 // TestShardThatIsNotOpen: another node may create a topic in a shard that this one still has to open. Until then, calls
 // that need the shard fail as if it had no leader. A backup that lacks the shard is not restored.
-func TestShardThatIsNotOpen(t *testing.T) {
-	t.Parallel()
+func TestShardThatIsNotOpen(t *testing.T) { virtual(t, testShardThatIsNotOpen) }
+func testShardThatIsNotOpen(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	_, err := r.shards.meta().call(within(t, testenv.Patience), 64, func(b []byte) []byte {
 		return proposal.EncodeCreateTopic(b, state.Topic{Name: "early", Shards: []uint64{firstDataShard + 1}})

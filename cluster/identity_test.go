@@ -40,8 +40,8 @@ func (o *oneWriter) Rename(old, name string) error {
 
 // TestIdentityHasOneWriter: identity.json is written by one goroutine at a time, however many calls find a new list of
 // members.
-func TestIdentityHasOneWriter(t *testing.T) {
-	t.Parallel()
+func TestIdentityHasOneWriter(t *testing.T) { virtual(t, testIdentityHasOneWriter) }
+func testIdentityHasOneWriter(t *testing.T) {
 	disk := &oneWriter{FS: log.OS()}
 	g := startLed(t, func(c *Config) {
 		if c.NodeID == "b" {

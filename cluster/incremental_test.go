@@ -84,9 +84,9 @@ func (c *changing) join(id string) {
 
 // TestIncrementalBackups: a backup that continues others restores to what there was when it was made, whatever happened
 // in between, and whichever node answers.
-func TestIncrementalBackups(t *testing.T) {
+func TestIncrementalBackups(t *testing.T) { virtual(t, testIncrementalBackups) }
+func testIncrementalBackups(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	c := &changing{group: startGroup(t, 3), rng: testenv.Rand(t)}
 	c.createTopic("kept", 2)
 	c.createTopic("again", 2)
@@ -121,8 +121,8 @@ func TestIncrementalBackups(t *testing.T) {
 }
 
 // TestIncrementalBackupIsSmall: its size depends on what is new.
-func TestIncrementalBackupIsSmall(t *testing.T) {
-	t.Parallel()
+func TestIncrementalBackupIsSmall(t *testing.T) { virtual(t, testIncrementalBackupIsSmall) }
+func testIncrementalBackupIsSmall(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	_, err := r.CreateTopic(within(t, testenv.Patience), "orders", 1)
 	must(t, err)
@@ -131,9 +131,8 @@ func TestIncrementalBackupIsSmall(t *testing.T) {
 		_, err := r.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block(long)})
 		must(t, err)
 	}
-	// A backup repeats the records of the last millisecond of the one before, and a fast disk fits several into it.
-	written := time.Now().UnixMilli()
-	testenv.Eventually(t, "the next millisecond begins", func() bool { return time.Now().UnixMilli() > written })
+	// A backup repeats the records of the last millisecond of the one before.
+	time.Sleep(time.Millisecond)
 	_, err = r.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block(long)})
 	must(t, err)
 	dir := t.TempDir()
@@ -151,8 +150,8 @@ func TestIncrementalBackupIsSmall(t *testing.T) {
 
 // TestWrongIncrementalBackups: a backup is continued only by the cluster that made it, not into a file that it needs, and
 // restored only with all that it continues.
-func TestWrongIncrementalBackups(t *testing.T) {
-	t.Parallel()
+func TestWrongIncrementalBackups(t *testing.T) { virtual(t, testWrongIncrementalBackups) }
+func testWrongIncrementalBackups(t *testing.T) {
 	refused := func(err error, code string, words ...string) {
 		t.Helper()
 		f := fault.As(err)

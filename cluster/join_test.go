@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"net"
 	"path/filepath"
-	"sync"
 	"testing"
 
 	"leat/cluster/membership"
@@ -32,55 +29,18 @@ func (f forgetful) Rename(old, name string) error {
 	return errCrash
 }
 
-// heard counts the connections for calls that other nodes open.
-type heard struct {
-	net.Listener
-	mu     sync.Mutex
-	hellos int
-}
-
-// Accept takes a connection.
-func (h *heard) Accept() (net.Conn, error) {
-	conn, err := h.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &heardConn{Conn: conn, heard: h}, nil
-}
-
-// heardConn is a connection that heard listens to. One goroutine reads.
-type heardConn struct {
-	net.Conn
-	heard *heard
-	seen  []byte
-}
-
-// Read reads.
-func (c *heardConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	was := bytes.Contains(c.seen, []byte(`"kind":"calls"`))
-	c.seen = append(c.seen, b[:n]...)
-	if !was && bytes.Contains(c.seen, []byte(`"kind":"calls"`)) {
-		c.heard.mu.Lock()
-		c.heard.hellos++
-		c.heard.mu.Unlock()
-	}
-	return n, err
-}
-
 // TestCrashBeforeTheIdentity: a new node that crashes before its identity is written, after the others have called
 // it, may connect when it starts again.
-func TestCrashBeforeTheIdentity(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestCrashBeforeTheIdentity(t *testing.T) { virtual(t, testCrashBeforeTheIdentity) }
+func testCrashBeforeTheIdentity(t *testing.T) {
 	g := startGroup(t, 3)
-	h := &heard{Listener: listenOn(t, "127.0.0.1:0")}
-	address := h.Addr().String()
+	c := Config{Dir: t.TempDir(), NodeID: "d", Dialer: g.newHost()}
+	hostOf(c).Capture()
 	g.change(func(ctx context.Context, n *running) (bus.Member, error) {
-		return n.AddMember(ctx, bus.Member{ID: "d", RaftAddress: address, Priority: 1}, 0)
+		return n.AddMember(ctx, bus.Member{ID: "d", RaftAddress: raftAddress(c), Priority: 1}, 0)
 	})
-	c := Config{Dir: t.TempDir(), NodeID: "d", RaftListener: h, Invitation: g.invitation()}
-	crashing := c
+	c.Invitation = g.invitation()
+	crashing := listening(t, c)
 	crashing.FS = forgetful{log.OS(), func() {
 		testenv.Eventually(t, "the others have called", func() bool {
 			for _, r := range g.nodes {
@@ -88,15 +48,12 @@ func TestCrashBeforeTheIdentity(t *testing.T) {
 					return true
 				}
 			}
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			return h.hellos > len(g.nodes) // one has come again
+			return len(captured(c, "calls")) > len(g.nodes) // one has come again
 		})
 	}}
 	if _, err := Open(t.Context(), crashing); !errors.Is(err, errCrash) {
 		t.Fatal(err)
 	}
-	c.RaftListener = listenOn(t, address)
 	g.configs, g.nodes = append(g.configs, c), append(g.nodes, nil)
 	g.open(3)
 	if g.nodes[3] == nil {

@@ -77,9 +77,8 @@ const keysWithRoom = state.KeyWindow - state.KeyWindow/8 + 1
 
 // TestYoungKeysAreNotForgotten: a key is remembered for at least fsm.KeyAge. If a new key would have a young one
 // forgotten it is refused, until the other is old enough; known keys are accepted.
-func TestYoungKeysAreNotForgotten(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestYoungKeysAreNotForgotten(t *testing.T) { virtual(t, testYoungKeysAreNotForgotten) }
+func testYoungKeysAreNotForgotten(t *testing.T) {
 	k := newKeySender(t)
 	k.fill(0, 0, keysWithRoom)
 	if a, err := k.send(0, "k0"); err != nil || !a.Duplicate || a.Base != 0 {
@@ -107,9 +106,8 @@ func TestYoungKeysAreNotForgotten(t *testing.T) {
 
 // TestYoungKeysOfOthers: a further partition with keys may halve the windows of all others, and has to wait until
 // that costs no young key.
-func TestYoungKeysOfOthers(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestYoungKeysOfOthers(t *testing.T) { virtual(t, testYoungKeysOfOthers) }
+func testYoungKeysOfOthers(t *testing.T) {
 	k := newKeySender(t)
 	k.fill(0, 0, keysWithRoom-1)
 	for p := range int32(15) {
@@ -122,8 +120,8 @@ func TestYoungKeysOfOthers(t *testing.T) {
 }
 
 // TestDroppedTopicsAreForgotten: what a node remembers of the writers of a topic is removed with the topic.
-func TestDroppedTopicsAreForgotten(t *testing.T) {
-	t.Parallel()
+func TestDroppedTopicsAreForgotten(t *testing.T) { virtual(t, testDroppedTopicsAreForgotten) }
+func testDroppedTopicsAreForgotten(t *testing.T) {
 	k := newKeySender(t)
 	k.fill(0, 0, keysWithRoom)
 	k.passed.Add(int64(fsm.KeyAge + time.Second))

@@ -92,16 +92,11 @@ func laggingCases() map[string]laggingCase {
 // TestWritesAtLaggingFollower: a write takes account of what was acknowledged before it, even at a node that has not
 // applied that yet.
 func TestWritesAtLaggingFollower(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
-	g := startLed(t, func(c *Config) { c.MaxGroups, c.MaxPartitions = 1, 1 })
-	leader, follower := g.nodes[0], g.nodes[1]
 	for name, c := range laggingCases() {
-		t.Run(name, func(t *testing.T) {
-			ctx := within(t, testenv.Patience)
-			for _, topic := range leader.ListTopics() {
-				must(t, leader.Forwarding().DeleteTopic(ctx, topic.Name))
-			}
+		runVirtual(t, name, func(t *testing.T) {
+			g := startLed(t, func(c *Config) { c.MaxGroups, c.MaxPartitions = 1, 1 })
+			leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 			g.createTopic("t", 1)
 			if c.before != nil {
 				must(t, c.before(ctx, leader.Forwarding()))
@@ -122,8 +117,8 @@ func TestWritesAtLaggingFollower(t *testing.T) {
 }
 
 // TestChangesReachProducers: every node knows of a change on which appends depend by the time it is acknowledged.
-func TestChangesReachProducers(t *testing.T) {
-	t.Parallel()
+func TestChangesReachProducers(t *testing.T) { virtual(t, testChangesReachProducers) }
+func testChangesReachProducers(t *testing.T) {
 	g := startLed(t)
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	for name, change := range map[string]func(topic string) error{
@@ -146,18 +141,16 @@ func TestChangesReachProducers(t *testing.T) {
 			return status != nil && status.Applied[bus.MetaShard] >= other.missed.Load()
 		})
 		time.AfterFunc(200*time.Millisecond, follower.hold(t, bus.MetaShard))
-		began := time.Now()
 		must(t, change(name))
-		lacks := follower.shards.meta().store.Applied() < leader.shards.meta().store.Applied()
-		if lacks && time.Since(began) < metadataTimeout {
+		if follower.shards.meta().store.Applied() < leader.shards.meta().store.Applied() {
 			t.Errorf("%s: the change is acknowledged before the follower has it", name)
 		}
 	}
 }
 
 // TestTransferToTheLeader: a follower does not answer a transfer from its own knowledge of who leads.
-func TestTransferToTheLeader(t *testing.T) {
-	t.Parallel()
+func TestTransferToTheLeader(t *testing.T) { virtual(t, testTransferToTheLeader) }
+func testTransferToTheLeader(t *testing.T) {
 	g := startLed(t)
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	must(t, follower.Confirm(ctx, firstDataShard))

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/membership"
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 )
 
@@ -44,9 +44,8 @@ func (p *pad) of(node string) func(*Config) {
 
 // TestWatchLeaders: a node that has lost the majority logs which shards have no leader and which nodes are missing,
 // and its readiness says so too. Once the nodes are back it logs the new leaders.
-func TestWatchLeaders(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestWatchLeaders(t *testing.T) { virtual(t, testWatchLeaders) }
+func testWatchLeaders(t *testing.T) {
 	var log pad
 	g := startGroup(t, 3, log.of("a"))
 	testenv.Eventually(t, "the first leaders are in the log", func() bool { return log.has(`"a shard has a leader" shard=1 node=`) })
@@ -66,50 +65,33 @@ func TestWatchLeaders(t *testing.T) {
 	testenv.Eventually(t, "the log tells of the leader", func() bool { return log.has(`"a shard has a leader" shard=1 node=`) })
 }
 
-// TestEndedLeader: a leader whose process has ended is replaced without waiting for an election timeout. A busy machine
-// may need several attempts.
-func TestEndedLeader(t *testing.T) {
-	t.Parallel()
+// TestEndedLeader: a leader whose process has ended is replaced without waiting for an election timeout.
+func TestEndedLeader(t *testing.T) { virtual(t, testEndedLeader) }
+func testEndedLeader(t *testing.T) {
 	const timeout = electionTicks * tickMs * time.Millisecond // the shortest
-	for range 5 {
-		g := startLed(t)
-		began := time.Now()
-		must(t, g.nodes[0].peers.network.Close())
-		testenv.Eventually(t, "another node leads", func() bool {
-			return g.nodes[1].Leaders.Leads(firstDataShard) || g.nodes[2].Leaders.Leads(firstDataShard)
-		})
-		took := time.Since(began)
-		t.Log(took)
-		if took < timeout/2 {
-			return
-		}
+	g := startLed(t)
+	began := time.Now()
+	g.disconnect(0, (*simnet.Host).Kill)
+	testenv.Eventually(t, "another node leads", func() bool {
+		return g.nodes[1].Leaders.Leads(firstDataShard) || g.nodes[2].Leaders.Leads(firstDataShard)
+	})
+	if took := time.Since(began); took >= timeout/2 {
+		t.Errorf("the election has taken %v, more than half an election timeout", took)
 	}
-	t.Error("an election always takes longer than half an election timeout")
 }
 
 // TestNeverReached: a node with wrong addresses of the others logs that, and its readiness says so too.
-func TestNeverReached(t *testing.T) {
-	t.Parallel()
+func TestNeverReached(t *testing.T) { virtual(t, testNeverReached) }
+func testNeverReached(t *testing.T) {
 	var log pad
-	own, other := listenOn(t, "127.0.0.1:0"), listenOn(t, "127.0.0.1:0")
-	nobody := other.Addr().String()
-	if err := other.Close(); err != nil {
-		t.Fatal(err)
-	}
-	n, err := Open(t.Context(), Config{
-		Dir: t.TempDir(), NodeID: "a", RaftListener: own, DataShards: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-		Members: []membership.Node{{ID: "a", RaftAddress: own.Addr().String()}, {ID: "b", RaftAddress: nobody}, {ID: "c", RaftAddress: nobody}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := run(t, n)
-	for _, id := range []string{"b", "c"} {
-		testenv.Eventually(t, "the log names "+id, func() bool {
-			return log.has(`"a node has not been reached since the start" node=` + id + " address=" + nobody)
+	g := newGroup(t, 3, log.of("a"))
+	g.open(0)
+	for _, c := range g.configs[1:] {
+		testenv.Eventually(t, "the log names "+c.NodeID, func() bool {
+			return log.has(`"a node has not been reached since the start" node=` + c.NodeID + " address=" + raftAddress(c))
 		})
 	}
-	if err := r.Ready(); err == nil || !strings.HasSuffix(err.Error(), "; not reached: b, c") {
+	if err := g.nodes[0].Ready(); err == nil || !strings.HasSuffix(err.Error(), "; not reached: b, c") {
 		t.Error(err)
 	}
 }

@@ -36,13 +36,12 @@ type Locks struct {
 	topics       *Topics
 	participants *participants
 	coordinator  *transactions.Coordinator
-	timeout      time.Duration // lockTimeout, or another one in tests
 }
 
 func newLocks(forwarding Services) *Locks {
 	return &Locks{
 		topics: forwarding.Topics, participants: &participants{consumers: forwarding.Consumers},
-		coordinator: forwarding.Transactions, timeout: lockTimeout,
+		coordinator: forwarding.Transactions,
 	}
 }
 
@@ -73,11 +72,11 @@ func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, parti
 		ids[i] = state.PartitionID{Topic: topic.ID, Partition: p}
 		shards[i] = l.shardOf(ids[i])
 	}
-	txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shards, l.timeout.Milliseconds())
+	txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shards, lockTimeout.Milliseconds())
 	if err != nil {
 		return nil, explainLost(err)
 	}
-	held := newHeldLock(l.topics, topic, txn, l.timeout)
+	held := newHeldLock(l.topics, topic, txn, lockTimeout)
 	if held.ends, err = l.open(ctx, txn.Ref, ids); err != nil {
 		held.Abort()
 		return nil, explainLost(err)

@@ -15,11 +15,9 @@ import (
 	"leat/log/bus"
 )
 
-// startWithLocks starts a node with the topic "t", whose two partitions are in different shards. Its locks do not time
-// out, however slow the machine is.
+// startWithLocks starts a node with the topic "t", whose two partitions are in different shards.
 func startWithLocks(t *testing.T) (*running, bus.Topic) {
 	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
-	r.Locks.timeout = time.Hour
 	topic, err := r.CreateTopic(t.Context(), "t", 2)
 	must(t, err)
 	return r, topic
@@ -62,8 +60,8 @@ func (r *running) expectEnd(ctx context.Context, end log.Offset) error {
 	return err
 }
 
-func TestLockCommitsAllShardsOrNone(t *testing.T) {
-	t.Parallel()
+func TestLockCommitsAllShardsOrNone(t *testing.T) { virtual(t, testLockCommitsAllShardsOrNone) }
+func testLockCommitsAllShardsOrNone(t *testing.T) {
 	r, topic := startWithLocks(t)
 	lock := r.lockAndAppend(t, topic, "a")
 	r.wantCommitted(t)
@@ -92,20 +90,14 @@ func TestLockCommitsAllShardsOrNone(t *testing.T) {
 }
 
 // TestLockThatIsNotRenewed: the lock times out. Another statement can then lock, and the first cannot commit.
-func TestLockThatIsNotRenewed(t *testing.T) {
-	t.Parallel()
+func TestLockThatIsNotRenewed(t *testing.T) { virtual(t, testLockThatIsNotRenewed) }
+func testLockThatIsNotRenewed(t *testing.T) {
 	r, topic := startWithLocks(t)
-	r.Locks.timeout = time.Second
-	var lock bus.Lock
-	testenv.Succeeds(t, "a lock is taken within its timeout", func() (err error) {
-		lock, err = r.Locks.Lock(t.Context(), topic, []int32{0, 1})
-		return err
-	})
+	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
+	must(t, err)
 	lock.(*heldLock).stopRenewing()
-	if _, err := lock.Append(t.Context(), 0, block("lost")); err != nil {
-		kind(t, err, fault.Conflict, bus.CodeLockLost)
-	}
-	r.Locks.timeout = time.Hour
+	_, err = lock.Append(t.Context(), 0, block("lost"))
+	must(t, err)
 	testenv.Succeeds(t, "the next statement gets the lock", func() error {
 		next, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
 		if err == nil {
@@ -113,14 +105,14 @@ func TestLockThatIsNotRenewed(t *testing.T) {
 		}
 		return err
 	})
-	_, err := lock.Append(t.Context(), 1, block("late"))
+	_, err = lock.Append(t.Context(), 1, block("late"))
 	kind(t, err, fault.Conflict, bus.CodeLockLost)
 	kind(t, lock.Commit(t.Context()), fault.Conflict, bus.CodeLockLost)
 	r.wantCommitted(t)
 }
 
-func TestLockIsRenewed(t *testing.T) {
-	t.Parallel()
+func TestLockIsRenewed(t *testing.T) { virtual(t, testLockIsRenewed) }
+func testLockIsRenewed(t *testing.T) {
 	r, topic := startWithLocks(t)
 	txn, err := r.Transactions.BeginStatement(t.Context(), bus.LockPrefix, nil, nil, bus.MaxTransactionMs)
 	must(t, err)
@@ -135,7 +127,9 @@ func TestLockIsRenewed(t *testing.T) {
 }
 
 func TestLockSeesOnlyCommittedRecordsOfProducers(t *testing.T) {
-	t.Parallel()
+	virtual(t, testLockSeesOnlyCommittedRecordsOfProducers)
+}
+func testLockSeesOnlyCommittedRecordsOfProducers(t *testing.T) {
 	r, topic := startWithLocks(t)
 	lock := r.lockAndAppend(t, topic, "own")
 	aborted, committed := r.beginCoordinated(t, "aborted"), r.beginCoordinated(t, "committed")
@@ -160,8 +154,8 @@ func TestLockSeesOnlyCommittedRecordsOfProducers(t *testing.T) {
 	}
 }
 
-func TestPassingTransactionIgnoresLocks(t *testing.T) {
-	t.Parallel()
+func TestPassingTransactionIgnoresLocks(t *testing.T) { virtual(t, testPassingTransactionIgnoresLocks) }
+func testPassingTransactionIgnoresLocks(t *testing.T) {
 	r, topic := startWithLocks(t)
 	first := r.lockAndAppend(t, topic, "a")
 	passing, err := r.Locks.BeginPassing(t.Context(), topic, []int32{0, 1})
@@ -178,8 +172,8 @@ func TestPassingTransactionIgnoresLocks(t *testing.T) {
 	r.wantCommitted(t, "a", "b", "c")
 }
 
-func TestLockOfADeletedTopic(t *testing.T) {
-	t.Parallel()
+func TestLockOfADeletedTopic(t *testing.T) { virtual(t, testLockOfADeletedTopic) }
+func testLockOfADeletedTopic(t *testing.T) {
 	r, topic := startWithLocks(t)
 	must(t, r.DeleteTopic(t.Context(), "t"))
 	_, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
@@ -197,14 +191,12 @@ func TestOlderNodesGetNoLocks(t *testing.T) {
 }
 
 // TestLockMovesWithItsPartitions: it still excludes other statements in the new shards, and commits there.
-func TestLockMovesWithItsPartitions(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestLockMovesWithItsPartitions(t *testing.T) { virtual(t, testLockMovesWithItsPartitions) }
+func testLockMovesWithItsPartitions(t *testing.T) {
 	const partitions = 6
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("t", partitions)
 	r := g.nodes[0]
-	r.Locks.timeout = time.Hour
 	var lock bus.Lock
 	testenv.Succeeds(t, "the lock has its records", func() (err error) {
 		topic, _ := r.Topic("t")

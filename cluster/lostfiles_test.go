@@ -18,7 +18,7 @@ func TestGuardAlone(t *testing.T) {
 	t.Parallel()
 	c := Config{Dir: t.TempDir(), CheckpointEvery: 10 * time.Millisecond}
 	early := t.TempDir()
-	write := func() {
+	write := func(t *testing.T) {
 		r := start(t, c)
 		if _, err := r.CreateTopic(within(t, testenv.Patience), "orders", 1); err != nil && fault.KindOf(err) != fault.Conflict {
 			t.Fatal(err)
@@ -30,9 +30,11 @@ func TestGuardAlone(t *testing.T) {
 		r.maintenance.compact(within(t, testenv.Patience))
 		must(t, r.stop())
 	}
-	write()
-	must(t, os.CopyFS(early, os.DirFS(c.Dir)))
-	write()
+	testenv.VirtualTime(t, func(t *testing.T) {
+		write(t)
+		must(t, os.CopyFS(early, os.DirFS(c.Dir)))
+		write(t)
+	})
 	older := func(dir, name string) error {
 		name = filepath.Join(dir, name)
 		return errors.Join(os.RemoveAll(name), os.CopyFS(name, os.DirFS(strings.Replace(name, dir, early, 1))))
@@ -68,7 +70,7 @@ func TestGuardAlone(t *testing.T) {
 			return errors.Join(err, os.WriteFile(name, content, 0o600))
 		}},
 	} {
-		t.Run(lost.name, func(t *testing.T) {
+		runVirtual(t, lost.name, func(t *testing.T) {
 			again := c
 			again.Dir = t.TempDir()
 			must(t, errors.Join(os.CopyFS(again.Dir, os.DirFS(c.Dir)), lost.do(again.Dir)))

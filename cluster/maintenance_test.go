@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -48,8 +47,8 @@ func (f *fullForImages) Create(name string) (log.File, error) {
 // TestNodeMakesImages: a node whose state log grows makes an image, also after one has failed for lack of space, and
 // a checkpoint names it. After the process was killed, the next start has every document, and reads only what follows
 // the image.
-func TestNodeMakesImages(t *testing.T) {
-	t.Parallel()
+func TestNodeMakesImages(t *testing.T) { virtual(t, testNodeMakesImages) }
+func testNodeMakesImages(t *testing.T) {
 	disk := &fullForImages{metered: &metered{FS: log.OS()}, full: make(chan struct{}), hits: make(chan struct{}, 1)}
 	c := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: 10 * time.Millisecond}
 	r := start(t, c)
@@ -114,8 +113,8 @@ func (f failsImages) Create(name string) (log.File, error) {
 
 // TestNodeEndsWhereAnImageFails: an error of the disk other than lack of space ends the node, as it does for a
 // checkpoint.
-func TestNodeEndsWhereAnImageFails(t *testing.T) {
-	t.Parallel()
+func TestNodeEndsWhereAnImageFails(t *testing.T) { virtual(t, testNodeEndsWhereAnImageFails) }
+func testNodeEndsWhereAnImageFails(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), FS: failsImages{log.OS()}, CheckpointEvery: 10 * time.Millisecond})
 	_, err := r.Transact(within(t, testenv.Patience), bus.Txn{
 		Shard: firstDataShard, Puts: []bus.Doc{{Key: "k", Value: make([]byte, imageEvery)}},
@@ -131,8 +130,8 @@ func TestNodeEndsWhereAnImageFails(t *testing.T) {
 
 // TestMaintenanceBeforeReady: a node that has not caught up in one shard, which can take hours, writes checkpoints of
 // the others and measures its disk.
-func TestMaintenanceBeforeReady(t *testing.T) {
-	t.Parallel()
+func TestMaintenanceBeforeReady(t *testing.T) { virtual(t, testMaintenanceBeforeReady) }
+func testMaintenanceBeforeReady(t *testing.T) {
 	g := startLed(t, func(c *Config) { c.CheckpointEvery = 20 * time.Millisecond })
 	g.createTopic("orders", 1)
 	g.stop(1)
@@ -142,13 +141,11 @@ func TestMaintenanceBeforeReady(t *testing.T) {
 		held := intercept(shard, m)
 		b := held.(*brake)
 		if shard == firstDataShard {
-			b.mu.Lock()
-			release = sync.OnceFunc(b.mu.Unlock)
+			release = b.shut()
 			t.Cleanup(release)
 		}
 		return held
 	}
-	g.configs[1].RaftListener = listenOn(t, g.configs[1].Members[1].RaftAddress)
 	g.open(1)
 	g.createTopic("later", 1)
 	n := g.nodes[1]
@@ -166,9 +163,9 @@ func TestMaintenanceBeforeReady(t *testing.T) {
 
 // TestCompactionKeepsNeededEntries: the raft log keeps the entries that a slow node has not applied yet, and those after
 // a snapshot that is being sent. Otherwise the nodes would need another snapshot.
-func TestCompactionKeepsNeededEntries(t *testing.T) {
+func TestCompactionKeepsNeededEntries(t *testing.T) { virtual(t, testCompactionKeepsNeededEntries) }
+func testCompactionKeepsNeededEntries(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startLed(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
 	g.createTopic("orders", 1)
 	leader, shard := g.nodes[0], uint64(firstDataShard)

@@ -60,9 +60,9 @@ func (g *group) awaitObstacle(text string) {
 
 // TestCallsOutliveTheReplica: a call that looked up a shard before this node got a replica, or before it gave one up,
 // goes on with the shard as it is now.
-func TestCallsOutliveTheReplica(t *testing.T) {
+func TestCallsOutliveTheReplica(t *testing.T) { virtual(t, testCallsOutliveTheReplica) }
+func testCallsOutliveTheReplica(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startPlaced(t)
 	const id = firstDataShard
 	r := g.without(id)
@@ -111,9 +111,8 @@ func TestCallsOutliveTheReplica(t *testing.T) {
 }
 
 // TestStatusFromEveryNode: a node knows the leader, the lag and the size of the shards that it does not keep.
-func TestStatusFromEveryNode(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestStatusFromEveryNode(t *testing.T) { virtual(t, testStatusFromEveryNode) }
+func testStatusFromEveryNode(t *testing.T) {
 	g := startPlaced(t)
 	g.createTopic("orders", 5)
 	for p := range int32(5) {
@@ -143,9 +142,9 @@ func TestStatusFromEveryNode(t *testing.T) {
 }
 
 // TestShardWithoutMajority: a shard that has lost two of its three nodes stops nothing else.
-func TestShardWithoutMajority(t *testing.T) {
+func TestShardWithoutMajority(t *testing.T) { virtual(t, testShardWithoutMajority) }
+func testShardWithoutMajority(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startPlaced(t)
 	g.createTopic("orders", 5)
 	g.createTopic("doomed", 5)
@@ -179,7 +178,7 @@ func TestShardWithoutMajority(t *testing.T) {
 		_, err := other.Partition("orders", inLost)
 		return errors.Is(err, reads.ErrDown)
 	})
-	g.reopen(survivor) // it becomes ready although it cannot catch up with the shard
+	g.restart(survivor) // it becomes ready although it cannot catch up with the shard
 
 	// The shard can do without the first node, if the second one returns. So that one has to stay a member.
 	for _, name := range keepers[:2] {
@@ -193,7 +192,6 @@ func TestShardWithoutMajority(t *testing.T) {
 		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.here()) > 1
 	})
 
-	g.configs[second].RaftListener = listenOn(t, g.configs[second].RaftListener.Addr().String())
 	g.open(second)
 	kind(t, g.ended(second), fault.Conflict, "member_removed")
 	g.append("orders", inLost, "y")
@@ -233,9 +231,9 @@ func checkOthersWork(t *testing.T, g *group, r *running, lost uint64, inLost int
 
 // TestRejoinOfALostMajority: two nodes of a shard have lost their directories. That shard stays down, but both nodes
 // rejoin the cluster.
-func TestRejoinOfALostMajority(t *testing.T) {
+func TestRejoinOfALostMajority(t *testing.T) { virtual(t, testRejoinOfALostMajority) }
+func testRejoinOfALostMajority(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startPlaced(t)
 	lost := g.voters(firstDataShard)[:2]
 	for _, name := range lost {
@@ -248,7 +246,7 @@ func TestRejoinOfALostMajority(t *testing.T) {
 		})
 		_, err := membership.Rejoin(g.configs[i].Dir, name, g.invitation())
 		must(t, err)
-		g.reopen(i)
+		g.restart(i)
 		testenv.Eventually(t, "the node votes", func() bool { return g.up().peers.members().Changing(nil) == nil })
 	}
 	g.settled("a", "b", "c", "d", "e")

@@ -30,7 +30,7 @@ func putPage(shard uint64, name any) bus.Txn {
 
 // transact repeats a transaction after temporary errors.
 func (r *running) transact(t testing.TB, txn bus.Txn) error {
-	for ctx := within(t, testenv.Patience); ; {
+	for ctx := within(t, testenv.Patience); ; time.Sleep(retryEvery) {
 		_, err := r.Forwarding().Transact(ctx, txn)
 		if kind := fault.KindOf(err); kind != fault.Unavailable && kind != fault.Timeout || ctx.Err() != nil {
 			return err
@@ -70,8 +70,8 @@ func (r *running) wantFull(t *testing.T) {
 	}
 }
 
-func TestFullKeyValueStore(t *testing.T) {
-	t.Parallel()
+func TestFullKeyValueStore(t *testing.T) { virtual(t, testFullKeyValueStore) }
+func testFullKeyValueStore(t *testing.T) {
 	config := Config{Dir: t.TempDir(), DataShards: 2, Memory: memory.NewBudget(smallMemory)}
 	r, ctx := start(t, config), within(t, testenv.Patience)
 	must(t, r.transact(t, putPage(firstDataShard, "first")))
@@ -120,8 +120,8 @@ func TestFullKeyValueStore(t *testing.T) {
 }
 
 // TestFullMetadata: on a node without any memory, what exists continues and nothing new begins.
-func TestFullMetadata(t *testing.T) {
-	t.Parallel()
+func TestFullMetadata(t *testing.T) { virtual(t, testFullMetadata) }
+func testFullMetadata(t *testing.T) {
 	config, ctx := Config{Dir: t.TempDir()}, within(t, testenv.Patience)
 	r := start(t, config)
 	group := func(n int) bus.GroupOffset { return bus.GroupOffset{Topic: "t1", Group: fmt.Sprint(n)} }
@@ -164,7 +164,9 @@ func TestFullMetadata(t *testing.T) {
 }
 
 func TestWritesWaitForTheValuesOfABackup(t *testing.T) {
-	t.Parallel()
+	virtual(t, testWritesWaitForTheValuesOfABackup)
+}
+func testWritesWaitForTheValuesOfABackup(t *testing.T) {
 	budget := memory.NewBudget(smallMemory)
 	r := start(t, Config{Dir: t.TempDir(), Memory: budget, CheckpointEvery: time.Hour})
 	r.fillPages(t, "keys and values")
@@ -188,8 +190,7 @@ func TestWritesWaitForTheValuesOfABackup(t *testing.T) {
 func TestSmallestReplicaDecides(t *testing.T) {
 	t.Parallel()
 	for name, isDown := range map[string]bool{"running": false, "down": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			g := startGroup(t, 3, func(c *Config) {
 				c.Members[2].Priority = 0
 				c.Memory = memory.NewBudget(1 << 30)
@@ -227,9 +228,9 @@ func TestSmallestReplicaDecides(t *testing.T) {
 }
 
 // TestCatchUpWithTooLittleMemory: a node that returns with less memory than its shard needs stays behind.
-func TestCatchUpWithTooLittleMemory(t *testing.T) {
+func TestCatchUpWithTooLittleMemory(t *testing.T) { virtual(t, testCatchUpWithTooLittleMemory) }
+func testCatchUpWithTooLittleMemory(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 1)
 	g.stop(2)
@@ -237,7 +238,7 @@ func TestCatchUpWithTooLittleMemory(t *testing.T) {
 		must(t, g.nodes[0].transact(t, putPage(firstDataShard, i)))
 	}
 	budget := memory.NewBudget(smallMemory)
-	g.configs[2].Memory, g.configs[2].RaftListener = budget, listenOn(t, g.configs[2].Members[2].RaftAddress)
+	g.configs[2].Memory = budget
 	g.open(2)
 	g.awaitObstacle("give it more memory")
 	g.append("orders", 0, "the others continue")

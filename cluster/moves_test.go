@@ -142,9 +142,9 @@ func (k *known) restore(older string) {
 
 // TestMovedPartitions: when shards are added, partitions move to them with all that is known of them, while a client
 // writes and another one waits for the next record. Neither notices.
-func TestMovedPartitions(t *testing.T) {
+func TestMovedPartitions(t *testing.T) { virtual(t, testMovedPartitions) }
+func testMovedPartitions(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	alone := start(t, Config{Dir: t.TempDir()})
 	_, err := alone.CreateTopic(within(t, testenv.Patience), "moving", movingPartitions)
 	must(t, err)

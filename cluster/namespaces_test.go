@@ -92,9 +92,9 @@ func (n *tenant) use(ctx context.Context, g *group) {
 
 // TestMovedNamespaces: when shards are added, namespaces move to them while clients write. Each read has the last write,
 // keys expire, the progress of sinks goes along, and backups from that time have each key once.
-func TestMovedNamespaces(t *testing.T) {
+func TestMovedNamespaces(t *testing.T) { virtual(t, testMovedNamespaces) }
+func testMovedNamespaces(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	r := g.nodes[0]
 	testenv.Eventually(t, "the nodes know each other", func() bool {

@@ -94,6 +94,7 @@ func serve(t testing.TB, n *Node) *running {
 // run is serve without waiting.
 func run(t testing.TB, n *Node) *running {
 	t.Helper()
+	requireVirtualTime(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- n.Run(ctx) }()
@@ -117,16 +118,7 @@ func run(t testing.TB, n *Node) *running {
 
 func (r *running) awaitReady(t testing.TB) {
 	t.Helper()
-	deadline := time.After(testenv.Patience)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for r.Ready() != nil {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("not ready: %v", r.Ready())
-		}
-	}
+	testenv.Succeeds(t, "the node is ready", r.Ready)
 }
 
 func within(t testing.TB, d time.Duration) context.Context {
@@ -173,8 +165,8 @@ func (r *running) values(t testing.TB, topic string, partition int32) []string {
 	return got
 }
 
-func TestRecordsSurviveRestart(t *testing.T) {
-	t.Parallel()
+func TestRecordsSurviveRestart(t *testing.T) { virtual(t, testRecordsSurviveRestart) }
+func testRecordsSurviveRestart(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, testenv.Patience)
@@ -205,7 +197,9 @@ func TestRecordsSurviveRestart(t *testing.T) {
 }
 
 func TestAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
-	t.Parallel()
+	virtual(t, testAsyncAppendsAreAnsweredWhenQueued)
+}
+func testAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)
 	if _, err := r.CreateTopic(ctx, "orders", 1); err != nil {
@@ -226,8 +220,10 @@ func TestAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
 	}
 }
 
-// TestMemoryOfIdlePartitions holds what docs/operations/memory.md says an idle partition costs.
-func TestMemoryOfIdlePartitions(t *testing.T) {
+// TestMemoryOfIdlePartitions holds what docs/operations/memory.md says an idle partition costs. It measures the heap, so
+// it does not run in parallel.
+func TestMemoryOfIdlePartitions(t *testing.T) { testenv.VirtualTime(t, testMemoryOfIdlePartitions) }
+func testMemoryOfIdlePartitions(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	heap := func() int64 {

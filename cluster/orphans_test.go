@@ -12,8 +12,8 @@ import (
 
 // The commands of an aborted transaction arrive again after the partition has forgotten its producer. They must not
 // hold back readers or the offset of a group for ever.
-func TestOrphanedTransaction(t *testing.T) {
-	t.Parallel()
+func TestOrphanedTransaction(t *testing.T) { virtual(t, testOrphanedTransaction) }
+func testOrphanedTransaction(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir(), DataShards: 1}), within(t, testenv.Patience)
 	_, err := r.CreateTopic(ctx, "t", 2)
 	must(t, err)

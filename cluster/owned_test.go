@@ -16,8 +16,8 @@ func keyed(key, value string) (b log.Block) {
 }
 
 // TestOwnedTopics: only the source changes its topics, and they are in one shard, also after a restart.
-func TestOwnedTopics(t *testing.T) {
-	t.Parallel()
+func TestOwnedTopics(t *testing.T) { virtual(t, testOwnedTopics) }
+func testOwnedTopics(t *testing.T) {
 	config := Config{Dir: t.TempDir(), DataShards: 2}
 	r, ctx := start(t, config), within(t, testenv.Patience)
 	orders, err := r.CreateOwned(ctx, "shop.orders", firstDataShard+1)

@@ -34,8 +34,8 @@ func (r *running) wantPacked(t *testing.T, topic string, partition int32, skippe
 
 // TestPackedBatches takes batches whose first records are deleted through a backup, a restore, a move to other shards
 // and a repair. They stay packed, and only readers unpack them.
-func TestPackedBatches(t *testing.T) {
-	t.Parallel()
+func TestPackedBatches(t *testing.T) { virtual(t, testPackedBatches) }
+func testPackedBatches(t *testing.T) {
 	const partitions, deleted = 3, 2
 	var unpacks atomic.Int32
 	unpacker := log.NewUnpacker("", func(dst []byte, p log.Packed) ([]byte, error) {
@@ -93,8 +93,8 @@ func TestPackedBatches(t *testing.T) {
 }
 
 // TestPackedBatchesAreRefused by a compacted partition if keys are missing.
-func TestPackedBatchesAreRefused(t *testing.T) {
-	t.Parallel()
+func TestPackedBatchesAreRefused(t *testing.T) { virtual(t, testPackedBatchesAreRefused) }
+func testPackedBatchesAreRefused(t *testing.T) {
 	ctx, r := within(t, testenv.Patience), start(t, Config{Dir: t.TempDir()})
 	topic, err := r.CreateTopic(ctx, "t", 1)
 	must(t, err)

@@ -117,8 +117,8 @@ func (u uncoordinated) endWhileMoving(ctx context.Context, t testing.TB, r *runn
 }
 
 // TestTransactionsInBackups: an incremental backup hides records that were undecided in the backup that it continues.
-func TestTransactionsInBackups(t *testing.T) {
-	t.Parallel()
+func TestTransactionsInBackups(t *testing.T) { virtual(t, testTransactionsInBackups) }
+func testTransactionsInBackups(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
 	_, err := r.CreateTopic(t.Context(), "t", 2)
 	must(t, err)
@@ -131,7 +131,9 @@ func TestTransactionsInBackups(t *testing.T) {
 }
 
 func TestTransactionsEndOnAFullDiskAndInDeletedTopics(t *testing.T) {
-	t.Parallel()
+	virtual(t, testTransactionsEndOnAFullDiskAndInDeletedTopics)
+}
+func testTransactionsEndOnAFullDiskAndInDeletedTopics(t *testing.T) {
 	disk, ctx := newTightDisk(60<<20), within(t, testenv.Patience)
 	r := start(t, Config{Dir: t.TempDir(), FS: disk})
 	_, err := r.CreateTopic(ctx, "t", 1)
@@ -165,8 +167,8 @@ func TestTransactionsEndOnAFullDiskAndInDeletedTopics(t *testing.T) {
 
 // TestTransactionsInCompactedTopics: neither an undecided nor an aborted record replaces a committed one. Aborted
 // records and markers are removed, except for the last record of the partition.
-func TestTransactionsInCompactedTopics(t *testing.T) {
-	t.Parallel()
+func TestTransactionsInCompactedTopics(t *testing.T) { virtual(t, testTransactionsInCompactedTopics) }
+func testTransactionsInCompactedTopics(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir(), CheckpointEvery: time.Hour}), within(t, testenv.Patience)
 	_, err := r.CreateTopic(ctx, "t", 1)
 	must(t, err)

@@ -17,6 +17,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/internal/fault"
+	"leat/internal/simnet"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -99,7 +100,7 @@ func (g *payloadTrial) level() {
 
 // kill stops a node without a checkpoint.
 func (g *payloadTrial) kill(i int) {
-	must(g.t, g.nodes[i].peers.network.Close())
+	g.disconnect(i, (*simnet.Host).Kill)
 	g.disks[i].dead.Store(true)
 	g.stop(i)
 	g.disks[i].dead.Store(false)
@@ -154,8 +155,7 @@ func TestRepairPayloads(t *testing.T) {
 		}},
 	} {
 		for name, do := range payloadHarms() {
-			t.Run(name+" "+moment, func(t *testing.T) {
-				t.Parallel()
+			runVirtual(t, name+" "+moment, func(t *testing.T) {
 				g := startPayloadTrial(t, c.checkpointEvery)
 				c.suffer(g, func(node, record int) { harmPayload(t, g.configs[node].Dir, record, do) })
 				g.write()
@@ -185,7 +185,9 @@ func (c corrupting) Update(entries []sm.Entry) ([]sm.Entry, error) {
 
 // TestPayloadDamagedBeforeItIsApplied: damage that appears after the start has verified the file is repaired too.
 func TestPayloadDamagedBeforeItIsApplied(t *testing.T) {
-	t.Parallel()
+	virtual(t, testPayloadDamagedBeforeItIsApplied)
+}
+func testPayloadDamagedBeforeItIsApplied(t *testing.T) {
 	g := startPayloadTrial(t, time.Hour)
 	g.stop(1)
 	var node *running
@@ -215,9 +217,8 @@ func TestPayloadDamagedBeforeItIsApplied(t *testing.T) {
 
 // TestPayloadWithoutACopy: the leader removes entries that no node can repair, also in an idle shard. A node that lacks
 // them gets a snapshot.
-func TestPayloadWithoutACopy(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestPayloadWithoutACopy(t *testing.T) { virtual(t, testPayloadWithoutACopy) }
+func testPayloadWithoutACopy(t *testing.T) {
 	g := startPayloadTrial(t, 20*time.Millisecond)
 	g.createTopic("deleted", 1)
 	g.stop(2)
@@ -242,9 +243,8 @@ func TestPayloadWithoutACopy(t *testing.T) {
 
 // TestStartWaitsForACopy: a node that has to apply a damaged entry does not start until another node has sent it. That
 // node answers from its partition if its raft log no longer has the entry.
-func TestStartWaitsForACopy(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestStartWaitsForACopy(t *testing.T) { virtual(t, testStartWaitsForACopy) }
+func testStartWaitsForACopy(t *testing.T) {
 	g := startPayloadTrial(t, time.Hour)
 	record := g.write()
 	g.write()
@@ -264,13 +264,11 @@ func TestStartWaitsForACopy(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	g.configs[1].RaftListener = listenOn(t, g.configs[1].Members[1].RaftAddress)
-	if _, err := Open(ctx, g.configs[1]); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := Open(ctx, listening(t, g.configs[1])); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("without the others, the start ends with %v", err)
 	}
 	var opening sync.WaitGroup
 	for i := range 2 {
-		g.configs[i].RaftListener = listenOn(t, g.configs[i].Members[i].RaftAddress)
 		opening.Go(func() { g.open(i) })
 	}
 	opening.Wait()
@@ -288,8 +286,7 @@ func TestPayloadOfALoneNode(t *testing.T) {
 	t.Parallel()
 	for name, harm := range payloadHarms() {
 		for _, killed := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, killed %t", name, killed), func(t *testing.T) {
-				t.Parallel()
+			runVirtual(t, fmt.Sprintf("%s, killed %t", name, killed), func(t *testing.T) {
 				disk := &metered{FS: log.OS()}
 				c, ctx := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}, within(t, testenv.Patience)
 				r := start(t, c)
@@ -323,8 +320,7 @@ func TestPayloadOfALoneNode(t *testing.T) {
 func TestPayloadOfTheLastAppend(t *testing.T) {
 	t.Parallel()
 	for name, harm := range payloadHarms() {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			disk := &metered{FS: log.OS()}
 			c, ctx := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}, within(t, testenv.Patience)
 			r := start(t, c)
@@ -374,8 +370,8 @@ func wantLostRecords(t *testing.T, r *running) {
 }
 
 // TestLostPayloadOfACompactedTopic: a node without others does not guess whether the partition had taken the records.
-func TestLostPayloadOfACompactedTopic(t *testing.T) {
-	t.Parallel()
+func TestLostPayloadOfACompactedTopic(t *testing.T) { virtual(t, testLostPayloadOfACompactedTopic) }
+func testLostPayloadOfACompactedTopic(t *testing.T) {
 	disk := &metered{FS: log.OS()}
 	c, ctx := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}, within(t, testenv.Patience)
 	r := start(t, c)

@@ -65,8 +65,8 @@ func payloadFiles(dir string) (names []string) {
 
 // TestLargeAppendsAreWrittenOnce appends in each way. The records outlast their raft entries, and their files are freed
 // with their topic.
-func TestLargeAppendsAreWrittenOnce(t *testing.T) {
-	t.Parallel()
+func TestLargeAppendsAreWrittenOnce(t *testing.T) { virtual(t, testLargeAppendsAreWrittenOnce) }
+func testLargeAppendsAreWrittenOnce(t *testing.T) {
 	files := &countingFS{FS: log.OS()}
 	c := Config{Dir: t.TempDir(), FS: files, CheckpointEvery: 20 * time.Millisecond}
 	r, ctx := start(t, c), within(t, testenv.Patience)
@@ -132,8 +132,8 @@ func TestLargeAppendsAreWrittenOnce(t *testing.T) {
 
 // TestPowerCutKeepsLargeAppends cuts the power after appends, between which the node writes checkpoints. The start
 // that follows applies entries again whose frames are lost, or partly lost.
-func TestPowerCutKeepsLargeAppends(t *testing.T) {
-	t.Parallel()
+func TestPowerCutKeepsLargeAppends(t *testing.T) { virtual(t, testPowerCutKeepsLargeAppends) }
+func testPowerCutKeepsLargeAppends(t *testing.T) {
 	disk := crashfs.New(testenv.Seed(t))
 	c := Config{Dir: t.TempDir(), FS: disk, BootID: "first", CheckpointEvery: time.Hour}
 	r, ctx := start(t, c), within(t, testenv.Patience)
@@ -161,8 +161,8 @@ func TestPowerCutKeepsLargeAppends(t *testing.T) {
 
 // TestPayloadsInACluster: a node that was down gets entries that the leader reads from payload files, and a node whose
 // only copy of a record is damaged gets it from another one.
-func TestPayloadsInACluster(t *testing.T) {
-	t.Parallel()
+func TestPayloadsInACluster(t *testing.T) { virtual(t, testPayloadsInACluster) }
+func testPayloadsInACluster(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.CheckpointEvery = 1, 20*time.Millisecond })
 	g.createTopic("orders", 1)
 	var want []string
@@ -196,8 +196,8 @@ func TestPayloadsInACluster(t *testing.T) {
 }
 
 // TestNoPayloadsBesideRelease04: a node can return to release 0.4 for as long as another one still has it.
-func TestNoPayloadsBesideRelease04(t *testing.T) {
-	t.Parallel()
+func TestNoPayloadsBesideRelease04(t *testing.T) { virtual(t, testNoPayloadsBesideRelease04) }
+func testNoPayloadsBesideRelease04(t *testing.T) {
 	other, others := &remote{}, &peers{}
 	others.current.Store(&members{others: map[uint64]*remote{2: other}})
 	known := &commands{shards: start(t, Config{Dir: t.TempDir()}).shards, follow: &router{peers: others}}

@@ -49,8 +49,7 @@ func TestDeletingFreesPayloads(t *testing.T) {
 			return err
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			g := startLed(t, func(c *Config) { c.FS, c.CheckpointEvery = emptyDisk{log.OS()}, 50*time.Millisecond })
 			for _, n := range g.nodes {
 				n.raftLog.AllowPayloads()

@@ -43,9 +43,9 @@ func (g *group) placed(shards int, members ...string) {
 
 // TestFiveReplicas: if one node asks for it, five of six members keep each shard, which then takes writes while two of
 // them are down.
-func TestFiveReplicas(t *testing.T) {
+func TestFiveReplicas(t *testing.T) { virtual(t, testFiveReplicas) }
+func testFiveReplicas(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 5, func(c *Config) {
 		c.DataShards = 5
 		if c.NodeID == "e" {
@@ -68,9 +68,9 @@ func TestFiveReplicas(t *testing.T) {
 
 // TestPlacedShards: when there are more than three members, each data shard is kept by three of them. Every node still
 // answers about all.
-func TestPlacedShards(t *testing.T) {
+func TestPlacedShards(t *testing.T) { virtual(t, testPlacedShards) }
+func testPlacedShards(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3)
 	const partitions = 6
 	g.createTopic("orders", partitions)
@@ -99,7 +99,7 @@ func TestPlacedShards(t *testing.T) {
 	check()
 	for i := range g.nodes {
 		g.stop(i)
-		g.reopen(i)
+		g.restart(i)
 		write(fmt.Sprint("restart ", i))
 	}
 	check()
@@ -117,7 +117,7 @@ func TestPlacedShards(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.configs[1].Members = g.configs[1].Members[1:] // without a
-	g.reopen(1)
+	g.restart(1)
 	g.placed(4, "b", "c", "d")
 	write("b has lost its data")
 	check()
@@ -128,9 +128,9 @@ func TestPlacedShards(t *testing.T) {
 
 // TestNineMembers: nine nodes keep a third of the shards each and lead one. Seven of them vote in the metadata shard. If
 // one dies, others keep its shards; when it comes back, it gets its share again.
-func TestNineMembers(t *testing.T) {
+func TestNineMembers(t *testing.T) { virtual(t, testNineMembers) }
+func testNineMembers(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	after := func(c *Config) { c.ReplaceAfter = 2 * time.Second }
 	g := startGroup(t, 3, after)
 	g.createTopic("orders", 9)
@@ -158,7 +158,7 @@ func TestNineMembers(t *testing.T) {
 	})
 	g.stop(3)
 	g.placed(9, slices.Delete(slices.Clone(all), 3, 4)...)
-	g.reopen(3)
+	g.restart(3)
 	g.placed(9, all...)
 	for i := range g.nodes {
 		for p := range int32(9) {
@@ -169,9 +169,9 @@ func TestNineMembers(t *testing.T) {
 
 // TestFullMemberGivesUpShards: others take over the shards of a member whose disk is full. Once it has space, it gets its
 // share again.
-func TestFullMemberGivesUpShards(t *testing.T) {
+func TestFullMemberGivesUpShards(t *testing.T) { virtual(t, testFullMemberGivesUpShards) }
+func testFullMemberGivesUpShards(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g, disk := startGroup(t, 3), newTightDisk(60<<20)
 	g.createTopic("orders", 4)
 	for p := range int32(4) {
@@ -209,8 +209,7 @@ func TestDeathDuringCopy(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for name, replaceAfter := range map[string]time.Duration{"removed": 0, "replaced": 2 * time.Second} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			after := func(c *Config) { c.ReplaceAfter = replaceAfter }
 			g := startGroup(t, 3, after)
 			dead := g.add("d", after)
@@ -240,9 +239,9 @@ func TestDeathDuringCopy(t *testing.T) {
 
 // TestNewReplicaAfterAbsence: a member that was removed from a shard and added again while it was down replaces its old
 // replica.
-func TestNewReplicaAfterAbsence(t *testing.T) {
+func TestNewReplicaAfterAbsence(t *testing.T) { virtual(t, testNewReplicaAfterAbsence) }
+func testNewReplicaAfterAbsence(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3)
 	absent := g.add("d")
 	g.settled("a", "b", "c", "d")
@@ -269,6 +268,6 @@ func TestNewReplicaAfterAbsence(t *testing.T) {
 		defer d.status.Store(nil)
 		return !r.peers.hasCaughtUp(d.ReplicaID, r.shards.of(id)) && d.status.Load() != nil
 	})
-	g.reopen(absent)
+	g.restart(absent)
 	g.placed(4, "a", "b", "c", "d")
 }

@@ -77,6 +77,7 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 					return
 				}
 				book.add(v, a.Base)
+				time.Sleep(time.Duration(1+w%2) * 2 * time.Millisecond) // so that checkpoints fall among the appends
 				if i == 20+int(seed%6) {
 					select {
 					case enough <- struct{}{}:
@@ -101,7 +102,9 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 }
 
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
-	t.Parallel()
+	virtual(t, testPowerCutLosesNothingAcknowledged)
+}
+func testPowerCutLosesNothingAcknowledged(t *testing.T) {
 	for seed := range testenv.Seeds(t, 6) {
 		if acked, lost := cutThePower(t, seed, func(*crashfs.Disk) {}); lost > 0 || acked == 0 {
 			t.Fatalf("seed %d: %d of %d acknowledged records lost", seed, lost, acked)
@@ -110,8 +113,8 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 }
 
 // TestPowerCutIsNoticedWithoutSync: on a disk whose syncs do nothing, the test above finds lost records.
-func TestPowerCutIsNoticedWithoutSync(t *testing.T) {
-	t.Parallel()
+func TestPowerCutIsNoticedWithoutSync(t *testing.T) { virtual(t, testPowerCutIsNoticedWithoutSync) }
+func testPowerCutIsNoticedWithoutSync(t *testing.T) {
 	for seed := range testenv.Seeds(t, 6) {
 		if _, lost := cutThePower(t, seed, (*crashfs.Disk).IgnoreSyncs); lost > 0 {
 			return
@@ -122,8 +125,8 @@ func TestPowerCutIsNoticedWithoutSync(t *testing.T) {
 
 // TestSyncPrecedesAcknowledgement: no answer is given before the sync that covers it: a crash at the moment of an
 // answer keeps the record.
-func TestSyncPrecedesAcknowledgement(t *testing.T) {
-	t.Parallel()
+func TestSyncPrecedesAcknowledgement(t *testing.T) { virtual(t, testSyncPrecedesAcknowledgement) }
+func testSyncPrecedesAcknowledgement(t *testing.T) {
 	disk := crashfs.New(7)
 	c := Config{Dir: t.TempDir(), FS: disk.FS(), BootID: "first"}
 	r := start(t, c)

@@ -14,8 +14,8 @@ import (
 
 // TestProducerThroughFollower lets a producer resume, and searches its timestamps, on a node that has to ask the leader
 // for both.
-func TestProducerThroughFollower(t *testing.T) {
-	t.Parallel()
+func TestProducerThroughFollower(t *testing.T) { virtual(t, testProducerThroughFollower) }
+func testProducerThroughFollower(t *testing.T) {
 	g := startGroup(t, 3)
 	ctx := within(t, testenv.Patience)
 	if _, err := g.nodes[0].Forwarding().CreateTopic(ctx, "t", 1); err != nil {

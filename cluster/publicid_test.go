@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"leat/cluster/membership"
-	"leat/internal/testenv"
 	"leat/log"
 )
 
@@ -37,9 +36,8 @@ func asRelease04(t *testing.T, c Config) {
 
 // TestPublicIDOfNewClusters: a new cluster has an ID of its own, also if it is restored from a backup. It keeps that
 // after a restart, and a node that joins has it too.
-func TestPublicIDOfNewClusters(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestPublicIDOfNewClusters(t *testing.T) { virtual(t, testPublicIDOfNewClusters) }
+func testPublicIDOfNewClusters(t *testing.T) {
 	seen := map[string]bool{sharedID: true, "": true}
 	wantNew := func(what, id string) {
 		t.Helper()
@@ -74,8 +72,8 @@ func TestPublicIDOfNewClusters(t *testing.T) {
 
 // TestPublicIDOfRelease04: a cluster that release 0.4 has begun keeps its ID, even if one of its first nodes gets its
 // data directory from a later release.
-func TestPublicIDOfRelease04(t *testing.T) {
-	t.Parallel()
+func TestPublicIDOfRelease04(t *testing.T) { virtual(t, testPublicIDOfRelease04) }
+func testPublicIDOfRelease04(t *testing.T) {
 	c := Config{Dir: t.TempDir(), DataShards: 1}
 	asRelease04(t, c)
 	if id, _ := start(t, c).PublicID(); id != sharedID {

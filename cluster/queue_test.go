@@ -63,8 +63,8 @@ func startQueue(t *testing.T, r *running, records int) *queue {
 
 // TestQueue: a record is handed out once per lease, again after it has failed or its lease has ended, and never once it
 // is acknowledged, also after restarts with and without an image of the state.
-func TestQueue(t *testing.T) {
-	t.Parallel()
+func TestQueue(t *testing.T) { virtual(t, testQueue) }
+func testQueue(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	q := startQueue(t, r, 6)
@@ -122,8 +122,8 @@ func TestQueue(t *testing.T) {
 }
 
 // TestQueueExtended: a worker that needs more time keeps its records, unless another one has them.
-func TestQueueExtended(t *testing.T) {
-	t.Parallel()
+func TestQueueExtended(t *testing.T) { virtual(t, testQueueExtended) }
+func testQueueExtended(t *testing.T) {
 	q := startQueue(t, start(t, Config{Dir: t.TempDir()}), 1)
 	q.want("a short lease", q.lease(1, 1), bus.Leased{Offset: 0, Attempt: 1})
 	testenv.Succeeds(t, "the record is handed out again", func() error {
@@ -144,8 +144,8 @@ func TestQueueExtended(t *testing.T) {
 }
 
 // TestQueueReset: after a reset, workers receive all later records again, those too that were acknowledged or are leased.
-func TestQueueReset(t *testing.T) {
-	t.Parallel()
+func TestQueueReset(t *testing.T) { virtual(t, testQueueReset) }
+func testQueueReset(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	q := startQueue(t, r, 4)
 	q.lease(4, 60_000)
@@ -171,8 +171,8 @@ func (q *queue) shard() uint64 {
 }
 
 // TestQueueWindow: a queue waits for its oldest record once it has handed out as many as it may after that one.
-func TestQueueWindow(t *testing.T) {
-	t.Parallel()
+func TestQueueWindow(t *testing.T) { virtual(t, testQueueWindow) }
+func testQueueWindow(t *testing.T) {
 	const window = 1 << 14
 	q := startQueue(t, start(t, Config{Dir: t.TempDir()}), window+10)
 	records := q.lease(2*window, 60_000)
@@ -189,9 +189,9 @@ func TestQueueWindow(t *testing.T) {
 
 // TestQueueLeaders: workers take, acknowledge and drop records while leaders change. No record comes again once its
 // acknowledgement was answered, none has two workers at a time, and in the end all are acknowledged.
-func TestQueueLeaders(t *testing.T) {
+func TestQueueLeaders(t *testing.T) { virtual(t, testQueueLeaders) }
+func testQueueLeaders(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	rng := testenv.Rand(t)
 	g := startGroup(t, 3)
 	const records, leaseMs = 400, 300

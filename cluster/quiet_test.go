@@ -11,8 +11,8 @@ import (
 
 // TestQuiet: a partition is quiet once log time is a span after its last append, or after the creation of its topic
 // if it has no records. Log time moves without other writes.
-func TestQuiet(t *testing.T) {
-	t.Parallel()
+func TestQuiet(t *testing.T) { virtual(t, testQuiet) }
+func testQuiet(t *testing.T) {
 	clock := newWallClock()
 	c := Config{Dir: t.TempDir(), Clock: clock.now, DataShards: 1}
 	r := start(t, c)
@@ -64,8 +64,8 @@ func TestQuiet(t *testing.T) {
 }
 
 // TestLogTimes: log time is moved forward only when the caller needs that, and comes with the ends of the partitions.
-func TestLogTimes(t *testing.T) {
-	t.Parallel()
+func TestLogTimes(t *testing.T) { virtual(t, testLogTimes) }
+func testLogTimes(t *testing.T) {
 	clock := newWallClock()
 	r, ctx := start(t, Config{Dir: t.TempDir(), Clock: clock.now, DataShards: 1}), within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "t", 2); err != nil {

@@ -13,8 +13,8 @@ import (
 
 // TestReadsOfOneNode: a node that runs alone asks raft for confirmations until it has applied its raft log, then no
 // more, and refuses reads once it has ended.
-func TestReadsOfOneNode(t *testing.T) {
-	t.Parallel()
+func TestReadsOfOneNode(t *testing.T) { virtual(t, testReadsOfOneNode) }
+func testReadsOfOneNode(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 { // the second time there is something to catch up with
 		n, err := Open(t.Context(), Config{Dir: dir})

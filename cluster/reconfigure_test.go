@@ -12,8 +12,8 @@ import (
 
 // TestDelayIsLoggedOnce: a change that has to wait, here for a node without which no majority would answer, is logged
 // once for each shard, and not ten times a second.
-func TestDelayIsLoggedOnce(t *testing.T) {
-	t.Parallel()
+func TestDelayIsLoggedOnce(t *testing.T) { virtual(t, testDelayIsLoggedOnce) }
+func testDelayIsLoggedOnce(t *testing.T) {
 	var log pad
 	g := startLed(t, log.of("a"))
 	g.stop(1)

@@ -11,8 +11,8 @@ import (
 
 // TestReadsOfTransactions reads a partition with an aborted record, its marker, an open transaction and a committed one.
 // It uses the local replica, and then the requests of a node without one.
-func TestReadsOfTransactions(t *testing.T) {
-	t.Parallel()
+func TestReadsOfTransactions(t *testing.T) { virtual(t, testReadsOfTransactions) }
+func testReadsOfTransactions(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir()}), within(t, testenv.Patience)
 	topics := r.Node.Forwarding.Topics
 	values := func(frames log.Frames, err error) (text string) {

@@ -44,7 +44,7 @@ func (g *group) downgrade(i int, highest proposal.Kind) *olderNode {
 		Version: 1, Cluster: id.Cluster, Node: c.NodeID, Replica: id.ReplicaID, Incarnation: id.Incarnation,
 	}}
 	g.stop(i)
-	listener, calls := listenOn(g.t, c.Members[i].RaftAddress), rpc.NewServer()
+	listener, calls := listening(g.t, c).RaftListener, rpc.NewServer()
 	if err := calls.RegisterName("Node", o); err != nil {
 		g.t.Fatal(err)
 	}
@@ -79,12 +79,11 @@ func (o *olderNode) serve(conn net.Conn, calls *rpc.Server) {
 }
 
 // refusal connects to a node, and returns the reason for which that refuses, or "".
-func (o *olderNode) refusal(t *testing.T, to Config, address, kind string) string {
-	conn, err := net.Dial("tcp", address)
-	must(t, err)
+func (o *olderNode) refusal(t *testing.T, g *group, to int, kind string) string {
+	conn := g.dial(to)
 	defer conn.Close()
 	hello := o.hello
-	hello.Kind, hello.To = kind, to.NodeID
+	hello.Kind, hello.To = kind, g.configs[to].NodeID
 	var answer struct{ Message string }
 	must(t, conn.SetDeadline(time.Now().Add(testenv.Patience)))
 	must(t, sendHello(conn, hello))
@@ -115,9 +114,7 @@ func receiveHello(r io.Reader, into any) error {
 // refusedStart starts a stopped node, and returns the message with which it refuses to.
 func (g *group) refusedStart(t *testing.T, i int) string {
 	t.Helper()
-	c := g.configs[i]
-	c.RaftListener = listenOn(t, c.Members[i].RaftAddress)
-	n, err := Open(t.Context(), c)
+	n, err := Open(t.Context(), listening(t, g.configs[i]))
 	if err == nil {
 		run(t, n)
 	}
@@ -156,8 +153,8 @@ func filesIn(t *testing.T, dir string) map[string]string {
 }
 
 // TestNoStartBesideRelease03: the node names the member and its release, and leaves its files as they are.
-func TestNoStartBesideRelease03(t *testing.T) {
-	t.Parallel()
+func TestNoStartBesideRelease03(t *testing.T) { virtual(t, testNoStartBesideRelease03) }
+func testNoStartBesideRelease03(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("t", 1)
 	g.stop(0)
@@ -181,15 +178,13 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 	for release, highest := range map[string]proposal.Kind{
 		"0.1": 0, "0.2": proposal.KindCopy, "0.3": proposal.KindSwitch, "0.4": proposal.LastKindOf04,
 	} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, release, func(t *testing.T) {
 			g := startGroup(t, 3)
 			g.recordAs03(t)
 			third := g.nodes[2]
 			for i := range 3 {
 				g.stop(i)
 			}
-			g.configs[1].RaftListener = listenOn(t, g.configs[1].Members[1].RaftAddress)
 			g.open(1)
 			g.restart(0)
 			g.nodes[1].awaitReady(t)
@@ -205,7 +200,7 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 			g.nodes[2] = third // it is stopped, and only gives its identity
 			old := g.downgrade(2, highest)
 			for _, connection := range []string{"raft", "snapshot", "calls"} {
-				got := old.refusal(t, g.configs[0], g.configs[0].Members[0].RaftAddress, connection)
+				got := old.refusal(t, g, 0, connection)
 				if (release == "0.4") != (got == "") || got != "" && !strings.Contains(got, "runs release "+release) {
 					t.Errorf("the answer to a connection for %s is %q", connection, got)
 				}
@@ -234,16 +229,14 @@ func (g *group) warnsBesideRelease05() bool {
 	g.downgrade(1, proposal.KindTxnProduce)
 	var log pad
 	log.of("a")(&g.configs[0])
-	g.configs[0].RaftListener = listenOn(g.t, g.configs[0].Members[0].RaftAddress)
 	g.open(0)
 	return log.has("do not start it with 0.3") && log.has("member=c older_member=b")
 }
 
 // TestStartBesideRelease05: a node starts beside release 0.5 while a member is down. It warns unless the cluster has
 // recorded that all members had release 0.4 or later.
-func TestStartBesideRelease05(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestStartBesideRelease05(t *testing.T) { virtual(t, testStartBesideRelease05) }
+func testStartBesideRelease05(t *testing.T) {
 	for _, recorded := range []bool{false, true} {
 		g := startGroup(t, 3)
 		g.recordAs03(t)
@@ -261,8 +254,8 @@ func TestStartBesideRelease05(t *testing.T) {
 
 // TestStartInClusterOfRelease05: a cluster that began with release 0.5 has no member of 0.3. So a node does not warn
 // of a member that is down, even if the cluster has never recorded the commands of its members.
-func TestStartInClusterOfRelease05(t *testing.T) {
-	t.Parallel()
+func TestStartInClusterOfRelease05(t *testing.T) { virtual(t, testStartInClusterOfRelease05) }
+func testStartInClusterOfRelease05(t *testing.T) {
 	g := startGroup(t, 3)
 	first := g.nodes[0].Admin
 	testenv.Eventually(t, "the cluster has an ID", func() bool {

@@ -60,8 +60,8 @@ func startDamaged(t *testing.T) (g *group, want []string) {
 
 // TestRepairRecords: a node replaces damaged records by those of another one when they are read, and when it checks its
 // files in the background.
-func TestRepairRecords(t *testing.T) {
-	t.Parallel()
+func TestRepairRecords(t *testing.T) { virtual(t, testRepairRecords) }
+func testRepairRecords(t *testing.T) {
 	g, want := startDamaged(t)
 	for i := range g.nodes {
 		flip(t, g.configs[i].Dir, fmt.Sprintf("record %d ", 3+i))
@@ -82,8 +82,8 @@ func TestRepairRecords(t *testing.T) {
 
 // TestDamagedLeader: a leader with damaged records that no node can replace makes another node the leader. It gets the
 // records once the node that has them is back.
-func TestDamagedLeader(t *testing.T) {
-	t.Parallel()
+func TestDamagedLeader(t *testing.T) { virtual(t, testDamagedLeader) }
+func testDamagedLeader(t *testing.T) {
 	g, want := startDamaged(t)
 	leader := g.leader(firstDataShard)
 	whole := (leader + 1) % 3
@@ -112,8 +112,8 @@ func TestDamagedLeader(t *testing.T) {
 }
 
 // TestDamageOfALoneNode: a node without others names the file, and serves everything else.
-func TestDamageOfALoneNode(t *testing.T) {
-	t.Parallel()
+func TestDamageOfALoneNode(t *testing.T) { virtual(t, testDamageOfALoneNode) }
+func testDamageOfALoneNode(t *testing.T) {
 	config := Config{Dir: t.TempDir()}
 	for _, restarted := range []bool{false, true} {
 		n, err := Open(t.Context(), config)

@@ -51,8 +51,7 @@ func TestReplaysKeepTheirRecords(t *testing.T) {
 			return err
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			n, err := Open(t.Context(), Config{Dir: t.TempDir(), CheckpointEvery: 20 * time.Millisecond})
 			must(t, err)
 			var q replayingQuery
@@ -90,7 +89,9 @@ func TestReplaysKeepTheirRecords(t *testing.T) {
 
 // TestDeleteBeforeIsRefusedDuringAReplay: if the query does not save its state in time, nothing is deleted.
 func TestDeleteBeforeIsRefusedDuringAReplay(t *testing.T) {
-	t.Parallel()
+	virtual(t, testDeleteBeforeIsRefusedDuringAReplay)
+}
+func testDeleteBeforeIsRefusedDuringAReplay(t *testing.T) {
 	n, err := Open(t.Context(), Config{Dir: t.TempDir()})
 	must(t, err)
 	n.KeepForReplays(new(replayingQuery).replays)

@@ -14,8 +14,8 @@ import (
 
 // TestUnknownLeader: a node whose list of members lacks the leader, which has just joined, waits for the list. It
 // does not send clients to an empty address.
-func TestUnknownLeader(t *testing.T) {
-	t.Parallel()
+func TestUnknownLeader(t *testing.T) { virtual(t, testUnknownLeader) }
+func testUnknownLeader(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	n := g.nodes[1]
@@ -42,8 +42,8 @@ func TestUnknownLeader(t *testing.T) {
 }
 
 // TestLeaderThatEnds: a write that the leader refuses because it is shutting down is done by the next one.
-func TestLeaderThatEnds(t *testing.T) {
-	t.Parallel()
+func TestLeaderThatEnds(t *testing.T) { virtual(t, testLeaderThatEnds) }
+func testLeaderThatEnds(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	ending, next := g.nodes[0], g.nodes[1]
@@ -70,8 +70,8 @@ func TestLeaderThatEnds(t *testing.T) {
 
 // TestHungLeader: a write that waits for a leader that hangs ends after another one is elected. It is sent again only if
 // it has an idempotency key.
-func TestHungLeader(t *testing.T) {
-	t.Parallel()
+func TestHungLeader(t *testing.T) { virtual(t, testHungLeader) }
+func testHungLeader(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	hung, next, other := g.nodes[0], g.nodes[1], g.nodes[2]
@@ -97,8 +97,8 @@ func TestHungLeader(t *testing.T) {
 
 // TestLatePollIsNoHang: a leader that sends heartbeats does not hang, however old its last status is. Otherwise a write
 // that was forwarded to it would get no answer when it hands the leadership over.
-func TestLatePollIsNoHang(t *testing.T) {
-	t.Parallel()
+func TestLatePollIsNoHang(t *testing.T) { virtual(t, testLatePollIsNoHang) }
+func testLatePollIsNoHang(t *testing.T) {
 	g := startLed(t)
 	leader, peers := g.nodes[0].ID(), g.nodes[2].peers
 	polled := &peers.members().others[leader].status
@@ -111,8 +111,8 @@ func TestLatePollIsNoHang(t *testing.T) {
 }
 
 // TestNothingIsHandedBack: a node that is shutting down is made the leader of no shard, even if it is preferred.
-func TestNothingIsHandedBack(t *testing.T) {
-	t.Parallel()
+func TestNothingIsHandedBack(t *testing.T) { virtual(t, testNothingIsHandedBack) }
+func testNothingIsHandedBack(t *testing.T) {
 	g := startLed(t)
 	ending, other := g.nodes[0], g.nodes[1]
 	testenv.Eventually(t, "the node that leads is reached", func() bool { return other.control.Preferred(0) == ending.ID() })

@@ -2,15 +2,13 @@ package cluster
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"leat/internal/testenv"
 )
 
-func TestScramSeed(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestScramSeed(t *testing.T) { virtual(t, testScramSeed) }
+func testScramSeed(t *testing.T) {
 	seedOf := func(a *Admin) (seed string) {
 		testenv.Eventually(t, "the node has a seed", func() bool {
 			seed = a.ScramSeed(t.Context())
@@ -33,18 +31,15 @@ func TestScramSeed(t *testing.T) {
 	}
 }
 
-func TestLoginsDoNotWaitForALeader(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestLoginsDoNotWaitForALeader(t *testing.T) { virtual(t, testLoginsDoNotWaitForALeader) }
+func testLoginsDoNotWaitForALeader(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	n := g.nodes[0]
 	testenv.Eventually(t, "the releases are known", func() bool { return n.Topics.After06(t.Context()) })
 	g.stop(1)
 	g.stop(2)
 	testenv.Eventually(t, "there is no leader", func() bool { return n.shards.meta().leader.Load().id == 0 })
-	synctest.Test(t, func(t *testing.T) {
-		if began := time.Now(); n.Forwarding().Admin.ScramSeed(t.Context()) != "" || time.Since(began) > 0 {
-			t.Error("a login has waited for a seed")
-		}
-	})
+	if began := time.Now(); n.Forwarding().Admin.ScramSeed(t.Context()) != "" || time.Since(began) > 0 {
+		t.Error("a login has waited for a seed")
+	}
 }

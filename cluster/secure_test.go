@@ -14,7 +14,6 @@ import (
 
 	"leat/cluster/peer"
 	"leat/internal/fault"
-	"leat/internal/testenv"
 )
 
 // pki makes credentials of one CA.
@@ -60,9 +59,8 @@ func (p *pki) issue(t *testing.T, name string) *peer.Credentials {
 
 // TestSecureCluster: three nodes with certificates elect leaders, take writes, and accept one that was away. A node
 // with its directory and another certificate, or none, is refused.
-func TestSecureCluster(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+func TestSecureCluster(t *testing.T) { virtual(t, testSecureCluster) }
+func testSecureCluster(t *testing.T) {
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })
 	g.createTopic("orders", 1)
@@ -84,9 +82,10 @@ func TestSecureCluster(t *testing.T) {
 	up := (down + 1) % 3
 	for name, credentials := range map[string]*peer.Credentials{"producer": ca.issue(t, "producer"), "": nil} {
 		stranger := g.configs[down]
-		stranger.Dir, stranger.Credentials, stranger.RaftListener = t.TempDir(), credentials, listenOn(t, "127.0.0.1:0")
+		stranger.Dir, stranger.Credentials, stranger.Dialer = t.TempDir(), credentials, g.newHost()
+		stranger = listening(t, stranger)
 		self := peer.Hello{Cluster: g.nodes[up].identity.Cluster, Node: stranger.NodeID, Incarnation: g.nodes[down].identity.Incarnation}
-		network, err := peer.New(self, 4, admissionOf(t, &stranger), stranger.RaftListener, stranger.withDefaults().Dialer, &service{}, credentials, stranger.withDefaults().Logger)
+		network, err := peer.New(self, 4, admissionOf(t, &stranger), stranger.RaftListener, stranger.Dialer, &service{}, credentials, stranger.withDefaults().Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,8 +10,8 @@ import (
 
 // TestTasksOfRelease04: a node of release 0.4 gives parts of a backlog only to nodes that report its own Program. If a
 // task is under way during a restart, it needs an error as the answer, and then reads the records itself.
-func TestTasksOfRelease04(t *testing.T) {
-	t.Parallel()
+func TestTasksOfRelease04(t *testing.T) { virtual(t, testTasksOfRelease04) }
+func testTasksOfRelease04(t *testing.T) {
 	g := startGroup(t, 2)
 	network := g.nodes[0].peers.network
 	var status struct {

@@ -29,8 +29,8 @@ func kind(t *testing.T, err error, want fault.Kind, code string) {
 	}
 }
 
-func TestIdempotencyKeys(t *testing.T) {
-	t.Parallel()
+func TestIdempotencyKeys(t *testing.T) { virtual(t, testIdempotencyKeys) }
+func testIdempotencyKeys(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -61,8 +61,8 @@ func TestIdempotencyKeys(t *testing.T) {
 	}
 }
 
-func TestTopics(t *testing.T) {
-	t.Parallel()
+func TestTopics(t *testing.T) { virtual(t, testTopics) }
+func testTopics(t *testing.T) {
 	c := Config{Dir: t.TempDir(), DataShards: 2}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -109,8 +109,8 @@ func TestTopics(t *testing.T) {
 
 // TestTurns: appends without a key go to the partitions in turn: one at a time if each is waited for, a batch at a
 // time if they come together.
-func TestTurns(t *testing.T) {
-	t.Parallel()
+func TestTurns(t *testing.T) { virtual(t, testTurns) }
+func testTurns(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
 	ctx := within(t, 60*time.Second)
 	const partitions, clients, each = 4, 16, 50
@@ -152,8 +152,8 @@ func TestTurns(t *testing.T) {
 }
 
 // TestDeleteTopicByID repeats a deletion after the topic has been created again, as a delayed command would.
-func TestDeleteTopicByID(t *testing.T) {
-	t.Parallel()
+func TestDeleteTopicByID(t *testing.T) { virtual(t, testDeleteTopicByID) }
+func testDeleteTopicByID(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir()}), within(t, 60*time.Second)
 	first, err := r.CreateTopic(ctx, "t", 1)
 	if err == nil {
@@ -173,8 +173,8 @@ func TestDeleteTopicByID(t *testing.T) {
 
 // TestTopicChangesAreFinished: the next start finishes a creation or deletion that a crash has interrupted between
 // the topic table and the data shards.
-func TestTopicChangesAreFinished(t *testing.T) {
-	t.Parallel()
+func TestTopicChangesAreFinished(t *testing.T) { virtual(t, testTopicChangesAreFinished) }
+func testTopicChangesAreFinished(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -211,8 +211,8 @@ func TestTopicChangesAreFinished(t *testing.T) {
 
 // TestInterruptedDeletionIsFinished: a deletion whose caller stopped waiting after the topic was deleted from the table is
 // finished, and the disk space is freed, without a restart.
-func TestInterruptedDeletionIsFinished(t *testing.T) {
-	t.Parallel()
+func TestInterruptedDeletionIsFinished(t *testing.T) { virtual(t, testInterruptedDeletionIsFinished) }
+func testInterruptedDeletionIsFinished(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), CompareEvery: 10 * time.Millisecond})
 	ctx := within(t, 60*time.Second)
 	gone, err := r.CreateTopic(ctx, "gone", 1)
@@ -231,8 +231,8 @@ func TestInterruptedDeletionIsFinished(t *testing.T) {
 }
 
 // TestTopicChangeInTheWay: a change of topics waits no longer than its deadline for another change that is in progress.
-func TestTopicChangeInTheWay(t *testing.T) {
-	t.Parallel()
+func TestTopicChangeInTheWay(t *testing.T) { virtual(t, testTopicChangeInTheWay) }
+func testTopicChangeInTheWay(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "there", 1); err != nil {
@@ -263,8 +263,8 @@ func TestTopicChangeInTheWay(t *testing.T) {
 	}
 }
 
-func TestGroupCommits(t *testing.T) {
-	t.Parallel()
+func TestGroupCommits(t *testing.T) { virtual(t, testGroupCommits) }
+func testGroupCommits(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "orders", 1); err != nil {
@@ -284,8 +284,8 @@ func TestGroupCommits(t *testing.T) {
 	}
 }
 
-func TestQuotas(t *testing.T) {
-	t.Parallel()
+func TestQuotas(t *testing.T) { virtual(t, testQuotas) }
+func testQuotas(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), MaxPartitions: 5, MaxGroups: 2})
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "orders", 4); err != nil {
@@ -310,8 +310,8 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-func TestGroupLags(t *testing.T) {
-	t.Parallel()
+func TestGroupLags(t *testing.T) { virtual(t, testGroupLags) }
+func testGroupLags(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	for _, topic := range []string{"a", "b"} {
@@ -356,8 +356,8 @@ func TestGroupLags(t *testing.T) {
 	}
 }
 
-func TestTransactionsAreFencedAndWhole(t *testing.T) {
-	t.Parallel()
+func TestTransactionsAreFencedAndWhole(t *testing.T) { virtual(t, testTransactionsAreFencedAndWhole) }
+func testTransactionsAreFencedAndWhole(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	shard := r.DataShard("q")
@@ -400,9 +400,9 @@ func TestTransactionsAreFencedAndWhole(t *testing.T) {
 }
 
 // TestRaftLogIsCompacted: the raft log stays short, and a node whose log was compacted starts again.
-func TestRaftLogIsCompacted(t *testing.T) {
+func TestRaftLogIsCompacted(t *testing.T) { virtual(t, testRaftLogIsCompacted) }
+func testRaftLogIsCompacted(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	c := Config{Dir: t.TempDir(), RaftLogBytes: 1 << 20, CheckpointEvery: 10 * time.Millisecond}
 	r := start(t, c)
 	ctx := within(t, 120*time.Second)
@@ -416,6 +416,7 @@ func TestRaftLogIsCompacted(t *testing.T) {
 		if _, err := r.Append(ctx, bus.Append{Topic: "orders", Block: big}); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(c.CheckpointEvery / 2)
 	}
 	if size := r.raftLog.SizeBytes(); size >= writes<<20 {
 		t.Fatalf("the raft log holds %d bytes of %d written", size, writes<<20)
@@ -435,8 +436,8 @@ func TestRaftLogIsCompacted(t *testing.T) {
 	}
 }
 
-func TestDataDirectoryIsLocked(t *testing.T) {
-	t.Parallel()
+func TestDataDirectoryIsLocked(t *testing.T) { virtual(t, testDataDirectoryIsLocked) }
+func testDataDirectoryIsLocked(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	start(t, c)
 	_, err := Open(t.Context(), c)
@@ -444,8 +445,8 @@ func TestDataDirectoryIsLocked(t *testing.T) {
 }
 
 // TestDataDirectoryMoves: a data directory can be used on a machine with another name.
-func TestDataDirectoryMoves(t *testing.T) {
-	t.Parallel()
+func TestDataDirectoryMoves(t *testing.T) { virtual(t, testDataDirectoryMoves) }
+func testDataDirectoryMoves(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -478,8 +479,8 @@ func TestDataDirectoryMoves(t *testing.T) {
 }
 
 // TestFencedCommit: a commit that depends on a document is refused once that has changed.
-func TestFencedCommit(t *testing.T) {
-	t.Parallel()
+func TestFencedCommit(t *testing.T) { virtual(t, testFencedCommit) }
+func testFencedCommit(t *testing.T) {
 	g := startGroup(t, 3)
 	ctx := within(t, 60*time.Second)
 	forwarding := func(n int) services { return g.nodes[n].Forwarding() }
@@ -519,8 +520,8 @@ func TestFencedCommit(t *testing.T) {
 
 // TestOldNode: a command that a node of the cluster does not know is not proposed, unless all nodes have known it
 // before.
-func TestOldNode(t *testing.T) {
-	t.Parallel()
+func TestOldNode(t *testing.T) { virtual(t, testOldNode) }
+func testOldNode(t *testing.T) {
 	g := startGroup(t, 3)
 	ctx := within(t, 60*time.Second)
 	topics := g.nodes[0].Forwarding().Topics

@@ -30,8 +30,8 @@ func (s *Storage) SetRetention(ctx context.Context, topic string, partition int3
 
 // TestConcurrentSettings creates and changes a topic through all nodes at once. One creation wins with its settings, no
 // change is lost, and the settings are the same after a restart and in a backup.
-func TestConcurrentSettings(t *testing.T) {
-	t.Parallel()
+func TestConcurrentSettings(t *testing.T) { virtual(t, testConcurrentSettings) }
+func testConcurrentSettings(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	ctx := within(t, testenv.Patience)
 	testenv.Succeeds(t, "the nodes know each other's commands", func() error {
@@ -85,8 +85,8 @@ func TestConcurrentSettings(t *testing.T) {
 }
 
 // TestCompactionBeginsAndEnds: a partition needs keys exactly while its topic is compacted.
-func TestCompactionBeginsAndEnds(t *testing.T) {
-	t.Parallel()
+func TestCompactionBeginsAndEnds(t *testing.T) { virtual(t, testCompactionBeginsAndEnds) }
+func testCompactionBeginsAndEnds(t *testing.T) {
 	c := Config{Dir: t.TempDir(), CheckpointEvery: time.Hour} // so that only the calls change the partitions
 	r, ctx := start(t, c), within(t, testenv.Patience)
 	check := func(when string, n *running, partitions int32, compacted bool) {
@@ -137,8 +137,7 @@ func TestCompactionLags(t *testing.T) {
 		"a maximum":            {bus.NamedSettings{bus.MaxCompactionLag: hour}, 24 * time.Hour, 0, 50 * time.Minute, 2 * time.Hour},
 		"a minimum above that": {bus.NamedSettings{bus.MinCompactionLag: day, bus.MaxCompactionLag: hour}, time.Minute, 0, 23 * time.Hour, 25 * time.Hour},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			clock, ctx := newWallClock(), within(t, testenv.Patience)
 			c := &table{rng: rand.New(rand.NewPCG(1, 1)), values: map[string]string{}}
 			c.group = startGroup(t, 1, func(c *Config) { c.DataShards, c.Clock, c.CheckpointEvery = 1, clock.now, time.Hour })

@@ -147,8 +147,8 @@ func (r *running) segments(t *testing.T) map[string]time.Time {
 
 // TestCompactionStopsAtTheCut: records after the cut neither replace others nor are removed, also after a restart and
 // before there is a cut. Nothing is rewritten while the cut stands, and no deletion gets old.
-func TestCompactionStopsAtTheCut(t *testing.T) {
-	t.Parallel()
+func TestCompactionStopsAtTheCut(t *testing.T) { virtual(t, testCompactionStopsAtTheCut) }
+func testCompactionStopsAtTheCut(t *testing.T) {
 	clock := newWallClock()
 	config := Config{Dir: t.TempDir(), DataShards: 1, Clock: clock.now, CheckpointEvery: time.Hour}
 	r, ctx := start(t, config), within(t, testenv.Patience)
@@ -210,8 +210,8 @@ func (i interrupting) Call(
 
 // TestSourceChangesDuringItsMove adds a table to a source, writes to it and makes a backup before each command of a move,
 // which is interrupted once. The source then has all of its topics and documents in one shard, also in each backup.
-func TestSourceChangesDuringItsMove(t *testing.T) {
-	t.Parallel()
+func TestSourceChangesDuringItsMove(t *testing.T) { virtual(t, testSourceChangesDuringItsMove) }
+func testSourceChangesDuringItsMove(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir(), DataShards: 2}), within(t, testenv.Patience)
 	const from, to = firstDataShard, firstDataShard + 1
 	sources := []*fakeSource{newFakeSource(t, r.services, "a", "t", "u"), newFakeSource(t, r.services, "b", "t", "u")}
@@ -285,8 +285,8 @@ func checkUnmoved(t *testing.T, backup string, sources []*fakeSource, positions 
 }
 
 // TestDocumentsOfDeletedSources: a source does not find the documents of an earlier one with its name.
-func TestDocumentsOfDeletedSources(t *testing.T) {
-	t.Parallel()
+func TestDocumentsOfDeletedSources(t *testing.T) { virtual(t, testDocumentsOfDeletedSources) }
+func testDocumentsOfDeletedSources(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir()}), within(t, testenv.Patience)
 	for _, name := range []string{"a", "a-b", "a", "b"} {
 		s := newFakeSource(t, r.services, name, "t")
@@ -303,9 +303,9 @@ func TestDocumentsOfDeletedSources(t *testing.T) {
 
 // TestSourcesInAGrowingCluster: sources write while a node joins, so that they move and not every node keeps their
 // shard. No node shows a cut without its records, and an incremental backup has the same as the cluster.
-func TestSourcesInAGrowingCluster(t *testing.T) {
+func TestSourcesInAGrowingCluster(t *testing.T) { virtual(t, testSourcesInAGrowingCluster) }
+func testSourcesInAGrowingCluster(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	var sources []*fakeSource
 	for _, name := range []string{"a", "b", "c", "d"} {

@@ -13,8 +13,8 @@ import (
 
 // TestOutdatedLeaderForwardsNothing: a node that has not yet noticed the end of its term gives raft a proposal. That
 // does not reach the new leader, and the node knows that it was not written.
-func TestOutdatedLeaderForwardsNothing(t *testing.T) {
-	t.Parallel()
+func TestOutdatedLeaderForwardsNothing(t *testing.T) { virtual(t, testOutdatedLeaderForwardsNothing) }
+func testOutdatedLeaderForwardsNothing(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	_, err := g.nodes[1].LatestPartition(within(t, testenv.Patience), "orders", 0)
@@ -36,8 +36,8 @@ func TestOutdatedLeaderForwardsNothing(t *testing.T) {
 
 // TestWritesOfAnEndedTerm: a write waits in the queue of the leader while the term ends. If its request depends on the
 // term, it is refused, even if the node is the leader again. Otherwise it is stored once.
-func TestWritesOfAnEndedTerm(t *testing.T) {
-	t.Parallel()
+func TestWritesOfAnEndedTerm(t *testing.T) { virtual(t, testWritesOfAnEndedTerm) }
+func testWritesOfAnEndedTerm(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	first, second := g.nodes[0], g.nodes[1]
@@ -86,8 +86,8 @@ func TestWritesOfAnEndedTerm(t *testing.T) {
 
 // TestLateForwardedCommand: the leader executes a command that has been on its way for long only if the sender still
 // wants it.
-func TestLateForwardedCommand(t *testing.T) {
-	t.Parallel()
+func TestLateForwardedCommand(t *testing.T) { virtual(t, testLateForwardedCommand) }
+func testLateForwardedCommand(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	leader, sender := g.nodes[0].ID(), g.nodes[1].peers

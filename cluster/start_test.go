@@ -119,6 +119,7 @@ func readToStart(t *testing.T, records int) int64 {
 		if _, err := r.Append(ctx, bus.Append{Topic: "orders", Partition: int32(i % 4), Block: records64}); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(c.CheckpointEvery / 4)
 	}
 	db := r.raftLog.DB()
 	testenv.Eventually(t, "the node has caught up with its housekeeping", func() bool {
@@ -149,9 +150,9 @@ func readToStart(t *testing.T, records int) int64 {
 
 // TestStartReadsTheTail: how much a start reads does not depend on how much was ever written: after two million records,
 // which take 150 MB, it stays within the same limit as after 200,000.
-func TestStartReadsTheTail(t *testing.T) {
+func TestStartReadsTheTail(t *testing.T) { virtual(t, testStartReadsTheTail) }
+func testStartReadsTheTail(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	few, many := readToStart(t, 200_000), readToStart(t, 2_000_000)
 	t.Logf("read until ready: %d bytes after 200 k records, %d after 2 M", few, many)
 	// Up to 4 MiB of entries follow the last snapshot, depending on when it was taken. The raft log verifies them once,

@@ -34,8 +34,8 @@ func (c *wallClock) now() time.Time {
 
 func (c *wallClock) advance(d time.Duration) { c.offset <- <-c.offset + d }
 
-func TestRetentionByAge(t *testing.T) {
-	t.Parallel()
+func TestRetentionByAge(t *testing.T) { virtual(t, testRetentionByAge) }
+func testRetentionByAge(t *testing.T) {
 	clock := newWallClock()
 	c := Config{Dir: t.TempDir(), Clock: clock.now}
 	r := start(t, c)
@@ -166,8 +166,8 @@ func leading(clock *batch.Clock, meta, data *fsm.Machine) *shards {
 
 // TestRetentionForEver: a topic or partition without a bound keeps its records whatever the wider policies say.
 // Policies as release 0.1 wrote them inherit the bounds that they do not set.
-func TestRetentionForEver(t *testing.T) {
-	t.Parallel()
+func TestRetentionForEver(t *testing.T) { virtual(t, testRetentionForEver) }
+func testRetentionForEver(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -230,8 +230,8 @@ func TestRetentionForEver(t *testing.T) {
 	testenv.Eventually(t, "a policy that is taken away exempts nothing", func() bool { return first("kept", 0) == 2 })
 }
 
-func TestRetentionBySizeAndDeleteBefore(t *testing.T) {
-	t.Parallel()
+func TestRetentionBySizeAndDeleteBefore(t *testing.T) { virtual(t, testRetentionBySizeAndDeleteBefore) }
+func testRetentionBySizeAndDeleteBefore(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "orders", 2); err != nil {

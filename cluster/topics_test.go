@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
@@ -32,16 +34,31 @@ func startLed(t *testing.T, change ...func(*Config)) *group {
 	return g
 }
 
+// gate makes goroutines wait while it is shut. Unlike a mutex, it lets virtual time pass. The zero value is open.
+type gate struct{ opened atomic.Pointer[chan struct{}] }
+
+// shut shuts an open gate until the first call of open.
+func (g *gate) shut() (open func()) {
+	opened := make(chan struct{})
+	g.opened.Store(&opened)
+	return sync.OnceFunc(func() { close(opened) })
+}
+
+func (g *gate) pass() {
+	if opened := g.opened.Load(); opened != nil {
+		<-*opened
+	}
+}
+
 // brake is a state machine that can be kept from applying entries.
 type brake struct {
 	sm.IOnDiskStateMachine
-	mu sync.Mutex
+	gate
 }
 
 // Update waits while the brake is held.
 func (b *brake) Update(entries []sm.Entry) ([]sm.Entry, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.pass()
 	return b.IOnDiskStateMachine.Update(entries)
 }
 
@@ -59,17 +76,16 @@ func brakes() func(uint64, sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
 
 // hold keeps a node from applying anything of a shard until the function returned is called, or the test ends.
 func (r *running) hold(t *testing.T, shard uint64) (release func()) {
-	b := r.config.intercept(shard, nil).(*brake)
-	b.mu.Lock()
-	release = sync.OnceFunc(b.mu.Unlock)
+	synctest.Wait() // for an Update that has passed the gate
+	release = r.config.intercept(shard, nil).(*brake).shut()
 	t.Cleanup(release)
 	return release
 }
 
 // TestNewTopicElsewhere: a node that has not applied the creation of a topic or of its partitions yet waits, and does
 // not answer that there is no such topic.
-func TestNewTopicElsewhere(t *testing.T) {
-	t.Parallel()
+func TestNewTopicElsewhere(t *testing.T) { virtual(t, testNewTopicElsewhere) }
+func testNewTopicElsewhere(t *testing.T) {
 	g := startLed(t)
 	behind := g.nodes[1]
 	for _, s := range behind.shards.all() {
@@ -97,8 +113,8 @@ func TestNewTopicElsewhere(t *testing.T) {
 
 // TestTopicMadeElsewhere: a node that forwards the creation of a topic, and does not apply it in time, does not
 // answer that there is no such topic.
-func TestTopicMadeElsewhere(t *testing.T) {
-	t.Parallel()
+func TestTopicMadeElsewhere(t *testing.T) { virtual(t, testTopicMadeElsewhere) }
+func testTopicMadeElsewhere(t *testing.T) {
 	g := startLed(t)
 	behind := g.nodes[1]
 	// The first creation also records which commands the cluster supports.
@@ -113,8 +129,8 @@ func TestTopicMadeElsewhere(t *testing.T) {
 
 // TestTopicMadeAgain: a topic was deleted and created again, and a node knows only the old one. No change through this
 // node goes to the old topic, where it would be lost.
-func TestTopicMadeAgain(t *testing.T) {
-	t.Parallel()
+func TestTopicMadeAgain(t *testing.T) { virtual(t, testTopicMadeAgain) }
+func testTopicMadeAgain(t *testing.T) {
 	g := startLed(t)
 	behind := g.nodes[1]
 	changes := map[string]func(context.Context) error{
@@ -155,8 +171,8 @@ func TestTopicMadeAgain(t *testing.T) {
 
 // TestDeletedEverywhere: the deletion of a topic removes its partitions also if the node that does it has not applied
 // their opening yet.
-func TestDeletedEverywhere(t *testing.T) {
-	t.Parallel()
+func TestDeletedEverywhere(t *testing.T) { virtual(t, testDeletedEverywhere) }
+func testDeletedEverywhere(t *testing.T) {
 	g := startLed(t)
 	behind := g.nodes[1]
 	release := behind.hold(t, firstDataShard)
