@@ -3,7 +3,6 @@ package crashfs
 import (
 	"maps"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"syscall"
 )
@@ -30,25 +29,49 @@ func (d *Disk) Crash() *Disk {
 	defer d.mu.Unlock()
 	d.crashes++
 	rng := rand.New(rand.NewPCG(d.seed, d.crashes))
-	names := maps.Clone(d.durable)
+	cut := powerCut{rng: rng, names: map[*node]map[string]*node{}, copies: map[*node]*node{}}
 	for _, i := range survivors(rng, len(d.pending)) {
-		d.pending[i].apply(names)
+		d.pending[i].apply(cut.entries)
 	}
-	after := New(rng.Uint64())
-	// All names of a file keep referring to one file.
-	crashed := make(map[*node]*node)
-	for _, name := range slices.Sorted(maps.Keys(names)) { // the random numbers must not depend on the map
-		if !reachable(names, name) {
-			continue
-		}
-		n := crashed[names[name]]
-		if n == nil {
-			n = names[name].crash(rng)
-			crashed[names[name]] = n
-		}
-		after.entries[name], after.durable[name] = n, n
+	cut.after = New(rng.Uint64())
+	cut.after.root = cut.copyOf(d.root)
+	return cut.after
+}
+
+// powerCut builds the result of Crash. The keys of its maps are nodes of the original disk.
+type powerCut struct {
+	rng    *rand.Rand
+	names  map[*node]map[string]*node
+	copies map[*node]*node // all names of a file keep referring to one file
+	after  *Disk
+}
+
+// entries returns the surviving entries of a directory.
+func (c *powerCut) entries(dir *node) map[string]*node {
+	if c.names[dir] == nil {
+		c.names[dir] = maps.Clone(dir.synced)
 	}
-	return after
+	return c.names[dir]
+}
+
+func (c *powerCut) copyOf(n *node) *node {
+	if !n.isDir() {
+		if c.copies[n] == nil {
+			c.copies[n] = n.crash(c.rng)
+		}
+		return c.copies[n]
+	}
+	dir, entries := newDir(), c.entries(n)
+	c.copies[n] = dir
+	for _, name := range slices.Sorted(maps.Keys(entries)) { // the random numbers must not depend on the map
+		if c.copies[entries[name]].isDir() {
+			continue // only the later of two renames has survived, but a directory has one name
+		}
+		child := c.copyOf(entries[name])
+		dir.entries[name], dir.synced[name] = child, child
+		c.after.addLink(child)
+	}
+	return dir
 }
 
 // Clone returns a copy of the disk as the next process finds it after a kill: it has all writes, and a power cut can
@@ -56,45 +79,38 @@ func (d *Disk) Crash() *Disk {
 func (d *Disk) Clone() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	copies := map[*node]*node{nil: nil}
-	copyOf := func(n *node) *node {
-		if _, ok := copies[n]; !ok {
-			copies[n] = &node{
-				dir: n.dir, data: slices.Clone(n.data), durable: slices.Clone(n.durable), pending: slices.Clone(n.pending),
-			}
-		}
-		return copies[n]
-	}
-	clone := New(d.seed + 1)
-	for name, n := range d.entries {
-		clone.entries[name] = copyOf(n)
-	}
-	for name, n := range d.durable {
-		clone.durable[name] = copyOf(n)
-	}
+	copies, clone := clones{}, New(d.seed+1)
+	clone.root, clone.used = copies.of(d.root), d.used
 	for _, op := range d.pending {
-		op.node = copyOf(op.node)
+		op.node, op.from.dir, op.to.dir = copies.of(op.node), copies.of(op.from.dir), copies.of(op.to.dir)
 		clone.pending = append(clone.pending, op)
 	}
 	return clone
 }
 
-// reachable reports whether all parent directories of a name exist.
-func reachable(names map[string]*node, name string) bool {
-	for name != "/" && name != "." {
-		name = filepath.Dir(name)
-		if n := names[name]; n == nil || !n.dir {
-			return false
-		}
+// clones maps nodes to their deep copies.
+type clones map[*node]*node
+
+func (c clones) of(n *node) *node {
+	if n == nil || c[n] != nil {
+		return c[n]
 	}
-	return true
+	clone := &node{
+		entries: maps.Clone(n.entries), synced: maps.Clone(n.synced), links: n.links,
+		data: slices.Clone(n.data), durable: slices.Clone(n.durable), pending: slices.Clone(n.pending),
+	}
+	c[n] = clone
+	for name, child := range n.entries {
+		clone.entries[name] = c.of(child)
+	}
+	for name, child := range n.synced {
+		clone.synced[name] = c.of(child)
+	}
+	return clone
 }
 
-// crash returns the contents of a file or directory after a power cut.
+// crash returns the contents of a file after a power cut.
 func (n *node) crash(rng *rand.Rand) *node {
-	if n.dir {
-		return &node{dir: true}
-	}
 	data := slices.Clone(n.durable)
 	kept := survivors(rng, len(n.pending))
 	for _, i := range kept {

@@ -3,6 +3,9 @@ package crashfs_test
 import (
 	"errors"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"leat/log"
@@ -146,4 +149,102 @@ func TestSeed(t *testing.T) {
 			}
 		}
 	}
+}
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// paths returns the files below a directory.
+func paths(d *crashfs.Disk, dir string) (all []string) {
+	names, err := d.List(dir)
+	if err != nil {
+		return []string{dir}
+	}
+	for _, name := range names {
+		all = append(all, paths(d, dir+"/"+name)...)
+	}
+	return all
+}
+
+// checkPaths compares the sets of files that power cuts leave with want, which is sorted.
+func checkPaths(t *testing.T, d *crashfs.Disk, want ...string) {
+	t.Helper()
+	seen := map[string]bool{}
+	for range 300 {
+		seen[strings.Join(paths(d.Crash(), ""), " ")] = true
+	}
+	if got := slices.Sorted(maps.Keys(seen)); !slices.Equal(got, want) {
+		t.Errorf("power cuts leave %q, want %q", got, want)
+	}
+}
+
+func TestRenameDirectory(t *testing.T) {
+	t.Parallel()
+	d := crashfs.New(1)
+	must(t, d.MkdirAll("/a"), d.SyncDir("/"))
+	write(t, d, "/a/f", "")
+	must(t, d.Rename("/a", "/b"), d.SyncDir("/"))
+	checkPaths(t, d, "", "/b/f")
+	must(t, d.Rename("/b", "/c"), d.Rename("/c", "/d"), d.SyncDir("/d"))
+	checkPaths(t, d, "/b/f", "/c/f", "/d/f")
+	must(t, d.Remove("/d/f"), d.Remove("/d"), d.MkdirAll("/d"), d.SyncDir("/"))
+	checkPaths(t, d, "")
+}
+
+func TestRenameBetweenDirectories(t *testing.T) {
+	t.Parallel()
+	for _, synced := range []string{"/a", "/b"} {
+		d := crashfs.New(1)
+		must(t, d.MkdirAll("/a"), d.MkdirAll("/b"), d.SyncDir("/"))
+		write(t, d, "/a/f", "")
+		must(t, d.Rename("/a/f", "/b/g"))
+		checkPaths(t, d, "", "/a/f", "/b/g")
+		must(t, d.SyncDir(synced))
+		checkPaths(t, d, "/b/g")
+	}
+}
+
+func TestClone(t *testing.T) {
+	t.Parallel()
+	d := crashfs.New(1)
+	f := write(t, d, "/f", "a")
+	_, err := d.Lock("/f")
+	must(t, err, f.Sync(), d.SyncDir("/"), d.Link("/f", "/g"))
+	_, err = f.WriteAt([]byte("b"), 1)
+	must(t, err)
+
+	clone := d.Clone()
+	must(t, f.Truncate(0), f.Sync(), d.Remove("/f"), d.SyncDir("/"))
+	if got, _ := read(t, clone, "/g"); got != "ab" {
+		t.Errorf("the clone has %q", got)
+	}
+	if seen := outcomes(t, clone, "/g"); len(seen) != 3 || !seen["no file"] || !seen["a"] || !seen["ab"] {
+		t.Errorf("a power cut of the clone leaves %v", seen)
+	}
+	_, err = clone.Lock("/f")
+	must(t, err, write(t, clone, "/f", "c").Sync(), clone.SyncDir("/"))
+	if seen := outcomes(t, clone, "/g"); len(seen) != 1 || !seen["c"] {
+		t.Errorf("after a write through the other name a power cut leaves %v", seen)
+	}
+}
+
+func TestUsedBytes(t *testing.T) {
+	t.Parallel()
+	d := crashfs.New(1)
+	check := func(want int64, errs ...error) {
+		t.Helper()
+		must(t, append(errs, d.SyncDir("/"))...)
+		if a, b, c := d.UsedBytes(), d.Clone().UsedBytes(), d.Crash().UsedBytes(); a != want || b != want || c != want {
+			t.Errorf("%d bytes, %d in a clone, %d after a power cut; want %d", a, b, c, want)
+		}
+	}
+	f, g := write(t, d, "/f", "1234"), write(t, d, "/g", "12")
+	check(6, f.Sync(), g.Sync(), d.Link("/f", "/h"))
+	check(5, f.Truncate(3), f.Sync(), d.Remove("/f"))
+	check(3, d.Rename("/h", "/g"), g.Truncate(100))
+	check(0, d.Remove("/g"))
 }

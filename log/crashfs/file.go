@@ -1,0 +1,137 @@
+package crashfs
+
+import (
+	"io"
+	"io/fs"
+	"slices"
+	"time"
+)
+
+// dataOp is a write, or where data is nil, a truncation to off.
+type dataOp struct {
+	off  int64
+	data []byte
+}
+
+// file is an open file. It outlives its name.
+type file struct {
+	disk *Disk
+	node *node
+	name string
+}
+
+func (f *file) ReadAt(b []byte, off int64) (int, error) {
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
+	n := copy(b, f.node.data[min(off, int64(len(f.node.data))):])
+	if n < len(b) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+func (f *file) WriteAt(b []byte, off int64) (int, error) {
+	f.disk.step("write", f.name)
+	defer f.disk.mu.Unlock()
+	n, err := len(b), error(nil)
+	if countdown(&f.disk.failWrite) {
+		n, err = n/2, ErrInjected
+	}
+	if room := f.disk.room; room >= 0 {
+		if int64(n) > room {
+			n, err = int(room), noSpace
+		}
+		f.disk.room -= int64(n)
+	}
+	if n > 0 {
+		f.disk.write(f.node, dataOp{off, slices.Clone(b[:n])})
+	}
+	if err != nil {
+		err = &fs.PathError{Op: "write", Path: f.name, Err: err}
+	}
+	return n, err
+}
+
+func (f *file) Truncate(size int64) error {
+	f.disk.step("truncate", f.name)
+	defer f.disk.mu.Unlock()
+	f.disk.write(f.node, dataOp{off: size})
+	return nil
+}
+
+func (f *file) Sync() error {
+	f.disk.step("sync", f.name)
+	defer f.disk.mu.Unlock()
+	if f.disk.ignoreSync {
+		return nil
+	}
+	failed := countdown(&f.disk.failSync)
+	for _, op := range f.node.pending {
+		if !failed {
+			f.node.durable = op.apply(f.node.durable)
+		}
+	}
+	f.node.pending = nil
+	if failed {
+		return &fs.PathError{Op: "sync", Path: f.name, Err: ErrInjected}
+	}
+	return nil
+}
+
+func (f *file) Size() (int64, error) {
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
+	return int64(len(f.node.data)), nil
+}
+
+func (f *file) Close() error { return nil }
+
+// write changes the bytes of a file. The caller must hold mu.
+func (d *Disk) write(n *node, op dataOp) {
+	before := len(n.data)
+	n.data = op.apply(n.data)
+	n.pending = append(n.pending, op)
+	if n.links > 0 {
+		d.used += int64(len(n.data) - before)
+	}
+}
+
+// apply applies the operation to data and returns the result, which reuses the memory of data if possible.
+func (op dataOp) apply(data []byte) []byte {
+	end := op.off + int64(len(op.data))
+	if op.data == nil && end < int64(len(data)) {
+		return data[:end:end]
+	}
+	if grow := end - int64(len(data)); grow > 0 {
+		data = append(data, make([]byte, grow)...)
+	}
+	copy(data[op.off:], op.data)
+	return data
+}
+
+// lock is the lock of a file.
+type lock struct {
+	disk *Disk
+	node *node
+}
+
+func (l lock) Close() error {
+	l.disk.mu.Lock()
+	defer l.disk.mu.Unlock()
+	l.node.locked = false
+	return nil
+}
+
+// fileInfo implements fs.FileInfo.
+type fileInfo struct {
+	name string
+	size int64
+	mode fs.FileMode
+}
+
+func (i fileInfo) Name() string      { return i.name }
+func (i fileInfo) Size() int64       { return i.size }
+func (i fileInfo) Mode() fs.FileMode { return i.mode }
+func (i fileInfo) IsDir() bool       { return i.mode.IsDir() }
+func (fileInfo) ModTime() time.Time  { return time.Time{} }
+func (fileInfo) Sys() any            { return nil }
