@@ -12,6 +12,7 @@ import (
 	"leat/cluster/peer"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log"
 	"leat/log/bus"
 )
 
@@ -237,11 +238,11 @@ func testReplace(t *testing.T) {
 		t.Fatalf("again: %+v", again)
 	}
 	invitation := g.invitation()
-	aside, err := membership.Rejoin(lost, "c", invitation)
+	aside, err := membership.Rejoin(log.OS(), lost, "c", invitation)
 	if err != nil || aside == "" {
 		t.Fatal(aside, err)
 	}
-	if again, err := membership.Rejoin(lost, "c", invitation); err != nil || again != "" {
+	if again, err := membership.Rejoin(log.OS(), lost, "c", invitation); err != nil || again != "" {
 		t.Fatal(again, err)
 	}
 	g.restart(2)

@@ -16,6 +16,7 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/peer"
+	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log"
 )
@@ -24,7 +25,7 @@ import (
 type Config struct {
 	// Dir is the data directory. It is locked while the node runs.
 	Dir string
-	// FS is the file system for segments, state and raft log.
+	// FS is the file system that has Dir.
 	FS log.FS
 	// Memory is the budget of the node; nil = no limit.
 	Memory *memory.Budget
@@ -146,14 +147,20 @@ func (c *Config) settings() *membership.Settings {
 // clustered reports whether there are other nodes.
 func (c *Config) clustered() bool { return c.settings().Clustered() }
 
+// files returns FS or its default.
+func (c *Config) files() log.FS {
+	if c.FS == nil {
+		return log.OS()
+	}
+	return c.FS
+}
+
 func (c Config) withDefaults() Config {
 	depth, raftLog := 4, int64(16<<20)
 	if c.clustered() {
 		depth, raftLog = 2, 192<<20
 	}
-	if c.FS == nil {
-		c.FS = log.OS()
-	}
+	c.FS = c.files()
 	if c.Dialer == nil {
 		c.Dialer = new(net.Dialer)
 	}
@@ -198,4 +205,16 @@ func kernelBootID(clock func() time.Time) string {
 		clock = time.Now
 	}
 	return clock().UTC().Format(time.RFC3339Nano)
+}
+
+// checkForeignSettings returns an error if the working directory has configuration files of dragonboat. Dragonboat
+// would read them at program start, and some settings change the on-disk format.
+func checkForeignSettings() error {
+	for _, name := range []string{"dragonboat-hard-settings.json", "dragonboat-soft-settings.json"} {
+		if _, err := os.Stat(name); err == nil {
+			return fault.New(fault.Invalid, "foreign_settings",
+				"%s in the working directory would change the raft library's settings; start leat elsewhere", name)
+		}
+	}
+	return nil
 }

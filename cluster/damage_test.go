@@ -364,7 +364,7 @@ func (g *damageTrial) rejoin(t *testing.T) {
 		_, err := g.nodes[0].Forwarding().AddMember(within(t, 10*time.Second), bus.Member{ID: c.NodeID}, old.ReplicaID)
 		return err == nil
 	})
-	if _, err := membership.Rejoin(c.Dir, c.NodeID, g.invitation()); err != nil {
+	if _, err := membership.Rejoin(log.OS(), c.Dir, c.NodeID, g.invitation()); err != nil {
 		t.Fatal(err)
 	}
 	c.Invitation = nil

@@ -300,7 +300,7 @@ func (m *maintenance) measured(free, total int64) {
 func (m *maintenance) removeLateSnapshots(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.here() {
-			if err := host.RemoveLateSnapshots(m.config.Dir, s.id, s.replica, s.store.Applied()); err != nil {
+			if err := host.RemoveLateSnapshots(m.config.FS, m.config.Dir, s.id, s.replica, s.store.Applied()); err != nil {
 				m.config.Logger.Warn("late snapshot not removed", "shard", s.id, "error", err)
 			}
 		}

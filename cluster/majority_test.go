@@ -14,6 +14,7 @@ import (
 	"leat/cluster/reads"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log"
 	"leat/log/bus"
 )
 
@@ -244,7 +245,7 @@ func testRejoinOfALostMajority(t *testing.T) {
 		g.change(func(ctx context.Context, n *running) (bus.Member, error) {
 			return n.AddMember(ctx, bus.Member{ID: name}, old)
 		})
-		_, err := membership.Rejoin(g.configs[i].Dir, name, g.invitation())
+		_, err := membership.Rejoin(log.OS(), g.configs[i].Dir, name, g.invitation())
 		must(t, err)
 		g.restart(i)
 		testenv.Eventually(t, "the node votes", func() bool { return g.up().peers.members().Changing(nil) == nil })

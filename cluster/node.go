@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,7 +41,7 @@ type Node struct {
 	config   *Config
 	identity *membership.Identity
 	life     *lifecycle
-	lock     *os.File
+	lock     io.Closer
 	files    *log.FileCache // Config.FS, with the files of all partitions
 	host     *dragonboat.NodeHost
 	alone    host.NoTransport // unused in a cluster
@@ -100,7 +100,7 @@ func (l *lifecycle) fail(reason error) {
 }
 
 // newNode creates the parts of a node and connects them.
-func newNode(config *Config, lock *os.File) *Node {
+func newNode(config *Config, lock io.Closer) *Node {
 	n := &Node{
 		config: config, identity: new(membership.Identity), lock: lock,
 		files: log.NewFileCache(config.FS, config.OpenFiles),

@@ -38,7 +38,7 @@ func TestPackedBatches(t *testing.T) { virtual(t, testPackedBatches) }
 func testPackedBatches(t *testing.T) {
 	const partitions, deleted = 3, 2
 	var unpacks atomic.Int32
-	unpacker := log.NewUnpacker("", func(dst []byte, p log.Packed) ([]byte, error) {
+	unpacker := log.NewUnpacker(nil, "", func(dst []byte, p log.Packed) ([]byte, error) {
 		unpacks.Add(1)
 		return append(dst, p.Bytes[1:]...), nil
 	})

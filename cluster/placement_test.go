@@ -10,6 +10,7 @@ import (
 	"leat/cluster/membership"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log"
 	"leat/log/bus"
 )
 
@@ -113,7 +114,7 @@ func testPlacedShards(t *testing.T) {
 	g.change(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: "b"}, 2)
 	})
-	if _, err := membership.Rejoin(g.configs[1].Dir, "b", g.invitation()); err != nil {
+	if _, err := membership.Rejoin(log.OS(), g.configs[1].Dir, "b", g.invitation()); err != nil {
 		t.Fatal(err)
 	}
 	g.configs[1].Members = g.configs[1].Members[1:] // without a

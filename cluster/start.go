@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -27,7 +26,6 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/internal/fault"
-	"leat/log"
 	"leat/log/bus"
 )
 
@@ -50,9 +48,7 @@ const endsProbeTimeout = 500 * time.Millisecond
 //
 // ctx ends the wait for the answers of the other nodes. It does not interrupt work on the disk, such as a restore.
 func Open(ctx context.Context, config Config) (*Node, error) {
-	if config.FS == nil {
-		config.FS = log.OS()
-	}
+	config.FS = config.files()
 	var err error
 	if config.Invitation, err = membership.Invite(config.settings()); err != nil {
 		return nil, fmt.Errorf("open node: %w", err)
@@ -65,7 +61,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	if err := durable.MkdirAll(config.FS, config.Dir); err != nil {
 		return nil, fmt.Errorf("open node: %w", disk.Explain(config.FS, config.Dir, err))
 	}
-	lock, err := membership.Lock(config.Dir)
+	lock, err := membership.Lock(config.FS, config.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("open node: %w", disk.Explain(config.FS, config.Dir, err))
 	}
@@ -230,7 +226,7 @@ func (n *Node) absentShard(id uint64) *shard {
 func (n *Node) dropDamagedFlags() error {
 	for _, name := range []string{"NODEHOST.ID", "dragonboat.ds"} {
 		name = filepath.Join(n.config.Dir, "nodehost", name)
-		data, err := os.ReadFile(name)
+		data, err := durable.ReadFile(n.config.FS, name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -244,7 +240,7 @@ func (n *Node) dropDamagedFlags() error {
 			}
 		}
 		n.config.Logger.Warn("a damaged file was restored: check the disk", "file", name)
-		if err := os.Remove(name); err != nil {
+		if err := n.config.FS.Remove(name); err != nil {
 			return err
 		}
 	}
@@ -270,6 +266,7 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 		RaftAddress:       n.identity.RaftAddress,
 		RaftEventListener: leaderEvents{n.Leaders},
 		Expert: dbconfig.ExpertConfig{
+			FS:               host.FS(n.config.FS),
 			LogDBFactory:     n.raftLog,
 			TransportFactory: &n.alone,
 			Engine:           engineConfig(),
@@ -438,16 +435,4 @@ func (n *Node) votesInSnapshot(s *shard) (bool, error) {
 	}
 	_, votes := snapshot.Membership.Addresses[s.replica]
 	return votes, nil
-}
-
-// checkForeignSettings returns an error if the working directory has configuration files of dragonboat. Dragonboat
-// would read them at program start, and some settings change the on-disk format.
-func checkForeignSettings() error {
-	for _, name := range []string{"dragonboat-hard-settings.json", "dragonboat-soft-settings.json"} {
-		if _, err := os.Stat(name); err == nil {
-			return fault.New(fault.Invalid, "foreign_settings",
-				"%s in the working directory would change the raft library's settings; start leat elsewhere", name)
-		}
-	}
-	return nil
 }

@@ -20,7 +20,7 @@ const smallCacheRecords = 300
 func smallCacheValue(offset Offset) []byte { return fmt.Appendf(nil, "%1000d", offset) }
 
 func newSmallCache(dir string) *smallCache {
-	u := NewUnpacker(dir, func(dst []byte, p Packed) ([]byte, error) {
+	u := NewUnpacker(OS(), dir, func(dst []byte, p Packed) ([]byte, error) {
 		block := Block{Bytes: dst}
 		for i := range Offset(p.Count) {
 			block.Add(nil, smallCacheValue(Offset(p.Bytes[0])*smallCacheRecords+i))

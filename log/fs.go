@@ -1,6 +1,9 @@
 package log
 
-import "io"
+import (
+	"io"
+	"io/fs"
+)
 
 // File is an open file. ReadAt may run concurrently with all other methods. The methods that write, except Sync, are
 // called by one goroutine at a time.
@@ -27,7 +30,7 @@ type Advised interface {
 	Uncache(off, n int64)
 }
 
-// FS has the file system operations that a log needs. Errors satisfy errors.Is with fs.ErrNotExist if a name is
+// FS has the file system operations that a node needs. Errors satisfy errors.Is with fs.ErrNotExist if a name is
 // missing. Names are paths as the filepath package makes them.
 //
 // A name made, renamed or removed is durable only after SyncDir of the
@@ -39,7 +42,7 @@ type FS interface {
 	Create(name string) (File, error)
 	// Open opens an existing file for reading and writing.
 	Open(name string) (File, error)
-	// Rename replaces newName atomically.
+	// Rename moves a file or a directory atomically. A file replaces the file newName.
 	Rename(oldName, newName string) error
 	// Link gives a file a further name. It fails with fs.ErrExist if that name exists. Not every file system can do it.
 	Link(oldName, newName string) error
@@ -51,4 +54,9 @@ type FS interface {
 	MkdirAll(dir string) error
 	// SyncDir makes the names in dir durable.
 	SyncDir(dir string) error
+	// Lstat describes a file or a directory. It does not follow a symbolic link.
+	Lstat(name string) (fs.FileInfo, error)
+	// Lock creates a file if it is missing, and locks it until the result is closed or the process ends. It fails with
+	// syscall.EWOULDBLOCK if the file is locked.
+	Lock(name string) (io.Closer, error)
 }

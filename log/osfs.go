@@ -2,10 +2,13 @@ package log
 
 import (
 	"errors"
+	"io"
+	"io/fs"
 	"os"
+	"syscall"
 )
 
-// OS returns the file system of the machine.
+// OS returns the file system of the machine. All its results are equal.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
@@ -47,6 +50,19 @@ func (osFS) SyncDir(dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+func (osFS) Lstat(name string) (fs.FileInfo, error) { return os.Lstat(name) }
+
+func (osFS) Lock(name string) (io.Closer, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "lock", Path: name, Err: err}, f.Close())
+	}
+	return f, nil
 }
 
 func openOS(name string, flags int) (File, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"syscall"
 	"testing"
 
 	"leat/log"
@@ -20,7 +21,11 @@ func TestFileSystems(t *testing.T) {
 		"os":      {log.OS(), t.TempDir()},
 		"crashfs": {crashfs.New(1).FS(), "/tmp"},
 	} {
-		t.Run(name, func(t *testing.T) { checkFileSystem(t, c.files, c.root+"/a/b") })
+		t.Run(name, func(t *testing.T) {
+			checkFileSystem(t, c.files, c.root+"/a/b")
+			checkRenames(t, c.files, c.root+"/renames")
+			checkLock(t, c.files, c.root+"/lock")
+		})
 	}
 }
 
@@ -67,6 +72,44 @@ func checkFileSystem(t *testing.T, files log.FS, dir string) {
 		t.Errorf("the open file without a name has %d bytes, %v", size, err)
 	}
 	must(t, f.Close())
+}
+
+func checkRenames(t *testing.T, files log.FS, dir string) {
+	must(t, files.MkdirAll(dir+"/a/sub"))
+	must(t, files.MkdirAll(dir+"/b"))
+	overwrite(t, files, dir+"/x", []byte("123"))
+	must(t, files.Rename(dir+"/x", dir+"/x"))
+	for _, names := range [][2]string{{"/a", "/a/sub/a"}, {"/a", "/b"}, {"/a", "/x"}, {"/x", "/b"}, {"/x", "/c/x"}} {
+		if files.Rename(dir+names[0], dir+names[1]) == nil {
+			t.Errorf("%s was renamed to %s", names[0], names[1])
+		}
+	}
+	must(t, files.Rename(dir+"/x", dir+"/a/sub/y"))
+	must(t, files.Rename(dir+"/a", dir+"/b/c"))
+	if info, err := files.Lstat(dir + "/b/c/sub/y"); err != nil || info.Name() != "y" || info.Size() != 3 || info.IsDir() {
+		t.Errorf("the file is %v, %v", info, err)
+	}
+	if info, err := files.Lstat(dir + "/b/c"); err != nil || !info.IsDir() || !info.Mode().IsDir() {
+		t.Errorf("the directory is %v, %v", info, err)
+	}
+	for _, name := range []string{"/x", "/a", "/a/sub/y"} {
+		if _, err := files.Lstat(dir + name); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the old name %s: %v", name, err)
+		}
+	}
+}
+
+func checkLock(t *testing.T, files log.FS, name string) {
+	for range 2 {
+		lock, err := files.Lock(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := files.Lock(name); !errors.Is(err, syscall.EWOULDBLOCK) {
+			t.Errorf("a second lock: %v", err)
+		}
+		must(t, lock.Close())
+	}
 }
 
 func must(t *testing.T, err error) {

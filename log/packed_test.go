@@ -46,7 +46,7 @@ func (k *packing) pack(base log.Offset, count int) *log.Packed {
 }
 
 func (k *packing) options() log.Options {
-	return log.Options{Root: "/", SegmentBytes: 2000, IndexBytes: 50, Unpacker: log.NewUnpacker("",
+	return log.Options{Root: "/", SegmentBytes: 2000, IndexBytes: 50, Unpacker: log.NewUnpacker(nil, "",
 		func(dst []byte, p log.Packed) ([]byte, error) {
 			k.unpacks.Add(1)
 			plain, err := io.ReadAll(flate.NewReader(bytes.NewReader(p.Bytes)))

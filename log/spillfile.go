@@ -1,7 +1,6 @@
 package log
 
 import (
-	"os"
 	"path/filepath"
 	"sync"
 )
@@ -20,17 +19,18 @@ const (
 // spillFile stores unpacked batches for which there is no room in memory. The file has no name and is never synced, so
 // it disappears with the process. It exists only while it has a batch. It is safe for concurrent use.
 type spillFile struct {
-	dir string // "" = nothing is stored
+	files FS
+	dir   string // "" = nothing is stored
 
 	mu    sync.Mutex
-	file  *os.File
+	file  File
 	pages int   // in the file, used or not
 	free  []int // numbers of the unused ones
 }
 
 // spilled is the place of some bytes in a spillFile. It is valid until it is passed to release.
 type spilled struct {
-	file  *os.File
+	file  File
 	pages []int
 }
 
@@ -66,11 +66,12 @@ func (f *spillFile) grow(pages int) bool {
 		return false
 	}
 	if f.file == nil {
-		file, err := os.OpenFile(filepath.Join(f.dir, spillName), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+		name := filepath.Join(f.dir, spillName)
+		file, err := f.files.Create(name)
 		if err != nil {
 			return false
 		}
-		if os.Remove(file.Name()) != nil {
+		if f.files.Remove(name) != nil {
 			_ = file.Close() // it is empty
 			return false
 		}
@@ -89,7 +90,7 @@ func (f *spillFile) hasRoom(more int64) bool {
 	if size+more > maxSpillBytes {
 		return false
 	}
-	disk, measures := OS().(interface {
+	disk, measures := f.files.(interface {
 		Space(dir string) (free, total int64, err error)
 	})
 	if !measures {

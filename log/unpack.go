@@ -36,11 +36,11 @@ type Unpacker struct {
 
 // NewUnpacker returns an Unpacker. unpack appends the records of a batch to dst as they are encoded in a Block,
 // including the skipped ones. It may use Packed.UnpackedBytes of memory besides dst, and has to be safe for concurrent
-// use. dir is a directory for a temporary file with the batches that do not fit into memory. If it is "", these are
-// unpacked again.
-func NewUnpacker(dir string, unpack func(dst []byte, p Packed) ([]byte, error)) *Unpacker {
+// use. dir is a directory in files for a temporary file with the batches that do not fit into memory. If it is "",
+// these are unpacked again.
+func NewUnpacker(files FS, dir string, unpack func(dst []byte, p Packed) ([]byte, error)) *Unpacker {
 	u := &Unpacker{unpack: unpack, limit: func() int64 { return unpackerBytes }}
-	u.cache = batchCache{limit: u.scaled(cacheBytes), file: spillFile{dir: dir}}
+	u.cache = batchCache{limit: u.scaled(cacheBytes), file: spillFile{files: files, dir: dir}}
 	u.reading = newAllowance(u.scaled(readingBytes))
 	u.unpacking = newAllowance(u.scaled(unpackingBytes))
 	return u

@@ -26,7 +26,7 @@ type generator struct {
 
 func newGenerator(dir string) *generator {
 	g := new(generator)
-	g.Unpacker = log.NewUnpacker(dir, func(dst []byte, p log.Packed) ([]byte, error) {
+	g.Unpacker = log.NewUnpacker(log.OS(), dir, func(dst []byte, p log.Packed) ([]byte, error) {
 		g.unpacks.Add(1)
 		runtime.Gosched() // so that readers overlap
 		return generated(dst, log.Offset(binary.BigEndian.Uint64(p.Bytes)), p.Count).Bytes, nil

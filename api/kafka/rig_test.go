@@ -47,7 +47,7 @@ func newRig(t testing.TB, prepare func(*Server)) *rig {
 
 func newRigWithReplays(t testing.TB, prepare func(*Server), replays cluster.Replays) *rig {
 	t.Helper()
-	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir(), DataShards: 2, Unpacker: recordbatch.NewUnpacker(t.TempDir())})
+	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir(), DataShards: 2, Unpacker: recordbatch.NewUnpacker(log.OS(), t.TempDir())})
 	if err != nil {
 		t.Fatal(err)
 	}

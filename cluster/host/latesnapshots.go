@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
+
+	"leat/log"
+	"leat/log/streamfs"
 )
 
 // Files of dragonboat in the directory of a snapshot.
@@ -22,13 +24,9 @@ const (
 //
 // Invariant: applied was read before the call. The raft log refers to a snapshot before the state machine applies it,
 // so a snapshot without a reference by then never gets one.
-func RemoveLateSnapshots(dataDir string, shard, replica, applied uint64) error {
+func RemoveLateSnapshots(files log.FS, dataDir string, shard, replica, applied uint64) error {
 	dir := fmt.Sprintf("snapshot-%d-%d", shard, replica)
-	unsaved, err := filepath.Glob(filepath.Join(
-		dataDir, "nodehost", "*", "*", "snapshot-part-*", dir, "snapshot-*", unsavedName))
-	if err != nil {
-		return err
-	}
+	unsaved := glob(files, dataDir, "nodehost", "*", "*", "snapshot-part-*", dir, "snapshot-*", unsavedName)
 	for _, name := range unsaved {
 		snapshot := filepath.Dir(name)
 		var index uint64
@@ -36,12 +34,26 @@ func RemoveLateSnapshots(dataDir string, shard, replica, applied uint64) error {
 		if err != nil || index > applied || filepath.Ext(snapshot) != "" {
 			continue
 		}
-		if _, err := os.Stat(filepath.Join(snapshot, madeHereName)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := files.Lstat(filepath.Join(snapshot, madeHereName)); !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err := os.RemoveAll(snapshot); err != nil {
+		if err := (streamfs.FS{FS: files}).RemoveAll(snapshot); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// glob returns the paths below dir whose elements match the patterns. Like filepath.Glob, it ignores I/O errors.
+func glob(files log.FS, dir string, patterns ...string) (paths []string) {
+	if len(patterns) == 0 {
+		return []string{dir}
+	}
+	names, _ := files.List(dir)
+	for _, name := range names {
+		if matches, _ := filepath.Match(patterns[0], name); matches {
+			paths = append(paths, glob(files, filepath.Join(dir, name), patterns[1:]...)...)
+		}
+	}
+	return paths
 }

@@ -48,8 +48,8 @@ func (id *Identity) CheckRaftLog(s *Settings) error {
 
 // Examine returns the name of the node that a data directory belongs to, "" if it is new. The error is a fault with
 // which a start on this directory would fail, as far as this can be checked without one. Examine changes nothing.
-func Examine(dir string) (node string, err error) {
-	s := Settings{Dir: dir, FS: log.OS()}
+func Examine(files log.FS, dir string) (node string, err error) {
+	s := Settings{Dir: dir, FS: files}
 	if err := CheckDiverged(&s); err != nil {
 		return "", err
 	}

@@ -289,11 +289,11 @@ func (id *Identity) adoptHostname(s *Settings) error {
 		return err
 	}
 	dir := s.file("nodehost")
-	err = os.Rename(filepath.Join(dir, id.Hostname), filepath.Join(dir, host))
+	err = s.FS.Rename(filepath.Join(dir, id.Hostname), filepath.Join(dir, host))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("adopt the host name %q: %w", host, err)
 	}
-	if err := os.Remove(filepath.Join(dir, "dragonboat.ds")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := s.FS.Remove(filepath.Join(dir, "dragonboat.ds")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("adopt the host name %q: %w", host, err)
 	}
 	id.Hostname = host

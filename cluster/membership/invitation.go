@@ -46,8 +46,8 @@ func (i *Invitation) accept(id *Identity, node string) error {
 
 // Owner reads which node of a cluster a data directory belongs to, "" for none yet, and the invitation with which it
 // joined, nil if it did not.
-func Owner(dir string) (node string, invitation *Invitation, err error) {
-	s := Settings{Dir: dir, FS: log.OS()}
+func Owner(files log.FS, dir string) (node string, invitation *Invitation, err error) {
+	s := Settings{Dir: dir, FS: files}
 	id, err := Existing(&s)
 	if err != nil || id == nil || id.Format == singleFormat {
 		return "", nil, err

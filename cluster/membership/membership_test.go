@@ -188,11 +188,11 @@ func TestExamine(t *testing.T) {
 	s := settingsOf(t)
 	id, _, err := Load(s)
 	must(t, errors.Join(err, id.Save(s), os.WriteFile(s.file(peersName), []byte(peersGolden), 0o600)))
-	if node, err := Examine(s.Dir); err != nil || node != "a" {
+	if node, err := Examine(s.FS, s.Dir); err != nil || node != "a" {
 		t.Errorf("%q, %v", node, err)
 	}
 	must(t, os.WriteFile(s.file(identityName), []byte("damaged"), 0o600))
-	if node, err := Examine(s.Dir); err != nil || node != "a" {
+	if node, err := Examine(s.FS, s.Dir); err != nil || node != "a" {
 		t.Errorf("with a copy of what is damaged: %q, %v", node, err)
 	}
 	must(t, errors.Join(id.Save(s), os.Remove(s.file(identityName)+".copy")))
@@ -203,7 +203,7 @@ func TestExamine(t *testing.T) {
 		whole, err := os.ReadFile(name)
 		must(t, err)
 		must(t, os.WriteFile(name, []byte(strings.Replace(string(whole), change[0], change[1], 1)), 0o600))
-		_, err = Examine(s.Dir)
+		_, err = Examine(s.FS, s.Dir)
 		wantCode(t, err, fault.Corrupt, "corrupt")
 		if !strings.Contains(err.Error(), name) {
 			t.Errorf("%v does not name %s", err, name)
@@ -219,15 +219,15 @@ func TestRejoinAfterDivergence(t *testing.T) {
 	s := settingsOf(t)
 	id, _, err := Load(s)
 	must(t, errors.Join(err, id.Save(s), MarkDiverged(s, "a reason")))
-	_, err = Examine(s.Dir)
+	_, err = Examine(s.FS, s.Dir)
 	wantCode(t, err, fault.Corrupt, "diverged")
 	invitation := &Invitation{Cluster: id.Cluster, DataShards: 3, Members: []Member{{ID: "a", ReplicaID: 4, State: Joining}}}
-	aside, err := Rejoin(s.Dir, "a", invitation)
+	aside, err := Rejoin(s.FS, s.Dir, "a", invitation)
 	must(t, errors.Join(err, CheckDiverged(s)))
 	if kept, err := os.ReadFile(filepath.Join(aside, divergedName)); err != nil || string(kept) != "a reason\n" {
 		t.Errorf("%q, %v", kept, err)
 	}
-	if !IsFresh(s.Dir, invitation, "a") {
+	if !IsFresh(s.FS, s.Dir, invitation, "a") {
 		t.Error("the directory is not that of the new member")
 	}
 }

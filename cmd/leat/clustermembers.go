@@ -15,6 +15,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cmd/internal/output"
 	"leat/cmd/server"
+	"leat/log"
 )
 
 func newClusterMembers(s *session) *cobra.Command {
@@ -166,8 +167,8 @@ func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMe
 		return nil, err
 	}
 	// If the directory is fresh, an earlier rejoin has already prepared it but was interrupted: continue with it.
-	if !membership.IsFresh(dir, members, node) {
-		if err := membership.CheckRejoin(dir, node, members); err != nil {
+	if !membership.IsFresh(log.OS(), dir, members, node) {
+		if err := membership.CheckRejoin(log.OS(), dir, node, members); err != nil {
 			return nil, err
 		}
 		if seat.Reachable {
@@ -185,7 +186,7 @@ func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMe
 		}
 	}
 	out := rejoined{OK: true, Node: node, Replica: seat.ReplicaID, Dir: dir}
-	if out.Aside, err = membership.Rejoin(dir, node, members); err != nil {
+	if out.Aside, err = membership.Rejoin(log.OS(), dir, node, members); err != nil {
 		return nil, err
 	}
 	return json.Marshal(out)

@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"leat/client"
 	"leat/cluster/membership"
 	"leat/cmd/internal/doctor"
 	"leat/cmd/internal/output"
 	"leat/cmd/server"
 	"leat/internal/howto"
-
-	"github.com/spf13/cobra"
+	"leat/log"
 )
 
 func newDoctor(s *session) *cobra.Command {
@@ -51,8 +52,9 @@ code is 0 if the node is ready, and 5 otherwise.`,
 				return err
 			}
 			d := &doctor.Doctor{
-				Settings: &c, Client: asked, Named: named, Getenv: s.getenv, Identity: membership.Examine,
-				Members: client.Options{Token: s.token, TLS: secure, Retry: -1},
+				Settings: &c, Client: asked, Named: named, Getenv: s.getenv,
+				Identity: func(dir string) (string, error) { return membership.Examine(log.OS(), dir) },
+				Members:  client.Options{Token: s.token, TLS: secure, Retry: -1},
 			}
 			d.Joining = c.FindMembership(cmd.Context(), s.getenv, s.invitation)
 			return printFindings(s, d.Examine(cmd.Context()))

@@ -4,20 +4,18 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
-	"os"
+	"math"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
 
 	"leat/internal/headroom"
 	"leat/internal/tick"
+	"leat/log/streamfs"
 	"leat/queries/engine/localstore"
 )
 
@@ -47,7 +45,8 @@ const (
 // a kill in the counter of the kernel, or a shortage of memory just before.
 type crashLog struct {
 	dir     string
-	machine fs.FS // has /proc and /sys
+	files   streamfs.FS
+	process Process
 	logger  *slog.Logger
 	cause   string   // how the previous process crashed; "" if it did not
 	ids     []string // its list, if it crashed
@@ -60,15 +59,18 @@ type crashLog struct {
 }
 
 // openCrashLog reads what the previous process has left in a data directory, which the caller must have locked.
-func openCrashLog(dir string, machine fs.FS, logger *slog.Logger) *crashLog {
-	l := &crashLog{dir: dir, machine: machine, logger: logger}
+func openCrashLog(dir string, machine Machine, logger *slog.Logger) *crashLog {
+	l := &crashLog{dir: dir, files: streamfs.FS{FS: machine.FS}, process: machine.Process, logger: logger}
 	var before catchingUp
-	if text, err := os.ReadFile(filepath.Join(dir, catchingUpFile)); err != nil || json.Unmarshal(text, &before) != nil {
+	text, err := l.files.ReadFile(filepath.Join(dir, catchingUpFile), math.MaxInt64)
+	if err != nil || json.Unmarshal(text, &before) != nil {
 		before = catchingUp{}
 	}
-	switch l.cause = causeIn(filepath.Join(dir, crashOutputFile)); {
+	head, _ := l.files.ReadFile(filepath.Join(dir, crashOutputFile), 4<<10)
+	output := strings.TrimSpace(string(head))
+	switch l.cause = causeIn(output); {
 	case l.cause != "":
-	case headroom.Kills(l.machine) > before.OOMKills:
+	case headroom.Kills(l.process.Root()) > before.OOMKills:
 		l.cause = "was killed when the machine or its control group ran out of memory"
 	case before.Short:
 		l.cause = "was killed while it was short of memory"
@@ -76,23 +78,12 @@ func openCrashLog(dir string, machine fs.FS, logger *slog.Logger) *crashLog {
 	if l.cause != "" {
 		l.ids = before.IDs
 	}
-	l.inLocalStore = localstore.HasPanicked(headOf(filepath.Join(dir, crashOutputFile)))
+	l.inLocalStore = localstore.HasPanicked(output)
 	l.Set(nil)
-	if err := os.WriteFile(filepath.Join(dir, crashOutputFile), nil, 0o600); err != nil {
+	if err := l.files.WriteFile(filepath.Join(dir, crashOutputFile), nil); err != nil {
 		logger.Warn("crashes of the node cannot be recorded", "error", err)
 	}
 	return l
-}
-
-// headOf returns the beginning of a file, or "" if it cannot be read.
-func headOf(file string) string {
-	f, err := os.Open(file)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 4<<10))
-	return strings.TrimSpace(string(head))
 }
 
 // failedAllocation matches the stack of a fatal error in a function with which the runtime gets memory: for the heap,
@@ -101,9 +92,8 @@ var failedAllocation = regexp.MustCompile(`runtime\.throw\(.*\n(\t.*\n)?runtime\
 	`stack(pool)?alloc|getempty|recordspan|newArenaMayUnlock|\(\*mcache\)\.(alloc|refill)|\(\*mheap\)\.sysAlloc|` +
 	`\(\*pageAlloc\)\.grow)`)
 
-// causeIn describes the crash whose output is in a file. It returns "" if there is none.
-func causeIn(file string) string {
-	text := headOf(file)
+// causeIn describes the crash whose output begins with text. It returns "" if there is none.
+func causeIn(text string) string {
 	has := func(part string) bool { return strings.Contains(text, part) }
 	switch {
 	case !has("goroutine ") && !has("runtime stack:"):
@@ -132,14 +122,14 @@ func (l *crashLog) write() {
 	name := filepath.Join(l.dir, catchingUpFile)
 	var err error
 	if len(l.now.IDs) > 0 {
-		l.now.OOMKills = headroom.Kills(l.machine)
+		l.now.OOMKills = headroom.Kills(l.process.Root())
 		text, _ := json.Marshal(l.now) // cannot fail
-		if err = os.WriteFile(name+".part", text, 0o600); err == nil {
-			err = os.Rename(name+".part", name)
+		if err = l.files.WriteFile(name+".part", text); err == nil {
+			err = l.files.Rename(name+".part", name)
 		}
 	}
 	if len(l.now.IDs) == 0 || err != nil { // an outdated list could blame the wrong queries
-		if gone := os.Remove(name); !errors.Is(gone, fs.ErrNotExist) {
+		if gone := l.files.Remove(name); !errors.Is(gone, fs.ErrNotExist) {
 			err = errors.Join(err, gone)
 		}
 	}
@@ -151,26 +141,13 @@ func (l *crashLog) write() {
 
 // run collects the evidence of a crash until ctx ends.
 func (l *crashLog) run(ctx context.Context) error {
-	if err := l.captureOutput(); err != nil {
+	if err := l.process.SetCrashOutput(filepath.Join(l.dir, crashOutputFile)); err != nil {
 		l.logger.Warn("crashes of the node cannot be recorded", "error", err)
 	}
-	defer func() { _ = debug.SetCrashOutput(nil, debug.CrashOptions{}) }() // cannot fail without a file
-	available := headroom.Available(l.machine)
+	defer func() { _ = l.process.SetCrashOutput("") }() // cannot fail without a file
+	available := headroom.Available(l.process.Root())
 	for range tick.Every(ctx, memoryPoll) {
 		l.checkMemory(available)
-	}
-	return nil
-}
-
-// captureOutput makes the runtime print a crash to crashOutputFile, in addition to the standard error.
-func (l *crashLog) captureOutput() error {
-	f, err := os.OpenFile(filepath.Join(l.dir, crashOutputFile), os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close() // the runtime has its own descriptor
-	if err := debug.SetCrashOutput(f, debug.CrashOptions{}); err != nil {
-		return fmt.Errorf("redirect the output of crashes: %w", err)
 	}
 	return nil
 }
@@ -180,7 +157,7 @@ func (l *crashLog) captureOutput() error {
 func (l *crashLog) checkMemory(available int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	short := len(l.now.IDs) > 0 && available > 0 && headroom.Resident(l.machine) > available/100*shortPercent
+	short := len(l.now.IDs) > 0 && available > 0 && headroom.Resident(l.process.Root()) > available/100*shortPercent
 	if short != l.now.Short {
 		l.now.Short = short
 		l.write()

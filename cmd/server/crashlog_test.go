@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,7 +10,16 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"leat/log"
 )
+
+type processWithRoot struct {
+	Process
+	root fs.FS
+}
+
+func (p processWithRoot) Root() fs.FS { return p.root }
 
 // TestCrashLog: the end of a process counts as a crash only with evidence, and only once.
 func TestCrashLog(t *testing.T) {
@@ -41,8 +51,9 @@ func TestCrashLog(t *testing.T) {
 		{name: "OOM killer", kills: 1, want: "control group"},
 		{name: "another killer", usedKiB: []int{500, 900}, want: "short of memory"},
 	} {
-		dir, logger, machine := t.TempDir(), slog.New(slog.DiscardHandler), fstest.MapFS{}
-		set := func(name, format string, n int) { machine[name] = &fstest.MapFile{Data: fmt.Appendf(nil, format, n)} }
+		dir, logger, root := t.TempDir(), slog.New(slog.DiscardHandler), fstest.MapFS{}
+		machine := Machine{FS: log.OS(), Process: processWithRoot{root: root}}
+		set := func(name, format string, n int) { root[name] = &fstest.MapFile{Data: fmt.Appendf(nil, format, n)} }
 		write := func(name, text string) {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)

@@ -28,8 +28,8 @@ func DivideFiles(limit uint64) descriptors {
 
 // limitFiles sets the limits of a node according to the process's limit of open files. If that is unknown, the defaults
 // apply. It returns the number of files for the local stores, which get an eighth of those of the partitions.
-func limitFiles(limits *node.Limits, config *cluster.Config) (storeFiles int) {
-	limit, err := OpenFileLimit()
+func limitFiles(process Process, limits *node.Limits, config *cluster.Config) (storeFiles int) {
+	limit, err := process.OpenFileLimit()
 	if err != nil {
 		return minFiles / 8
 	}

@@ -22,7 +22,7 @@ func (c *Settings) FindMembership(ctx context.Context, getenv func(string) strin
 			return err
 		}
 	}
-	node, invitation, err := membership.Owner(c.DataDir)
+	node, invitation, err := membership.Owner(c.Machine.withDefaults().FS, c.DataDir)
 	if err != nil {
 		return advised(err, c.Nodes != "" || c.Join != "")
 	}

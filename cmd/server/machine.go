@@ -19,6 +19,8 @@ type Machine struct {
 	BootID string
 	// Clock is the wall clock.
 	Clock engine.Clock
+	// Process has the limits and the memory use of the node.
+	Process Process
 }
 
 // Network opens TCP connections.
@@ -36,6 +38,9 @@ func (m Machine) withDefaults() Machine {
 	}
 	if m.Clock == nil {
 		m.Clock = WallClock{}
+	}
+	if m.Process == nil {
+		m.Process = realProcess{}
 	}
 	return m
 }

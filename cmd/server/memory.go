@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io/fs"
-	"os"
-	"runtime/metrics"
 
 	"leat/internal/headroom"
 	"leat/internal/memory"
@@ -19,7 +17,9 @@ const (
 )
 
 // FileRunStateBytes returns the limit for the state of a query that runs over files: what a node would have for all.
-func FileRunStateBytes() int64 { return cmp.Or(headroom.Available(os.DirFS("/")), assumedMemory) / 2 }
+func FileRunStateBytes() int64 {
+	return cmp.Or(headroom.Available(realProcess{}.Root()), assumedMemory) / 2
+}
 
 // checkMemory completes the limits on memory. root is the file system of the machine.
 func (c *Settings) checkMemory(root fs.FS) error {
@@ -46,11 +46,8 @@ func processReserve(bytes int64) int64 { return min(128<<20, bytes/4) }
 
 // balanceMemory runs the budget of the node until ctx ends.
 func (e *runningNode) balanceMemory(ctx context.Context) error {
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
-	}
 	return e.memory.Run(ctx, func() (liveBytes, collections int64) {
-		metrics.Read(samples)
-		return int64(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - e.ballast, int64(samples[2].Value.Uint64())
+		liveBytes, collections = e.process.Heap()
+		return liveBytes - e.ballast, collections
 	})
 }

@@ -48,6 +48,7 @@ type runningNode struct {
 	listener net.Listener
 	logger   *slog.Logger
 
+	process Process
 	memory  *memory.Budget
 	ballast int64 // bytes of the heap that use no memory
 
@@ -129,7 +130,7 @@ func Open(
 		return nil, errors.Join(fmt.Errorf("read the address of the listener: %w", err), listener.Close())
 	}
 	e := &runningNode{URL: c.TLS.Scheme() + net.JoinHostPort(c.Host, port), listener: listener, logger: logger}
-	e.memory = newBudget(c.memory)
+	e.process, e.memory = c.Machine.Process, newBudget(c.memory)
 	config, err := c.cluster(port)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
@@ -140,10 +141,10 @@ func Open(
 	config.Dialer, config.Clock, config.After = c.Machine.Network, c.Machine.Clock.Now, c.Machine.Clock.After
 	config.Services, config.Memory = c.Kafka.services(), e.memory
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
-	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
+	e.unpacker = recordbatch.NewUnpacker(c.Machine.FS, c.DataDir)
 	e.unpacker.SetLimit(e.memory.Pool(memory.Caches).Limit)
 	config.Unpacker = e.unpacker
-	e.storeFiles = limitFiles(&c.Limits, &config)
+	e.storeFiles = limitFiles(c.Machine.Process, &c.Limits, &config)
 	if e.kafkaListener, err = c.listenFor("Kafka", "--kafka-port", c.Kafka.Port); err == nil {
 		e.sqlListener, err = c.listenFor("Postgres", "--sql-port", c.SQLPort)
 	}

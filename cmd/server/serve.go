@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"runtime"
 	"time"
 
@@ -59,7 +58,7 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	}
 	defer headroom.SetLimit(headroom.SetLimit(c.MemoryBytes))
 	defer carryBallast(o.Getenv, c.StateBytes)()
-	defer limitGarbage(o.Getenv, headroom.Available(os.DirFS("/")))()
+	defer limitGarbage(o.Getenv, headroom.Available(realProcess{}.Root()))()
 	defer runDuringSyncs(o.Getenv)()
 	manager := serviceManager{o.Getenv("NOTIFY_SOCKET"), o.Logger}
 	ticker := time.NewTicker(startReport)

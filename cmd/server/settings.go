@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -154,7 +153,7 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 
 // checkQueries completes the settings that apply to all queries.
 func (c *Settings) checkQueries() (err error) {
-	if err := c.checkMemory(os.DirFS("/")); err != nil {
+	if err := c.checkMemory(c.Machine.withDefaults().Process.Root()); err != nil {
 		return err
 	}
 	if c.Results.TTLMs, err = spec.ParseDuration(cmp.Or(c.ResultsTTL, "0s")); err != nil {

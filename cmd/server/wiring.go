@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"leat/api"
@@ -65,7 +64,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	name := cmp.Or(c.NodeID, "1") // a lone node needs no --node-id
 	subjects := registry.New(own.Documents, registry.Limits{})
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
-	e.crashes = openCrashLog(c.DataDir, os.DirFS("/"), logger)
+	e.crashes = openCrashLog(c.DataDir, c.Machine, logger)
 	e.wireLocalStores(c, logger.With("component", "queries"))
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,

@@ -34,6 +34,7 @@ var doors = map[string]string{
 	"gopkg.in/ini":                      "internal/objectstore",
 	"github.com/xdg-go":                 "api/access",
 	"github.com/lni/dragonboat":         "cluster",
+	"github.com/lni/vfs":                "cluster/host",
 	"github.com/gofiber/fiber":          "api",
 	"github.com/valyala/fasthttp":       "api",
 	"github.com/prometheus":             "api",

@@ -61,7 +61,7 @@ func newNode(c *Cluster, number int) *Node {
 		Clock: new(Clock), Disk: newDisk(crashfs.New(c.Rand.Uint64())),
 	}
 	n.Settings = server.Settings{
-		Host: n.IP, Port: HTTPPort, SQLPort: SQLPort, Kafka: server.Kafka{Port: KafkaPort}, DataDir: c.T.TempDir() + "/data",
+		Host: n.IP, Port: HTTPPort, SQLPort: SQLPort, Kafka: server.Kafka{Port: KafkaPort}, DataDir: "/data",
 		StateBytes: 256 << 20, CommitRate: 400, AutoCreate: true, Limits: node.Limits{}.WithDefaults(),
 		Replication: server.Replication{NodeID: n.ID, CatchUpBytes: 32 << 30, CompareEvery: "5s"},
 	}
@@ -89,6 +89,7 @@ func (n *Node) Start() {
 	}
 	settings := n.Settings
 	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, BootID: strconv.Itoa(n.boots), Clock: n.Clock}
+	settings.Machine.Process = resources{}
 	n.process = p
 	go func() {
 		defer close(p.ended)
@@ -180,14 +181,11 @@ func crash(nodes []*Node, how string, disconnect func(*simnet.Host), remains fun
 		}
 		for i, n := range nodes {
 			left[i] = remains(n.Disk.Disk)
-			_ = os.CopyFS(n.Settings.DataDir+".kept", os.DirFS(n.Settings.DataDir))
 		}
 	})
 	c.Logf("%s %s", nodes, how)
 	for i, n := range nodes {
 		_ = n.end(n.process)
-		c.Must(os.RemoveAll(n.Settings.DataDir))
-		_ = os.Rename(n.Settings.DataDir+".kept", n.Settings.DataDir)
 		n.process, n.Disk = nil, newDisk(left[i])
 	}
 }

@@ -75,10 +75,10 @@ func SetLeaderEpoch(batches []byte, epoch int32) {
 	}
 }
 
-// NewUnpacker returns an unpacker for the batches that Decode has kept. For dir, see log.NewUnpacker.
-func NewUnpacker(dir string) *log.Unpacker {
+// NewUnpacker returns an unpacker for the batches that Decode has kept. For files and dir, see log.NewUnpacker.
+func NewUnpacker(files log.FS, dir string) *log.Unpacker {
 	buffers := sync.Pool{New: func() any { return new([]byte) }}
-	return log.NewUnpacker(dir, func(dst []byte, p log.Packed) ([]byte, error) {
+	return log.NewUnpacker(files, dir, func(dst []byte, p log.Packed) ([]byte, error) {
 		buffer := buffers.Get().(*[]byte)
 		defer buffers.Put(buffer)
 		return appendUnpacked(dst, &p, buffer)

@@ -57,7 +57,7 @@ func checkKept(t *testing.T, batch []byte) (kept bool) {
 		return false
 	}
 	packed.AddPacked(b.Packed)
-	p, err := log.Open("/p", log.Options{FS: crashfs.New(1), Unpacker: recordbatch.NewUnpacker("")})
+	p, err := log.Open("/p", log.Options{FS: crashfs.New(1), Unpacker: recordbatch.NewUnpacker(nil, "")})
 	if err == nil {
 		_, err = p.Append(log.Batch{Blocks: []log.Block{packed}})
 	}

@@ -26,12 +26,15 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/memory"
+	"leat/log"
 )
 
 // Config configures a Folder.
 type Config struct {
 	// Dir is created with the first store. If it is "", the stores are in memory, for tests.
 	Dir string
+	// FS has Dir. The default is log.OS.
+	FS log.FS
 	// MemoryBytes is the memory for the block cache and the memtables of all stores together.
 	MemoryBytes int64
 	// Memory counts that memory, and shrinks the cache when the node is short of it. It may be nil.
@@ -80,7 +83,7 @@ type Folder struct {
 // NewFolder returns a folder. It does not touch the disk.
 func NewFolder(config Config) *Folder {
 	if config.files == nil {
-		config.files = vfs.Default
+		config.files = pebbleFS(config.FS)
 		if config.Dir == "" {
 			config.files, config.Dir = vfs.NewMem(), "stores"
 		}
