@@ -211,8 +211,8 @@ func (r *Reader) DocsChanged() <-chan struct{} {
 // Watch calls poll in a goroutine of the scope, and returns a channel that is closed when poll has returned. Callers
 // with the same key share one call.
 //
-// If poll fails, the channel is closed after a pause, so that callers do not spin. They get the error from the read
-// that they make next.
+// If poll fails or the scope is closed, the channel is closed after a pause, so that callers do not spin. They get the
+// error from the read that they make next.
 func (r *Reader) Watch(key any, poll func(context.Context) error) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,7 +234,7 @@ func (r *Reader) Watch(key any, poll func(context.Context) error) <-chan struct{
 	if started {
 		r.watches[key] = done
 	} else {
-		close(done)
+		time.AfterFunc(retryEvery, func() { close(done) })
 	}
 	return done
 }

@@ -223,9 +223,11 @@ func TestWatches(t *testing.T) {
 		if calls.Load() != 0 || time.Since(began) != time.Millisecond || !isClosed(first) {
 			t.Errorf("Close took %v and left %d calls", time.Since(began), calls.Load())
 		}
-		if !isClosed(r.Arrival(id, 7, ReadCommitted)) || calls.Load() != 0 {
-			t.Error("a watch has started after Close")
+		late := r.Arrival(id, 7, ReadCommitted)
+		if isClosed(late) || calls.Load() != 0 {
+			t.Error("after Close, a watch has started, or lets its caller spin")
 		}
+		<-late
 	})
 }
 
