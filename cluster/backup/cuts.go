@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/iolock"
 )
 
 // Cut is a snapshot of a shard for a backup. It is an fsm.Snapshot on this node, or a Remote on another one.
@@ -66,7 +67,7 @@ type openCut struct {
 	Cut
 	expiry *time.Timer
 
-	reading sync.Mutex     // guards the Cut and the fields below
+	reading iolock.Mutex   // guards the Cut and the fields below
 	stream  *io.PipeReader // of the half that is being read, nil before
 	saving  sync.WaitGroup // the goroutine that writes to stream
 	pieces  uint64         // number of pieces read

@@ -15,6 +15,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/iolock"
 	"leat/log"
 )
 
@@ -48,7 +49,7 @@ type imageRef struct {
 // images manages the images of a shard.
 type images struct {
 	dir    *directory
-	making sync.Mutex   // one image at a time
+	making iolock.Mutex // one image at a time; held while it is throttled
 	logged atomic.Int64 // bytes of the state log written or read since Open
 
 	mu     sync.Mutex // guards the fields below
