@@ -27,6 +27,7 @@ type Replication struct {
 	CompareEvery string // the same
 	Replicas     int    // 0 = the default
 	CatchUpBytes int64  // see cluster.Config
+	RaftLogBytes int64  // the same; it has no flag
 	CopyRate     int64  // bytes per second; 0 = the default
 	InsecureRaft bool
 	RaftTLS      raftTLS

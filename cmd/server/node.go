@@ -182,7 +182,7 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 	}
 	config := cluster.Config{NodeID: c.NodeID, URL: c.URL, Credentials: c.RaftTLS.credentials, Invitation: c.Invitation,
 		ReplaceAfter: c.replaceAfter, CompareEvery: c.compareEvery, Replicas: c.Replicas, CatchUpBytes: c.CatchUpBytes,
-		CopyRate: c.CopyRate}
+		CopyRate: c.CopyRate, RaftLogBytes: c.RaftLogBytes}
 	if config.URL == "" {
 		host := c.Host
 		if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {

@@ -31,7 +31,6 @@ type Cluster struct {
 	Admin *Client
 
 	configure []func(*server.Settings)
-	addresses int // the number of nodes so far
 	clients   int
 	workers   workers
 
@@ -41,7 +40,7 @@ type Cluster struct {
 
 // New returns a cluster whose nodes have not been started. configure changes the settings of each node.
 func New(t *testing.T, seed uint64, nodes int, configure ...func(*server.Settings)) *Cluster {
-	c := &Cluster{T: t, Net: simnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 2)), configure: configure}
+	c := &Cluster{T: t, Net: simnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 2))}
 	var founders []string
 	for range nodes {
 		n := c.AddNode()
@@ -49,7 +48,11 @@ func New(t *testing.T, seed uint64, nodes int, configure ...func(*server.Setting
 	}
 	for _, n := range c.Nodes() {
 		n.Settings.Nodes = strings.Join(founders, ",")
+		for _, change := range configure {
+			change(&n.Settings)
+		}
 	}
+	c.configure = configure // for later nodes
 	c.Admin = c.NewClient("admin")
 	return c
 }
@@ -66,9 +69,13 @@ func Start(t *testing.T, seed uint64, nodes int, configure ...func(*server.Setti
 }
 
 // AddNode adds a machine with an empty disk to the nodes that clients know. It is neither a member nor started.
+// It gets the name and address of a removed node if there is one, so that the seed addresses of clients remain useful.
 func (c *Cluster) AddNode() *Node {
-	c.addresses++
-	n := newNode(c, c.addresses)
+	number := 1
+	for c.Node(fmt.Sprint("n", number)) != nil {
+		number++
+	}
+	n := newNode(c, number)
 	for _, configure := range c.configure {
 		configure(&n.Settings)
 	}
@@ -90,6 +97,16 @@ func (c *Cluster) Nodes() []*Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.nodes)
+}
+
+// Node returns the one of Nodes with that ID, or nil.
+func (c *Cluster) Node(id string) *Node {
+	for _, n := range c.Nodes() {
+		if n.ID == id {
+			return n
+		}
+	}
+	return nil
 }
 
 // Shuffled returns Nodes in random order.

@@ -16,6 +16,8 @@ const diskBytes = 256 << 20
 type Disk struct {
 	*crashfs.Disk
 	beforeOp  atomic.Pointer[func()]
+	observer  atomic.Pointer[func(crashfs.Op)]
+	crashFrom func() bool // see DeferCrash
 	hanging   gate
 	syncDelay atomic.Int64 // nanoseconds
 	foreign   atomic.Int64 // bytes that another program has taken
@@ -36,7 +38,13 @@ func (d *Disk) before(op crashfs.Op) {
 	if f := d.beforeOp.Load(); f != nil {
 		(*f)()
 	}
+	if f := d.observer.Load(); f != nil {
+		(*f)(op)
+	}
 }
+
+// Observe sets a function that is called before each operation, until the node crashes. It must not block.
+func (d *Disk) Observe(f func(crashfs.Op)) { d.observer.Store(&f) }
 
 // savesRaftState reports whether the goroutine is appending to the raft log, for which each write waits. Other
 // syncs may hold a mutex of dragonboat or Pebble, so they cannot take virtual time.
@@ -63,6 +71,10 @@ func (d *Disk) Space(string) (free, total int64, err error) {
 	return max(0, diskBytes-d.UsedBytes()-d.foreign.Load()), diskBytes, nil
 }
 
+// DeferCrash makes Kill and CutPower wait for an operation at which begun returns true, but at most a minute. So they
+// can interrupt work that takes no virtual time.
+func (d *Disk) DeferCrash(begun func() bool) { d.crashFrom = begun }
+
 // interrupt calls f just before the nth operation from now, or after a second if there are fewer. It waits for that.
 func (d *Disk) interrupt(n int64, f func()) {
 	var count atomic.Int64
@@ -74,11 +86,15 @@ func (d *Disk) interrupt(n int64, f func()) {
 			close(done)
 		}
 	}
+	limit := time.Second
+	if d.crashFrom != nil {
+		n, limit = n*n, time.Minute // such work has hundreds of operations
+	}
 	d.beforeOp.Store(new(func() {
-		if count.Add(1) == n {
+		if (d.crashFrom == nil || d.crashFrom()) && count.Add(1) == n {
 			once()
 		}
 	}))
-	defer time.AfterFunc(time.Second, once).Stop()
+	defer time.AfterFunc(limit, once).Stop()
 	<-done
 }

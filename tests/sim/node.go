@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/api/node"
+	"leat/cluster/membership"
 	"leat/cmd/server"
 	"leat/internal/simnet"
 	"leat/log/crashfs"
@@ -43,6 +44,9 @@ type Node struct {
 	cluster *Cluster
 	boots   int
 	process *process // nil if the node is down
+
+	invitation *membership.Invitation // with which it joins; nil for a founder
+	mayExit    atomic.Bool
 }
 
 // process is one run of a node.
@@ -94,16 +98,41 @@ func (n *Node) Start() {
 	go func() {
 		defer close(p.ended)
 		p.err = n.serve(ctx, settings, slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: &p.level})))
-		if !p.mayEnd.Load() {
+		switch {
+		case p.mayEnd.Load():
+		case n.mayExit.Load():
+			n.cluster.Logf("%s exits: %v", n, p.err)
+			p.host.Kill()
+		default:
 			n.cluster.Fatalf("%s has ended by itself: %v", n, p.err)
 		}
 	}()
 }
 
+// AllowExit sets whether the node may end by itself, see Exited.
+func (n *Node) AllowExit(allowed bool) { n.mayExit.Store(allowed) }
+
+// Exited reports whether a started node has ended by itself, and why. From then on, it no longer counts as Running.
+func (n *Node) Exited() (exited bool, reason error) {
+	p := n.process
+	select {
+	case <-p.ended:
+		n.process = nil
+		return true, p.err
+	default:
+		return false, nil
+	}
+}
+
 func (p *process) silence() { p.level.Set(slog.LevelError + 1) }
 
 func (n *Node) serve(ctx context.Context, settings server.Settings, logger *slog.Logger) error {
-	if _, err := settings.Check(func(string) string { return "" }); err != nil {
+	getenv := func(string) string { return "" }
+	ask := func(context.Context, string) (*membership.Invitation, error) { return n.invitation, nil }
+	if err := settings.FindMembership(ctx, getenv, ask); err != nil {
+		return err
+	}
+	if _, err := settings.Check(getenv); err != nil {
 		return err
 	}
 	listener, err := server.Listen(settings)

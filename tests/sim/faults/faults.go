@@ -13,6 +13,9 @@ func All() []sim.Fault {
 		Crashes(),
 		Machines(),
 		Network(),
+		Transfers(),
+		Snapshots(),
+		Members(),
 	)
 }
 

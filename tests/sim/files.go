@@ -1,0 +1,45 @@
+package sim
+
+import (
+	"io"
+	"path/filepath"
+	"slices"
+)
+
+// Files returns the files in the node's data directory, with paths that are relative to it.
+func (n *Node) Files() []string { return n.filesBelow(".") }
+
+func (n *Node) filesBelow(name string) (files []string) {
+	children, err := n.Disk.List(n.Path(name))
+	if err != nil { // it is not a directory
+		return []string{name}
+	}
+	for _, child := range children {
+		files = append(files, n.filesBelow(filepath.Join(name, child))...)
+	}
+	return files
+}
+
+// Glob returns those of Files that match a pattern of filepath.Match.
+func (n *Node) Glob(pattern string) []string {
+	return slices.DeleteFunc(n.Files(), func(name string) bool {
+		matches, err := filepath.Match(pattern, name)
+		n.cluster.Must(err)
+		return !matches
+	})
+}
+
+// Path returns the absolute path of one of Files.
+func (n *Node) Path(name string) string { return filepath.Join(n.Settings.DataDir, name) }
+
+// ReadFile returns the contents of one of Files, or nil if the node has removed it.
+func (n *Node) ReadFile(name string) []byte {
+	file, err := n.Disk.Open(n.Path(name))
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	contents, err := io.ReadAll(io.NewSectionReader(file, 0, diskBytes))
+	n.cluster.Must(err)
+	return contents
+}
