@@ -27,6 +27,17 @@ func (c *Cluster) ReplaceDisk(n *Node) {
 	n.invite()
 }
 
+// Rejoin does what "leat cluster rejoin" does for a member that is down. It joins when it is started.
+func (c *Cluster) Rejoin(n *Node) {
+	c.Logf("%s rejoins", n)
+	c.renewMember(n)
+	aside, err := membership.Rejoin(n.Disk, n.Settings.DataDir, n.ID, c.invitation())
+	c.Must(err)
+	if kept, _ := n.Disk.List(aside); len(kept) == 0 {
+		c.Fatalf("%s has kept nothing of its old directory", n)
+	}
+}
+
 func (c *Cluster) renewMember(n *Node) {
 	old, err := c.invitation().Member(n.ID)
 	c.Must(err)

@@ -112,12 +112,11 @@ func (n *Node) Start() {
 // AllowExit sets whether the node may end by itself, see Exited.
 func (n *Node) AllowExit(allowed bool) { n.mayExit.Store(allowed) }
 
-// Exited reports whether a started node has ended by itself, and why. From then on, it no longer counts as Running.
+// Exited reports whether a started node has ended by itself, and why. It counts as Running until the next Start.
 func (n *Node) Exited() (exited bool, reason error) {
 	p := n.process
 	select {
 	case <-p.ended:
-		n.process = nil
 		return true, p.err
 	default:
 		return false, nil

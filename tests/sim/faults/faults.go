@@ -16,6 +16,7 @@ func All() []sim.Fault {
 		Transfers(),
 		Snapshots(),
 		Members(),
+		Damage(),
 	)
 }
 
