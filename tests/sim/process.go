@@ -55,6 +55,23 @@ func Test(t *testing.T, f func(t *testing.T, seed uint64)) {
 	})
 }
 
+// TestFails is like Test, for a simulation that has to fail with output that matches a regular expression.
+func TestFails(t *testing.T, want string, f func(t *testing.T, seed uint64)) {
+	t.Helper()
+	if os.Getenv(childVariable) != "" {
+		Test(t, f)
+		return
+	}
+	t.Parallel()
+	child, replay := childCommand(t, testenv.Seed(t))
+	output, err := child.CombinedOutput()
+	found := regexp.MustCompile(want).Find(output)
+	if err == nil || found == nil {
+		t.Fatalf("%s\nthe simulation has not failed with %q\nrun it again:\n%s", output, want, replay)
+	}
+	t.Logf("%s", found)
+}
+
 // exit ends the process of a simulation. Its bubble would never end, because fasthttp has a goroutine that does not.
 func exit(t *testing.T) {
 	if cause := recover(); cause != nil {
