@@ -11,7 +11,7 @@ import (
 
 // Machine is what a node runs on. The zero value is the real machine; package tests/sim has a simulated one.
 type Machine struct {
-	// Network carries the connections of clients and of other nodes.
+	// Network carries the connections of clients, of other nodes and to webhooks.
 	Network Network
 	// FS has the data directory.
 	FS log.FS

@@ -173,6 +173,9 @@ func (c *Settings) readOutside(getenv func(string) string) (err error) {
 	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
 		return wrongSetting("--webhook-allow: %v", err)
 	}
+	if c.Machine.Network != nil {
+		c.outside.Webhooks.SetDialer(c.Machine.Network.DialContext)
+	}
 	if c.outside.Files, err = files.ParsePlaces(c.Files, getenv); err != nil {
 		return wrongSetting("--files: %v", err)
 	}

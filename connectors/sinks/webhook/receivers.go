@@ -73,6 +73,15 @@ func ParseReceivers(list, secrets string, getenv func(name string) string) (*Rec
 	return r, nil
 }
 
+// SetDialer replaces the kernel's network. Call it before the first request. Addresses are still checked.
+func (r *Receivers) SetDialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
+	r.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		return dial(ctx, network, address)
+	}
+}
+
 func parseReceiver(text string) (one receiver, err error) {
 	if network, err := netip.ParsePrefix(text); err == nil {
 		return receiver{network: network.Masked()}, nil
