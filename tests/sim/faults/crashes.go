@@ -13,6 +13,7 @@ func Crashes() []sim.Fault {
 		{Name: "restart", Inject: endOne(stop)},
 		{Name: "kill", Inject: endOne(sim.Kill)},
 		{Name: "power", Inject: endOne(sim.CutPower)},
+		{Name: "kill-majority", Inject: killMajority, Outage: true},
 		{Name: "kill-all", Inject: endAll(sim.Kill), Outage: true},
 		{Name: "power-all", Inject: endAll(sim.CutPower), Outage: true},
 		{Name: "crash-in-recovery", Inject: crashInRecovery},
@@ -24,6 +25,17 @@ func endOne(end func(...*sim.Node)) func(*sim.Cluster) func() {
 		n := c.Shuffled()[0]
 		end(n)
 		return n.Start
+	}
+}
+
+// killMajority leaves one node running, whose shards lose their leaders in the middle of its work.
+func killMajority(c *sim.Cluster) func() {
+	victims := c.Shuffled()[1:]
+	sim.Kill(victims...)
+	return func() {
+		for _, n := range victims {
+			n.Start()
+		}
 	}
 }
 
