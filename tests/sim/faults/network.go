@@ -11,12 +11,14 @@ import (
 func Network() []sim.Fault {
 	cut, firewall, healthy := simnet.Link{Cut: true}, simnet.Link{Firewall: true}, simnet.Link{}
 	slow := simnet.Link{Delay: 50 * time.Millisecond, Jitter: 150 * time.Millisecond}
+	// A query stops if its node cannot reach the leader of a shard that it reads or writes, and no leader moves.
+	queries := []string{"join/reader", "lookups/reader", "views/reader", "views/select", "windows/reader", "windows/sink"}
 	return []sim.Fault{
 		{Name: "isolate", Inject: allLinks(cut, cut)},
 		{Name: "mute", Inject: allLinks(cut, healthy)},
 		{Name: "deaf", Inject: allLinks(healthy, cut)},
-		{Name: "cut-link", Inject: oneLink(cut, cut)},
-		{Name: "one-way-link", Inject: oneLink(firewall, healthy)},
+		{Name: "cut-link", Inject: oneLink(cut, cut), KnownStalls: queries},
+		{Name: "one-way-link", Inject: oneLink(firewall, healthy), KnownStalls: queries},
 		{Name: "delay", Inject: allLinks(slow, slow)},
 		{Name: "reset", Inject: resetConnections},
 	}

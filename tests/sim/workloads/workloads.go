@@ -5,9 +5,13 @@ import (
 	"leat/tests/sim"
 	"leat/tests/sim/workloads/commits"
 	"leat/tests/sim/workloads/counter"
+	"leat/tests/sim/workloads/join"
 	"leat/tests/sim/workloads/keys"
+	"leat/tests/sim/workloads/lookups"
 	"leat/tests/sim/workloads/records"
 	"leat/tests/sim/workloads/retention"
+	"leat/tests/sim/workloads/views"
+	"leat/tests/sim/workloads/windows"
 )
 
 // All returns all workloads.
@@ -18,5 +22,9 @@ func All() []sim.Workload {
 		keys.Workload(),
 		records.Workload(),
 		retention.Workload(),
+		join.Workload(),
+		lookups.Workload(),
+		views.Workload(),
+		windows.Workload(),
 	}
 }
