@@ -212,7 +212,7 @@ func (id *Identity) check(s *Settings) error {
 			"%s was made for the nodes %s, and the list has %s", s.Dir, names(id.Founders), names(want))
 	}
 	for _, r := range want {
-		if id.Last != nil && !id.Last.ever(r.ID) {
+		if id.Last != nil && id.Last.knowsRemoved() && !id.Last.ever(r.ID) {
 			return fault.New(fault.Conflict, "other_members",
 				"node %q of the list has never been a member of the cluster: add it first", r.ID)
 		}

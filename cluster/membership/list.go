@@ -277,3 +277,6 @@ func (l *List) Predates(other *List) bool {
 func (l *List) ever(id string) bool {
 	return l.Node(id) != nil || slices.ContainsFunc(l.Removed, func(r Replica) bool { return r.ID == id })
 }
+
+// knowsRemoved is false for a list that was made from an Invitation, which names only the present members.
+func (l *List) knowsRemoved() bool { return l.NextReplicaID != 0 }

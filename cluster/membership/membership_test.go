@@ -240,3 +240,23 @@ func TestManyFounders(t *testing.T) {
 	_, _, err := Load(s)
 	wantCode(t, err, fault.Invalid, "too_many_members")
 }
+
+// TestRejoinAfterRemoval: a node that rejoins starts with its old list of nodes, although one of them has been removed.
+// Once it has the cluster's list, it refuses unknown names again.
+func TestRejoinAfterRemoval(t *testing.T) {
+	t.Parallel()
+	s := settingsOf(t)
+	s.Invitation = &Invitation{Cluster: "x", DataShards: 3, Members: []Member{
+		{ID: "b", ReplicaID: 2, State: Voting}, {ID: "d", ReplicaID: 4, State: Voting},
+		{ID: "a", ReplicaID: 5, State: Joining},
+	}}
+	_, err := Rejoin(s.FS, s.Dir, "a", s.Invitation)
+	must(t, err)
+	id, _, err := Load(s)
+	must(t, err)
+	id.Last.NextReplicaID, id.Last.Removed = 6, []Replica{{ID: "c", ReplicaID: 3}}
+	must(t, id.Save(s))
+	s.Nodes = nodes("a", "b", "typo")
+	_, _, err = Load(s)
+	wantCode(t, err, fault.Conflict, "other_members")
+}
