@@ -10,6 +10,7 @@ import (
 	"leat/tests/sim/workloads/lookups"
 	"leat/tests/sim/workloads/records"
 	"leat/tests/sim/workloads/retention"
+	"leat/tests/sim/workloads/sinks"
 	"leat/tests/sim/workloads/views"
 	"leat/tests/sim/workloads/windows"
 )
@@ -26,5 +27,6 @@ func All() []sim.Workload {
 		lookups.Workload(),
 		views.Workload(),
 		windows.Workload(),
+		sinks.Workload(1),
 	}
 }
