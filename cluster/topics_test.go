@@ -50,7 +50,8 @@ func (g *gate) pass() {
 	}
 }
 
-// brake is a state machine that can be kept from applying entries.
+// brake is a state machine that can be kept from applying entries. Dragonboat holds a mutex meanwhile, so virtual time
+// would stop if the replica were asked for its members or a snapshot.
 type brake struct {
 	sm.IOnDiskStateMachine
 	gate

@@ -228,8 +228,9 @@ func (t *tracked) Close() error {
 }
 
 // GetConnection returns a connection to a node for messages.
-func (n *Network) GetConnection(_ context.Context, node string) (raftio.IConnection, error) {
-	return newRaftConn(n, node), nil
+// Dragonboat cancels ctx when it shuts down, which interrupts the connection's handshakes and writes.
+func (n *Network) GetConnection(ctx context.Context, node string) (raftio.IConnection, error) {
+	return newRaftConn(ctx, n, node), nil
 }
 
 // GetSnapshotConnection connects to a node for a snapshot. Dragonboat cancels ctx when it shuts down, which closes the
@@ -278,17 +279,20 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 	if !ok {
 		return nil, fault.New(fault.NotFound, "not_a_member", "there is no member %q", node)
 	}
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	connecting, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	defer context.AfterFunc(n.life, cancel)()
-	tcp, err := n.dialer.DialContext(ctx, "tcp", address)
+	tcp, err := n.dialer.DialContext(connecting, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("connect to node %q: %w", node, err)
 	}
 	if !n.track(tcp, nil) {
 		return nil, fault.New(fault.Unavailable, "shutting_down", "the node is shutting down")
 	}
-	conn, err := n.guard.secureDial(ctx, tcp, node)
+	if hello.Kind == kindRaft || hello.Kind == kindSnapshot { // the shutdown of raft waits for these
+		defer context.AfterFunc(ctx, func() { _ = tcp.Close() })()
+	}
+	conn, err := n.guard.secureDial(connecting, tcp, node)
 	var answer welcome
 	if err == nil {
 		err = n.introduce(conn, tcp, hello, &answer)

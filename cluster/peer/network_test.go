@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -75,9 +76,10 @@ func runVirtual(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { testenv.VirtualTime(t, test) })
 }
 
-// stack is the TCP of the machine on which all sides of a test run.
+// stack is the TCP of a machine.
 type stack interface {
 	Dialer
+	IP() string
 	Listen(address string) (net.Listener, error)
 }
 
@@ -103,7 +105,7 @@ func open(t *testing.T, host stack, cluster, node string) *side {
 
 func openWith(t *testing.T, host stack, cluster, node string, credentials *Credentials, warnings io.Writer) *side {
 	t.Helper()
-	l, err := host.Listen("127.0.0.1:0")
+	l, err := host.Listen(host.IP() + ":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -366,6 +368,48 @@ func testSnapshotToAStalledReceiver(t *testing.T) {
 	case <-ended:
 	case <-time.After(stallTimeout / 2):
 		t.Fatal("the sender still waits")
+	}
+}
+
+// TestShutdownBesideAFrozenNode: raft waits for its senders when it shuts down, so they must not wait for the receiver.
+func TestShutdownBesideAFrozenNode(t *testing.T) {
+	heartbeat := pb.MessageBatch{SourceAddress: "a", Requests: []pb.Message{{Type: pb.Heartbeat, ShardID: 1, From: 1, To: 2}}}
+	for name, send := range map[string]func(ctx context.Context, from *side, freeze func()){
+		"the hello for a snapshot": func(ctx context.Context, from *side, freeze func()) {
+			freeze()
+			_, _ = from.GetSnapshotConnection(ctx, "b")
+		},
+		"the hello for messages": func(ctx context.Context, from *side, freeze func()) {
+			freeze()
+			c, _ := from.GetConnection(ctx, "b")
+			defer c.Close()
+			_ = c.SendMessageBatch(heartbeat)
+		},
+		"a full send buffer": func(ctx context.Context, from *side, freeze func()) {
+			c, _ := from.GetConnection(ctx, "b")
+			defer c.Close()
+			_ = c.SendMessageBatch(heartbeat)
+			freeze()
+			many := pb.MessageBatch{Requests: slices.Repeat(heartbeat.Requests, 1000)}
+			for ctx.Err() == nil {
+				_ = c.SendMessageBatch(many)
+			}
+		},
+	} {
+		runVirtual(t, name, func(t *testing.T) {
+			n := simnet.New(testenv.Seed(t))
+			frozen := n.Boot("127.0.0.2")
+			a := open(t, n.Boot("127.0.0.1"), "x", "a")
+			a.knows("b", open(t, frozen, "x", "b"))
+			const shutdown = 100 * time.Millisecond
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(shutdown, cancel)
+			began := time.Now()
+			send(ctx, a, func() { frozen.Freeze(true) })
+			if took := time.Since(began); took != shutdown {
+				t.Errorf("the sender has returned after %v, want %v", took, shutdown)
+			}
+		})
 	}
 }
 

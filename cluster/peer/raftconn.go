@@ -49,13 +49,14 @@ type raftConn struct {
 
 var _ raftio.IConnection = (*raftConn)(nil)
 
-func newRaftConn(n *Network, node string) *raftConn {
+func newRaftConn(ctx context.Context, n *Network, node string) *raftConn {
 	life, end := context.WithCancel(n.life)
 	c := &raftConn{end: end, waiting: make(chan pb.MessageBatch, waitingBatches)}
 	c.urgent = link{network: n, node: node, life: life, broken: func() {}, reports: true}
 	c.entries = link{network: n, node: node, life: life, broken: c.lost}
 	c.pending.Add(1)
 	c.writing.Go(func() {
+		defer context.AfterFunc(ctx, end)()
 		// Connect now, so that the first entries of a new leader need not wait for a handshake.
 		if err := c.entries.connect(); err != nil {
 			c.entries.dropped(err)
@@ -190,7 +191,7 @@ func (l *link) connect() error {
 	gone := new(atomic.Bool)
 	l.conn, l.gone = conn, gone
 	l.watching.Go(func() {
-		defer context.AfterFunc(l.life, func() { _ = conn.Close() })()
+		defer context.AfterFunc(l.life, func() { _ = conn.tcp.Close() })()
 		_, _ = conn.Read(make([]byte, 1)) // the other side sends nothing: it returns when the connection has ended
 		gone.Store(true)
 		_ = conn.Close()

@@ -11,6 +11,8 @@ import (
 // kernel is the stack of the real machine.
 type kernel struct{ net.Dialer }
 
+func (*kernel) IP() string { return "127.0.0.1" }
+
 func (*kernel) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
 
 // TestUserTimeout: the operating system closes both ends of a connection between nodes when the other side stops
