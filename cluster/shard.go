@@ -75,7 +75,7 @@ func newShard(
 	}
 	s.contents = reads.NewReader(scope, own, leader, earlier)
 	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
-	s.coalescer = batch.NewCoalescer(s, clock.NowMs)
+	s.coalescer = batch.NewCoalescer(s, clock.ProposalMs)
 	s.growing = newGrowthInFlight()
 	s.reads = batch.NewReadGate(s.readIndex)
 	s.contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first

@@ -11,6 +11,13 @@ const clockSlack = time.Second
 // followSlack keeps the clocks of shards from pushing each other forward, see Follow.
 const followSlack = 20 * time.Millisecond
 
+// A new leader waits up to agreementWait for an agreed time, and looks for one every agreementPoll. Nodes ask for each
+// other's clocks twice in that time.
+const (
+	agreementWait = time.Second
+	agreementPoll = 10 * time.Millisecond
+)
+
 // Clock provides log time, the timestamps of proposals. When this node becomes the leader, the clock continues from the
 // later of the shard's log time and the time that the nodes agree on, and is monotonic from then on. In a cluster it
 // never relies on the wall clock of a single node: if that clock were ahead, documents and records would expire too
@@ -24,6 +31,8 @@ type Clock struct {
 type clockAnchor struct {
 	baseMs int64
 	at     time.Time
+	// guessed is when the clock was anchored without an agreed time. It is zero once there has been one.
+	guessed time.Time
 }
 
 // NewClock returns a clock that is anchored to a log time. agreed returns the time that the clocks of the nodes agree
@@ -35,20 +44,22 @@ func NewClock(wall func() time.Time, agreed func(now time.Time) (ms int64, ok bo
 }
 
 // Anchor resets the clock to the later of logTimeMs and the agreed time. If there is a log time but no agreed time, the
-// clock continues from log time: documents and records may then expire later, never sooner.
+// clock continues from log time, which is behind by as long as the shard has had no write.
 func (c *Clock) Anchor(logTimeMs int64) {
-	now, base := c.wall(), logTimeMs
-	if ms, ok := c.agreed(now); ok || logTimeMs == 0 {
-		base = max(ms, logTimeMs)
+	a := &clockAnchor{baseMs: logTimeMs, at: c.wall()}
+	if ms, ok := c.agreed(a.at); ok || logTimeMs == 0 {
+		a.baseMs = max(ms, logTimeMs)
+	} else {
+		a.guessed = time.Now()
 	}
-	c.anchor.Store(&clockAnchor{baseMs: base, at: now})
+	c.anchor.Store(a)
 }
 
-// CatchUp moves the clock forward if it is more than clockSlack behind the agreed time.
+// CatchUp moves the clock forward to the first agreed time, and whenever it is more than clockSlack behind.
 func (c *Clock) CatchUp() {
 	from, now := c.anchor.Load(), c.wall()
-	if ms, ok := c.agreed(now); ok && ms > from.timeMs(now)+clockSlack.Milliseconds() {
-		c.anchor.CompareAndSwap(from, &clockAnchor{baseMs: ms, at: now})
+	if ms, ok := c.agreed(now); ok && (!from.guessed.IsZero() || ms > from.timeMs(now)+clockSlack.Milliseconds()) {
+		c.anchor.CompareAndSwap(from, &clockAnchor{baseMs: max(ms, from.timeMs(now)), at: now})
 	}
 }
 
@@ -58,7 +69,19 @@ func (c *Clock) CatchUp() {
 func (c *Clock) Follow(logTimeMs int64) {
 	from, now := c.anchor.Load(), c.wall()
 	if logTimeMs > from.timeMs(now)+followSlack.Milliseconds() {
-		c.anchor.CompareAndSwap(from, &clockAnchor{baseMs: logTimeMs, at: now})
+		c.anchor.CompareAndSwap(from, &clockAnchor{baseMs: logTimeMs, at: now, guessed: from.guessed})
+	}
+}
+
+// ProposalMs is NowMs, after waiting for an agreed time. Writes with a time that is behind would expire early when the
+// clock catches up.
+func (c *Clock) ProposalMs() int64 {
+	for {
+		if guessed := c.anchor.Load().guessed; guessed.IsZero() || time.Since(guessed) > agreementWait {
+			return c.NowMs()
+		}
+		<-time.After(agreementPoll)
+		c.CatchUp()
 	}
 }
 
