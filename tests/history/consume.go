@@ -13,13 +13,14 @@ func (p *Partition) read(c *Client, from, limit int64) (page, error) {
 		Messages []struct {
 			Offset int64
 			Value  string
+			Time   int64 `json:"time_ms"`
 		}
 		Next      int64 `json:"next_offset"`
 		Skipped   int64
 		Truncated bool
 	}
 	call := p.clock.now()
-	path := fmt.Sprintf("/broker/consume/%s/reader/%d?offset=%d&limit=%d", p.Topic, p.Number, from, limit)
+	path := fmt.Sprintf("/broker/consume/%s/reader/%d?offset=%d&limit=%d&time=1", p.Topic, p.Number, from, limit)
 	if _, err := c.Do("GET", path, "", &answer); err != nil {
 		return page{}, err
 	}
@@ -31,6 +32,7 @@ func (p *Partition) read(c *Client, from, limit int64) (page, error) {
 			return page{}, err
 		}
 		got.ids, got.offsets = append(got.ids, id), append(got.offsets, m.Offset)
+		p.sawTime(id, m.Time)
 	}
 	p.consumed(consumed{call: call, ret: p.clock.now(), from: from, limit: limit, page: got, stale: c.Stale})
 	return got, nil

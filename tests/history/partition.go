@@ -34,9 +34,10 @@ type trimmed struct {
 
 // record is where a record was seen, by an acknowledgement or a read.
 type record struct {
-	at    int64 // -1 = nowhere yet
-	call  int64 // when the request began that was acknowledged, 0 = none
-	keyed bool
+	at     int64 // -1 = nowhere yet
+	call   int64 // when the request began that was acknowledged, 0 = none
+	timeMs int64 // its append time, 0 = not read yet
+	keyed  bool
 }
 
 // stored is the answer to an append.
@@ -134,6 +135,18 @@ func (p *Partition) saw(id uint64, offset int64) {
 	r.at = offset
 	p.at[offset] = id
 	p.seen = max(p.seen, offset+1)
+}
+
+// sawTime notes the append time of a record, which is the same on all replicas.
+func (p *Partition) sawTime(id uint64, ms int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r := p.records[id]; r != nil {
+		if r.timeMs != 0 && r.timeMs != ms {
+			p.problem("record %d has the times %d and %d", id, r.timeMs, ms)
+		}
+		r.timeMs = ms
+	}
 }
 
 func (p *Partition) appended(a appended) {

@@ -3,6 +3,7 @@ package history
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // ledger is an honest history of a partition: 40 records, one by one and read
@@ -70,6 +71,11 @@ func TestPartitionCheckSees(t *testing.T) {
 		"stale read": {func(p *Partition, now *int64) {
 			p.consumed(consumed{call: *now, ret: *now + 5, from: 42, limit: 100, page: page{next: 42}})
 		}, 10, 43, "the end of the log: no order"},
+		"another time": {func(p *Partition, _ *int64) {
+			p.sawTime(3, 7)
+			p.sawTime(3, 8)
+		}, 10, 43, "has the times 7 and 8"},
+		"expired early": {func(p *Partition, _ *int64) { p.keeps(10, time.Hour) }, 10, 43, "gone too early"},
 		"a follower is behind": {func(p *Partition, now *int64) {
 			p.consumed(consumed{call: *now, ret: *now + 5, from: 42, limit: 100, page: page{next: 42}, stale: true})
 		}, 10, 43, ""},
