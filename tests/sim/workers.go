@@ -41,6 +41,19 @@ func (c *Cluster) Go(name string, pause time.Duration, step func(*Client) error)
 	})
 }
 
+// Grows returns a step for Go that makes progress if a count grows. It is for clients that share their work, so that
+// any one of them may have none.
+func Grows(what string, count func() int) func(*Client) error {
+	return func(*Client) error {
+		before := count()
+		time.Sleep(500 * time.Millisecond)
+		if count() == before {
+			return fmt.Errorf("%s stays at %d", what, before)
+		}
+		return nil
+	}
+}
+
 func (w *worker) record(began time.Time, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

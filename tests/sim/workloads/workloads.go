@@ -8,8 +8,11 @@ import (
 	"leat/tests/sim/workloads/join"
 	"leat/tests/sim/workloads/keys"
 	"leat/tests/sim/workloads/lookups"
+	"leat/tests/sim/workloads/queue"
 	"leat/tests/sim/workloads/records"
+	"leat/tests/sim/workloads/registry"
 	"leat/tests/sim/workloads/retention"
+	"leat/tests/sim/workloads/shared"
 	"leat/tests/sim/workloads/sinks"
 	"leat/tests/sim/workloads/views"
 	"leat/tests/sim/workloads/windows"
@@ -28,5 +31,8 @@ func All() []sim.Workload {
 		views.Workload(),
 		windows.Workload(),
 		sinks.Workload(1),
+		queue.Workload(),
+		registry.Workload(),
+		shared.Workload(),
 	}
 }
