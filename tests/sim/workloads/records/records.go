@@ -8,16 +8,22 @@ import (
 	"leat/tests/sim"
 )
 
-// Topic is the workload's topic. Records are deleted only from the last of its three partitions.
-const Topic = "records"
+const topic = "records"
 
 // Workload checks that each partition is a linearizable log, that a retry with an idempotency key stores nothing twice,
 // and that all nodes have the same records in the end.
-func Workload() sim.Workload { return sim.Workload{Name: "records", Start: start} }
+func Workload() sim.Workload {
+	return sim.Workload{Name: "records", Start: func(c *sim.Cluster) func() { return start(c, true) }}
+}
 
-func start(c *sim.Cluster) (check func()) {
-	c.CreateTopic(Topic, 3)
-	plain, mixed, trimmed := history.NewPartition(Topic, 0), history.NewPartition(Topic, 1), history.NewPartition(Topic, 2)
+// AppendOnly is Workload without deletions, after which each replica chooses where its segments end.
+func AppendOnly() sim.Workload {
+	return sim.Workload{Name: "records", Start: func(c *sim.Cluster) func() { return start(c, false) }}
+}
+
+func start(c *sim.Cluster, trims bool) (check func()) {
+	c.CreateTopic(topic, 3)
+	plain, mixed, trimmed := history.NewPartition(topic, 0), history.NewPartition(topic, 1), history.NewPartition(topic, 2)
 	const pause = 400 * time.Millisecond
 	c.GoRecorder("records/single", pause/2, plain.AppendOne)
 	c.GoRecorder("records/single", pause, plain.AppendOne)
@@ -25,7 +31,9 @@ func start(c *sim.Cluster) (check func()) {
 		c.GoRecorder("records/batches", pause, batches(p))
 		c.GoRecorder("records/idempotent", pause, p.IdempotentProducer())
 	}
-	c.GoRecorder("records/trimmer", pause, trimmed.Trimmer(200))
+	if trims {
+		c.GoRecorder("records/trimmer", pause, trimmed.Trimmer(200))
+	}
 	all := []*history.Partition{plain, mixed, trimmed}
 	c.GoRecorder("records/reader", pause, func(client *history.Client) error {
 		return all[client.Rand.IntN(len(all))].ReadSome(client)
