@@ -3,16 +3,14 @@ package torture
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // seat adds a node, by the raft address that the fleet has for it, once no other change
@@ -58,174 +56,6 @@ func (f *fleet) states(t *testing.T, i int, member bool) {
 	})
 }
 
-// join starts a node on an empty directory, kills it on its way and starts it again.
-func (f *fleet) join(t *testing.T, i int, r *rand.Rand) {
-	t.Helper()
-	if err := os.RemoveAll(filepath.Join(f.dir, fmt.Sprintf("n%d", i))); err != nil {
-		t.Fatal(err)
-	}
-	f.joined[i] = f.urls[(i+1)%3]
-	f.launch(t, i)
-	<-time.After(time.Duration(r.Int64N(int64(time.Second))))
-	f.kill(i)
-	f.launch(t, i)
-	f.await(t, i)
-	f.states(t, i, true)
-}
-
-// newcomer makes room for one more node and returns its index and raft address.
-func (f *fleet) newcomer(t *testing.T) (i int, raft string) {
-	t.Helper()
-	i = len(f.nodes)
-	if f.within != nil {
-		f.within = append(f.within, []string{"ip", "netns", "exec", namespace(i)})
-		raft = fmt.Sprintf("%s:%d", address(i), raftPort)
-		f.urls = append(f.urls, fmt.Sprintf("http://%s:%d", address(i), httpPort))
-	} else {
-		port := testenv.Ports(t, 2)
-		raft = fmt.Sprintf("127.0.0.1:%d", port)
-		f.urls = append(f.urls, fmt.Sprintf("http://127.0.0.1:%d", port+1))
-	}
-	f.nodes = append(f.nodes, nil)
-	return i, raft
-}
-
-// most is how many nodes the cluster of TestMembersUnderLoad has at the end of a long run.
-const most = 9
-
-// TestMembersUnderLoad: under load a fourth node joins, then members are taken out, alive
-// and dead, most times the one that leads, and come back with empty directories; each is
-// killed on its way in. What was acknowledged is there once, and each partition is the same
-// on three nodes. Three queries run all the while, move with the members, and give what they would
-// have given without. LEAT_FAULT_ROUNDS says how often; if it is set, the cluster grows to nine nodes,
-// it replaces a dead one by itself before that is taken out, and other faults happen while the shards move.
-func TestMembersUnderLoad(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	if !apart(t) {
-		return
-	}
-	rounds, long := variable(t, "LEAT_FAULT_ROUNDS", 1), variable(t, "LEAT_FAULT_ROUNDS", 0) > 0
-	r := testenv.Rand(t)
-	w := newWorld()
-	told := w.summarize(t)
-	w.registers.late = lateParted
-	var args []string
-	if long {
-		args = []string{"--replace-after", "3s"}
-	}
-	f := startApart(t, 3, most-3, args...)
-	raft := make(map[int]string)
-	for i, entry := range strings.Split(f.lists[0], ",") {
-		raft[i] = strings.Join(strings.Split(entry, ":")[1:3], ":")
-	}
-	f.dial(t).must(t, "POST", "/broker/topics", nil, `{"name":"events","partitions":2}`)
-	f.level(t, "events")
-	w.setMark(t, f, -1)
-	f.joined = make(map[int]string)
-	a := f.askAll(t, r)
-	for round := range rounds + 1 {
-		w.round = round
-		before := w.answered.Load()
-		stop := w.loadCluster(t, f, r)
-		w.going(t, before+200)
-		a.produce(t, 20)
-		var fault string
-		var victim int
-		if round == 0 || round%3 == 0 && len(f.nodes) < most {
-			fault = "R15 a node is added"
-			victim, raft[len(f.nodes)] = f.newcomer(t)
-		} else {
-			victim, fault = f.leader(t, w.plain.place), fmt.Sprintf("R15 the leader is replaced, dead: %t", round%2 == 1)
-			f.take(t, victim, round%2 == 1, long)
-		}
-		a.produce(t, 20)
-		f.seat(t, victim, raft[victim])
-		f.join(t, victim, r)
-		if long {
-			told.round(f.strike(t, r))
-		}
-		a.produce(t, 20)
-		w.probe(t, f, w.plain)
-		stop()
-		still := w.plain.still()
-		w.decide(t, f, round == rounds)
-		told.round(fault, still)
-	}
-	a.check(t, "R15 members come and go", 2*rounds+1)
-	f.moved(t)
-	f.rest(t, 3*time.Second)
-	f.end(t)
-	f.sameRecords(t, 3) // many have had a snapshot
-}
-
-// strike hurts one node or all while shards may be moving, and waits until all nodes serve again.
-func (f *fleet) strike(t *testing.T, r *rand.Rand) (fault string) {
-	t.Helper()
-	<-time.After(time.Duration(r.Int64N(int64(3 * time.Second))))
-	victim, pause := r.IntN(len(f.nodes)), time.Duration(r.Int64N(int64(4*time.Second)))
-	kinds := 3
-	if f.within != nil {
-		kinds = 4
-	}
-	switch r.IntN(kinds) {
-	case 0:
-		fault = "R15, R1 SIGKILL of a node while shards move"
-		f.kill(victim)
-		<-time.After(pause)
-		f.launch(t, victim)
-	case 1:
-		fault = "R15, R2 SIGKILL of all nodes while shards move"
-		for i := range f.nodes {
-			f.kill(i)
-		}
-		for i := range f.nodes {
-			f.launch(t, i)
-		}
-	case 2:
-		fault = "R15, R13 SIGSTOP of a node while shards move"
-		f.nodes[victim].Signal(t, syscall.SIGSTOP)
-		<-time.After(pause)
-		f.nodes[victim].Signal(t, syscall.SIGCONT)
-	case 3:
-		fault = "R15, R11 a node alone while shards move"
-		n := &network{nodes: len(f.nodes)}
-		n.isolate(t, victim)
-		<-time.After(pause)
-		n.heal(t)
-	}
-	for i := range f.nodes {
-		f.serves(t, i)
-	}
-	return fault
-}
-
-// take takes a node out of the cluster, after it was killed or while it runs, and waits
-// until it is gone. With replaced, it first waits until others keep the shards of the dead node.
-func (f *fleet) take(t *testing.T, i int, dead, replaced bool) {
-	t.Helper()
-	n := f.nodes[i]
-	if dead {
-		f.kill(i)
-	}
-	if dead && replaced {
-		f.rest(t, 0)
-	}
-	c := f.dial(t)
-	testenv.Succeeds(t, fmt.Sprintf("node %d is to be taken out", i), func() error {
-		a := c.call(t.Context(), "DELETE", fmt.Sprintf("/cluster/members/n%d", i), nil, "")
-		if a.status != 200 {
-			return fmt.Errorf("%d %s", a.status, a.body)
-		}
-		return nil
-	})
-	f.states(t, i, false)
-	if exit := n.Await(t, "it was taken out"); !dead && exit != 4 {
-		t.Errorf("node %d ends with %d, the log:\n%s", i, exit, n.Logs)
-	}
-	f.nodes[i] = nil
-}
-
 // shardState is a shard in the answer of GET /cluster.
 type shardState struct {
 	Kind     string    `json:"kind"`
@@ -251,30 +81,106 @@ func shardsOf(t *testing.T, c *client) ([]shardState, error) {
 	return d.Shards, nil
 }
 
-// rest waits until each data shard has been on three running nodes for a span, so that nothing is being copied.
-func (f *fleet) rest(t *testing.T, span time.Duration) {
+// spread waits until the partitions of topics are in several shards.
+func (f *fleet) spread(t *testing.T, topics ...string) {
 	t.Helper()
-	c, since := f.dial(t), time.Now()
-	testenv.Succeeds(t, "the shards stay on three nodes", func() error {
-		shards, err := shardsOf(t, c)
-		if err != nil {
-			return err
-		}
-		for _, s := range shards {
-			running := 0
-			for i, n := range f.nodes {
-				if n != nil && slices.Contains(s.Replicas, replica{fmt.Sprintf("n%d", i)}) {
-					running++
-				}
+	c := f.dial(t)
+	testenv.Succeeds(t, "partitions are distributed", func() error {
+		for _, topic := range topics {
+			var d struct {
+				Detail []struct{ Leader string } `json:"detail"`
 			}
-			if s.Kind == "data" && (len(s.Replicas) != 3 || running != 3) {
-				since = time.Now()
-				return fmt.Errorf("one is on %v", s.Replicas)
+			a := c.call(t.Context(), "GET", "/broker/topics/"+topic, nil, "")
+			if a.status != 200 || a.read(&d) != nil {
+				return fmt.Errorf("%d %.300s", a.status, a.body)
 			}
-		}
-		if still := time.Since(since); still < span {
-			return fmt.Errorf("they have been there for %s", still)
+			leaders := make(map[string]bool)
+			for _, p := range d.Detail {
+				leaders[p.Leader] = true
+			}
+			if len(leaders) < 2 {
+				return errors.New(string(a.body))
+			}
 		}
 		return nil
 	})
+}
+
+// moved waits until all new shards have their share, and the old ones have removed the files of what has left them.
+// Before that, nodes that end one after the other have different files.
+func (f *fleet) moved(t *testing.T) {
+	t.Helper()
+	c := f.dial(t)
+	testenv.Succeeds(t, "the moves are complete", func() error {
+		a := c.call(t.Context(), "GET", "/cluster", nil, "")
+		if a.status != 200 || strings.Contains(string(a.body), `"filling":true`) {
+			return fmt.Errorf("%d %s", a.status, a.body)
+		}
+		shards := make(map[string]string) // by partition
+		for i, n := range f.nodes {
+			if n == nil {
+				continue
+			}
+			dirs, err := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "shards", "*", "p", "*"))
+			if err != nil {
+				return err
+			}
+			for _, dir := range dirs {
+				partition := filepath.Base(dir)
+				shard, _, _ := strings.Cut(filepath.Base(filepath.Dir(filepath.Dir(dir))), "-")
+				if other, seen := shards[partition]; seen && other != shard {
+					return fmt.Errorf("%s is also in shard %s", dir, other)
+				}
+				shards[partition] = shard
+			}
+		}
+		return nil
+	})
+}
+
+// rejoin has a node begin again by the command, whether it runs or not.
+func (f *fleet) rejoin(t *testing.T, i int) {
+	t.Helper()
+	if f.nodes[i] != nil {
+		f.kill(i)
+	}
+	f.replace(t, i)
+	f.launch(t, i)
+	f.await(t, i)
+	f.states(t, i, true)
+}
+
+// replace has the directory of a node that is down become that of a new replica.
+func (f *fleet) replace(t *testing.T, i int) {
+	t.Helper()
+	path := nodetest.Released.MustPath(t)
+	testenv.Succeeds(t, fmt.Sprintf("node %d may rejoin", i), func() error {
+		cmd := exec.CommandContext(t.Context(), path, "cluster", "rejoin", "--node-id", fmt.Sprintf("n%d", i),
+			"--data-dir", filepath.Join(f.dir, fmt.Sprintf("n%d", i)), "--server", f.other(i))
+		cmd.Env = append(os.Environ(), "LEAT_TOKEN="+testToken)
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+	old, err := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "before-rejoin-*"))
+	if err != nil || len(old) == 0 {
+		t.Fatal(errors.Join(err, errors.New("rejoin has kept nothing of what the directory held")))
+	}
+	for _, dir := range old {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// other is the address of a node that runs, and is not node i.
+func (f *fleet) other(i int) string {
+	for j, n := range f.nodes {
+		if j != i && n != nil {
+			return f.urls[j]
+		}
+	}
+	return ""
 }
