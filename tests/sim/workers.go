@@ -99,3 +99,6 @@ func (c *Cluster) StopClients() {
 	c.workers.all = nil
 	c.workers.stopped.Store(false)
 }
+
+// Stopping reports whether StopClients is in progress. A step that waits for other clients should then return.
+func (c *Cluster) Stopping() bool { return c.workers.stopped.Load() }

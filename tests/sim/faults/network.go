@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"slices"
 	"time"
 
 	"leat/internal/simnet"
@@ -13,13 +14,19 @@ func Network() []sim.Fault {
 	slow := simnet.Link{Delay: 50 * time.Millisecond, Jitter: 150 * time.Millisecond}
 	// A query stops if its node cannot reach the leader of a shard that it reads or writes, and no leader moves.
 	queries := []string{"join/reader", "lookups/reader", "views/reader", "views/select", "windows/reader", "windows/sink"}
+	// A node without a leader tells Kafka's clients that it leads every partition, and answers fetches as empty.
+	misled := []string{"kafka/records/", "kafka/transactions/", "kafka/copiers-"}
+	// A statement over three shards takes more than 30 round trips, while others wait for its lock.
+	locking := []string{"sql/statements/all_shards/"}
+	// No leader moves for a node that needs it to commit offsets, transactions or statements.
+	brokenLink := slices.Concat(queries, misled, []string{"kafka/counters-", "sql/statements/"})
 	return []sim.Fault{
-		{Name: "isolate", Inject: allLinks(cut, cut)},
-		{Name: "mute", Inject: allLinks(cut, healthy)},
-		{Name: "deaf", Inject: allLinks(healthy, cut)},
-		{Name: "cut-link", Inject: oneLink(cut, cut), KnownStalls: queries},
-		{Name: "one-way-link", Inject: oneLink(firewall, healthy), KnownStalls: queries},
-		{Name: "delay", Inject: allLinks(slow, slow)},
+		{Name: "isolate", Inject: allLinks(cut, cut), KnownStalls: misled},
+		{Name: "mute", Inject: allLinks(cut, healthy), KnownStalls: misled},
+		{Name: "deaf", Inject: allLinks(healthy, cut), KnownStalls: misled},
+		{Name: "cut-link", Inject: oneLink(cut, cut), KnownStalls: brokenLink},
+		{Name: "one-way-link", Inject: oneLink(firewall, healthy), KnownStalls: brokenLink},
+		{Name: "delay", Inject: allLinks(slow, slow), KnownStalls: locking},
 		{Name: "reset", Inject: resetConnections},
 	}
 }

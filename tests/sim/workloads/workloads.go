@@ -4,16 +4,20 @@ package workloads
 import (
 	"leat/tests/sim"
 	"leat/tests/sim/workloads/commits"
+	"leat/tests/sim/workloads/consumergroups"
 	"leat/tests/sim/workloads/counter"
 	"leat/tests/sim/workloads/join"
 	"leat/tests/sim/workloads/keys"
 	"leat/tests/sim/workloads/lookups"
+	"leat/tests/sim/workloads/producers"
 	"leat/tests/sim/workloads/queue"
 	"leat/tests/sim/workloads/records"
 	"leat/tests/sim/workloads/registry"
 	"leat/tests/sim/workloads/retention"
 	"leat/tests/sim/workloads/shared"
 	"leat/tests/sim/workloads/sinks"
+	"leat/tests/sim/workloads/statements"
+	"leat/tests/sim/workloads/transactions"
 	"leat/tests/sim/workloads/views"
 	"leat/tests/sim/workloads/windows"
 )
@@ -34,5 +38,10 @@ func All() []sim.Workload {
 		queue.Workload(),
 		registry.Workload(),
 		shared.Workload(),
+		producers.Workload(),
+		consumergroups.Classic(),
+		consumergroups.Consumer(),
+		transactions.Workload(),
+		statements.Workload(),
 	}
 }
