@@ -1,5 +1,5 @@
 // Package protocols holds no code. Its tests start nodes as processes, and use them as clients do: over the protocols of
-// Kafka and Postgres, the schema registry and HTTP.
+// Kafka and Postgres, the schema registry and HTTP. Tests of failover run their nodes in the simulation.
 package protocols
 
 import (

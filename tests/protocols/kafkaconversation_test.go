@@ -1,6 +1,7 @@
 package protocols
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -14,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/internal/simnet"
 	"leat/internal/testenv"
+	"leat/tests/sim"
 )
 
 // conversation is one connection to a broker. It sends requests exactly as they are: unlike a client library, it
@@ -23,6 +26,7 @@ type conversation struct {
 	*answerLog
 	t        *testing.T
 	address  string
+	host     *simnet.Host    // dials in a simulation; nil for the kernel
 	apache   bool            // the broker is Apache Kafka, not Leat
 	versions map[int16]int16 // by key, the version in which send makes a call
 	prefix   string          // of the names of topics and groups
@@ -45,6 +49,14 @@ func converse(t *testing.T, address string) *conversation {
 	return &conversation{t: t, address: address, versions: commonVersions(t, address), answerLog: new(answerLog)}
 }
 
+// converseSimulated is converse for a node of a simulation.
+func converseSimulated(cluster *sim.Cluster, n *sim.Node) *conversation {
+	c := &conversation{t: cluster.T, address: n.Address(sim.KafkaPort), host: cluster.Admin.Host, answerLog: new(answerLog)}
+	c.versions = make(map[int16]int16)
+	c.limitVersions(c.versions)
+	return c
+}
+
 const lastFetchByName = 12
 
 // commonVersions returns the newest version of each call that all the brokers support. For Fetch it is the newest one
@@ -53,14 +65,19 @@ func commonVersions(t *testing.T, addresses ...string) map[int16]int16 {
 	versions := make(map[int16]int16)
 	for _, address := range addresses {
 		c := &conversation{t: t, address: address}
-		for _, k := range c.send(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys {
-			if newest, ok := versions[k.ApiKey]; !ok || k.MaxVersion < newest {
-				versions[k.ApiKey] = min(k.MaxVersion, kmsg.RequestForKey(k.ApiKey).MaxVersion())
-			}
+		c.limitVersions(versions)
+	}
+	return versions
+}
+
+// limitVersions adds the broker's calls to versions, and lowers those that are newer than it supports.
+func (c *conversation) limitVersions(versions map[int16]int16) {
+	for _, k := range c.send(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys {
+		if newest, ok := versions[k.ApiKey]; !ok || k.MaxVersion < newest {
+			versions[k.ApiKey] = min(k.MaxVersion, kmsg.RequestForKey(k.ApiKey).MaxVersion())
 		}
 	}
 	versions[kmsg.Fetch.Int16()] = lastFetchByName
-	return versions
 }
 
 // another returns a further connection, for calls that wait for each other. Its notes go to the same log.
@@ -112,7 +129,11 @@ func (c *conversation) sendVersion(version int16, request kmsg.Request) kmsg.Res
 func (c *conversation) write(request kmsg.Request) {
 	c.t.Helper()
 	if c.conn == nil {
-		conn, err := net.Dial("tcp", c.address)
+		dial := new(net.Dialer).DialContext
+		if c.host != nil {
+			dial = c.host.DialContext
+		}
+		conn, err := dial(context.Background(), "tcp", c.address)
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
-	"leat/tests/nodetest"
+	"leat/tests/sim"
 )
 
 // startKafkaCluster starts three nodes that serve Kafka's protocol. The first one that runs is the preferred leader.
@@ -38,10 +38,24 @@ func startKafkaNodes(t *testing.T, priorities [3]int) (nodes []*kafkaNode) {
 	return nodes
 }
 
+// simulateKafkaCluster is startKafkaCluster within sim.Test.
+func simulateKafkaCluster(t *testing.T, seed uint64) *sim.Cluster {
+	cluster := sim.New(t, seed, 3)
+	var list []string
+	for i, n := range cluster.Nodes() {
+		list = append(list, fmt.Sprintf("%s:%s:%d:%d", n.ID, n.Address(sim.RaftPort), 3-i, sim.HTTPPort))
+	}
+	for _, n := range cluster.Nodes() {
+		n.Settings.Nodes = strings.Join(list, ",")
+		n.Start()
+	}
+	cluster.AwaitReady()
+	return cluster
+}
+
 // awaitCoordinator returns a connection to a node once that coordinates the group "g".
-func awaitCoordinator(t *testing.T, n *kafkaNode) *conversation {
-	t.Helper()
-	c := converse(t, n.address())
+func awaitCoordinator(cluster *sim.Cluster, n *sim.Node) *conversation {
+	c := converseSimulated(cluster, n)
 	c.awaitGroups("g")
 	return c
 }
@@ -114,17 +128,20 @@ func TestKafkaGroupRestart(t *testing.T) {
 // TestKafkaGroupFailover: a group continues when its coordinator is killed. When a second node of three is killed, each
 // call soon gets a code after which clients try again.
 func TestKafkaGroupFailover(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	nodes := startKafkaCluster(t)
-	if _, err := nodetest.Dial(t, nodes[0].URL).CreateTopic(t.Context(), "t", new(2)); err != nil {
-		t.Fatal(err)
-	}
-	m := checkTakeOver(awaitCoordinator(t, nodes[0]), func() *conversation {
-		nodes[0].Kill()
-		return awaitCoordinator(t, nodes[1])
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		cluster := simulateKafkaCluster(t, seed)
+		cluster.CreateTopic("t", 2)
+		nodes := cluster.Nodes()
+		m := checkTakeOver(awaitCoordinator(cluster, nodes[0]), func() *conversation {
+			sim.Kill(nodes[0])
+			return awaitCoordinator(cluster, nodes[1])
+		})
+		sim.Kill(nodes[2])
+		checkWithoutMajority(t, m)
 	})
-	nodes[2].Kill()
+}
+
+func checkWithoutMajority(t *testing.T, m *wireMember) {
 	var calls sync.WaitGroup
 	for name, call := range map[string]func(m *wireMember) string{
 		"OffsetCommit": func(m *wireMember) string { return m.commit("t", 0, 7, "") },

@@ -11,6 +11,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
+	"leat/tests/sim"
 )
 
 // TestKafkaSettings runs the scenarios for settings without Apache Kafka, because they check their answers themselves.
@@ -95,24 +96,25 @@ func TestKafkaSettingsAtOnce(t *testing.T) {
 
 // TestKafkaSettingsInCluster changes a setting through each node and reads it from the next. With
 // min.insync.replicas=3, acks=all is then not answered while a replica is down.
-func TestKafkaSettingsInCluster(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	nodes := startKafkaCluster(t)
-	c := converse(t, nodes[0].address())
+func TestKafkaSettingsInCluster(t *testing.T) { sim.Test(t, checkSettingsInCluster) }
+
+func checkSettingsInCluster(t *testing.T, seed uint64) {
+	cluster := simulateKafkaCluster(t, seed)
+	nodes := cluster.Nodes()
+	c := converseSimulated(cluster, nodes[0])
 	testenv.Eventually(t, "the topic is created", func() bool {
 		c.createTopics(topicToCreate("t", 1))
 		return len(c.metadata(false, "t").Topics[0].Partitions) == 1
 	})
 	for i, n := range nodes {
 		change := fmt.Sprint("min.insync.replicas=", i+1)
-		c.expect(change, converse(t, n.address()).alterSettings("t", "SET "+change), "NONE")
-		if got := converse(t, nodes[(i+1)%3].address()).ownSettings("t"); !maps.Equal(got, settingMap(change)) {
+		c.expect(change, converseSimulated(cluster, n).alterSettings("t", "SET "+change), "NONE")
+		if got := converseSimulated(cluster, nodes[(i+1)%3]).ownSettings("t"); !maps.Equal(got, settingMap(change)) {
 			t.Errorf("after %s, the next node has %v", change, got)
 		}
 	}
-	nodes[2].Kill()
-	left := []*conversation{c, converse(t, nodes[1].address())}
+	sim.Kill(nodes[2])
+	left := []*conversation{c, converseSimulated(cluster, nodes[1])}
 	answers := func(acks int16) (all string) { // only that of the leader is not NOT_LEADER_OR_FOLLOWER
 		for _, c := range left {
 			request := produceRequest("t", 0, batchOf("a").encode())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -107,7 +108,8 @@ func childCommand(t *testing.T, seed uint64) (child *exec.Cmd, replay string) {
 	args := []string{os.Args[0], "-test.v", "-test.run=" + pattern, fmt.Sprint("-test.short=", short)}
 	// One thread is the cheapest way to run goroutines that mostly wake each other.
 	env := append([]string{"GOMAXPROCS=1", "GOGC=400"}, os.Environ()...)
-	runner := "go test ./tests/sim -count=1"
+	dir, _ := os.Getwd() // that of the package, which is in tests
+	runner := "go test ./tests/" + filepath.Base(dir) + " -count=1"
 	if os.Getenv(exactVariable) == "" {
 		args = append(args, fmt.Sprint("-test.timeout=", realTimeLimit))
 	} else {
