@@ -23,9 +23,9 @@ type freezer struct {
 }
 
 // startFreezer starts three nodes with further arguments.
-func startFreezer(t *testing.T, args ...string) *freezer {
+func startFreezer(t *testing.T) *freezer {
 	const nodes = 3
-	f, ports := &freezer{fleet: newFleet(t, nodes, append(args, "--proxy-writes")...)}, testenv.Ports(t, 2*nodes)
+	f, ports := &freezer{fleet: newFleet(t, nodes, "--proxy-writes")}, testenv.Ports(t, 2*nodes)
 	for i := range nodes {
 		kafka, sql := ports+i, ports+nodes+i
 		f.within = append(f.within,

@@ -13,20 +13,6 @@ import (
 	"leat/tests/nodetest"
 )
 
-// seat adds a node, by the raft address that the fleet has for it, once no other change
-// is under way.
-func (f *fleet) seat(t *testing.T, i int, raft string) {
-	t.Helper()
-	c := f.dial(t)
-	testenv.Succeeds(t, fmt.Sprintf("node %d is added", i), func() error {
-		a := c.call(t.Context(), "POST", "/cluster/members", nil, fmt.Sprintf(`{"id":"n%d","raft_address":%q,"url":%q}`, i, raft, f.urls[i]))
-		if a.status != 200 {
-			return fmt.Errorf("%d %s", a.status, a.body)
-		}
-		return nil
-	})
-}
-
 // states waits until every member is voting, and node i is one or is none.
 func (f *fleet) states(t *testing.T, i int, member bool) {
 	t.Helper()
