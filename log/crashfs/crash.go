@@ -80,7 +80,7 @@ func (d *Disk) Clone() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	copies, clone := clones{}, New(d.seed+1)
-	clone.root, clone.used = copies.of(d.root), d.used
+	clone.root, clone.used, clone.crashes = copies.of(d.root), d.used, d.crashes
 	for _, op := range d.pending {
 		op.node, op.from.dir, op.to.dir = copies.of(op.node), copies.of(op.from.dir), copies.of(op.to.dir)
 		clone.pending = append(clone.pending, op)
@@ -97,7 +97,7 @@ func (c clones) of(n *node) *node {
 	}
 	clone := &node{
 		entries: maps.Clone(n.entries), synced: maps.Clone(n.synced), links: n.links,
-		data: slices.Clone(n.data), durable: slices.Clone(n.durable), pending: slices.Clone(n.pending),
+		data: n.data.clone(), durable: n.durable.clone(), pending: slices.Clone(n.pending),
 	}
 	c[n] = clone
 	for name, child := range n.entries {
@@ -111,19 +111,19 @@ func (c clones) of(n *node) *node {
 
 // crash returns the contents of a file after a power cut.
 func (n *node) crash(rng *rand.Rand) *node {
-	data := slices.Clone(n.durable)
+	data := n.durable.clone()
 	kept := survivors(rng, len(n.pending))
 	for _, i := range kept {
 		op := n.pending[i]
 		if len(op.data) == 0 || rng.IntN(4) != 0 {
-			data = op.apply(data)
+			data.apply(op)
 			continue
 		}
 		for _, piece := range op.tear(rng) {
-			data = piece.apply(data)
+			data.apply(piece)
 		}
 	}
-	return &node{data: data, durable: slices.Clone(data)}
+	return &node{data: data, durable: data.clone()}
 }
 
 // tear returns the sectors of a write that reached the disk.

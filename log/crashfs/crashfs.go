@@ -47,8 +47,8 @@ type node struct {
 	entries map[string]*node // nil for a file
 	synced  map[string]*node // the entries that survive a power cut that keeps nothing of Disk.pending
 
-	data    []byte   // as a reader sees it
-	durable []byte   // as it was at the last sync
+	data    content  // as a reader sees it
+	durable content  // as it was at the last sync
 	pending []dataOp // operations since then
 	links   int      // number of names
 	locked  bool

@@ -3,15 +3,8 @@ package crashfs
 import (
 	"io"
 	"io/fs"
-	"slices"
 	"time"
 )
-
-// dataOp is a write, or where data is nil, a truncation to off.
-type dataOp struct {
-	off  int64
-	data []byte
-}
 
 // file is an open file. It outlives its name.
 type file struct {
@@ -23,7 +16,7 @@ type file struct {
 func (f *file) ReadAt(b []byte, off int64) (int, error) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	n := copy(b, f.node.data[min(off, int64(len(f.node.data))):])
+	n := f.node.data.readAt(b, off)
 	if n < len(b) {
 		return n, io.EOF
 	}
@@ -44,7 +37,7 @@ func (f *file) WriteAt(b []byte, off int64) (int, error) {
 		f.disk.room -= int64(n)
 	}
 	if n > 0 {
-		f.disk.write(f.node, dataOp{off, slices.Clone(b[:n])})
+		f.disk.write(f.node, newWrite(off, b[:n]))
 	}
 	if err != nil {
 		err = &fs.PathError{Op: "write", Path: f.name, Err: err}
@@ -68,7 +61,7 @@ func (f *file) Sync() error {
 	failed := countdown(&f.disk.failSync)
 	for _, op := range f.node.pending {
 		if !failed {
-			f.node.durable = op.apply(f.node.durable)
+			f.node.durable.apply(op)
 		}
 	}
 	f.node.pending = nil
@@ -81,32 +74,19 @@ func (f *file) Sync() error {
 func (f *file) Size() (int64, error) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	return int64(len(f.node.data)), nil
+	return f.node.data.size, nil
 }
 
 func (f *file) Close() error { return nil }
 
 // write changes the bytes of a file. The caller must hold mu.
 func (d *Disk) write(n *node, op dataOp) {
-	before := len(n.data)
-	n.data = op.apply(n.data)
+	before := n.data.size
+	n.data.apply(op)
 	n.pending = append(n.pending, op)
 	if n.links > 0 {
-		d.used += int64(len(n.data) - before)
+		d.used += n.data.size - before
 	}
-}
-
-// apply applies the operation to data and returns the result, which reuses the memory of data if possible.
-func (op dataOp) apply(data []byte) []byte {
-	end := op.off + int64(len(op.data))
-	if op.data == nil && end < int64(len(data)) {
-		return data[:end:end]
-	}
-	if grow := end - int64(len(data)); grow > 0 {
-		data = append(data, make([]byte, grow)...)
-	}
-	copy(data[op.off:], op.data)
-	return data
 }
 
 // lock is the lock of a file.

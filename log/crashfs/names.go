@@ -77,7 +77,7 @@ func (d *Disk) change(op nameOp) {
 func (d *Disk) addLink(n *node) {
 	n.links++
 	if n.links == 1 {
-		d.used += int64(len(n.data))
+		d.used += n.data.size
 	}
 }
 
@@ -87,7 +87,7 @@ func (d *Disk) dropLink(n *node) {
 	}
 	n.links--
 	if n.links == 0 {
-		d.used -= int64(len(n.data))
+		d.used -= n.data.size
 	}
 }
 
@@ -162,7 +162,7 @@ func (d *Disk) Lstat(name string) (fs.FileInfo, error) {
 	if n == nil {
 		return nil, missing("lstat", name)
 	}
-	info := fileInfo{name: filepath.Base(name), size: int64(len(n.data)), mode: 0o600}
+	info := fileInfo{name: filepath.Base(name), size: n.data.size, mode: 0o600}
 	if n.isDir() {
 		info.mode = fs.ModeDir | 0o700
 	}

@@ -1,0 +1,58 @@
+package crashfs
+
+import (
+	"bytes"
+	"slices"
+)
+
+// content is the bytes of a file. Those after head are zeros, so space that a file preallocates costs nothing.
+type content struct {
+	head []byte
+	size int64
+}
+
+// dataOp is a write, or where data is nil, a truncation to off.
+type dataOp struct {
+	off  int64
+	data []byte
+}
+
+// zeros is never written.
+var zeros [1 << 20]byte
+
+// isZeros reports whether b is a prefix of zeros.
+func isZeros(b []byte) bool { return bytes.HasPrefix(zeros[:], b) }
+
+// newWrite returns a write that does not refer to the memory of b.
+func newWrite(off int64, b []byte) dataOp {
+	if isZeros(b) {
+		return dataOp{off, zeros[:len(b)]}
+	}
+	return dataOp{off, slices.Clone(b)}
+}
+
+func (c *content) clone() content { return content{slices.Clone(c.head), c.size} }
+
+func (c *content) readAt(b []byte, off int64) int {
+	b = b[:max(0, min(int64(len(b)), c.size-off))]
+	n := copy(b, c.head[min(off, int64(len(c.head))):])
+	clear(b[n:])
+	return len(b)
+}
+
+func (c *content) apply(op dataOp) {
+	stored, end := int64(len(c.head)), op.off+int64(len(op.data))
+	if op.data == nil {
+		c.head, c.size = c.head[:min(stored, end)], end
+		return
+	}
+	c.size = max(c.size, end)
+	if op.off >= stored && isZeros(op.data) {
+		return
+	}
+	if end > int64(cap(c.head)) {
+		c.head = slices.Grow(c.head, int(end)) // at least doubles, whereas append adds a quarter
+	}
+	c.head = append(c.head, make([]byte, max(0, end-stored))...)
+	copy(c.head[op.off:], op.data)
+}
