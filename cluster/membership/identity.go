@@ -296,6 +296,9 @@ func (id *Identity) adoptHostname(s *Settings) error {
 	if err := s.FS.Remove(filepath.Join(dir, "dragonboat.ds")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("adopt the host name %q: %w", host, err)
 	}
+	if err := s.FS.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("adopt the host name %q: %w", host, err)
+	}
 	id.Hostname = host
 	return id.Save(s)
 }
