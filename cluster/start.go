@@ -129,7 +129,9 @@ func (n *Node) open(ctx context.Context) error {
 		n.shards.add(s)
 	}
 	releases.warnOfUnknown(n.Admin, n.config.Logger)
-	if err := n.dropDamagedFlags(); err != nil {
+	// Dragonboat syncs only the directories that it creates, not those that a killed process has left.
+	err = errors.Join(n.dropDamagedFlags(), durable.SyncTree(n.config.FS, filepath.Join(n.config.Dir, "nodehost")))
+	if err != nil {
 		return err
 	}
 	if n.host, err = openHost(n.hostConfig()); err != nil {

@@ -29,6 +29,8 @@ type Cluster struct {
 	Rand *rand.Rand
 	// Admin is a client for the goroutine of the test.
 	Admin *Client
+	// CrashWithin is the number of operations on the disk among which Kill and CutPower choose their moment.
+	CrashWithin int64
 
 	configure []func(*server.Settings)
 	clients   int
@@ -40,7 +42,7 @@ type Cluster struct {
 
 // New returns a cluster whose nodes have not been started. configure changes the settings of each node.
 func New(t *testing.T, seed uint64, nodes int, configure ...func(*server.Settings)) *Cluster {
-	c := &Cluster{T: t, Net: simnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 2))}
+	c := &Cluster{T: t, Net: simnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 2)), CrashWithin: 20}
 	var founders []string
 	for range nodes {
 		n := c.AddNode()

@@ -201,7 +201,7 @@ func CutPower(nodes ...*Node) {
 func crash(nodes []*Node, how string, disconnect func(*simnet.Host), remains func(*crashfs.Disk) *crashfs.Disk) {
 	c := nodes[0].cluster
 	left := make([]*crashfs.Disk, len(nodes))
-	nodes[0].Disk.interrupt(1+c.Rand.Int64N(20), func() {
+	nodes[0].Disk.interrupt(1+c.Rand.Int64N(c.CrashWithin), func() {
 		for _, n := range nodes {
 			n.process.mayEnd.Store(true)
 			n.process.silence()

@@ -11,29 +11,46 @@ import (
 	"leat/log"
 )
 
-// MkdirAll creates a directory and its missing parents, and syncs their directory entries. It assumes that existing
-// parents are durable.
+// MkdirAll creates a directory and its missing parents, and syncs their directory entries. It syncs each before it
+// creates the next, so a process that is killed leaves only the last one unsynced, and the next call syncs that.
 func MkdirAll(files log.FS, dir string) error {
-	root := dir
-	for root != filepath.Dir(root) {
-		_, err := files.List(root)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		root = filepath.Dir(root)
+	dir = filepath.Clean(dir)
+	parent := filepath.Dir(dir)
+	if parent == dir {
+		return nil
+	}
+	_, err := files.List(dir)
+	if err == nil {
+		_ = files.SyncDir(parent) // the parent of a directory that the operator has made may be unreadable
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := MkdirAll(files, parent); err != nil {
+		return err
 	}
 	if err := files.MkdirAll(dir); err != nil {
 		return err
 	}
-	for ; dir != root; dir = filepath.Dir(dir) {
-		if err := files.SyncDir(filepath.Dir(dir)); err != nil {
+	return files.SyncDir(parent)
+}
+
+// SyncTree makes the names in dir and in all directories below it durable. It does nothing if dir is not a directory.
+func SyncTree(files log.FS, dir string) error {
+	info, err := files.Lstat(dir)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+		return nil
+	}
+	names, err := files.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := SyncTree(files, filepath.Join(dir, name)); err != nil {
 			return err
 		}
 	}
-	return nil
+	return files.SyncDir(dir)
 }
 
 // WriteFile replaces a file. Its contents and its name are durable when WriteFile returns.
