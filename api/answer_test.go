@@ -147,7 +147,7 @@ func TestLongAnswerIsWhole(t *testing.T) {
 func TestDisturbedAnswer(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	trim := func(s *testServer) { l, _ := s.topics.log("t", 0); l.Trim(11) }
+	trim := func(s *testServer) { s.node.trim("t", 11) }
 	for name, c := range map[string]struct {
 		budget  func(*Config)
 		disturb func(*testServer)

@@ -16,12 +16,12 @@ func TestBackupDownload(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a long backup ", 1<<20)
 	var write func(io.Writer) error
-	documents := newFakeDocuments()
+	forwarding := startNode(t)
 	s := serve(t, func(c *Config) {
 		c.Tokens = tokens(t, "r00tsecret@admin:part1al@admin=app.")
-		c.Forwarding = fakeNode(newFakeTopics(t), documents) // any node can make a backup
+		c.Forwarding = forwarding // any node can make a backup
 	})
-	documents.backup = func(w io.Writer) error { return write(w) }
+	forwarding.hooks.backup = func(w io.Writer) error { return write(w) }
 	s.wantError(403, "forbidden", "GET", "/cluster/backup", "", "Authorization: Bearer part1al")
 	read := func(during func()) (string, error) {
 		response, body := s.open("/cluster/backup", "Authorization: Bearer r00tsecret")
@@ -77,15 +77,15 @@ func TestSlowBackupDownload(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			documents, ended := newFakeDocuments(), make(chan struct{})
-			documents.backup = func(w io.Writer) error {
+			forwarding, ended := startNode(t), make(chan struct{})
+			forwarding.hooks.backup = func(w io.Writer) error {
 				defer close(ended)
 				_, err := w.Write(make([]byte, size))
 				return err
 			}
 			s := serve(t, func(c *Config) {
 				c.Limits.WriteTimeout, c.Limits.DownloadTimeout = timeout/10, timeout
-				c.Forwarding = fakeNode(newFakeTopics(t), documents)
+				c.Forwarding = forwarding
 			})
 			_, body := s.open("/cluster/backup")
 			var got int64

@@ -30,7 +30,7 @@ func TestClusterWithoutLeader(t *testing.T) {
 		0: `"role":"candidate","leader_id":null,"leader_url":null,`,
 		7: `"role":"follower","leader_id":"7","leader_url":null,`,
 	} {
-		s.documents.set(func(f *fakeDocuments) { f.leader = leader })
+		s.node.set(func(h *hooks) { h.leader = leader })
 		s.wantPart("/metrics_ha", want)
 		s.wantPart("/cluster", want)
 	}
@@ -45,9 +45,9 @@ func TestClusterAddress(t *testing.T) {
 
 // ofThree makes the server one of three nodes, the second of which leads.
 func ofThree(s *testServer) {
-	s.documents.set(func(f *fakeDocuments) {
-		f.leader = 2
-		f.members = []bus.Member{
+	s.node.set(func(h *hooks) {
+		h.leader = 2
+		h.members = []bus.Member{
 			{ReplicaID: 1, ID: "a", URL: "http://a:1109", Reachable: true, Lag: map[uint64]int64{1: 2, 2: 0}},
 			{ReplicaID: 2, ID: "b", URL: "http://b:1109", Reachable: true, Lag: map[uint64]int64{1: 0, 2: 5}},
 			{ReplicaID: 3, ID: "c"},
@@ -92,11 +92,11 @@ func TestUnknownTopicIsConfirmed(t *testing.T) {
 	s := serve(t, nil)
 	ofThree(s)
 	s.want(404, "", "GET", "/broker/topics/none", "")
-	s.documents.set(func(f *fakeDocuments) {
-		if f.confirms == 0 {
-			t.Error("nobody was asked")
-		}
-		f.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers")
+	if s.node.confirms.Load() == 0 {
+		t.Error("nobody was asked")
+	}
+	s.node.set(func(h *hooks) {
+		h.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers")
 	})
 	s.want(503, "", "GET", "/broker/topics/none", "")
 }
@@ -111,7 +111,7 @@ func TestUnknownQueryIsConfirmed(t *testing.T) {
 		defer s.queries.mu.Unlock()
 		s.queries.unheard = is
 	}
-	s.documents.set(func(f *fakeDocuments) { f.confirmed = func() { unheard(false) } })
+	s.node.set(func(h *hooks) { h.confirmed = func() { unheard(false) } })
 	const spec = `{"name":"q","source":{"topic":"t"}}`
 	for _, call := range []struct {
 		status             int
@@ -128,7 +128,7 @@ func TestUnknownQueryIsConfirmed(t *testing.T) {
 		s.want(call.status, "", call.method, call.path, call.body)
 	}
 	s.want(404, "", "GET", "/queries/q", "")
-	s.documents.set(func(f *fakeDocuments) { f.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers") })
+	s.node.set(func(h *hooks) { h.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers") })
 	s.want(503, "", "GET", "/queries/q", "")
 }
 
@@ -136,11 +136,7 @@ func TestUnknownQueryIsConfirmed(t *testing.T) {
 func TestPartitionsAreAwaited(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
-	forget := func() {
-		s.topics.mu.Lock()
-		defer s.topics.mu.Unlock()
-		s.topics.unheard = map[string]bool{"t": true}
-	}
+	forget := func() { s.node.set(func(h *hooks) { h.unheard = true }) }
 	for _, call := range [][3]string{
 		{"GET", "/broker/topics/t", ""},
 		{"GET", "/broker/topics/t/groups", ""},
@@ -164,9 +160,9 @@ func TestMembers(t *testing.T) {
 	s.want(200, `{"ok":true,"cluster":null,"data_shards":1,"members":[{"id":"a","replica_id":1,"raft_address":null,"url":"http://127.0.0.1:1109","priority":0,"state":"voting","reachable":true}]}`,
 		"GET", "/cluster/members", "")
 	ofThree(s)
-	s.documents.set(func(f *fakeDocuments) {
-		f.members[0].State, f.members[0].RaftAddress, f.members[0].Priority = "voting", "a:7001", 9
-		f.members[0].Diverged = []uint64{2, 3}
+	s.node.set(func(h *hooks) {
+		h.members[0].State, h.members[0].RaftAddress, h.members[0].Priority = "voting", "a:7001", 9
+		h.members[0].Diverged = []uint64{2, 3}
 	})
 	s.wantPart("/cluster/members", `{"ok":true,"cluster":"c0ffee","data_shards":3,"members":[{"id":"a","replica_id":1,"raft_address":"a:7001","url":"http://a:1109","priority":9,"state":"voting","reachable":true},`)
 	s.wantPart("/cluster", `"nodes":[{"id":"a","url":"http://a:1109","state":"voting","raft_address":"a:7001","reachable":true,"diverged":[2,3],"entries_behind":2},`)
@@ -230,9 +226,9 @@ func TestClusterFromANodeWithoutTheShard(t *testing.T) {
 		}}
 	})
 	ofThree(s)
-	s.documents.set(func(f *fakeDocuments) {
-		f.members[1].Obstacles = []bus.Obstacle{{Task: "change the replicas", Shard: 2, Reason: "no majority"}}
-		f.members[1].Disk, f.members[1].Full = bus.Disk{Free: 1, Total: 9, Reserve: 2}, true
+	s.node.set(func(h *hooks) {
+		h.members[1].Obstacles = []bus.Obstacle{{Task: "change the replicas", Shard: 2, Reason: "no majority"}}
+		h.members[1].Disk, h.members[1].Full = bus.Disk{Free: 1, Total: 9, Reserve: 2}, true
 	})
 	for _, part := range []string{
 		`"applied_index":7`, `"document_bytes":9`, `"replicas":[{"id":"b","lag":5},{"id":"c","lag":null,"non_voting":true}]`,
@@ -248,8 +244,8 @@ func TestObstacleWithAForeignTransaction(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(c *Config) { c.Tokens = tokens(t, "root:owner@admin=shop.") })
 	ofThree(s)
-	s.documents.set(func(f *fakeDocuments) {
-		f.members[1].Obstacles = []bus.Obstacle{{Reason: `The last transaction of "pay" has not ended: continue transaction "pay"`}}
+	s.node.set(func(h *hooks) {
+		h.members[1].Obstacles = []bus.Obstacle{{Reason: `The last transaction of "pay" has not ended: continue transaction "pay"`}}
 	})
 	for token, want := range map[string]int{"root": 2, "owner": 0} {
 		a := s.do("GET", "/cluster", http.NoBody, "Authorization: Bearer "+token)

@@ -39,8 +39,7 @@ func TestConsumeOffsets(t *testing.T) {
 	s.want(200, `{"ok":true,"committed_offset":41}`, "POST", "/broker/commit", `{"topic":"t","group":"g","partition":0,"offset":3}`)
 	s.want(200, `{"messages":[{"offset":42,"partition":0,"value":"r42"}],"count":1,"next_offset":43,"committed_offset":41,"truncated":false}`,
 		"GET", path+"?limit=1", "")
-	l, _ := s.topics.log("t", 0)
-	l.Trim(50)
+	s.node.trim("t", 50)
 	s.want(200, `{"messages":[{"offset":50,"partition":0,"value":"r50"}],"count":1,"next_offset":51,"committed_offset":41,"truncated":false,"skipped":8}`,
 		"GET", path+"?limit=1", "")
 	s.want(200, `{"messages":[{"offset":50,"partition":0,"value":"r50"}],"count":1,"next_offset":51,"committed_offset":null,"truncated":false}`,
@@ -56,11 +55,11 @@ func TestConsumeIsNotBehind(t *testing.T) {
 	s := withTopic(t, nil)
 	s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=0", "a\nb\nc\n")
 	g := bus.GroupOffset{Group: "g", Topic: "t"}
-	s.documents.set(func(f *fakeDocuments) { f.confirmed = func() { _, _ = s.topics.CommitGroup(t.Context(), g, 1) } })
+	s.node.set(func(h *hooks) { h.confirmed = func() { _, _ = s.node.CommitGroup(t.Context(), g, 1) } })
 	s.want(200, `{"messages":[{"offset":2,"partition":0,"value":"c"}],"count":1,"next_offset":3,"committed_offset":1,"truncated":false}`,
 		"GET", "/broker/consume/t/g/0", "")
-	s.documents.set(func(f *fakeDocuments) {
-		f.confirmed, f.unsure = nil, fault.New(fault.Unavailable, "no_quorum", "nobody answers")
+	s.node.set(func(h *hooks) {
+		h.confirmed, h.unsure = nil, fault.New(fault.Unavailable, "no_quorum", "nobody answers")
 	})
 	s.wantError(503, "no_quorum", "GET", "/broker/consume/t/g/0", "")
 	s.want(200, `{"messages":[{"offset":0,"partition":0,"value":"a"}],"count":1,"next_offset":1,"committed_offset":1,"truncated":false}`,
@@ -74,7 +73,7 @@ func TestLongPollSeesCommits(t *testing.T) {
 	s := withTopic(t, nil)
 	got := make(chan answer, 1)
 	go func() { got <- s.do("GET", "/broker/consume/t/g/0?wait_ms=20000", http.NoBody) }()
-	testenv.Eventually(t, "the call waits", func() bool { return s.topics.waits.Load() > 0 })
+	testenv.Eventually(t, "the call waits", func() bool { return s.node.waits.Load() > 0 })
 	s.want(200, `{"ok":true,"committed_offset":0}`, "POST", "/broker/commit", `{"topic":"t","group":"g","partition":0,"offset":0}`)
 	s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=0", "a\nb\n")
 	if a := <-got; a.body != `{"messages":[{"offset":1,"partition":0,"value":"b"}],"count":1,"next_offset":2,"committed_offset":0,"truncated":false}` {
@@ -146,7 +145,7 @@ func TestLongPollFarAhead(t *testing.T) {
 	s := withTopic(t, func(c *Config) { c.Limits.LongPoll = time.Hour })
 	got := make(chan answer, 1)
 	go func() { got <- s.do("GET", "/broker/consume/t/g/0?wait_ms=3600000&offset=9", http.NoBody) }()
-	testenv.Eventually(t, "the call waits", func() bool { return s.topics.waits.Load() > 0 })
+	testenv.Eventually(t, "the call waits", func() bool { return s.node.waits.Load() > 0 })
 	for i := range 10 {
 		s.want(200, "", "POST", "/broker/topics/t/produce?partition=0", fmt.Sprint("r", i))
 	}

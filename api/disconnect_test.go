@@ -19,7 +19,7 @@ func TestLongPollEndsWithTheClient(t *testing.T) {
 	if _, err := fmt.Fprint(client, "GET /broker/consume/t/g/0?wait_ms=3600000 HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "the request waits", func() bool { return s.topics.waits.Load() > 0 })
+	testenv.Eventually(t, "the request waits", func() bool { return s.node.waits.Load() > 0 })
 	if err := client.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestQueueLeasesNothingToNobody(t *testing.T) {
 	if _, err := fmt.Fprint(client, "GET /broker/queue/t/g?wait_ms=3600000 HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "the worker waits", func() bool { return s.topics.waits.Load() >= 4 }) // for all partitions
+	testenv.Eventually(t, "the worker waits", func() bool { return s.node.waits.Load() >= 4 }) // for all partitions
 	if err := client.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/api/node"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -13,7 +14,7 @@ import (
 // TestEnvelopes: each line goes where it says, with its key and headers, and a repeated call appends what is missing.
 func TestEnvelopes(t *testing.T) {
 	t.Parallel()
-	s := withTopic(t, nil)
+	s := withTopic(t, func(c *Config) { c.Node = firstByteHash{c.Node} })
 	const path = "/broker/topics/t/produce-ndjson?envelope=1"
 	lines := "\ufeff" + `{"key":"b","value":{"a": 1.0},"headers":{"trace":"x","n":7}}` + "\r\n\n" +
 		`{"partition":3,"value":"text\n","key":null}` + "\n" + `{"value_b64":"/wA=","key_b64":"YQ"}` + "\n" +
@@ -21,7 +22,7 @@ func TestEnvelopes(t *testing.T) {
 	const where = `{"ok":true,"first_offset":null,"count":5,"partition":null,"partitions":[{"partition":1,"first_offset":0,"count":1},` +
 		`{"partition":2,"first_offset":0,"count":2},{"partition":3,"first_offset":0,"count":2}],`
 	var outage = true
-	s.topics.failAppends(func(_ context.Context, a bus.Append) error {
+	s.node.failAppends(func(_ context.Context, a bus.Append) error {
 		if a.Partition == 3 && outage {
 			return fault.New(fault.Unavailable, "no_quorum", "not now")
 		}
@@ -49,6 +50,13 @@ func TestEnvelopes(t *testing.T) {
 	s.want(200, `{"ok":true,"first_offset":2,"count":1,"partition":3,"partitions":[{"partition":3,"first_offset":2,"count":1}],"batch_id":6,"sealed":true,"durable":true,"mode":"sealed","synced":true}`,
 		"POST", path+"&partition=3&key=k", `{"value":"x"}`)
 	s.wantPart("/broker/consume/t/g/3?offset=2", `[{"offset":2,"partition":3,"value":"x","key":"k"}]`)
+}
+
+// firstByteHash sends the keys "a" and "b" to the partitions 1 and 2 of 4.
+type firstByteHash struct{ node.Services }
+
+func (firstByteHash) KeyPartition(key []byte, _ bus.KeyHash, partitions int32) int32 {
+	return int32(key[0]) % partitions
 }
 
 // TestInvalidEnvelopes: nothing is appended if a line is wrong, and the error names it.
@@ -95,7 +103,7 @@ func TestEmptyKeys(t *testing.T) {
 func TestUnknownEnvelopes(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
-	s.topics.failAppends(func(_ context.Context, a bus.Append) error {
+	s.node.failAppends(func(_ context.Context, a bus.Append) error {
 		if a.Partition == 2 {
 			return fault.New(fault.Timeout, "unknown_outcome", "perhaps")
 		}

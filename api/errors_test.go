@@ -172,7 +172,7 @@ func TestErrorBody(t *testing.T) {
 func TestNotLeaderRedirects(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
-	s.topics.failAppends(func(context.Context, bus.Append) error {
+	s.node.failAppends(func(context.Context, bus.Append) error {
 		return fault.New(fault.NotLeader, "not_leader", "Ask the leader").With("leader", "http://10.0.0.2:1109/")
 	})
 	produce := "/broker/topics/t/produce"
@@ -199,14 +199,14 @@ func TestNotLeaderRedirects(t *testing.T) {
 // another node, so this one has the write done.
 func TestStreamedBodyIsForwarded(t *testing.T) {
 	t.Parallel()
-	leader := newFakeTopics(t)
+	leader := startNode(t)
 	if _, err := leader.CreateTopic(t.Context(), "t", 4); err != nil {
 		t.Fatal(err)
 	}
 	s := withTopic(t, func(c *Config) {
-		c.Forwarding = fakeNode(leader, newFakeDocuments())
+		c.Forwarding = leader
 	})
-	s.topics.failAppends(func(context.Context, bus.Append) error {
+	s.node.failAppends(func(context.Context, bus.Append) error {
 		return fault.New(fault.NotLeader, "not_leader", "Ask the leader").With("leader", "http://10.0.0.2:1109")
 	})
 	for _, expect := range []string{"", "Expect: 100-continue\r\n"} {
@@ -215,8 +215,8 @@ func TestStreamedBodyIsForwarded(t *testing.T) {
 			t.Errorf("%q is answered %s", expect, got)
 		}
 	}
-	if l, _ := leader.log("t", 0); l.Next() != 2 {
-		t.Errorf("the leader has %d records, not 2", l.Next())
+	if end := leader.end("t", 0); end != 2 {
+		t.Errorf("the leader has %d records, not 2", end)
 	}
 }
 

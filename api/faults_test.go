@@ -54,7 +54,7 @@ func TestFaultsTokensAreNotLogged(t *testing.T) {
 	}
 	s.wantError(401, "unauthorized", "GET", "/broker/topics", "", "Authorization: Bearer s3cret-wrong")
 	s.want(200, "", "POST", "/broker/topics", `{"name":"t","partitions":1}`, right)
-	s.topics.failAppends(func(context.Context, bus.Append) error { panic("a defect") })
+	s.node.failAppends(func(context.Context, bus.Append) error { panic("a defect") })
 	s.wantError(500, "internal", "POST", "/broker/topics/t/produce", "x", right)
 	if text := logged.String(); strings.Contains(text, "s3cret") || !strings.Contains(text, "panicked") {
 		t.Errorf("logged: %s", text)
@@ -65,7 +65,7 @@ func TestFaultsForgedHost(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(c *Config) { c.Tokens = tokens(t, "a") })
 	s.want(200, "", "POST", "/broker/topics", `{"name":"t","partitions":1}`, "Authorization: Bearer a")
-	s.topics.failAppends(func(context.Context, bus.Append) error {
+	s.node.failAppends(func(context.Context, bus.Append) error {
 		return fault.New(fault.NotLeader, "not_leader", "Ask the leader").With("leader", "http://10.0.0.2:1109")
 	})
 	got := s.raw("POST /broker/topics/t/produce HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: evil.example\r\nAuthorization: Bearer a\r\nConnection: close\r\nContent-Length: 1\r\n\r\nx")

@@ -27,13 +27,12 @@ func FuzzRequest(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	const bodyBytes = 4 << 10
-	documents := newFakeDocuments()
-	topics := newFakeTopics(f)
+	n := startNode(f)
 	server, err := New(Config{
 		Statements: newExecutor(f),
 		Sources:    noSources(), Transactions: oneTransaction(),
-		Node: fakeNode(topics, documents), Queries: newFakeQueries(),
-		Schemas: registry.New(documents, registry.Limits{}), Readiness: &fakeReadiness{}, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
+		Node: n, Queries: newFakeQueries(),
+		Schemas: registry.New(n, registry.Limits{}), Readiness: &fakeReadiness{}, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
 		Limits: node.Limits{Limits: transport.Limits{BodyBytes: bodyBytes}, Partitions: 4, RecordBytes: 1 << 10, LongPoll: time.Millisecond},
 	})
 	if err != nil {

@@ -81,6 +81,7 @@ func TestAllGroups(t *testing.T) {
 	s.want(200, `{"ok":true,"groups":[]}`, "GET", "/broker/groups", "", root)
 	for _, topic := range []string{"log.a", "other"} {
 		s.want(200, "", "POST", "/broker/topics", `{"name":"`+topic+`"}`, root)
+		s.want(200, "", "POST", "/broker/topics/"+topic+"/produce-ndjson?partition=0", strings.Repeat("x\n", 8), root)
 		s.want(200, "", "POST", "/broker/commit", `{"topic":"`+topic+`","group":"Mail","partition":0,"offset":0}`, root)
 	}
 	one := `{"ok":true,"groups":[{"topic":"log.a","group":"Mail","lag":7,"last_hour":[],"members":[]}]}`

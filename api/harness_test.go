@@ -33,13 +33,12 @@ func TestMain(m *testing.M) {
 // patience is how long a test waits for what has to happen.
 const patience = testenv.Patience
 
-// testServer is a server on a loopback port over the fakes.
+// testServer is a server on a loopback port over a testNode and fake queries.
 type testServer struct {
 	t           *testing.T
 	server      *transport.Server
 	connections atomic.Int64 // open ones
-	topics      *fakeTopics
-	documents   *fakeDocuments
+	node        *testNode
 	queries     *fakeQueries
 	readiness   *fakeReadiness
 	address     string
@@ -51,15 +50,20 @@ type testServer struct {
 // serve starts a server that ends with the test.
 func serve(t *testing.T, alter func(*Config)) *testServer {
 	t.Helper()
+	return serveNode(t, startNode(t), alter)
+}
+
+func serveNode(t *testing.T, n *testNode, alter func(*Config)) *testServer {
+	t.Helper()
 	s := &testServer{
-		t: t, topics: newFakeTopics(t), documents: newFakeDocuments(), queries: newFakeQueries(), readiness: &fakeReadiness{}, done: make(chan error, 1),
+		t: t, node: n, queries: newFakeQueries(), readiness: &fakeReadiness{}, done: make(chan error, 1),
 		client: &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 4}},
 	}
 	config := Config{
-		Node:    fakeNode(s.topics, s.documents),
+		Node:    n,
 		Queries: s.queries, Browser: s.queries, Readiness: s.readiness, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
 	}
-	config.Schemas = registry.New(s.documents, registry.Limits{})
+	config.Schemas = registry.New(s.node, registry.Limits{})
 	config.Sources, config.Statements, config.Transactions = noSources(), newExecutor(t), oneTransaction()
 	if alter != nil {
 		alter(&config)

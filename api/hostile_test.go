@@ -130,9 +130,8 @@ func TestFaultsAmbiguousRequests(t *testing.T) {
 		refused(t, name, s.raw(request), 400, "malformed_request")
 	}
 	refused(t, "64 KB of headers", s.raw("GET /health HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer "+strings.Repeat("a", 64<<10)+"\r\n\r\n"), 400, "headers_too_large")
-	l, _ := s.topics.log("t", 0)
-	if l.Next() != 0 {
-		t.Errorf("%d records were appended", l.Next())
+	if end := s.node.end("t", 0); end != 0 {
+		t.Errorf("%d records were appended", end)
 	}
 }
 
@@ -177,8 +176,8 @@ func TestFaultsBodyOverTheLimit(t *testing.T) {
 	checkError(t, s.do("POST", "/broker/topics/t/produce", io.LimitReader(zeros{}, 100<<20)), 413, "record_too_large", "a record of 100 MB")
 	checkError(t, s.do("POST", "/queries", io.LimitReader(zeros{}, 100<<20)), 413, "body_too_large", "a spec of 100 MB")
 	for p := range int32(4) {
-		if l, _ := s.topics.log("t", p); l.Next() != 0 {
-			t.Errorf("%d records of refused bodies were appended", l.Next())
+		if end := s.node.end("t", p); end != 0 {
+			t.Errorf("%d records of refused bodies were appended", end)
 		}
 	}
 	if n := s.server.Usage().BodyBytes; n != 0 {
@@ -205,8 +204,8 @@ func TestFaultsBodyCutOff(t *testing.T) {
 			_ = c.Close()
 		}
 	}
-	if l, _ := s.topics.log("t", 0); l.Next() != 0 {
-		t.Errorf("%d records of incomplete bodies were appended", l.Next())
+	if end := s.node.end("t", 0); end != 0 {
+		t.Errorf("%d records of incomplete bodies were appended", end)
 	}
 }
 
@@ -319,7 +318,7 @@ func TestFaultsJSON(t *testing.T) {
 			t.Errorf("%.40q: no position: %v", body, m)
 		}
 	}
-	if len(s.topics.ListTopics()) != 0 {
+	if len(s.node.ListTopics()) != 0 {
 		t.Error("a refused body made a topic")
 	}
 }

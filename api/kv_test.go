@@ -12,6 +12,7 @@ import (
 	"leat/api/access"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 func sealed(cas string, change int) string {
@@ -98,17 +99,12 @@ func TestDocumentConditionRace(t *testing.T) {
 	s := serve(t, nil)
 	s.want(200, "", "POST", "/kv/app/a", "x")
 	races := 0
-	s.documents.set(func(f *fakeDocuments) {
-		f.before = func() {
+	s.node.set(func(h *hooks) {
+		h.transacting = func() {
 			if races++; races > 1 {
 				return
 			}
-			f.set(func(f *fakeDocuments) {
-				d := f.docs["kv/app\x00a"]
-				f.version++
-				d.Version = f.version
-				f.docs[d.Key] = d
-			})
+			s.node.write(bus.Txn{Puts: []bus.Doc{{Key: "kv/app\x00a"}}})
 		}
 	})
 	s.want(200, sealed(`"cas":3`, 3), "POST", "/kv/app/a", "y", "If-Match: *")
@@ -123,9 +119,9 @@ func TestDocumentTTL(t *testing.T) {
 	t.Parallel()
 	s := serve(t, nil)
 	s.want(200, "", "POST", "/kv/app/a?ttl_ms=1000", "x")
-	s.documents.pass(400)
+	s.node.pass(400)
 	s.want(200, `{"cas":1,"size":1,"ttl_ms":600,"created_ms":1700000000000,"updated_ms":1700000000000}`, "GET", "/kv/app/a/meta", "")
-	s.documents.pass(600)
+	s.node.pass(600)
 	for _, path := range []string{"/kv/app/a", "/kv/app/a/meta"} {
 		if m := s.wantError(404, "not_found", "GET", path, ""); m["expired"] != true {
 			t.Errorf("got %v", m)
@@ -133,7 +129,7 @@ func TestDocumentTTL(t *testing.T) {
 	}
 	s.want(200, "", "POST", "/kv/app/a?ttl_ms=5", "x")
 	s.want(200, "", "POST", "/kv/app/a", "x") // keeps it for ever
-	s.documents.pass(10)
+	s.node.pass(10)
 	s.want(200, "", "GET", "/kv/app/a", "")
 	for _, ttl := range []string{"0", "-1", "99999999999999"} {
 		s.wantError(400, "invalid_parameter", "POST", "/kv/app/a?ttl_ms="+ttl, "x")
@@ -175,7 +171,7 @@ func TestDocumentKeys(t *testing.T) {
 	}
 	for i, k := range cases {
 		s.want(200, sealed(fmt.Sprintf(`"cas":%d`, i+1), i+1), "POST", "/kv/app/"+k.path, "v")
-		if doc, _ := s.documents.Doc(2, "kv/app\x00"+k.key); doc.Version == 0 {
+		if doc, _ := s.node.Doc(2, "kv/app\x00"+k.key); doc.Version == 0 {
 			t.Errorf("%q is not stored as %q", k.path, k.key)
 		}
 		s.want(200, fmt.Sprintf(`{"value":"dg==","cas":%d}`, i+1), "GET", "/kv/app/"+k.path, "")
@@ -209,7 +205,7 @@ func TestDocumentLimits(t *testing.T) {
 	s := serve(t, func(c *Config) { c.Limits.RecordBytes, c.Limits.DocumentBytes = 10, 1000 })
 	s.want(200, "", "POST", "/kv/app/a", "0123456789")
 	s.wantError(413, "value_too_large", "POST", "/kv/app/a", "0123456789a")
-	s.documents.set(func(f *fakeDocuments) { f.bytes = 1000 })
+	s.node.set(func(h *hooks) { h.docBytes = 1000 })
 	s.wantError(429, "quota_exceeded", "POST", "/kv/app/b", "x")
 	s.want(200, "", "GET", "/kv/app/a", "")
 	s.want(200, "", "DELETE", "/kv/app/a", "")
@@ -220,19 +216,17 @@ func TestDocumentReadsAreLinearizable(t *testing.T) {
 	t.Parallel()
 	s := serve(t, nil)
 	s.want(200, "", "POST", "/kv/app/a", "x")
-	s.documents.set(func(f *fakeDocuments) {
-		f.unsure = fault.New(fault.Unavailable, "no_quorum", "Too few nodes answer")
+	s.node.set(func(h *hooks) {
+		h.unsure = fault.New(fault.Unavailable, "no_quorum", "Too few nodes answer")
 	})
 	for _, path := range []string{"/kv/app/a", "/kv/app/a/meta", "/kv/app"} {
 		s.wantError(503, "no_quorum", "GET", path, "")
 		s.want(200, "", "GET", path+"?stale=1", "")
 	}
 	s.wantError(503, "no_quorum", "POST", "/kv/app/a", "x", `If-Match: "1"`)
-	s.documents.set(func(f *fakeDocuments) {
-		if f.confirms != 4 {
-			t.Errorf("%d confirmations", f.confirms)
-		}
-	})
+	if n := s.node.confirms.Load(); n != 4 {
+		t.Errorf("%d confirmations", n)
+	}
 }
 
 // Pages put together are the sorted keys with the prefix, whatever the keys are.

@@ -31,7 +31,7 @@ func TestWatchNDJSON(t *testing.T) {
 	s.want(200, "", "POST", "/kv/app/a1?ttl_ms=5", "one")
 	s.want(200, "", "POST", "/kv/app/a2", "")
 	s.want(200, "", "DELETE", "/kv/app/a2", "")
-	s.documents.pass(5)
+	s.node.pass(5)
 	wantLines(t, skip,
 		`{"key":"a1","cas":4,"value":"b25l"}`,
 		`{"key":"a2","cas":5,"value":""}`,
@@ -58,13 +58,13 @@ func TestWatchSSE(t *testing.T) {
 	wantLines(t, next, "event: meta", `data: {"namespace":"app","version":1}`, "",
 		"id: 2", `data: {"key":"k","cas":2,"value":"dg=="}`, "", "id: 3", `data: {"key":"k","cas":3,"value":"dg=="}`, "")
 	// The changes between what was sent and the next one are forgotten.
-	s.documents.set(func(f *fakeDocuments) { f.version, f.forgotten = 20, 15 })
+	s.node.set(func(h *hooks) { h.forgotten = 4 })
 	s.want(200, "", "POST", "/kv/app/k", "v")
 	wantLines(t, next, "event: error",
 		`data: {"ok":false,"error":"changes_gone","message":"The changes after version 3 have been dropped: list the keys again","docs":"/docs/errors/changes_gone"}`, "")
-	s.wantError(410, "changes_gone", "GET", "/kv/app?watch=1&after=14", "")
+	s.wantError(410, "changes_gone", "GET", "/kv/app?watch=1&after=3", "")
 	s.wantError(410, "changes_gone", "GET", "/kv/app?watch=1", "", "Last-Event-ID: 3")
-	s.wantError(400, "invalid_parameter", "GET", "/kv/app?watch=1&after=22", "")
+	s.wantError(400, "invalid_parameter", "GET", "/kv/app?watch=1&after=5", "")
 	s.wantError(400, "invalid_parameter", "GET", "/kv/app?watch=1&after=x", "")
 	s.wantError(400, "invalid_parameter", "GET", "/kv/app?watch=yes", "")
 }

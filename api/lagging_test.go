@@ -14,13 +14,12 @@ func TestWritesAtLaggingNode(t *testing.T) {
 	t.Parallel()
 	const spec = `{"name":"q","source":{"topic":"t"}}`
 	clients := groups.ClientsKey("g")
-	// These run with the lock of the documents.
-	deleteTopic := func(s *testServer) { _ = s.topics.DeleteTopic(s.t.Context(), "t") }
+	deleteTopic := func(s *testServer) { _ = s.node.DeleteTopic(s.t.Context(), "t") }
 	deleteQuery := func(s *testServer) { _ = s.queries.Delete(s.t.Context(), "q") }
-	kafkaJoins := func(s *testServer) { s.documents.docs[clients] = bus.Doc{Key: clients, Version: 1} }
+	kafkaJoins := func(s *testServer) { s.node.write(bus.Txn{Puts: []bus.Doc{{Key: clients}}}) }
 	for name, c := range map[string]struct {
 		before, earlier func(*testServer) // earlier takes effect when the node has caught up `after` times
-		after           int
+		after           int64
 		request, body   string
 		want            int
 	}{
@@ -35,11 +34,12 @@ func TestWritesAtLaggingNode(t *testing.T) {
 			earlier: kafkaJoins, after: 2, request: "DELETE /broker/topics/t/groups/g", want: http.StatusConflict,
 		},
 		"join a group": {
-			before: kafkaJoins, earlier: func(s *testServer) { delete(s.documents.docs, clients) },
+			before: kafkaJoins, earlier: func(s *testServer) { s.node.write(bus.Txn{Deletes: []string{clients}}) },
 			request: "GET /broker/consume/t/g?member=m", want: http.StatusOK,
 		},
 		"a key at the limit": {
-			before: func(s *testServer) { s.documents.bytes = 1 << 60 }, earlier: func(s *testServer) { s.documents.bytes = 0 },
+			before:  func(s *testServer) { s.node.set(func(h *hooks) { h.docBytes = 1 << 60 }) },
+			earlier: func(s *testServer) { s.node.set(func(h *hooks) { h.docBytes = 0 }) },
 			request: "POST /kv/n/k", body: "v", want: http.StatusOK,
 		},
 		"put a query": {earlier: deleteQuery, request: "PUT /queries/q?state=keep", body: spec, want: http.StatusCreated},
@@ -47,12 +47,13 @@ func TestWritesAtLaggingNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := withTopic(t, nil)
 			s.want(http.StatusCreated, "", "POST", "/queries", spec)
-			s.documents.set(func(f *fakeDocuments) {
-				if c.before != nil {
-					c.before(s)
-				}
-				f.confirms, f.confirmed = 0, func() {
-					if f.confirms == c.after+1 {
+			if c.before != nil {
+				c.before(s)
+			}
+			s.node.confirms.Store(0)
+			s.node.set(func(h *hooks) {
+				h.confirmed = func() {
+					if s.node.confirms.Load() == c.after+1 {
 						c.earlier(s)
 					}
 				}

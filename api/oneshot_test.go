@@ -125,18 +125,14 @@ func TestSlowOneShotCallsDelayNoOthers(t *testing.T) {
 		c.Scheduler, c.Limits.CallTimeout = workload.New(workload.Config{Memory: pool, Places: 1}), time.Minute
 	})
 	entered, release := make(chan struct{}, 9*calls), make(chan struct{})
-	s.topics.mu.Lock()
-	s.topics.reading = func() { entered <- struct{}{}; <-release }
-	s.topics.mu.Unlock()
+	s.node.set(func(h *hooks) { h.reading = func() { entered <- struct{}{}; <-release } })
 	const body = `{"source":{"topic":"t","partition":0}}`
 	slow := make(chan answer, calls)
 	for range calls {
 		go func() { slow <- s.do("POST", "/broker/query", strings.NewReader(body)) }()
 		<-entered
 	}
-	s.topics.mu.Lock()
-	s.topics.reading = nil
-	s.topics.mu.Unlock()
+	s.node.set(func(h *hooks) { h.reading = nil })
 	s.want(200, "", "POST", "/broker/query", body)
 	held := pool.Used()
 	close(release)

@@ -92,7 +92,7 @@ func TestCopiesAtTheEdge(t *testing.T) {
 	var mu sync.Mutex
 	var seen []bus.Append
 	s := serve(t, func(c *Config) { c.Dev, c.AutoCreate = true, true })
-	s.topics.failAppends(func(_ context.Context, a bus.Append) error {
+	s.node.failAppends(func(_ context.Context, a bus.Append) error {
 		mu.Lock()
 		defer mu.Unlock()
 		a.Block.Bytes = nil // owned until the call returns only
@@ -102,7 +102,7 @@ func TestCopiesAtTheEdge(t *testing.T) {
 	for i := range 50 { // the topics are made on the way
 		s.want(200, "", "POST", fmt.Sprintf("/broker/topics/topic%02d/produce?key=key%02d&idempotency_key=idem%02d", i, i, i), "v", "Authorization: Bearer dev")
 	}
-	topics := s.topics.ListTopics()
+	topics := s.node.ListTopics()
 	for i, a := range seen {
 		want := fmt.Sprintf("topic%02d key%02d idem%02d", i, i, i)
 		if got := fmt.Sprintf("%s %s %s", a.Topic, a.Key, a.IdempotencyKey); got != want || topics[i].Name != a.Topic {
@@ -114,7 +114,7 @@ func TestCopiesAtTheEdge(t *testing.T) {
 func TestProduceTimeout(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, func(c *Config) { c.Limits.CallTimeout = 50 * time.Millisecond })
-	s.topics.failAppends(func(ctx context.Context, _ bus.Append) error {
+	s.node.failAppends(func(ctx context.Context, _ bus.Append) error {
 		<-ctx.Done()
 		return fault.New(fault.Timeout, "unknown_outcome", "The outcome is unknown: %w", ctx.Err())
 	})
@@ -126,20 +126,20 @@ func TestProduceTimeout(t *testing.T) {
 	if m["retryable"] != true {
 		t.Errorf("not retryable: %v", m)
 	}
-	s.topics.failAppends(func(context.Context, bus.Append) error {
+	s.node.failAppends(func(context.Context, bus.Append) error {
 		return fault.New(fault.Unavailable, "no_quorum", "No quorum")
 	})
 	m = s.wantError(503, "no_quorum", "POST", "/broker/topics/t/produce?timeout_ms=60000", "x")
 	if m["retryable"] != true {
 		t.Errorf("not retryable: %v", m)
 	}
-	s.topics.failAppends(func(ctx context.Context, _ bus.Append) error { <-ctx.Done(); return ctx.Err() })
+	s.node.failAppends(func(ctx context.Context, _ bus.Append) error { <-ctx.Done(); return ctx.Err() })
 	s.wantError(503, "unknown_outcome", "POST", "/broker/topics/t/produce", "x") // a bare context error
-	s.topics.failAppends(func(context.Context, bus.Append) error { return fmt.Errorf("secret: %d", 42) })
+	s.node.failAppends(func(context.Context, bus.Append) error { return fmt.Errorf("secret: %d", 42) })
 	if m := s.wantError(500, "internal", "POST", "/broker/topics/t/produce", "x"); strings.Contains(m["message"].(string), "secret") {
 		t.Errorf("the text of an unclassified error got out: %v", m)
 	}
-	s.topics.failAppends(func(context.Context, bus.Append) error { panic("boom") })
+	s.node.failAppends(func(context.Context, bus.Append) error { panic("boom") })
 	s.wantError(500, "internal", "POST", "/broker/topics/t/produce", "x")
 }
 
@@ -201,7 +201,7 @@ func TestProduceModes(t *testing.T) {
 		s.want(200, `{"ok":true,"first_offset":null,"count":2,"partition":2`+unsure, "POST", base+"-ndjson?partition=2&"+query, "x\ny\n")
 	}
 	s.want(200, `{"ok":true,"offset":null,"partition":0`+unsure[:len(unsure)-1]+`,"queue_us":0,"recv_parse_us":0,"server_us":0,"produce_us":0,"sync_wait_us":0,"timing":{"queue_us":0,"parse_us":0,"commit_us":0,"total_us":0}}`,
-		"POST", base+"?mode=rocket&timing=1", "x")
+		"POST", base+"?partition=0&mode=rocket&timing=1", "x")
 	for _, query := range []string{"mode=sealed", "acks=majority", "acks=all", "mode=sealed&acks=all"} {
 		if a := s.do("POST", base+"?partition=1&"+query, strings.NewReader("x")); !strings.Contains(a.body, `"sealed":true,"durable":true,"mode":"sealed","synced":true`) {
 			t.Errorf("%s: %s", query, a.body)
@@ -212,7 +212,7 @@ func TestProduceModes(t *testing.T) {
 			t.Errorf("%s: %v", query, m)
 		}
 	}
-	s.topics.failAppends(func(context.Context, bus.Append) error {
+	s.node.failAppends(func(context.Context, bus.Append) error {
 		return fault.New(fault.Unavailable, "no_quorum", "The shard takes no writes")
 	})
 	s.wantError(503, "no_quorum", "POST", base+"?mode=rocket", "x")

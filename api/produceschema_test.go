@@ -34,7 +34,7 @@ func (s *testServer) registerFile(subject, name, content string, headers ...stri
 // wantStored checks the values of partition 0 of the topic t, from an offset on.
 func (s *testServer) wantStored(from int, want ...string) {
 	s.t.Helper()
-	frames, err := s.topics.Read("t", 0, log.Offset(from), 1<<20, nil)
+	frames, err := s.node.Read("t", 0, log.Offset(from), 1<<20, nil)
 	var got []string
 	cursor := frames.Records(log.Offset(from))
 	for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
@@ -230,7 +230,7 @@ func TestWarningOfUnencodedJSON(t *testing.T) {
 
 func TestWarningReadsTheRegistryOnce(t *testing.T) {
 	reads := 0
-	topics := schemas.BinaryTopics{Registry: registry.New(newFakeDocuments(), registry.Limits{}), IsLocal: func() bool {
+	topics := schemas.BinaryTopics{Registry: registry.New(startNode(t), registry.Limits{}), IsLocal: func() bool {
 		reads++
 		return true
 	}}

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"leat/api/node"
 	"leat/log"
 	"leat/log/bus"
+	"leat/log/crashfs"
 )
 
 // TestQueue: every record goes to one worker, comes again after it has failed, and ends among the dead letters.
@@ -108,14 +110,24 @@ func TestQueueLongRecords(t *testing.T) {
 	}
 }
 
+// compactedNode reads what compaction has left of its records.
+type compactedNode struct {
+	node.Services
+	left *log.Partition
+}
+
+func (c compactedNode) Read(_ string, _ int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	return c.left.Read(from, maxBytes, buf)
+}
+
 // TestQueueOfCompactedTopic: records that compaction has removed are neither delivered nor waited for.
 func TestQueueOfCompactedTopic(t *testing.T) {
 	t.Parallel()
-	s := withTopic(t, nil)
-	partition, err := s.topics.log("t", 0)
+	partition, err := log.Open("/compacted", log.Options{FS: crashfs.New(0)})
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer partition.Close()
 	for i := range 3 {
 		var b log.Block
 		b.Add([]byte("k"), fmt.Append(nil, i))
@@ -123,11 +135,13 @@ func TestQueueOfCompactedTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	s := withTopic(t, func(c *Config) { c.Node = compactedNode{c.Node, partition} })
+	s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=0", strings.Repeat("x\n", int(partition.Next())))
 	m := s.do("GET", "/broker/queue/t/g?limit=100", nil).json(t)
 	if m["count"] != 3.0 {
 		t.Errorf("%v records instead of 3", m["count"])
 	}
-	if left, _, _ := s.topics.Leased(bus.GroupOffset{Topic: "t", Group: "g"}); left != 3 {
+	if left, _, _ := s.node.Leased(bus.GroupOffset{Topic: "t", Group: "g"}); left != 3 {
 		t.Errorf("%d records are leased", left)
 	}
 }
@@ -146,8 +160,8 @@ func TestQueueManyFailed(t *testing.T) {
 	s.want(200, `{"ok":true,"settled":4}`, "POST", "/broker/nack",
 		`{"topic":"t","group":"g","records":[{"partition":0,"offset":0},{"partition":0,"offset":1},{"partition":0,"offset":2},{"partition":0,"offset":3}]}`)
 	var left []int // before each dead letter
-	s.topics.failAppends(func(context.Context, bus.Append) error {
-		records, _, _ := s.topics.Leased(bus.GroupOffset{Group: "g", Topic: "t"})
+	s.node.failAppends(func(context.Context, bus.Append) error {
+		records, _, _ := s.node.Leased(bus.GroupOffset{Group: "g", Topic: "t"})
 		left = append(left, records)
 		return nil
 	})

@@ -169,7 +169,7 @@ func TestRevokedLongPoll(t *testing.T) {
 		return got
 	}
 	gone, less, same := poll("gone"), poll("less"), poll("same")
-	testenv.Eventually(t, "all wait", func() bool { return s.topics.waits.Load() == 3 })
+	testenv.Eventually(t, "all wait", func() bool { return s.node.waits.Load() == 3 })
 	if err := s.server.SetTokens(tokens(t, "same@consume=app.:less@consume=b:root")); err != nil {
 		t.Fatal(err)
 	}

@@ -190,7 +190,7 @@ func TestSchemaRefusals(t *testing.T) {
 	}
 	s.want(200, `{"is_compatible":false,"messages":["the Avro schema is not JSON: offset 1: the text ends where a member name in double quotes is expected"]}`,
 		"POST", "/compatibility/subjects/s/versions?verbose=1", schemaBody("{"))
-	s.documents.set(func(f *fakeDocuments) { f.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers") })
+	s.node.set(func(h *hooks) { h.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers") })
 	s.wantSchemaError(503, "GET", "/subjects", "")
 }
 
@@ -337,7 +337,7 @@ func FuzzSchemaBodies(f *testing.F) {
 		f.Add(uint8(0), body)
 	}
 	f.Fuzz(func(t *testing.T, which uint8, body string) {
-		s := serve(t, func(c *Config) { c.Schemas = registry.New(newFakeDocuments(), registry.Limits{}) })
+		s := serve(t, func(c *Config) { c.Schemas = registry.New(startNode(t), registry.Limits{}) })
 		calls := []string{"POST /subjects/s/versions", "POST /subjects/s", "POST /compatibility/subjects/s/versions", "PUT /config/s", "PUT /mode/s"}
 		method, path, _ := strings.Cut(calls[int(which)%len(calls)], " ")
 		a := s.do(method, path, strings.NewReader(body))

@@ -141,7 +141,7 @@ func TestSecuredStalledClient(t *testing.T) {
 	t.Parallel()
 	const records, size = 16, 1<<20 - 1
 	s, roots := serveSecured(t, func(c *Config) { c.Limits.WriteTimeout = 3 * time.Second })
-	if _, err := s.topics.CreateTopic(t.Context(), "big", 1); err != nil {
+	if _, err := s.node.CreateTopic(t.Context(), "big", 1); err != nil {
 		t.Fatal(err)
 	}
 	for range records {

@@ -21,7 +21,7 @@ func TestShutdown(t *testing.T) {
 	s := withTopic(t, func(c *Config) { c.Limits.LongPoll = time.Hour })
 	s.want(201, "", "POST", "/queries", flightsSpec)
 	entered, release := make(chan struct{}), make(chan struct{})
-	s.topics.failAppends(func(context.Context, bus.Append) error { close(entered); <-release; return nil })
+	s.node.failAppends(func(context.Context, bus.Append) error { close(entered); <-release; return nil })
 	produced, polled := make(chan answer, 1), make(chan answer, 1)
 	go func() { produced <- s.do("POST", "/broker/topics/t/produce?partition=0", strings.NewReader("x")) }()
 	<-entered
@@ -43,7 +43,7 @@ func TestShutdown(t *testing.T) {
 	if a := <-polled; a.status != 200 || !strings.Contains(a.body, `"messages":[]`) {
 		t.Errorf("the long poll ends with %d %s", a.status, a.body)
 	}
-	s.topics.failAppends(nil)
+	s.node.failAppends(nil)
 	_, _ = io.WriteString(half, "bc")
 	if got, _ := io.ReadAll(half); !strings.HasPrefix(string(got), "HTTP/1.1 200") {
 		t.Errorf("the request that had begun ends with %q", got)
@@ -87,7 +87,7 @@ func TestShutdownCutsOff(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, func(c *Config) { c.Limits.Drain, c.Limits.CallTimeout = 50*time.Millisecond, time.Hour })
 	entered := make(chan struct{})
-	s.topics.failAppends(func(ctx context.Context, _ bus.Append) error { close(entered); <-ctx.Done(); return ctx.Err() })
+	s.node.failAppends(func(ctx context.Context, _ bus.Append) error { close(entered); <-ctx.Done(); return ctx.Err() })
 	go func() {
 		if response, err := s.client.Post("http://"+s.address+"/broker/topics/t/produce", "", strings.NewReader("x")); err == nil {
 			_ = response.Body.Close()
@@ -155,17 +155,17 @@ func TestConnectionIsKept(t *testing.T) {
 	if response, err := http.ReadResponse(r, nil); err != nil || response.StatusCode != 200 {
 		t.Errorf("after the body: %v %v", response, err)
 	}
-	l, _ := s.topics.log("t", 0)
-	if l.Next() != 6 {
-		t.Errorf("%d records", l.Next())
+	if end := s.node.end("t", 0); end != 6 {
+		t.Errorf("%d records", end)
 	}
 }
 
 // TestRunEndsBeforeItServes: a server that is ended before it has begun to accept ends.
 func TestRunEndsBeforeItServes(t *testing.T) {
 	t.Parallel()
+	n := startNode(t)
 	for range 50 {
-		s := serve(t, nil)
+		s := serveNode(t, n, nil)
 		if err := s.stop(); err != nil || t.Failed() {
 			t.Fatal(err)
 		}

@@ -43,7 +43,7 @@ func TestGroupMembers(t *testing.T) {
 	s.want(200, `{"ok":true,"committed_offset":1}`, "POST", "/broker/commit",
 		`{"topic":"t","group":"g","partition":3,"offset":1,"member":"b"}`)
 	assigned("b", "&member_timeout_ms=1000", "[2 3]", 1)
-	s.documents.pass(1000)
+	s.node.pass(1000)
 	s.wantPart("/broker/topics/t/groups", `"members":["a"]`)
 	s.wantPart("/broker/topics/t/groups", `{"partition":3,"committed_offset":1,"next_offset":2,"lag":0,"member":null}`)
 	checkError(t, commit("b", 2), 409, "not_assigned", "commit of a silent member")
@@ -105,7 +105,7 @@ func TestGroupMemberFinishes(t *testing.T) {
 		},
 		"asks again": func(s *testServer) { s.want(200, "", "GET", "/broker/consume/t/g?member=a", "") },
 		"leaves":     func(s *testServer) { s.want(200, "", "DELETE", "/broker/consume/t/g?member=a", "") },
-		"dies":       func(s *testServer) { s.documents.pass(31_000) },
+		"dies":       func(s *testServer) { s.node.pass(31_000) },
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()

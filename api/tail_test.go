@@ -86,12 +86,7 @@ func TestTailOfDeletedTopic(t *testing.T) {
 	s := withTopic(t, func(c *Config) { c.Limits.Heartbeat = 10 * time.Millisecond })
 	_, lines := s.open("/broker/stream/t/0")
 	wantLines(t, func() string { return line(t, lines) }, `{"meta":{"topic":"t","partition":0,"next_offset":0}}`)
-	deleted, _ := s.topics.Topic("t")
-	s.topics.mu.Lock() // as if it was deleted and created between two reads
-	another := *s.topics.topics["t"]
-	another.ID = deleted.ID + 1
-	s.topics.topics["t"] = &another
-	s.topics.mu.Unlock()
+	s.node.set(func(h *hooks) { h.topicIDs++ }) // as if it was deleted and created between two reads
 	s.want(200, "", "POST", "/broker/topics/t/produce?partition=0", "another")
 	for last := ""; !strings.Contains(last, `"error":"unknown_topic"`); {
 		if last = line(t, lines); strings.Contains(last, "another") {
@@ -140,9 +135,7 @@ func TestTailOvertaken(t *testing.T) {
 	trim := sync.OnceFunc(func() {
 		s.want(200, `{"ok":true,"deleted_count":5,"freed_bytes":0}`, "POST", "/broker/delete-before", `{"topic":"t","partition":0,"before_offset":5}`)
 	})
-	s.topics.mu.Lock()
-	s.topics.reading = trim // after the stream has begun
-	s.topics.mu.Unlock()
+	s.node.set(func(h *hooks) { h.reading = trim }) // after the stream has begun
 	out := s.do("GET", "/broker/stream/t/0?offset=2", http.NoBody).body
 	last := out[strings.LastIndex(strings.TrimSpace(out), "\n")+1:]
 	var m map[string]any
@@ -151,11 +144,7 @@ func TestTailOvertaken(t *testing.T) {
 	}
 	_, lines := s.open("/broker/stream/t/0?offset=8")
 	_ = line(t, lines)
-	s.topics.mu.Lock()
-	deleted := s.topics.topics["t"].logs[0]
-	s.topics.mu.Unlock()
 	s.want(200, "", "DELETE", "/broker/topics/t", "")
-	_ = deleted.Close() // wakes who waits, as a node does
 	if last := line(t, lines); !strings.Contains(last, `"error":"unknown_topic"`) {
 		t.Errorf("the last line is %q", last)
 	}

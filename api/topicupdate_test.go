@@ -30,11 +30,11 @@ func TestPartitionsOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
 	add := func() {
-		known, _ := s.topics.Topic("t")
-		_, _ = s.topics.GrowTopic(t.Context(), "t", known.Partitions+1)
+		known, _ := s.node.Topic("t")
+		_, _ = s.node.GrowTopic(t.Context(), "t", known.Partitions+1)
 	}
-	s.documents.set(func(f *fakeDocuments) {
-		f.members, f.confirmed = []bus.Member{{ReplicaID: 1, ID: "a"}, {ReplicaID: 2, ID: "b"}}, add
+	s.node.set(func(h *hooks) {
+		h.members, h.confirmed = []bus.Member{{ReplicaID: 1, ID: "a"}, {ReplicaID: 2, ID: "b"}}, add
 	})
 	for _, call := range [][3]string{
 		{"POST", "/broker/topics/t/produce?partition=NEW", "x"},
@@ -47,10 +47,10 @@ func TestPartitionsOfAnotherNode(t *testing.T) {
 		{"POST", "/broker/ack", `{"topic":"t","group":"g","records":[{"partition":NEW,"offset":0}]}`},
 		{"POST", "/broker/delete-before", `{"topic":"t","partition":NEW,"before_offset":0}`},
 	} {
-		known, _ := s.topics.Topic("t")
+		known, _ := s.node.Topic("t")
 		fill := func(text string) string { return strings.ReplaceAll(text, "NEW", fmt.Sprint(known.Partitions)) }
 		s.want(200, "", call[0], fill(call[1]), fill(call[2]))
 	}
-	s.documents.set(func(f *fakeDocuments) { f.confirmed = nil })
+	s.node.set(func(h *hooks) { h.confirmed = nil })
 	s.wantError(400, "invalid_parameter", "GET", "/broker/consume/t/g/199", "")
 }

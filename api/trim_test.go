@@ -1,11 +1,13 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
 	"leat/api/access"
+	"leat/api/node"
 	"leat/log/bus"
 )
 
@@ -29,9 +31,30 @@ func TestDeleteBefore(t *testing.T) {
 	s.wantError(400, "unknown_member", "POST", path, `{"topic":"t","partition":0,"before":1}`)
 }
 
+// retentionRecorder records the policies that are set.
+type retentionRecorder struct {
+	node.Services
+	set []setRetention
+}
+
+type setRetention struct {
+	topic     string
+	partition int32
+	policy    bus.Retention
+}
+
+func (r *retentionRecorder) ChangeSettings(ctx context.Context, topic string, p int32, change func(*bus.TopicSettings) error) error {
+	return r.Services.ChangeSettings(ctx, topic, p, func(s *bus.TopicSettings) error {
+		err := change(s)
+		r.set = append(r.set, setRetention{topic, p, s.Retention})
+		return err
+	})
+}
+
 func TestRetention(t *testing.T) {
 	t.Parallel()
-	s := withTopic(t, nil)
+	recorder := new(retentionRecorder)
+	s := withTopic(t, func(c *Config) { recorder.Services, c.Node = c.Node, recorder })
 	const path = "/broker/retention"
 	for _, c := range []struct{ body, answer string }{
 		{`{"topic":"t","ttl_ms":60000}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":60000,"max_bytes":0}`},
@@ -50,12 +73,12 @@ func TestRetention(t *testing.T) {
 		{"t", -1, bus.Retention{TTLMs: 60000}}, {"t", 2, bus.Retention{MaxBytes: 1024}}, {"*", -1, bus.Retention{TTLMs: 1, MaxBytes: 2}}, {"t", -1, bus.Retention{TTLMs: bus.NoBound}},
 		{"t", -1, bus.Retention{MaxBytes: bus.NoBound}}, {"t", -1, bus.Retention{}}, {"*", -1, bus.Retention{}},
 	})
-	if got := fmt.Sprint(s.topics.retention); got != want {
+	if got := fmt.Sprint(recorder.set); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 	s.want(200, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0,"cleanup":"compact"}`,
 		"POST", path, `{"topic":"t","cleanup":"compact"}`)
-	if policy, _ := s.topics.Retention("t"); policy != (bus.Retention{Cleanup: bus.CleanupCompact}) {
+	if policy, _ := s.node.Retention("t"); policy != (bus.Retention{Cleanup: bus.CleanupCompact}) {
 		t.Errorf("%+v", policy)
 	}
 	s.wantError(400, "invalid_member", "POST", path, `{"topic":"t","cleanup":"some"}`)
@@ -72,7 +95,8 @@ func TestRetention(t *testing.T) {
 // A request changes no more of a policy than it has to.
 func TestRetentionChangesNothingElse(t *testing.T) {
 	t.Parallel()
-	s := withTopic(t, nil)
+	recorder := new(retentionRecorder)
+	s := withTopic(t, func(c *Config) { recorder.Services, c.Node = c.Node, recorder })
 	const forEver, both = bus.NoBound, bus.CleanupBoth
 	for _, step := range []struct {
 		path, body string
@@ -88,7 +112,7 @@ func TestRetentionChangesNothingElse(t *testing.T) {
 		{"retention", `{"topic":"t","ttl_ms":null}`, bus.Retention{Cleanup: both}},
 	} {
 		s.want(200, "", "POST", "/broker/"+step.path, step.body)
-		if got, _ := s.topics.Retention("t"); got != step.want {
+		if got := recorder.set[len(recorder.set)-1].policy; got != step.want {
 			t.Errorf("after %s the policy is %+v, want %+v", step.body, got, step.want)
 		}
 	}

@@ -68,22 +68,19 @@ func TestScrapeOutlastsACall(t *testing.T) {
 func TestNamespaces(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(c *Config) { c.Limits.DocumentBytes = 1000 })
-	n := kv.New(s.documents, fakeCluster{s.documents, nil}, kv.Limits{ValueBytes: 5, DocumentBytes: 1000, Wait: time.Second})
+	n := kv.New(s.node, s.node, kv.Limits{ValueBytes: 5, DocumentBytes: 1000, Wait: time.Second})
 	s.want(200, "", "POST", "/kv/app/a/b", "hello")
 	shard, prefix := n.Space("app")
-	if doc, _ := s.documents.Doc(shard, prefix+"a/b"); string(doc.Value) != "hello" {
+	if doc, _ := s.node.Doc(shard, prefix+"a/b"); string(doc.Value) != "hello" {
 		t.Errorf("the key of the call is not at %d, %q", shard, prefix)
 	}
-	var before int
-	s.documents.set(func(f *fakeDocuments) { before = f.confirms })
+	before := s.node.confirms.Load()
 	if err := n.Fresh(t.Context(), "app"); err != nil {
 		t.Error(err)
 	}
-	s.documents.set(func(f *fakeDocuments) {
-		if f.confirms != before+1 {
-			t.Errorf("%d confirmations", f.confirms-before)
-		}
-	})
+	if got := s.node.confirms.Load() - before; got != 1 {
+		t.Errorf("%d confirmations", got)
+	}
 	if value, version, failed := n.ValueContext(t.Context(), "app", "a/b"); failed != nil || string(value) != "hello" || version == 0 {
 		t.Errorf("the key holds %q at version %d", value, version)
 	}

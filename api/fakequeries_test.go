@@ -4,20 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
-	"path/filepath"
 	"slices"
 	"sort"
 	"strconv"
 	"sync"
-	"sync/atomic"
-	"testing"
 	"time"
 
-	"leat/api/node"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/browse"
 	"leat/queries/engine/checkpoint"
@@ -25,300 +19,8 @@ import (
 	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
 )
-
-// fakeTopics is a node of one process whose partitions are real logs in a
-// temporary directory.
-type fakeTopics struct {
-	dir string
-
-	mu        sync.Mutex
-	opened    []*log.Partition
-	topics    map[string]*fakeTopic
-	groups    map[bus.GroupOffset]log.Offset
-	keys      map[string]keyed
-	queues    map[bus.GroupOffset]map[log.Offset]*fakeLease
-	next      uint64
-	retention []setRetention
-	reading   func() // if set, runs before every read
-	waits     atomic.Int64
-	// before, if set, runs instead of an append when it returns an error.
-	before func(ctx context.Context, a bus.Append) error
-	// unheard are the topics whose partitions are here once AwaitPartition has been called.
-	unheard map[string]bool
-}
-
-type fakeTopic struct {
-	bus.Topic
-	logs []*log.Partition
-}
-
-type keyed struct {
-	body string
-	done bus.Appended
-}
-
-func newFakeTopics(t testing.TB) *fakeTopics {
-	f := &fakeTopics{
-		dir: t.TempDir(), next: 1,
-		topics: map[string]*fakeTopic{}, groups: map[bus.GroupOffset]log.Offset{}, keys: map[string]keyed{},
-		queues: map[bus.GroupOffset]map[log.Offset]*fakeLease{},
-	}
-	t.Cleanup(func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		for _, l := range f.opened {
-			_ = l.Close()
-		}
-	})
-	return f
-}
-
-func (f *fakeTopics) CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error) {
-	return f.CreateHashedTopic(ctx, name, partitions, bus.XXHash)
-}
-
-func (f *fakeTopics) CreateHashedTopic(_ context.Context, name string, partitions int32, hash bus.KeyHash) (bus.Topic, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if t, ok := f.topics[name]; ok {
-		if t.Partitions != partitions {
-			return bus.Topic{}, fault.New(fault.Conflict, "topic_exists", "Topic %q exists with %d partitions, not %d", name, t.Partitions, partitions)
-		}
-		return t.Topic, nil
-	}
-	f.next++
-	t := &fakeTopic{Topic: bus.Topic{ID: f.next, Name: name, Partitions: partitions, CreatedMs: 1700000000000, KeyHash: hash}}
-	for p := range partitions {
-		l, err := log.Open(filepath.Join(f.dir, strconv.Itoa(int(f.next)), strconv.Itoa(int(p))), log.Options{})
-		if err != nil {
-			return bus.Topic{}, err
-		}
-		f.opened, t.logs = append(f.opened, l), append(t.logs, l)
-	}
-	f.topics[name] = t
-	return t.Topic, nil
-}
-
-func (f *fakeTopics) DeleteTopic(_ context.Context, name string) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.topics[name] == nil {
-		return node.UnknownTopic(name)
-	}
-	delete(f.topics, name)
-	return nil
-}
-
-func (f *fakeTopics) Topic(name string) (bus.Topic, bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if t := f.topics[name]; t != nil {
-		return t.Topic, true
-	}
-	return bus.Topic{}, false
-}
-
-func (f *fakeTopics) ListTopics() (out []bus.Topic) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, t := range f.topics {
-		out = append(out, t.Topic)
-	}
-	sort.Slice(out, func(i, j int) bool { return out[i].Name < out[j].Name })
-	return out
-}
-
-func (f *fakeTopics) log(topic string, p int32) (*log.Partition, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if t := f.topics[topic]; t != nil && !f.unheard[topic] {
-		return t.logs[p], nil
-	}
-	return nil, node.UnknownTopic(topic)
-}
-
-func (f *fakeTopics) AwaitPartition(_ context.Context, topic string, p int32) (bus.Partition, error) {
-	f.mu.Lock()
-	delete(f.unheard, topic)
-	f.mu.Unlock()
-	return f.Partition(topic, p)
-}
-
-func (f *fakeTopics) Lag(_ string, p bus.Partition, from log.Offset) (int64, error) {
-	return max(0, int64(p.Next-max(from, p.First))), nil
-}
-
-func (f *fakeTopics) Partition(topic string, p int32) (bus.Partition, error) {
-	l, err := f.log(topic, p)
-	if err != nil {
-		return bus.Partition{}, err
-	}
-	return bus.Partition{Partition: p, First: l.First(), Next: l.Next(), Bytes: l.SizeBytes(), Shard: 2}, nil
-}
-
-func (f *fakeTopics) KeyPartition(key []byte, _ bus.KeyHash, partitions int32) int32 {
-	return int32(key[0]) % partitions
-}
-
-func (f *fakeTopics) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
-	f.mu.Lock()
-	before := f.before
-	f.mu.Unlock()
-	if before != nil {
-		if err := before(ctx, a); err != nil {
-			return bus.Appended{}, err
-		}
-	}
-	if a.Partition == bus.AnyPartition {
-		a.Partition = 0
-	}
-	l, err := f.log(a.Topic, a.Partition)
-	if err != nil {
-		return bus.Appended{}, err
-	}
-	if a.Async {
-		return bus.Appended{Partition: a.Partition, Count: a.Block.Count}, nil
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	key := fmt.Sprint(a.Topic, "/", a.Partition, "/", a.IdempotencyKey)
-	if seen, ok := f.keys[key]; ok && a.IdempotencyKey != "" {
-		if seen.body != string(a.Block.Bytes) {
-			return bus.Appended{}, fault.New(fault.Unprocessable, "idempotency_conflict", "Idempotency key %q was used with another body", a.IdempotencyKey)
-		}
-		seen.done.Duplicate = true
-		return seen.done, nil
-	}
-	f.next++
-	base, err := l.Append(log.Batch{RaftIndex: log.RaftIndex(f.next), TimeMs: 1700000000000, Blocks: []log.Block{a.Block}})
-	if err != nil {
-		return bus.Appended{}, err
-	}
-	done := bus.Appended{Partition: a.Partition, Base: base, Count: a.Block.Count, BatchID: f.next, QueueUs: 3, CommitUs: 5}
-	f.keys[key] = keyed{string(a.Block.Bytes), done}
-	return done, nil
-}
-
-func (f *fakeTopics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
-	l, err := f.log(topic, p)
-	if err != nil {
-		return log.Frames{}, err
-	}
-	f.mu.Lock()
-	reading := f.reading
-	f.mu.Unlock()
-	if reading != nil {
-		reading()
-	}
-	return l.Read(from, maxBytes, buf)
-}
-
-func (f *fakeTopics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
-	l, err := f.log(topic, p)
-	if err != nil {
-		return 0, err
-	}
-	return l.OffsetAtTime(ms)
-}
-
-func (f *fakeTopics) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error) {
-	l, err := f.log(topic, p)
-	if err != nil {
-		return nil, err
-	}
-	defer f.waits.Add(1)
-	return l.Wait(after), nil
-}
-
-func (f *fakeTopics) GrowTopic(_ context.Context, name string, partitions int32) (bus.Topic, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	t := f.topics[name]
-	if partitions < t.Partitions {
-		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists", "Topic %q has %d partitions, and can only get more", name, t.Partitions)
-	}
-	for i := t.Partitions; i < partitions; i++ {
-		l, err := log.Open(filepath.Join(f.dir, strconv.Itoa(int(t.ID)), strconv.Itoa(int(i))), log.Options{})
-		if err != nil {
-			return bus.Topic{}, err
-		}
-		f.opened, t.logs = append(f.opened, l), append(t.logs, l)
-	}
-	t.Partitions = partitions
-	return t.Topic, nil
-}
-
-func (f *fakeTopics) CommitGroup(_ context.Context, g bus.GroupOffset, offset log.Offset) (log.Offset, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if at, ok := f.groups[g]; !ok || offset > at {
-		f.groups[g] = offset
-	}
-	return f.groups[g], nil
-}
-
-func (f *fakeTopics) CommitFenced(ctx context.Context, g bus.GroupOffset, offset log.Offset, _ bus.Fence) (log.Offset, error) {
-	return f.CommitGroup(ctx, g, offset)
-}
-
-func (f *fakeTopics) ResetGroup(_ context.Context, g bus.GroupOffset, offset log.Offset, _ *bus.Fence) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.groups[g] = offset
-	return nil
-}
-
-func (f *fakeTopics) DeleteGroup(_ context.Context, topic, group string) (known bool, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for g := range f.groups {
-		if g.Topic == topic && g.Group == group {
-			delete(f.groups, g)
-			known = true
-		}
-	}
-	return known, nil
-}
-
-func (f *fakeTopics) Committed(g bus.GroupOffset) (log.Offset, bool, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	at, ok := f.groups[g]
-	return at, ok, nil
-}
-
-func (f *fakeTopics) Groups(topic, after string, limit int) ([]string, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var names []string
-	for g := range f.groups {
-		if g.Topic == topic && g.Group > after && !slices.Contains(names, g.Group) {
-			names = append(names, g.Group)
-		}
-	}
-	slices.Sort(names)
-	return names[:min(len(names), limit)], nil
-}
-
-func (f *fakeTopics) GroupLags(limit int, wanted func(topic, group string) bool) ([]bus.GroupLag, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var lags []bus.GroupLag
-	for g := range f.groups {
-		if wanted == nil || wanted(g.Topic, g.Group) {
-			lags = append(lags, bus.GroupLag{Topic: g.Topic, Group: g.Group, Records: 7})
-		}
-	}
-	return lags[:min(len(lags), limit)], nil
-}
-
-// failAppends makes every append end with what before returns, nil to go on.
-func (f *fakeTopics) failAppends(before func(context.Context, bus.Append) error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.before = before
-}
 
 // fakeQueries keeps specs and rows in memory.
 type fakeQueries struct {
@@ -684,6 +386,12 @@ func (f *fakeQueries) DeadLetters(_ string, offset log.Offset, _ int) (results.R
 	row := `{"topic":"flights","partition":0,"offset":7,"operator":"decode","reason":"not JSON","value_b64":"eA=="}`
 	return results.Rows{Rows: []json.RawMessage{json.RawMessage(row)}, Next: offset + 1}, nil
 }
+
+// The fake queries leave out no rows and declare no tables. The tests of cmd/leat check both with a real node.
+
+func (f *fakeQueries) Caveats(string) []monitor.Caveat { return nil }
+
+func (f *fakeQueries) DeclaredMembers(string) ([]sqltable.Member, error) { return nil, nil }
 
 // fakeReadiness is ready while it holds nil.
 type fakeReadiness struct {
