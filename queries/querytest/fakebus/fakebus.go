@@ -1,5 +1,6 @@
 // Package fakebus is an in-memory log and document store for tests of queries. It keeps records
 // in the real segment files of package log, and can lose, delay and repeat transactions.
+// TestContract runs the same checks against it and against a real node.
 package fakebus
 
 import (

@@ -53,10 +53,11 @@ func (s *Sinks) Interfere(judge func(call int) Outcome) {
 
 // CreateTopic implements topic.Topics.
 func (s *Sinks) CreateTopic(_ context.Context, name string, partitions int32) (bus.Topic, error) {
-	if err := s.bus.CreateTopic(name, partitions); err != nil {
+	err := s.bus.CreateTopic(name, partitions)
+	topic, _ := s.bus.Topic(name)
+	if err != nil && topic.Partitions != partitions {
 		return bus.Topic{}, err
 	}
-	topic, _ := s.bus.Topic(name)
 	return topic, nil
 }
 
@@ -101,7 +102,9 @@ func (s *Sinks) Append(ctx context.Context, a bus.Append) (bus.Appended, error) 
 			return bus.Appended{}, err
 		}
 		before = seenAppend{body: slices.Clone(a.Block.Bytes), base: base}
-		s.seen[id] = before
+		if id.key != "" {
+			s.seen[id] = before
+		}
 	}
 	switch outcome {
 	case AppliedUnknown:

@@ -160,6 +160,11 @@ func (b *Bus) apply(t bus.Txn) (bus.TxnResult, error) {
 			return bus.TxnResult{}, unknownTopic(a.Topic)
 		}
 	}
+	for _, trim := range t.Trims {
+		if b.topics[trim.Topic] == nil {
+			return bus.TxnResult{}, unknownTopic(trim.Topic)
+		}
+	}
 	var result bus.TxnResult
 	for _, a := range t.Appends {
 		base, err := b.append(a)
@@ -169,18 +174,17 @@ func (b *Bus) apply(t bus.Txn) (bus.TxnResult, error) {
 		result.Bases = append(result.Bases, base)
 	}
 	for _, d := range t.Puts {
-		b.version++
-		b.docs[docKey{t.Shard, d.Key}] = bus.Doc{Key: d.Key, Value: slices.Clone(d.Value), Version: b.version,
-			UpdatedMs: b.nowMs, TTLMs: d.TTLMs}
-		result.Versions = append(result.Versions, b.version)
+		result.Versions = append(result.Versions, b.put(t.Shard, d))
 	}
 	for _, key := range t.Deletes {
+		result.Deleted = append(result.Deleted, b.docs[docKey{t.Shard, key}].Version != 0)
 		delete(b.docs, docKey{t.Shard, key})
 	}
 	for _, trim := range t.Trims {
-		if topic := b.topics[trim.Topic]; topic != nil {
-			topic.parts[trim.Partition].Trim(trim.Before)
-		}
+		part := b.topics[trim.Topic].parts[trim.Partition]
+		first := part.First()
+		part.Trim(trim.Before)
+		result.Trimmed = append(result.Trimmed, int64(part.First()-first))
 	}
 	if t.Reassign != nil {
 		for _, name := range t.Reassign.Topics {
@@ -197,4 +201,17 @@ func (b *Bus) apply(t bus.Txn) (bus.TxnResult, error) {
 		delete(b.changed, t.Shard)
 	}
 	return result, nil
+}
+
+// put stores a document, and returns its version.
+func (b *Bus) put(shard uint64, d bus.Doc) uint64 {
+	key, created := docKey{shard, d.Key}, b.nowMs
+	if old, ok := b.docs[key]; ok {
+		created = old.CreatedMs
+	}
+	b.version++
+	b.docs[key] = bus.Doc{
+		Key: d.Key, Value: slices.Clone(d.Value), Version: b.version, CreatedMs: created, UpdatedMs: b.nowMs, TTLMs: d.TTLMs,
+	}
+	return b.version
 }
