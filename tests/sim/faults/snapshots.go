@@ -46,6 +46,7 @@ type catchUp struct {
 	*probe
 	follower  *sim.Node
 	receiving atomic.Bool // it has begun to store the snapshot
+	received  atomic.Bool // it has stored the last chunk
 	restoring atomic.Bool // it has begun to replace the shard
 }
 
@@ -106,6 +107,9 @@ func (u *catchUp) start() {
 		case op.Kind != "create":
 		case strings.Contains(name, snapshots) && strings.Contains(name, ".receiving/"):
 			u.receiving.Store(true)
+			if filepath.Base(name) == "dragonboat.snapshot.message" {
+				u.received.Store(true)
+			}
 		case strings.HasPrefix(filepath.Base(name), "recovering") && shardOf(name) == u.shard:
 			u.restoring.Store(true)
 		}
@@ -155,11 +159,14 @@ func (u *catchUp) crashSender() {
 	u.cluster.Net.Heal()
 }
 
-// crashReceiver ends the follower while it receives the snapshot, or while it replaces the shard.
+// crashReceiver ends the follower while it receives or saves the snapshot, or while it replaces the shard.
 func (u *catchUp) crashReceiver() {
 	c := u.cluster
 	u.startSlowly()
-	if c.Rand.IntN(2) == 0 {
+	switch c.Rand.IntN(3) {
+	case 0:
+		u.follower.Disk.DeferCrash(u.received.Load)
+	case 1:
 		u.follower.Disk.DeferCrash(u.restoring.Load)
 	}
 	crashRandomly(c, u.follower)
