@@ -22,7 +22,7 @@ type freezer struct {
 	kafka, sql []string // addresses, by node
 }
 
-// startFreezer starts three nodes with further arguments.
+// startFreezer starts three nodes.
 func startFreezer(t *testing.T) *freezer {
 	const nodes = 3
 	f, ports := &freezer{fleet: newFleet(t, nodes, "--proxy-writes")}, testenv.Ports(t, 2*nodes)
