@@ -56,7 +56,7 @@ func (s Scenario) Run(t *testing.T, seed uint64) {
 	c.AwaitProgress(ProgressLimit)
 	for _, f := range s.Faults {
 		c.Sleep(0, 2*time.Second)
-		f.run(c)
+		f.Run(c)
 	}
 	c.StopClients()
 	for _, check := range checks {
@@ -77,8 +77,8 @@ func (s Scenario) configure(settings *server.Settings) {
 	}
 }
 
-// run injects the fault and heals it. A third of the faults end while the cluster is still reacting to them.
-func (f Fault) run(c *Cluster) {
+// Run injects the fault and heals it. A third of the faults end while the cluster is still reacting to them.
+func (f Fault) Run(c *Cluster) {
 	c.Logf("fault: %s", f.Name)
 	heal := f.Inject(c)
 	c.Sleep(0, 3*time.Second)

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -264,4 +265,29 @@ func (w *following) post(t *testing.T, path, body string) {
 		}
 		return nil
 	})
+}
+
+// leads is the node that leads a shard, by its index.
+func (f *fleet) leads(t *testing.T, shard int) int {
+	t.Helper()
+	found := -1
+	testenv.Succeeds(t, fmt.Sprintf("shard %d has a leader", shard), func() error {
+		var d struct {
+			Shards []struct {
+				Shard  int     `json:"shard"`
+				Leader *string `json:"leader_id"`
+			} `json:"shards"`
+		}
+		if a := f.dial(t).call(t.Context(), "GET", "/cluster", nil, ""); a.status != 200 || a.read(&d) != nil {
+			return fmt.Errorf("%d %.200s", a.status, a.body)
+		}
+		for _, s := range d.Shards {
+			if s.Shard == shard && s.Leader != nil {
+				_, err := fmt.Sscanf(*s.Leader, "n%d", &found)
+				return err
+			}
+		}
+		return errors.New("none is known")
+	})
+	return found
 }
