@@ -143,8 +143,8 @@ LONG_RUN = -vet=off -count=1 -timeout 5h -v
 kills: ## kill a lone node under load, ROUNDS=50 times and for SECONDS=300
 	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./cmd/leat -run Faults $(LONG_RUN)
 
-# Release 0.5, from which a test upgrades a cluster.
-LAST_RELEASE = 7f81e304
+# Release 0.6, from which a test upgrades a cluster.
+LAST_RELEASE = b79a355e
 
 .PHONY: torture
 torture: ## ROUNDS=50 of each fault of nodes, disks and networks; twice as many kills under transactions; KILLS=200 of nodes that follow Postgres; kills of queries with 640 MiB of state on disk; RUN='Lossy|Parted' selects tests (needs root, strace and iptables)

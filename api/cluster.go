@@ -111,6 +111,8 @@ type ClusterState struct {
 	Blocked      []Blocked    `json:"blocked,omitempty"`
 	Backups      *BackupState `json:"backups,omitempty"` // absent unless this node makes backups on a schedule
 	Memory       *MemoryState `json:"memory,omitempty"`  // of this node; absent if it knows no limit
+	// ClusterVersion is absent in the answers of release 0.6 and earlier.
+	ClusterVersion *ClusterVersion `json:"cluster_version,omitempty"`
 }
 
 // Blocked is a background task with which a node cannot proceed, such as moving replicas.
@@ -222,6 +224,7 @@ func (h *clusterHandler) state(req *transport.Request) (ClusterState, error) {
 	all := h.node.AllMembers()
 	a := ClusterState{NodeID: h.node.Name, Version: h.version, RaftLogBytes: h.node.RaftLogBytes()}
 	a.Memory = memoryState(h.memory)
+	a.ClusterVersion = clusterVersion(h.node.VersionStatus())
 	if h.backups != nil {
 		a.Backups = h.backups().state()
 	}

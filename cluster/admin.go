@@ -21,7 +21,6 @@ type Admin struct {
 	peers     *peers
 	leaders   *Leaders
 	documents *Documents
-	commands  *commands
 	raftLog   *host.RaftLog
 	filler    *Filler
 	control   *control.Controller

@@ -210,7 +210,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 		// If the partition was compacted before, queries still have to learn which deletions it may lack.
 		p, err := s.shards.awaitStatus(ctx, t.Name, partition)
 		if err == nil {
-			err = proposeCompaction(ctx, s.commands.follow, shard, id, p.Deletions, p.Deletions)
+			err = proposeCompaction(ctx, s.follow, shard, id, p.Deletions, p.Deletions)
 		}
 		if err != nil {
 			return err
@@ -223,7 +223,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-		if err := proposeEndOfCompaction(ctx, s.commands.follow, s.shards.of(shard), id); err != nil {
+		if err := proposeEndOfCompaction(ctx, s.follow, s.shards.of(shard), id); err != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log"
 )
@@ -110,6 +111,8 @@ type Config struct {
 	// panics.
 	Abort func(error)
 
+	// supported is for tests: it takes the place of feature.Latest.
+	supported feature.Version
 	// intercept is for tests: it wraps the state machine of a shard.
 	intercept func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine
 }

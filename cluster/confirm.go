@@ -135,8 +135,13 @@ func (s *shards) withinQuota(ctx context.Context, id uint64, check func() error)
 // Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
 // names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
 // the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
+//
+// Admin.Version is up to date afterwards.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	if err := t.shards.peers.version.await(ctx); err != nil {
 		return err
 	}
 	needed := map[uint64]bool{shard: true}

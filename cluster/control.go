@@ -167,9 +167,6 @@ func (s memberStore) Read(ctx context.Context) (list membership.List, version ui
 
 // Write also writes when the disk is full, because the change may add a node with free space.
 func (s memberStore) Write(ctx context.Context, l *membership.List, version uint64) error {
-	if err := s.commands.recordEarly(ctx); err != nil { // a new member reports no commands until it has started
-		return err
-	}
 	value, err := json.Marshal(l)
 	if err != nil {
 		return fmt.Errorf("encode the list of members: %w", err)

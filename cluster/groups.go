@@ -18,11 +18,10 @@ import (
 
 // Consumers has the offsets of consumer groups, and the leases of work queues.
 type Consumers struct {
-	topics   *Topics
-	router   *router
-	commands *commands
-	shards   *shards
-	config   *Config
+	topics *Topics
+	router *router
+	shards *shards
+	config *Config
 }
 
 // CommitGroup moves a group's committed offset, that of the last processed record, forward, never back. It returns the
@@ -65,7 +64,7 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 			return false, err
 		}
 		for _, s := range c.shards.ofTopic(found) {
-			r, err := c.commands.follow.call(ctx, s, len(group)+32, func(dst []byte) []byte {
+			r, err := c.topics.follow.call(ctx, s, len(group)+32, func(dst []byte) []byte {
 				return proposal.EncodeDeleteGroup(dst, found.ID, group)
 			})
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/state"
 	"leat/cluster/transactions"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -45,10 +46,10 @@ func newLocks(forwarding Services) *Locks {
 	}
 }
 
-// CheckLocks returns Unavailable "not_ready" while a node of the cluster may lack locks and the expectations of a
+// CheckLocks returns Unavailable "not_ready" while the version of the cluster lacks locks and the expectations of a
 // bus.Txn.
 func (l *Locks) CheckLocks(ctx context.Context) error {
-	return l.topics.commands.everywhere(ctx, proposal.KindLock)
+	return l.topics.shards.peers.version.require(ctx, feature.StatementLocks)
 }
 
 // Lock locks some partitions of a topic. The error is bus.CodePartitionLocked if other locks have not ended in time.

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/fsm"
-	"leat/cluster/proposal"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -178,16 +176,6 @@ func testLockOfADeletedTopic(t *testing.T) {
 	must(t, r.DeleteTopic(t.Context(), "t"))
 	_, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
 	kind(t, err, fault.NotFound, codeUnknownTopic)
-}
-
-func TestOlderNodesGetNoLocks(t *testing.T) {
-	t.Parallel()
-	old, others := &remote{}, &peers{}
-	old.commands.Store(uint32(proposal.KindDeleteTopicByID))
-	others.current.Store(&members{others: map[uint64]*remote{2: old}})
-	mixed := &commands{shards: newShards(&shard{store: fsm.EmptyStore()}), follow: &router{peers: others}}
-	_, err := (&Locks{topics: &Topics{commands: mixed}}).Lock(t.Context(), bus.Topic{}, []int32{0})
-	kind(t, err, fault.Unavailable, "not_ready")
 }
 
 // TestLockMovesWithItsPartitions: it still excludes other statements in the new shards, and commits there.

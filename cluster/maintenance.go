@@ -59,7 +59,6 @@ func (m *maintenance) run(ctx context.Context) error {
 			s.machine.ComputeDigests()
 			s.keys.ForgetDropped(s.store)
 		}
-		m.allowPayloads()
 		m.topics.shared.forgetTurns(m.shards.meta().store.Topics())
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.compact(ctx)

@@ -26,11 +26,11 @@ type members struct {
 // remote is another node of the cluster.
 type remote struct {
 	membership.Replica
-	status   atomic.Pointer[Status]       // nil = not reachable
-	memory   atomic.Pointer[MemoryReport] // of its last status, also while it is not reachable
-	commands atomic.Uint32                // the highest kind of command that the node has reported to support
-	replicas atomic.Int32                 // its Config.Replicas at the last answer
-	diverged sync.Map                     // shard → raft index at which its state differed from that of the majority
+	status    atomic.Pointer[Status]       // nil = not reachable
+	memory    atomic.Pointer[MemoryReport] // of its last status, also while it is not reachable
+	supported atomic.Uint32                // the feature.Version in its last status
+	replicas  atomic.Int32                 // its Config.Replicas at the last answer
+	diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
 	missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata

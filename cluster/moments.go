@@ -10,6 +10,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -24,15 +25,15 @@ const (
 
 // Moments finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
 type Moments struct {
-	shards   *shards
-	peers    *peers
-	commands *commands
-	pins     *pinTable
+	shards *shards
+	peers  *peers
+	follow *router // forwards to the leader
+	pins   *pinTable
 }
 
-// HasMoments reports whether all members are known to have moments. The other methods may be called only then.
-func (m *Moments) HasMoments(ctx context.Context) bool {
-	return m.commands.everywhere(ctx, proposal.KindAdvance) == nil
+// HasMoments reports whether the version of the cluster has moments. The other methods may be called only then.
+func (m *Moments) HasMoments(context.Context) bool {
+	return m.peers.version.Active().Has(feature.Moments)
 }
 
 // shardEnds is the part of a call of Ends that concerns one shard.
@@ -187,7 +188,7 @@ func (m *Moments) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 				return nil
 			}
 			encode := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, min(toMs, seenMs)) }
-			if _, err := m.commands.follow.call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
+			if _, err := m.follow.call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
 				return err
 			}
 		}

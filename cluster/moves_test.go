@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 
-	"leat/cluster/proposal"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -156,9 +155,6 @@ func testMovedPartitions(t *testing.T) {
 	must(t, alone.stop())
 	k := &known{g: startGroup(t, 3, func(c *Config) { c.Restore = file })}
 	r := k.g.nodes[0]
-	testenv.Eventually(t, "the nodes know each other", func() bool {
-		return r.Admin.commands.everywhere(t.Context(), proposal.LastKind) == nil
-	})
 	k.topic, _ = r.Topic("moving")
 	k.begin()
 

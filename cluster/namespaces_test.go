@@ -11,7 +11,6 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/kv"
-	"leat/cluster/proposal"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -97,9 +96,6 @@ func testMovedNamespaces(t *testing.T) {
 	testenv.Slow(t)
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	r := g.nodes[0]
-	testenv.Eventually(t, "the nodes know each other", func() bool {
-		return r.Admin.commands.everywhere(t.Context(), proposal.LastKind) == nil
-	})
 	var tenants []*tenant
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup

@@ -110,6 +110,7 @@ func newNode(config *Config, lock io.Closer) *Node {
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir), config.clustered())
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
 	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
+	n.peers.version = newClusterVersion(n.peers)
 	unwritten := &backlog{shards: n.shards, raftLog: n.raftLog, disk: n.disk, now: time.Now}
 	n.buffers = newBuffers(config.Memory, n.shards, n.raftLog)
 	n.peers.intake = &intake{peers: n.peers, backlog: unwritten, buffers: n.buffers}
@@ -122,26 +123,24 @@ func newNode(config *Config, lock io.Closer) *Node {
 	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk, freezes: n.Freezes}
 	forwarding := &router{shards: n.shards, peers: n.peers, disk: n.disk, freezes: n.Freezes, forwards: true}
 	shared := &topicState{changes: newChangeLock()}
-	known := &commands{shards: n.shards, follow: forwarding}
 	n.Filler = &Filler{direct: direct}
-	n.Moments = &Moments{shards: n.shards, peers: n.peers, commands: known, pins: new(pinTable)}
+	n.Moments = &Moments{shards: n.shards, peers: n.peers, follow: forwarding, pins: new(pinTable)}
 	services := func(r *router) Services {
 		documents := &Documents{router: r, shards: n.shards}
 		storage := &Storage{
-			config: config, shards: n.shards, documents: documents, peers: n.peers, disk: n.disk, commands: known,
+			config: config, shards: n.shards, documents: documents, peers: n.peers, disk: n.disk, follow: forwarding,
 			pins: n.Moments.pins,
 		}
 		topics := &Topics{
 			router: r, follow: forwarding, shards: n.shards, storage: storage, config: config, shared: shared,
-			commands: known,
 		}
 		return Services{
 			Topics:    topics,
-			Consumers: &Consumers{topics: topics, router: r, commands: known, shards: n.shards, config: config},
+			Consumers: &Consumers{topics: topics, router: r, shards: n.shards, config: config},
 			Documents: documents,
 			Storage:   storage,
 			Admin: &Admin{
-				router: r, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: documents, commands: known,
+				router: r, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: documents,
 				raftLog: n.raftLog, filler: n.Filler, control: n.control, backups: &n.backups,
 			},
 		}
@@ -155,9 +154,6 @@ func newNode(config *Config, lock io.Closer) *Node {
 	n.maintenance = &maintenance{
 		config: config, shards: n.shards, disk: n.disk, peers: n.peers, topics: n.Topics, raftLog: n.raftLog,
 		backlog: unwritten,
-	}
-	if !config.clustered() {
-		n.raftLog.AllowPayloads()
 	}
 	return n
 }
@@ -208,6 +204,7 @@ func (n *Node) tasks() []func(context.Context) {
 	return append(tasks,
 		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
+		func(ctx context.Context) { n.peers.version.run(ctx, n.Admin) },
 		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
 		n.comparison.run, n.maintenance.removeLateSnapshots, n.Freezes.Run,
 	)
@@ -241,12 +238,17 @@ func (n *Node) start(ctx context.Context) error {
 		}
 		return n.startAlone(ctx)
 	}
+	for range tick.Every(failed, leaderPoll) {
+		if n.shards.meta().caughtUp.Load() && n.Forwarding.Admin.agreeOnID(failed) {
+			n.peers.version.settle(failed)
+			break
+		}
+	}
 	awaited := func(s *localShard) bool {
-		return !s.caughtUp.Load() && !s.store.Closed() &&
-			(s.id == bus.MetaShard || !n.control.LacksMajority(n.peers.list(), s.id))
+		return !s.caughtUp.Load() && !s.store.Closed() && !n.control.LacksMajority(n.peers.list(), s.id)
 	}
 	for range tick.Every(failed, leaderPoll) {
-		if !slices.ContainsFunc(own, awaited) && n.Forwarding.Admin.agreeOnID(failed) {
+		if !slices.ContainsFunc(own, awaited) && failed.Err() == nil {
 			n.life.ready.Store(true)
 			break
 		}

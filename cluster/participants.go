@@ -13,6 +13,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -21,11 +22,6 @@ import (
 // have had an effect in some partitions, and can be repeated.
 type participants struct {
 	consumers *Consumers
-}
-
-// Supported returns Unavailable "not_ready" while a node of the cluster may run a version without transactions.
-func (p *participants) Supported(ctx context.Context) error {
-	return p.consumers.commands.everywhere(ctx, proposal.KindTxnProduce)
 }
 
 // Open lets a transaction append records to partitions. Errors: NotFound "unknown_topic", bus.CodeProducerFenced,
@@ -77,14 +73,18 @@ func (p *participants) admitOffset(
 
 // Prepare returns a commit time for a transaction with records in some partitions. It is after the log time of all
 // their shards, which decide no later moment for them until they know the outcome. It is 0 if none is needed, because
-// one command commits the whole transaction, or if a node has no moments.
+// one command commits the whole transaction, or if the cluster has no moments.
 //
 // With skipsDown it leaves out the shards that are down, so that they do not keep the others from committing.
 func (p *participants) Prepare(
 	ctx context.Context, txn state.TxnRef, partitions []state.PartitionID, skipsDown bool,
 ) (commitMs int64, err error) {
-	if !p.maySpanShards(partitions) || p.consumers.commands.everywhere(ctx, proposal.KindAdvance) != nil {
+	if !p.maySpanShards(partitions) {
 		return 0, nil
+	}
+	version, err := p.consumers.shards.peers.version.confirmed(ctx, feature.Moments)
+	if err != nil || !version.Has(feature.Moments) {
+		return 0, err
 	}
 	for left := slices.Clone(partitions); ; {
 		left = slices.DeleteFunc(left, func(id state.PartitionID) bool {
@@ -143,9 +143,6 @@ func (p *participants) run(ctx context.Context, step proposal.TxnStep) []error {
 
 // runTimed is like run. After a TxnPrepare it also returns the log time of each target's shard.
 func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (errs []error, times []int64) {
-	if err := p.Supported(ctx); err != nil {
-		return slices.Repeat([]error{err}, len(step.Targets)), nil
-	}
 	errs, times = make([]error, len(step.Targets)), make([]int64, len(step.Targets))
 	left := make([]int, len(step.Targets))
 	for i := range left {
@@ -220,7 +217,7 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
 	encoded := step.Encode(nil)
-	r, err := p.consumers.commands.follow.do(ctx, p.consumers.shards.of(shard), command{
+	r, err := p.consumers.topics.follow.do(ctx, p.consumers.shards.of(shard), command{
 		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: step.Action.Adds(),
 	})
 	if err != nil {

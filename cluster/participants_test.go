@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/fsm"
-	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -199,16 +197,4 @@ func testTransactionsInCompactedTopics(t *testing.T) {
 	if _, _, left := r.Node.Admin.Records(s.id); err != nil || kept["t"] != 1 || len(left) > 0 {
 		t.Errorf("the ranges are %v after compaction, and %v after a deletion: %v", kept, left, err)
 	}
-}
-
-func TestOlderNodesGetNoTransactions(t *testing.T) {
-	t.Parallel()
-	old, others := &remote{}, &peers{}
-	old.commands.Store(uint32(proposal.KindTxnStep - 1))
-	others.current.Store(&members{others: map[uint64]*remote{2: old}})
-	mixed := &commands{shards: newShards(&shard{store: fsm.EmptyStore()}), follow: &router{peers: others}}
-	p := &participants{consumers: &Consumers{commands: mixed}}
-	kind(t, p.End(t.Context(), state.TxnRef{}, false, 0, []state.PartitionID{{Topic: 1}}), fault.Unavailable, "not_ready")
-	_, err := mixed.producer(t.Context(), &bus.Producer{Transactional: true})
-	kind(t, err, fault.Unavailable, "not_ready")
 }

@@ -73,9 +73,6 @@ func startPayloadTrial(t *testing.T, checkpointEvery time.Duration) *payloadTria
 		g.disks = append(g.disks, &metered{FS: log.OS()})
 		c.FS, c.CheckpointEvery = g.disks[len(g.disks)-1], checkpointEvery
 	})
-	for _, n := range g.nodes {
-		n.raftLog.AllowPayloads()
-	}
 	g.createTopic("orders", 1)
 	return g
 }
@@ -208,7 +205,6 @@ func testPayloadDamagedBeforeItIsApplied(t *testing.T) {
 	}
 	g.restart(1)
 	node = g.nodes[1]
-	node.raftLog.AllowPayloads()
 	started.Done()
 	g.write()
 	g.level()

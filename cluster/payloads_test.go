@@ -10,11 +10,6 @@ import (
 	"testing"
 	"time"
 
-	pb "github.com/lni/dragonboat/v4/raftpb"
-
-	"leat/cluster/host"
-	"leat/cluster/proposal"
-	"leat/cluster/raftlog"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -192,26 +187,5 @@ func testPayloadsInACluster(t *testing.T) {
 	g.wantValues(damaged, "orders", 0, want)
 	if left, repaired := g.nodes[damaged].repairs(); left != 0 || repaired != 1 {
 		t.Errorf("the node has %d damaged places, and %d repaired ones", left, repaired)
-	}
-}
-
-// TestNoPayloadsBesideRelease04: a node can return to release 0.4 for as long as another one still has it.
-func TestNoPayloadsBesideRelease04(t *testing.T) { virtual(t, testNoPayloadsBesideRelease04) }
-func testNoPayloadsBesideRelease04(t *testing.T) {
-	other, others := &remote{}, &peers{}
-	others.current.Store(&members{others: map[uint64]*remote{2: other}})
-	known := &commands{shards: start(t, Config{Dir: t.TempDir()}).shards, follow: &router{peers: others}}
-	m := &maintenance{topics: &Topics{commands: known}, raftLog: host.NewRaftLog("/data", crashfs.New(1), 0, true)}
-	db, err := m.raftLog.Open()
-	must(t, err)
-	write := proposal.Append{Block: block(largeValue(0))}
-	for i, kind := range []proposal.Kind{0, proposal.KindAfter04 - 1, proposal.KindAfter04} {
-		other.commands.Store(uint32(kind))
-		m.allowPayloads()
-		e := pb.Entry{Index: uint64(i + 1), Type: pb.EncodedEntry, Cmd: write.Encode(proposal.Begin([]byte{0}))}
-		must(t, db.SaveRaftState([]pb.Update{{ShardID: 1, ReplicaID: 1, EntriesToSave: []pb.Entry{e}}}, 1))
-		if stored := db.Payload(1, 1, e.Index, raftlog.Stream{}) != nil; stored != (kind == proposal.KindAfter04) {
-			t.Errorf("beside a node with commands up to %d, the records are in a payload file: %t", kind, stored)
-		}
 	}
 }

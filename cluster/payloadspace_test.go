@@ -51,9 +51,6 @@ func TestDeletingFreesPayloads(t *testing.T) {
 	} {
 		runVirtual(t, name, func(t *testing.T) {
 			g := startLed(t, func(c *Config) { c.FS, c.CheckpointEvery = emptyDisk{log.OS()}, 50*time.Millisecond })
-			for _, n := range g.nodes {
-				n.raftLog.AllowPayloads()
-			}
 			g.createTopic("wide", partitions)
 			g.createTopic("other", 1)
 			for i := range int32(rounds * partitions) {

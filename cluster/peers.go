@@ -15,7 +15,6 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
-	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -47,6 +46,7 @@ type peers struct {
 	admission *membership.Admission // nil for a single node without a cluster, as is network
 	network   *peer.Network
 	intake    *intake
+	version   *clusterVersion
 	obstacles *control.Obstacles // of this node; the others report theirs in their status
 	current   atomic.Pointer[members]
 	using     sync.Mutex     // held while current is replaced
@@ -69,7 +69,7 @@ func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail 
 	p.use(p.identity.Members(c.Members), 0)
 	hello := peer.Hello{
 		Cluster: p.identity.Cluster, Node: c.NodeID, URL: c.URL,
-		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation,
+		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation, Supports: p.version.supported,
 	}
 	reads.Register()
 	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.RaftListener, c.Dialer,
@@ -78,7 +78,7 @@ func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail 
 		return err
 	}
 	p.network.LimitIntake(p.intake)
-	p.network.VetOlderNodes(p.vet)
+	p.network.UseVersions(p.version)
 	p.network.OnDroppedProposal(func(shard, client uint64) { p.shards.of(shard).sessions.noteDropped(client) })
 	if !isNew {
 		return nil
@@ -131,6 +131,7 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 		// Until this node has caught up with the metadata shard, the list there may be older than the saved one.
 		caughtUp := p.shards.meta().caughtUp.Load()
 		p.refresh()
+		p.version.learn(p.version.stored())
 		m := p.members()
 		if caughtUp {
 			if version = p.save(version); version >= m.version {
@@ -221,7 +222,16 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	return nil
 }
 
-// fetchStatus returns the status of a node, and notes its commands. It fails if the node's release is too old.
+// askAll asks all other members for their status. Those that do not answer have none afterwards.
+func (p *peers) askAll(ctx context.Context) {
+	var asking sync.WaitGroup
+	for _, other := range p.members().everyOther {
+		asking.Go(func() { _ = p.ask(ctx, other) })
+	}
+	asking.Wait()
+}
+
+// fetchStatus returns the status of a node. It fails if the node's release is too old.
 func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*pollEvery)
 	defer cancel()
@@ -229,10 +239,9 @@ func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error)
 	if err := p.network.Call(ctx, other.ID, "Stand", 0, status); err != nil {
 		return nil, err
 	}
-	if err := p.checkRelease(other, proposal.Kind(status.Commands)); err != nil {
+	if err := p.version.checkStatus(other, status); err != nil {
 		return nil, err
 	}
-	other.commands.Store(max(other.commands.Load(), uint32(status.Commands)))
 	return status, nil
 }
 

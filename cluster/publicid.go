@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"sync"
 
 	"leat/log/bus"
 )
@@ -37,6 +36,9 @@ func (a *Admin) PublicID() (id string, ok bool) {
 //
 // A node proposes its own random ID only if a majority of the first nodes have one. Otherwise the cluster may have
 // served clients with sharedID before this node was first started.
+//
+// A cluster that gets a random ID is new, or restored from a backup. It begins with the highest version that all
+// reachable founders support, so a late founder has to support that too.
 func (a *Admin) agreeOnID(ctx context.Context) bool {
 	if _, ok := a.PublicID(); ok {
 		return true
@@ -44,15 +46,19 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	id, key := a.peers.identity.PublicID, a.publicIDKey()
+	var puts []bus.Doc
 	switch proposing, others := a.peers.countProposers(ctx); {
 	case others > 0:
 		id = sharedID
 	case 2*proposing <= len(a.peers.identity.Founders):
 		return false
+	default:
+		first, _ := a.peers.version.common()
+		puts = append(puts, versionDoc(max(first, a.Version())))
 	}
 	// This fails if another node was first. After any other error the caller tries again.
 	_, _ = a.documents.transact(ctx, bus.Txn{
-		Shard: bus.MetaShard, Fence: &bus.Fence{Key: key}, Puts: []bus.Doc{{Key: key, Value: []byte(id)}},
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: key}, Puts: append(puts, bus.Doc{Key: key, Value: []byte(id)}),
 	}, false)
 	_, ok := a.PublicID()
 	return ok
@@ -61,14 +67,9 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 // countProposers asks the other nodes for their status. It returns how many nodes propose an ID, including this one,
 // and how many others have answered.
 func (p *peers) countProposers(ctx context.Context) (proposing, others int) {
-	all := p.members().others
-	var asking sync.WaitGroup
-	for _, other := range all {
-		asking.Go(func() { _ = p.ask(ctx, other) }) // after an error the node has no status
-	}
-	asking.Wait()
+	p.askAll(ctx)
 	proposing = 1
-	for _, other := range all {
+	for _, other := range p.members().others {
 		if status := other.status.Load(); status != nil && status.ProposesID {
 			proposing++
 		} else if status != nil {

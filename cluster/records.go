@@ -46,10 +46,9 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if a.IdempotencyKey != "" {
 		c.Keyed, c.Key, c.Body = true, state.HashKey(a.IdempotencyKey), state.BodyHash(a.Block.WithoutHeaders().Bytes)
 	}
-	if a.Producer != nil {
-		var err error
-		if c.Producer, err = t.commands.producer(ctx, a.Producer); err != nil {
-			return bus.Appended{}, err
+	if p := a.Producer; p != nil {
+		c.Producer = &proposal.Producer{
+			ID: p.ID, Epoch: p.Epoch, Sequence: p.Sequence, Resumes: p.Resumes, Transactional: p.Transactional,
 		}
 	}
 	s := t.shards.of(topic.Shards[partition])
@@ -138,9 +137,6 @@ func errProducerFenced(producer int64) error {
 // Producers returns the producers that a partition remembers, sorted by ID. The result may be stale unless the caller
 // has confirmed the shard.
 func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error) {
-	if err := t.commands.everywhere(ctx, proposal.KindTxnStep); err != nil { // the read is as new as this command
-		return nil, err
-	}
 	all, _, err := readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.Producers {
 		return reads.Producers{ID: id}
 	})

@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	"leat/cluster/proposal"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -19,14 +19,14 @@ const (
 // ScramSeed returns a random text that is the same on all nodes, and stores it on first use. Unlike PublicID it
 // survives a restore, so the keys that a connection pooler has derived from it stay valid.
 //
-// It returns "" while the cluster has a node of release 0.6, whose salts have no seed. It also does so if the seed
+// It returns "" while the version of the cluster lacks feature.ScramSeed. It also does so if the seed
 // cannot be stored, so that clients can log in without a majority.
 func (a *Admin) ScramSeed(ctx context.Context) string {
 	meta := a.shards.meta()
 	if d, found := meta.store.Doc(scramSeedKey); found {
 		return string(d.Value)
 	}
-	if meta.leader.Load().id == 0 {
+	if meta.leader.Load().id == 0 || !a.Version().Has(feature.ScramSeed) {
 		return ""
 	}
 	// The callers are not authenticated yet, so they share one write. After an error the next login tries again.
@@ -39,9 +39,6 @@ func (a *Admin) ScramSeed(ctx context.Context) string {
 func (a *Admin) storeScramSeed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, scramSeedTimeout)
 	defer cancel()
-	if err := a.commands.everywhere(ctx, proposal.KindAfter06); err != nil {
-		return err
-	}
 	_, err := a.documents.transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: scramSeedKey},
 		Puts: []bus.Doc{{Key: scramSeedKey, Value: []byte(rand.Text())}},

@@ -35,7 +35,6 @@ func TestLoginsDoNotWaitForALeader(t *testing.T) { virtual(t, testLoginsDoNotWai
 func testLoginsDoNotWaitForALeader(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	n := g.nodes[0]
-	testenv.Eventually(t, "the releases are known", func() bool { return n.Topics.After06(t.Context()) })
 	g.stop(1)
 	g.stop(2)
 	testenv.Eventually(t, "there is no leader", func() bool { return n.shards.meta().leader.Load().id == 0 })

@@ -517,24 +517,3 @@ func testFencedCommit(t *testing.T) {
 		t.Errorf("the group has committed %d, %t instead of 4", at, ok)
 	}
 }
-
-// TestOldNode: a command that a node of the cluster does not know is not proposed, unless all nodes have known it
-// before.
-func TestOldNode(t *testing.T) { virtual(t, testOldNode) }
-func testOldNode(t *testing.T) {
-	g := startGroup(t, 3)
-	ctx := within(t, 60*time.Second)
-	topics := g.nodes[0].Forwarding().Topics
-	commands := func(known proposal.Kind) {
-		for _, other := range topics.router.peers.members().others {
-			other.commands.Store(uint32(known))
-		}
-	}
-	newest := proposal.LastKind + 1 // that no node says it knows
-	kind(t, topics.commands.everywhere(ctx, newest), fault.Unavailable, "not_ready")
-	testenv.Succeeds(t, "all nodes know the present commands", func() error { return topics.commands.everywhere(ctx, proposal.LastKind) })
-	commands(0)
-	if err := topics.commands.everywhere(ctx, proposal.LastKind); err != nil {
-		t.Errorf("a node that is not reached: %v", err)
-	}
-}

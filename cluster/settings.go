@@ -169,10 +169,7 @@ func (t *Topics) CreateTopicWith(
 	if err := t.checkPartitions(ctx, int(partitions)); err != nil {
 		return bus.Topic{}, err
 	}
-	added, err := t.newTopic(ctx, name, partitions, hash)
-	if err != nil {
-		return bus.Topic{}, err
-	}
+	added := t.newTopic(name, partitions, hash)
 	c := proposal.CreateWithDocs{Topic: added, Prefix: retentionPrefix, Docs: settingsDocs(settings)}
 	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	if err != nil {

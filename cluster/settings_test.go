@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -34,9 +33,6 @@ func TestConcurrentSettings(t *testing.T) { virtual(t, testConcurrentSettings) }
 func testConcurrentSettings(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	ctx := within(t, testenv.Patience)
-	testenv.Succeeds(t, "the nodes know each other's commands", func() error {
-		return g.nodes[0].Admin.commands.everywhere(ctx, proposal.LastKind)
-	})
 	var running sync.WaitGroup
 	created := make(chan bus.TopicSettings, len(g.nodes))
 	for i, n := range g.nodes {

@@ -111,14 +111,12 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
-	releases, err := n.peers.surveyReleases(ctx) // before the first change to existing data
-	if err != nil {
+	if err := n.peers.version.checkOthers(ctx); err != nil {
 		return err
 	}
 	if err := id.CheckRaftLog(settings); err != nil {
 		return err
 	}
-	n.maintenance.allowPayloadsAtStart(releases)
 	n.shards.named = id.DataShards
 	list := id.Members(n.config.Members)
 	for range 1 + id.DataShards + len(id.AddedShards()) {
@@ -127,8 +125,10 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 		n.shards.add(s)
+		if err := n.peers.version.checkStored(); err != nil { // before a data shard is opened
+			return err
+		}
 	}
-	releases.warnOfUnknown(n.Admin, n.config.Logger)
 	// Dragonboat syncs only the directories that it creates, not those that a killed process has left.
 	err = errors.Join(n.dropDamagedFlags(), durable.SyncTree(n.config.FS, filepath.Join(n.config.Dir, "nodehost")))
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"leat/cluster/fsm"
-	"leat/cluster/proposal"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -16,11 +16,12 @@ type Status struct {
 	WallMs  int64 // wall clock, in ms since the Unix epoch
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards whose leader it is
 	Lack    int64 // bytes that should be freed on the disk, 0 = none
-	// ContinuesSinks is always true. Without it, releases 0.4 and 0.5 take the node for one of release 0.1.
+	// ContinuesSinks is always true. Without it, release 0.5 takes the node for one of release 0.1.
 	ContinuesSinks bool
 	Disk           bus.Disk
-	Commands       uint8    // highest kind of command that the node supports; 0 for nodes of release 0.1
-	Damaged        []uint64 // shards with damaged records
+	Commands       feature.Version // the highest that the node supports; the name is part of the protocol
+	ClusterVersion feature.Version // as far as the node knows it; 0 for nodes of release 0.6 and earlier
+	Damaged        []uint64        // shards with damaged records
 	Services       map[string]string
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
 	// replicas of the shard match.
@@ -34,7 +35,7 @@ type Status struct {
 	Obstacles      []bus.Obstacle
 	Refusing       bool // the node takes no more entries or snapshots for lack of disk space, see intake
 	Backups        int  // see backups.inProgress
-	// ProposesID is true if the node has a membership.Identity.PublicID. Nodes of release 0.4 and earlier have none.
+	// ProposesID is true if the node has a membership.Identity.PublicID. Directories from 0.4 or earlier have none.
 	ProposesID bool
 	Memory     *MemoryReport // nil for nodes of release 0.6 and earlier
 
@@ -66,7 +67,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
-		Commands: uint8(proposal.LastKind), Services: s.config.Services,
+		Commands: peers.version.supported, ClusterVersion: peers.version.Active(), Services: s.config.Services,
 		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
 		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "", Memory: peers.reportMemory(),

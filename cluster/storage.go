@@ -31,7 +31,7 @@ type Storage struct {
 	documents *Documents
 	peers     *peers
 	disk      *disk.Space
-	commands  *commands
+	follow    *router // forwards to the leader
 	pins      *pinTable
 	replays   Replays // may be nil
 }

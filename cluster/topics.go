@@ -18,6 +18,7 @@ import (
 	"leat/cluster/state"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -33,8 +34,6 @@ type Topics struct {
 	storage *Storage
 	config  *Config
 	shared  *topicState
-
-	commands *commands
 }
 
 // topicState is shared by all Topics of a node.
@@ -138,19 +137,13 @@ func (t *Topics) createOpen(
 			return bus.Topic{}, err
 		}
 	}
-	added, err := t.newTopic(ctx, name, partitions, hash)
-	if err != nil {
-		return bus.Topic{}, err
-	}
+	added := t.newTopic(name, partitions, hash)
 	return t.create(ctx, added)
 }
 
 // newTopic returns the entry in the table for a topic that a user creates.
-func (t *Topics) newTopic(ctx context.Context, name string, partitions int32, hash bus.KeyHash) (state.Topic, error) {
-	if err := t.commands.recordEarly(ctx); err != nil {
-		return state.Topic{}, fmt.Errorf("create topic %q: %w", name, err)
-	}
-	return state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash), Packs: true}, nil
+func (t *Topics) newTopic(name string, partitions int32, hash bus.KeyHash) state.Topic {
+	return state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash), Packs: true}
 }
 
 // placement distributes the partitions of a topic over the data shards.
@@ -339,7 +332,7 @@ func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
 	case topic.Owned:
 		return bus.OwnedError(topic.Name, bus.NoDeletion)
 	}
-	if err := t.commands.everywhere(ctx, proposal.KindDeleteTopicByID); err != nil {
+	if err := t.shards.peers.version.require(ctx, feature.TopicIDs); err != nil {
 		return fmt.Errorf("delete topic %q: %w", topic.Name, err)
 	}
 	return t.deleteWith(ctx, topic.Name, func(*state.Topic) error { return nil }, func(dst []byte) []byte {

@@ -34,7 +34,7 @@ func (tf *tableFollower) adoptTables(
 	if err != nil {
 		return err
 	}
-	if !tf.compiler.continuesWidened(ctx, p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
+	if !tf.compiler.continuesWidened(p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
 		return errOtherState
 	}
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -25,7 +26,7 @@ type compiler struct {
 	topics    Topics
 	docs      Documents
 	catalogue *catalogue.Catalogue
-	releases  releases
+	version   feature.Source
 	formats   plan.Formats
 	kinds     sink.Kinds
 	driver    func(to *sink.Target) sink.Driver
@@ -62,19 +63,21 @@ func (c *compiler) presentNames(ctx context.Context) plan.Names {
 	return names
 }
 
+// planner05 is the highest sql.PlannerVersion of a cluster without feature.LaterPlanners.
+const planner05 = 1
+
 // newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
 // that the spec does not mean what its author intends.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.presentNames(ctx)
-	if c.releases.beside06(ctx) {
-		names.Joins06, names.Records06 = true, true
+	version := c.version.Get()
+	names.Joins06 = !version.Has(feature.PairsOnArrival)
+	if !version.Has(feature.ExactRecords) {
+		names.Records06 = true
 		names.SQLTables = c.tables.Resolver(ctx, names) // the columns of topics depend on Records06
 	}
 	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
-	if c.releases.beside04(ctx) {
-		names.Keys = plan.Keys04
-	}
-	if c.releases.beside05(ctx) {
+	if !version.Has(feature.LaterPlanners) {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
 	}
 	return names
@@ -118,30 +121,18 @@ func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, 
 // compile plans a spec, which may have comments. text is the spec without them and without white space.
 func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
 	body = usertext.PlainJSON(body)
+	version := c.version.Get() // first, so that a plan with older semantics cannot pass the check of a newer version
 	names := c.newNames(ctx)
 	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
 	}
-	if err := c.releases.checkBeside04(ctx, p); err != nil {
-		return nil, nil, nil, err
-	}
-	if p.DropsLatest() && c.releases.beside05(ctx) {
-		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", `release 0.5 has no "keep_latest", and not all `+
-			"nodes are known to have a later one: finish the upgrade of the cluster first")
-	}
-	if p.NeedsAfter05() && c.releases.beside05(ctx) {
-		return nil, nil, nil, errRecordsBeside05()
-	}
-	if err := c.releases.checkBeside06(ctx, p.Lack06()); err != nil {
+	if err := version.Require(p.Features()...); err != nil {
 		return nil, nil, nil, err
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
-	}
-	if p.KeepsKeys04() && c.releases.beside04(ctx) {
-		w = append(w, "a rebuild cannot correct the keys of release 0.4 yet"+afterUpgrade)
 	}
 	for _, writer := range writersByEventTime(ctx, c.catalogue, p) {
 		w = append(w, names.WriterWarnings(ctx, writer)...)

@@ -2,11 +2,13 @@ package queries
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"leat/codecs"
 	"leat/codecs/avrocodec"
+	"leat/internal/feature"
 	"leat/queries/sql/sqltable"
 )
 
@@ -79,8 +81,8 @@ func TestKeepTypesThroughSteps(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant {%s}", query, got, want)
 		}
 		plan, warnings, _ := names.Compile(t.Context(), []byte(spec))
-		if strings.Contains(fmt.Sprint(warnings), "schema") || plan.Lack06() == "" {
-			t.Errorf("%s, with the registered schema: %q, and 0.6 lacks %q", query, warnings, plan.Lack06())
+		if strings.Contains(fmt.Sprint(warnings), "schema") || !slices.Contains(plan.Features(), feature.KeepTypes) {
+			t.Errorf("%s, with the registered schema: %q, and it needs %q", query, warnings, plan.Features())
 		}
 	}
 }

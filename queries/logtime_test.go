@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -340,7 +340,7 @@ func TestTopicOfWriterWithMaxDelay(t *testing.T) {
 
 func TestMaxDelayIsRefused(t *testing.T) {
 	t.Parallel()
-	beside06 := func(c *ManagerConfig) { c.After06 = func(context.Context) bool { return false } }
+	beside06 := func(c *ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) }
 	withQuietTopics(t, func(s quietTopics) {
 		for members, want := range map[string]string{
 			``:                                       `needs "event_time"`,

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/adhoc/snapshot"
@@ -66,10 +67,8 @@ type ManagerConfig struct {
 	DescribeCopy func(id string) CopyStatus
 	// Stores has the local store for large views. If it is nil, all views have to fit in memory.
 	Stores *localstore.Folder
-	// After04 reports whether all nodes have a release after 0.4; nil = they have.
-	After04 func(context.Context) bool
-	// After05 and After06 are the same for releases 0.5 and 0.6.
-	After05, After06 func(context.Context) bool
+	// Version is the version of the cluster. It has to be up to date after Topics.Barrier.
+	Version feature.Source
 	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.
 	Confirm func(ctx context.Context, shard uint64) error
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/queries/querytest"
 )
 
@@ -70,7 +70,7 @@ func TestMessagesBeside06(t *testing.T) {
 		var upgraded atomic.Bool
 		config := func(c *ManagerConfig) {
 			c.Formats = formats.New(registry)
-			c.After06 = func(context.Context) bool { return upgraded.Load() }
+			c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 		}
 		m := startManager(t, b, "one", config)
 		for _, body := range []string{
@@ -107,7 +107,7 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				var upgraded atomic.Bool
 				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *ManagerConfig) {
 					c.Formats = formats.New(registry)
-					c.After06 = func(context.Context) bool { return upgraded.Load() }
+					c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 				})
 				defer m.stop()
 				m.create(named("q", body))

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -84,22 +83,6 @@ func TestOverStreams(t *testing.T) {
 	} {
 		overBids(t, c[0], func(m *managed) { m.wantResults(rowsOfX(c[1])...) })
 	}
-}
-
-func TestOverBeside04(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := startManager(t, querytest.Bus(t, nil), "one", func(c *ManagerConfig) {
-			c.After04 = func(context.Context) bool { return false }
-		})
-		defer m.stop()
-		for _, member := range []string{`"over":{"values":{"x":"rank()"}}`, `"top":{"by":"v","n":1,"ties":false}`} {
-			_, _, _, err := m.Create(t.Context(), []byte(bidTable+","+member+"}"))
-			if err == nil || !strings.Contains(err.Error(), "release 0.4 has no") {
-				t.Errorf("%s: %v", member, err)
-			}
-		}
-	})
 }
 
 // A month before March 31 at 01:00 is earlier than a month before March 30 at 23:00. The start of the frame stays at

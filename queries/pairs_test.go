@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/queries/querytest"
 )
 
@@ -111,7 +111,7 @@ func TestEditOfPairs(t *testing.T) {
 func managerBeside06(t *testing.T, records ...string) (m *managed, upgraded *atomic.Bool) {
 	upgraded = new(atomic.Bool)
 	return startManager(t, querytest.Bus(t, records), "one", func(c *ManagerConfig) {
-		c.After06 = func(context.Context) bool { return upgraded.Load() }
+		c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 	}), upgraded
 }
 

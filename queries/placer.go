@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -41,7 +42,7 @@ const figuresLife = 2 * time.Second
 type placer struct {
 	docs       Documents
 	catalogue  *catalogue.Catalogue
-	releases   releases
+	version    feature.Source
 	clock      engine.Clock
 	nodeOf     func(shard uint64) string // ManagerConfig.nodeOf
 	stateBytes int64                     // ManagerConfig.StateBytes; the other nodes are taken to have the same
@@ -91,9 +92,8 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 		return q.Shard, nil
 	}
 	shard, err := p.shardFor(ctx, "")
-	if err == nil && p.releases.beside05(ctx) {
-		err = fault.New(fault.Unavailable, "not_ready", "release 0.5 cannot rebuild a query on another node, and not all "+
-			"nodes are known to have a later one: finish the upgrade of the cluster first")
+	if err == nil {
+		err = p.version.Get().Require(feature.RebuildElsewhere)
 	}
 	return shard, err
 }

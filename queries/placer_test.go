@@ -13,6 +13,7 @@ import (
 
 	"leat/connectors/sinks/webhook"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
@@ -217,7 +218,7 @@ func TestRebuildStaysBesideRelease05(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		one, _ := startPair(t, querytest.Bus(t, nil), func(c *ManagerConfig) {
-			c.After05 = func(context.Context) bool { return false }
+			c.Version = querytest.AtVersion(feature.V05)
 		})
 		one.on("one", one.Create, liveSpec)
 		if _, _, _, err := one.Rebuild(OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(err), "finish the upgrade") {

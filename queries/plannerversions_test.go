@@ -1,15 +1,16 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/querytest"
 	"leat/queries/source/store"
 	"leat/queries/sql"
 )
@@ -40,7 +41,7 @@ func withViewOfPlanner(t *testing.T, version int, statement string, test func(*s
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn, integerV)
 		s.commit(`1={"id":1,"v":2}`, `2={"id":2,"v":4}`, `3={"id":3,"v":9}`)
-		s.startAgain(func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return false } })
+		s.startAgain(func(c *ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
 		s.create(sqlSpec("q", statement))
 		s.wantPlanner("beside release 0.5", planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = version }) // the versions before the rule agree

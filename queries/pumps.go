@@ -65,8 +65,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 	u.addSweep(&config, r, v)
 	if to.Log == output.Results {
 		config.Rounds, config.Tables = rounds{u.docs, v}, tablesOf(v)
-		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v) &&
-			!u.releases.beside04(r.Context())
+		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v)
 	}
 	for _, s := range v.Parsed.Topics() {
 		config.Sources = append(config.Sources, s.Topic)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -149,8 +150,8 @@ func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_
 }
 
 // continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
-func (c *compiler) continuesWidened(ctx context.Context, p, old *plan.Plan) bool {
-	return p.ContinuesWidened(old) && !(p.KeepsIntegerSums() && c.releases.beside05(ctx))
+func (c *compiler) continuesWidened(p, old *plan.Plan) bool {
+	return p.ContinuesWidened(old) && (!p.KeepsIntegerSums() || c.version.Has(feature.WidenedSums))
 }
 
 // checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be

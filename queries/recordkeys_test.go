@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/querytest"
@@ -51,7 +51,7 @@ func (s *keyScene) start(t *testing.T) {
 	upgraded := !s.beside06
 	s.managed = startManager(t, s.log, "one", func(c *ManagerConfig) {
 		c.Formats, c.Sinks = formats.New(s.registry), s.log.Sinks()
-		c.After06 = func(context.Context) bool { return upgraded }
+		c.Version = querytest.UpgradeFrom(feature.V06, func() bool { return upgraded })
 	})
 }
 
@@ -356,7 +356,9 @@ func TestTextOfBinaryKeys(t *testing.T) {
 					t.Errorf("stored by release 0.6 is %t, and the key is in %q", stored06, text)
 				}
 			}
-			s.managed = l.start(t, s.log, func(c *ManagerConfig) { c.After06 = func(context.Context) bool { return !stored06 } })
+			s.managed = l.start(t, s.log, func(c *ManagerConfig) {
+				c.Version = querytest.UpgradeFrom(feature.V06, func() bool { return !stored06 })
+			})
 			spec := toFiles(`,"table":true},"select":{"v":"v"}`, `,"every":"1s"`)
 			s.create(spec)
 			s.stop()

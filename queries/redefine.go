@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -71,9 +71,6 @@ type redefiner struct {
 // Errors are faults, or have a SQLSTATE: DependentObjectsStillExist if a dependent would break, and
 // ObjectNotInPrerequisiteState if one would lose rows.
 func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
-	if change.Declare != nil && r.compiler.releases.beside04(ctx) {
-		return result, errBeside04(plan.LacksSQL)
-	}
 	var basis, declared *sqltable.Definition // the declaration that is replaced, and the new one
 	erased := false
 	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
@@ -128,12 +125,9 @@ func (r *redefiner) declare(
 	}
 	if present == nil {
 		next = new(*next)
-		next.CanonicalKeys = next.NeedsCanonicalKeys() && !r.compiler.releases.beside05(ctx)
+		next.CanonicalKeys = next.NeedsCanonicalKeys() && r.compiler.version.Has(feature.CanonicalKeys)
 	}
-	if next.NeedsAfter05() && r.compiler.releases.beside05(ctx) {
-		return present, nil, errRecordsBeside05()
-	}
-	if err := r.compiler.releases.checkBeside06(ctx, next.Lack06()); err != nil {
+	if err := r.compiler.version.Get().Require(next.Features()...); err != nil {
 		return present, nil, err
 	}
 	next, err = r.compiler.tables.Prepare(ctx, r.compiler.presentNames(ctx), next, change.Replace)

@@ -6,40 +6,18 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
-// beside04 reports whether the cluster may still have a node of release 0.4 or earlier.
-func (r releases) beside04(ctx context.Context) bool {
-	return r.after04 != nil && !r.after04(ctx)
-}
-
-// checkBeside04 returns an error if a node of release 0.4 may have to run a plan, and could not.
-func (r releases) checkBeside04(ctx context.Context, p *plan.Plan) error {
-	if lack := p.Lack04(); lack != "" && (p.NeedsExactKeys && !p.ExactKeys || r.beside04(ctx)) {
-		return errBeside04(lack)
-	}
-	return nil
-}
-
-func errBeside04(lack string) error {
-	return fault.New(fault.Unavailable, "not_ready", "release 0.4 %s, and not all nodes are known to have a later one: "+
-		"finish the upgrade of the cluster first", lack)
-}
-
-// afterUpgrade ends the advice to rebuild a query that has the keys or the arithmetic of release 0.4.
-const afterUpgrade = "; all nodes need a later release first"
-
 // notice04 returns the warnings about results that are those of release 0.4, as far as they need types or the queries
 // that a plan reads. The others are in catalogue.Query.KeyWarnings.
 func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (warnings spec.Warnings) {
 	warn := func(query, format string, args ...any) {
-		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: %s corrects that%s`,
-			fmt.Sprintf(format, args...), howto.RebuildQuery.For(query), afterUpgrade))
+		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: %s corrects that`,
+			fmt.Sprintf(format, args...), howto.RebuildQuery.For(query)))
 	}
 	if !p.ExactKeys {
 		if d := p.DiffersFrom04(ctx); d.Times != "" {

@@ -1,8 +1,6 @@
 package queries
 
 import (
-	"bytes"
-	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -28,7 +26,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			s, err := m.statusReader.status(newest(q), false)
-			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), howto.RebuildQuery.For("q")+" corrects that"+afterUpgrade) != warned {
+			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), howto.RebuildQuery.For("q")+" corrects that") != warned {
 				t.Errorf("warnings %q, error %v", s.Warnings, err)
 			}
 			if w, _, err := describe(t.Context(), m.catalogue, newest(q)); err != nil || w.Key[0].Name != key {
@@ -64,34 +62,4 @@ func TestReadersHaveUniqueKeys(t *testing.T) {
 			}
 		}
 	})
-}
-
-// TestNewQueryBesideRelease04: while a node of release 0.4 may run a new query, its entry has nothing that this node
-// would ignore. The answer says so if the results may depend on it.
-func TestNewQueryBesideRelease04(t *testing.T) {
-	t.Parallel()
-	for _, upgraded := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			m := startManager(t, querytest.Bus(t, nil), "one", func(c *ManagerConfig) {
-				c.After04 = func(context.Context) bool { return upgraded }
-			})
-			defer m.stop()
-			text := []byte(named("q", tableIn+`,"select":{"x":"decimal(v) / 30"}`))
-			check := func(warnings []string, err error) {
-				t.Helper()
-				q, failure := m.catalogue.Find("q")
-				if err != nil || failure != nil {
-					t.Fatal(err, failure)
-				}
-				if v := newest(q); v.ExactKeys != upgraded || (v.StatefulNodes != nil) != upgraded || (len(warnings) == 0) != upgraded {
-					t.Errorf("upgraded %t: version %+v, warnings %q", upgraded, v.Version, warnings)
-				}
-			}
-			_, warnings, _, err := m.Create(t.Context(), text)
-			check(warnings, err)
-			check(warnings, m.Restart(t.Context(), "q"))
-			_, warnings, _, err = m.Rebuild(t.Context(), bytes.Replace(text, []byte("30"), []byte("31"), 1))
-			check(warnings, err)
-		})
-	}
 }

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -105,8 +104,7 @@ func TestReadersOfRelease04(t *testing.T) {
 	})
 }
 
-// TestNewQueriesWithArithmetic04: a new query that gets the arithmetic of release 0.4 says so, and gives no advice
-// that needs the new one.
+// TestNewQueriesWithArithmetic04: a new query that gets the arithmetic of release 0.4 says so.
 func TestNewQueriesWithArithmetic04(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -122,14 +120,5 @@ func TestNewQueriesWithArithmetic04(t *testing.T) {
 			`"select":{"id":"id","x":"at + span"}}},"source":{"query":"a"},`+
 			`"sink":{"kv":"out","key":"id"}`)))
 		want("the times in at + span", warnings, err)
-
-		s.compiler.releases.after04 = func(context.Context) bool { return false }
-		text := named("q", `"source":`+timesTable+`,"aggregate":{"x":"max(span)"}`)
-		s.create(text)
-		_, warnings, _, err = s.Rebuild(t.Context(), []byte(text))
-		want(afterUpgrade, warnings, err)
-		s.wantWarnings("q", afterUpgrade)
-		warnings, err = s.Validate(t.Context(), []byte(strings.Replace(text, "max(span)", "sum(span)", 1)))
-		want("span is a text in release 0.4", warnings, err)
 	})
 }

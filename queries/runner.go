@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
@@ -42,7 +43,7 @@ type runner struct {
 	topics    Topics
 	docs      Documents
 	catalogue *catalogue.Catalogue
-	releases  releases
+	version   feature.Source
 
 	// These are the fields of ManagerConfig with the same names.
 	spaces   sink.Namespaces
@@ -65,7 +66,7 @@ type runner struct {
 
 func newRunner(c *ManagerConfig, env runnerEnv, budget *engine.Budget, queries *catalogue.Catalogue) *runner {
 	return &runner{
-		env: env, node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: queries, releases: c.releases(),
+		env: env, node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: queries, version: c.Version,
 		spaces: c.Spaces, values: c.Values, owner: c.Owner, results: c.Results, options: c.Options, holdCopy: c.HoldCopy,
 		budget: budget, buffers: newBuffers(c), guard: newCrashGuard(c, queries),
 		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
@@ -239,7 +240,7 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
-		Options: u.options, After04: u.releases.after04, After05: u.releases.after05, After06: u.releases.after06,
+		Options: u.options, Version: u.version,
 		Budget: u.budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.env.moments,
 	}
 	if u.holdCopy != nil {

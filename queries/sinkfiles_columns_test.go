@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -14,7 +13,10 @@ import (
 	"time"
 
 	"leat/codecs/compression"
+	"leat/log/bus"
 	"leat/queries/querytest"
+	"leat/queries/results/output"
+	"leat/queries/sink"
 )
 
 // rowsIn returns the rows of the Parquet files in a folder, without the names of the files.
@@ -223,20 +225,17 @@ func TestCompressedFiles(t *testing.T) {
 	}
 }
 
-// A node of release 0.4 may take the query over, so nothing is stored that it would misread.
-func TestFilesBesideRelease04(t *testing.T) {
+// A sink that release 0.4 has begun continues without the column _key.
+func TestFilesOfRelease04(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLake(t)
-		m := l.start(t, querytest.Bus(t, []string{`{"id":1,"v":2}`}), func(c *ManagerConfig) {
-			c.After04 = func(context.Context) bool { return false }
-		})
-		defer m.stop()
-		for _, member := range []string{`,"compression":"zstd"`, `,"columns":{"v":"int"}`} {
-			if _, _, _, err := m.Create(t.Context(), []byte(toFiles(`}`, member))); err == nil || !strings.Contains(err.Error(), "upgrade") {
-				t.Errorf("%s gives %v", member, err)
-			}
+		l, b := newLake(t), querytest.Bus(t, []string{`{"id":1,"v":2}`})
+		progress := bus.Doc{Key: sink.ProgressKey("1", output.Results), Value: []byte("{}")}
+		if _, err := b.Transact(t.Context(), bus.Txn{Shard: b.NewShard(""), Puts: []bus.Doc{progress}}); err != nil {
+			t.Fatal(err)
 		}
+		m := l.start(t, b)
+		defer m.stop()
 		m.create(toFiles(`,"table":{"key":"id"}},"select":{"v":"v"}`, `,"every":"1s"`))
 		time.Sleep(time.Minute)
 		l.want(t, `q/q-0 {"_op":"upsert","_offset":0,"v":2}`)

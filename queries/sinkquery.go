@@ -74,5 +74,3 @@ func (f sinkQuery) Sample(ctx context.Context) []json.RawMessage {
 	}
 	return preview.Rows
 }
-
-func (f sinkQuery) After04(ctx context.Context) bool { return !f.runner.releases.beside04(ctx) }

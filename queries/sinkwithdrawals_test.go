@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -88,28 +87,4 @@ func abbreviateAlerts(messages []string) string {
 		pairs = append(pairs, `{"id":`+id+`}`, id, `{"id":`+id+`,"withdrawn":true}`, "-"+id)
 	}
 	return strings.NewReplacer(pairs...).Replace(strings.Join(messages, " "))
-}
-
-// TestWithdrawalsBeside04 checks that the member is refused with either value, because release 0.4 cannot parse it.
-func TestWithdrawalsBeside04(t *testing.T) {
-	t.Parallel()
-	allowed, err := webhook.ParseReceivers("hooks.example", "", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{})
-		m := startManager(t, b, "one", withWebhooks(b, allowed), func(c *ManagerConfig) {
-			c.After04 = func(context.Context) bool { return false }
-		})
-		defer m.stop()
-		for _, target := range []string{`"topic":"out"`, `"webhook":"http://hooks.example"`} {
-			for _, value := range []string{"false", "true"} {
-				_, _, _, err := m.Create(t.Context(), []byte(alertTo(target+`,"withdrawals":`+value)))
-				if err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
-					t.Errorf("%s with %s gives %v", target, value, err)
-				}
-			}
-		}
-	})
 }

@@ -28,7 +28,6 @@ type sqlTables struct {
 	topics    Topics
 	tables    *sqlcatalog.Catalog
 	catalogue *catalogue.Catalogue
-	releases  releases
 }
 
 // Tables returns the catalog for one statement. once is sql.Options.Once.
@@ -86,9 +85,6 @@ func (st *sqlTables) Schemas(ctx context.Context) ([]string, error) { return st.
 
 // CreateSchema stores the marker of a schema.
 func (st *sqlTables) CreateSchema(ctx context.Context, name string) error {
-	if st.releases.beside04(ctx) {
-		return errBeside04(plan.LacksSQL)
-	}
 	return st.tables.CreateSchema(ctx, name)
 }
 

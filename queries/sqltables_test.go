@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -319,11 +318,4 @@ func TestEventTimesOfResults(t *testing.T) {
 			s.must(s.Delete)
 		}
 	})
-}
-
-func TestSQLBeside04(t *testing.T) {
-	withOrders(t, func(t *testing.T, s *sourceScene) {
-		wantFault(t, s.send(s.Create, sqlSpec("q", "TABLE orders")), "not_ready", nil, "release 0.4")
-		s.wantError(s.declare(sqltable.Definition{Name: "t", Kind: sqltable.Declared}, false), "release 0.4")
-	}, func(c *ManagerConfig) { c.After04 = func(context.Context) bool { return false } })
 }

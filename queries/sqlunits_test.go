@@ -1,16 +1,17 @@
 package queries
 
 import (
-	"context"
 	"encoding/json"
 	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
+	"leat/queries/querytest"
 	"leat/queries/sql"
 	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
@@ -98,7 +99,7 @@ func TestNewViewsBeside05HaveItsPlanner(t *testing.T) {
 		if planner := s.stored("after").SQL.Planner; planner != sql.PlannerVersion {
 			t.Errorf("planner %d", planner)
 		}
-	}, func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return upgraded.Load() } })
+	}, func(c *ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
 }
 
 // forgetUnits removes what release 0.5 did not store about the queries that a query reads.
@@ -143,5 +144,5 @@ func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
 			s.wantWarnings(name)
 			s.wantTable(name, `{"window_start":946000800,"n":1}`)
 		}
-	}, func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return upgraded.Load() } })
+	}, func(c *ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
 }

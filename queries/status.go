@@ -306,9 +306,7 @@ func (sr *statusReader) status(q *catalogue.Query, ages bool) (Status, error) {
 	if text := replayWarning(sr.topics, q, &saved); text != "" && s.State != stateRunning {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
-	for _, text := range q.KeyWarnings() {
-		s.Warnings = append(slices.Clip(s.Warnings), text+afterUpgrade)
-	}
+	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
 	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}

@@ -1,13 +1,14 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/feature"
 	"leat/queries/catalogue"
+	"leat/queries/querytest"
 	"leat/queries/source/store"
 )
 
@@ -151,7 +152,7 @@ func TestViewsOfEarlierPlannersCompareTexts(t *testing.T) {
 	withViewOfPlanner(t, 3, "SELECT id FROM shop.t", func(s *sourceScene) {
 		s.describeLevels("low=1 high=2")
 		s.commit(ticket(1, "low"), ticket(2, "high"), "3=")
-		s.startAgain(func(c *ManagerConfig) { c.After05 = func(context.Context) bool { return false } })
+		s.startAgain(func(c *ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
 		s.check(s.send(s.Rebuild, sqlSpec("q", statement)))
 		s.wantPlanner("beside release 0.5", planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 3 })

@@ -1,8 +1,6 @@
 package queries
 
 import (
-	"context"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,25 +28,4 @@ func TestQueryWithoutATopic(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestNumberedRowsBesideRelease04(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := startManager(t, querytest.Bus(t, nil), "node", func(c *ManagerConfig) {
-			c.After04 = func(context.Context) bool { return false }
-		})
-		defer m.stop()
-		const unnest = `"unnest":{"path":"list","as":"e"`
-		for _, source := range []string{
-			`"values":[{"a":1}]`, `"topic":"in","table":{"insert_only":true}`, `"topic":"in",` + unnest + `,"index":"i"}`,
-			`"topic":"in","table":true,` + unnest + `}`,
-		} {
-			_, _, _, err := m.Create(t.Context(), []byte(`{"name":"q","source":{`+source+`}}`))
-			if err == nil || !strings.Contains(err.Error(), "upgrade") {
-				t.Errorf("%s gives %v", source, err)
-			}
-		}
-		m.create(`{"name":"q","source":{"topic":"in","table":true},` + unnest + `},"group_by":["e"]}`)
-	})
 }

@@ -1,13 +1,13 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/results/output"
@@ -58,7 +58,7 @@ func TestKeepLatestIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"k":1,"v":1}`}), "one", func(c *ManagerConfig) {
-			c.After05 = func(context.Context) bool { return false }
+			c.Version = querytest.AtVersion(feature.V05)
 		})
 		defer m.stop()
 		const sums = `"source":{"topic":"in"},"group_by":["k"],"aggregate":{"v":"sum(v)"},"max_state_bytes":1000000`

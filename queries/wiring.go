@@ -39,7 +39,7 @@ func (m *Manager) wireRunning() {
 	env := runnerEnv{driver: c.driver, preview: preview, watch: m.waker.watch, viewGrows: m.Grows, moments: finder}
 	m.runner = newRunner(c, env, m.budget, m.catalogue)
 	m.compiler = &compiler{
-		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), formats: c.Formats,
+		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, version: c.Version, formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
 	}
 	m.cleaner = &cleaner{
@@ -84,7 +84,7 @@ func (m *Manager) wireReading() {
 	}
 	m.sqlTables = &sqlTables{
 		env:    sqlTablesEnv{presentNames: m.compiler.presentNames, topicReaders: m.TopicReaders},
-		topics: c.Topics, tables: m.tables, catalogue: m.catalogue, releases: c.releases(),
+		topics: c.Topics, tables: m.tables, catalogue: m.catalogue,
 	}
 }
 
@@ -94,7 +94,7 @@ func (m *Manager) wireChanging() {
 	readers := &readerGuard{catalogue: m.catalogue, compiler: m.compiler, readers: m.Readers}
 	losses := sweep.Losses{Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs}
 	placer := &placer{
-		docs: c.Docs, catalogue: m.catalogue, releases: c.releases(), clock: c.Clock, nodeOf: c.nodeOf,
+		docs: c.Docs, catalogue: m.catalogue, version: c.Version, clock: c.Clock, nodeOf: c.nodeOf,
 		stateBytes: c.StateBytes,
 	}
 	m.editor = &editor{

@@ -1,13 +1,13 @@
 package queries
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
@@ -151,7 +151,7 @@ func TestChangesBehindAJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one", func(c *ManagerConfig) { c.After06 = func(context.Context) bool { return false } })
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		m.create(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
 			"group_by":["left.k"],"aggregate":{"n":"count()"},"max_state_bytes":1000000,"emit":"changes"}`)
 		m.wantResults()

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
+	"leat/internal/feature"
 )
 
 // served is a call of the protocol.
@@ -101,7 +102,7 @@ func (r *call) versions(*kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, er
 		if c.key == kmsg.Produce {
 			c.min = 0 // librdkafka does not compress if the oldest version is higher
 		}
-		if c.key == kmsg.Fetch && !r.server.ids.after06(r.ctx) {
+		if c.key == kmsg.Fetch && !r.server.config.Node.Version().Has(feature.FetchByTopicID) {
 			c.max = fetchTopicIDs - 1 // some clients use the versions of one node for all
 		}
 		answer.ApiKeys = append(answer.ApiKeys,

@@ -12,6 +12,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -70,10 +71,8 @@ type Cluster interface {
 	ID() uint64
 	// PublicID returns the ID of the cluster. ok is false while a starting node does not know it yet.
 	PublicID() (id string, ok bool)
-	// After05 reports whether all members are known to have a release after 0.5.
-	After05(ctx context.Context) bool
-	// After06 is the same for release 0.6.
-	After06(ctx context.Context) bool
+	// Version returns the version of the cluster, without waiting.
+	Version() feature.Version
 	Shards() []bus.Shard
 	Members() []bus.Member // none for a lone node
 	// Lone reports whether this node runs without a cluster.

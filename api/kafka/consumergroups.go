@@ -13,6 +13,7 @@ import (
 	"leat/api/kafka/assignment"
 	"leat/api/kafka/coordinator"
 	"leat/internal/arrival"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -86,7 +87,7 @@ func (r groupCall) admitHeartbeat(q *kmsg.ConsumerGroupHeartbeatRequest) error {
 			return refuse(kerr.InvalidRegularExpression.Code, "The pattern of the subscription is refused: %v", err)
 		}
 	}
-	if !r.server.ids.isUpgraded(r.ctx) { // release 0.5 has no topic IDs, and could not continue the group
+	if !r.server.config.Node.Version().Has(feature.ConsumerProtocol) {
 		const reason = "group.protocol=consumer can be used once all nodes have been reached and have release 0.6 or later"
 		r.server.groupStore.warn("a consumer waits: "+reason, "group", q.Group)
 		return r.refuseProtocol(kerr.CoordinatorNotAvailable.Code, reason)

@@ -12,6 +12,7 @@ import (
 
 	"leat/api/kafka/assignment"
 	"leat/api/kafka/coordinator"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -196,16 +197,11 @@ func TestConsumersStayOnAFullDisk(t *testing.T) {
 	}
 }
 
-// beside05 is a node whose cluster still has a node of release 0.5.
-type beside05 struct{ Node }
-
-func (beside05) After05(context.Context) bool { return false }
-
 // TestConsumerProtocolIsRefused has clients join where only the classic protocol works. franz-go gets the code after
 // which it changes to that protocol.
 func TestConsumerProtocolIsRefused(t *testing.T) {
 	t.Parallel()
-	upgrading := newRig(t, func(s *Server) { s.ids.node = beside05{s.ids.node} })
+	upgrading := newRig(t, func(s *Server) { s.config.Node = upgrading{s.config.Node, feature.V05, new(atomic.Bool)} })
 	occupied, static := newRig(t, nil), newRig(t, nil)
 	occupied.dial(t, "boss").wants("join", example(kmsg.JoinGroup, 3, "payroll", "g"))
 	static.dial(t, "boss").joinAlone("g", coordinator.ConsumerType, "payroll")

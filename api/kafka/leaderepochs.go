@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -38,9 +39,10 @@ func predates(epoch int32, t bus.Topic) bool { return epoch >= minEpoch && epoch
 
 var errFencedEpoch = refuse(kerr.FencedLeaderEpoch.Code, "The topic has been deleted and created again")
 
-// getsEpochs reports whether the client is told leader epochs.
-func (r *call) getsEpochs(ctx context.Context) bool {
-	return r.software.usesEpochs() && r.server.ids.after06(ctx)
+// getsEpochs reports whether the client is told leader epochs. One that has seen an epoch might ignore the metadata
+// from a node that has none.
+func (r *call) getsEpochs() bool {
+	return r.software.usesEpochs() && r.server.config.Node.Version().Has(feature.LeaderEpochs)
 }
 
 // settleTopics waits briefly for topics that have been created through other nodes, at most once in a request.

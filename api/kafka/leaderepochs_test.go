@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/kafka/coordinator"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -192,18 +192,10 @@ func TestCommitsOfRecreatedTopic(t *testing.T) {
 	}
 }
 
-// beside06 is a node whose cluster has a node of release 0.6 until done is set.
-type beside06 struct {
-	Node
-	done *atomic.Bool
-}
-
-func (n beside06) After06(context.Context) bool { return n.done.Load() }
-
 func TestNoLeaderEpochsBeside06(t *testing.T) {
 	t.Parallel()
 	var done atomic.Bool
-	c := newRig(t, func(s *Server) { s.ids.node = beside06{s.config.Node, &done} }).dial(t, "boss").asJava()
+	c := newRig(t, func(s *Server) { s.config.Node = upgrading{s.config.Node, feature.V06, &done} }).dial(t, "boss").asJava()
 	c.wants("commit", example(kmsg.OffsetCommit, 7, "payroll", "g"))
 	for _, want := range []string{"12 false false", "18 true true"} {
 		fetch := c.must(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys[kmsg.Fetch]

@@ -74,10 +74,10 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 // topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
 func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.MetadataResponseTopic {
 	const firstWithEpochs, firstWithIDs = 7, 10
-	hasEpochs := r.version >= firstWithEpochs && r.getsEpochs(ctx)
+	hasEpochs := r.version >= firstWithEpochs && r.getsEpochs()
 	announce := noID
 	if r.version >= firstWithIDs {
-		announce = r.server.ids.announcer(ctx)
+		announce = r.server.ids.announcer()
 	}
 	leaders := r.server.brokers.leaders()
 	replicas := r.server.brokers.replicas(leaders)

@@ -4,11 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -35,48 +34,20 @@ func idOf(t bus.Topic) (id topicID) {
 // noID is the ID of every topic for clients that are not told IDs.
 func noID(bus.Topic) topicID { return topicID{} }
 
-// upgradeTimeout limits the wait for the cluster to record that all of its nodes have been upgraded.
-const upgradeTimeout = time.Second
-
 // topicIDs translates between topics and their IDs. It is safe for concurrent use.
 type topicIDs struct {
-	node     Node
-	upgraded atomic.Bool // all nodes have topic IDs
-	epochs   atomic.Bool // all nodes have leader epochs, and fetch by topic ID
+	node Node
 }
 
 // announcer returns the function that gives the ID that clients are told for a topic.
 //
 // All IDs are zero as long as the cluster may have a node of release 0.5, which answers with zero. A client that has
 // seen an ID would ignore the metadata from such a node.
-func (ids *topicIDs) announcer(ctx context.Context) func(bus.Topic) topicID {
-	if !ids.isUpgraded(ctx) {
+func (ids *topicIDs) announcer() func(bus.Topic) topicID {
+	if !ids.node.Version().Has(feature.TopicIDs) {
 		return noID
 	}
 	return idOf
-}
-
-func (ids *topicIDs) isUpgraded(ctx context.Context) bool {
-	return latch(ctx, &ids.upgraded, ids.node.After05)
-}
-
-// after06 reports whether clients may be told leader epochs and the versions of Fetch that have topic IDs. A client
-// that has seen an epoch might ignore the metadata from a node of release 0.6, which has none.
-func (ids *topicIDs) after06(ctx context.Context) bool {
-	return latch(ctx, &ids.epochs, ids.node.After06)
-}
-
-// latch returns the result of check. Once that is true, it sets done and no longer calls check.
-func latch(ctx context.Context, done *atomic.Bool, check func(context.Context) bool) bool {
-	if done.Load() {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
-	defer cancel()
-	if check(ctx) {
-		done.Store(true)
-	}
-	return done.Load()
 }
 
 // find returns the topic with an ID, if this node knows it.

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"fmt"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -118,18 +118,24 @@ func TestDeleteByID(t *testing.T) {
 	}
 }
 
-// upgrading is a node whose cluster has a node of release 0.5 until done is set.
+// upgrading is a node whose cluster has an earlier version until done is set.
 type upgrading struct {
 	Node
+	from feature.Version
 	done *atomic.Bool
 }
 
-func (n upgrading) After05(context.Context) bool { return n.done.Load() }
+func (n upgrading) Version() feature.Version {
+	if n.done.Load() {
+		return feature.Latest
+	}
+	return n.from
+}
 
 func TestNoTopicIDsBeside05(t *testing.T) {
 	t.Parallel()
 	var done atomic.Bool
-	c := newRig(t, func(s *Server) { s.ids.node = upgrading{s.config.Node, &done} }).dial(t, "boss")
+	c := newRig(t, func(s *Server) { s.ids.node = upgrading{s.config.Node, feature.V05, &done} }).dial(t, "boss")
 	if id := c.topicID("payroll"); id != (topicID{}) {
 		t.Errorf("during the upgrade the ID is %x", id)
 	}

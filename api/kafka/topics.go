@@ -41,7 +41,7 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 	ctx, cancel := r.deadline(q.TimeoutMillis)
 	defer cancel()
 	answer := kmsg.NewPtrCreateTopicsResponse()
-	announce := r.server.ids.announcer(ctx)
+	announce := r.server.ids.announcer()
 	for i := range q.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
 		created, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
@@ -135,7 +135,7 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 			entries[asked.TopicID]++
 		}
 	}
-	announce := r.server.ids.announcer(ctx)
+	announce := r.server.ids.announcer()
 	for _, asked := range topics {
 		out := kmsg.DeleteTopicsResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}
 		var err error

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -127,6 +128,7 @@ type Cluster interface {
 	// txnRanges counts the ranges of aborted or undecided records by topic.
 	Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int)
 	RaftLogBytes() int64
+	VersionStatus() feature.Status
 	// Members are the nodes of the cluster, none for a lone node.
 	Members() []bus.Member
 	Disk() bus.Disk // of this node

@@ -13,20 +13,8 @@ import (
 	"leat/log"
 )
 
-// AllowPayloads lets the raft log write large appends to payload files from now on. Once it has done so, release 0.4
-// refuses the data directory.
-func (s *RaftLog) AllowPayloads() { s.payloads.Store(true) }
-
 // plain is dragonboat's first byte of a proposal that is not compressed.
 const plain = 0
-
-// blocks implements raftlog.Options.Blocks.
-func (s *RaftLog) blocks(e *pb.Entry) []raftlog.Block {
-	if !s.payloads.Load() {
-		return nil
-	}
-	return blocksOf(e)
-}
 
 // blocksOf finds the records that an entry appends to partitions.
 func blocksOf(e *pb.Entry) (blocks []raftlog.Block) {

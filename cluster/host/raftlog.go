@@ -34,8 +34,6 @@ type RaftLog struct {
 	options raftlog.Options
 	factory *raftlog.Factory
 	db      atomic.Pointer[raftlog.DB]
-
-	payloads atomic.Bool // see AllowPayloads
 }
 
 // NewRaftLog returns the raft log below a data directory. It is not open yet. followers says whether other nodes
@@ -43,7 +41,7 @@ type RaftLog struct {
 func NewRaftLog(dataDir string, files log.FS, segmentBytes int64, followers bool) *RaftLog {
 	s := &RaftLog{dir: filepath.Join(dataDir, "raft")}
 	s.options = raftlog.Options{
-		FS: files, SegmentBytes: segmentBytes, ReadBytes: readBytes, Uncached: !followers, Blocks: s.blocks,
+		FS: files, SegmentBytes: segmentBytes, ReadBytes: readBytes, Uncached: !followers, Blocks: blocksOf,
 	}
 	s.factory = raftlog.NewFactory(s.dir, s.options)
 	return s

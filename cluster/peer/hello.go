@@ -1,13 +1,13 @@
 package peer
 
 import (
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 )
 
 // A connection begins with a hello from the side that dials, and the answer to it. Each has the form
@@ -55,8 +55,12 @@ type Hello struct {
 	Incarnation string `json:"incarnation"`
 	// URL is where clients reach the node, "" if it serves none.
 	URL string `json:"url,omitempty"`
-	// After05 is set by all releases after 0.5. The hellos of earlier releases do not differ from each other.
+	// After05 is set by all releases after 0.5, and release 0.6 relies on it.
 	After05 bool `json:"after_05,omitempty"`
+	// Supports is the highest version that the node supports, and ClusterVersion that of the cluster as far as the node
+	// knows it. Releases up to 0.6 send neither, see Supported.
+	Supports       feature.Version `json:"supports,omitempty"`
+	ClusterVersion feature.Version `json:"cluster_version,omitempty"`
 }
 
 // welcome is the answer to a hello: the identity of the node, or why it refuses.
@@ -110,25 +114,4 @@ func (h *Hello) check(self *Hello) error {
 		return fault.New(fault.Conflict, "other_node", "node %q meant to reach %q and reached %q: check the addresses of the list of nodes", h.Node, h.To, self.Node)
 	}
 	return nil
-}
-
-// CodeOldRelease is the code of the fault for a node whose release is too old to work beside this one.
-const CodeOldRelease = "old_release"
-
-// IsOldRelease reports whether an error has the code CodeOldRelease.
-func IsOldRelease(err error) bool {
-	return fault.CodeOf(err) == CodeOldRelease
-}
-
-// VetOlderNodes sets a function that accepts or refuses each connection with a node of release 0.5 or earlier. Probes
-// and outgoing calls are not vetted, so the function may call that node. If it returns an error with CodeOldRelease,
-// the node is told the reason. VetOlderNodes has to be called before Start.
-func (n *Network) VetOlderNodes(vet func(context.Context, Hello) error) { n.vet = vet }
-
-// checkRelease returns an error if the other side of a connection is a node that vet does not accept.
-func (n *Network) checkRelease(other *Hello) error {
-	if other.After05 || n.vet == nil {
-		return nil
-	}
-	return n.vet(n.life, *other)
 }

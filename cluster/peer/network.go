@@ -4,12 +4,14 @@ package peer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	dbconfig "github.com/lni/dragonboat/v4/config"
@@ -18,6 +20,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/tick"
 )
 
@@ -54,9 +57,9 @@ type Network struct {
 	guard      guard
 	logger     *slog.Logger
 	complaints complaints
-	intake     Intake                             // nil = everything is accepted
-	dropped    func(shard, client uint64)         // see OnDroppedProposal
-	vet        func(context.Context, Hello) error // see VetOlderNodes
+	intake     Intake                     // nil = everything is accepted
+	dropped    func(shard, client uint64) // see OnDroppedProposal
+	versions   atomic.Pointer[Versions]   // see UseVersions
 
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler
@@ -90,6 +93,7 @@ var (
 func New(self Hello, shards uint64, members Members, listener net.Listener, dialer Dialer, service any,
 	credentials *Credentials, logger *slog.Logger) (*Network, error) {
 	self.Version, self.After05 = helloVersion, true
+	self.Supports = cmp.Or(self.Supports, feature.Latest)
 	n := &Network{
 		self: self, shards: shards, members: members, listener: listener, dialer: dialer, logger: logger,
 		guard: guard{members, credentials}, complaints: complaints{logger: logger},
@@ -248,7 +252,7 @@ func (n *Network) GetSnapshotConnection(ctx context.Context, node string) (rafti
 // Probe asks a node whether it would accept this one. ends has the last index of the raft log by shard, or is
 // nil.
 func (n *Network) Probe(ctx context.Context, node string, ends map[uint64]uint64) error {
-	hello := n.self
+	hello := n.hello()
 	hello.Kind, hello.To, hello.Ends = kindProbe, node, ends
 	conn, err := n.dialAs(ctx, &hello)
 	if err != nil {
@@ -268,7 +272,7 @@ func (n *Network) Identify(ctx context.Context, node string) (*Hello, error) {
 
 // dial connects to a member and exchanges hellos.
 func (n *Network) dial(ctx context.Context, node, kind string) (*tracked, error) {
-	hello := n.self
+	hello := n.hello()
 	hello.Kind, hello.To = kind, node
 	return n.dialAs(ctx, &hello)
 }
@@ -297,8 +301,8 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 	if err == nil {
 		err = n.introduce(conn, tcp, hello, &answer)
 	}
-	if err == nil && (hello.Kind == kindRaft || hello.Kind == kindSnapshot) {
-		err = n.checkRelease(&answer.Hello)
+	if err == nil {
+		err = n.checkVersion(&answer.Hello, hello.Kind, true)
 	}
 	if err != nil {
 		n.untrack(tcp)
@@ -362,12 +366,12 @@ func (n *Network) take(tcp net.Conn, server callServer) error {
 	if err == nil || fault.CodeOf(err) == "not_a_member" {
 		err = errors.Join(n.members.Greet(hello, err != nil || hello.Kind == kindProbe), err)
 	}
-	if err == nil && hello.Kind != kindProbe {
-		if err = n.checkRelease(&hello); err != nil && !IsOldRelease(err) {
+	if err == nil {
+		if err = n.checkVersion(&hello, hello.Kind, false); err != nil && !IsOldRelease(err) {
 			return err // the node has not told its release yet, and will connect again
 		}
 	}
-	answer := welcome{Hello: n.self}
+	answer := welcome{Hello: n.hello()}
 	if f := fault.As(err); f != nil {
 		answer.Code, answer.Message = f.Code, f.Message
 	} else if err != nil {

@@ -67,19 +67,8 @@ const (
 
 	KindResumable Kind = 34 // resumes u8, then as KindProduce: see Producer
 
-	// KindKeyedLogs is never proposed. A node that supports it can run queries whose state is in a keyed log.
-	KindKeyedLogs Kind = 35
-	// KindOwnedTopics is never proposed. A node that supports it knows the topics that sources own.
-	KindOwnedTopics Kind = 36
-	// KindPackedBatches is never proposed. A node that supports it accepts blocks with packed batches, see log.Packed.
-	KindPackedBatches Kind = 37
+	// The numbers 35 to 38, 42 and 48 are not used.
 
-	// LastKindOf04 is the highest kind of command of release 0.4, the oldest that a member may have. Higher kinds are only
-	// proposed once all members are known to support them.
-	LastKindOf04 = KindPackedBatches
-
-	// KindAfter04 is never proposed. A node that supports it has a release after 0.4.
-	KindAfter04 Kind = 38
 	// KindFollowing has a document and the SHA-256 of a value, and continues as KindTxn. It is refused if the document has
 	// another value.
 	KindFollowing Kind = 39
@@ -90,8 +79,7 @@ const (
 	KindTxnStep    Kind = 40
 	KindTxnProduce Kind = 41 // as KindResumable: refused unless the producer has an open transaction in the partition
 
-	// KindAfter05 is never proposed. A node that supports it has a release after 0.5.
-	KindAfter05 Kind = 42
+	// The further kinds may be proposed only if the version of the cluster has their feature.
 
 	KindDeleteTopicByID Kind = 43 // topic ID
 
@@ -102,12 +90,6 @@ const (
 	// These are for moments.
 	KindTimedStep Kind = 46 // commit time, then as KindTxnStep, whose action may also be TxnPrepare
 	KindAdvance   Kind = 47 // time: log time becomes at least that
-
-	// KindAfter06 is never proposed. A node that supports it has a release after 0.6.
-	KindAfter06 Kind = 48
-
-	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindAfter06
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

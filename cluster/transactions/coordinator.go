@@ -48,7 +48,6 @@ type Topics interface {
 // Participants sends commands to the partitions of a transaction. A call that has failed may still take effect, also in
 // only some of the partitions. Every call can be repeated.
 type Participants interface {
-	Supported(ctx context.Context) error
 	Open(ctx context.Context, txn state.TxnRef, partitions []state.PartitionID) error
 	StoreOffsets(ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit) []error
 	// Prepare returns the commit time for End. It has no effect on the outcome. skipsDown leaves out shards that are down.
@@ -96,9 +95,6 @@ func (c *Coordinator) InitProducer(
 	if timeoutMs < 1 || timeoutMs > bus.MaxTransactionMs {
 		return bus.Transactor{}, fault.New(fault.Invalid, bus.CodeTransactionTimeout,
 			"The timeout of a transaction has to be between 1 and %d ms, not %d", bus.MaxTransactionMs, timeoutMs)
-	}
-	if err := c.participants.Supported(ctx); err != nil {
-		return bus.Transactor{}, err
 	}
 	for {
 		now, err := c.update(ctx, previous.ID, func(s status) (status, error) {

@@ -238,8 +238,6 @@ func TestLimits(t *testing.T) {
 	expect(t, r.AddPartitions(t.Context(), b, append(in(0), bus.TopicPartition{Topic: "gone"})), "unknown_topic")
 	r.shows("", 0)
 	r.produce(b, 0, "b")
-	r.old = true
-	r.init(b, "not_ready")
 }
 
 func TestOperatorListsAndAborts(t *testing.T) {

@@ -21,11 +21,11 @@ type world struct {
 	version    uint64
 	partitions [3]partition
 
-	full, old bool           // the disk is full; a node has an older release
-	apart     bool           // the partitions are in several shards, so a commit needs a time
-	others    map[string]int // the number of further documents, by prefix
-	trips     int            // round trips through raft
-	docsRead  int
+	full     bool           // the disk is full
+	apart    bool           // the partitions are in several shards, so a commit needs a time
+	others   map[string]int // the number of further documents, by prefix
+	trips    int            // round trips through raft
+	docsRead int
 	// send carries a command to its shard. It may run the command now, later, several times or never.
 	send func(command func() error) error
 }
@@ -222,13 +222,6 @@ func (n *node) Resolve(_ context.Context, partitions []bus.TopicPartition) (ids 
 		}
 	}
 	return ids, errs
-}
-
-func (n *node) Supported(context.Context) error {
-	if n.old {
-		return fault.New(fault.Unavailable, "not_ready", "a node is too old")
-	}
-	return nil
 }
 
 // each sends a command to each partition. If one is down, it then waits for the deadline of ctx.

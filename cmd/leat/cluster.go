@@ -134,6 +134,9 @@ func drawCluster(w io.Writer, view *clusterView) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\nraft log: %s bytes\n", usertext.Thousands(cluster.RaftLogBytes))
+	if v := cluster.ClusterVersion; v != nil {
+		_, err = fmt.Fprintln(w, "cluster version:", v)
+	}
 	for i := range cluster.Shards {
 		for _, note := range notesOn(&cluster.Shards[i]) {
 			_, err = fmt.Fprintln(w, note)

@@ -15,7 +15,7 @@ func (e *runningNode) wireSources(c Settings, logger *slog.Logger) {
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: c.Machine.Clock, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
 		Kinds: c.outside.SourceKinds(), Memory: e.memory.Pool(memory.QueryBuffers),
-		Readers: e.manager.TopicReaders, After04: own.Topics.After04,
+		Readers:        e.manager.TopicReaders,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})
 }

@@ -178,7 +178,6 @@ func TestWhatIsDeferred(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		"release 0.4": {joinSpec, func(_ *fakebus.Bus, c *Config) { c.After04 = func(context.Context) bool { return false } }},
 		"lookup": {
 			with(randomSpec, `"lookup":{"kv":"names","key":"k","as":"name","type":"left"}`),
 			func(_ *fakebus.Bus, c *Config) { c.Values = &fakebus.Values{} },

@@ -1,13 +1,14 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/testenv"
+	"leat/queries/querytest"
 )
 
 const (
@@ -108,12 +109,12 @@ func TestNoValuesSpillBesideRelease06(t *testing.T) {
 	} {
 		plain := newSpillTrial(t, in, all[name], Options{})
 		s := newSpillTrial(t, in, all[name]+hotLimit, Options{BatchRows: 40, EpochRows: 40})
-		s.config.After06 = func(context.Context) bool { return false }
+		s.config.Version = querytest.AtVersion(feature.V06)
 		_, err := RunTrial(t.Context(), s.config, nil)
 		if f := fault.As(err); f == nil || f.Code != codeStateLimit || s.hasKeyedLog() != spills {
 			t.Fatalf("%s ends with %v; it has a keyed log: %v", name, err, s.hasKeyedLog())
 		}
-		s.config.Owner, s.config.After06 = "upgraded", nil
+		s.config.Owner, s.config.Version = "upgraded", nil
 		s.wantRows(name, s.run(), plain.rows(plain.run()))
 	}
 }

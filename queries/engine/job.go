@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/headroom"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
@@ -58,14 +59,8 @@ type Config struct {
 	ReadOnce bool
 	// HoldCopy returns the local copy of the query's keyed log. If it is nil, all state has to fit in memory.
 	HoldCopy func() Copy
-	// After04 reports whether all nodes have a release after 0.4; nil = they have. Otherwise commits do not overlap, and
-	// the state is not deferred. It is asked when the job begins.
-	After04 func(context.Context) bool
-	// After05 is the same for release 0.5. Otherwise windows, sessions, joins of streams and rows that wait for the
-	// watermark have to fit in memory. It is asked when the job begins, and then again until it is true.
-	After05 func(context.Context) bool
-	// After06 is like After05 for release 0.6. Otherwise each group of a window or of sessions has to fit in memory.
-	After06 func(context.Context) bool
+	// Version is the version of the cluster, which decides what state may spill.
+	Version feature.Source
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
 	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
@@ -92,7 +87,6 @@ type Job struct {
 	options   Options
 	tables    string
 	transient bool
-	after04   func(context.Context) bool
 	finder    *moments.Finder
 
 	// Reading the sources.
@@ -303,7 +297,7 @@ func (j *Job) grow(ctx context.Context) error {
 // fitState moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
 func (j *Job) fitState(ctx context.Context) error {
 	k := &j.keyed
-	k.askAgain(ctx)
+	k.followVersion()
 	if j.recomputation.active || !k.isCramped() { // nothing can be committed during a recomputation
 		return nil
 	}

@@ -3,9 +3,9 @@ package engine
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"leat/dataflow/keyed"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
@@ -29,8 +29,7 @@ type keyedEnv struct {
 	holdCopy  func() Copy // Config.HoldCopy
 	transient bool        // Config.Transient
 	draining  func() bool // more epochs follow at once
-
-	after05, after06 func(context.Context) bool // see Config
+	version   feature.Source
 }
 
 // keyedState writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
@@ -48,9 +47,6 @@ type keyedState struct {
 
 	allowance int64   // memory that it may take, see allow
 	ceiling   ceiling // lowers the allowance while the process is short of memory
-	// refusedAt is when state was last kept in memory because a node has an old release; zero if all of it may spill.
-	refusedAt time.Time
-	beside05  bool // no Spiller may spill
 
 	rewriting    bool
 	rewriteFrom  log.Offset // where the log will begin

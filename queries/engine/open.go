@@ -45,7 +45,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.beginRounds(ctx); err != nil {
 		return err
 	}
-	overlaps := !j.transient && (j.after04 == nil || j.after04(ctx))
+	overlaps := !j.transient
 	j.commits.mode = commitMode{stateful: j.flow.stateful, unordered: j.plan.HasUnorderedResults()}
 	if overlaps {
 		j.commits.mode.overlap = j.options.Commits - 1
@@ -84,7 +84,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.aheads = newAheads(ctx, &j.flow, &j.keyed)
 	j.flow.setOperators(ctx, &built, j.aheads)
 	j.keyed.open()
-	j.keyed.ask(ctx)
+	j.keyed.followVersion()
 	j.limits.set()
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))

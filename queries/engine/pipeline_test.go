@@ -72,26 +72,21 @@ func TestOverlappingCommits(t *testing.T) {
 	t.Parallel()
 	oldest, newest := func(int) int { return 0 }, func(n int) int { return n - 1 }
 	for name, c := range map[string]struct {
-		next     func(waiting int) int
-		outcome  fakebus.Outcome // of every third transaction
-		oldNodes bool
-		want     int // transactions in flight at first
+		next    func(waiting int) int
+		outcome fakebus.Outcome // of every third transaction
 	}{
-		"in order":        {next: oldest, want: maxInFlight},
-		"reversed":        {next: newest, want: maxInFlight},
-		"applied unknown": {next: oldest, outcome: fakebus.AppliedUnknown, want: maxInFlight},
-		"lost":            {next: oldest, outcome: fakebus.LostUnknown, want: maxInFlight},
-		"delayed":         {next: newest, outcome: fakebus.DelayedUnknown, want: maxInFlight},
-		"release 0.4":     {next: oldest, oldNodes: true, want: 1},
+		"in order":        {next: oldest},
+		"reversed":        {next: newest},
+		"applied unknown": {next: oldest, outcome: fakebus.AppliedUnknown},
+		"lost":            {next: oldest, outcome: fakebus.LostUnknown},
+		"delayed":         {next: newest, outcome: fakebus.DelayedUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				h, rows, ended := startHeld(t, func(config *Config) {
-					config.After04 = func(context.Context) bool { return !c.oldNodes }
-				})
-				if got := h.inFlight(); got != c.want {
-					t.Errorf("%d commits are in flight, want %d", got, c.want)
+				h, rows, ended := startHeld(t, func(*Config) {})
+				if got := h.inFlight(); got != maxInFlight {
+					t.Errorf("%d commits are in flight, want %d", got, maxInFlight)
 				}
 				h.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
 					if call%3 == 1 {

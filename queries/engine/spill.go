@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"time"
+
+	"leat/internal/feature"
 )
 
 // Keyed state that does not fit in memory is read from a local copy of its log. Entries can leave memory only when the
@@ -19,8 +20,6 @@ const (
 	maxEvictedBytes = 32 << 20
 	// fillEntries is how many entries are read back into memory between two looks at the sources.
 	fillEntries = 2048
-	// askAgainAfter is how long a job waits before it asks again whether all nodes can read spilled state.
-	askAgainAfter = 10 * time.Second
 )
 
 // spills reports whether the query has keyed state that may be moved to disk.
@@ -31,7 +30,7 @@ func (k *keyedState) isOnDisk() bool { return k.spills() && k.store.IsPartial() 
 
 // spillable returns the state of the Spillers that need not stay in memory, and how much of it they can move now.
 func (k *keyedState) spillable() (all, now int64) {
-	if !k.spills() || k.beside05 {
+	if !k.spills() || !k.version.Has(feature.SpilledWindows) {
 		return 0, 0
 	}
 	return k.flow.graph.Spillable()
@@ -45,24 +44,10 @@ func (k *keyedState) spill() (spilled bool, err error) {
 	return k.flow.graph.Spill(k.allowance / 2)
 }
 
-// ask finds out whether all nodes can read spilled state. A job asks when it begins, not when it is about to spill: the
-// cluster remembers the answer, and could not find it out in a failover.
-func (k *keyedState) ask(ctx context.Context) {
-	k.refusedAt = time.Time{}
-	k.beside05 = k.spills() && k.after05 != nil && !k.after05(ctx)
-	beside06 := k.spills() && len(k.flow.spilledValues) > 0 && k.after06 != nil && !k.after06(ctx)
+// followVersion lets the values of large groups spill once the version of the cluster allows it.
+func (k *keyedState) followVersion() {
 	for _, v := range k.flow.spilledValues {
-		v.SetEnabled(!beside06)
-	}
-	if k.beside05 || beside06 {
-		k.refusedAt = k.flow.clock.Now()
-	}
-}
-
-// askAgain lets the Spillers spill once a rolling upgrade has ended.
-func (k *keyedState) askAgain(ctx context.Context) {
-	if !k.refusedAt.IsZero() && k.flow.clock.Now().Sub(k.refusedAt) >= askAgainAfter {
-		k.ask(ctx)
+		v.SetEnabled(!k.spills() || k.version.Has(feature.SpilledValues))
 	}
 }
 

@@ -1,14 +1,12 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/queries/querytest"
 )
@@ -157,7 +155,7 @@ func TestNothingSpillsBesideRelease05(t *testing.T) {
 	in := eventsOfManyKeys()
 	plain := newSpillTrial(t, in, countsOfKeys, Options{})
 	s := newSpillTrial(t, in, countsOfKeys+`,"max_state_bytes":100000`, Options{BatchRows: 100, EpochRows: 100})
-	s.config.After05 = func(context.Context) bool { return false }
+	s.config.Version = querytest.AtVersion(feature.V05)
 	_, err := RunTrial(t.Context(), s.config, nil)
 	if f := fault.As(err); f == nil || f.Code != codeStateLimit || !strings.Contains(err.Error(), "100000 it may hold") {
 		t.Errorf("the query ends with %v", err)
@@ -165,35 +163,26 @@ func TestNothingSpillsBesideRelease05(t *testing.T) {
 	if s.marks > 0 || s.hasKeyedLog() {
 		t.Fatal("the query has spilled")
 	}
-	s.config.Owner, s.config.After05 = "upgraded", func(context.Context) bool { return true }
+	s.config.Owner, s.config.Version = "upgraded", nil
 	s.wantRows("after the upgrade", s.run(), plain.rows(plain.run()))
 	if s.marks == 0 {
 		t.Error("the query has not spilled after the upgrade")
 	}
 }
 
-// leapingClock is a second later each time that it is read.
-type leapingClock struct {
-	querytest.Clock
-	seconds atomic.Int64
-}
-
-func (c *leapingClock) Now() time.Time { return time.Unix(c.seconds.Add(1), 0) }
-
 // TestSpillingBeginsAfterAnUpgrade: a job that has been told not to spill asks again later, without a restart.
 func TestSpillingBeginsAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	const refusals = 3
+	const refusals = 30
 	in, asked := eventsOfManyKeys(), 0
 	plain := newSpillTrial(t, in, countsOfKeys, Options{})
 	s := newSpillTrial(t, in, countsOfKeys, Options{BatchRows: 50, KeyedMemory: 20_000})
-	s.config.Clock = &leapingClock{}
-	s.config.After05 = func(context.Context) bool {
+	s.config.Version = querytest.UpgradeFrom(feature.V05, func() bool {
 		if asked++; asked <= refusals+1 && s.hasKeyedLog() {
 			t.Errorf("the query has spilled before answer %d", asked)
 		}
 		return asked > refusals
-	}
+	})
 	s.wantRows("results", s.run(), plain.rows(plain.run()))
 	if s.marks == 0 {
 		t.Errorf("the query has not spilled after %d answers", asked)

@@ -16,7 +16,7 @@ import (
 func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
-		options: c.Options, tables: c.Tables, transient: c.Transient, after04: c.After04, admission: c.Admission,
+		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission,
 		finder:  cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
@@ -61,8 +61,7 @@ func (j *Job) connectProcessing(c *Config) {
 // connectState connects the parts that save, limit and restore the state.
 func (j *Job) connectState(c *Config) {
 	j.keyed.keyedEnv = keyedEnv{
-		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient, after05: c.After05,
-		after06:  c.After06,
+		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient, version: c.Version,
 		draining: func() bool { return j.drainer.active },
 	}
 	j.stateLog.stateLogEnv = stateLogEnv{

@@ -27,6 +27,3 @@ func (p *Plan) DiffersFrom04(ctx context.Context) (d Difference04) {
 	}
 	return d
 }
-
-// KeepsKeys04 reports whether the plan has warnings about the keys of release 0.4.
-func (p *Plan) KeepsKeys04() bool { return !p.ExactKeys && p.query.KeyWarnings() != nil }

@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -42,13 +41,6 @@ func (n Names) fallbackFor(q *Query) (_ Names, ok bool) {
 // SQLPins returns the tables that the member "sql" names, nil if the spec has no such member. With them as
 // Names.SQLTables, the spec gets the same plan again.
 func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
-
-// NeedsAfter05 reports whether the plan reads records in a way that release 0.5 does not know.
-func (p *Plan) NeedsAfter05() bool {
-	return slices.ContainsFunc(p.Sources, func(s Source) bool {
-		return s.hasLines || s.sqlTable != nil && s.sqlTable.NeedsAfter05()
-	})
-}
 
 // convertsColumns reports whether the decoder gives the values the types of SQL.
 func (s *Source) convertsColumns() bool { return s.sqlTable != nil && s.described == nil }

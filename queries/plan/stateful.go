@@ -124,7 +124,7 @@ func (p *Plan) statefulNodes() ([]StatefulNode, error) {
 }
 
 // StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with Keys04,
-// because a node of release 0.4 may then run the version, and would number its operators by their places.
+// because such a version numbers its operators by their places.
 func (p *Plan) StatefulNodes() []StatefulNode {
 	if !p.ExactKeys {
 		return nil

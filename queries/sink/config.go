@@ -131,8 +131,6 @@ type Query interface {
 	Identity(ctx context.Context) (*Identity, error)
 	// Sample returns rows that the query computes from the last records of its topics, if it can.
 	Sample(ctx context.Context) []json.RawMessage
-	// After04 reports whether all nodes have a release after 0.4.
-	After04(ctx context.Context) bool
 }
 
 // Identity says how a reader can tell the rows of a query apart, if they change.

@@ -38,8 +38,6 @@ type Target struct {
 	MaxName int
 	// Needs has the texts in the spec that have to name members of the output row.
 	Needs []*spec.Node
-	// NeedsAfter04 means that release 0.4 does not know one of its members.
-	NeedsAfter04 bool
 	// Settings are further members for the JSON of a plan, and Manner says the same in its text, like ", for 5s".
 	Settings map[string]any
 	Manner   string

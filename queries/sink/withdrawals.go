@@ -21,7 +21,7 @@ func ReadWithdrawals(r *spec.Reader, n *spec.Node, t *Target) {
 	if m == nil {
 		return
 	}
-	t.OmitsWithdrawals, t.NeedsAfter04 = !r.Flag(m), true
+	t.OmitsWithdrawals = !r.Flag(m)
 	if t.OmitsWithdrawals && t.Keys != nil {
 		r.Invalid(m, "%s", Withdrawals.Elsewhere)
 	}

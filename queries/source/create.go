@@ -161,9 +161,6 @@ func isLasting(err error) bool {
 // database is not asked about tables that the source follows already, so that a table can be removed whatever has
 // happened to the others.
 func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*checked, error) {
-	if err := m.checkBeside04(ctx, &s, old); err != nil {
-		return nil, err
-	}
 	next, err := m.nextEntry(s, old)
 	if err != nil {
 		return nil, err

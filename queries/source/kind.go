@@ -92,12 +92,7 @@ type Run struct {
 	Logger         *slog.Logger
 	// Report says what the run waits for and what helps, or "" once it is reading changes. It does not block.
 	Report func(waiting string)
-	// Upgraded is Config.After04. A Kind calls After04.
-	Upgraded func(context.Context) bool
 }
-
-// After04 reports whether all nodes have a release after 0.4. Once that is true, it stays true.
-func (r *Run) After04(ctx context.Context) bool { return r.Upgraded == nil || r.Upgraded(ctx) }
 
 // Offer is a table that a database has.
 type Offer struct {

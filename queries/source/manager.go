@@ -52,9 +52,7 @@ type Config struct {
 	Memory   *memory.Pool // counts the buffers of the sources
 	Kinds    []Kind
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
-	Readers func(topics []string) ([]string, error)
-	// After04 reports whether all nodes have a release after 0.4; nil = they have.
-	After04        func(context.Context) bool
+	Readers        func(topics []string) ([]string, error)
 	MaxRecordBytes int
 	// MeasureEvery is the interval between measurements, and between searches for new tables; 0 means 3 seconds.
 	MeasureEvery time.Duration

@@ -170,7 +170,6 @@ func (r *runner) attempt(ctx context.Context) error {
 	r.noteRun(e)
 	err = kind.Run(w.Context(), Run{
 		Source: s, Writer: w, MaxRecordBytes: r.config.MaxRecordBytes, Logger: r.logger, Report: r.setWaiting,
-		Upgraded: r.config.After04,
 	})
 	if cause := context.Cause(w.Context()); cause != nil {
 		return cause

@@ -103,18 +103,6 @@ func TestProblemsOfSchemas(t *testing.T) {
 	})
 }
 
-func TestNewMembersWaitForTheUpgradeOfAllNodes(t *testing.T) {
-	simulate(t, func(r *rig) {
-		n := r.start(func(c *source.Config) { c.After04 = func(context.Context) bool { return false } })
-		n.follow(`"orders"`)
-		for _, members := range []string{`"schemas":["public"]`, `"tables":[{"table":"orders","columns":["id"]}]`,
-			`"tables":[{"table":"orders","exclude":["a"]}]`, `"tables":[{"table":"orders","insert_only":true}]`} {
-			_, err := n.put(members)
-			r.refused(err, "not_ready", "release 0.4")
-		}
-	})
-}
-
 func TestOptionsOfATableReachTheKindAndCauseACopy(t *testing.T) {
 	simulate(t, func(r *rig) {
 		n, got := r.start(), make(chan string, 16)

@@ -67,31 +67,6 @@ func shardsOf(t *testing.T, c *client) ([]shardState, error) {
 	return d.Shards, nil
 }
 
-// spread waits until the partitions of topics are in several shards.
-func (f *fleet) spread(t *testing.T, topics ...string) {
-	t.Helper()
-	c := f.dial(t)
-	testenv.Succeeds(t, "partitions are distributed", func() error {
-		for _, topic := range topics {
-			var d struct {
-				Detail []struct{ Leader string } `json:"detail"`
-			}
-			a := c.call(t.Context(), "GET", "/broker/topics/"+topic, nil, "")
-			if a.status != 200 || a.read(&d) != nil {
-				return fmt.Errorf("%d %.300s", a.status, a.body)
-			}
-			leaders := make(map[string]bool)
-			for _, p := range d.Detail {
-				leaders[p.Leader] = true
-			}
-			if len(leaders) < 2 {
-				return errors.New(string(a.body))
-			}
-		}
-		return nil
-	})
-}
-
 // moved waits until all new shards have their share, and the old ones have removed the files of what has left them.
 // Before that, nodes that end one after the other have different files.
 func (f *fleet) moved(t *testing.T) {

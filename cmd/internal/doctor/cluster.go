@@ -77,7 +77,7 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 	found = append(found, checkRecords(names, visits)...)
 	found = append(found, checkBackups(names, visits)...)
 	found = append(found, checkMemory(names, visits)...)
-	found = append(found, checkVersions(seen, visits), checkClocks(seen, visits))
+	found = append(found, checkVersions(seen, visits), checkClusterVersion(seen), checkClocks(seen, visits))
 	found = append(found, checkCertificates(seen, visits, d.machine.now())...)
 	return slices.DeleteFunc(found, func(f Finding) bool { return f.Check == "" })
 }
@@ -383,6 +383,19 @@ func checkVersions(seen api.ClusterState, visits []visit) Finding {
 	}
 	return Finding{"versions", statusWarn, strings.Join(all, "; "),
 		"go on with the upgrade: restart the others one by one"}
+}
+
+// checkClusterVersion reports the version of the cluster, and the members that hold it back.
+func checkClusterVersion(seen api.ClusterState) Finding {
+	switch v := seen.ClusterVersion; {
+	case v == nil:
+		return Finding{}
+	case len(v.HeldBackBy) > 0:
+		return Finding{"features", statusWarn, "the cluster has version " + v.String(),
+			"start these nodes with release " + v.Supported + ", or remove them: docs/upgrading.md"}
+	default:
+		return healthy("features", "the cluster has version %s", v)
+	}
 }
 
 // checkClocks reports clocks that differ from that of this machine.

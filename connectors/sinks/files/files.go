@@ -89,7 +89,6 @@ func readFiles(r *spec.Reader, n *spec.Node) sink.Target {
 	t.InFiles, t.Parquet, t.Folder = true, d.format == formatParquet, d.path
 	t.Needs = d.readPartitionBy(r, n.Member("partition_by"))
 	t.Needs = append(t.Needs, d.readColumns(r, n.Member("columns"))...)
-	t.NeedsAfter04 = n.Member("columns") != nil || n.Member("compression") != nil
 	t.Settings = map[string]any{"format": d.format, "every_ms": d.every.Milliseconds(), "max_bytes": d.maxBytes}
 	t.Manner = " in " + d.format
 	d.readCompression(r, n.Member("compression"))

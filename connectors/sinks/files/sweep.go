@@ -40,7 +40,7 @@ func (t *writer) identify(ctx context.Context) error {
 		t.identity = sink.Identity{Partial: true}
 		return nil
 	case t.version == 0:
-		t.saved.AddsKey = id.Partial && t.After04(ctx)
+		t.saved.AddsKey = id.Partial
 		t.saved.HexKeys = t.saved.AddsKey && !t.Keys06
 	}
 	t.identity, t.saved.Keyless = *id, id.Partial && !t.saved.AddsKey && id.InDeletions != nil

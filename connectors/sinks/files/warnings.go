@@ -28,7 +28,7 @@ func (d *options) Warnings(to *sink.Sink, doc bus.Doc) ([]string, error) {
 	list := []string{d.columnsWarning(to, &saved), d.nullWarning(to, saved.Null), othersWarning(to, &saved.filesRun)}
 	if saved.Keyless {
 		list = append(list, fmt.Sprintf(`the rows of sink %s change, but lack a member that tells them apart, so a reader `+
-			`cannot find the present ones: when all nodes are upgraded, rebuild the query with another "path", and its `+
+			`cannot find the present ones: rebuild the query with another "path", and its `+
 			`files get the column %q`, to, output.KeyMember))
 	}
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" }), err

@@ -43,9 +43,6 @@ const (
 func (r *run) reviewKeyless(t *table) {
 	switch o, s := &t.seen, &t.detail.Shape; {
 	case o.problem != "" || len(o.Key) > 0:
-	case !s.isKeyless() && !t.InsertOnly && !r.After04(r.ctx):
-		o.problem = o.Name + " has no key, and not all nodes are known to have a release after 0.4: finish the upgrade " +
-			"of the cluster, or add a primary key"
 	case s.isKeyless() && s.InsertOnly != o.InsertOnly && (t.state == store.Following || t.state == store.Copying):
 		r.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
 	case o.InsertOnly && s.InsertOnly && t.state == store.Following:

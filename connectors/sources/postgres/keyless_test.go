@@ -91,10 +91,7 @@ func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
 
 func testKeyComesAndGoes(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders+"ALTER TABLE orders REPLICA IDENTITY FULL", "orders").follow()
-	s.beside04.Store(true)
 	s.sql("ALTER TABLE orders DROP CONSTRAINT orders_pkey")
-	s.awaitState("orders", store.Stopped, "finish the upgrade")
-	s.beside04.Store(false)
 	for _, step := range []struct{ sql, key string }{
 		{"INSERT INTO orders TABLE orders", ""},
 		{"DELETE FROM orders WHERE ctid = '(0,1)'; UPDATE orders SET id = 3 WHERE ctid = '(0,2)'", ""},

@@ -72,7 +72,7 @@ func (r *run) canMigrate(t *table) (ok bool, err error) {
 	switch {
 	case m == nil && same && s.Numbers == seen.Numbers:
 		return true, nil
-	case s.Numbers == 0 || s.Versions == nil || !r.After04(r.ctx):
+	case s.Numbers == 0 || s.Versions == nil || r.config.neverMigrates:
 		return same, nil
 	case !slices.Equal(s.keyIn(seen.Columns), seen.Key) || !s.keepsKeys(seen.Columns):
 		return false, nil

@@ -24,8 +24,6 @@ const currencyChanged = "the stored amounts of money have other decimal places t
 type currency struct {
 	kind       *Kind
 	connection string
-	// upgraded reports whether amounts may be converted. A node of release 0.4 would mix in unconverted ones.
-	upgraded func(context.Context) bool
 
 	mu    sync.Mutex
 	used  bool // a column of money has been observed
@@ -33,12 +31,7 @@ type currency struct {
 }
 
 func (r *run) newCurrency() *currency {
-	converts := slices.ContainsFunc(r.tables, func(t *table) bool {
-		return slices.ContainsFunc(t.detail.Shape.Columns, func(c introspect.Column) bool { return c.Text.MoneyShift != 0 })
-	})
-	// After04 is also false while it is unknown, as after the start of a node.
-	upgraded := func(ctx context.Context) bool { return converts || r.After04(ctx) }
-	return &currency{kind: r.kind, connection: r.Connection, upgraded: upgraded}
+	return &currency{kind: r.kind, connection: r.Connection}
 }
 
 // readShift asks a new session, which has the lc_monetary of the address, the role, the database or the server.
@@ -66,11 +59,7 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	} else if err != nil {
 		return 0, err
 	}
-	shift := int8(number(rows[0][0]) - pgtext.MoneyPlaces)
-	if shift != 0 && !c.upgraded(ctx) {
-		return 0, nil
-	}
-	return shift, nil
+	return int8(number(rows[0][0]) - pgtext.MoneyPlaces), nil
 }
 
 // describe gives the columns of money their decimal places.

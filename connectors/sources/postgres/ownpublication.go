@@ -49,7 +49,7 @@ func (r *run) preparePublication() error {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
 	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(number(row[0])) == known })
-	if i < 0 && known != 0 && r.After04(r.ctx) {
+	if i < 0 && known != 0 {
 		c.publication = successorPrefix(r.slot) + strings.ToLower(rand.Text()[:8])
 	} else if i < 0 {
 		// Without a stored OID, an earlier run may have ended directly after it had created the first publication.

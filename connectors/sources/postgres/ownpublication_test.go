@@ -17,7 +17,6 @@ import (
 func publicationTests() []sharedTest {
 	return []sharedTest{
 		{name: "restoring a dump does not fail", run: testRestoredDump},
-		{name: "the publication keeps its name beside release 0.4", run: testPublicationBeside04},
 		{name: "the connections that release 0.4 needs are enough", run: testConnectionLimit},
 		{name: "a database that is replaced by its clone is copied again", run: testClonedDatabase},
 		{name: "the advice for migrations works", run: testNotes},
@@ -94,21 +93,6 @@ func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 	s.check(New(s.config).Drop(t.Context(), s.source))
 	if bySQL != "0|0" || s.publications() != "0|0" {
 		t.Fatalf("publications and their tables: %s after the SQL, and %s after Drop", bySQL, s.publications())
-	}
-}
-
-func testPublicationBeside04(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
-	s.beside04.Store(true)
-	s.follow()
-	slot := slotName(s.source)
-	for _, restore := range []string{"", "CREATE PUBLICATION " + slot} {
-		s.pause()
-		s.sql("DROP PUBLICATION " + slot + "; UPDATE orders SET total = total + 1;" + restore)
-		s.follow()
-		if got := s.sql("SELECT pubname FROM pg_publication WHERE " + ownPublicationsSQL(slot, "")); got != slot {
-			t.Fatalf("after %q, the publications are %q, want %s", restore, got, slot)
-		}
 	}
 }
 

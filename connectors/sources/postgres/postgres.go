@@ -30,6 +30,9 @@ type Config struct {
 	ChunkBytes int
 	// MuchWALBytes is the size of the retained WAL from which Measure warns.
 	MuchWALBytes int64
+
+	// neverMigrates is for tests: each change of a column causes a copy, as one does that cannot be followed.
+	neverMigrates bool
 }
 
 // Kind follows databases of Postgres. It is safe for concurrent use.

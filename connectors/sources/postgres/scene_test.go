@@ -53,8 +53,6 @@ type scene struct {
 	source  source.Source
 	most    int // Run.MaxRecordBytes
 
-	beside04 atomic.Bool // the cluster has a node of release 0.4
-
 	cancel func()
 	ended  chan error // nil unless a run has been started
 
@@ -152,7 +150,7 @@ func (s *scene) start() {
 		defer s.mu.Unlock()
 		s.waiting = waiting
 	}}
-	r.Tables, r.Upgraded = slices.Clone(r.Tables), func(context.Context) bool { return !s.beside04.Load() }
+	r.Tables = slices.Clone(r.Tables)
 	kind, ended := New(s.config), make(chan error, 1)
 	s.kind, s.ended = kind, ended
 	go func() {

@@ -69,7 +69,7 @@ func (s *scene) take(table string, steps []step) {
 
 func testSilentChanges(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders")
-	s.beside04.Store(true) // so every change of a column causes a copy
+	s.config.neverMigrates = true
 	s.follow().take("orders", []step{
 		{"ALTER TABLE orders ADD note text DEFAULT 'none'", "columns"},
 		{"ALTER TABLE orders ALTER total SET NOT NULL; CREATE INDEX ON orders (total); UPDATE orders SET total = id", ""},
@@ -109,7 +109,7 @@ func testAlteredTypes(t *testing.T, server *testenv.Postgres) {
 func testAnnouncedChanges(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders")
 	s.config.Poll = time.Hour
-	s.beside04.Store(true) // so every change of a column causes a copy
+	s.config.neverMigrates = true
 	s.follow()
 	cuts := s.watchCuts()
 	const update = "; UPDATE orders SET id = id WHERE id = 1"

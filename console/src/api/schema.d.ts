@@ -3676,6 +3676,14 @@ export interface operations {
                             shard?: number;
                             task: string;
                         }[];
+                        cluster_version?: {
+                            active: string;
+                            held_back_by?: {
+                                node: string;
+                                supported: string | null;
+                            }[];
+                            supported: string;
+                        };
                         memory?: {
                             budget_bytes: number;
                             uses: {

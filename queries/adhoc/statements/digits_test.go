@@ -1,11 +1,11 @@
 package statements
 
 import (
-	"context"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"leat/internal/feature"
 	"leat/queries"
 	"leat/queries/querytest"
 )
@@ -68,7 +68,7 @@ func TestEarlierObjectsKeepRounding(t *testing.T) {
 	t.Parallel()
 	var upgraded atomic.Bool
 	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
-		c.After05 = func(context.Context) bool { return upgraded.Load() }
+		c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
 	})
 	n.run()
 	n.want(thirds(`CREATE TABLE t (j jsonb); CREATE MATERIALIZED VIEW old AS SELECT count(DISTINCT j) FROM t;
@@ -87,7 +87,7 @@ func TestRoundedKeyEqualsTheSameNumber(t *testing.T) {
 	for _, key := range []string{"$A", `{"a":[$A]}`} {
 		var upgraded atomic.Bool
 		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
-			c.After05 = func(context.Context) bool { return upgraded.Load() }
+			c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
 		})
 		n.run()
 		want := func(statement, result string) {

@@ -2,12 +2,12 @@ package statements
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"leat/internal/feature"
 	"leat/queries"
 	"leat/queries/querytest"
 )
@@ -80,7 +80,7 @@ func TestTopicsKeepTheirRecordKeys(t *testing.T) {
 	t.Parallel()
 	var upgraded atomic.Bool
 	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
-		c.After05 = func(context.Context) bool { return upgraded.Load() }
+		c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
 	})
 	n.run()
 	const warning = `; the key "1" may be ambiguous in the records of "old"…`

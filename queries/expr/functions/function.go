@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/feature"
 )
 
 // Function is a function of expressions. Unless Nulls is set, a null argument makes the result null without a call.
@@ -29,8 +30,8 @@ type Function struct {
 	Eval any
 	// Earlier takes the place of Eval in queries that release 0.3 or an earlier one stored; nil = it is the same.
 	Earlier any
-	// After06 means that release 0.6 does not have the function.
-	After06 bool
+	// Needs is the feature that the cluster needs for the function.
+	Needs feature.Feature
 	// Work is the number of steps for each byte of the arguments, in the sense of dataflow.MaxRowWork; 0 = 1.
 	Work int
 	// Type returns the type of the result for arguments that are not null. The second argument of an Each is the

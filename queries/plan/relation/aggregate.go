@@ -26,15 +26,7 @@ type Call struct {
 	OfKey    bool // it only keeps how a key of the group is written, such as 1.50 for 1.5
 }
 
-func (a Aggregate) facts() Facts {
-	for i := range a.Calls {
-		switch name := a.Calls[i].Function.Fn; name {
-		case "percentile_cont", "string_agg", "bool_and", "bool_or", "bit_and", "bit_or", "bit_xor":
-			return Facts{Combines: true, Lack04: "has no " + name + "()"}
-		}
-	}
-	return Facts{Combines: true}
-}
+func (Aggregate) facts() Facts { return Facts{Combines: true} }
 
 func (a Aggregate) derive(inputs []*Node) Properties {
 	in := inputs[0]

@@ -1,7 +1,5 @@
 package relation
 
-import "cmp"
-
 // Facts are what code outside the tree needs to know about an operation, and cannot tell from the Properties of its
 // rows. Each operation declares its own, so such code does not have to list the kinds of nodes.
 type Facts struct {
@@ -13,15 +11,9 @@ type Facts struct {
 	CrossesWindows bool
 	// Timed means that the rows depend on now().
 	Timed bool
-	// Lack04 says why release 0.4 cannot run the operation, in words that follow "release 0.4". It is "" if it can.
-	Lack04 string
 }
 
-// cannotNumberRows is the Facts.Lack04 of the operations that number their rows.
-const cannotNumberRows = `cannot run "values", "insert_only" or this "unnest"`
-
-// Facts returns the facts that hold for n or for any node below it in its stage. Lack04 is that of the earliest node
-// that has one.
+// Facts returns the facts that hold for n or for any node below it in its stage.
 func (n *Node) Facts() Facts {
 	if n.beginsChain() {
 		return n.Op.facts()
@@ -38,6 +30,5 @@ func (f Facts) or(other Facts) Facts {
 		Combines:       f.Combines || other.Combines,
 		CrossesWindows: f.CrossesWindows || other.CrossesWindows,
 		Timed:          f.Timed || other.Timed,
-		Lack04:         cmp.Or(f.Lack04, other.Lack04),
 	}
 }

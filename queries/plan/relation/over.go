@@ -125,7 +125,7 @@ func (c OverCall) FitsStream() bool {
 		(f.End.Kind <= CurrentRow || f.End.Kind == Following && f.Unit == FrameRange)
 }
 
-func (Over) facts() Facts { return Facts{CrossesWindows: true, Lack04: `has no "over"`} }
+func (Over) facts() Facts { return Facts{CrossesWindows: true} }
 
 func (o Over) derive(inputs []*Node) Properties {
 	in := inputs[0]

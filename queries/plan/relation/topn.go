@@ -38,15 +38,7 @@ func (n *Node) RanksStream() bool {
 
 func (t TopN) ranksStream(in *Node) bool { return !t.PerWindow && !in.Grouped && !in.IsTable() }
 
-func (t TopN) facts() Facts {
-	f := Facts{Combines: true}
-	if t.Offset > 0 {
-		f.Lack04 = `has no "offset"`
-	} else if t.Ties {
-		f.Lack04 = `has no "ties"`
-	}
-	return f
-}
+func (TopN) facts() Facts { return Facts{Combines: true} }
 
 func (t TopN) derive(inputs []*Node) Properties {
 	in := inputs[0]

@@ -28,12 +28,7 @@ type Unnest struct {
 // ElementIndex is the name of an Unnest.Index that is hidden.
 const ElementIndex = "(index)"
 
-func (u Unnest) facts() Facts {
-	if u.Index != nil {
-		return Facts{Lack04: cannotNumberRows}
-	}
-	return Facts{}
-}
+func (Unnest) facts() Facts { return Facts{} }
 
 func (u Unnest) derive(inputs []*Node) Properties {
 	in := inputs[0]

@@ -18,7 +18,7 @@ type Values struct {
 	Settings expr.Settings    // for expressions that are parsed over the rows
 }
 
-func (Values) facts() Facts { return Facts{Lack04: cannotNumberRows} }
+func (Values) facts() Facts { return Facts{} }
 
 func (v Values) derive([]*Node) Properties {
 	p := Properties{Order: Unordered, Consolidated: true, viewed: true}
@@ -37,7 +37,7 @@ func (v Values) derive([]*Node) Properties {
 // watermark, so no row is late.
 type AsTable struct{}
 
-func (AsTable) facts() Facts { return Facts{Lack04: cannotNumberRows} }
+func (AsTable) facts() Facts { return Facts{} }
 
 func (AsTable) derive(inputs []*Node) Properties {
 	in := inputs[0]
@@ -62,7 +62,7 @@ type Expand struct {
 	Element, Ordinal Column
 }
 
-func (Expand) facts() Facts { return Facts{Lack04: cannotNumberRows} }
+func (Expand) facts() Facts { return Facts{} }
 
 func (e Expand) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties

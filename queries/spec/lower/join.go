@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
@@ -84,7 +85,7 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 	op := relation.Join{Type: j.Type, Unkeyed: j.Unkeyed, Filtered: j.Filter != nil, Reach: j.Reach}
 	op.Early = b.stage.EarlyPairs
 	if j.Static {
-		b.stage.Lack06 = `join without "window" or "ttl"`
+		b.stage.Features = append(b.stage.Features, feature.FileJoins)
 	}
 	sides := [2]*relation.Node{left, b.stage.Inputs[source].rows}
 	for _, pair := range j.On {

@@ -8,6 +8,7 @@ package lower
 import (
 	"slices"
 
+	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/sample"
@@ -32,13 +33,13 @@ type Query struct {
 	Traits
 
 	// The remaining fields are for warnings. They are complete only in a result of WithTypes.
-	Inputs   []*Input      // by source
-	Notices  spec.Warnings // about expressions that have another meaning in other languages
-	Unequal  spec.Warnings // about pairs in "on" that are never equal
-	Expected sample.Values // its Sources are not set
-	Divides  bool          // the stage has a quotient or an average of decimals
-	ByValue  string        // its first expression in which release 0.4 treats times differently; "" if there is none
-	Lack06   string        // a feature of the stage that release 0.6 does not have; "" if there is none
+	Inputs   []*Input          // by source
+	Notices  spec.Warnings     // about expressions that have another meaning in other languages
+	Unequal  spec.Warnings     // about pairs in "on" that are never equal
+	Expected sample.Values     // its Sources are not set
+	Divides  bool              // the stage has a quotient or an average of decimals
+	ByValue  string            // its first expression in which release 0.4 treats times differently; "" if there is none
+	Features []feature.Feature // that the cluster needs for the stage
 
 	planned   []*relation.Node // the stages of Statement before Rows
 	read      []sql.Use        // its tables, in the order of these stages

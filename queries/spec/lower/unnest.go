@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
@@ -119,11 +120,11 @@ func (b *binder) unnest(m *unnestMember, level int) {
 		Renumber: in.unnested > maxShifted || m.at.Parent.Kind == codecs.Array,
 	}
 	if op.Renumber {
-		b.stage.Lack06 = `list in "unnest", and no third "unnest"`
+		b.stage.Features = append(b.stage.Features, feature.UnnestLists)
 	}
 	if m.filter != nil {
 		op.Condition = b.condition(relation.New(op, b.rows), m.filter, "a filter")
-		b.stage.Lack06 = `"filter" in "unnest"`
+		b.stage.Features = append(b.stage.Features, feature.UnnestFilters)
 	}
 	b.apply(op)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
@@ -22,7 +23,7 @@ type fieldEdit struct {
 // wildcard lowers a "select" that keeps all fields, and returns the outputs of its relation.Project.
 func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 	q, op := b.stage, relation.Extend{Of: w.Of}
-	q.Lack06 = `"*" in "select"`
+	q.Features = append(q.Features, feature.SelectWildcard)
 	if len(w.Of.Steps()) > 0 && !b.canSpread(w) {
 		op.Of = codecs.Path{}
 	}

@@ -23,7 +23,7 @@ import (
 // queries, so that it conflicts with a query or another declaration that takes its name at the same time.
 const (
 	declarationPrefix  = "sql-table/"
-	declarationVersion = 2 // 1 is written unless the declaration NeedsAfter05
+	declarationVersion = 2 // 1 is written unless the declaration HasRecordOptions
 )
 
 // document is the stored form of a declaration.
@@ -140,7 +140,7 @@ func (c *Catalog) Put(t *bus.Txn, d *sqltable.Definition, replace bool) error {
 		return err
 	}
 	version := 1
-	if d.NeedsAfter05() {
+	if d.HasRecordOptions() {
 		version = declarationVersion
 	}
 	doc := bus.Doc{Key: declarationPrefix + d.Name, Value: bus.EncodeDoc(document{version, *d})}

@@ -209,8 +209,8 @@ func (d *Definition) sourceOptions() map[string]json.RawMessage {
 	return options
 }
 
-// NeedsAfter05 reports whether release 0.5 would not read the records as the table says.
-func (d *Definition) NeedsAfter05() bool {
+// HasRecordOptions reports whether the table needs feature.RecordOptions.
+func (d *Definition) HasRecordOptions() bool {
 	return d.HasLines() || d.hasGenerated() || d.Options["bad_records"] != nil || d.CanonicalKeys
 }
 

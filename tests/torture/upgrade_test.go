@@ -7,18 +7,19 @@ import (
 	"math/rand/v2"
 	"net/url"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
 
+	"leat/api"
 	"leat/internal/testenv"
 )
 
 // The amounts of the ledger always add up to 2400, and its moves count the changes of rows. The rows are wide, so that
-// its topic is soon compacted.
+// the nodes write payload files.
 const (
 	ledgerRows, ledgerPadding = 24, 48 << 10
 
@@ -78,12 +79,37 @@ func (a *auditor) create(t *testing.T) {
 	a.must(t, "TABLE audit")
 }
 
-// upgrade restarts one node after the other with this program. The views have to follow the table after each.
-func (a *auditor) upgrade(t *testing.T) {
+// use stops a node if it runs, and sets the program of its next start; "" is that of this commit.
+func (a *auditor) use(t *testing.T, node int, program string) {
 	t.Helper()
-	for i := range a.nodes {
-		a.nodes[i].Terminate(t)
-		a.nodes[i], a.within[i] = nil, nil
+	if a.nodes[node] != nil {
+		a.nodes[node].Terminate(t)
+	}
+	a.nodes[node], a.within[node] = nil, nil
+	if program != "" {
+		a.within[node] = []string{"sh", "-c", `shift; exec "$0" "$@"`, program}
+	}
+}
+
+// version returns the version of the cluster as the first node reports it.
+func (a *auditor) version(t *testing.T) *api.ClusterVersion {
+	t.Helper()
+	var state api.ClusterState
+	if err := dial(t, a.urls[0]).must(t, "GET", "/cluster", nil, "").read(&state); err != nil {
+		t.Fatal(err)
+	}
+	return state.ClusterVersion
+}
+
+// upgrade restarts one node after the other with this program, and takes one back to the release in between. The views
+// have to follow the table after each step, and the version has to be raised by the last.
+func (a *auditor) upgrade(t *testing.T, release string) {
+	t.Helper()
+	for i, step := range []struct {
+		node    int
+		program string
+	}{{0, ""}, {1, ""}, {1, release}, {2, ""}, {1, ""}} {
+		a.use(t, step.node, step.program)
 		a.start(t)
 		a.must(t, fmt.Sprintf("UPDATE ledger SET moves = %d WHERE id = 1", i+1))
 		testenv.Succeeds(t, "the view follows during the upgrade", func() error {
@@ -93,11 +119,41 @@ func (a *auditor) upgrade(t *testing.T) {
 			}
 			return err
 		})
+		var older []string
+		for node := range a.nodes {
+			if a.within[node] != nil {
+				older = append(older, fmt.Sprint("n", node))
+			}
+		}
+		testenv.Succeeds(t, fmt.Sprint("the version is held back by ", older), func() error {
+			v, same := a.version(t), func(m api.MemberVersion, id string) bool { return m.Node == id }
+			if (v.Active == v.Supported) != (older == nil) || !slices.EqualFunc(v.HeldBackBy, older, same) {
+				return fmt.Errorf("it is %s", v)
+			}
+			return nil
+		})
 	}
-	// ON CONFLICT is accepted once all nodes are upgraded. Each job finds that out before it reads the next record.
-	a.must(t, "INSERT INTO ledger (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET moves = 4")
-	a.must(t, "UPDATE ledger SET moves = 5 WHERE id = 1; TABLE audit")
+	// Each job finds out about the upgrade before it reads the next record.
+	a.must(t, "INSERT INTO ledger (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET moves = 6")
+	a.must(t, "UPDATE ledger SET moves = 7 WHERE id = 1; TABLE audit")
 	a.from, _ = a.checkResults(t, false)
+}
+
+// wantRefusal checks that a node cannot go back to the release, and that the attempt does not harm it.
+func (a *auditor) wantRefusal(t *testing.T, release string) {
+	t.Helper()
+	a.use(t, 2, release)
+	a.launch(t, 2)
+	testenv.Succeeds(t, "the node does not start", func() error {
+		logs := a.nodes[2].Logs.String()
+		if !regexp.MustCompile(`open node in .*the version of the cluster is`).MatchString(logs) {
+			return errors.New(logs)
+		}
+		return nil
+	})
+	a.kill(2)
+	a.use(t, 2, "")
+	a.start(t)
 }
 
 // load starts clients that move amounts between rows, and clients that compare the table with its views.
@@ -178,96 +234,33 @@ func (a *auditor) checkResults(t *testing.T, mustBeRight bool) (end int64, state
 	}
 }
 
-// awaitCompaction waits until the ledger has less than three quarters of the bytes that were written to it.
-func (a *auditor) awaitCompaction(t *testing.T) {
-	t.Helper()
-	testenv.Succeeds(t, "the ledger is compacted", func() error {
-		written := (ledgerRows + 2*a.moved.Load()) * ledgerPadding
-		var topic struct{ Detail []struct{ Bytes int64 } }
-		err := a.dial(t).call(t.Context(), "GET", "/broker/topics/ledger", nil, "").read(&topic)
-		var stored int64
-		for _, p := range topic.Detail {
-			stored += p.Bytes
-		}
-		if err == nil && (stored == 0 || stored > written*3/4) {
-			err = fmt.Errorf("it has %d of %d bytes", stored, written)
-		}
-		return err
-	})
-}
-
-// hurt kills or freezes a node, or restarts it with a wrong clock.
-func (a *auditor) hurt(t *testing.T, r *rand.Rand, round int) {
-	t.Helper()
-	victim := r.IntN(len(a.nodes))
-	switch round % 3 {
-	case 0:
-		a.kill(victim)
-		a.awaitWork(t)
-		a.start(t)
-	case 1:
-		a.nodes[victim].Signal(t, syscall.SIGSTOP)
-		<-time.After(2*time.Second + time.Duration(r.Int64N(int64(time.Second)))) // long enough for an election
-		a.nodes[victim].Signal(t, syscall.SIGCONT)
-	default:
-		a.kill(victim)
-		a.start(t)
-		clock := skew(t, a.nodes[victim])
-		clock.set(t, time.Duration(2*r.IntN(2)-1)*time.Hour)
-		a.move(t, place{"ledger", r.IntN(3)}, victim)
-		a.awaitWork(t)
-		clock.set(t, 0)
-	}
-	a.awaitWork(t)
-}
-
-// TestOneMoment: a table, views over it and a view over these agree in each SELECT and in each row that the last view
-// writes, while partitions and queries move to new shards, the table is compacted, and nodes are killed, frozen and get
-// wrong clocks. LEAT_FAULT_ROUNDS is the number of these faults. If LEAT_RELEASE_PROGRAM is the program of the last
-// release, that creates the views, and the cluster is then upgraded node by node.
-func TestOneMoment(t *testing.T) {
+// TestRollingUpgrade: the program in LEAT_RELEASE_PROGRAM creates a table and views over views, and the cluster is
+// upgraded node by node. Afterwards it refuses that release, and the table and its views agree in each SELECT and in
+// each row that the last view writes. Without the variable, the test is a rolling restart.
+func TestRollingUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	r, a := testenv.Rand(t), &auditor{fleet: newFleet(t, 3)}
-	equal, release := a.lists[0], os.Getenv("LEAT_RELEASE_PROGRAM")
+	a, release := &auditor{fleet: newFleet(t, 3)}, os.Getenv("LEAT_RELEASE_PROGRAM")
 	a.within = make([][]string, len(a.nodes))
 	for i := range a.nodes {
-		a.lists[i] = strings.Replace(equal, ":1:", ":2:", 1) // only one node leads, so there is one data shard
-		if release != "" {
-			a.within[i] = []string{"sh", "-c", `shift; exec "$0" "$@"`, release}
-		}
+		a.use(t, i, release)
 	}
 	a.start(t)
 	a.create(t)
+	a.upgrade(t, release)
 	if release != "" {
-		a.upgrade(t)
+		a.wantRefusal(t, release)
 	}
-	a.end(t)
-	for i := range a.nodes {
-		a.nodes[i], a.lists[i] = nil, equal
-	}
-	a.start(t)
 
-	stop := a.load(t, r)
+	stop := a.load(t, testenv.Rand(t))
 	defer stop()
 	a.awaitWork(t)
-	testenv.Succeeds(t, "shards are added", func() error {
-		if answer := a.dial(t).call(t.Context(), "POST", "/cluster/balance", nil, ""); answer.status != 200 {
-			return fmt.Errorf("%d %s", answer.status, answer.body)
-		}
-		return nil
+	testenv.Eventually(t, "the view has written ten rows", func() bool {
+		_, states := a.checkResults(t, true)
+		return states >= 10
 	})
-	a.spread(t, "ledger")
-	for round := range variable(t, "LEAT_FAULT_ROUNDS", 3) {
-		a.hurt(t, r, round)
-	}
-	a.awaitCompaction(t)
-	a.awaitWork(t)
 	stop()
 	a.must(t, "TABLE audit")
 	_, states := a.checkResults(t, true)
-	if states < 10 {
-		t.Errorf("the view has written only %d rows", states)
-	}
-	t.Logf("summary: one moment: %d writes, %d reads and %d rows of a view agree", a.moved.Load(), a.read.Load(), states)
+	t.Logf("summary: upgrade: %d writes, %d reads and %d rows of a view agree", a.moved.Load(), a.read.Load(), states)
 }

@@ -1,0 +1,215 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"leat/cluster/control"
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/membership"
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/tick"
+	"leat/log/bus"
+)
+
+const (
+	// versionKey is the key of the document in the metadata shard whose one byte is the version of the cluster. Releases
+	// up to 0.6 read and raise the same document.
+	versionKey = "commands"
+	// raiseTimeout is how long a starting node waits for a raise that is due. The leader may not reach all members.
+	raiseTimeout = 3 * time.Second
+)
+
+// clusterVersion tracks and raises the version of the cluster. It is safe for concurrent use.
+//
+// Invariants:
+//
+//  1. A new cluster stores its first version together with its ID, see Admin.agreeOnID. No node is ready before that.
+//  2. After that, only the leader of the metadata shard raises it, to one that every member has just reported.
+//  3. A node knows the highest version that it has applied or been told by a member. Both are committed, so it may
+//     use the features. It has no connection with a node that supports less, see versioncheck.go.
+//
+// A node without a cluster has the version of its program, and stores none.
+type clusterVersion struct {
+	peers     *peers
+	supported feature.Version // by this node
+	known     atomic.Uint32
+	settled   chan struct{} // closed once known is at least the version that the cluster had when the node started
+}
+
+func newClusterVersion(p *peers) *clusterVersion {
+	v := &clusterVersion{peers: p, supported: cmp.Or(p.config.supported, feature.Latest), settled: make(chan struct{})}
+	v.known.Store(uint32(feature.Oldest))
+	if !p.config.clustered() {
+		v.known.Store(uint32(v.supported))
+	}
+	return v
+}
+
+// Version returns the version of the cluster. It may be too low while the node is behind, but not after Topics.Barrier.
+func (a *Admin) Version() feature.Version { return a.peers.version.Active() }
+
+// VersionStatus returns the version of the cluster, and the members that hold it back.
+func (a *Admin) VersionStatus() feature.Status {
+	s := feature.Status{Active: a.Version(), Supported: a.peers.version.supported}
+	if s.Active >= s.Supported {
+		return s
+	}
+	for _, other := range a.peers.members().everyOther {
+		m := feature.Member{ID: other.ID}
+		if status := other.status.Load(); status != nil {
+			m.Reachable, m.Supported = true, status.Commands
+		}
+		if m.Supported < s.Supported {
+			s.HeldBackBy = append(s.HeldBackBy, m)
+		}
+	}
+	slices.SortFunc(s.HeldBackBy, func(a, b feature.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return s
+}
+
+// Active returns the version as far as this node knows it.
+func (v *clusterVersion) Active() feature.Version {
+	if feature.Version(v.known.Load()) < v.supported {
+		v.learn(v.stored())
+	}
+	return feature.Version(v.known.Load())
+}
+
+// stored returns the version in this node's replica of the metadata, 0 if there is none or the shard is not open yet.
+func (v *clusterVersion) stored() feature.Version {
+	if meta := v.peers.shards.find(bus.MetaShard); meta != nil {
+		if d, _ := meta.store.Doc(versionKey); len(d.Value) == 1 {
+			return feature.Version(d.Value[0])
+		}
+	}
+	return 0
+}
+
+func versionDoc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Value: []byte{byte(v)}} }
+
+// learn notes a committed version, and disconnects the nodes that do not support it.
+func (v *clusterVersion) learn(committed feature.Version) {
+	for known := v.known.Load(); known < uint32(committed); known = v.known.Load() {
+		if v.known.CompareAndSwap(known, uint32(committed)) {
+			v.peers.network.DropOlder(committed)
+		}
+	}
+}
+
+// await waits until Active is not too low merely because the node or the cluster has just started.
+func (v *clusterVersion) await(ctx context.Context) error {
+	if v.Active() >= v.supported {
+		return nil
+	}
+	select {
+	case <-v.settled:
+		return nil
+	case <-ctx.Done():
+	case <-v.peers.shards.life().Done():
+	}
+	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
+}
+
+// confirmed returns a version that lacks f only if the cluster lacked it at the time of the call.
+func (v *clusterVersion) confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
+	if active := v.Active(); active.Has(f) {
+		return active, nil
+	}
+	if err := v.await(ctx); err != nil {
+		return 0, err
+	}
+	err := v.peers.shards.confirmShard(ctx, bus.MetaShard)
+	return v.Active(), err
+}
+
+// require returns Unavailable "not_ready" if the cluster lacks f, and another error if that cannot be found out.
+func (v *clusterVersion) require(ctx context.Context, f feature.Feature) error {
+	active, err := v.confirmed(ctx, f)
+	if err != nil {
+		return err
+	}
+	return active.Require(f)
+}
+
+// common returns the highest version that this node and all reachable members support, and whether all are reachable.
+func (v *clusterVersion) common() (lowest feature.Version, complete bool) {
+	lowest, complete = v.supported, true
+	for _, other := range v.peers.members().everyOther {
+		if status := other.status.Load(); status != nil {
+			lowest = min(lowest, status.Commands)
+		} else {
+			complete = false
+		}
+	}
+	return lowest, complete
+}
+
+// settle ends the waits in await. The node has to have caught up with the metadata, and to know the ID of the cluster.
+// If it is the last member to be upgraded, it first waits for the raise, so the upgrade is complete when it is ready.
+func (v *clusterVersion) settle(ctx context.Context) {
+	defer close(v.settled)
+	if v.Active() >= v.supported {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
+	defer cancel()
+	v.peers.askAll(ctx)
+	for range tick.Every(ctx, leaderPoll) {
+		if next, complete := v.common(); !complete || next <= v.Active() {
+			return
+		}
+	}
+}
+
+// run raises the version whenever this node leads the metadata shard and all members support more, until ctx ends.
+// admin must not forward writes: a delayed one of a former leader could lower the version.
+func (v *clusterVersion) run(ctx context.Context, admin *Admin) {
+	for range tick.Every(ctx, pollEvery) {
+		var err error
+		if next, complete := v.common(); complete && next > v.stored() && v.peers.shards.meta().leads() {
+			err = v.raise(ctx, admin)
+		}
+		v.peers.obstacles.Report("raise the version of the cluster", 0, err)
+	}
+}
+
+// raise makes one attempt to store the highest version that all members support.
+func (v *clusterVersion) raise(ctx context.Context, admin *Admin) error {
+	if _, founded := admin.PublicID(); !founded {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
+	defer cancel()
+	_, listVersion, err := memberStore{admin}.Read(ctx)
+	if err != nil {
+		return err
+	}
+	v.peers.askAll(ctx) // a member may have been rolled back since the last poll
+	next, complete := v.common()
+	if !complete || next <= v.stored() {
+		return nil
+	}
+	_, err = admin.documents.transact(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: membership.DocumentKey, Version: listVersion},
+		Puts: []bus.Doc{versionDoc(next)},
+	}, false)
+	if err == nil {
+		v.peers.config.Logger.Info("the version of the cluster was raised", "version", next.String())
+	}
+	return err
+}
+
+// checkStored returns an error if the data of this node has a version that the program does not support.
+func (v *clusterVersion) checkStored() error {
+	if stored := v.stored(); stored > v.supported {
+		return fault.New(fault.Unsupported, "unknown_format", "the data is of a cluster whose version is %s, and this "+
+			"program is release %s: start the node with the release of the cluster", stored, v.supported)
+	}
+	return nil
+}

@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"leat/cluster/peer"
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/testenv"
+	"leat/log/bus"
+)
+
+// startAt starts a cluster of one node for each version. A node with version 0 is late, and is not started.
+func startAt(t *testing.T, versions ...feature.Version) *group {
+	t.Helper()
+	g := newGroup(t, len(versions), func(c *Config) { c.DataShards = 1 })
+	g.startAt(versions...)
+	return g
+}
+
+// startAt starts the nodes whose version is not 0, and waits until they are ready.
+func (g *group) startAt(versions ...feature.Version) {
+	g.t.Helper()
+	for i, v := range versions {
+		if v != 0 {
+			g.configs[i].supported = v
+			g.open(i)
+		}
+	}
+	for i, v := range versions {
+		if v != 0 {
+			g.nodes[i].awaitReady(g.t)
+		}
+	}
+}
+
+// restartAt replaces a running node by one that supports another version.
+func (g *group) restartAt(i int, v feature.Version) {
+	g.t.Helper()
+	g.stop(i)
+	g.configs[i].supported = v
+	g.restart(i)
+}
+
+// wantVersion checks that the running nodes have a version at once, and still after the time for several raises.
+func (g *group) wantVersion(want feature.Version) {
+	g.t.Helper()
+	for range 2 {
+		for i, n := range g.nodes {
+			if n == nil {
+				continue
+			}
+			must(g.t, n.Topics.Barrier(within(g.t, testenv.Patience), bus.MetaShard))
+			if got := n.Admin.Version(); got != want {
+				g.t.Fatalf("node %d has version %s, want %s", i, got, want)
+			}
+		}
+		time.Sleep(4 * pollEvery)
+	}
+}
+
+func (g *group) wantHeldBack(want string) {
+	g.t.Helper()
+	if got := fmt.Sprint(g.nodes[0].Admin.VersionStatus().HeldBackBy); got != want {
+		g.t.Errorf("the version is held back by %s, want %s", got, want)
+	}
+}
+
+// storeVersion overwrites the stored version, and waits until the running nodes have applied that.
+func (g *group) storeVersion(v feature.Version) {
+	g.do(bus.MetaShard, func(n *running) error {
+		_, err := n.Transact(within(g.t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{versionDoc(v)}})
+		return err
+	})
+	for _, n := range g.nodes {
+		testenv.Eventually(g.t, "the version is applied", func() bool { return n == nil || n.peers.version.stored() == v })
+	}
+}
+
+func TestFirstVersion(t *testing.T) {
+	t.Parallel()
+	const v5, v6, v7 = feature.V05, feature.V06, feature.V07
+	for name, c := range map[string]struct {
+		founders []feature.Version
+		want     feature.Version
+	}{
+		"a late founder": {[]feature.Version{v7, v7, 0}, v7},
+		"mixed":          {[]feature.Version{v7, v6, v5}, v5},
+		"mixed and late": {[]feature.Version{v7, v6, 0}, v6},
+	} {
+		runVirtual(t, name, func(t *testing.T) { startAt(t, c.founders...).wantVersion(c.want) })
+	}
+}
+
+func TestVersionOfRestoredBackup(t *testing.T) { virtual(t, testVersionOfRestoredBackup) }
+func testVersionOfRestoredBackup(t *testing.T) {
+	file := startAt(t, feature.V06, feature.V06, 0).up().backUp(t)
+	if got := start(t, Config{Dir: t.TempDir(), Restore: file}).Admin.Version(); got != feature.Latest {
+		t.Errorf("a single node has version %s", got)
+	}
+	g := newGroup(t, 3, func(c *Config) { c.Restore = file })
+	g.startAt(feature.Latest, feature.Latest, 0)
+	g.wantVersion(feature.Latest)
+	_, err := Open(t.Context(), Config{Dir: t.TempDir(), Restore: file, supported: feature.V05})
+	kind(t, err, fault.Unsupported, "unknown_format")
+}
+
+// TestVersionIsRaised: only what all members run at one time counts, so a node can go back until the last is upgraded.
+func TestVersionIsRaised(t *testing.T) { virtual(t, testVersionIsRaised) }
+func testVersionIsRaised(t *testing.T) {
+	g := startAt(t, feature.V07, feature.V07, feature.V05)
+	g.wantVersion(feature.V05)
+	g.wantHeldBack("[{c true 0.5}]")
+	a := g.nodes[0]
+	_, err := a.Locks.Lock(t.Context(), bus.Topic{}, []int32{0})
+	kind(t, err, fault.Unavailable, "not_ready")
+	if a.Moments.HasMoments(t.Context()) {
+		t.Error("version 0.5 has moments")
+	}
+
+	g.stop(1)
+	g.restartAt(2, feature.V07)
+	g.wantVersion(feature.V05)
+	g.startAt(0, feature.V06, 0)
+	g.wantVersion(feature.V06)
+	g.wantHeldBack("[{b true 0.6}]")
+	must(t, a.Locks.CheckLocks(t.Context()))
+	if a.Forwarding().Admin.ScramSeed(t.Context()) != "" {
+		t.Error("version 0.6 has a seed")
+	}
+
+	g.restartAt(1, feature.V07)
+	g.wantVersion(feature.V07)
+	g.wantHeldBack("[]")
+	g.stop(1)
+	g.configs[1].supported = feature.V06
+	_, err = Open(t.Context(), listening(t, g.configs[1]))
+	kind(t, err, fault.Unsupported, "unknown_format")
+	g.startAt(0, feature.V07, 0)
+}
+
+// TestUpgradeWithoutAMember: the cluster keeps its version until the absent member is removed.
+func TestUpgradeWithoutAMember(t *testing.T) {
+	t.Parallel()
+	for _, stored := range []feature.Version{feature.V03, feature.V06} {
+		runVirtual(t, stored.String(), func(t *testing.T) {
+			g := startAt(t, feature.V06, feature.V06, 0)
+			g.storeVersion(stored)
+			g.stop(0)
+			g.stop(1)
+			g.startAt(feature.Latest, feature.Latest, 0)
+			g.wantVersion(max(stored, feature.Oldest))
+			if held := g.nodes[0].Admin.VersionStatus().HeldBackBy; !slices.Equal(held, []feature.Member{{ID: "c"}}) {
+				t.Errorf("the version is held back by %v", held)
+			}
+			g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "c") })
+			testenv.Eventually(t, "the version is raised", func() bool { return g.nodes[0].Admin.Version() == feature.Latest })
+		})
+	}
+}
+
+// TestNewNodesLearnTheVersion: a late founder or a joiner is refused if it is too old. Otherwise it knows the version
+// before it has any metadata, which in a restored cluster comes to a joiner in a snapshot.
+func TestNewNodesLearnTheVersion(t *testing.T) { virtual(t, testNewNodesLearnTheVersion) }
+func testNewNodesLearnTheVersion(t *testing.T) {
+	file := start(t, Config{Dir: t.TempDir()}).backUp(t)
+	g := newGroup(t, 3, func(c *Config) { c.Restore = file })
+	g.startAt(feature.V07, feature.V07, 0)
+	refuse := func(c *Config) {
+		old := *c
+		old.supported = feature.V06
+		_, err := Open(t.Context(), listening(t, old))
+		kind(t, err, fault.Conflict, peer.CodeOldRelease)
+		if !strings.Contains(err.Error(), "runs release 0.6, and the version of the cluster is 0.7") {
+			t.Errorf("the node says: %v", err)
+		}
+	}
+	learns := func(i int) {
+		n := g.nodes[i]
+		if got := n.Admin.Version(); got != feature.V07 {
+			t.Errorf("node %d starts with version %s", i, got)
+		}
+		n.awaitReady(t)
+		if got := n.peers.version.stored(); got != feature.V07 {
+			t.Errorf("node %d has stored version %s", i, got)
+		}
+	}
+	refuse(&g.configs[2])
+	g.open(2)
+	learns(2)
+	learns(g.add("d", refuse))
+}
+
+// TestVersionIsAwaited: a cluster that has no version yet does not act as an old one.
+func TestVersionIsAwaited(t *testing.T) { virtual(t, testVersionIsAwaited) }
+func testVersionIsAwaited(t *testing.T) {
+	g := newGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	g.open(0)
+	a := g.nodes[0]
+	kind(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
+	g.open(1)
+	g.wantVersion(feature.Latest)
+}
+
+// TestRaiseDisconnectsOlderNode: a node may have been rolled back while the raise was on its way.
+func TestRaiseDisconnectsOlderNode(t *testing.T) { virtual(t, testRaiseDisconnectsOlderNode) }
+func testRaiseDisconnectsOlderNode(t *testing.T) {
+	g := startAt(t, feature.V07, feature.V07, feature.V06)
+	old := g.nodes[2]
+	g.nodes[2] = nil
+	old.HandOver(within(t, testenv.Patience)) // it then answers no polls, so only its hellos tell its version
+	g.storeVersion(feature.V07)
+	g.wantVersion(feature.V07)
+	g.createTopic("later", 1)
+	time.Sleep(4 * pollEvery)
+	if _, found := old.Topic("later"); found {
+		t.Error("the older node still gets entries")
+	}
+}

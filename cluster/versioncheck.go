@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"leat/cluster/peer"
+	"leat/internal/fault"
+	"leat/internal/feature"
+)
+
+// A node skips the commands that it does not know, so its replicas would diverge in a cluster of a later version. The
+// other nodes therefore refuse all its connections, including the probe that it sends before it starts raft.
+
+// Note implements peer.Versions.
+func (v *clusterVersion) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
+
+// Vet implements peer.Versions. Releases up to 0.5 have the same hello, so only their status tells them apart.
+func (v *clusterVersion) Vet(ctx context.Context, hello peer.Hello, mayCall bool) error {
+	supported, exact := hello.Supported()
+	release := supported.String()
+	if !exact {
+		release += " or earlier"
+	}
+	if supported < v.Active() {
+		return v.refuse(hello.Node, release)
+	}
+	if exact || !mayCall {
+		return nil
+	}
+	other := v.peers.members().others[hello.Replica]
+	if other == nil {
+		return fmt.Errorf("node %q is no member", hello.Node)
+	}
+	if feature.Version(other.supported.Load()) == supported {
+		return nil
+	}
+	_, err := v.peers.fetchStatus(ctx, other)
+	return err
+}
+
+// checkStatus notes the versions in the status of a member. It returns an error if that member is too old.
+func (v *clusterVersion) checkStatus(other *remote, status *Status) error {
+	v.learn(status.ClusterVersion)
+	before := feature.Version(other.supported.Swap(uint32(status.Commands)))
+	if status.Commands >= v.Active() {
+		v.peers.obstacles.Report(taskWorkWith(other.ID), 0, nil)
+		return nil
+	}
+	if before == feature.V05 { // Vet has relied on that
+		v.peers.network.Drop(other.ID, other.ReplicaID)
+	}
+	return v.refuse(other.ID, status.Commands.String())
+}
+
+func taskWorkWith(node string) string { return fmt.Sprintf("work with node %q", node) }
+
+// refuse returns the error for a node whose release is too old, and shows it in the status of the cluster.
+func (v *clusterVersion) refuse(node, release string) error {
+	active := v.Active()
+	err := fault.New(fault.Conflict, peer.CodeOldRelease,
+		"node %q runs release %s, and the version of the cluster is %s: start it with release %[3]s or later",
+		node, release, active)
+	if active == feature.Oldest {
+		err = fault.New(fault.Conflict, peer.CodeOldRelease,
+			"node %q runs release %s, which cannot work beside release %s: stop all nodes and then start them with the "+
+				"new release, or first upgrade all nodes to %s, one at a time", node, release, v.supported, active)
+	}
+	v.peers.obstacles.Report(taskWorkWith(node), 0, err)
+	return err
+}
+
+// checkOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
+// node calls it before it changes its data, so that it can return to that release. If another member tells of a later
+// version, the old node is a stray one, and is no reason not to start.
+func (v *clusterVersion) checkOthers(ctx context.Context) error {
+	if v.peers.network == nil {
+		return nil
+	}
+	for _, hello := range v.peers.collectHellos(ctx) {
+		if err := v.Vet(ctx, hello, true); peer.IsOldRelease(err) && v.Active() == feature.Oldest {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// collectHellos returns the hellos of the other members that answer in time, by replica.
+func (p *peers) collectHellos(ctx context.Context) map[uint64]peer.Hello {
+	ctx, cancel := context.WithTimeout(ctx, endsProbeTimeout)
+	defer cancel()
+	others := p.members().others
+	answers := make(chan *peer.Hello, len(others))
+	for _, other := range others {
+		p.probes.Go(func() {
+			hello, _ := p.network.Identify(ctx, other.ID) // askOthers reports refusals
+			answers <- hello
+		})
+	}
+	hellos := make(map[uint64]peer.Hello)
+	for range others {
+		select {
+		case <-ctx.Done():
+			return hellos
+		case hello := <-answers:
+			if hello != nil {
+				hellos[hello.Replica] = *hello
+			}
+		}
+	}
+	return hellos
+}

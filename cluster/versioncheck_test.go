@@ -1,0 +1,202 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"io"
+	"io/fs"
+	"maps"
+	"net"
+	"net/rpc"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"leat/cluster/peer"
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/testenv"
+	"leat/log/bus"
+)
+
+// olderNode stands for a member that runs release 0.6 or earlier. It answers hellos and polls, and counts raft traffic.
+type olderNode struct {
+	hello     peer.Hello
+	highest   feature.Version
+	raftBytes atomic.Int64
+	stop      func()
+}
+
+// Stand implements the call of that name.
+func (o *olderNode) Stand(_ int, status *Status) error {
+	status.Commands = o.highest
+	return nil
+}
+
+// downgrade replaces a running node by one of an older release.
+func (g *group) downgrade(i int, highest feature.Version) *olderNode {
+	id, c := g.nodes[i].identity, g.configs[i]
+	o := &olderNode{highest: highest, hello: peer.Hello{
+		Version: 1, Cluster: id.Cluster, Node: c.NodeID, Replica: id.ReplicaID, Incarnation: id.Incarnation,
+		After05: highest > feature.V05,
+	}}
+	g.stop(i)
+	listener, calls := listening(g.t, c).RaftListener, rpc.NewServer()
+	if err := calls.RegisterName("Node", o); err != nil {
+		g.t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			defer conn.Close()
+			serving.Go(func() { o.serve(conn, calls) })
+		}
+	})
+	o.stop = func() {
+		_ = listener.Close()
+		serving.Wait()
+	}
+	g.t.Cleanup(o.stop)
+	return o
+}
+
+func (o *olderNode) serve(conn net.Conn, calls *rpc.Server) {
+	var from peer.Hello
+	if receiveHello(conn, &from) != nil || sendHello(conn, o.hello) != nil {
+		return
+	}
+	if from.Kind == "calls" {
+		calls.ServeConn(conn)
+		return
+	}
+	buffer := make([]byte, 1<<10)
+	for n, err := conn.Read(buffer); err == nil; n, err = conn.Read(buffer) {
+		o.raftBytes.Add(int64(n))
+	}
+}
+
+// refusal connects to a node, and returns the reason for which that refuses, or "".
+func (o *olderNode) refusal(t *testing.T, g *group, to int, kind string) string {
+	conn := g.dial(to)
+	defer conn.Close()
+	hello := o.hello
+	hello.Kind, hello.To = kind, g.configs[to].NodeID
+	var answer struct{ Message string }
+	must(t, conn.SetDeadline(time.Now().Add(testenv.Patience)))
+	must(t, sendHello(conn, hello))
+	must(t, receiveHello(conn, &answer))
+	return answer.Message
+}
+
+func sendHello(w io.Writer, hello peer.Hello) error {
+	body, err := json.Marshal(hello)
+	if err == nil {
+		_, err = w.Write(append(binary.LittleEndian.AppendUint32([]byte("LEATPEER"), uint32(len(body))), body...))
+	}
+	return err
+}
+
+func receiveHello(r io.Reader, into any) error {
+	var head [12]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return err
+	}
+	body := make([]byte, binary.LittleEndian.Uint32(head[8:]))
+	if _, err := io.ReadFull(r, body); err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// refusedStart starts a stopped node, and returns the message with which it refuses to.
+func (g *group) refusedStart(t *testing.T, i int) string {
+	t.Helper()
+	n, err := Open(t.Context(), listening(t, g.configs[i]))
+	if err == nil {
+		run(t, n)
+	}
+	kind(t, err, fault.Conflict, peer.CodeOldRelease)
+	return err.Error()
+}
+
+func filesIn(t *testing.T, dir string) map[string]string {
+	files, root := map[string]string{}, os.DirFS(dir)
+	must(t, fs.WalkDir(root, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || name == "lock" {
+			return err
+		}
+		data, err := fs.ReadFile(root, name)
+		files[name] = string(data)
+		return err
+	}))
+	return files
+}
+
+// TestNoStartBesideRelease04: the node names the member and its release, and leaves its files as they are.
+func TestNoStartBesideRelease04(t *testing.T) { virtual(t, testNoStartBesideRelease04) }
+func testNoStartBesideRelease04(t *testing.T) {
+	g := startAt(t, feature.Latest, feature.Oldest, feature.Oldest)
+	g.createTopic("t", 1)
+	g.stop(0)
+	old := g.downgrade(2, feature.V04)
+	before := filesIn(t, g.configs[0].Dir)
+	if text := g.refusedStart(t, 0); !strings.Contains(text, `node "c" runs release 0.4`) {
+		t.Errorf("the node says: %s", text)
+	}
+	if !maps.Equal(filesIn(t, g.configs[0].Dir), before) {
+		t.Error("the data directory has changed")
+	}
+	old.stop()
+	g.restart(0)
+}
+
+// TestMemberReturnsWithAnOlderRelease: it takes part only if it supports the version of the cluster.
+func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, c := range []struct {
+		cluster, member feature.Version
+		refusal         string
+	}{
+		{feature.V05, 0, "runs release 0.1, which cannot work"},
+		{feature.V05, feature.V04, "runs release 0.4, which cannot work"},
+		{feature.V05, feature.V05, ""},
+		{feature.V06, feature.V05, "runs release 0.5 or earlier, and the version of the cluster is 0.6"},
+		{feature.V06, feature.V06, ""},
+		{feature.V07, feature.V04, "runs release 0.5 or earlier, and the version of the cluster is 0.7"},
+		{feature.V07, feature.V06, "runs release 0.6, and the version of the cluster is 0.7"},
+	} {
+		runVirtual(t, c.member.String()+" in "+c.cluster.String(), func(t *testing.T) {
+			g := startAt(t, feature.Latest, c.cluster, feature.Latest)
+			old := g.downgrade(2, c.member)
+			kinds := []string{"raft", "snapshot", "calls"}
+			if c.cluster > feature.Oldest {
+				kinds = append(kinds, "probe")
+				g.restartAt(0, feature.Latest) // the stray member does not prevent that
+			}
+			for _, connection := range kinds {
+				got := old.refusal(t, g, 0, connection)
+				if (c.refusal == "") != (got == "") || !strings.Contains(got, c.refusal) {
+					t.Errorf("the answer to a connection for %s is %q", connection, got)
+				}
+			}
+			if c.refusal == "" {
+				testenv.Eventually(t, "the node gets raft messages", func() bool { return old.raftBytes.Load() > 0 })
+				return
+			}
+			a := g.nodes[0]
+			testenv.Eventually(t, "the status has the reason", func() bool {
+				return slices.ContainsFunc(a.peers.obstacles.List(), func(o bus.Obstacle) bool {
+					return strings.Contains(o.Reason, c.refusal)
+				})
+			})
+			if n := old.raftBytes.Load(); n > 0 || a.peers.status(old.hello.Replica) != nil {
+				t.Errorf("the node counts as reachable, or has got %d bytes of raft messages", n)
+			}
+		})
+	}
+}

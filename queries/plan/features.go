@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/feature"
+	"leat/queries/expr/functions"
+	"leat/queries/sink"
+)
+
+// Features returns the features that the cluster needs to run the plan. Some may be repeated.
+func (p *Plan) Features() (needed []feature.Feature) {
+	need := func(f feature.Feature, used bool) {
+		if used {
+			needed = append(needed, f)
+		}
+	}
+	need(feature.KeepLatest, p.DropsLatest())
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		need(feature.RecordOptions, s.hasLines)
+		need(feature.MaxDelay, s.MaxDelay > 0)
+		need(feature.MessageChoice, s.message != "")
+		need(feature.RecordType, slices.ContainsFunc(s.Paths, codecs.RecordType.Equal))
+		need(feature.DecodedKeys, s.decodesKeys())
+		if s.sqlTable != nil {
+			needed = append(needed, s.sqlTable.Features()...)
+		}
+	}
+	for _, q := range p.query.All {
+		needed = append(needed, q.Features...)
+		// In SQL, and with groups, earlier versions accept "emit". Such a plan gets Semantics.Joins06.
+		need(feature.PairsOnArrival, q.EarlyPairs && !q.Changes)
+	}
+	for _, f := range functions.All() {
+		need(f.Needs, f.Needs != feature.None && p.query.Calls(f.Name))
+	}
+	if to := p.query.Sink; to != nil {
+		need(feature.KeepTypes, to.Member("keep_types") != nil)
+		need(feature.KeepHeaders, to.Member("keep_headers") != nil)
+		need(feature.KeepKey, p.Sinks[0].KeptKey != sink.NoKeptKey)
+	}
+	for i := range p.Sinks {
+		need(feature.MessageChoice, p.Sinks[i].Format.Message != "")
+	}
+	return needed
+}
