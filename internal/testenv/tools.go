@@ -11,8 +11,6 @@ import (
 var debianPackages = map[string]string{
 	"curl":       "curl",
 	"dpkg-deb":   "dpkg",
-	"ip":         "iproute2",
-	"iptables":   "iptables",
 	"java":       "default-jdk-headless",
 	"kcat":       "kcat",
 	"localedef":  "libc-bin",

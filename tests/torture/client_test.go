@@ -3,41 +3,25 @@ package torture
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/history"
 )
 
-// outcome is what a client knows of a write.
-type outcome uint8
-
-const (
-	done    outcome = iota
-	refused         // the condition did not hold: nothing changed
-	full            // the disk is, or nobody was there, or somebody else has to be asked: nothing changed
-	unknown         // no answer, or one that leaves it open
-)
-
-// watch is the clock of the histories.
-type watch struct{ began time.Time }
-
-func newWatch() watch { return watch{time.Now()} }
-
-func (w watch) now() int64 { return int64(time.Since(w.began)) }
+// testToken is what every client sends. A node without tokens ignores it.
+const testToken = "torture"
 
 // client is one user of a node, with connections of its own. It does one thing at
 // a time.
@@ -99,7 +83,6 @@ type answer struct {
 	status int
 	body   []byte
 	err    error
-	unsent bool // nobody was reached
 }
 
 // once sends a request to the present node.
@@ -135,35 +118,17 @@ func (c *client) once(ctx context.Context, method, path string, query url.Values
 		if at := sent.Load(); at != nil {
 			c.lost = append(c.lost, *at)
 		}
-		dialing := (*net.OpError)(nil)
-		return answer{err: err, unsent: errors.As(err, &dialing) && dialing.Op == "dial"}
+		return answer{err: err}
 	}
 	return answer{status: response.StatusCode, body: text}
 }
 
-// errDamage is the answer where something is broken on the side of the node.
-var errDamage = errors.New("status 500")
-
-// result sorts the answer to a write. An answer that may not come is an error.
-func (a answer) result() (outcome, error) {
-	switch {
-	case a.unsent, a.status == http.StatusServiceUnavailable && bytes.Contains(a.body, []byte(`"no_quorum"`)):
-		return full, nil
-	case a.status == http.StatusTemporaryRedirect:
-		return full, nil
-	case a.status == 0, a.status == http.StatusServiceUnavailable, a.status == http.StatusRequestTimeout:
-		return unknown, nil
-	case a.status == http.StatusOK:
-		return done, nil
-	case a.status == http.StatusConflict:
-		return refused, nil
-	case a.status == http.StatusInsufficientStorage:
-		return full, nil
-	case a.status == http.StatusInternalServerError:
-		return unknown, fmt.Errorf("%w: %.300s", errDamage, a.body)
-	}
-	return unknown, fmt.Errorf("status %d: %.300s", a.status, a.body)
+func (a answer) response() history.Response {
+	return history.Response{Status: a.status, Body: a.body, Err: a.err}
 }
+
+// result classifies the answer to a write. It returns an error for a status that no fault explains.
+func (a answer) result() (history.Outcome, error) { return a.response().Outcome() }
 
 // isLate reports whether the time for a write was over before its outcome was known, as happens on a busy machine.
 func (a answer) isLate() bool {
@@ -192,170 +157,4 @@ func (c *client) must(t *testing.T, method, path string, query url.Values, body 
 		t.Fatalf("%s %s: %v, status %d: %.300s", method, path, a.err, a.status, a.body)
 	}
 	return a
-}
-
-// stored is the answer to an append.
-type stored struct {
-	at        int64 // of its first record
-	duplicate bool
-}
-
-// append sends records, more than one as lines. Done says durable.
-func (c *client) append(ctx context.Context, p place, ids []uint64, size int, key string) (stored, outcome, error) {
-	query := url.Values{"partition": {strconv.Itoa(p.partition)}}
-	if key != "" {
-		query.Set("idempotency_key", key)
-	}
-	call, lines := "produce", make([]string, len(ids))
-	for i, id := range ids {
-		lines[i] = payload(id, size)
-	}
-	if len(ids) > 1 {
-		call = "produce-ndjson"
-	}
-	a := c.call(ctx, http.MethodPost, "/broker/topics/"+p.topic+"/"+call, query, strings.Join(lines, "\n"))
-	o, err := a.result()
-	if o != done || err != nil {
-		return stored{}, o, err
-	}
-	var body struct {
-		Offset    *int64 `json:"offset"`
-		First     *int64 `json:"first_offset"`
-		Durable   bool   `json:"durable"`
-		Duplicate bool   `json:"duplicate"`
-	}
-	if err := a.read(&body); err != nil {
-		return stored{}, unknown, err
-	}
-	if body.Offset == nil {
-		body.Offset = body.First
-	}
-	if body.Offset == nil || !body.Durable {
-		return stored{}, unknown, nil
-	}
-	return stored{*body.Offset, body.Duplicate}, done, nil
-}
-
-// page is the answer to a consume call.
-type page struct {
-	ids       []uint64
-	offsets   []int64
-	next      int64
-	skipped   int64
-	committed int64 // -1 = nothing yet
-	truncated bool
-}
-
-// consume reads. ok is false where no answer came.
-func (c *client) consume(ctx context.Context, p place, group string, from int64, limit int) (got page, ok bool, err error) {
-	query := url.Values{"offset": {strconv.FormatInt(from, 10)}, "limit": {strconv.Itoa(limit)}}
-	a := c.call(ctx, http.MethodGet, fmt.Sprintf("/broker/consume/%s/%s/%d", p.topic, group, p.partition), query, "")
-	if o, err := a.result(); o != done || err != nil {
-		return got, false, err
-	}
-	var body struct {
-		Messages []struct {
-			Offset int64  `json:"offset"`
-			Value  string `json:"value"`
-		} `json:"messages"`
-		Next      int64  `json:"next_offset"`
-		Committed *int64 `json:"committed_offset"`
-		Truncated bool   `json:"truncated"`
-		Skipped   int64  `json:"skipped"`
-	}
-	if err := a.read(&body); err != nil {
-		return got, false, err
-	}
-	got = page{next: body.Next, skipped: body.Skipped, committed: -1, truncated: body.Truncated}
-	if body.Committed != nil {
-		got.committed = *body.Committed
-	}
-	for _, m := range body.Messages {
-		id, err := readPayload(m.Value)
-		if err != nil {
-			return got, false, fmt.Errorf("%s at offset %d: %w", p, m.Offset, err)
-		}
-		got.ids, got.offsets = append(got.ids, id), append(got.offsets, m.Offset)
-	}
-	return got, true, nil
-}
-
-// commit says how far a group has come and returns where it stands.
-func (c *client) commit(ctx context.Context, p place, group string, offset int64) (int64, outcome, error) {
-	a := c.call(ctx, http.MethodPost, "/broker/commit", nil,
-		fmt.Sprintf(`{"topic":%q,"group":%q,"partition":%d,"offset":%d}`, p.topic, group, p.partition, offset))
-	o, err := a.result()
-	if o != done || err != nil {
-		return 0, o, err
-	}
-	var body struct {
-		Committed int64 `json:"committed_offset"`
-	}
-	err = a.read(&body)
-	return body.Committed, done, err
-}
-
-// deleteBefore trims and returns how many records went.
-func (c *client) deleteBefore(ctx context.Context, p place, before int64) (int64, outcome, error) {
-	a := c.call(ctx, http.MethodPost, "/broker/delete-before", nil,
-		fmt.Sprintf(`{"topic":%q,"partition":%d,"before_offset":%d}`, p.topic, p.partition, before))
-	o, err := a.result()
-	if o != done || err != nil {
-		return 0, o, err
-	}
-	var body struct {
-		Deleted int64 `json:"deleted_count"`
-	}
-	err = a.read(&body)
-	return body.Deleted, done, err
-}
-
-// touch does one operation on a key and completes r with how it ended.
-func (c *client) touch(ctx context.Context, r *touched) error {
-	method, query, body := http.MethodGet, url.Values{}, ""
-	switch r.kind {
-	case put:
-		method, body = http.MethodPost, payload(r.value, 40)
-		if r.ttl > 0 {
-			query.Set("ttl_ms", strconv.FormatInt(r.ttl.Milliseconds(), 10))
-		}
-	case remove:
-		method = http.MethodDelete
-	}
-	if r.cas >= 0 {
-		query.Set("cas", strconv.FormatInt(r.cas, 10))
-	}
-	// The keys of a round are in several namespaces, so that some of them move when shards are added.
-	a := c.call(ctx, method, "/kv/torture"+r.key[len(r.key)-1:]+"/"+r.key, query, body)
-	if r.kind == get && a.status == http.StatusNotFound {
-		r.outcome = refused
-	} else {
-		o, err := a.result()
-		if err != nil {
-			return err
-		}
-		r.outcome = o
-		if o == unknown || o == full {
-			return nil
-		}
-	}
-	var got struct {
-		Cas     int64  `json:"cas"`
-		Value   []byte `json:"value"`
-		Deleted bool   `json:"deleted"`
-		Expired bool   `json:"expired"`
-	}
-	if err := a.read(&got); err != nil {
-		return err
-	}
-	r.version, r.deleted, r.expired = got.Cas, got.Deleted, got.Expired
-	if r.kind != get || r.outcome != done {
-		return nil
-	}
-	id, err := readPayload(string(got.Value))
-	if err != nil {
-		return fmt.Errorf("key %s holds %s: %w", r.key, base64.StdEncoding.EncodeToString(got.Value), err)
-	}
-	r.value = id
-	return nil
 }

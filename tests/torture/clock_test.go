@@ -6,7 +6,6 @@ import (
 	little "encoding/binary"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -132,89 +131,4 @@ func (s *skewed) write(t *testing.T, b []byte) {
 func (s *skewed) set(t *testing.T, off time.Duration) {
 	t.Helper()
 	s.write(t, little.LittleEndian.AppendUint64(nil, uint64(int64(off/time.Second))))
-}
-
-// TestClockJumps: under load the wall clock of one node jumps by an hour, forward or back,
-// while it leads or follows, then it leads, then its clock is right again. Nothing expires
-// early: neither keys with a time to live, nor records that are kept for 50 minutes, nor a
-// window of append time. LEAT_FAULT_ROUNDS says how often.
-func TestClockJumps(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	if !apart(t) {
-		return
-	}
-	rounds := variable(t, "LEAT_FAULT_ROUNDS", 2)
-	r := testenv.Rand(t)
-	w := newWorld()
-	told := w.summarize(t)
-	f := startApart(t, 3, 0)
-	w.registers.late = lateParted
-	c := f.dial(t)
-	c.must(t, http.MethodPost, "/broker/topics", nil, `{"name":"events","partitions":2}`)
-	c.must(t, http.MethodPost, "/broker/topics", nil, `{"name":"hourly","partitions":1}`)
-	f.level(t, "events", "hourly")
-	const kept = 50 * 60 * 1000
-	c.must(t, http.MethodPost, "/broker/retention", nil, fmt.Sprintf(`{"topic":"events","ttl_ms":%d}`, kept))
-	c.must(t, http.MethodPost, fmt.Sprintf("/kv/torture/kept?ttl_ms=%d", kept), nil, "v")
-	ask(t, c, "hours", `"source":{"topic":"hourly"},"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}`)
-	var clocks []*skewed
-	for _, n := range f.nodes {
-		clocks = append(clocks, skew(t, n))
-	}
-	for w.round = range rounds {
-		stop := w.loadCluster(t, f, r)
-		w.going(t, w.answered.Load()+200)
-		jump := []time.Duration{time.Hour, -time.Hour}[w.round%2]
-		odd := f.leader(t, w.plain.place)
-		if r.IntN(2) == 0 {
-			odd = (odd + 1 + r.IntN(2)) % 3
-		}
-		clocks[odd].set(t, jump)
-		recordOnce(t, c, "hourly", 2*w.round, 0, "u")
-		w.probe(t, f, w.plain)
-		f.move(t, w.plain.place, odd)
-		f.move(t, place{"hourly", 0}, odd)
-		recordOnce(t, c, "hourly", 2*w.round+1, 0, "u")
-		w.probe(t, f, w.plain)
-		w.keeps(t, f)
-		<-time.After(time.Duration(r.Int64N(int64(time.Second))))
-		clocks[odd].set(t, 0)
-		f.move(t, w.plain.place, (odd+1+r.IntN(2))%3)
-		w.probe(t, f, w.plain)
-		stop()
-		w.keeps(t, f)
-		w.decide(t, f, w.round == rounds-1)
-		told.round(fmt.Sprintf("R14 the wall clock of one node jumps by %s", jump))
-	}
-	f.end(t)
-	f.sameFiles(t)
-}
-
-// keeps checks that nothing has expired that is not due for long.
-func (w *world) keeps(t *testing.T, f *fleet) {
-	t.Helper()
-	c := f.dial(t)
-	testenv.Succeeds(t, "the key is read", func() error {
-		a := c.call(t.Context(), http.MethodGet, "/kv/torture/kept", nil, "")
-		if a.status == http.StatusNotFound {
-			t.Fatalf("a key has expired early: %s", a.body)
-		}
-		return not(a.status == http.StatusOK, string(a.body))
-	})
-	if got, ok, err := c.consume(t.Context(), w.plain.place, reader, 0, 1); ok && got.skipped != 0 {
-		t.Errorf("records before %d are gone early, %v", got.skipped, err)
-	}
-	var rows struct {
-		Rows []struct {
-			End int64 `json:"window_end"`
-		}
-	}
-	if a := c.call(t.Context(), http.MethodGet, "/queries/hours/results", nil, ""); a.status == http.StatusOK && a.read(&rows) == nil {
-		for _, row := range rows.Rows {
-			if now := time.Now().UnixMilli(); row.End > now {
-				t.Errorf("a window is closed %d ms before its end", row.End-now)
-			}
-		}
-	}
 }

@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"context"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -12,8 +11,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/history"
 )
 
 const smallDisk = 64 << 20
@@ -120,18 +121,18 @@ func TestDiskFull(t *testing.T) {
 	c = dial(t, n.url)
 	testenv.Succeeds(t, "writes are refused", func() error { return not(w.diskFull(t, c), "they are taken") })
 	stop()
-	w.settle(t, c, true, false) // reads go on
+	w.settle(t, c) // reads go on
 	rest := fill(t, disk, "rest", 512<<10)
 	n.Kill()
 	n = start(t, dir)
 	c = dial(t, n.url)
 	testenv.Succeeds(t, "writes are refused after a start", func() error { return not(w.diskFull(t, c), "they are taken") })
-	w.settle(t, c, true, false)
+	w.settle(t, c)
 	rest()
 	empty()
 	testenv.Succeeds(t, "writes are taken again", func() error { return not(!w.diskFull(t, c), "507") })
 	w.mustAppend(t, c, w.plain)
-	w.settle(t, c, true, true)
+	w.settle(t, c)
 	if exit, _ := n.Terminate(t); exit != 0 {
 		t.Errorf("exit %d, the log:\n%s", exit, n.Logs)
 	}
@@ -176,7 +177,7 @@ func TestDiskWithoutRoom(t *testing.T) {
 	}
 	_ = rest.Close() // its bytes are free only then
 	n = start(t, dir)
-	w.settle(t, dial(t, n.url), true, true)
+	w.settle(t, dial(t, n.url))
 	if exit, _ := n.Terminate(t); exit != 0 {
 		t.Errorf("exit %d, the log:\n%s", exit, n.Logs)
 	}
@@ -219,25 +220,20 @@ func TestDiskFilledByRecords(t *testing.T) {
 	if !w.diskFull(t, c) {
 		t.Error("a small write is taken where large ones are not")
 	}
-	w.settle(t, c, true, false)
+	w.settle(t, c)
 	n.Kill()
 	n = start(t, dir)
 	c = dial(t, n.url)
-	w.settle(t, c, true, false)
-	o := trimmed{call: w.watch.now(), before: w.bulk.next}
-	var err error
-	o.deleted, o.outcome, err = c.deleteBefore(t.Context(), w.bulk.place, o.before)
-	o.ret = w.watch.now()
-	if err != nil || o.outcome != done {
+	w.settle(t, c)
+	if err := w.bulk.Trim(w.recorder(t, c), w.bulk.End()); err != nil {
 		t.Fatalf("on a full disk nothing can be deleted: %v, the log:\n%s", err, n.Logs)
 	}
-	w.bulk.trimmed(o)
-	w.settle(t, c, true, false)
+	w.settle(t, c)
 	testenv.Succeeds(t, "writes are taken again", func() error { return not(!w.diskFull(t, c), "507") })
 	w.mustAppend(t, c, w.bulk)
 	n.Kill()
 	n = start(t, dir)
-	w.settle(t, dial(t, n.url), true, true)
+	w.settle(t, dial(t, n.url))
 	if exit, _ := n.Terminate(t); exit != 0 {
 		t.Errorf("exit %d, the log:\n%s", exit, n.Logs)
 	}
@@ -246,26 +242,25 @@ func TestDiskFilledByRecords(t *testing.T) {
 // pour appends large batches until there is no more room.
 func (w *world) pour(t *testing.T, n *node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
-	defer cancel()
+	deadline := time.Now().Add(testenv.Patience)
 	var wg sync.WaitGroup
 	for worker := range 3 {
 		c := dial(t, n.url)
 		r := rand.New(rand.NewPCG(7, uint64(worker)))
 		wg.Go(func() {
-			for {
-				ids := w.ids(1 + r.IntN(40))
-				w.bulk.send(ids, false)
-				switch w.append(ctx, c, w.bulk, ids, 1000+r.IntN(maxPayload-1000), "") {
-				case full:
+			for time.Now().Before(deadline) {
+				batch := w.bulk.NewBatch(1+r.IntN(40), 1000+r.IntN(history.MaxRecordBytes-1000), false)
+				switch outcome, _ := w.bulk.Append(w.recorder(t, c), batch); outcome {
+				case history.Rejected:
 					return
-				case unknown:
+				case history.Unknown:
 					if !c.last.isLate() {
 						t.Errorf("a write on a disk that fills is not answered; the log:\n%s", n.Logs)
 						return
 					}
 				}
 			}
+			t.Error("the disk does not fill")
 		})
 	}
 	wg.Wait()

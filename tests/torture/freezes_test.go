@@ -56,11 +56,10 @@ func TestFreezes(t *testing.T) {
 		f.franzClient(t, "idempotent"), f.franzClient(t, "plain", kgo.DisableIdempotentWrite()),
 		f.recordsClient(t), f.keysClient(), f.sqlClient(t),
 	}
-	lines := []*line{
-		{fault: "SIGSTOP of the leader until its clients give up"}, {fault: "SIGSTOP of a follower until its clients give up"},
-	}
-	for round := range max(len(lines), variable(t, "LEAT_FAULT_ROUNDS", 0)) {
-		frozen, role, using := round%len(f.nodes), round%len(lines), clients
+	const roles = 2 // leader and follower
+	rounds, writes := max(roles, variable(t, "LEAT_FAULT_ROUNDS", 0)), 0
+	for round := range rounds {
+		frozen, role, using := round%len(f.nodes), round%roles, clients
 		if round%kcatEvery == 0 {
 			using = slices.Concat(kcats, clients)
 		}
@@ -69,13 +68,9 @@ func TestFreezes(t *testing.T) {
 			orders = append(orders, fmt.Sprintf("%d-%d", round, i))
 		}
 		f.shipOrders(t, using, orders, frozen, (frozen+role)%len(f.nodes))
-		lines[role].rounds++
-		lines[role].tally.operations += 3 * len(using) * len(orders)
-		lines[role].tally.acknowledged = lines[role].tally.operations
+		writes += 3 * len(using) * len(orders)
 	}
-	for _, l := range lines {
-		t.Log(l)
-	}
+	t.Logf("summary: %d freezes of a node until its clients give up, %d writes", rounds, writes)
 	f.end(t)
 }
 

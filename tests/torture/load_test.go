@@ -1,90 +1,77 @@
 package torture
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
-	"net/url"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/history"
 )
 
 const (
-	reader    = "reader" // the group of those who read and never commit
-	keysAlive = 6        // keys that a round begins
 	keptBytes = 16 << 10
 	keptFor   = 1500 * time.Millisecond
+	// lateExpiry is how long a key may outlive its TTL, besides the duration of the slowest operation.
+	lateExpiry = 3 * time.Second
 )
 
-// world is everything the clients know, over all lives of the process.
+// world is everything that the clients know, over all runs of the nodes.
 type world struct {
-	watch     watch
-	damaged   bool // the node may answer that something is broken
-	serial    atomic.Uint64
+	damaged   bool // a node may answer with the status 500
 	answered  atomic.Int64
-	round     int
-	plain     *partition // single records
-	mixed     *partition // batches, keys, deleted from below
-	bulk      *partition // large batches, deleted from below
-	kept      *partition // bounded in bytes
-	young     *partition // bounded in age
-	registers *registers
-	commits   *commits
-	retries   []*retry // one of each client with idempotency keys
-	trimmers  []*trimmer
+	plain     *history.Partition // single records
+	mixed     *history.Partition // batches and idempotency keys; trimmed
+	bulk      *history.Partition // large batches; trimmed
+	kept      *history.Partition // limited in size
+	young     *history.Partition // limited in age
+	registers *history.Registers
+	commits   *history.Commits
+	// The steps of the clients, which continue their retries after a restart. The light ones need only the topic events.
+	light, heavy []history.Step
 
 	mu         sync.Mutex
 	wrong      []error
-	unanswered []time.Time // when requests under load were sent that had no answer
-}
-
-// retry is what a client with idempotency keys has to bring to an end.
-type retry struct {
-	key  string
-	ids  []uint64
-	size int
-}
-
-// trimmer deletes what it has read.
-type trimmer struct {
-	partition *partition
-	read      int64
+	unanswered []time.Time // when the requests of the load were sent that had no answer
 }
 
 func newWorld() *world {
 	w := &world{
-		watch: newWatch(), plain: newPartition("events", 0), mixed: newPartition("events", 1), bulk: newPartition("bulk", 0),
-		kept: newPartition("kept", 0), young: newPartition("young", 0), registers: newRegisters(), commits: newCommits(),
-		retries: make([]*retry, 3),
+		plain: history.NewPartition("events", 0), mixed: history.NewPartition("events", 1),
+		bulk: history.NewPartition("bulk", 0), kept: history.NewPartition("kept", 0), young: history.NewPartition("young", 0),
+		registers: history.NewRegisters("torture0", "torture1"), commits: history.NewCommits("events"),
 	}
-	w.kept.shrinks, w.young.shrinks = true, true
-	w.trimmers = []*trimmer{{partition: w.mixed}, {partition: w.bulk}}
+	w.kept.HasRetention, w.young.HasRetention = true, true
+	const ms = time.Millisecond
+	w.light = []history.Step{
+		w.plain.AppendOne, w.plain.AppendOne, w.mixed.Producer(100, 300),
+		paced(6*ms, w.plain.ReadSome), paced(6*ms, w.mixed.ReadSome), paced(2*ms, w.commits.Step), paced(2*ms, w.commits.Step),
+	}
+	for range 3 {
+		w.light = append(w.light, w.registers.Step, w.mixed.IdempotentProducer())
+	}
+	w.heavy = []history.Step{
+		w.kept.AppendOne, w.young.AppendOne, paced(40*ms, w.young.AgeChecker(keptFor)),
+		paced(50*ms, w.bulk.Producer(60, history.MaxRecordBytes)),
+		paced(30*ms, w.mixed.Trimmer(2000)), paced(30*ms, w.bulk.Trimmer(2000)),
+	}
 	return w
 }
 
-// going waits until so much is answered.
-func (w *world) going(t *testing.T, enough int64) {
-	t.Helper()
-	testenv.Succeeds(t, "the load gets going", func() error {
-		if have := w.answered.Load(); have < enough {
-			return fmt.Errorf("%d are answered, not yet %d", have, enough)
-		}
-		return nil
-	})
+// paced adds a random pause before a step.
+func paced(mean time.Duration, step history.Step) history.Step {
+	return func(c *history.Client) error {
+		time.Sleep(time.Duration(c.Rand.Int64N(int64(2 * mean))))
+		return step(c)
+	}
 }
 
-func (w *world) partitions() []*partition {
-	return []*partition{w.plain, w.mixed, w.bulk, w.kept, w.young}
-}
-
-// prepare makes the topics and says what they keep.
+// prepare creates the topics.
 func (w *world) prepare(t *testing.T, c *client) {
 	t.Helper()
 	for topic, partitions := range map[string]int{"events": 2, "bulk": 1, "kept": 1, "young": 1} {
@@ -94,23 +81,20 @@ func (w *world) prepare(t *testing.T, c *client) {
 	c.must(t, "POST", "/broker/retention", nil, fmt.Sprintf(`{"topic":"young","ttl_ms":%d}`, keptFor.Milliseconds()))
 }
 
-func (w *world) ids(n int) []uint64 {
-	ids := make([]uint64, n)
-	last := w.serial.Add(uint64(n))
-	for i := range ids {
-		ids[i] = last - uint64(n-1-i)
+// recorder returns a client for package history that sends with c.
+func (w *world) recorder(t *testing.T, c *client) *history.Client {
+	send := func(method, path, body string) history.Response {
+		return c.call(t.Context(), method, path, nil, body).response()
 	}
-	return ids
+	return &history.Client{Send: send, Fail: w.fail, Rand: rand.New(rand.NewPCG(1, 2)), Stale: len(c.others) > 0}
 }
 
-// fail notes an answer that should not have come.
 func (w *world) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.damaged && errors.Is(err, errDamage) {
-		return
+	if !w.damaged || !errors.Is(err, history.ErrInternal) {
+		w.wrong = append(w.wrong, err)
 	}
-	w.wrong = append(w.wrong, err)
 }
 
 func (w *world) failed() error {
@@ -119,323 +103,105 @@ func (w *world) failed() error {
 	return errors.Join(w.wrong...)
 }
 
-// worker does one operation; false means that no answer came.
-type worker func(ctx context.Context, c *client, r *rand.Rand) bool
-
-// workers are the clients of one life of the process.
-func (w *world) workers() []worker {
-	all := []worker{
-		w.single(w.plain), w.single(w.plain), w.single(w.kept), w.single(w.young), w.lines(w.mixed, 100, 300),
-		w.paced(50*time.Millisecond, w.lines(w.bulk, 60, maxPayload)), w.paced(3*time.Millisecond, w.read),
-		w.paced(2*time.Millisecond, w.commit), w.paced(2*time.Millisecond, w.commit),
-		w.touch, w.touch, w.touch, w.paced(40*time.Millisecond, w.glance),
-	}
-	for i := range w.retries {
-		all = append(all, w.repeat(i))
-	}
-	for _, d := range w.trimmers {
-		all = append(all, w.paced(30*time.Millisecond, d.trim(w)))
-	}
-	return all
-}
-
-// paced lets a worker rest between operations.
-func (w *world) paced(every time.Duration, work worker) worker {
-	return func(ctx context.Context, c *client, r *rand.Rand) bool {
-		<-time.After(time.Duration(r.Int64N(int64(2 * every))))
-		return work(ctx, c, r)
-	}
-}
-
-// load runs the clients until the function it returns is called. That waits for the
-// answers to what is under way: afterwards nothing is, but in a process that is gone.
+// load runs all clients against a lone node. stop waits for the requests in flight.
 func (w *world) load(t *testing.T, server string, r *rand.Rand) (stop func()) {
+	return w.run(t, r, slices.Concat(w.light, w.heavy), func() *client { return dial(t, server) })
+}
+
+// loadCluster is load with the light clients, which leave processor time for the nodes.
+func (w *world) loadCluster(t *testing.T, f *fleet, r *rand.Rand) (stop func()) {
+	var steps []history.Step
+	for _, step := range w.light {
+		steps = append(steps, paced(20*time.Millisecond, step))
+	}
+	return w.run(t, r, steps, func() *client { return f.dial(t) })
+}
+
+// run repeats each step with a client of its own. That of a lone node ends after a request with an unknown outcome.
+func (w *world) run(t *testing.T, r *rand.Rand, steps []history.Step, connect func() *client) (stop func()) {
 	var ended atomic.Bool
-	var wg sync.WaitGroup
-	for _, work := range w.workers() {
-		c, own := dial(t, server), rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))
-		wg.Go(func() {
-			for !ended.Load() && work(t.Context(), c, own) {
-				w.answered.Add(1)
+	var running sync.WaitGroup
+	for _, step := range steps {
+		c := connect()
+		recorder := w.recorder(t, c)
+		recorder.Rand = rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))
+		running.Go(func() {
+			for !ended.Load() {
+				if step(recorder) == nil {
+					w.answered.Add(1)
+					continue
+				}
+				if o, _ := c.last.result(); o == history.Unknown && len(c.others) == 0 {
+					break
+				}
+				time.Sleep(10 * time.Millisecond)
 			}
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			w.unanswered = append(w.unanswered, c.lost...)
 		})
 	}
-	return func() { ended.Store(true); wg.Wait() }
-}
-
-// append does one attempt and notes it.
-func (w *world) append(ctx context.Context, c *client, p *partition, ids []uint64, size int, key string) outcome {
-	a := appended{call: w.watch.now(), ids: ids, key: key}
-	var err error
-	a.stored, a.outcome, err = c.append(ctx, p.place, ids, size, key)
-	if err != nil {
-		w.fail(err)
-	}
-	a.ret = w.watch.now()
-	p.appended(a)
-	return a.outcome
-}
-
-// single appends one record after the other.
-func (w *world) single(p *partition) worker {
-	return func(ctx context.Context, c *client, r *rand.Rand) bool {
-		ids := w.ids(1)
-		p.send(ids, false)
-		return w.append(ctx, c, p, ids, 30+r.IntN(300), "") != unknown
+	return func() {
+		ended.Store(true)
+		running.Wait()
 	}
 }
 
-// lines appends batches.
-func (w *world) lines(p *partition, most, size int) worker {
-	return func(ctx context.Context, c *client, r *rand.Rand) bool {
-		ids := w.ids(1 + r.IntN(most))
-		p.send(ids, false)
-		return w.append(ctx, c, p, ids, 30+r.IntN(size-30), "") != unknown
-	}
-}
-
-// large appends batches that are often large enough for a payload file of the raft log.
-func (w *world) large() worker { return w.paced(150*time.Millisecond, w.lines(w.mixed, 4, maxPayload)) }
-
-// repeat appends with an idempotency key until that is acknowledged, over as many
-// kills as it takes, and now and then once more.
-func (w *world) repeat(i int) worker {
-	return func(ctx context.Context, c *client, r *rand.Rand) bool {
-		k := w.retries[i]
-		if k == nil {
-			k = &retry{ids: w.ids(1 + r.IntN(2)*r.IntN(5)), size: 30 + r.IntN(300)}
-			k.key = fmt.Sprintf("key-%d", k.ids[0])
-			w.retries[i] = k
-			w.mixed.send(k.ids, true)
-		}
-		for again := true; again; again = r.IntN(3) == 0 {
-			if w.append(ctx, c, w.mixed, k.ids, k.size, k.key) != done {
-				return false
-			}
-		}
-		w.retries[i] = nil
-		return true
-	}
-}
-
-// consume reads a page and notes it.
-func (w *world) consume(ctx context.Context, c *client, p *partition, group string, from int64, limit int) (page, bool) {
-	began := w.watch.now()
-	got, ok, err := c.consume(ctx, p.place, group, from, limit)
-	ended := w.watch.now()
-	switch {
-	case err != nil:
-		w.fail(err)
-		return got, false
-	case !ok:
-		return got, false
-	}
-	p.consumed(consumed{call: began, ret: ended, from: from, limit: int64(limit), page: got})
-	if group != reader {
-		w.commits.committed(group, committed{call: began, ret: ended, offset: -1, stands: got.committed})
-	}
-	return got, true
-}
-
-// read reads somewhere, more often near the end.
-func (w *world) read(ctx context.Context, c *client, r *rand.Rand) bool {
-	p := []*partition{w.plain, w.mixed}[r.IntN(2)]
-	end := p.end()
-	from := max(0, end+2-r.Int64N(20))
-	if r.IntN(5) == 0 {
-		from = r.Int64N(end + 1)
-	}
-	_, ok := w.consume(ctx, c, p, reader, from, 1+r.IntN(40))
-	return ok
-}
-
-// glance looks where the young begin: none of them may be gone yet.
-func (w *world) glance(ctx context.Context, c *client, _ *rand.Rand) bool {
-	got, ok := w.consume(ctx, c, w.young, reader, 0, 1)
-	if ok {
-		w.young.keeps(got.skipped, w.watch.now()-int64(keptFor))
-	}
-	return ok
-}
-
-// group is a group of this round or of the one before.
-func (w *world) group(r *rand.Rand) string { return fmt.Sprintf("g%d", max(0, w.round-r.IntN(2))) }
-
-// commit moves a group on, tries to move it back, or looks where it stands.
-func (w *world) commit(ctx context.Context, c *client, r *rand.Rand) bool {
-	group := w.group(r)
-	if r.IntN(4) == 0 {
-		_, ok := w.consume(ctx, c, w.plain, group, math.MaxInt32, 1)
-		return ok
-	}
-	done := committed{call: w.watch.now(), offset: r.Int64N(w.answered.Load() + 1)}
-	var err error
-	done.stands, done.outcome, err = c.commit(ctx, w.plain.place, group, done.offset)
-	done.ret = w.watch.now()
-	if err != nil {
-		w.fail(err)
-	}
-	w.commits.committed(group, done)
-	return done.outcome != unknown
-}
-
-// touch reads, sets or deletes a key of this round or of the one before.
-func (w *world) touch(ctx context.Context, c *client, r *rand.Rand) bool {
-	o := &touched{key: fmt.Sprintf("r%d/k%d", max(0, w.round-r.IntN(2)), r.IntN(keysAlive)), kind: []touchKind{get, get, put, put, put, remove}[r.IntN(6)], cas: -1}
-	if o.kind != get && r.IntN(3) > 0 {
-		seen := &touched{key: o.key, kind: get, cas: -1}
-		if !w.finish(ctx, c, seen) {
-			return false
-		}
-		o.cas = seen.version // 0, only create, where there is nothing
-		if o.kind == remove && o.cas == 0 {
-			o.cas = -1
-		}
-	}
-	if o.kind == put {
-		o.value = w.ids(1)[0]
-		if r.IntN(3) == 0 {
-			o.ttl = time.Duration(20+r.IntN(1000)) * time.Millisecond
-		}
-	}
-	return w.finish(ctx, c, o)
-}
-
-func (w *world) finish(ctx context.Context, c *client, o *touched) bool {
-	o.call = w.watch.now()
-	if err := c.touch(ctx, o); err != nil {
-		o.outcome = unknown
-		w.fail(err)
-	}
-	o.ret = w.watch.now()
-	if o.outcome == unknown {
-		o.ret = math.MaxInt64
-	}
-	w.registers.touched(o)
-	return o.outcome != unknown
-}
-
-// trim reads on and deletes some of what it has read.
-func (d *trimmer) trim(w *world) worker {
-	return func(ctx context.Context, c *client, r *rand.Rand) bool {
-		got, ok := w.consume(ctx, c, d.partition, reader, d.read, 1000)
-		if !ok {
-			return false
-		}
-		d.read = max(d.read, got.next)
-		if r.IntN(3) > 0 {
-			return true
-		}
-		o := trimmed{call: w.watch.now(), before: max(0, d.read-r.Int64N(2000))}
-		var err error
-		o.deleted, o.outcome, err = c.deleteBefore(ctx, d.partition.place, o.before)
-		if err != nil {
-			w.fail(err)
-		}
-		o.ret = w.watch.now()
-		d.partition.trimmed(o)
-		return o.outcome != unknown
-	}
-}
-
-// settle reads what there is, with nobody writing, and checks the life of the
-// process before. Where whole is set it reads from the very beginning; after the
-// last life it checks the keys and groups that are in use, too.
-func (w *world) settle(t *testing.T, c *client, whole, last bool) {
+// going waits until a number of steps have succeeded.
+func (w *world) going(t *testing.T, enough int64) {
 	t.Helper()
-	w.askAgain(t, c)
-	for _, p := range w.partitions() {
-		p.mu.Lock()
-		from := p.next
-		p.mu.Unlock()
-		if whole {
-			from = 0
-		}
-		first, next := w.readOn(t, c, p, from)
-		if err := p.settle(first, next, w.watch.now()); err != nil {
+	testenv.Succeeds(t, "the load gets going", func() error {
+		return not(w.answered.Load() >= enough, fmt.Sprintf("%d of %d steps", w.answered.Load(), enough))
+	})
+}
+
+// writeOn appends records until one is acknowledged.
+func (w *world) writeOn(t *testing.T, c *client, p *history.Partition) {
+	t.Helper()
+	testenv.Succeeds(t, p.String()+" accepts a record", func() error { return p.AppendOne(w.recorder(t, c)) })
+}
+
+// settle reads everything from a lone node, and checks the histories. The load must have stopped.
+func (w *world) settle(t *testing.T, c *client) {
+	t.Helper()
+	for _, p := range []*history.Partition{w.plain, w.mixed, w.bulk, w.kept, w.young} {
+		found, err := p.ReadAll(w.recorder(t, c))
+		if err = errors.Join(err, p.Check(found)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ripe := func(name string) bool { return last || !w.alive(name) }
-	if err := errors.Join(w.failed(), w.registers.check(ripe), w.commits.check(ripe)); err != nil {
+	w.checkKeysAndCommits(t, c)
+}
+
+// checkReplicas waits until all nodes have the same records in a partition, and checks its history.
+func (w *world) checkReplicas(t *testing.T, f *fleet, p *history.Partition) {
+	t.Helper()
+	w.writeOn(t, f.dial(t), p) // this decides the proposals of earlier leaders
+	var replicas []*history.Client
+	for _, url := range f.urls {
+		replica := w.recorder(t, dial(t, url))
+		replica.Stale = true
+		replicas = append(replicas, replica)
+	}
+	var found history.Range
+	testenv.Succeeds(t, "all nodes have the same records", func() (err error) {
+		found, err = p.ReadAll(replicas...)
+		return err
+	})
+	if err := p.Check(found); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// alive tells whether a key or group is of this round or the one before.
-func (w *world) alive(name string) bool {
-	for _, round := range []int{w.round, w.round - 1} {
-		if name == fmt.Sprintf("g%d", round) || strings.HasPrefix(name, fmt.Sprintf("r%d/", round)) {
-			return true
-		}
-	}
-	return false
-}
-
-// askAgain reads every key and group that may be about to be checked.
-func (w *world) askAgain(t *testing.T, c *client) {
-	for round := max(0, w.round-1); round <= w.round; round++ {
-		w.consume(t.Context(), c, w.plain, fmt.Sprintf("g%d", round), math.MaxInt32, 1)
-		for key := range keysAlive {
-			w.finish(t.Context(), c, &touched{key: fmt.Sprintf("r%d/k%d", round, key), kind: get, cas: -1})
-		}
-	}
-}
-
-// readOn reads a partition from an offset to the end and tells where it begins
-// and ends.
-func (w *world) readOn(t *testing.T, c *client, p *partition, from int64) (first, next int64) {
+func (w *world) checkKeysAndCommits(t *testing.T, c *client) {
 	t.Helper()
-	got, ok := w.consume(t.Context(), c, p, reader, 0, 1)
-	first = got.skipped
-	for next = max(from, first); ok; next = got.next {
-		if got, ok = w.consume(t.Context(), c, p, reader, next, 1000); ok && len(got.ids) == 0 && got.skipped == 0 {
-			return first, next
-		}
-	}
-	t.Fatalf("read %s: %v", p.place, errors.Join(w.failed(), errors.New("no answer")))
-	return first, next
-}
-
-// forgets checks that the bounds of the topics are kept, and not overdone.
-func (w *world) forgets(t *testing.T, c *client) {
-	t.Helper()
-	sizes := func(topic string) (first, next, bytes int64) {
-		var d struct {
-			Partitions []struct {
-				First int64 `json:"first_offset"`
-				Next  int64 `json:"next_offset"`
-				Bytes int64 `json:"bytes"`
-			} `json:"detail"`
-		}
-		if err := c.must(t, "GET", "/broker/topics/"+url.PathEscape(topic), nil, "").read(&d); err != nil || len(d.Partitions) != 1 {
-			t.Fatalf("%d partitions, %v", len(d.Partitions), err)
-		}
-		return d.Partitions[0].First, d.Partitions[0].Next, d.Partitions[0].Bytes
-	}
-	testenv.Succeeds(t, "the young forget", func() error {
-		if first, next, _ := sizes("young"); first != next || next == 0 {
-			return fmt.Errorf("%d to %d are there", first, next)
-		}
-		return nil
+	testenv.Succeeds(t, "all keys and groups are read", func() error {
+		_, err := w.registers.ReadAll(w.recorder(t, c))
+		return errors.Join(err, w.commits.ReadAll(w.recorder(t, c)))
 	})
-	var first, next, bytes int64
-	testenv.Succeeds(t, "a topic that is too large shrinks", func() error {
-		if first, next, bytes = sizes("kept"); first > 0 {
-			return nil
-		}
-		for range 50 { // the load may have written too little
-			ids := w.ids(1)
-			w.kept.send(ids, false)
-			w.append(t.Context(), c, w.kept, ids, 300, "")
-		}
-		return fmt.Errorf("%d bytes are there", bytes)
-	})
-	const largest = 600 // bytes of a record there, with room
-	if next-first < keptBytes/largest {
-		t.Errorf("kept: %d to %d, %d bytes", first, next, bytes)
+	_, keys := w.registers.Check(lateExpiry)
+	_, commits := w.commits.Check()
+	if err := errors.Join(w.failed(), keys, commits); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -28,30 +28,26 @@ const comparedWithin = 100 * time.Second
 func TestBadMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	if !apart(t) {
-		return
-	}
 	const odd = 2 // nodes at once
 	rounds := (variable(t, "LEAT_FAULT_ROUNDS", odd) + odd - 1) / odd
 	r := testenv.Rand(t)
 	w := newWorld()
-	told := w.summarize(t)
-	f := startApart(t, 5, 0, "--compare-every", "3s")
+	f := startFleet(t, 5, "--compare-every", "3s")
 	f.dial(t).must(t, http.MethodPost, "/broker/topics", nil, `{"name":"events","partitions":2}`)
 	f.level(t, "events")
-	for w.round = range rounds {
+	for round := range rounds {
 		before := w.answered.Load()
 		stop := w.loadCluster(t, f, r)
 		values := make(map[string]string)
 		victims := r.Perm(len(f.nodes))[:odd]
 		for _, i := range victims {
-			key := fmt.Sprintf("/kv/memory/r%d-n%d", w.round, i)
+			key := fmt.Sprintf("/kv/memory/r%d-n%d", round, i)
 			values[key] = fmt.Sprintf("%016x%016x%016x", r.Uint64(), r.Uint64(), r.Uint64())
 			f.dial(t).must(t, http.MethodPost, key, nil, values[key])
 		}
 		w.going(t, before+500) // all nodes have the values, and none has them on their way
 		for _, i := range victims {
-			turn(t, f.nodes[i], []byte(values[fmt.Sprintf("/kv/memory/r%d-n%d", w.round, i)]))
+			turn(t, f.nodes[i], []byte(values[fmt.Sprintf("/kv/memory/r%d-n%d", round, i)]))
 		}
 		w.going(t, w.answered.Load()+200)
 		stop()
@@ -62,7 +58,9 @@ func TestBadMemory(t *testing.T) {
 			f.stays(t, i)
 			f.rejoin(t, i)
 		}
-		w.decide(t, f, w.round == rounds-1)
+		w.checkReplicas(t, f, w.plain)
+		w.checkReplicas(t, f, w.mixed)
+		w.checkKeysAndCommits(t, f.dial(t))
 		for key, value := range values {
 			for i := range f.nodes {
 				a := dial(t, f.urls[i]).must(t, http.MethodGet, key, nil, "")
@@ -71,10 +69,8 @@ func TestBadMemory(t *testing.T) {
 				}
 			}
 		}
-		for range odd {
-			told.round("R19 a bit turns in the memory of two of five nodes")
-		}
 	}
+	t.Logf("summary: %d bits flipped in the memory of nodes", rounds*odd)
 	f.end(t)
 }
 
@@ -140,7 +136,7 @@ func (w *world) diverges(t *testing.T, f *fleet, i int) {
 			ended = true
 		case <-time.After(200 * time.Millisecond):
 			f.dial(t).call(t.Context(), http.MethodPost, "/kv/memory/tick", nil, "")
-			w.probe(t, f, w.plain)
+			w.writeOn(t, f.dial(t), w.plain)
 		}
 		if time.Since(began) > comparedWithin {
 			t.Fatalf("node %d goes on with another state than the others, the log:\n%s", i, n.Logs)
@@ -150,7 +146,7 @@ func (w *world) diverges(t *testing.T, f *fleet, i int) {
 		t.Errorf("it ends with %d, the log:\n%s", n.Cmd.ProcessState.ExitCode(), text)
 	}
 	f.nodes[i] = nil
-	t.Logf("round %d: node %d has ended after %s", w.round, i, time.Since(began).Round(time.Millisecond))
+	t.Logf("node %d has ended after %s", i, time.Since(began).Round(time.Millisecond))
 }
 
 // stays checks that a node that has diverged does not start again as it is.

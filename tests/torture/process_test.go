@@ -1,7 +1,7 @@
-// Package torture holds no code. Its tests run the real binary as a process of
-// its own, hurt it (SIGKILL, SIGSTOP, SIGTERM, a failed sync, a full disk, a network
-// that parts, loses or delays) under the load of concurrent clients, and hold what the
-// clients were told against models of a log, a register and a group's commit.
+// Package torture runs the released program as real processes, under the faults that tests/sim cannot simulate:
+// signals, frozen control groups, limited and corrupted memory, failing syncs and full file systems. It also has the
+// tests that need Postgres, S3, foreign clients, shell scripts or an older release. Package tests/history checks what
+// the clients were told.
 package torture
 
 import (

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/history"
 	"leat/tests/nodetest"
 )
 
@@ -106,7 +107,7 @@ func TestClusterScriptTellsWhatEnded(t *testing.T) {
 // has to bear, writes on and reads everything from the others.
 func bears(t *testing.T, parent, base, n int) {
 	t.Helper()
-	w, p := newWorld(), newPartition("events", 0)
+	w, p := newWorld(), history.NewPartition("events", 0)
 	f := &fleet{}
 	for i := range n {
 		f.urls = append(f.urls, fmt.Sprintf("http://127.0.0.1:%d", base+i))
@@ -151,30 +152,5 @@ func bears(t *testing.T, parent, base, n int) {
 	killed := time.Now()
 	w.writeOn(t, f.dial(t), p)
 	t.Logf("%d of %d nodes killed, the leader first: written again after %s", n-len(left), n, time.Since(killed))
-	for _, url := range f.urls {
-		testenv.Succeeds(t, url+" has everything", func() error {
-			got, ok, err := dial(t, url).consume(t.Context(), p.place, reader, 0, 1000)
-			if !ok || int64(len(got.ids)) < p.end() {
-				return fmt.Errorf("%d of %d records, %w", len(got.ids), p.end(), err)
-			}
-			return nil
-		})
-	}
-	first, next := w.readOn(t, dial(t, f.urls[0]), p, 0)
-	if err := p.settle(first, next, w.watch.now()); err != nil {
-		t.Error(err)
-	}
-}
-
-// writeOn appends a record until that is acknowledged.
-func (w *world) writeOn(t *testing.T, c *client, p *partition) {
-	t.Helper()
-	testenv.Succeeds(t, p.place.String()+" is written to", func() error {
-		ids := w.ids(1)
-		p.send(ids, false)
-		if o := w.append(t.Context(), c, p, ids, 100, ""); o != done {
-			return errors.Join(errors.New("not acknowledged"), w.failed())
-		}
-		return nil
-	})
+	w.checkReplicas(t, f, p)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/history"
 )
 
 // strace is strace at work on a process.
@@ -114,10 +115,7 @@ func TestFailedSync(t *testing.T) {
 				files = append(files, found...)
 			}
 			s := breakSync(t, n, files...)
-			ids := w.ids(1)
-			w.plain.send(ids, false)
-			o := w.append(t.Context(), c, w.plain, ids, 100, "")
-			if name == "raft log" && o == done {
+			if err := w.plain.AppendOne(w.recorder(t, c)); err == nil && name == "raft log" {
 				t.Error("the record was acknowledged, and its sync had failed")
 			}
 			w.survives(t, n, s, dir)
@@ -143,12 +141,10 @@ func TestFailedSyncUnderLoad(t *testing.T) {
 }
 
 // mustAppend appends a record, and another one if the time for that was over. No other answer may come.
-func (w *world) mustAppend(t *testing.T, c *client, p *partition) {
+func (w *world) mustAppend(t *testing.T, c *client, p *history.Partition) {
 	t.Helper()
 	for began := time.Now(); ; {
-		ids := w.ids(1)
-		p.send(ids, false)
-		if w.append(t.Context(), c, p, ids, 100, "") == done {
+		if p.AppendOne(w.recorder(t, c)) == nil {
 			return
 		}
 		if !c.last.isLate() || time.Since(began) > testenv.Patience {
@@ -169,8 +165,8 @@ func (w *world) survives(t *testing.T, n *node, s *strace, dir string) {
 	next := start(t, dir)
 	c := dial(t, next.url)
 	w.mustAppend(t, c, w.plain)
-	w.settle(t, c, true, true)
-	if len(w.plain.at) == 0 {
+	w.settle(t, c)
+	if w.plain.End() == 0 {
 		t.Error(errors.New("nothing was checked"))
 	}
 	if exit, _ := next.Terminate(t); exit != 0 {

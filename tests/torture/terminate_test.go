@@ -18,7 +18,6 @@ func TestTerminate(t *testing.T) {
 	n := start(t, dir)
 	w.prepare(t, dial(t, n.url))
 	for round := range 2 {
-		w.round = round
 		before := w.answered.Load()
 		polls := longPolls(t, n, 4)
 		stop := w.load(t, n.url, rand.New(rand.NewPCG(8, uint64(round))))
@@ -45,7 +44,7 @@ func TestTerminate(t *testing.T) {
 		t.Logf("ended %s after SIGTERM, connections cut off: %t; %d requests have no answer", took, cut, len(w.unanswered))
 		w.unanswered = nil
 		n = start(t, dir)
-		w.settle(t, dial(t, n.url), round == 1, round == 1)
+		w.settle(t, dial(t, n.url))
 	}
 }
 
