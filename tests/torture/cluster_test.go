@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -106,33 +105,6 @@ func (f *fleet) dial(t *testing.T) *client {
 	return c
 }
 
-// leader is the node that leads a partition, by its index.
-func (f *fleet) leader(t *testing.T, p place) int {
-	t.Helper()
-	found := -1
-	testenv.Succeeds(t, p.String()+" has a leader", func() error {
-		var d struct {
-			Detail []struct {
-				Leader *string `json:"leader"`
-			} `json:"detail"`
-		}
-		for i, n := range f.nodes {
-			if n == nil {
-				continue
-			}
-			a := dial(t, f.urls[i]).call(t.Context(), "GET", "/broker/topics/"+p.topic, nil, "")
-			if a.status != 200 || a.read(&d) != nil || len(d.Detail) <= p.partition || d.Detail[p.partition].Leader == nil {
-				continue
-			}
-			if _, err := fmt.Sscanf(*d.Detail[p.partition].Leader, "n%d", &found); err == nil && f.nodes[found] != nil {
-				return nil
-			}
-		}
-		return errors.New("none is known")
-	})
-	return found
-}
-
 // level waits until all nodes that run have the same records.
 func (f *fleet) level(t *testing.T, topics ...string) {
 	t.Helper()
@@ -162,30 +134,6 @@ func (f *fleet) level(t *testing.T, topics ...string) {
 	})
 }
 
-// move asks for another leader of a partition; where that is not to be, it stays.
-func (f *fleet) move(t *testing.T, p place, to int) {
-	t.Helper()
-	var d struct {
-		Shards []struct {
-			Shard  int    `json:"shard"`
-			Kind   string `json:"kind"`
-			Leader string `json:"leader_id"`
-		} `json:"shards"`
-	}
-	leader := f.leader(t, p)
-	if err := dial(t, f.urls[leader]).must(t, "GET", "/cluster", nil, "").read(&d); err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range d.Shards {
-		if s.Kind == "data" && s.Leader == fmt.Sprintf("n%d", leader) {
-			a := f.dial(t).call(t.Context(), "POST", "/cluster/transfer", nil, fmt.Sprintf(`{"shard":%d,"to":"n%d"}`, s.Shard, to))
-			if a.status != 200 && a.status != 503 {
-				t.Errorf("shard %d to node %d: %d %s, %v", s.Shard, to, a.status, a.body, a.err)
-			}
-		}
-	}
-}
-
 // end ends all nodes in good order.
 func (f *fleet) end(t *testing.T) {
 	t.Helper()
@@ -195,11 +143,3 @@ func (f *fleet) end(t *testing.T) {
 		}
 	}
 }
-
-// place names a partition.
-type place struct {
-	topic     string
-	partition int
-}
-
-func (p place) String() string { return fmt.Sprintf("%s/%d", p.topic, p.partition) }
