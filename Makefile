@@ -2,14 +2,22 @@
 
 GO      ?= go
 TOOLS   := -modfile=internal/tools/go.mod
-ROUNDS  ?= 50
-KILLS   ?= 200
 N       ?= 3
-SECONDS ?= 300
-MIGRATIONS ?= 1000
+
+# The lengths of the parts of make faults. With these, it ends within an hour on two processors.
+RUNS    ?= 120
+ROUNDS  ?= 6
+SECONDS ?= 60
+KILLS   ?= 20
+MIGRATIONS ?= 100
+SEEDS   ?= 1000
+GRAPHS  ?= 4000
+TPCH    ?= 3
+LEVEL   ?= 15m
+
+# The lengths of the parts of make fuzz.
 CASES   ?= 100000
 STATEMENTS ?= 20000
-LEVEL   ?= 1h
 FUZZ    ?= 30s
 
 # As released. Tests build the program too; with the same value they use the packages compiled for the tests.
@@ -70,7 +78,7 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # collects garbage only near 2 GiB. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
 QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-build demo test drills check clients kafka seeds race kills torture migrations oracle: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+build demo test drills check clients kafka seeds race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 .PHONY: test
 test drills race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
@@ -109,7 +117,7 @@ check: ## format, modules, vet, static analysis, the rules in tests/arch, a buil
 	client/dbt/check
 
 # Random tests have fixed seeds unless LEAT_SEED is set, so that make test has the same result in every run.
-faults kills torture migrations oracle fuzz seeds: export LEAT_SEED ?= fresh
+faults simulate kills torture migrations oracle fuzz seeds: export LEAT_SEED ?= fresh
 
 SEEDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Seed|Rand)' .)))
 
@@ -123,24 +131,28 @@ seeds: ## all tests of the packages that have random ones, with fresh seeds
 race: ## the tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 3h $(SLOW_PACKAGES) ./...
 
-# The tests of faults wait for much of their time, in which the oracle computes. It is the first part of their pipeline, so
-# that an interrupt ends it too.
+# The tests of real processes wait for much of their time, in which the simulation and the oracle compute. These are parts
+# of one pipeline, so that an interrupt ends them all.
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
-faults: ## make kills, torture, migrations, oracle and level, and a summary; about four hours on two processors
+faults: ## make simulate, kills, torture, migrations, oracle and level, and a summary; less than an hour on two processors
 	@log=$$(mktemp); \
 	run() { "$$@" --no-print-directory || echo "make faults: failed"; }; \
-	run $(IN_PAUSES) $(MAKE) oracle >$$log.oracle 2>&1 | \
+	{ run $(IN_PAUSES) $(MAKE) simulate; run $(IN_PAUSES) $(MAKE) oracle; } >$$log.virtual 2>&1 | \
 	run $(IN_PAUSES) $(MAKE) level >$$log.level 2>&1 | \
 	{ run $(MAKE) kills; run $(MAKE) torture; run $(MAKE) migrations; } 2>&1 | tee $$log; \
-	cat $$log.oracle $$log.level | tee -a $$log; printf '\nSummary\n'; sed -n 's/^.*summary: //p; /^| disk use/p' $$log | sort; \
-	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.oracle $$log.level; exit $$failed
+	cat $$log.virtual $$log.level | tee -a $$log; printf '\nSummary\n'; sed -n 's/^.*summary: //p; /^| disk use/p' $$log | sort; \
+	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.virtual $$log.level; exit $$failed
 
 LONG_RUN = -vet=off -count=1 -timeout 5h -v
 
+.PHONY: simulate
+simulate: ## the tests of tests/sim, with RUNS=120 runs of random workloads under ten random faults each
+	LEAT_SIM_RUNS=$(RUNS) $(GO) test ./tests/sim $(LONG_RUN)
+
 .PHONY: kills
-kills: ## kill a lone node under load, ROUNDS=50 times and for SECONDS=300
+kills: ## kill a lone node under load, ROUNDS=6 times and for SECONDS=60
 	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./cmd/leat -run Faults $(LONG_RUN)
 
 # Release 0.6, from which a test upgrades a cluster.
@@ -155,24 +167,24 @@ torture: ## ROUNDS=50 of each fault of nodes, disks and networks; twice as many 
 	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN)
 
 .PHONY: oracle
-oracle: ## the oracle with 4000 seeds and CASES=100000 graphs, the simulation of transactions, and TPC-H at a larger scale
+oracle: ## the oracle with SEEDS=1000 seeds and GRAPHS=4000 graphs, the simulation of transactions, and TPC-H at the scale TPCH=3
 	@failed=0; run() { env "$$@" $(LONG_RUN) || failed=1; }; \
-	run LEAT_ORACLE_CASES=4000 $(GO) test ./tests/oracle -run '^Test(Oracle|Tables|LogTime)$$'; \
-	run LEAT_ORACLE_CASES=4500 $(GO) test ./tests/oracle -run '^Test(Over|SQL)$$'; \
-	run LEAT_TRANSACTION_RUNS=20000 $(GO) test ./cluster/transactions -run Simulation; \
-	run LEAT_TPCH_SCALE=10 $(GO) test ./examples/tpch; \
-	run LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -run '^TestGraphs$$'; \
+	run LEAT_ORACLE_CASES=$(SEEDS) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables|Over|SQL)$$'; \
+	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 4)) $(GO) test ./tests/oracle -run '^TestLogTime$$'; \
+	run LEAT_TRANSACTION_RUNS=$$((5 * $(SEEDS))) $(GO) test ./cluster/transactions -run Simulation; \
+	run LEAT_TPCH_SCALE=$(TPCH) $(GO) test ./examples/tpch; \
+	run LEAT_ORACLE_CASES=$(GRAPHS) $(GO) test ./tests/oracle -run '^TestGraphs$$'; \
 	exit $$failed
 
 .PHONY: level
-level: ## replace the rows of a table under a query for LEVEL=1h, and check that the use of the disk levels off
+level: ## replace the rows of a table under a query for LEVEL=15m, and check that the use of the disk levels off
 	$(GO) run ./tests/bench -rows level -level $(LEVEL)
 
 # The oldest and the newest version of Postgres that sources support.
 POSTGRES_VERSIONS ?= 14 18
 
 .PHONY: migrations
-migrations: ## MIGRATIONS=1000 random migrations under a source, on Postgres 14 and 18 (needs Debian's packages of them, or micromamba)
+migrations: ## MIGRATIONS=100 random migrations under a source, on Postgres 14 and 18 (needs Debian's packages of them, or micromamba)
 	@for version in $(POSTGRES_VERSIONS); do \
 	  LEAT_MIGRATIONS=$(MIGRATIONS) tests/torture/with-postgres $$version \
 	    $(GO) test ./tests/torture -run '^TestMigrations$$' -count=1 -timeout 1h -v || exit 1; \
