@@ -2,6 +2,7 @@ package dataflow
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"sync"
 
@@ -66,6 +67,7 @@ type LocalExchange struct {
 	mu       sync.Mutex // held for a whole delivery
 	receipts []receipt  // by owner
 	rejects  []reject
+	failed   bool // an owner has failed, perhaps in the middle of a change
 }
 
 // NewLocalExchange returns an exchange with an owner for each worker.
@@ -77,6 +79,9 @@ func NewLocalExchange(w Workers) *LocalExchange {
 func (x *LocalExchange) Deliver(p *Parcel, out Emitter) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if x.failed {
+		return ErrInterrupted
+	}
 	err := x.workers.Each(len(x.receipts), len(p.Batch.Selected), func(owner int) (err error) {
 		defer keyed.Recover(&err)
 		r := &x.receipts[owner]
@@ -91,6 +96,7 @@ func (x *LocalExchange) Deliver(p *Parcel, out Emitter) error {
 		return err
 	})
 	if err != nil {
+		x.failed = !errors.Is(err, ErrFull)
 		return err
 	}
 	x.report(p.Batch, out)

@@ -1,12 +1,14 @@
 package dataflow
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
 	"leat/codecs"
 	"leat/dataflow/crew"
+	"leat/dataflow/keyed"
 )
 
 // byValue is a Receiver that routes each record by its value, and stores the values that each owner receives. It
@@ -36,6 +38,8 @@ func (v *byValue) Receive(owner, _ int, b *Batch, r *Routes, out Emitter) error 
 			out.Dead(b, int(row), key)
 		case "late":
 			out.Late(b, int(row), 0, 1)
+		case "fail":
+			keyed.Fail(errors.New("the disk has failed"))
 		default:
 			v.owned[owner] = append(v.owned[owner], key)
 			out.Used(1)
@@ -161,5 +165,19 @@ func TestPartsOfTheState(t *testing.T) {
 	}
 	if next != [parts]int{entries, entries, entries} || w.Bytes() != int64(size) {
 		t.Errorf("%v entries, %d of %d bytes counted", next, w.Bytes(), size)
+	}
+}
+
+// TestNoDeliveryAfterAFailure: other partitions still send batches, but the state that they would use is half changed.
+func TestNoDeliveryAfterAFailure(t *testing.T) {
+	t.Parallel()
+	g, _, last := receiving()
+	workers := crew.New(crew.Config{Size: 2})
+	g.Divide(workers, NewLocalExchange(workers))
+	failing := keyedBatch(1)
+	failing.Values[0] = []byte("fail")
+	first, second := g.Process(failing, &record{}), g.Process(keyedBatch(8), &record{})
+	if first == nil || !errors.Is(second, ErrInterrupted) || len(slices.Concat(last.owned...)) > 0 {
+		t.Errorf("the errors are %v and %v, and the owners have %q", first, second, last.owned)
 	}
 }

@@ -26,6 +26,9 @@ func (a *Aggregate) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ datafl
 // Receive implements dataflow.Receiver.
 func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes, out dataflow.Emitter) error {
 	o, finished := a.owner(number), false
+	if o.err != nil {
+		return o.err
+	}
 	defer func() {
 		if !finished && o.err == nil {
 			o.err = dataflow.ErrInterrupted
