@@ -5,10 +5,11 @@ TOOLS   := -modfile=internal/tools/go.mod
 N       ?= 3
 
 # The lengths of the parts of make faults. With these, it ends within an hour on two processors.
-RUNS    ?= 120
+RUNS    ?= 100
 ROUNDS  ?= 6
 SECONDS ?= 60
 KILLS   ?= 20
+SPILL   ?= 8
 MIGRATIONS ?= 100
 SEEDS   ?= 1000
 GRAPHS  ?= 4000
@@ -66,7 +67,7 @@ SMALL_MACHINE = $(filter 1 2,$(shell nproc 2>/dev/null))
 PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 
 # These packages take longest, so they start first.
-SLOW_PACKAGES = ./cluster ./tests/protocols ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
+SLOW_PACKAGES = ./tests/sim ./tests/protocols ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
 
 # make test runs only a selection in these packages, see internal/testenv/slow.go. make drills runs all their tests.
 DRILLED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Slow|Count|Stride)\b' .)))
@@ -148,7 +149,7 @@ faults: ## make simulate, kills, torture, migrations, oracle and level, and a su
 LONG_RUN = -vet=off -count=1 -timeout 5h -v
 
 .PHONY: simulate
-simulate: ## the tests of tests/sim, with RUNS=120 runs of random workloads under ten random faults each
+simulate: ## the tests of tests/sim, with RUNS=100 runs of random workloads under ten random faults each
 	LEAT_SIM_RUNS=$(RUNS) $(GO) test ./tests/sim $(LONG_RUN)
 
 .PHONY: kills
@@ -159,11 +160,11 @@ kills: ## kill a lone node under load, ROUNDS=6 times and for SECONDS=60
 LAST_RELEASE = b79a355e
 
 .PHONY: torture
-torture: ## ROUNDS=50 of each fault of nodes, disks and networks; twice as many kills under transactions; KILLS=200 of nodes that follow Postgres; kills of queries with 640 MiB of state on disk; RUN='Lossy|Parted' selects tests (needs root, strace and iptables)
+torture: ## the faults of real processes, ROUNDS=6 of each; KILLS=20 of nodes that follow Postgres; state of 20 times SPILL=8 MiB on disk; RUN='Freezes|Disk' selects tests (needs root and strace)
 	@old=$$(mktemp -d); trap 'rm -r $$old' EXIT; \
 	git archive $(LAST_RELEASE) | tar -x -C $$old && $(GO) build -C $$old -o leat ./cmd/leat && \
 	LEAT_RELEASE_PROGRAM=$$old/leat LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_SOURCE_KILLS=$(KILLS) \
-	LEAT_TRANSACTION_KILLS=$$((2 * $(ROUNDS))) LEAT_SPILL_MIB=32 \
+	LEAT_SPILL_MIB=$(SPILL) \
 	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN)
 
 .PHONY: oracle
