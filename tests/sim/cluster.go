@@ -133,7 +133,8 @@ func (c *Cluster) Sleep(least, most time.Duration) {
 	time.Sleep(least + time.Duration(c.Rand.Int64N(int64(most-least))))
 }
 
-// Logf adds a line with the virtual time to the output of the test. Any goroutine may call it.
+// Logf adds a line with the virtual time to the output, which is shown after a failure or with LEAT_SIM_LOG.
+// Any goroutine may call it.
 func (c *Cluster) Logf(format string, args ...any) {
 	fmt.Println(time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }

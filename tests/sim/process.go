@@ -30,17 +30,16 @@ const (
 )
 
 // Test runs f in virtual time, in a new process of the test binary. It has to be the last call of a test or subtest.
-// It calls t.Parallel, which neither the test nor its parents may do.
+// It calls t.Parallel, which neither the test nor its parents may do. It returns the output of the simulation.
 //
 // Libraries keep timers and channels in global pools, which two bubbles cannot share. With a process of its own, a
 // simulation also depends on no earlier one, and its seed is reported after a panic too.
-func Test(t *testing.T, f func(t *testing.T, seed uint64)) {
+func Test(t *testing.T, f func(t *testing.T, seed uint64)) (output string) {
 	t.Helper()
 	seed := testenv.Seed(t)
 	if os.Getenv(childVariable) == "" {
 		t.Parallel()
-		runChild(t, seed)
-		return
+		return runChild(t, seed)
 	}
 	cryptotest.SetGlobalRandom(t, seed)
 	inBubble := testenv.VirtualTime
@@ -54,6 +53,7 @@ func Test(t *testing.T, f func(t *testing.T, seed uint64)) {
 		random.LockGuardedRand = random.NewLockedRand()
 		f(t, seed)
 	})
+	panic("unreachable: exit has ended the process")
 }
 
 // TestFails is like Test, for a simulation that has to fail with output that matches a regular expression.
@@ -85,13 +85,15 @@ func exit(t *testing.T) {
 	os.Exit(0)
 }
 
-func runChild(t *testing.T, seed uint64) {
+func runChild(t *testing.T, seed uint64) string {
 	t.Helper()
 	child, replay := childCommand(t, seed)
 	output, err := child.CombinedOutput()
 	output, ok := bytes.CutSuffix(output, []byte(passed))
+	everything := !ok || os.Getenv(logVariable) != ""
 	for line := range bytes.Lines(output) {
-		if !bytes.HasPrefix(line, []byte("=== ")) {
+		// The lines of t.Log are indented.
+		if line[0] == ' ' || everything && !bytes.HasPrefix(line, []byte("=== ")) {
 			_, _ = t.Output().Write(line)
 		}
 	}
@@ -99,6 +101,7 @@ func runChild(t *testing.T, seed uint64) {
 		t.Fatalf("the simulation has failed: %v\nrun it again, with the logs of the nodes:\n%s", err, replay)
 	}
 	t.Logf("%.1f processor seconds", (child.ProcessState.UserTime() + child.ProcessState.SystemTime()).Seconds())
+	return string(output)
 }
 
 // childCommand returns the process of a simulation, and the shell command with which a developer runs it again.

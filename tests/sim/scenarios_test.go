@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -8,26 +9,49 @@ import (
 	"strings"
 	"testing"
 
+	"leat/internal/testenv"
 	"leat/tests/sim"
 	"leat/tests/sim/faults"
 	"leat/tests/sim/workloads"
 )
 
-// The size of a run of TestRandom.
+// The size of a run.
 const (
 	workloadsPerRun = 3
 	faultsPerRun    = 10
 )
 
+// TestEach deals all workloads and all faults out to a few runs. "make test" leaves out every second fault.
+func TestEach(t *testing.T) {
+	loads, kinds := workloads.All(), faults.All()
+	runs := make([]sim.Scenario, len(loads)/workloadsPerRun)
+	for i, w := range loads {
+		s := &runs[i%len(runs)]
+		s.Workloads = append(s.Workloads, w)
+	}
+	for i, stride := 0, testenv.Stride(2); i*stride < len(kinds); i++ {
+		s := &runs[i%len(runs)]
+		s.Faults = append(s.Faults, kinds[i*stride])
+	}
+	for i, s := range runs {
+		t.Run(strconv.Itoa(i), func(t *testing.T) { sim.Test(t, s.Run) })
+	}
+}
+
 // TestRandom runs random workloads under random faults, LEAT_SIM_RUNS times. LEAT_SIM_WORKLOADS and LEAT_SIM_FAULTS are
 // comma-separated names to choose from.
 func TestRandom(t *testing.T) {
-	runs, _ := strconv.Atoi(os.Getenv("LEAT_SIM_RUNS"))
+	testenv.Slow(t)
+	runs, err := strconv.Atoi(cmp.Or(os.Getenv("LEAT_SIM_RUNS"), "1"))
+	if err != nil || runs < 1 {
+		t.Fatalf("LEAT_SIM_RUNS is %q, want a number from 1", os.Getenv("LEAT_SIM_RUNS"))
+	}
+	passed := newSummary(t)
 	loads := selected(t, "LEAT_SIM_WORKLOADS", workloads.All(), func(w sim.Workload) string { return w.Name })
 	kinds := selected(t, "LEAT_SIM_FAULTS", faults.All(), func(f sim.Fault) string { return f.Name })
-	for run := range max(runs, 1) {
+	for run := range runs {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
-			sim.Test(t, func(t *testing.T, seed uint64) {
+			passed.add(sim.Test(t, func(t *testing.T, seed uint64) {
 				r := rand.New(rand.NewPCG(seed, 3))
 				var s sim.Scenario
 				for _, i := range r.Perm(len(loads))[:min(workloadsPerRun, len(loads))] {
@@ -37,7 +61,7 @@ func TestRandom(t *testing.T) {
 					s.Faults = append(s.Faults, kinds[r.IntN(len(kinds))])
 				}
 				s.Run(t, seed)
-			})
+			}))
 		})
 	}
 }
