@@ -200,10 +200,17 @@ func testNewNodesLearnTheVersion(t *testing.T) {
 func TestVersionIsAwaited(t *testing.T) { virtual(t, testVersionIsAwaited) }
 func testVersionIsAwaited(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { c.DataShards = 1 })
-	g.open(0)
+	for i := range 2 {
+		g.open(i)
+		g.nodes[i].life.ending.Store(true) // it answers no polls, so the founders cannot agree on a version
+	}
 	a := g.nodes[0]
+	must(t, a.shards.confirmShard(within(t, testenv.Patience), bus.MetaShard))
 	kind(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
-	g.open(1)
+	kind(t, a.Topics.Barrier(within(t, time.Second), bus.MetaShard), fault.Unavailable, "no_quorum")
+	for i := range 2 {
+		g.nodes[i].life.ending.Store(false)
+	}
 	g.wantVersion(feature.Latest)
 }
 
