@@ -88,7 +88,7 @@ func (r groupCall) admitHeartbeat(q *kmsg.ConsumerGroupHeartbeatRequest) error {
 		}
 	}
 	if !r.server.config.Node.Version().Has(feature.ConsumerProtocol) {
-		const reason = "group.protocol=consumer can be used once all nodes have been reached and have release 0.6 or later"
+		const reason = "group.protocol=consumer needs cluster version 0.6 or later: finish the upgrade first"
 		r.server.groupStore.warn("a consumer waits: "+reason, "group", q.Group)
 		return r.refuseProtocol(kerr.CoordinatorNotAvailable.Code, reason)
 	}

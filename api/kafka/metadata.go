@@ -25,7 +25,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	for _, b := range r.server.brokers.all() {
 		answer.Brokers = append(answer.Brokers, kmsg.MetadataResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
 	}
-	describe := r.topicDescriber(ctx)
+	describe := r.topicDescriber()
 	if q.Topics == nil || q.Version == 0 && len(q.Topics) == 0 {
 		for _, t := range r.server.config.Node.ListTopics() {
 			if !r.sees(t.Name) {
@@ -72,7 +72,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 }
 
 // topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
-func (r *call) topicDescriber(ctx context.Context) func(bus.Topic) kmsg.MetadataResponseTopic {
+func (r *call) topicDescriber() func(bus.Topic) kmsg.MetadataResponseTopic {
 	const firstWithEpochs, firstWithIDs = 7, 10
 	hasEpochs := r.version >= firstWithEpochs && r.getsEpochs()
 	announce := noID
