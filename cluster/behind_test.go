@@ -26,7 +26,7 @@ func testFollowerBehindCompaction(t *testing.T) {
 	g.createTopic("orders", 2)
 	g.append("orders", 0, "first")
 	g.createTopic("headed", 1)
-	g.appendHeaded() // after that all nodes are known to have headers
+	g.appendHeaded()
 	down := g.follower(2)
 	g.stop(down)
 	had := g.configs[down].has(t)

@@ -134,7 +134,7 @@ func (m *Moments) send(ctx context.Context, call PinCall, members []uint64) {
 	calls.Wait()
 }
 
-// PinCall sets or ends a pin on another node. Releases 0.4 and 0.5 refuse it.
+// PinCall sets or ends a pin on another node. Release 0.5 refuses it.
 type PinCall struct {
 	ID      uint64
 	Pin     bus.Pin

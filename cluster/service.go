@@ -19,9 +19,6 @@ import (
 // service has the methods that other nodes call through package peer. The names of the methods and of the fields of
 // their arguments must not change, because nodes of different versions call each other.
 //
-// Releases up to 0.4 also have a method Compute, and a field Status.Program. They call it only on nodes that report
-// their own Program, so neither name may be used again.
-//
 // The methods must not access the shards before life.serving is true.
 type service struct {
 	router     *router
@@ -215,7 +212,7 @@ func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 type CutMade struct {
 	ID, Index            uint64
 	LogTimeMs, SizeBytes int64
-	Renews               bool // always true; without it, releases 0.4 and 0.5 do not renew the lease of the cut
+	Renews               bool // always true; without it, release 0.5 does not renew the lease of the cut
 	Refusal              Refusal
 }
 

@@ -137,8 +137,7 @@ func (t *Topics) createOpen(
 			return bus.Topic{}, err
 		}
 	}
-	added := t.newTopic(name, partitions, hash)
-	return t.create(ctx, added)
+	return t.create(ctx, t.newTopic(name, partitions, hash))
 }
 
 // newTopic returns the entry in the table for a topic that a user creates.

@@ -30,7 +30,8 @@ const (
 // Invariants:
 //
 //  1. A new cluster stores its first version together with its ID, see Admin.agreeOnID. No node is ready before that.
-//  2. After that, only the leader of the metadata shard raises it, to one that every member has just reported.
+//  2. After that, only the leader of the metadata shard raises it, to one that every member has just reported. The
+//     exception is a node of release 0.5 or 0.6, which raises it when it first needs a feature, leader or not.
 //  3. A node knows the highest version that it has applied or been told by a member. Both are committed, so it may
 //     use the features. It has no connection with a node that supports less, see versioncheck.go.
 //

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/rpc"
 	"slices"
 	"strings"
 	"sync"
@@ -485,6 +486,21 @@ func testCalls(t *testing.T) {
 	testenv.Succeeds(t, "the node that is back is called", func() error { return a.Call(t.Context(), "b", "Double", 5, &got) })
 	if got != 10 {
 		t.Errorf("got %d", got)
+	}
+}
+
+// TestUnknownMethod: a node refuses a call that a later release has added, and answers further calls.
+func TestUnknownMethod(t *testing.T) { testenv.VirtualTime(t, testUnknownMethod) }
+func testUnknownMethod(t *testing.T) {
+	a, b := openPair(t, simnet.Link{})
+	a.knows("b", b)
+	var got int
+	err := a.Call(t.Context(), "b", "Triple", 4, &got)
+	if _, answered := errors.AsType[rpc.ServerError](err); !answered {
+		t.Errorf("the call ends with %v", err)
+	}
+	if err := a.Call(t.Context(), "b", "Double", 4, &got); err != nil || got != 8 {
+		t.Errorf("the next call returns %d, %v", got, err)
 	}
 }
 

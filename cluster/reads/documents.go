@@ -145,7 +145,7 @@ type DocBytes int
 // In implements Read.
 func (DocBytes) In(r *Replica) (int64, error) { return r.Store.DocBytes(), nil }
 
-// DocCount reads the number of documents whose key begins with Prefix. Releases up to 0.4 do not answer it.
+// DocCount reads the number of documents whose key begins with Prefix.
 type DocCount struct{ Prefix string }
 
 // In implements Read.

@@ -9,8 +9,7 @@ import (
 	"leat/log/bus"
 )
 
-// Isolation says which records of transactions a read shows. Nodes up to release 0.4 ignore it. That is safe, because
-// transactions are refused while such a node is in the cluster.
+// Isolation says which records of transactions a read shows.
 type Isolation uint8
 
 const (
@@ -71,8 +70,7 @@ func addTransactions(p *bus.Partition, v state.Visibility) {
 	}
 }
 
-// Hidden counts the aborted records and markers in a range of offsets. Nodes up to release 0.4 do not know this read,
-// so send it only for a partition that has some.
+// Hidden counts the aborted records and markers in a range of offsets.
 type Hidden struct {
 	ID       state.PartitionID
 	From, To log.Offset
