@@ -135,7 +135,9 @@ func (c *Cluster) Sleep(least, most time.Duration) {
 
 // Logf adds a line with the virtual time to the output, which is shown after a failure or with LEAT_SIM_LOG.
 // Any goroutine may call it.
-func (c *Cluster) Logf(format string, args ...any) {
+func (c *Cluster) Logf(format string, args ...any) { logf(format, args...) }
+
+func logf(format string, args ...any) {
 	fmt.Println(time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
@@ -147,8 +149,10 @@ func (c *Cluster) Debugf(format string, args ...any) {
 }
 
 // Fatalf ends the simulation as failed. Any goroutine may call it.
-func (c *Cluster) Fatalf(format string, args ...any) {
-	c.Logf("FAIL: "+format, args...)
+func (c *Cluster) Fatalf(format string, args ...any) { fatalf(format, args...) }
+
+func fatalf(format string, args ...any) {
+	logf("FAIL: "+format, args...)
 	os.Exit(1)
 }
 

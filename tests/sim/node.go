@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -51,12 +50,13 @@ type Node struct {
 
 // process is one run of a node.
 type process struct {
-	host   *simnet.Host
-	cancel context.CancelFunc
-	level  slog.LevelVar
-	ended  chan struct{}
-	err    error // valid once ended is closed
-	mayEnd atomic.Bool
+	host    *simnet.Host
+	cancel  context.CancelFunc
+	logger  *slog.Logger
+	ended   chan struct{}
+	err     error // valid once ended is closed
+	mayEnd  atomic.Bool
+	crashed atomic.Bool
 }
 
 func newNode(c *Cluster, number int) *Node {
@@ -88,16 +88,14 @@ func (n *Node) Start() {
 	n.cluster.Logf("%s starts", n)
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{host: n.cluster.Net.Boot(n.IP), cancel: cancel, ended: make(chan struct{})}
-	if p.level.UnmarshalText([]byte(os.Getenv(logVariable))) != nil {
-		p.silence()
-	}
+	p.logger = newLogger(&p.crashed).With("at", n.ID)
 	settings := n.Settings
 	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, BootID: strconv.Itoa(n.boots), Clock: n.Clock}
 	settings.Machine.Process = resources{}
 	n.process = p
 	go func() {
 		defer close(p.ended)
-		p.err = n.serve(ctx, settings, slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: &p.level})))
+		p.err = n.serve(ctx, settings, p.logger)
 		switch {
 		case p.mayEnd.Load():
 		case n.mayExit.Load():
@@ -123,8 +121,6 @@ func (n *Node) Exited() (exited bool, reason error) {
 	}
 }
 
-func (p *process) silence() { p.level.Set(slog.LevelError + 1) }
-
 func (n *Node) serve(ctx context.Context, settings server.Settings, logger *slog.Logger) error {
 	getenv := func(string) string { return "" }
 	ask := func(context.Context, string) (*membership.Invitation, error) { return n.invitation, nil }
@@ -138,7 +134,7 @@ func (n *Node) serve(ctx context.Context, settings server.Settings, logger *slog
 	if err != nil {
 		return err
 	}
-	running, err := server.Open(ctx, settings, listener, logger.With("at", n.ID), nil)
+	running, err := server.Open(ctx, settings, listener, logger, nil)
 	if err != nil {
 		return err
 	}
@@ -204,7 +200,7 @@ func crash(nodes []*Node, how string, disconnect func(*simnet.Host), remains fun
 	nodes[0].Disk.interrupt(1+c.Rand.Int64N(c.CrashWithin), func() {
 		for _, n := range nodes {
 			n.process.mayEnd.Store(true)
-			n.process.silence()
+			n.process.crashed.Store(true)
 			disconnect(n.process.host)
 		}
 		for i, n := range nodes {

@@ -3,11 +3,13 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -41,6 +43,7 @@ func Test(t *testing.T, f func(t *testing.T, seed uint64)) (output string) {
 		t.Parallel()
 		return runChild(t, seed)
 	}
+	slog.SetDefault(newLogger(new(atomic.Bool)))
 	cryptotest.SetGlobalRandom(t, seed)
 	inBubble := testenv.VirtualTime
 	if os.Getenv(exactVariable) != "" {
