@@ -10,7 +10,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// checkTime bounds the search for an order of one history.
+// checkTime bounds the search for an order of one history. It has no effect in virtual time, which stands still
+// during the search.
 const checkTime = 30 * time.Second
 
 // clock gives the times of a history, in nanoseconds.

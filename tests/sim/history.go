@@ -61,8 +61,9 @@ func (c *Cluster) CheckPartition(p *history.Partition) (found history.Range) {
 		}
 		return err
 	})
-	c.Must(p.Check(found))
+	err := p.Check(found)
 	c.Logf("%s: %+v", p, p.Tally())
+	c.Must(err)
 	return found
 }
 

@@ -27,7 +27,7 @@ const (
 	exactVariable = "LEAT_EXACT_RUNTIME"
 	// realTimeLimit ends a simulation in which a goroutine spins.
 	realTimeLimit = 10 * time.Minute
-	// passed ends the output of a simulation that has passed.
+	// passed is printed by a simulation that has passed.
 	passed = "the simulation has passed\n"
 )
 
@@ -92,7 +92,7 @@ func runChild(t *testing.T, seed uint64) string {
 	t.Helper()
 	child, replay := childCommand(t, seed)
 	output, err := child.CombinedOutput()
-	output, ok := bytes.CutSuffix(output, []byte(passed))
+	output, _, ok := bytes.Cut(output, []byte(passed)) // other goroutines may log until the process has ended
 	everything := !ok || os.Getenv(logVariable) != ""
 	for line := range bytes.Lines(output) {
 		// The lines of t.Log are indented.

@@ -22,7 +22,7 @@ func TestIgnoredSyncsAreFound(t *testing.T) {
 	}}
 	// One power cut may happen to lose nothing.
 	s := sim.Scenario{Workloads: []sim.Workload{records.Workload()}, Faults: slices.Repeat([]sim.Fault{ignore}, 20)}
-	sim.TestFails(t, `powered off(?s:.*?)(FAIL|panic): .*`, s.Run)
+	sim.TestFails(t, `powered off(?s:.*?)(FAIL: |panic: |not so after).*`, s.Run)
 }
 
 // TestLostWritesAreFound: all disks lose what was synced after one instant. No node can notice that, so the workload's
