@@ -26,7 +26,7 @@ func TestBackups(t *testing.T) {
 	sim.Test(t, func(t *testing.T, seed uint64) {
 		c, dir := sim.Start(t, seed, 3), t.TempDir()
 		for _, topic := range []string{"even", "odd", "copies"} {
-			c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":1}`, topic))
+			c.CreateTopic(topic, 1)
 		}
 		createBackedUpQueries(c, "")
 		simquery.Create(c, "copier", `"source":{"topic":"even"},"sink":{"topic":"copies"}`)

@@ -162,3 +162,14 @@ func (c *Cluster) Must(err error) {
 		c.Fatalf("%v", err)
 	}
 }
+
+// CreateTopic creates a topic, and waits until all nodes know it.
+func (c *Cluster) CreateTopic(name string, partitions int) {
+	c.T.Helper()
+	c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":%d}`, name, partitions))
+	for _, n := range c.Nodes() {
+		testenv.Succeeds(c.T, n.ID+" knows "+name, func() error {
+			return c.Admin.CallAt(n, "GET", "/broker/topics/"+name, "").Failure()
+		})
+	}
+}

@@ -28,7 +28,7 @@ func TestGrowth(t *testing.T) {
 		size, partitions = 10, 180 // which can be divided among 3, 4, 9 and 10 shards
 	}
 	large := sim.Workload{Name: "large", Start: func(c *sim.Cluster) func() {
-		c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":"large","partitions":%d}`, partitions))
+		c.CreateTopic("large", partitions)
 		for p := range partitions {
 			c.Admin.Retry("POST", fmt.Sprint("/broker/topics/large/produce-ndjson?partition=", p),
 				strings.Repeat(strings.Repeat("x", 9999)+"\n", 20))

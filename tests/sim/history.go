@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"time"
 
 	"leat/internal/testenv"
@@ -65,15 +64,4 @@ func (c *Cluster) CheckPartition(p *history.Partition) (found history.Range) {
 	c.Logf("%s: %+v", p, p.Tally())
 	c.Must(err)
 	return found
-}
-
-// CreateTopic creates a topic, and waits until all nodes know it.
-func (c *Cluster) CreateTopic(name string, partitions int) {
-	c.T.Helper()
-	c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":%d}`, name, partitions))
-	for _, n := range c.Nodes() {
-		testenv.Succeeds(c.T, n.ID+" knows "+name, func() error {
-			return c.Admin.CallAt(n, "GET", "/broker/topics/"+name, "").Failure()
-		})
-	}
 }

@@ -82,7 +82,7 @@ type summing struct {
 }
 
 func startSumming(c *sim.Cluster, queries ...string) *summing {
-	c.Admin.Retry("POST", "/broker/topics", `{"name":"numbers","partitions":1}`)
+	c.CreateTopic("numbers", 1)
 	for _, name := range queries {
 		simquery.Create(c, name, sumAll)
 	}

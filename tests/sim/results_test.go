@@ -19,7 +19,7 @@ func TestResultsMakeRoom(t *testing.T) {
 		c := sim.Start(t, seed, 1)
 		disk := c.Nodes()[0].Disk
 		disk.Fill(room)
-		c.Admin.Retry("POST", "/broker/topics", `{"name":"events","partitions":1}`)
+		c.CreateTopic("events", 1)
 		c.Admin.Retry("POST", "/broker/retention", `{"topic":"events","max_bytes":2000000}`)
 		simquery.Create(c, "copy", `"source":{"topic":"events"},"sink":{"kv":"last","key":"k"}`)
 		batch := strings.Repeat(`{"k":"k","text":"`+strings.Repeat("x", 10_000)+"\"}\n", rows)

@@ -133,7 +133,7 @@ type spilling struct {
 // newSpilling creates the topic, with the first portion of the input.
 func newSpilling(c *sim.Cluster, in *spillload.Input) *spilling {
 	awaitSpreadLeaders(c)
-	c.Admin.Retry("POST", "/broker/topics", `{"name":"events","partitions":1}`)
+	c.CreateTopic("events", 1)
 	s := &spilling{Cluster: c, input: in}
 	s.send(in.Portions[0])
 	return s

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"leat/api"
 	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/tests/sim"
@@ -60,8 +59,8 @@ func wantLatestVersion(c *sim.Cluster, query string) {
 		if !n.Running() {
 			continue
 		}
-		var state api.ClusterState
-		c.Must(c.Admin.CallAt(n, "GET", "/cluster", "").Decode(&state))
+		state, err := c.State(n)
+		c.Must(err)
 		if got := state.ClusterVersion.String(); got != feature.Latest.String() {
 			c.Fatalf("%s reports the version %s", n, got)
 		}

@@ -22,7 +22,7 @@ type probe struct {
 func newProbe(c *sim.Cluster) *probe {
 	p := &probe{cluster: c, topic: fmt.Sprintf("probe_%x", c.Rand.Uint64()), partitions: len(c.AwaitSettled().Shards) - 1}
 	p.partition = c.Rand.IntN(p.partitions)
-	c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":%d}`, p.topic, p.partitions))
+	c.CreateTopic(p.topic, p.partitions)
 	p.writeFirstRecord()
 	c.Within(sim.ProgressLimit, "a record is stored", p.findShard)
 	return p

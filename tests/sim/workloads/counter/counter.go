@@ -14,7 +14,7 @@ import (
 func Workload() sim.Workload { return sim.Workload{Name: "counter", Start: start} }
 
 func start(c *sim.Cluster) (check func()) {
-	c.Admin.Retry("POST", "/broker/topics", `{"name":"numbers","partitions":3}`)
+	c.CreateTopic("numbers", 3)
 	c.Admin.Retry("POST", "/sql", `CREATE TABLE IF NOT EXISTS numbers (n bigint)`)
 	c.Admin.Retry("POST", "/sql", `CREATE MATERIALIZED VIEW IF NOT EXISTS counted AS SELECT count(*) AS n FROM numbers`)
 	stored := 0

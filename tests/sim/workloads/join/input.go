@@ -34,7 +34,7 @@ type side struct {
 }
 
 func (s *side) create(c *sim.Cluster, file, schema string) {
-	c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":%d}`, s.topic, s.partitions))
+	c.CreateTopic(s.topic, s.partitions)
 	c.Admin.Retry("POST", "/subjects/"+s.topic+"-value/versions?file="+file, schema)
 }
 

@@ -23,7 +23,7 @@ const (
 func Workload() sim.Workload { return sim.Workload{Name: "lookups", Start: start} }
 
 func start(c *sim.Cluster) (check func()) {
-	c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":%d}`, topic, partitions))
+	c.CreateTopic(topic, partitions)
 	var lookups, values []string
 	for i := range namespaces {
 		lookups = append(lookups, fmt.Sprintf(`{"kv":"lookups%d","key":"k","as":"v%[1]d"}`, i))

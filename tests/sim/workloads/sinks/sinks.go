@@ -32,16 +32,13 @@ func Output(i int) string { return fmt.Sprint("sinks_copies", i) }
 
 func start(c *sim.Cluster, queries int) (check func()) {
 	hook := serveWebhook(c)
-	create := func(topic string) {
-		c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":%d}`, topic, partitions))
-	}
 	copyTo := func(query, sink, target string) {
 		simquery.Create(c, query, fmt.Sprintf(`"source":{"topic":%q},"select":{"id":"id"},"sink":`+sink, Input, target))
 	}
-	create(Input)
+	c.CreateTopic(Input, partitions)
 	for i := range queries {
 		name := Output(i)
-		create(name)
+		c.CreateTopic(name, partitions)
 		copyTo(name+"_topic", `{"topic":%q,"key":"id"}`, name)
 		copyTo(name+"_keys", `{"kv":%q,"key":"id"}`, name)
 		copyTo(name+"_hook", `{"webhook":%q,"batch":20}`, "http://"+hookAddress)

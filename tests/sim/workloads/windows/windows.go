@@ -36,7 +36,7 @@ func Workload() sim.Workload { return sim.Workload{Name: "windows", Start: start
 
 func start(c *sim.Cluster) (check func()) {
 	for _, topic := range []string{clicksTopic, visitsTopic, sinkTopic} {
-		c.Admin.Retry("POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":1}`, topic))
+		c.CreateTopic(topic, 1)
 	}
 	run := func(name, format string, args ...any) *simquery.Reader {
 		simquery.Create(c, name, fmt.Sprintf(format, args...))
