@@ -11,14 +11,6 @@ import (
 	"leat/tests/nodetest"
 )
 
-func killAll(f *fleet) {
-	for i, n := range f.nodes {
-		if n != nil {
-			f.kill(i)
-		}
-	}
-}
-
 // backUp runs leat backup.
 func backUp(args ...string) error {
 	path, err := nodetest.Released.Path()

@@ -63,17 +63,12 @@ func (f *fleet) start(t *testing.T) {
 // launch starts a node and does not wait until it is ready.
 func (f *fleet) launch(t *testing.T, i int) {
 	t.Helper()
-	f.begin(t, i, "--nodes", f.lists[i])
-}
-
-// begin is launch of a node that is told in some way where the others are.
-func (f *fleet) begin(t *testing.T, i int, how ...string) {
-	t.Helper()
 	host, port, err := net.SplitHostPort(strings.TrimPrefix(f.urls[i], "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"--host", host, "--port", port, "--node-id", fmt.Sprintf("n%d", i)}, append(how, f.args...)...)
+	args := []string{"--host", host, "--port", port, "--node-id", fmt.Sprintf("n%d", i), "--nodes", f.lists[i]}
+	args = append(args, f.args...)
 	var within []string
 	if f.within != nil {
 		within = f.within[i]
@@ -140,6 +135,14 @@ func (f *fleet) end(t *testing.T) {
 	for i, n := range f.nodes {
 		if exit, took := n.Terminate(t); exit != 0 {
 			t.Errorf("the end of node %d: exit %d after %s, the log:\n%s", i, exit, took, n.Logs)
+		}
+	}
+}
+
+func killAll(f *fleet) {
+	for i, n := range f.nodes {
+		if n != nil {
+			f.kill(i)
 		}
 	}
 }

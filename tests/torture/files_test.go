@@ -198,3 +198,14 @@ n int64, at timestamp[us, tz=UTC], price decimal128(38, 9), tags list<element: s
 	}
 	t.Logf("summary: DuckDB and pyarrow find each of the %d rows in the files once, with its types", rows)
 }
+
+// ask starts a query.
+func ask(t *testing.T, c *client, name, question string) {
+	t.Helper()
+	testenv.Succeeds(t, "query "+name+" is started", func() error {
+		if a := c.call(t.Context(), http.MethodPost, "/queries", nil, fmt.Sprintf(`{"name":%q,%s}`, name, question)); a.status != http.StatusCreated && a.status != http.StatusOK {
+			return fmt.Errorf("%d %s, %w", a.status, a.body, a.err)
+		}
+		return nil
+	})
+}

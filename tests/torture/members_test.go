@@ -44,15 +44,8 @@ func (f *fleet) states(t *testing.T, i int, member bool) {
 
 // shardState is a shard in the answer of GET /cluster.
 type shardState struct {
-	Kind     string    `json:"kind"`
-	Leader   string    `json:"leader_id"`
-	Bytes    int64     `json:"record_bytes"`
-	Arriving any       `json:"arriving"`
-	Replicas []replica `json:"replicas"`
-}
-
-type replica struct {
-	ID string `json:"id"`
+	Kind   string `json:"kind"`
+	Leader string `json:"leader_id"`
 }
 
 // shardsOf returns the shards of a cluster, the metadata shard first.

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
@@ -23,8 +22,7 @@ func TestMain(m *testing.M) { nodetest.Main(m) }
 // node is leat serve as a process.
 type node struct {
 	*testenv.Process
-	url  string        // where it serves, once it is ready
-	took time.Duration // from the start to ready
+	url string // where it serves, once it is ready
 }
 
 // launch starts leat serve and does not wait until it is ready.
@@ -49,10 +47,8 @@ func spawn(t *testing.T, within, environment []string, dir string, args ...strin
 // start starts leat serve and waits until it says that it is ready.
 func start(t *testing.T, dir string) *node {
 	t.Helper()
-	began := time.Now()
 	n := launch(t, dir)
 	n.url = n.Ready(t)
-	n.took = time.Since(began)
 	return n
 }
 
