@@ -9,11 +9,11 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// committed is one commit of a group, or one look at where it stands.
+// committed is a commit or a read of a group's offset.
 type committed struct {
 	call, ret int64
-	offset    int64 // -1 = only looked
-	stands    int64 // -1 = nothing yet
+	offset    int64 // -1 for a read
+	stands    int64 // the group's offset according to the answer, -1 = none
 	outcome   Outcome
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// order looks for an order of the operations that a log could have done.
+// order checks that the operations on each end of the log are linearizable.
 func (p *Partition) order(first, next, at int64) error {
 	if p.HasRetention {
 		return nil // a record may be deleted before anyone has read it
@@ -46,8 +46,8 @@ const (
 	trim                  // the same without an answer
 )
 
-// ends are the operations on the end of the log. Of an append without an answer
-// the log tells whether it happened: what is not there never did.
+// ends are the operations on the end of the log. An unanswered append has taken effect only if its records
+// have been read.
 func (p *Partition) ends() []porcupine.Operation {
 	first := make(map[string]bool) // keys whose first copy was acknowledged as such
 	for _, a := range p.appends {

@@ -52,7 +52,7 @@ type register struct {
 	over    int64 // it must have expired here
 }
 
-// now are the states a key may be in while an operation happens.
+// now returns the possible states of the key during an operation.
 func (r register) now(o *keyOp) []register {
 	var all []register
 	if r.version == 0 || r.due == 0 || o.call <= r.over {
@@ -64,8 +64,7 @@ func (r register) now(o *keyOp) []register {
 	return all
 }
 
-// is tells whether the version of the key can be that of an answer, and what is
-// known then.
+// is reports whether the key can have a version, and returns its state in that case.
 func (r register) is(version int64) (register, bool) {
 	if r.version == unseen && version > r.high {
 		r.version, r.high = version, version
@@ -73,7 +72,7 @@ func (r register) is(version int64) (register, bool) {
 	return r, r.version == version
 }
 
-// holds tells whether a condition holds.
+// holds reports whether a condition holds.
 func (r register) holds(cas int64) bool { return cas < 0 || cas == r.version }
 
 // step does an operation; ok is false where it could not have been answered so.
@@ -85,8 +84,7 @@ func (r register) step(o *keyOp) (after register, ok bool) {
 		r, ok = r.is(o.version)
 		return r, ok && r.version != 0 && r.value == o.value
 	case o.kind == get:
-		// That a key expired is looked up after that there is none, and a put may
-		// come between: it may be left unsaid.
+		// The node looks for an expiry after it has found no key. A put in between hides the expiry.
 		return r, r.version == 0 && (r.lapsed || !o.expired)
 	case o.outcome == Conflict:
 		return r, !r.holds(o.cas)
@@ -161,7 +159,7 @@ func keyOperations(history []*keyOp) []porcupine.Operation {
 		case o.outcome == Unknown:
 			ret = math.MaxInt64
 		case o.kind != get && o.outcome == Conflict:
-			// The version it tells is read after the condition was judged.
+			// The node reads the version in the answer after it has checked the condition.
 			seen := &keyOp{call: o.call, ret: o.ret, key: o.key, kind: look, version: o.version}
 			operations = append(operations, porcupine.Operation{Input: seen, Call: o.call, Return: ret})
 		}
