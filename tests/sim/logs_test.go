@@ -8,7 +8,7 @@ import (
 
 func TestRecoveredPanics(t *testing.T) {
 	t.Run("live node", func(t *testing.T) {
-		TestFails(t, `at=n1 .*cause=bug.*\n.*FAIL: recovered from a panic`, func(t *testing.T, seed uint64) {
+		TestFails(t, `at=n1 .*cause=bug(?s:.*)FAIL: recovered from a panic`, func(t *testing.T, seed uint64) {
 			fault.LogPanic(Start(t, seed, 1).Nodes()[0].process.logger, "a test", "bug")
 		})
 	})
