@@ -152,6 +152,29 @@ func TestCommitBehindTheNextOwner(t *testing.T) {
 	}
 }
 
+// TestClassicCommitBehindTheNextOwner is TestCommitBehindTheNextOwner for members that fetch offsets without their IDs.
+func TestClassicCommitBehindTheNextOwner(t *testing.T) {
+	t.Parallel()
+	g, n := newSlowRig(t)
+	c, others := g.dial(t, "boss"), g.dial(t, "boss")
+	shard, partition := n.otherShard(t, "g")
+	first := c.joinAlone("g", coordinator.ConsumerType, "t")
+	fetch := example(kmsg.OffsetFetch, 7, "t", "g").(*kmsg.OffsetFetchRequest)
+	fetch.Topics[0].Partitions = []int32{partition}
+	n.meanwhile.Store(new(func() {
+		n.trouble.Store(&trouble{err: errNoMajority, shard: shard})
+		others.joinAlone("g", coordinator.ConsumerType, "t", "another") // begins the next generation
+		n.trouble.Store(&trouble{})
+		others.wants("the next owner", fetch)
+	}))
+	if codes := errorCodes(c.must(commitOf(first, partition))); len(codes) == 0 {
+		t.Error("the late commit has succeeded")
+	}
+	if got := c.wants("afterwards", fetch).(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset; got != -1 {
+		t.Errorf("the offset is %d", got)
+	}
+}
+
 func TestConsumersOfOtherTokens(t *testing.T) {
 	t.Parallel()
 	g := newRig(t, nil)

@@ -12,6 +12,7 @@ import (
 
 	"leat/api/kafka/assignment"
 	"leat/api/kafka/coordinator"
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -244,7 +245,7 @@ func (r groupCall) groupOffsets(
 	ctx context.Context, asked kmsg.OffsetFetchRequestGroup, stable bool,
 ) (out kmsg.OffsetFetchResponseGroup, err error) {
 	out.Group, out.ErrorCode = asked.Group, r.checkGroup(asked.Group)
-	if out.ErrorCode == 0 && asked.MemberID != nil && asked.MemberEpoch >= 0 {
+	if out.ErrorCode == 0 {
 		out.ErrorCode = r.prepareFetch(ctx, &asked)
 	}
 	if out.ErrorCode != 0 {
@@ -272,7 +273,7 @@ func (r groupCall) groupOffsets(
 // It brings the fence up to date in the shards of the partitions, which may have been unavailable when the member got
 // them. So no commit of a previous owner succeeds after the member has read the offsets.
 func (r groupCall) prepareFetch(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) int16 {
-	fence, code := r.server.groups.Fetching(ctx, memberOf(asked.Group, *asked.MemberID, nil, asked.MemberEpoch))
+	fence, code := r.fenceForFetch(ctx, asked)
 	if code == coordinator.NotAvailable {
 		return kerr.NotCoordinator.Code
 	}
@@ -295,11 +296,37 @@ func (r groupCall) prepareFetch(ctx context.Context, asked *kmsg.OffsetFetchRequ
 	}
 	for shard := range shards {
 		_, err := fences{node}.condition(ctx, shard, asked.Group, fence, false)
+		if fault.KindOf(err) == fault.DiskFull && asked.MemberID == nil {
+			continue // offsets stay readable, and the shard refuses commits too
+		}
 		if err != nil && !errors.Is(err, errSuperseded) {
 			return kerr.NotCoordinator.Code
 		}
 	}
 	return 0
+}
+
+// fenceForFetch returns the fence that the shards need before a client reads offsets, or -1 for none. Members of a
+// classic group do not identify themselves, so any client that names its partitions may be their new owner.
+func (r groupCall) fenceForFetch(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) (int32, coordinator.Code) {
+	if asked.MemberID != nil && asked.MemberEpoch >= 0 {
+		fence, code := r.server.groups.Fetching(ctx, memberOf(asked.Group, *asked.MemberID, nil, asked.MemberEpoch))
+		if code != coordinator.OK || fence >= 0 {
+			return fence, code
+		}
+	}
+	if asked.Topics == nil {
+		return -1, coordinator.OK
+	}
+	node := r.server.config.Node
+	fence, version, err := fences{node}.readLatest(ctx, node.DataShard(asked.Group), asked.Group)
+	switch {
+	case err != nil:
+		return -1, coordinator.NotAvailable
+	case version == 0: // the group has never had members
+		return -1, coordinator.OK
+	}
+	return fence, coordinator.OK
 }
 
 func (r groupCall) allOffsets(
