@@ -29,8 +29,8 @@ func (f *fetching) resolveTopics() {
 	}
 }
 
-// resolveID is like findTopicByID, but does not delay the other topics while the metadata shard has no leader. Clients
-// retry an unknown ID.
+// resolveID is like findTopicByID, but does not delay the other topics while the metadata shard has no leader. The ID
+// is not reported as unknown then, because this node may be behind, and clients would take the topic for deleted.
 func (f *fetching) resolveID(id topicID) (bus.Topic, error) {
 	if err := f.allowAny(); err != nil {
 		return bus.Topic{}, err
@@ -41,6 +41,9 @@ func (f *fetching) resolveID(id topicID) (bus.Topic, error) {
 		t, found = f.server.ids.find(id)
 	}
 	if !found {
+		if leader, _ := f.server.config.Node.ShardLeader(bus.MetaShard); leader == 0 {
+			return bus.Topic{}, errNoLeader
+		}
 		return bus.Topic{}, errNoTopicID()
 	}
 	return t, f.allow(t.Name)

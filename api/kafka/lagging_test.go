@@ -117,3 +117,25 @@ func TestTopicExistsWithoutMajority(t *testing.T) {
 		t.Errorf("the error codes are %v", codes)
 	}
 }
+
+// joiningNode has not heard from any leader, and knows no topic.
+type joiningNode struct{ minorityNode }
+
+func (joiningNode) ShardLeader(uint64) (leader, term uint64) { return 0, 0 }
+
+func (joiningNode) TopicByID(uint64) (bus.Topic, bool) { return bus.Topic{}, false }
+
+// TestFetchAtJoiningNode: a node that has lost its disk does not tell consumers that their topic is gone.
+func TestFetchAtJoiningNode(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, func(s *Server) {
+		n := joiningNode{minorityNode{s.config.Node}}
+		s.config.Node, s.ids.node = n, n
+	})
+	topic, _ := g.config.Node.Topic("payroll")
+	q := example(kmsg.Fetch, fetchTopicIDs, "payroll", "").(*kmsg.FetchRequest)
+	q.Topics[0].TopicID = idOf(topic)
+	if codes := errorCodes(g.dial(t, "boss").must(q)); !slices.Equal(codes, []int16{kerr.NotLeaderForPartition.Code}) {
+		t.Errorf("the error codes are %v", codes)
+	}
+}
