@@ -21,7 +21,11 @@ type MemberVersion struct {
 	Supported *string `json:"supported"` // null while the node is not reachable
 }
 
+// clusterVersion returns nil if the version is unknown.
 func clusterVersion(s feature.Status) *ClusterVersion {
+	if s.Active == 0 {
+		return nil
+	}
 	v := &ClusterVersion{Active: s.Active.String(), Supported: s.Supported.String()}
 	for _, m := range s.HeldBackBy {
 		member := MemberVersion{Node: m.ID}

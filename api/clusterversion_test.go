@@ -19,3 +19,9 @@ func TestClusterVersionNamesWhoHoldsItBack(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestUnknownClusterVersionIsOmitted(t *testing.T) {
+	if v := clusterVersion(feature.Status{}); v != nil {
+		t.Errorf("got %s", v)
+	}
+}

@@ -55,11 +55,15 @@ func newClusterVersion(p *peers) *clusterVersion {
 // Version returns the version of the cluster. It may be too low while the node is behind, but not after Topics.Barrier.
 func (a *Admin) Version() feature.Version { return a.peers.version.Active() }
 
-// VersionStatus returns the version of the cluster, and the members that hold it back.
+// VersionStatus returns the version of the cluster, and the members that hold it back. It returns the zero value
+// while a starting node does not know the first version.
 func (a *Admin) VersionStatus() feature.Status {
 	s := feature.Status{Active: a.Version(), Supported: a.peers.version.supported}
 	if s.Active >= s.Supported {
 		return s
+	}
+	if _, founded := a.PublicID(); !founded {
+		return feature.Status{}
 	}
 	for _, other := range a.peers.members().everyOther {
 		m := feature.Member{ID: other.ID}

@@ -97,6 +97,20 @@ func TestFirstVersion(t *testing.T) {
 	}
 }
 
+func TestNoVersionBeforeFirstMajority(t *testing.T) { virtual(t, testNoVersionBeforeFirstMajority) }
+func testNoVersionBeforeFirstMajority(t *testing.T) {
+	g := newGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	g.open(0)
+	if s := g.nodes[0].Admin.VersionStatus(); s.Active != 0 || s.HeldBackBy != nil {
+		t.Errorf("the first founder reports %+v", s)
+	}
+	g.startAt(0, feature.Latest, 0)
+	g.nodes[0].awaitReady(t)
+	if s := g.nodes[0].Admin.VersionStatus(); s.Active != feature.Latest {
+		t.Errorf("with a majority, it reports %+v", s)
+	}
+}
+
 func TestVersionOfRestoredBackup(t *testing.T) { virtual(t, testVersionOfRestoredBackup) }
 func testVersionOfRestoredBackup(t *testing.T) {
 	file := startAt(t, feature.V06, feature.V06, 0).up().backUp(t)
