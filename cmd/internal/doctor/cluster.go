@@ -392,7 +392,7 @@ func checkClusterVersion(seen api.ClusterState) Finding {
 		return Finding{}
 	case len(v.HeldBackBy) > 0:
 		return Finding{"features", statusWarn, "the cluster has version " + v.String(),
-			"start these nodes with release " + v.Supported + ", or remove them: docs/upgrading.md"}
+			"start these nodes with release " + v.Supported + "; remove one only if it is gone for good: docs/upgrading.md"}
 	default:
 		return healthy("features", "the cluster has version %s", v)
 	}

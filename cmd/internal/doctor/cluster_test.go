@@ -123,7 +123,7 @@ func TestDoctorOfACluster(t *testing.T) {
 			w.seen.ClusterVersion = &api.ClusterVersion{
 				Active: "0.6", Supported: "0.7", HeldBackBy: []api.MemberVersion{{Node: "b", Supported: new("0.6")}},
 			}
-		}, "features warn", "version 0.6; held back by node b (release 0.6); with release 0.7"},
+		}, "features warn", "version 0.6; held back by node b (release 0.6); with release 0.7; gone for good"},
 		"versions": {func(w *ward) { w.version[1] = "v2" }, "versions warn", "a, c: v1; b: v2"},
 		"clock":    {func(w *ward) { w.ahead[1] = time.Hour }, "clocks warn", "b by 1h"},
 		"damaged": {func(w *ward) {
