@@ -19,6 +19,19 @@ const freshSeeds = 1 << 30
 // seed logs the command that runs it again.
 func SeedOr(t testing.TB, fixed uint64) uint64 {
 	t.Helper()
+	seed := chooseSeed(t, fixed)
+	t.Cleanup(func() {
+		if t.Failed() && seed != fixed {
+			t.Logf("run again with: LEAT_SEED=%d go test %s -run '^%s$'", seed, testedPackage(),
+				strings.ReplaceAll(t.Name(), "/", "$/^"))
+		}
+	})
+	return seed
+}
+
+// chooseSeed returns the seed that LEAT_SEED asks for, or else the fixed one.
+func chooseSeed(t testing.TB, fixed uint64) uint64 {
+	t.Helper()
 	text := os.Getenv("LEAT_SEED")
 	if text == "" {
 		return fixed
@@ -30,19 +43,23 @@ func SeedOr(t testing.TB, fixed uint64) uint64 {
 			t.Fatalf(`LEAT_SEED is %q, want a number or "fresh"`, text)
 		}
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("run again with: LEAT_SEED=%d go test %s -run '^%s$'", seed, testedPackage(),
-				strings.ReplaceAll(t.Name(), "/", "$/^"))
-		}
-	})
 	return seed
 }
 
 // Seed is SeedOr with a fixed seed that is derived from the name of the test, so that subtests have different ones.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	return SeedOr(t, uint64(crc32.ChecksumIEEE([]byte(t.Name())))%freshSeeds)
+	return SeedOr(t, seedOfName(t))
+}
+
+// QuietSeed is like Seed, for a test that logs its own command to run it again.
+func QuietSeed(t testing.TB) uint64 {
+	t.Helper()
+	return chooseSeed(t, seedOfName(t))
+}
+
+func seedOfName(t testing.TB) uint64 {
+	return uint64(crc32.ChecksumIEEE([]byte(t.Name()))) % freshSeeds
 }
 
 // Seeds returns n consecutive seeds. The first is that of SeedOr, with 0 as the fixed one.

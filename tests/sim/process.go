@@ -38,7 +38,7 @@ const (
 // simulation also depends on no earlier one, and its seed is reported after a panic too.
 func Test(t *testing.T, f func(t *testing.T, seed uint64)) (output string) {
 	t.Helper()
-	seed := testenv.Seed(t)
+	seed := testenv.QuietSeed(t)
 	if os.Getenv(childVariable) == "" {
 		t.Parallel()
 		return runChild(t, seed)
@@ -67,7 +67,7 @@ func TestFails(t *testing.T, want string, f func(t *testing.T, seed uint64)) {
 		return
 	}
 	t.Parallel()
-	child, replay := childCommand(t, testenv.Seed(t))
+	child, replay := childCommand(t, testenv.QuietSeed(t))
 	output, err := child.CombinedOutput()
 	found := regexp.MustCompile(want).Find(output)
 	if err == nil || found == nil {
@@ -109,6 +109,9 @@ func runChild(t *testing.T, seed uint64) string {
 
 // childCommand returns the process of a simulation, and the shell command with which a developer runs it again.
 func childCommand(t *testing.T, seed uint64) (child *exec.Cmd, replay string) {
+	if level := os.Getenv(logVariable); level != "" && new(slog.Level).UnmarshalText([]byte(level)) != nil {
+		t.Fatalf("%s is %q, want debug, info, warn or error", logVariable, level)
+	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 	short := testenv.Count(0, 1) == 0
 	args := []string{os.Args[0], "-test.v", "-test.run=" + pattern, fmt.Sprint("-test.short=", short)}

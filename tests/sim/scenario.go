@@ -83,7 +83,7 @@ func (f Fault) Run(c *Cluster) {
 	heal := f.Inject(c)
 	c.Sleep(0, 3*time.Second)
 	if c.Rand.IntN(3) > 0 && !f.Outage {
-		if os.Getenv("LEAT_SIM_STRICT") != "" {
+		if strict := os.Getenv("LEAT_SIM_STRICT"); strict != "" && strict != "0" {
 			f.KnownStalls = nil
 		}
 		c.Logf("progress during the fault after %s", c.AwaitProgress(ProgressLimit, f.KnownStalls...))

@@ -81,6 +81,10 @@ func selected[T any](t *testing.T, variable string, all []T, nameOf func(T) stri
 		if i < 0 {
 			t.Fatalf("%s has %q, which is none of %s", variable, name, strings.Join(names, ", "))
 		}
+		// Two copies of a workload would share their topics, and report each other's records as lost.
+		if slices.ContainsFunc(some, func(element T) bool { return nameOf(element) == names[i] }) {
+			t.Fatalf("%s has %q twice", variable, name)
+		}
 		some = append(some, all[i])
 	}
 	return some
