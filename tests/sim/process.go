@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -109,7 +110,8 @@ func runChild(t *testing.T, seed uint64) string {
 
 // childCommand returns the process of a simulation, and the shell command with which a developer runs it again.
 func childCommand(t *testing.T, seed uint64) (child *exec.Cmd, replay string) {
-	if level := os.Getenv(logVariable); level != "" && new(slog.Level).UnmarshalText([]byte(level)) != nil {
+	level := cmp.Or(os.Getenv(logVariable), "info")
+	if new(slog.Level).UnmarshalText([]byte(level)) != nil {
 		t.Fatalf("%s is %q, want debug, info, warn or error", logVariable, level)
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
@@ -124,13 +126,14 @@ func childCommand(t *testing.T, seed uint64) (child *exec.Cmd, replay string) {
 	} else {
 		// Dragonboat's random numbers depend on the process ID, which is 1 in a new namespace.
 		args = append([]string{"unshare", "--map-root-user", "--pid", "--kill-child"}, args...)
-		env = append(env, "GOMAXPROCS=1", "GOGC=off")
+		// Logging changes the schedule, so a run has to log as much as its replay.
+		env = append(env, "GOMAXPROCS=1", "GOGC=off", logVariable+"="+level)
 		runner = "tests/sim/exact"
 	}
 	child = exec.CommandContext(t.Context(), args[0], args[1:]...)
 	child.Env = append(env, childVariable+"=1", fmt.Sprint("LEAT_SEED=", seed), "TMPDIR="+t.TempDir())
-	return child, fmt.Sprintf("LEAT_SEED=%d %sLEAT_SIM_LOG=info %s -short=%t -run '%s'",
-		seed, selection(), runner, short, pattern)
+	return child, fmt.Sprintf("LEAT_SEED=%d %sLEAT_SIM_LOG=%s %s -short=%t -run '%s'",
+		seed, selection(), level, runner, short, pattern)
 }
 
 // selection returns the environment variables that determine what a seed runs, as assignments for a shell.
