@@ -88,9 +88,13 @@ test: build ## the tests, without the slow ones
 	$(GO) test -short -tags quick -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(SLOW_PACKAGES) ./... # make check vets
 	console/e2e/run story sql
 
+# This test keeps two processors busy and has a deadline, so nothing runs beside it.
+ALONE = ^TestSmallNode$$
+
 .PHONY: drills
 drills: build ## all tests of the packages that have slow ones and all browser tests, with one round of each fault
-	$(GO) test -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m ./tests/torture ./cluster $(DRILLED_PACKAGES)
+	$(GO) test -vet=off $(FEWER_COLLECTIONS) -timeout 60m -run '$(ALONE)' ./tests/torture
+	$(GO) test -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m -skip '$(ALONE)' ./tests/torture ./tests/sim $(DRILLED_PACKAGES)
 	console/e2e/run
 
 ZONES ?= /usr/share/zoneinfo/tzdata.zi
