@@ -111,16 +111,17 @@ func hungryQueries() (all []hungryQuery) {
 }
 
 // TestQueriesOutgrowMemory: a query whose state outgrows the memory of its node continues on disk, or fails with a
-// reason. The node stays up. Without LEAT_FAULT_ROUNDS only a few queries are tried, under one limit.
+// reason. The node stays up. LEAT_FAULT_ROUNDS is the number of random queries that are tried under each of two limits;
+// 50 selects all. Without it, a few fixed ones are tried under one limit.
 func TestQueriesOutgrowMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	everything := variable(t, "LEAT_FAULT_ROUNDS", 0) > 0
+	long := variable(t, "LEAT_FAULT_ROUNDS", 0) > 0
 	t.Run("address space", func(t *testing.T) {
 		// With this budget, only the checks of the real memory can stop a query.
-		outgrow(t, everything, withinAddressSpace(t), "--max-state-bytes", "64GiB")
+		outgrow(t, long, withinAddressSpace(t), "--max-state-bytes", "64GiB")
 	})
-	if !everything {
+	if !long {
 		return
 	}
 	within, err := withinControlGroup(t, memoryRoom)
@@ -128,10 +129,10 @@ func TestQueriesOutgrowMemory(t *testing.T) {
 		t.Logf("summary: queries were not tried under the memory limit of a control group: %v", err)
 		return
 	}
-	t.Run("control group", func(t *testing.T) { outgrow(t, everything, within) })
+	t.Run("control group", func(t *testing.T) { outgrow(t, long, within) })
 }
 
-func outgrow(t *testing.T, everything bool, within []string, args ...string) {
+func outgrow(t *testing.T, long bool, within []string, args ...string) {
 	dir := t.TempDir()
 	n := spawn(t, within, []string{"MALLOC_ARENA_MAX=1"}, dir, args...) // with cgo, an arena reserves 64 MiB
 	n.url = n.Ready(t)
@@ -148,11 +149,16 @@ func outgrow(t *testing.T, everything bool, within []string, args ...string) {
 		}
 	}
 	fill("in", 0)
-	if everything {
+	if long {
 		fill("padded", 6000) // nothing moves to disk within a batch, so the state of one batch has to fit
 	}
-	for _, q := range hungryQueries() {
-		if (everything || q.quick) && !n.hasExited() {
+	queries := hungryQueries()
+	if long {
+		testenv.Rand(t).Shuffle(len(queries), func(i, j int) { queries[i], queries[j] = queries[j], queries[i] })
+		queries = queries[:min(len(queries), variable(t, "LEAT_FAULT_ROUNDS", 0))]
+	}
+	for _, q := range queries {
+		if (long || q.quick) && !n.hasExited() {
 			t.Run(q.name, func(t *testing.T) { q.try(t, n, c, dir) })
 		}
 	}
