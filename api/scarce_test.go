@@ -20,7 +20,7 @@ import (
 func scarceServer(t *testing.T) *testServer {
 	budget := memory.NewBudget(128 << 20)
 	budget.Pool(memory.Keys).Add(budget.Total())
-	s := withTopic(t, func(c *Config) { c.Memory = budget })
+	s := withTopic(t, func(c *Config) { c.Memory, c.Limits.CallTimeout = budget, patience })
 	t.Cleanup(func() {
 		testenv.Eventually(t, "the pools are empty", func() bool {
 			return budget.Pool(memory.Requests).Used() == 0 && budget.Pool(memory.Responses).Used() == 0
