@@ -50,9 +50,6 @@ func (c *content) apply(op dataOp) {
 	if op.off >= stored && isZeros(op.data) {
 		return
 	}
-	if end > int64(cap(c.head)) {
-		c.head = slices.Grow(c.head, int(end)) // at least doubles, whereas append adds a quarter
-	}
 	c.head = append(c.head, make([]byte, max(0, end-stored))...)
 	copy(c.head[op.off:], op.data)
 }
