@@ -19,6 +19,9 @@ func PeakMemory(f func()) int64 {
 		return int64(sample[0].Value.Uint64())
 	}
 	before, peak := live(), int64(0)
+	// The live heap is only measured by a collection. Large inputs of the test would make these too rare to see the peak.
+	const bytesPerCollection = 16 << 20
+	debug.SetGCPercent(int(min(50, 1+100*bytesPerCollection/before)))
 	done := make(chan struct{})
 	var sampler sync.WaitGroup
 	sampler.Go(func() {
