@@ -4,7 +4,7 @@ GO      ?= go
 TOOLS   := -modfile=internal/tools/go.mod
 N       ?= 3
 
-# The lengths of the parts of make faults. With these, it ends within an hour on two processors.
+# The lengths of the parts of make faults. Their goal is at most an hour on two processors.
 RUNS    ?= 100
 ROUNDS  ?= 6
 SECONDS ?= 60
@@ -141,7 +141,7 @@ race: ## the tests under the race detector (needs a C compiler)
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
-faults: ## make simulate, kills, torture, migrations, oracle and level, and a summary; less than an hour on two processors
+faults: ## make simulate, kills, torture, migrations, oracle and level, and a summary
 	@log=$$(mktemp); \
 	run() { "$$@" --no-print-directory || echo "make faults: failed"; }; \
 	{ run $(IN_PAUSES) $(MAKE) simulate; run $(IN_PAUSES) $(MAKE) oracle; } >$$log.virtual 2>&1 | \
