@@ -129,7 +129,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
-	// Dragonboat syncs only the directories that it creates, not those that a killed process has left.
+	// Dragonboat syncs a directory only when it creates it, so one may still be unsynced after a kill.
 	err = errors.Join(n.dropDamagedFlags(), durable.SyncTree(n.config.FS, filepath.Join(n.config.Dir, "nodehost")))
 	if err != nil {
 		return err

@@ -73,7 +73,7 @@ func qualifiedName(n ast.Node) string {
 	return ""
 }
 
-// linkedInto returns the files of a package and of those that it imports, directly or not, without tests.
+// linkedInto returns the non-test files of pkg and of its transitive imports.
 func linkedInto(pkg string, all []source) (linked []source) {
 	unvisited := map[string][]source{}
 	for _, s := range all {

@@ -70,7 +70,7 @@ func commonVersions(t *testing.T, addresses ...string) map[int16]int16 {
 	return versions
 }
 
-// limitVersions adds the broker's calls to versions, and lowers those that are newer than it supports.
+// limitVersions adds the broker's calls to versions, and caps each version at the broker's maximum.
 func (c *conversation) limitVersions(versions map[int16]int16) {
 	for _, k := range c.send(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys {
 		if newest, ok := versions[k.ApiKey]; !ok || k.MaxVersion < newest {

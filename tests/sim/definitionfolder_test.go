@@ -21,7 +21,7 @@ type definition struct {
 	comment        string
 }
 
-// folder has random definitions, each after those that it reads.
+// folder has random definitions in dependency order.
 type folder struct {
 	r    *rand.Rand
 	all  []*definition

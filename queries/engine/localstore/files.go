@@ -60,8 +60,8 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	return &file{File: created, files: f, isTable: strings.HasSuffix(name, ".sst")}, nil
 }
 
-// writeFailed returns the error of a write, as a fault if the disk is full. It pauses if Pebble would repeat the
-// write in vain. Pebble releases its mutex for a write, so the pause blocks nobody else.
+// writeFailed returns the error of a write, as a fault if the disk is full. It backs off if a retry would fail
+// too. Pebble releases its mutex for a write, so the pause blocks nobody else.
 func (f *files) writeFailed(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		err = fault.New(fault.DiskFull, "disk_full", "the disk is full: %w", err)
