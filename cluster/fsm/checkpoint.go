@@ -45,7 +45,7 @@ func (c *checkpointer) cut() *cut {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	now := &cut{
-		checkpoint: checkpoint{index: s.applied, boot: c.boot, image: c.images.current()},
+		checkpoint: checkpoint{index: s.Applied(), boot: c.boot, image: c.images.current()},
 		logs:       make(map[state.PartitionID]*log.Partition, len(s.logs)),
 		first:      make(map[state.PartitionID]log.Offset, len(s.logs)),
 		stable:     make(map[state.PartitionID]log.Offset, len(s.logs)),

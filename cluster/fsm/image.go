@@ -136,7 +136,7 @@ func (m *Machine) freezeAlways() frozen {
 		return frozen{}
 	}
 	s.meter.resetPeak()
-	return frozen{imageRef{index: s.applied, next: s.stateLog.Next()}, m.images.logged.Load(), s, s.freezeState()}
+	return frozen{imageRef{index: s.Applied(), next: s.stateLog.Next()}, m.images.logged.Load(), s, s.freezeState()}
 }
 
 // save writes an image file through the writer that wrap returns, and releases the view. The caller holds making.

@@ -150,7 +150,7 @@ func TestImageDoesNotBlock(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
 	m, more, calm := imaged(t, 1, disk)
-	at, steps := m.store.applied, 0
+	at, steps := m.store.Applied(), 0
 	disk.Before(func(o crashfs.Op) {
 		if !strings.Contains(o.Name, imagePrefix) {
 			return
@@ -158,7 +158,7 @@ func TestImageDoesNotBlock(t *testing.T) {
 		if steps++; steps > 1 {
 			return
 		}
-		if err := more(m, m.store.applied); err != nil {
+		if err := more(m, m.store.Applied()); err != nil {
 			t.Error(err)
 		}
 		if err := m.Sync(); err != nil {
@@ -343,7 +343,7 @@ func TestImagesBesideUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, index := openMachine(t, disk.Crash(), "b1")
-	if got, want := again.contents(t), m.contents(t); got != want || index != m.store.applied {
+	if got, want := again.contents(t), m.contents(t); got != want || index != m.store.Applied() {
 		t.Errorf("after a power cut at %d\n%s\nwant\n%s", index, got, want)
 	}
 }

@@ -186,7 +186,7 @@ func (m *Machine) CheckpointDue() bool {
 	s := m.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.applied != s.checkpointed || s.obsolete && len(s.snapshots) == 0 || !m.images.isNamed()
+	return s.Applied() != s.checkpointed || s.obsolete && len(s.snapshots) == 0 || !m.images.isNamed()
 }
 
 // Close closes the files. It does not sync them, because durability does not depend on it.

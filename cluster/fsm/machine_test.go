@@ -272,8 +272,8 @@ func TestReplicasAreEqual(t *testing.T) {
 		}
 		c := fromSnapshot(t, a)
 		last := entries[49].Index
-		if c.store.applied != last {
-			t.Fatalf("seed %d: snapshot at %d, not %d", seed, c.store.applied, last)
+		if c.store.Applied() != last {
+			t.Fatalf("seed %d: snapshot at %d, not %d", seed, c.store.Applied(), last)
 		}
 		for _, m := range []*Machine{a, c} {
 			if err := apply(rng, m, entries, last); err != nil {

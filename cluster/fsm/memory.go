@@ -75,8 +75,8 @@ func (s *Store) account() {
 	switch {
 	case s.closed:
 		s.meter.set(Memory{}, 0)
-	case !s.restoring:
-		s.meter.set(Memory{s.applied, s.state.Usage(), s.state.Retained()}, s.changes.replaced)
+	case !s.Restoring():
+		s.meter.set(Memory{s.Applied(), s.state.Usage(), s.state.Retained()}, s.changes.replaced)
 	}
 }
 

@@ -20,12 +20,12 @@ func (m *Machine) Open(<-chan struct{}) (uint64, error) {
 	m.writer.Lock()
 	defer m.writer.Unlock()
 	if m.store.stateLog != nil {
-		return m.store.applied, nil
+		return m.store.Applied(), nil
 	}
 	if err := m.open(); err != nil {
 		return 0, fmt.Errorf("open shard %d: %w", m.dir.shard, err)
 	}
-	return m.store.applied, nil
+	return m.store.Applied(), nil
 }
 
 func (m *Machine) open() error {
@@ -101,7 +101,8 @@ func (m *Machine) openStateLog(c *checkpoint, latest bool) error {
 		return err
 	}
 	s := m.store
-	s.stateLog, s.applied = p, c.index
+	s.stateLog = p
+	s.applied.Store(c.index)
 	if !latest {
 		if err := p.CutAfter(log.RaftIndex(c.index)); err != nil {
 			return err
@@ -129,7 +130,7 @@ func (m *Machine) openStateLog(c *checkpoint, latest bool) error {
 			return err
 		}
 	}
-	s.applied = max(s.applied, uint64(p.LastRaftIndex()))
+	s.applied.Store(max(s.Applied(), uint64(p.LastRaftIndex())))
 	return nil
 }
 

@@ -77,7 +77,7 @@ func newParticipant(t *testing.T) *participant {
 // expect applies commands in one entry, and checks that each has the given outcome.
 func (p *participant) expect(want proposal.Code, commands ...[]byte) {
 	p.t.Helper()
-	done, err := p.Update([]sm.Entry{{Index: p.store.applied + 1, Cmd: append(header(p.nowMs), slices.Concat(commands...)...)}})
+	done, err := p.Update([]sm.Entry{{Index: p.store.Applied() + 1, Cmd: append(header(p.nowMs), slices.Concat(commands...)...)}})
 	must(p.t, err)
 	answers := done[0].Result.Data
 	for i, command := range commands {

@@ -166,7 +166,9 @@ func (r *Restoration) Close() error { return closeLogs(r.stateLog, r.logs) }
 func (s *Store) replace(r *Restoration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.state, s.stateLog, s.logs, s.applied, s.dropped, s.restoring = r.state, r.stateLog, r.logs, r.index, nil, false
+	s.state, s.stateLog, s.logs, s.dropped = r.state, r.stateLog, r.logs, nil
+	s.applied.Store(r.index)
+	s.restoring.Store(false)
 	s.findReplays()
 	s.history = newHistory(s.state.LogTimeMs())
 	s.changes.reset(r.state.DocVersion())
@@ -199,7 +201,8 @@ func (m *Machine) discard() error {
 	s := m.store
 	s.mu.Lock()
 	logs, stateLog := s.logs, s.stateLog
-	s.logs, s.stateLog, s.restoring = make(map[state.PartitionID]*log.Partition), nil, true
+	s.logs, s.stateLog = make(map[state.PartitionID]*log.Partition), nil
+	s.restoring.Store(true)
 	s.checkpointed = 0 // the restored raft index may be lower
 	m.images.reset()
 	s.evictIfLarge()

@@ -76,7 +76,7 @@ func (m *Machine) Cut() (*Snapshot, error) {
 func (s *Store) cut() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := &Snapshot{store: s, index: s.applied, logTimeMs: s.state.LogTimeMs(), view: s.freezeState()}
+	now := &Snapshot{store: s, index: s.Applied(), logTimeMs: s.state.LogTimeMs(), view: s.freezeState()}
 	s.snapshots[now], now.ahead = true, len(s.replayed) > 0
 	for _, id := range s.state.Partitions() {
 		p := s.state.Partition(id)

@@ -49,8 +49,8 @@ func fromSnapshot(t *testing.T, from *Machine) *Machine {
 	}
 	// What was recovered is durable.
 	again, index := openMachine(t, disk.Crash(), "b1")
-	if index != m.store.applied {
-		t.Fatalf("after a power cut the machine is at %d, not %d", index, m.store.applied)
+	if index != m.store.Applied() {
+		t.Fatalf("after a power cut the machine is at %d, not %d", index, m.store.Applied())
 	}
 	return again
 }

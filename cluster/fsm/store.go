@@ -25,14 +25,14 @@ type Store struct {
 	state        *state.State
 	logs         map[state.PartitionID]*log.Partition
 	stateLog     *log.Partition                   // operations on the state; nil while the machine is not open
-	applied      uint64                           // raft index
+	applied      atomic.Uint64                    // raft index; can be read without mu
 	checkpointed uint64                           // raft index of the last durable checkpoint since Open
 	settled      map[state.PartitionID]log.Offset // see Compaction
 	changes      changeLog
 	docsChanged  chan struct{} // closed at the next change of a document
 	advanced     chan struct{} // closed when applied advances; nil if nobody waits
 	closed       bool
-	restoring    bool // a snapshot is replacing the contents: records cannot be read
+	restoring    atomic.Bool // see Restoring; can be read without mu
 
 	// replayed has the partitions whose logs are ahead of the state after a crash, each with the end of the records that
 	// the state knows.
@@ -63,7 +63,7 @@ func newStore(shard uint64) *Store {
 func (s *Store) publish(applied uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.applied = applied
+	s.applied.Store(applied)
 	s.finishReplays()
 	s.wakeAdvanced()
 	// The version also grows without a change when documents come from another shard.
@@ -103,36 +103,28 @@ func (s *Store) close() error {
 	return closeLogs(stateLog, logs)
 }
 
-// Applied returns the raft index of the last applied entry.
-func (s *Store) Applied() uint64 {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.applied
-}
+// Applied returns the raft index of the last applied entry. It never blocks.
+func (s *Store) Applied() uint64 { return s.applied.Load() }
 
 // Serves reports whether the Machine is open, has its whole state, and has applied the entry at a raft index.
 func (s *Store) Serves(index uint64) bool {
 	s.mu.logs.RLock()
 	defer s.mu.logs.RUnlock()
 	_, whole := s.Generation()
-	return whole && !s.closed && s.applied >= index
+	return whole && !s.closed && s.Applied() >= index
 }
 
-// Restoring reports whether a snapshot is replacing the contents, so that records cannot be read.
-func (s *Store) Restoring() bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.restoring
-}
+// Restoring reports whether a snapshot is replacing the contents, so that records cannot be read. It never blocks.
+func (s *Store) Restoring() bool { return s.restoring.Load() }
 
 // AwaitApplied waits until this replica has applied the entry at a raft index. It returns false if ctx ends or the
 // Machine is closed first.
 func (s *Store) AwaitApplied(ctx context.Context, index uint64) bool {
 	for {
 		s.mu.Lock()
-		if s.applied >= index || s.closed {
+		if s.Applied() >= index || s.closed {
 			defer s.mu.Unlock()
-			return s.applied >= index
+			return s.Applied() >= index
 		}
 		if s.advanced == nil {
 			s.advanced = make(chan struct{})
@@ -159,7 +151,7 @@ func (s *Store) Status() bus.Shard {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return bus.Shard{
-		ID: s.shard, Applied: s.applied, Checkpointed: s.checkpointed,
+		ID: s.shard, Applied: s.Applied(), Checkpointed: s.checkpointed,
 		LogTimeMs: s.state.LogTimeMs(), DocBytes: s.state.DocBytes(),
 	}
 }
@@ -213,7 +205,7 @@ func (s *Store) Partition(id state.PartitionID) (*log.Partition, error) {
 		return p, nil
 	case s.closed:
 		return nil, raftfault.ShuttingDown()
-	case s.restoring:
+	case s.Restoring():
 		return nil, raftfault.Restoring(s.shard)
 	}
 	return nil, nil

@@ -53,7 +53,7 @@ func (s *Store) findReplays() {
 
 // noteReplay adds a log that has just been opened to s.replayed, if it is ahead of the state.
 func (s *Store) noteReplay(id state.PartitionID, p *log.Partition) {
-	if applied := log.RaftIndex(s.applied); p.LastRaftIndex() > applied {
+	if applied := log.RaftIndex(s.Applied()); p.LastRaftIndex() > applied {
 		s.replayed[id] = p.OffsetAfterRaftIndex(applied)
 	}
 }
@@ -63,7 +63,7 @@ func (s *Store) finishReplays() {
 	for id := range s.replayed {
 		if p := s.logs[id]; p == nil {
 			delete(s.replayed, id)
-		} else if p.LastRaftIndex() <= log.RaftIndex(s.applied) {
+		} else if p.LastRaftIndex() <= log.RaftIndex(s.Applied()) {
 			delete(s.replayed, id)
 			p.Wake()
 		}
