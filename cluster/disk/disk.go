@@ -1,4 +1,4 @@
-// Package disk watches the free space of the data directory, and explains errors of the disk.
+// Package disk watches the free space and the response time of the data directory, and explains errors of the disk.
 package disk
 
 import (
