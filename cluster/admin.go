@@ -31,12 +31,17 @@ type Admin struct {
 // ID returns the node's replica ID, which is the same in every shard.
 func (a *Admin) ID() uint64 { return a.peers.identity.ReplicaID }
 
-// Shards returns the status of the node's shards, sorted by number.
+// Shards returns the status of the node's shards, sorted by number. While the disk hangs, it omits the figures for
+// which it would have to wait.
 func (a *Admin) Shards() []bus.Shard {
 	var all []bus.Shard
 	for _, s := range a.shards.all() {
-		lead, status := s.leader.Load(), s.store.Status()
-		status.ID, status.LeaderID, status.Term = s.id, lead.id, lead.term
+		lead, serving := s.leader.Load(), a.peers.health.serving(s)
+		status := bus.Shard{Applied: s.store.Applied(), LogTimeMs: s.clock.NowMs()}
+		if serving.Reason != bus.DiskHangs {
+			status = s.store.Status()
+		}
+		status.ID, status.LeaderID, status.Term, status.Serving = s.id, lead.id, lead.term, serving
 		status.Members, status.Arriving = a.peers.members().Keepers(s.id), a.arriving(s)
 		status.Voters, status.Filling = a.peers.members().Voters(s.id), a.peers.isFilling(s)
 		status.CopyingTo = a.peers.list().CopyingTo(s.id)
@@ -65,6 +70,9 @@ func (a *Admin) Shards() []bus.Shard {
 
 func (a *Admin) describe(d *repair.Damage) bus.Damage {
 	out := bus.Damage{Partition: d.ID.Partition, File: d.File, Byte: d.Pos, From: d.From, To: d.To}
+	if a.peers.health.diskHangs() {
+		return out
+	}
 	for _, t := range a.shards.meta().store.Topics() {
 		if t.ID == d.ID.Topic {
 			out.Topic = t.Name

@@ -47,10 +47,12 @@ func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
 		return // a replica outside the group is not told who leads it, see hearOfLeader
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
-		next := make(chan struct{})
-		close(*e.leaders.moved.Swap(&next))
+		e.leaders.announceMove()
 	}
 }
+
+// announceMove wakes the callers of LeadersChanged.
+func (l *Leaders) announceMove() { close(*l.moved.Swap(new(make(chan struct{})))) }
 
 // Leads reports whether this node is the leader of a shard.
 func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }

@@ -31,6 +31,7 @@ type remote struct {
 	supported atomic.Uint32                // the feature.Version in its last status
 	replicas  atomic.Int32                 // its Config.Replicas at the last answer
 	diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
+	diskHangs atomic.Bool                  // it has answered the last poll with errDiskHangs
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
 	missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata

@@ -22,7 +22,6 @@ import (
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log"
-	"leat/log/bus"
 )
 
 // Node is a node of the cluster, with its replicas of the metadata shard and of the data shards. Clients use it through
@@ -101,14 +100,16 @@ func (l *lifecycle) fail(reason error) {
 
 // newNode creates the parts of a node and connects them.
 func newNode(config *Config, lock io.Closer) *Node {
+	all := newShards()
+	health := newHealth(all)
 	n := &Node{
 		config: config, identity: new(membership.Identity), lock: lock,
-		files: log.NewFileCache(config.FS, config.OpenFiles),
-		life:  &lifecycle{failure: make(chan error, 1)}, shards: newShards(),
+		files: log.NewFileCache(health.watchdog.Watch(config.FS), config.OpenFiles),
+		life:  &lifecycle{failure: make(chan error, 1)}, shards: all,
 		disk: new(disk.Space), Freezes: &arrival.Freezes{After: config.After},
 	}
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir), config.clustered())
-	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
+	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk, health: health}
 	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
 	n.peers.version = newClusterVersion(n.peers)
 	unwritten := &backlog{shards: n.shards, raftLog: n.raftLog, disk: n.disk, now: time.Now}
@@ -191,7 +192,12 @@ func (n *Node) Run(ctx context.Context) error {
 // tasks returns the tasks that run until ctx ends and do not fail. They do not wait until the node is ready: a node
 // that is far behind can take hours to catch up.
 func (n *Node) tasks() []func(context.Context) {
+	c, watchdog := n.config, &n.peers.health.watchdog
+	monitor := &healthMonitor{health: n.peers.health, peers: n.peers, leaders: n.Leaders, logger: c.Logger}
 	tasks := []func(context.Context){
+		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },
+		func(ctx context.Context) { watchdog.Probe(ctx, c.FS, membership.LockFile(c.Dir), c.Logger) },
+		monitor.run,
 		n.maintenance.expire, n.maintenance.watchDisk, n.maintenance.tendPayloads, n.Storage.enforce, n.Storage.compact,
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
 	}
@@ -327,37 +333,4 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 func (n *Node) HandOver(ctx context.Context) {
 	n.life.ending.Store(true)
 	n.Leaders.handOver(ctx)
-}
-
-// Ready returns nil if the node can serve clients, else an error with the reason. A data shard without a leader is no
-// such reason: it would take all nodes out of service at once, although the other shards work.
-func (n *Node) Ready() error {
-	missing := n.peers.unreachable()
-	if !n.life.isReady() {
-		behind, known := n.entriesBehind()
-		if !known || n.life.ending.Load() {
-			return fault.New(fault.Unavailable, "not_ready", "the node is starting or shutting down%s", missing)
-		}
-		return fault.New(fault.Unavailable, "not_ready", "the node is starting, %d raft entries behind%s", behind, missing).
-			With("entries_behind", behind)
-	}
-	if n.shards.meta().leader.Load().id == 0 {
-		return fault.New(fault.Unavailable, "not_ready", "shard %d has no leader%s", bus.MetaShard, missing)
-	}
-	return nil
-}
-
-// entriesBehind returns how many raft entries this node is behind in all shards together. known is false while no other
-// node has answered.
-func (n *Node) entriesBehind() (entries int64, known bool) {
-	for _, m := range n.peers.report() {
-		if m.ReplicaID != n.identity.ReplicaID {
-			known = known || m.Reachable
-			continue
-		}
-		for _, lag := range m.Lag {
-			entries += lag
-		}
-	}
-	return entries, known
 }

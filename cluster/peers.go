@@ -46,6 +46,7 @@ type peers struct {
 	admission *membership.Admission // nil for a single node without a cluster, as is network
 	network   *peer.Network
 	intake    *intake
+	health    *health
 	version   *clusterVersion
 	obstacles *control.Obstacles // of this node; the others report theirs in their status
 	current   atomic.Pointer[members]
@@ -190,6 +191,7 @@ func (p *peers) poll(ctx context.Context, other *remote, polled func()) {
 // ask asks a node for its status.
 func (p *peers) ask(ctx context.Context, other *remote) error {
 	status, err := p.fetchStatus(ctx, other)
+	other.diskHangs.Store(reportsHangingDisk(err))
 	if err != nil {
 		for _, s := range p.shards.all() {
 			s.hearOfLeader(other.ReplicaID, 0, 0)

@@ -283,9 +283,10 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 	if err != nil {
 		return bus.Location{}, false
 	}
+	serving := t.shards.peers.health.serving(s)
 	return bus.Location{
-		Shard: s.id, Leader: s.leader.Load().id, Local: s.contents.IsCurrent(),
-		Offline: s.isDown() && t.shards.meta().leader.Load().id != 0,
+		Shard: s.id, Leader: s.leader.Load().id, Local: serving.Reason != bus.DiskHangs && s.contents.IsCurrent(),
+		Offline: s.isDown() && t.shards.meta().leader.Load().id != 0, Serving: serving,
 	}, true
 }
 

@@ -66,6 +66,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 			if err != nil {
 				return err
 			}
+			s.addedLive = true
 			s.use(n.host)
 			n.shards.put(s)
 			running.Go(func() { n.runShard(ctx, s) })

@@ -38,9 +38,10 @@ func (p *peers) describe(m *membership.Member) bus.Member {
 	other := p.members().others[m.ReplicaID]
 	if other == nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, p.disk.State(), p.config.Services, p.obstacles.List()
+		out.Unserved = p.health.unserved()
 		return out
 	}
-	out.Diverged = other.divergedShards()
+	out.Diverged, out.Unserved = other.divergedShards(), p.unservedBy(other)
 	if status := other.status.Load(); status != nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, status.Disk, status.Services, status.Obstacles
 	}

@@ -26,10 +26,12 @@ type shard struct {
 	id   uint64
 	self uint64 // number of this node among the members
 	// replica is the number of this node's replica in raft. If the node keeps none, replica is 0, and only id, self,
-	// leader, clock and contents are used.
+	// leader, clock, health and contents are used.
 	replica   uint64
 	leader    atomic.Pointer[leadership]
 	leading   sync.Mutex    // held while leader is replaced
+	reported  Leader        // by raft; guarded by leading
+	abstains  bool          // see Leaders.overrule; guarded by leading
 	pinned    atomic.Uint64 // raft term in which pin was called, 0 = another node has been elected since then
 	compared  atomic.Uint64 // latest raft index at which the state was equal to that of a majority
 	host      *dragonboat.NodeHost
@@ -45,6 +47,9 @@ type shard struct {
 	contents *reads.Reader
 	caughtUp atomic.Bool   // this node has caught up with the shard since its start
 	replaced chan struct{} // closed when another value stands for the shard, see shards.put
+	health   shardHealth
+	// addedLive is true for a replica that was added to the running node. The leader answers until it has caught up.
+	addedLive bool
 }
 
 // leadership is the last known leader of a shard.
@@ -112,6 +117,10 @@ func (s *shard) isDown() bool {
 func (s *shard) setLeader(id, term uint64) bool {
 	s.leading.Lock()
 	defer s.leading.Unlock()
+	s.reported = Leader{id, term}
+	if s.abstains && id == s.self {
+		id = 0
+	}
 	return s.changeLeader(id, term)
 }
 

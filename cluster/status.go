@@ -38,6 +38,8 @@ type Status struct {
 	// ProposesID is true if the node has a membership.Identity.PublicID. Directories from 0.4 or earlier have none.
 	ProposesID bool
 	Memory     *MemoryReport // nil for nodes of release 0.6 and earlier
+	// Unserved has the shards that the node cannot serve. Nodes of release 0.6 and earlier report none.
+	Unserved map[uint64]bus.Reason
 
 	own      map[uint64]uint64 // Applied of the polling node at the same time
 	asked    time.Time         // when the status arrived, by the clock of the polling node
@@ -63,6 +65,9 @@ func (s *service) Stand(_ int, status *Status) error {
 		return errNotServing
 	}
 	shards, space, peers := s.router.shards, s.router.disk, s.router.peers
+	if peers.health.diskHangs() {
+		return errDiskHangs
+	}
 	*status = Status{
 		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
@@ -72,6 +77,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
 		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "", Memory: peers.reportMemory(),
 	}
+	status.Unserved = peers.health.unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
 	for _, shard := range shards.here() {

@@ -123,6 +123,10 @@ type Trimming interface {
 type Cluster interface {
 	ID() uint64
 	Shards() []bus.Shard // the metadata shard first
+	// Serving returns whether this node can serve a shard. It never blocks.
+	Serving(shard uint64) bus.Serving
+	// ServingChanged returns a channel that is closed soon after Serving has got another reason for any shard.
+	ServingChanged() <-chan struct{}
 	DocBytes(shard uint64) (int64, error)
 	// Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
 	// txnRanges counts the ranges of aborted or undecided records by topic.

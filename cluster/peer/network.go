@@ -60,6 +60,7 @@ type Network struct {
 	intake     Intake                     // nil = everything is accepted
 	dropped    func(shard, client uint64) // see OnDroppedProposal
 	versions   atomic.Pointer[Versions]   // see UseVersions
+	abstains   atomic.Bool                // see Abstain
 
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler

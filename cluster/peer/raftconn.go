@@ -84,6 +84,7 @@ func (c *raftConn) Close() {
 // that of their entries.
 func (c *raftConn) SendMessageBatch(batch pb.MessageBatch) error {
 	batch.Requests = c.urgent.network.dropProposals(batch.Requests)
+	batch.Requests = c.urgent.network.dropLeading(batch.Requests)
 	if err := c.urgent.connect(); err != nil {
 		c.urgent.dropped(err)
 		return nil

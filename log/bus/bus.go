@@ -100,6 +100,7 @@ type Location struct {
 	// Offline is true if the shard has had no leader for longer than an election takes, while the cluster has a
 	// majority. Clients should then use the other partitions instead of waiting for this one.
 	Offline bool
+	Serving Serving // whether this node can serve the shard
 }
 
 // Append asks for a block of records to become durable in one partition, all or
@@ -347,6 +348,7 @@ type Shard struct {
 	Filling   bool     // the shard was added and has not got its share of the data yet
 	// AtLeader has the figures of the leader's replica if this node keeps none. Otherwise it is nil.
 	AtLeader *Replica
+	Serving  Serving // whether this node can serve the shard
 }
 
 // Replica has figures of another node's replica of a shard. See Shard for their meaning.
@@ -402,6 +404,9 @@ type Member struct {
 	// Services has the addresses of further services of the node, HOST:PORT by name.
 	Services  map[string]string
 	Obstacles []Obstacle
+	// Unserved has the shards that the member reports it cannot serve. A member whose disk hangs reports only that,
+	// and the others do not count it as Reachable.
+	Unserved map[uint64]Reason
 }
 
 // Disk is the file system of a node's data directory, in bytes; zero if it is not known. With less than Reserve free,

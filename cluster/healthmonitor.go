@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leat/internal/tick"
+	"leat/log/bus"
+)
+
+const (
+	// observeEvery is the interval of the healthMonitor. It measures time by counting its rounds, so a node that was
+	// frozen or starved does not blame the others.
+	observeEvery = 250 * time.Millisecond
+	// behindAfter is how long a replica may lack an entry that its leader has applied.
+	behindAfter = 15 * time.Second
+	// pollAge is how old the last status of a node is, at most, when a poll of it fails.
+	pollAge = 3 * pollEvery
+)
+
+// healthMonitor maintains the shardHealth of all shards, and announces and logs the changes of health.serving.
+//
+// A failed poll only raises a doubt, because polls are late on a busy machine. The monitor then has the leader confirm
+// a read, which succeeds only if messages pass in both directions and the replica applies entries. It sends nothing
+// while there is no doubt.
+type healthMonitor struct {
+	health  *health
+	peers   *peers
+	leaders *Leaders
+	logger  *slog.Logger
+	probes  sync.WaitGroup
+}
+
+// observation is the monitor's memory of a shard. The durations say how long a condition has held.
+type observation struct {
+	shard     *shard
+	announced bus.Serving
+	warned    bool
+
+	unanswered   time.Duration // the leader answers neither polls nor confirmations
+	ledElsewhere time.Duration // another member serves the shard
+	lacking      time.Duration // the replica has not applied the entry at target
+	target       uint64        // a raft index that the leader has applied
+
+	probing, confirmed atomic.Bool
+}
+
+// lasting returns how long a condition has held after another round.
+func lasting(before time.Duration, holds bool) time.Duration {
+	if !holds {
+		return 0
+	}
+	return before + observeEvery
+}
+
+// run observes the shards until ctx ends.
+func (m *healthMonitor) run(ctx context.Context) {
+	defer m.probes.Wait()
+	all := make(map[uint64]*observation)
+	for range tick.Every(ctx, observeEvery) {
+		clustered := m.peers.network != nil
+		if clustered {
+			m.leaders.overrule(m.health.diskHangs())
+		}
+		for _, s := range m.health.shards.all() {
+			o := all[s.id]
+			if o == nil {
+				o = &observation{announced: bus.Serving{Reason: bus.CatchingUp}}
+				all[s.id] = o
+			}
+			o.shard = s
+			if clustered {
+				m.observeOthers(o)
+				m.observeReplica(ctx, o)
+			}
+			m.announce(o)
+		}
+	}
+}
+
+// observeOthers determines whose fault it is if no leader of the shard answers.
+func (m *healthMonitor) observeOthers(o *observation) {
+	s, members := o.shard, m.peers.members()
+	served := false
+	for _, other := range members.othersIn(s.id) {
+		if status := other.status.Load(); status != nil && status.Unserved[s.id] == "" {
+			served = served || status.Leads[s.id] != 0 || status.Follows[s.id].Member != 0
+		}
+	}
+	o.ledElsewhere = lasting(o.ledElsewhere, served) // others may learn of a new leader a poll earlier
+	voters, reached := members.Voters(bus.MetaShard), 0
+	for _, member := range voters {
+		if member == s.self || m.peers.status(member) != nil {
+			reached++
+		}
+	}
+	inMinority := reached <= len(voters)/2
+	s.health.isolated.Store(inMinority || o.ledElsewhere > pollAge || served && o.announced.Reason == bus.CutOff)
+}
+
+// observeReplica begins and ends the outages of this node's replica.
+func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
+	s := o.shard
+	if s.contents.IsLacking() { // reads go to the leader, which the polls keep track of
+		s.health.outage.Store(nil)
+		return
+	}
+	leader, confirmed := s.leader.Load().id, o.confirmed.Swap(false)
+	status := m.peers.status(leader)
+	silent := leader != 0 && leader != s.self && status == nil
+	o.unanswered = lasting(o.unanswered, silent && !confirmed)
+	o.lacking = lasting(o.lacking, s.store.Applied() < o.target && leader != 0)
+	if o.lacking == 0 && status != nil {
+		o.target = status.Applied[s.id]
+	}
+	now := m.health.serving(s)
+	begin := func(reason bus.Reason, ago time.Duration) {
+		if now.OK() {
+			now.Since = time.Now().Add(-ago)
+		}
+		s.health.outage.Store(&bus.Serving{Reason: reason, Since: now.Since})
+	}
+	switch {
+	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.isDown():
+		begin(bus.CatchingUp, 0) // shows once the fault has ended, because the others may have gone on meanwhile
+		return
+	case o.unanswered > downAfter:
+		begin(s.health.unreached(), o.unanswered+pollAge)
+	case s.store.Restoring(), o.lacking > behindAfter:
+		begin(bus.CatchingUp, o.lacking+pollAge)
+	case confirmed:
+		s.health.outage.Store(nil)
+	case s.health.outage.Load() != nil && status != nil:
+		begin(bus.CatchingUp, 0)
+	}
+	if leader != 0 && (silent || s.health.outage.Load() != nil) && !o.probing.Swap(true) {
+		m.probes.Go(func() {
+			defer o.probing.Store(false)
+			o.confirmed.Store(s.reads.Wait(ctx) == nil)
+		})
+	}
+}
+
+// announce wakes those who wait for a change of the shard's reason, and logs it. It does not log an ordinary start,
+// nor a hanging disk, which the watchdog logs once for all shards.
+func (m *healthMonitor) announce(o *observation) {
+	id, was, now := o.shard.id, o.announced, m.health.serving(o.shard)
+	o.announced = now
+	if now.Reason == was.Reason {
+		return
+	}
+	close(*m.health.changed.Swap(new(make(chan struct{}))))
+	switch {
+	case now.OK() && o.warned:
+		o.warned = false
+		m.logger.Info("this node serves a shard again", "shard", id, "after", time.Since(was.Since).Round(time.Second))
+	case !now.OK() && now.Reason != bus.DiskHangs:
+		o.warned = true
+		m.logger.Warn("this node cannot serve a shard"+m.peers.unreachable(), "shard", id, "reason", string(now.Reason))
+	}
+}

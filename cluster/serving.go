@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"errors"
+	"net/rpc"
+	"sync/atomic"
+	"time"
+
+	"leat/cluster/disk"
+	"leat/log/bus"
+)
+
+// electionTimeout is the longest time for which raft keeps a leader that it does not hear from.
+const electionTimeout = 2 * electionTicks * tickMs * time.Millisecond
+
+// health answers whether this node can serve a shard. It only loads atomic values, because a goroutine that waits for
+// the disk may hold any lock of a store. What takes time to find out comes from the healthMonitor.
+type health struct {
+	shards   *shards
+	watchdog disk.Watchdog
+	started  time.Time
+	changed  atomic.Pointer[chan struct{}] // closed when the monitor sees another reason for a shard
+}
+
+// shardHealth is what the healthMonitor has found out about a shard.
+type shardHealth struct {
+	isolated atomic.Bool                 // if no leader answers, the fault is on this node's side
+	outage   atomic.Pointer[bus.Serving] // lasts until the leader confirms a read; nil = none
+}
+
+// unreached returns the reason for a shard of which no leader answers.
+func (h *shardHealth) unreached() bus.Reason {
+	if h.isolated.Load() {
+		return bus.CutOff
+	}
+	return bus.NoLeader
+}
+
+func newHealth(all *shards) *health {
+	h := &health{shards: all, started: time.Now()}
+	h.changed.Store(new(make(chan struct{})))
+	return h
+}
+
+func (h *health) diskHangs() bool { return h.watchdog.Hang() != nil }
+
+// serving returns whether this node can serve a shard. An election is too short to count: requests wait for it.
+func (h *health) serving(s *shard) bus.Serving {
+	var now bus.Serving
+	hang, outage, lead := h.watchdog.Hang(), s.health.outage.Load(), s.leader.Load()
+	starting := s.isHere() && !s.addedLive && !s.caughtUp.Load()
+	switch {
+	case hang != nil:
+		now = bus.Serving{Reason: bus.DiskHangs, Since: hang.Since}
+	case s.isDown():
+		now = bus.Serving{Reason: s.health.unreached(), Since: lead.since.Add(-electionTimeout)}
+	case outage != nil:
+		now = *outage
+	case starting:
+		now.Reason = bus.CatchingUp
+	default:
+		return now
+	}
+	if outage != nil && outage.Since.Before(now.Since) {
+		now.Since = outage.Since
+	}
+	if starting || now.Since.Before(h.started) {
+		now.Since = h.started
+	}
+	return now
+}
+
+// unserved returns the reasons for the shards that this node cannot serve.
+func (h *health) unserved() map[uint64]bus.Reason {
+	reasons := make(map[uint64]bus.Reason)
+	for _, s := range h.shards.all() {
+		if now := h.serving(s); !now.OK() {
+			reasons[s.id] = now.Reason
+		}
+	}
+	return reasons
+}
+
+// errDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
+// give it no leadership and do not wait for it. The text is part of the protocol.
+var errDiskHangs = errors.New("its disk does not respond")
+
+// reportsHangingDisk reports whether a poll was answered with errDiskHangs.
+func reportsHangingDisk(err error) bool { return errors.Is(err, rpc.ServerError(errDiskHangs.Error())) }
+
+// unservedBy returns the reasons that another member has reported. The caller must not change the result.
+func (p *peers) unservedBy(other *remote) map[uint64]bus.Reason {
+	if status := other.status.Load(); status != nil {
+		return status.Unserved
+	}
+	if !other.diskHangs.Load() {
+		return nil
+	}
+	reasons := make(map[uint64]bus.Reason)
+	for _, s := range p.shards.all() {
+		reasons[s.id] = bus.DiskHangs
+	}
+	return reasons
+}
+
+// Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
+// cheap enough for each request.
+func (l *Leaders) Serving(shard uint64) bus.Serving {
+	return l.peers.health.serving(l.shards.of(shard))
+}
+
+// ServingChanged returns a channel that is closed soon after Serving has got another reason for any shard.
+func (l *Leaders) ServingChanged() <-chan struct{} { return *l.peers.health.changed.Load() }
+
+// Serving is Leaders.Serving.
+func (a *Admin) Serving(shard uint64) bus.Serving { return a.leaders.Serving(shard) }
+
+// ServingChanged is Leaders.ServingChanged.
+func (a *Admin) ServingChanged() <-chan struct{} { return a.leaders.ServingChanged() }
+
+// MemberServes reports whether a member, which may be this node, is reachable and can serve a shard by its own account.
+func (a *Admin) MemberServes(member, shard uint64) bool {
+	if member == a.ID() {
+		return a.Serving(shard).OK()
+	}
+	status := a.peers.status(member)
+	return status != nil && status.Unserved[shard] == ""
+}
