@@ -63,8 +63,8 @@ type Config struct {
 	// shards do not make a single node faster, because they split its group commit. The value is only used at the first
 	// start of a data directory, and has to be the same on all nodes.
 	DataShards int
-	// Depth is the maximum number of proposals of a shard in flight. The default is 4 for a single node and 2 in a
-	// cluster.
+	// Depth is the maximum number of large proposals of a shard in flight. The default is 4 for a single node and 2
+	// in a cluster. Between distant nodes, further proposals of 1 MiB in total overlap with them.
 	Depth int
 	// RaftLogBytes is the number of bytes after which the raft log is compacted. The default is 16 MiB for a single
 	// node and 192 MiB in a cluster. Entries that other nodes are still fetching are kept while there is disk space. A

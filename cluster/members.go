@@ -36,6 +36,8 @@ type remote struct {
 	silent atomic.Pointer[time.Time]
 	missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata
 	asking singleflight.Group // merges the status requests of concurrent writes, see askAgain
+
+	roundTrip roundTrip
 }
 
 // othersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.

@@ -53,6 +53,7 @@ type peers struct {
 	using     sync.Mutex     // held while current is replaced
 	probes    sync.WaitGroup // those that are left after a refusal end when the network is closed
 	tickets   sync.Map       // func() bool by Ticket.Number, of the commands that are being forwarded
+	distant   atomic.Bool    // see Topics.Distant
 }
 
 // connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
@@ -237,10 +238,11 @@ func (p *peers) askAll(ctx context.Context) {
 func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*pollEvery)
 	defer cancel()
-	status := new(Status)
+	status, began := new(Status), time.Now()
 	if err := p.network.Call(ctx, other.ID, "Stand", 0, status); err != nil {
 		return nil, err
 	}
+	other.roundTrip.add(time.Since(began))
 	if err := p.version.checkStatus(other, status); err != nil {
 		return nil, err
 	}

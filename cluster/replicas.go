@@ -33,6 +33,7 @@ func (n *Node) followMembers(ctx context.Context) {
 		for _, s := range n.shards.all() {
 			s.clock.CatchUp()
 		}
+		n.peers.updateRoundTrips()
 		n.comparison.check(ctx)
 	}
 	n.peers.follow(ctx, open, polled, n.life.fail)

@@ -19,8 +19,8 @@ import (
 const (
 	// maxBytes is the maximum size of a batch with several commands. A single command may be larger.
 	maxBytes = 1 << 20
-	// pipelinedBytes is the minimum size of a batch that is proposed while others are in flight. A smaller batch would
-	// gain nothing: it would share the sync of the others, but cost an extra raft entry and extra network frames.
+	// pipelinedBytes is the minimum size of a batch that a worker proposes while others are in flight. On a fast
+	// network, a smaller batch would gain nothing, but cost an extra raft entry and extra network frames.
 	pipelinedBytes = 64 << 10
 	// maxCommandBytes is the maximum size of a command. Logs refuse larger records, which after a raft commit would end
 	// every replica.
@@ -34,13 +34,14 @@ const (
 
 // Proposer proposes an entry to raft and waits for the results of its commands. It has to be safe for concurrent use.
 type Proposer interface {
-	// Propose calls ordered once later proposals get behind this one, unless it returns first. It refuses the entry
-	// unless this node is the leader in the given raft term.
+	// Propose calls ordered once later proposals get behind this one, unless it returns first. It must not use p
+	// after that call. It refuses the entry unless this node is the leader in the given raft term.
 	Propose(ctx context.Context, term uint64, p []byte, ordered func()) (index uint64, answers []byte, err error)
 }
 
 // Coalescer combines the commands of one shard into proposals. While no proposal is in flight, it proposes the queued
 // commands at once; otherwise it only proposes batches of at least pipelinedBytes, up to the depth of the pipeline.
+// Between distant nodes, batches of any size overlap in addition, see pacer.
 // Commands reach raft in the order of their submission, and only in the raft term for which they were submitted.
 //
 // Clients that wait for each answer may fall into two groups that take turns, with twice as many batches as needed. See
@@ -70,11 +71,12 @@ type Coalescer struct {
 	waitFor  uint32          // value of taken when timer was set
 	woken    bool            // a worker will check the queue: one has been woken, or all are busy
 	life     context.Context // context of Run, nil before Run
-	direct   sync.WaitGroup  // callers that are proposing their own command
+	direct   sync.WaitGroup  // proposals in flight that no worker makes
 	created  atomic.Uint32   // number of batches ever queued, modulo 2³²
 	taken    atomic.Uint32   // number of batches ever taken from the queue, modulo 2³²
 	hold     hold
 	drain    drain
+	overlap  overlap
 }
 
 // batch is one proposal and its outcome. The fields below done are written before done is closed, and read only
@@ -84,6 +86,8 @@ type batch struct {
 	term   uint64 // for which its commands were submitted
 	count  int
 	waited bool // for expected commands, which came
+
+	overlapBytes int // its share of overlap.bytes
 
 	done     chan struct{}
 	err      error
@@ -121,6 +125,8 @@ func NewCoalescer(target Proposer, now func() int64) *Coalescer {
 	c.wake.L = &c.mu
 	c.timer = time.AfterFunc(maxWait, c.stopWaiting)
 	c.timer.Stop()
+	c.overlap.timer = time.AfterFunc(math.MaxInt64, c.proposeOverlapping)
+	c.overlap.timer.Stop()
 	return c
 }
 
@@ -224,21 +230,27 @@ func (c *Coalescer) enqueue(
 	return t, false, nil
 }
 
-// ready reports whether the first batch should be proposed now. The caller holds mu.
+// blocked reports whether no batch can be proposed now, whatever its size. The caller holds mu.
+func (c *Coalescer) blocked() bool {
+	return len(c.queue) == 0 || c.hold.on || c.ordering != nil || c.inFlight > 0 && c.drain.blocks()
+}
+
+// ready reports whether a worker should propose the first batch now. The caller holds mu.
 func (c *Coalescer) ready() bool {
-	if len(c.queue) == 0 || c.hold.on || c.ordering != nil || c.inFlight > 0 && c.drain.blocks() {
+	if c.blocked() {
 		return false
 	}
 	first := c.queue[0]
 	return c.inFlight == 0 && first.count >= c.expected || len(c.queue) > 1 || len(first.buf) >= pipelinedBytes
 }
 
-// wakeWorker wakes a worker if a batch is ready. The caller holds mu.
+// wakeWorker wakes a worker if a batch is ready, and schedules an overlapping proposal. The caller holds mu.
 func (c *Coalescer) wakeWorker() {
 	if !c.woken && c.ready() {
 		c.woken = true
 		c.wake.Signal()
 	}
+	c.scheduleOverlap()
 }
 
 // batchFor returns the batch for a command of this term and size, a new one if necessary. The caller holds mu.
@@ -307,8 +319,7 @@ func (t ticket) wait(ctx context.Context) (Result, error) {
 	}}, err
 }
 
-// Run proposes batches until ctx ends, with at most depth of them in flight. Then it fails the commands that are still
-// queued and returns.
+// Run proposes batches until ctx ends, with depth workers. Then it fails the commands that are still queued.
 func (c *Coalescer) Run(ctx context.Context, depth int) {
 	c.mu.Lock()
 	c.life = ctx
@@ -378,6 +389,7 @@ func (c *Coalescer) ordered(b *batch) {
 	defer c.mu.Unlock()
 	if c.ordering == b {
 		c.ordering = nil
+		c.recycle(b)
 		c.wakeWorker()
 	}
 }
@@ -389,25 +401,34 @@ func (c *Coalescer) dequeue() *batch {
 	c.queue = append(c.queue[:0], c.queue[1:]...)
 	c.taken.Add(1)
 	c.drain.note(len(b.buf), c.limit)
+	c.overlap.pacer.start(c.inFlight)
 	c.inFlight, c.ordering = c.inFlight+1, b
 	c.queued -= len(b.buf) - proposal.HeaderBytes
 	c.wakeSubmitters()
 	return b
 }
 
-// finish does the bookkeeping after a proposal has ended. The buffer of the batch can be reused because raft has copied
-// it.
+// finish does the bookkeeping after a proposal has ended.
 func (c *Coalescer) finish(b *batch) {
-	const spares = 8
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inFlight--
 	if c.ordering == b {
 		c.ordering = nil
+		c.recycle(b)
+	}
+	c.overlap.bytes -= b.overlapBytes
+	if b.err == nil {
+		c.overlap.pacer.succeed(b.sentAt, b.endedAt)
 	}
 	c.noteIdle()
 	c.expectClients(b)
 	c.wakeWorker()
+}
+
+// recycle takes the buffer of a batch that raft has copied or refused. The caller holds mu.
+func (c *Coalescer) recycle(b *batch) {
+	const spares = 8
 	kept := c.spareBytes()
 	if cap(b.buf) <= 2*maxBytes && len(c.spare) < spares && !c.closed && (kept < maxBytes || kept < c.limit()/4) {
 		c.spare = append(c.spare, b.buf)

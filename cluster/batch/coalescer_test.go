@@ -30,12 +30,12 @@ type gate struct {
 func newGate() *gate { return &gate{arrived: make(chan int, 100), let: make(chan struct{}, 100)} }
 
 func (g *gate) Propose(ctx context.Context, _ uint64, p []byte, ordered func()) (uint64, []byte, error) {
-	ordered()
 	n, answers, err := answerEach(p)
 	g.mu.Lock()
 	g.proposals = append(g.proposals, append([]byte{}, p...))
 	index := uint64(len(g.proposals))
 	g.mu.Unlock()
+	ordered()
 	g.arrived <- n
 	select {
 	case <-g.let:

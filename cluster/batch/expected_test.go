@@ -20,11 +20,11 @@ type slowProposer struct {
 }
 
 func (s *slowProposer) Propose(_ context.Context, _ uint64, p []byte, ordered func()) (uint64, []byte, error) {
-	ordered()
 	n, answers, err := answerEach(p)
 	s.mu.Lock()
 	s.sizes = append(s.sizes, n)
 	s.mu.Unlock()
+	ordered()
 	time.Sleep(s.takes)
 	return 1, answers, err
 }

@@ -52,7 +52,7 @@ func longestWait(took time.Duration, commands int) time.Duration {
 
 // expectClients decides how many commands the next batch waits for, after one has ended. It needs mu.
 func (c *Coalescer) expectClients(ended *batch) {
-	if c.inFlight > 0 {
+	if c.inFlight > 0 || c.overlap.pacer.networkBound() {
 		return
 	}
 	came := 0

@@ -46,3 +46,37 @@ func testReadsShareConfirmations(t *testing.T) {
 	cancel()
 	<-ended
 }
+
+// TestOverlappingConfirmations checks that a success also ends earlier reads but no later ones, and that a failure ends
+// only its own.
+func TestOverlappingConfirmations(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began := make(chan chan error)
+		g := NewReadGate(func(context.Context) error {
+			result := make(chan error)
+			began <- result
+			return <-result
+		})
+		g.SetRoundTrip(30 * ms)
+		go g.Run(t.Context())
+		var results, answers [4]chan error
+		for i := range answers {
+			answers[i] = make(chan error, 1)
+			go func() { answers[i] <- g.Wait(t.Context()) }()
+			results[i] = <-began
+		}
+		lost := errors.New("lost")
+		results[1] <- lost
+		synctest.Wait()
+		results[2] <- nil
+		synctest.Wait()
+		results[0] <- lost
+		results[3] <- lost
+		for i, want := range []error{nil, lost, nil, lost} {
+			if err := <-answers[i]; !errors.Is(err, want) {
+				t.Errorf("read %d: %v, want %v", i, err, want)
+			}
+		}
+	})
+}

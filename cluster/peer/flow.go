@@ -19,7 +19,7 @@ import (
 // whether the entries before it have arrived. Entries are never taken for lost because they are slow.
 
 const (
-	// windowBytes of entries may be in flight to a replica: twice the size of all proposals that can be
+	// windowBytes of entries may be in flight to a replica: more than the size of all proposals that can be
 	// in flight.
 	windowBytes = 4 << 20
 	// repeatLimit is how many messages with nothing new are dropped before the next one is sent as a probe. Raft repeats

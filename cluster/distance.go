@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"leat/cluster/batch"
+)
+
+const (
+	// roundTripSamples is the number of polls over which a round trip is estimated.
+	roundTripSamples = 120
+	// steadySamples polls in a row whose durations differ by at most a quarter replace all earlier ones.
+	steadySamples = 4
+)
+
+// roundTrip estimates the network's round-trip time to a node as the minimum duration of the recent polls. Load makes
+// polls slow by varying amounts and distance by a constant one, so only a steady rise takes effect quickly. It is safe
+// for concurrent use.
+type roundTrip struct {
+	mu      sync.Mutex
+	samples []time.Duration // oldest first
+	least   time.Duration
+}
+
+// add records the duration of a successful poll.
+func (r *roundTrip) add(took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.samples = append(r.samples[max(0, len(r.samples)+1-roundTripSamples):], took)
+	if last := r.samples[max(0, len(r.samples)-steadySamples):]; 4*slices.Max(last) <= 5*slices.Min(last) {
+		r.samples = last
+	}
+	r.least = slices.Min(r.samples)
+}
+
+// estimate returns 0 before the first poll.
+func (r *roundTrip) estimate() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.least
+}
+
+// majorityRoundTrip returns the time in which this node hears from enough of the other replicas of a shard to form a
+// majority with them. It is 0 if too few are reachable.
+func majorityRoundTrip(others []*remote) time.Duration {
+	times := []time.Duration{0} // this node
+	for _, other := range others {
+		if other.status.Load() != nil {
+			times = append(times, other.roundTrip.estimate())
+		}
+	}
+	slices.Sort(times)
+	if needed := (len(others) + 1) / 2; needed < len(times) {
+		return times[needed]
+	}
+	return 0
+}
+
+// updateRoundTrips tells the replicas of this node how long their raft requests spend in the network.
+func (p *peers) updateRoundTrips() {
+	m := p.members()
+	distant := false
+	for _, s := range p.shards.here() {
+		commit := majorityRoundTrip(m.othersIn(s.id))
+		confirm := commit
+		// A follower asks the leader, which asks a majority. This node's own majority stands in for the leader's.
+		if leader := m.others[s.leader.Load().id]; leader != nil && leader.roundTrip.estimate() >= batch.MinRoundTrip {
+			confirm += leader.roundTrip.estimate()
+		}
+		s.coalescer.SetRoundTrip(commit)
+		s.reads.SetRoundTrip(confirm)
+		distant = distant || commit >= batch.MinRoundTrip
+	}
+	p.distant.Store(distant)
+}
+
+// Distant reports whether the other nodes are so far away that even small appends should overlap.
+func (t *Topics) Distant() bool { return t.router.peers.distant.Load() }
