@@ -37,6 +37,8 @@ type Topics interface {
 	// LatestPartition is like AwaitPartition, but includes everything that any node acknowledged before the call.
 	LatestPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
+	// Distant reports whether the other nodes are so far away that even small appends should overlap.
+	Distant() bool
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	// KeepsPacked reports whether a batch for a partition may be appended as bus.Append.Packed.
 	KeepsPacked(topic string, p int32) bool

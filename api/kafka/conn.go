@@ -71,7 +71,8 @@ func (c *conn) request(size int) bool {
 		r.release()
 		return false
 	}
-	if size > smallRequest && c.overlap(r) {
+	if (size > smallRequest || c.server.config.Node.Distant()) && c.overlap(r) {
+		c.buffer = nil // a small request still refers to it
 		return true
 	}
 	c.await(0)
