@@ -20,6 +20,8 @@ type Link struct {
 	Firewall bool
 	// Delay is added to each write, and so is a random duration of up to Jitter.
 	Delay, Jitter time.Duration
+	// Exact makes each write take Delay and no longer, without the random delay of a healthy link.
+	Exact bool
 	// BytesPerSecond limits the rate of each connection; 0 = no limit.
 	BytesPerSecond int
 }
@@ -90,5 +92,8 @@ func (n *Network) carries(from, to string) bool {
 // delay returns how long the next packet takes from one IP address to another.
 func (n *Network) delay(from, to string) time.Duration {
 	link := n.link(from, to)
+	if link.Exact {
+		return link.Delay
+	}
 	return baseDelay + link.Delay + time.Duration(n.rand.Int64N(int64(baseDelay+link.Jitter)))
 }
