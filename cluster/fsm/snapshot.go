@@ -34,7 +34,6 @@ type Snapshot struct {
 	logTimeMs int64
 	view      *state.View
 	parts     []snapshotPart
-	ahead     bool // some records are of entries after index, see Store.replayed
 }
 
 type snapshotPart struct {
@@ -43,6 +42,10 @@ type snapshotPart struct {
 	compacted bool
 	importing bool
 	arrivedMs int64 // see state.Partition
+	// end excludes the records of later entries, which a log can have after a crash: see Store.replayed. The receiver
+	// appends them when it applies these entries.
+	end log.Offset
+	err error // why end is not known
 }
 
 // PrepareSnapshot returns the Snapshot that SaveSnapshot will stream. Dragonboat calls it between two Updates.
@@ -77,13 +80,17 @@ func (s *Store) cut() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := &Snapshot{store: s, index: s.Applied(), logTimeMs: s.state.LogTimeMs(), view: s.freezeState()}
-	s.snapshots[now], now.ahead = true, len(s.replayed) > 0
+	s.snapshots[now] = true
 	for _, id := range s.state.Partitions() {
 		p := s.state.Partition(id)
-		now.parts = append(now.parts, snapshotPart{
+		part := snapshotPart{
 			id: id, records: s.logs[id].Snapshot(p.First), compacted: p.Compaction.Began(), arrivedMs: p.ArrivedMs,
-			importing: p.MoveState == state.Importing,
-		})
+			importing: p.MoveState == state.Importing, end: s.logs[id].Next(),
+		}
+		if _, ahead := s.replayed[id]; ahead {
+			part.end, part.err = s.logs[id].FindAfterRaftIndex(log.RaftIndex(now.index))
+		}
+		now.parts = append(now.parts, part)
 	}
 	return now
 }
@@ -96,9 +103,6 @@ func (s *Store) cut() *Snapshot {
 func (m *Machine) SaveSnapshot(cut any, to io.Writer, done <-chan struct{}) error {
 	c := cut.(*Snapshot)
 	defer c.Release()
-	if c.ahead { // the receiver would take these records for committed, and append them again with their entries
-		return fmt.Errorf("%w: entries are being applied again after a crash", sm.ErrSnapshotStreaming)
-	}
 	err := c.save(m.throttled(to, done), done)
 	if err == nil || errors.Is(err, sm.ErrSnapshotStopped) || errors.Is(err, sm.ErrSnapshotStreaming) {
 		return err
@@ -193,6 +197,9 @@ func (c *Snapshot) SaveRecords(w io.Writer, done <-chan struct{}) error {
 }
 
 func (p *snapshotPart) save(w io.Writer, done <-chan struct{}) error {
+	if p.err != nil {
+		return p.err
+	}
 	var run log.Block
 	var first log.Offset
 	var runMs int64
@@ -201,6 +208,9 @@ func (p *snapshotPart) save(w io.Writer, done <-chan struct{}) error {
 		case <-done:
 			return sm.ErrSnapshotStopped
 		default:
+		}
+		if base >= p.end {
+			return nil
 		}
 		if timeMs != runMs || len(run.Bytes)+len(b.Bytes) > snapshotRead || base != first+log.Offset(run.Count) {
 			if err := p.saveRun(w, first, runMs, &run); err != nil {

@@ -1,9 +1,7 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -62,6 +60,20 @@ func txnHistory(rng *rand.Rand, n int) (entries []sm.Entry, visible [][]string) 
 	return entries, visible
 }
 
+// checkReceiver checks what readers get at a replica that receives a snapshot of m, before and after the later entries.
+func checkReceiver(t *testing.T, m *Machine, later []sm.Entry, visible [][]string) {
+	t.Helper()
+	receiver := fromSnapshot(t, m)
+	if got := receiver.committed(t); !slices.Equal(got, visible[0]) {
+		t.Fatalf("after a snapshot during recovery, readers get %v, want %v", got, visible[0])
+	}
+	_, err := receiver.Update(slices.Clone(later))
+	must(t, err)
+	if got := receiver.committed(t); !slices.Equal(got, visible[len(later)]) {
+		t.Fatalf("after that snapshot and the later entries, readers get %v, want %v", got, visible[len(later)])
+	}
+}
+
 // TestVisibilityDuringRecovery: after kills and power cuts, the log may have records of transactions that the state
 // does not know yet. After each entry, readers get exactly what was committed then, and so does a snapshot.
 func TestVisibilityDuringRecovery(t *testing.T) {
@@ -76,10 +88,7 @@ func TestVisibilityDuringRecovery(t *testing.T) {
 			must(t, err)
 			if len(m.store.replayed) > 0 {
 				ahead++
-				cut, _ := m.PrepareSnapshot()
-				if err := m.SaveSnapshot(cut, io.Discard, nil); !errors.Is(err, sm.ErrSnapshotStreaming) {
-					t.Fatalf("a snapshot with records that its state does not know: %v", err)
-				}
+				checkReceiver(t, m, entries[index:], visible[index:])
 			}
 			if crashes < 5 {
 				disk.FailWrite(1 + rng.IntN(30))
