@@ -305,6 +305,9 @@ func (n *Node) startRaft(ctx context.Context) error {
 		if err := s.payloads.repairUnapplied(ctx); err != nil {
 			return err
 		}
+		if err := n.raftLog.DB().RestoreCommit(s.id, s.replica, s.store.Applied()); err != nil {
+			return err
+		}
 	}
 	for _, s := range n.shards.here() {
 		s.use(n.host)

@@ -96,6 +96,24 @@ func (db *DB) write(sync bool, fill func(*batch) error) error {
 	return err
 }
 
+// RestoreCommit raises the saved commit index of a replica to its last snapshot, and to an entry that its state machine
+// has applied. The log has to have that entry. Call it before raft starts the replica.
+//
+// The commit index is not synced, so a crash can leave it behind both. Dragonboat sends no snapshot until it has caught
+// up, which takes a majority. If that includes the replica that needs the snapshot, the shard would never recover.
+func (db *DB) RestoreCommit(shardID, replicaID, applied uint64) error {
+	saved := db.index.metadata(shardID, replicaID)
+	state, committed := saved.state, max(applied, saved.snapIndex)
+	if pb.IsEmptyState(state) || state.Commit >= committed {
+		return nil
+	}
+	state.Commit = committed
+	if err := db.write(false, func(b *batch) error { return b.addState(shardID, replicaID, state) }); err != nil {
+		return fmt.Errorf("restore the commit index of shard %d replica %d: %w", shardID, replicaID, err)
+	}
+	return nil
+}
+
 // remove writes a record that makes others obsolete, and removes the segments that are then no longer needed.
 func (db *DB) remove(h header, sync bool) error {
 	if err := db.write(sync, func(b *batch) error { return b.add(h, nil) }); err != nil {
