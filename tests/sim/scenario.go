@@ -31,6 +31,8 @@ type Fault struct {
 	Configure func(*server.Settings)
 	// Inject begins the fault, while all nodes are running. After heal, they are all running again.
 	Inject func(c *Cluster) (heal func())
+	// Lasting makes the fault always last until the clients have made progress, unless it is an Outage.
+	Lasting bool
 	// Outage says that clients need not make progress during the fault, for example because no majority is left.
 	Outage bool
 	// KnownStalls are prefixes of the names of clients that should make progress during the fault, but that a known
@@ -40,7 +42,9 @@ type Fault struct {
 
 // Scenario is a run of workloads under one fault after the other.
 type Scenario struct {
-	Nodes     int // 3 by default
+	Nodes int // 3 by default
+	// Balanced gives each data shard three replicas. Otherwise all nodes keep all shards, until a member is added.
+	Balanced  bool
 	Workloads []Workload
 	Faults    []Fault
 }
@@ -48,6 +52,9 @@ type Scenario struct {
 // Run runs the scenario within Test.
 func (s Scenario) Run(t *testing.T, seed uint64) {
 	c := Start(t, seed, cmp.Or(s.Nodes, 3), s.configure)
+	if s.Balanced {
+		c.Balance()
+	}
 	var checks []func()
 	for _, w := range s.Workloads {
 		c.Logf("workload: %s", w.Name)
@@ -82,7 +89,7 @@ func (f Fault) Run(c *Cluster) {
 	c.Logf("fault: %s", f.Name)
 	heal := f.Inject(c)
 	c.Sleep(0, 3*time.Second)
-	if c.Rand.IntN(3) > 0 && !f.Outage {
+	if (c.Rand.IntN(3) > 0 || f.Lasting) && !f.Outage {
 		if strict := os.Getenv("LEAT_SIM_STRICT"); strict != "" && strict != "0" {
 			f.KnownStalls = nil
 		}

@@ -13,6 +13,7 @@ import (
 	"leat/tests/sim"
 	"leat/tests/sim/faults"
 	"leat/tests/sim/workloads"
+	"leat/tests/sim/workloads/counter"
 )
 
 // The size of a run.
@@ -38,8 +39,20 @@ func TestEach(t *testing.T) {
 	}
 }
 
-// TestRandom runs random workloads under random faults, LEAT_SIM_RUNS times. LEAT_SIM_WORKLOADS and LEAT_SIM_FAULTS are
-// comma-separated names to choose from.
+// TestFiveNodes runs each fault in a cluster of five, in which some nodes have no replica of a shard.
+func TestFiveNodes(t *testing.T) {
+	testenv.Slow(t)
+	for _, f := range faults.All() {
+		t.Run(f.Name, func(t *testing.T) {
+			f.Lasting = true
+			s := sim.Scenario{Nodes: 5, Balanced: true, Workloads: []sim.Workload{counter.Workload()}, Faults: []sim.Fault{f}}
+			sim.Test(t, s.Run)
+		})
+	}
+}
+
+// TestRandom runs random workloads under random faults, LEAT_SIM_RUNS times. LEAT_SIM_WORKLOADS, LEAT_SIM_FAULTS and
+// LEAT_SIM_NODES are comma-separated values to choose from.
 func TestRandom(t *testing.T) {
 	testenv.Slow(t)
 	runs, err := strconv.Atoi(cmp.Or(os.Getenv("LEAT_SIM_RUNS"), "1"))
@@ -49,6 +62,7 @@ func TestRandom(t *testing.T) {
 	passed := newSummary(t)
 	loads := selected(t, "LEAT_SIM_WORKLOADS", workloads.All(), func(w sim.Workload) string { return w.Name })
 	kinds := selected(t, "LEAT_SIM_FAULTS", faults.All(), func(f sim.Fault) string { return f.Name })
+	sizes := selected(t, "LEAT_SIM_NODES", []int{3, 5}, strconv.Itoa)
 	for run := range runs {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
 			passed.add(sim.Test(t, func(t *testing.T, seed uint64) {
@@ -60,6 +74,11 @@ func TestRandom(t *testing.T) {
 				for range faultsPerRun {
 					s.Faults = append(s.Faults, kinds[r.IntN(len(kinds))])
 				}
+				s.Nodes = slices.Min(sizes)
+				if r.IntN(4) == 0 {
+					s.Nodes = slices.Max(sizes)
+				}
+				s.Balanced = s.Nodes > 3 && r.IntN(2) == 0
 				s.Run(t, seed)
 			}))
 		})

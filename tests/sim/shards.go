@@ -71,6 +71,20 @@ func (c *Cluster) Transfer(shard uint64, to *Node) {
 	c.Admin.Retry("POST", "/cluster/transfer", fmt.Sprintf(`{"shard":%d,"to":%q}`, shard, to.ID))
 }
 
+// Balance does what "leat cluster balance" does, and waits until each data shard has three replicas.
+func (c *Cluster) Balance() {
+	c.Logf("the cluster is balanced")
+	c.Admin.Retry("POST", "/cluster/balance", "")
+	c.Within(SettleLimit, "each data shard has three replicas", func() error {
+		for _, s := range c.AwaitSettled().Shards[1:] {
+			if len(s.Replicas) != 3 {
+				return fmt.Errorf("shard %d has %d", s.Shard, len(s.Replicas))
+			}
+		}
+		return nil
+	})
+}
+
 // AwaitSettled waits until all running nodes report for a second that the members are those of Nodes, that nothing is
 // moving, and that each shard has a leader and replicas that have caught up. It returns the last report.
 func (c *Cluster) AwaitSettled() (state api.ClusterState) {

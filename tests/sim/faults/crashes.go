@@ -17,6 +17,8 @@ func Crashes() []sim.Fault {
 		{Name: "kill-all", Inject: endAll(sim.Kill), Outage: true},
 		{Name: "power-all", Inject: endAll(sim.CutPower), Outage: true},
 		{Name: "crash-in-recovery", Inject: crashInRecovery},
+		{Name: "power-minority", Inject: powerMinority},
+		{Name: "majority-returns", Inject: majorityReturns},
 	}
 }
 
@@ -32,11 +34,41 @@ func endOne(end func(...*sim.Node)) func(*sim.Cluster) func() {
 func killMajority(c *sim.Cluster) func() {
 	victims := c.Shuffled()[1:]
 	sim.Kill(victims...)
-	return func() {
-		for _, n := range victims {
+	return func() { startStopped(c) }
+}
+
+func startStopped(c *sim.Cluster) {
+	for _, n := range c.Nodes() {
+		if !n.Running() {
 			n.Start()
 		}
 	}
+}
+
+// tolerated returns how many nodes may be down, whichever they are, while each shard keeps a majority.
+func tolerated(c *sim.Cluster) int {
+	fewest := len(c.Nodes())
+	for _, s := range c.AwaitSettled().Shards {
+		fewest = min(fewest, len(s.Replicas))
+	}
+	return (fewest - 1) / 2
+}
+
+// powerMinority cuts the power of as many nodes as the cluster tolerates.
+func powerMinority(c *sim.Cluster) func() {
+	sim.CutPower(c.Shuffled()[:tolerated(c)]...)
+	return func() { startStopped(c) }
+}
+
+// majorityReturns ends all nodes, and starts only as many as the shards need.
+func majorityReturns(c *sim.Cluster) func() {
+	returning := c.Shuffled()[tolerated(c):]
+	crashRandomly(c, c.Shuffled()...)
+	for _, n := range returning {
+		n.Start()
+		c.Sleep(0, time.Second)
+	}
+	return func() { startStopped(c) }
 }
 
 func endAll(end func(...*sim.Node)) func(*sim.Cluster) func() {

@@ -15,7 +15,7 @@ func Machines() []sim.Fault {
 		{Name: "slow-disk", Inject: oneDisk(func(d *sim.Disk) { d.SetSyncDelay(slowSync) })},
 		{Name: "power-during-syncs", Inject: powerDuringSyncs, Outage: true},
 		// Writes are refused while any replica lacks space.
-		{Name: "full-disk", Inject: oneDisk(func(d *sim.Disk) { d.Fill(withinReserve) }), Outage: true},
+		{Name: "full-disk", Inject: fullDisk, Outage: true},
 		{Name: "clock", Inject: wrongClock},
 	}
 }
@@ -33,6 +33,19 @@ func oneDisk(inject func(*sim.Disk)) func(*sim.Cluster) func() {
 		inject(n.Disk)
 		time.Sleep(time.Second)
 		return n.Disk.Heal
+	}
+}
+
+// fullDisk fills the disk of a node, and checks that all nodes still answer linearizable reads.
+func fullDisk(c *sim.Cluster) func() {
+	const key = "/kv/full-disk/probe"
+	c.Admin.Retry("POST", key, "1")
+	heal := oneDisk(func(d *sim.Disk) { d.Fill(withinReserve) })(c)
+	return func() {
+		for _, n := range c.Nodes() {
+			c.Within(sim.ProgressLimit, n.ID+" reads a key", func() error { return c.Admin.CallAt(n, "GET", key, "").Failure() })
+		}
+		heal()
 	}
 }
 

@@ -80,11 +80,11 @@ func startAndCrash(c *sim.Cluster, n *sim.Node) {
 	n.Start()
 }
 
-// crashRandomly kills a node or cuts its power.
-func crashRandomly(c *sim.Cluster, n *sim.Node) {
+// crashRandomly kills nodes or cuts their power.
+func crashRandomly(c *sim.Cluster, nodes ...*sim.Node) {
 	if c.Rand.IntN(2) == 0 {
-		sim.Kill(n)
+		sim.Kill(nodes...)
 	} else {
-		sim.CutPower(n)
+		sim.CutPower(nodes...)
 	}
 }

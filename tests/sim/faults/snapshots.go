@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ func Snapshots() []sim.Fault {
 		snapshotFault("snapshot-cut", (*catchUp).cutStream),
 		snapshotFault("snapshot-sender-crash", (*catchUp).crashSender),
 		snapshotFault("snapshot-receiver-crash", (*catchUp).crashReceiver),
+		snapshotFault("snapshot-for-majority", (*catchUp).startInBareMajority),
 	}
 }
 
@@ -174,15 +176,32 @@ func (u *catchUp) crashReceiver() {
 	u.start()
 }
 
+// startInBareMajority cuts the power of all other nodes. So few replicas return that they can commit nothing until the
+// follower has its snapshot.
+func (u *catchUp) startInBareMajority() {
+	c := u.cluster
+	isFollower := func(n *sim.Node) bool { return n == u.follower }
+	leader, followers := c.Replicas(u.shard)
+	complete := append(slices.DeleteFunc(followers, isFollower), leader)
+	c.Rand.Shuffle(len(complete), func(i, j int) { complete[i], complete[j] = complete[j], complete[i] })
+	// The commit index of the last write is not synced. A checkpoint may have the write, or only its partition.
+	c.Admin.Retry("POST", u.producePath(u.partition), "x")
+	c.Sleep(0, compactionInterval)
+	others := slices.DeleteFunc(c.Shuffled(), isFollower)
+	sim.CutPower(others...)
+	for _, n := range others {
+		if !slices.Contains(complete[:len(complete)/2], n) {
+			n.Start()
+		}
+	}
+	u.start()
+}
+
 // heal checks that the follower catches up, keeps no files of snapshots, and knows an idempotency key from before.
 func (u *catchUp) heal() {
 	c := u.cluster
 	c.Net.Heal()
-	for _, n := range c.Nodes() {
-		if !n.Running() {
-			n.Start()
-		}
-	}
+	startStopped(c)
 	c.AwaitSettled()
 	c.Within(sim.ProgressLimit, "the files of snapshots are removed", func() error { return checkTidy(u.follower) })
 	c.Transfer(u.shard, u.follower)
