@@ -16,6 +16,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/membership"
 	"leat/internal/fault"
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -26,6 +27,8 @@ func (v view) List() control.List   { return v.node.peers.list() }
 func (v view) Ready() bool          { return v.node.life.isReady() }
 func (v view) Unreachable() string  { return v.node.peers.unreachable() }
 func (v view) DataShards() []uint64 { return v.node.Documents.DataShards() }
+
+func (v view) BrokenLinks() []links.Broken { return v.node.peers.links.Broken() }
 
 func (v view) Shard(id uint64) control.Shard {
 	s := v.node.shards.find(id)

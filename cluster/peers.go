@@ -17,6 +17,7 @@ import (
 	"leat/cluster/peer"
 	"leat/cluster/reads"
 	"leat/internal/fault"
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -46,6 +47,7 @@ type peers struct {
 	admission *membership.Admission // nil for a single node without a cluster, as is network
 	network   *peer.Network
 	intake    *intake
+	links     links.Monitor
 	health    *health
 	version   *clusterVersion
 	obstacles *control.Obstacles // of this node; the others report theirs in their status
@@ -65,6 +67,7 @@ func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail 
 	}
 	var err error
 	c := p.config
+	p.links.Self, p.links.Logger = c.NodeID, c.Logger
 	if p.admission, err = membership.NewAdmission(c.settings(), p.identity.Founders, c.Logger, fail); err != nil {
 		return err
 	}
@@ -173,9 +176,14 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 func (p *peers) poll(ctx context.Context, other *remote, polled func()) {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
+	defer p.links.Forget(other.ID)
 	reached := false
 	for polls := 1; ctx.Err() == nil; polls++ {
+		began := time.Now()
 		err := p.ask(ctx, other)
+		if err != nil {
+			p.links.Failed(other.ID, began, p.suspectsLink(other.ID, err))
+		}
 		if reached = reached || err == nil; !reached && polls == neverReached && ctx.Err() == nil {
 			address, _ := p.admission.Address(other.ID)
 			p.config.Logger.Warn("a node has not been reached since the start",
@@ -205,6 +213,7 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		return err
 	}
 	other.silent.Store(nil)
+	p.links.Answered(other.ID, status.Links)
 	if status.Memory != nil {
 		status.Memory.arrived = time.Now()
 	}

@@ -282,7 +282,11 @@ func (r *router) awaitMetadata(ctx context.Context) {
 	place := Place{Shard: meta.id, Index: meta.store.Applied()}
 	var waits sync.WaitGroup
 	for _, other := range r.peers.members().others {
-		if status := other.status.Load(); status == nil || status.Applied[meta.id] < other.missed.Load() {
+		status := other.status.Load()
+		if status == nil && r.peers.links.Detour(other.ID) == "" {
+			continue
+		}
+		if status != nil && status.Applied[meta.id] < other.missed.Load() {
 			continue
 		}
 		waits.Go(func() {
@@ -319,8 +323,7 @@ func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, pl
 func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
 	for {
 		place.TimeoutMs = timeoutMs(ctx)
-		var applied bool
-		if err := r.peers.network.Call(ctx, node, "Await", &place, &applied); err == nil && applied {
+		if r.peers.callAwait(ctx, node, place) {
 			return true
 		}
 		if tick.Sleep(ctx, awaitEvery) != nil {

@@ -6,6 +6,7 @@ import (
 
 	"leat/cluster/fsm"
 	"leat/internal/feature"
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -37,6 +38,7 @@ type Status struct {
 	Backups        int  // see backups.inProgress
 	// ProposesID is true if the node has a membership.Identity.PublicID. Directories from 0.4 or earlier have none.
 	ProposesID bool
+	Links      links.Report  // empty for nodes of release 0.6 and earlier
 	Memory     *MemoryReport // nil for nodes of release 0.6 and earlier
 	// Unserved has the shards that the node cannot serve. Nodes of release 0.6 and earlier report none.
 	Unserved map[uint64]bus.Reason
@@ -76,6 +78,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
 		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "", Memory: peers.reportMemory(),
+		Links: peers.links.Report(),
 	}
 	status.Unserved = peers.health.unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)

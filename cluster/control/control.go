@@ -22,6 +22,7 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/peer"
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -43,6 +44,8 @@ type View interface {
 	Poll(ctx context.Context, member uint64) bool
 	// Unreachable returns a suffix for messages that names the unreachable members, "" if there are none.
 	Unreachable() string
+	// BrokenLinks returns the links between live members that are down or not steady yet.
+	BrokenLinks() []links.Broken
 }
 
 // Raft changes the raft groups of the shards that this node leads.

@@ -15,6 +15,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/fault"
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -28,7 +29,8 @@ type world struct {
 	nodes   map[uint64]*node  // by member
 	fails   map[string]error  // the error that a method of Raft, Store or Mover returns, by its name
 	events  []string          // what was changed, in order
-	initial int               // data shards
+	broken  []links.Broken
+	initial int // data shards
 }
 
 // group is the raft group of a shard.
@@ -221,6 +223,8 @@ func (n *node) Poll(_ context.Context, member uint64) bool {
 	}
 	return other != nil
 }
+
+func (n *node) BrokenLinks() []links.Broken { return n.broken }
 
 func (n *node) DataShards() []uint64 { return slices.Sorted(maps.Keys(n.groups))[1:] }
 

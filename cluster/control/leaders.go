@@ -10,6 +10,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/placement"
 	"leat/internal/fault"
+	"leat/internal/links"
 	"leat/internal/tick"
 	"leat/log/bus"
 )
@@ -19,6 +20,8 @@ const (
 	rebalanceEvery = 500 * time.Millisecond
 	// transferPause is the minimum time between two transfers of a shard's leadership.
 	transferPause = 10 * time.Second
+	// urgentPause replaces it while a link of the leader is down. Raft has given up a failed transfer by then.
+	urgentPause = 2 * time.Second
 )
 
 // Rebalance transfers the leadership of shards from this node to their preferred leaders, until ctx ends.
@@ -26,11 +29,61 @@ func (c *Controller) Rebalance(ctx context.Context) {
 	moved := make(map[uint64]time.Time)
 	for range tick.Every(ctx, rebalanceEvery) {
 		for _, shard := range c.shards() {
-			if time.Since(moved[shard]) >= transferPause && c.rebalance(ctx, shard) {
+			since := time.Since(moved[shard])
+			if since >= urgentPause && c.avoidLink(ctx, shard) || since >= transferPause && c.rebalance(ctx, shard) {
 				moved[shard] = time.Now()
 			}
 		}
 	}
+}
+
+// avoidLink starts to transfer the leadership of a shard from this node if one of its links is down and another voter
+// is better connected, and reports whether it did. It does so even if the leader is pinned, and before this node is
+// ready: the two ends of a link may each wait for a shard that the other one leads.
+func (c *Controller) avoidLink(ctx context.Context, shard uint64) bool {
+	if !c.leads(shard) || c.linksOf(c.Self).down == 0 {
+		return false
+	}
+	able, _ := c.Candidates(c.View.List(), shard)
+	isBetter := func(to uint64) bool {
+		return c.linksOf(to).compare(c.linksOf(c.Self)) < 0 && c.View.Replica(to, shard).CaughtUp
+	}
+	for _, to := range slices.Insert(able, 0, c.Preferred(shard)) {
+		if isBetter(to) && c.View.Poll(ctx, to) && isBetter(to) {
+			c.Logger.Warn("a link is broken: another node is to lead a shard", "shard", shard, "node", c.name(to))
+			c.Transfer(shard, to)
+			return true
+		}
+	}
+	return false
+}
+
+// linkFaults counts the broken links of a member, and those of them that are down now.
+type linkFaults struct{ broken, down int }
+
+// compare orders members from the best connected to the worst.
+func (f linkFaults) compare(other linkFaults) int {
+	return cmp.Or(f.down-other.down, f.broken-other.broken)
+}
+
+func (c *Controller) linksOf(member uint64) (f linkFaults) {
+	f.broken, f.down = links.Count(c.View.BrokenLinks(), c.name(member))
+	return f
+}
+
+// bestConnected returns the members with the fewest broken links. Every node needs the leader of every shard, also one
+// without a replica, so all links count.
+func (c *Controller) bestConnected(members []uint64) (best []uint64) {
+	var fewest linkFaults
+	for _, id := range members {
+		switch faults := c.linksOf(id); {
+		case len(best) == 0 || faults.compare(fewest) < 0:
+			best, fewest = []uint64{id}, faults
+		case faults == fewest:
+			best = append(best, id)
+		}
+	}
+	return best
 }
 
 // rebalance starts to transfer the leadership of a shard from this node if another one is preferred, and reports
@@ -85,14 +138,21 @@ func (c *Controller) Preferred(shard uint64) uint64 {
 	}
 }
 
-// Candidates returns the preferred leaders of a shard. able has the members with the highest priority among those that
-// can lead it now. equal has all voters with that priority, including those that are unreachable, full or damaged.
+// Candidates returns the preferred leaders of a shard. able has the members with the highest priority among the best
+// connected of those that can lead it now. equal has all voters with that priority, whether or not they can lead.
 func (c *Controller) Candidates(m List, shard uint64) (able, equal []uint64) {
-	priority := 0
-	for _, member := range m.VotersByPriority(shard) {
+	voters := m.VotersByPriority(shard)
+	var healthy []uint64
+	for _, member := range voters {
 		id := member.ReplicaID
-		state := c.View.Member(id)
-		can := state.Reachable && !state.Full && !c.View.Replica(id, shard).Damaged
+		if state := c.View.Member(id); state.Reachable && !state.Full && !c.View.Replica(id, shard).Damaged {
+			healthy = append(healthy, id)
+		}
+	}
+	best, priority := c.bestConnected(healthy), 0
+	for _, member := range voters {
+		id := member.ReplicaID
+		can := slices.Contains(best, id)
 		if can && len(able) == 0 {
 			priority = member.Priority
 			equal = slices.DeleteFunc(equal, func(id uint64) bool { return m.Replica(id).Priority != priority })
@@ -138,14 +198,20 @@ func (c *Controller) Transfer(shard, to uint64) {
 	}
 }
 
-// StepDown starts to transfer the leadership of a shard to the reachable voter that has applied the most entries. It
-// returns false if there is none. Ties are broken at random, so that one node does not get all shards.
+// StepDown starts to transfer the leadership of a shard to the best connected voter that has applied the most entries.
+// It returns false if none is reachable. Ties are broken at random, so that one node does not get all shards.
 func (c *Controller) StepDown(shard uint64) bool {
-	var to, most uint64
+	var open []uint64
 	m := c.View.List()
 	for _, i := range rand.Perm(len(m.Members)) {
 		id := m.Members[i].ReplicaID
-		if r := c.View.Replica(id, shard); id != c.Self && m.mayLead(id, shard) && r.Open && (to == 0 || r.Applied > most) {
+		if id != c.Self && m.mayLead(id, shard) && c.View.Replica(id, shard).Open {
+			open = append(open, id)
+		}
+	}
+	var to, most uint64
+	for _, id := range c.bestConnected(open) {
+		if r := c.View.Replica(id, shard); to == 0 || r.Applied > most {
 			to, most = id, r.Applied
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -27,6 +28,10 @@ func TestPreferredLeaders(t *testing.T) {
 		"this node is full":    {fill(1), []uint64{2, 2, 4, 2, 2, 4}},
 		"2 is full":            {fill(2), []uint64{1, 4, 4, 1, 4, 4}},
 		"one shard is damaged": {func(w *world) { w.nodes[2].damaged = []uint64{2} }, []uint64{1, 4, 4, 1, 2, 4}},
+		"a link is down":       {breakLinks(down("a", "b")), []uint64{4, 4, 4, 4, 4, 4}},
+		"a link is not steady": {breakLinks(unsteady("c", "b")), []uint64{1, 4, 4, 1, 4, 4}},
+		"only 3 reaches all":   {breakLinks(down("a", "b"), down("b", "d")), []uint64{3, 3, 3, 3, 3, 3}},
+		"all have bad links":   {breakLinks(down("a", "b"), unsteady("c", "d")), []uint64{4, 4, 4, 4, 4, 4}},
 		"only 3 has space":     {fill(1, 2, 4), []uint64{3, 3, 3, 3, 3, 3}},
 		"all are full":         {fill(1, 2, 3, 4), []uint64{1, 1, 1, 1, 1, 1}},
 	} {
@@ -63,4 +68,42 @@ func TestRebalance(t *testing.T) {
 			}
 		})
 	}
+}
+
+func down(from, to string) links.Broken     { return links.Broken{From: from, To: to, Down: true} }
+func unsteady(from, to string) links.Broken { return links.Broken{From: from, To: to} }
+
+func breakLinks(broken ...links.Broken) func(*world) { return func(w *world) { w.broken = broken } }
+
+func TestAvoidLink(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*world)
+		want   uint64
+	}{
+		"usual":                   {func(*world) {}, 3},
+		"not ready":               {func(w *world) { w.nodes[1].starting = true }, 3},
+		"pinned":                  {func(w *world) { w.groups[bus.MetaShard].pinned = true }, 3},
+		"the preferred is behind": {func(w *world) { w.nodes[3].behind = true }, 4},
+		"the link is up":          {breakLinks(unsteady("b", "a")), 1},
+		"no other is better":      {breakLinks(down("b", "a"), down("c", "d")), 1},
+	} {
+		simulate(t, 1, []int{0, 0, 0, 0}, func(w *world) {
+			w.broken = []links.Broken{down("b", "a")}
+			c.change(w)
+			moved := w.nodes[1].r.avoidLink(t.Context(), bus.MetaShard)
+			if got := w.groups[bus.MetaShard].leader; got != c.want || moved != (got != 1) {
+				t.Errorf("%s: moved is %t, and node %d leads, want %d", name, moved, got, c.want)
+			}
+		})
+	}
+}
+
+func TestStepDownAvoidsBrokenLinks(t *testing.T) {
+	simulate(t, 1, []int{0, 0, 0, 0}, func(w *world) {
+		w.broken = []links.Broken{down("b", "c")}
+		w.nodes[1].r.StepDown(bus.MetaShard)
+		if got := w.groups[bus.MetaShard].leader; got != 4 {
+			t.Errorf("node %d leads, want 4", got)
+		}
+	})
 }
