@@ -109,6 +109,7 @@ type ClusterState struct {
 	RaftLogBytes int64        `json:"raft_log_bytes"`
 	Nodes        []NodeState  `json:"nodes"`
 	Blocked      []Blocked    `json:"blocked,omitempty"`
+	BrokenLinks  []BrokenLink `json:"broken_links,omitempty"`
 	Backups      *BackupState `json:"backups,omitempty"` // absent unless this node makes backups on a schedule
 	Memory       *MemoryState `json:"memory,omitempty"`  // of this node; absent if it knows no limit
 	// ClusterVersion is absent in the answers of release 0.6 and earlier, and until a new node knows the version.
@@ -225,6 +226,9 @@ func (h *clusterHandler) state(req *transport.Request) (ClusterState, error) {
 	a := ClusterState{NodeID: h.node.Name, Version: h.version, RaftLogBytes: h.node.RaftLogBytes()}
 	a.Memory = memoryState(h.memory)
 	a.ClusterVersion = clusterVersion(h.node.VersionStatus())
+	for _, link := range h.node.BrokenLinks() {
+		a.BrokenLinks = append(a.BrokenLinks, BrokenLink(link))
+	}
 	if h.backups != nil {
 		a.Backups = h.backups().state()
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"leat/internal/feature"
+	"leat/internal/links"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -133,6 +134,7 @@ type Cluster interface {
 	Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int)
 	RaftLogBytes() int64
 	VersionStatus() feature.Status
+	BrokenLinks() []links.Broken
 	// Members are the nodes of the cluster, none for a lone node.
 	Members() []bus.Member
 	Disk() bus.Disk // of this node

@@ -147,6 +147,9 @@ func drawCluster(w io.Writer, view *clusterView) error {
 			_, err = fmt.Fprintf(w, "the disk of node %s is full: %s bytes left\n", n.ID, usertext.Thousands(n.Free))
 		}
 	}
+	for _, link := range cluster.BrokenLinks {
+		_, err = fmt.Fprintln(w, link)
+	}
 	for _, b := range cluster.Blocked {
 		_, err = fmt.Fprintln(w, "blocked:", b)
 	}
