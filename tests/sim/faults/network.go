@@ -1,10 +1,12 @@
 package faults
 
 import (
-	"slices"
+	"context"
+	"sync"
 	"time"
 
 	"leat/internal/simnet"
+	"leat/internal/tick"
 	"leat/tests/sim"
 )
 
@@ -12,20 +14,17 @@ import (
 func Network() []sim.Fault {
 	cut, firewall, healthy := simnet.Link{Cut: true}, simnet.Link{Firewall: true}, simnet.Link{}
 	slow := simnet.Link{Delay: 50 * time.Millisecond, Jitter: 150 * time.Millisecond}
-	// A query stops if its node cannot reach the leader of a shard that it reads or writes, and no leader moves.
-	queries := []string{"join/reader", "lookups/reader", "views/reader", "views/select", "windows/reader", "windows/sink"}
 	// A node without a leader tells Kafka's clients that it leads every partition, and answers fetches as empty.
 	misled := []string{"kafka/records/", "kafka/transactions/", "kafka/copiers-"}
 	// A statement over three shards takes more than 30 round trips, while others wait for its lock.
 	locking := []string{"sql/statements/all_shards/"}
-	// No leader moves for a node that needs it to commit offsets, transactions or statements.
-	brokenLink := slices.Concat(queries, misled, []string{"kafka/counters-", "sql/statements/"})
 	return []sim.Fault{
 		{Name: "isolate", Inject: allLinks(cut, cut), KnownStalls: misled},
 		{Name: "mute", Inject: allLinks(cut, healthy), KnownStalls: misled},
 		{Name: "deaf", Inject: allLinks(healthy, cut), KnownStalls: misled},
-		{Name: "cut-link", Inject: oneLink(cut, cut), KnownStalls: brokenLink},
-		{Name: "one-way-link", Inject: oneLink(firewall, healthy), KnownStalls: brokenLink},
+		{Name: "cut-link", Inject: oneLink(cut, cut)},
+		{Name: "one-way-link", Inject: oneLink(firewall, healthy)},
+		{Name: "flapping-link", Inject: flappingLink},
 		{Name: "delay", Inject: allLinks(slow, slow), KnownStalls: locking},
 		{Name: "reset", Inject: resetConnections},
 	}
@@ -58,4 +57,29 @@ func resetConnections(c *sim.Cluster) func() {
 		c.Sleep(0, 300*time.Millisecond)
 	}
 	return func() {}
+}
+
+func flappingLink(c *sim.Cluster) func() {
+	phases := []time.Duration{300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second}
+	nodes := c.Shuffled()
+	return Flap(c, nodes[0], nodes[1], phases[c.Rand.IntN(len(phases))], phases[c.Rand.IntN(len(phases))])
+}
+
+// Flap cuts and restores the link between two nodes in turn, until heal is called.
+func Flap(c *sim.Cluster, a, b *sim.Node, down, up time.Duration) (heal func()) {
+	c.Logf("the link between %s and %s is down for %s and up for %s in turn", a, b, down, up)
+	ctx, stop := context.WithCancel(context.Background())
+	var flapping sync.WaitGroup
+	flapping.Go(func() {
+		for ctx.Err() == nil {
+			c.Net.SetLinks(a.IP, b.IP, simnet.Link{Cut: true})
+			_ = tick.Sleep(ctx, down) // the loop checks ctx
+			c.Net.SetLinks(a.IP, b.IP, simnet.Link{})
+			_ = tick.Sleep(ctx, up)
+		}
+	})
+	return func() {
+		stop()
+		flapping.Wait()
+	}
 }
