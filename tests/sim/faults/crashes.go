@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"slices"
 	"time"
 
 	"leat/tests/sim"
@@ -45,6 +46,14 @@ func startStopped(c *sim.Cluster) {
 	}
 }
 
+// leaveOneSilent boots the machines of all stopped nodes but one, so that they refuse connections. A client waits for
+// its whole timeout at each silent machine, and sim.ProgressLimit allows for one.
+func leaveOneSilent(c *sim.Cluster) {
+	for _, n := range slices.DeleteFunc(c.Shuffled(), (*sim.Node).Running)[1:] {
+		c.Net.Boot(n.IP).Kill()
+	}
+}
+
 // tolerated returns how many nodes may be down, whichever they are, while each shard keeps a majority.
 func tolerated(c *sim.Cluster) int {
 	fewest := len(c.Nodes())
@@ -57,6 +66,7 @@ func tolerated(c *sim.Cluster) int {
 // powerMinority cuts the power of as many nodes as the cluster tolerates.
 func powerMinority(c *sim.Cluster) func() {
 	sim.CutPower(c.Shuffled()[:tolerated(c)]...)
+	leaveOneSilent(c)
 	return func() { startStopped(c) }
 }
 
@@ -68,6 +78,7 @@ func majorityReturns(c *sim.Cluster) func() {
 		n.Start()
 		c.Sleep(0, time.Second)
 	}
+	leaveOneSilent(c)
 	return func() { startStopped(c) }
 }
 

@@ -195,6 +195,7 @@ func (u *catchUp) startInBareMajority() {
 		}
 	}
 	u.start()
+	leaveOneSilent(c)
 }
 
 // heal checks that the follower catches up, keeps no files of snapshots, and knows an idempotency key from before.
