@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 )
@@ -28,7 +29,7 @@ func (c *clusterBench) cluster() (err error) {
 		return err
 	}
 	defer one.kill()
-	others, err := c.systems.startOthers()
+	others, err := c.systems.startOthers(nil)
 	if err != nil {
 		return err
 	}
@@ -46,11 +47,8 @@ func (c *clusterBench) cluster() (err error) {
 
 // startTrio starts a cluster. It returns once the preferred nodes are the leaders and the topic exists.
 func (c *clusterBench) startTrio(name string, priorities [3]int, change ...func(*trio)) (*trio, error) {
-	t, err := newTrio(c.binary, filepath.Join(c.data, name), priorities)
+	t, err := newTrio(c.binary, filepath.Join(c.data, name), priorities, change...)
 	if err == nil {
-		for _, f := range change {
-			f(t)
-		}
 		err = t.start(c.ctx)
 	}
 	if err == nil {
@@ -71,9 +69,13 @@ func (c *clusterBench) startTrio(name string, priorities [3]int, change ...func(
 
 // onTrio returns a contestant that produces to the leaders.
 func (c *clusterBench) onTrio(t *trio, connections int) contestant {
-	l := load{addresses: t.addresses(), connections: connections, protocol: durable(),
+	return c.contest("leat", t.producers(connections))
+}
+
+// producers returns a load that sends one record per call to the leaders.
+func (t *trio) producers(connections int) load {
+	return load{addresses: t.addresses(), connections: connections, protocol: durable(),
 		requests: [][]byte{post(clusterPath, record())}}
-	return c.contest("leat", l)
 }
 
 // clusterProduce measures requests with a single record.
@@ -81,7 +83,8 @@ func (c *clusterBench) clusterProduce(thirds, one *trio, o others, connections i
 	at := ", " + plural(connections, "connection")
 	sides := []contestant{c.noopAt(c.noop, connections), c.onTrio(one, connections), c.onTrio(thirds, connections)}
 	if o.nats != nil {
-		sides = append(sides, c.systems.natsAt(o.nats, connections, c.run), c.systems.etcdAt(o.etcd, connections))
+		sides = append(sides, c.systems.natsAt(o.nats, connections, c.run),
+			c.systems.etcdAt(o.etcd, etcdPut, connections, 0))
 	}
 	all, err := alternate(c.rounds, sides...)
 	if err != nil {
@@ -120,17 +123,21 @@ func (c *clusterBench) clusterLines(t *trio) error {
 // others are clusters of three servers of other systems, nil if they are not available.
 type others struct{ nats, etcd []*server }
 
-func (o *systems) startOthers() (all others, err error) {
+func (o *systems) startOthers(between *relays) (all others, err error) {
 	if o.peers == "" {
 		o.peers = o.buildPeers()
 	}
 	if o.peers == "" {
 		return all, nil
 	}
-	if all.nats, err = startNats(o.ctx, o.peers, o.data, 3); err != nil {
+	dir, err := os.MkdirTemp(o.data, "others-")
+	if err != nil {
 		return all, err
 	}
-	if all.etcd, err = startEtcd(o.ctx, o.peers, o.data); err != nil {
+	if all.nats, err = startNats(o.ctx, o.peers, dir, 3, between); err != nil {
+		return all, err
+	}
+	if all.etcd, err = startEtcd(o.ctx, o.peers, dir, between); err != nil {
 		all.kill()
 	}
 	return all, err

@@ -15,23 +15,26 @@ import (
 )
 
 // startEtcd starts a cluster of three etcd members. The address of each server is its client address.
-func startEtcd(ctx context.Context, peers, dir string) (all []*server, err error) {
-	var clients, between [3]int
+func startEtcd(ctx context.Context, peers, dir string, between *relays) (all []*server, err error) {
+	var clients [3]int
+	var cluster [3]peerPort
+	url := func(port int) string { return "http://127.0.0.1:" + strconv.Itoa(port) }
 	var members []string
 	for i := range clients {
-		for _, port := range []*int{&clients[i], &between[i]} {
-			if *port, err = freePort(); err != nil {
-				return nil, err
-			}
+		if clients[i], err = freePort(); err != nil {
+			return nil, err
 		}
-		members = append(members, fmt.Sprintf("e%d=http://127.0.0.1:%d", i, between[i]))
+		if cluster[i], err = between.newPort(); err != nil {
+			return nil, err
+		}
+		members = append(members, fmt.Sprintf("e%d=%s", i, url(cluster[i].advertise)))
 	}
 	for i := range clients {
 		name := "e" + strconv.Itoa(i)
-		client, peer := fmt.Sprintf("http://127.0.0.1:%d", clients[i]), fmt.Sprintf("http://127.0.0.1:%d", between[i])
+		client := url(clients[i])
 		s, err := startAt(ctx, clients[i], peers, "etcd", "--name", name, "--data-dir", filepath.Join(dir, name),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--listen-peer-urls", url(cluster[i].listen), "--initial-advertise-peer-urls", url(cluster[i].advertise),
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
 			"--quota-backend-bytes", "8589934592", "--log-level", "error")
 		if err != nil {
@@ -43,10 +46,16 @@ func startEtcd(ctx context.Context, peers, dir string) (all []*server, err error
 	return all, nil
 }
 
-// etcdAt returns a contestant that puts values with etcd's own client, one key per connection.
-func (o *systems) etcdAt(all []*server, connections int) contestant {
+// The commands of testdata/peers that call etcd.
+const (
+	etcdPut = "etcd-put"
+	etcdGet = "etcd-get"
+)
+
+// etcdAt returns a contestant that runs a command with etcd's own client, one key per connection. See load.pause.
+func (o *systems) etcdAt(all []*server, command string, connections int, pause time.Duration) contestant {
 	return contestant{"etcd", func() (out outcome, err error) {
-		args := []string{"etcd-put", strconv.Itoa(connections), warmUp.String(), o.run.String()}
+		args := []string{command, strconv.Itoa(connections), warmUp.String(), o.run.String(), pause.String()}
 		for _, s := range all {
 			args = append(args, s.address)
 		}
@@ -55,12 +64,12 @@ func (o *systems) etcdAt(all []*server, connections int) contestant {
 		cmd.Stderr = &failure
 		latencies, err := cmd.Output()
 		if err != nil {
-			return out, fmt.Errorf("put to etcd: %w: %s", err, clip(failure.Bytes()))
+			return out, fmt.Errorf("call etcd: %w: %s", err, clip(failure.Bytes()))
 		}
 		for lines := bufio.NewScanner(bytes.NewReader(latencies)); lines.Scan(); {
 			ns, err := strconv.ParseInt(lines.Text(), 10, 64)
 			if err != nil {
-				return out, fmt.Errorf("put to etcd: %w", err)
+				return out, fmt.Errorf("call etcd: %w", err)
 			}
 			out.latency = append(out.latency, time.Duration(ns))
 		}

@@ -11,6 +11,7 @@ func goalOf(group string) string {
 	return map[string]string{
 		"appends-written":      "at most 1.3 bytes for each byte of records",
 		"cores":                "0.85 of the gain of independent queries, and at most 0.1 of the work serial",
+		"distance-30":          "a P50 of at most 1.25 round trips, except with 400 connections",
 		"join-formats":         "0.35 of the loop",
 		"stages":               "at least twice the rate of two queries",
 		"parquet":              "the writer has half the rate of DuckDB's COPY from the same JSON",

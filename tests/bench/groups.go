@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"leat/client"
 )
@@ -55,6 +56,8 @@ func (b *bench) groups() []group {
 		{"returning", c.returning},
 		{"keys-restart", e.restartWithKeys},
 		{"cluster", c.cluster},
+		{"distance-2", func() error { return c.distance(2 * time.Millisecond) }},
+		{"distance-30", func() error { return c.distance(30 * time.Millisecond) }},
 		{"gaps", c.gaps},
 		{"growth", c.growth},
 		{"moves", c.moves},
@@ -177,7 +180,7 @@ func (o *systems) natsAlone() ([]*server, error) {
 	dir := filepath.Join(o.data, "nats-alone")
 	err := os.Mkdir(dir, 0o755)
 	if err == nil {
-		o.nats, err = startNats(o.ctx, o.peers, dir, 1)
+		o.nats, err = startNats(o.ctx, o.peers, dir, 1, nil)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start nats: %w", err)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"runtime"
 	"sync"
@@ -25,6 +26,9 @@ type load struct {
 	protocol  protocol
 	warm, run time.Duration
 	done      <-chan struct{} // ends the load early when it is closed
+	// pause is the longest random pause between an answer and the next request. If it is set, each connection has its
+	// own thread.
+	pause time.Duration
 }
 
 // protocol parses answers. size returns the length of the answer at the beginning of buf, 0 if it is not known yet.
@@ -47,17 +51,20 @@ const maxThreads = 2
 // do runs the load. It stops with an error at the first unexpected answer.
 func (l load) do() (outcome, error) {
 	threads := min(maxThreads, l.connections)
+	if l.pause > 0 {
+		threads = l.connections
+	}
 	results := make([]thread, threads)
-	start := time.Now()
-	var running sync.WaitGroup
+	var running, connecting sync.WaitGroup
+	connecting.Add(threads)
 	for i := range results {
 		t := &results[i]
-		t.load, t.from, t.until = &l, start.Add(l.warm), start.Add(l.warm+l.run)
+		t.load = &l
 		n := l.connections / threads
 		if i < l.connections%threads {
 			n++
 		}
-		running.Go(func() { t.err = t.drive(n, i*l.connections/threads) })
+		running.Go(func() { t.err = t.drive(n, i*l.connections/threads, &connecting) })
 	}
 	running.Wait()
 	var out outcome
@@ -96,18 +103,25 @@ type peer struct {
 
 const answerBuffer = 16 << 10
 
-func (t *thread) drive(n, first int) error {
+// drive runs n connections. The warm-up begins once all threads have connected, so that handshakes do not count.
+func (t *thread) drive(n, first int, connecting *sync.WaitGroup) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	epoll, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
+		connecting.Done()
 		return fmt.Errorf("make an epoll: %w", err)
 	}
 	defer syscall.Close(epoll)
 	defer t.hangUp()
-	if err := t.connect(epoll, n, first); err != nil {
+	err = t.connect(epoll, n, first)
+	connecting.Done()
+	if err != nil {
 		return err
 	}
+	connecting.Wait()
+	t.from = time.Now().Add(t.load.warm)
+	t.until = t.from.Add(t.load.run)
 	for i := range t.conns {
 		if err := t.send(&t.conns[i], time.Now()); err != nil {
 			return err
@@ -205,6 +219,10 @@ func (t *thread) answered(p *peer) error {
 	now := time.Now()
 	if now.After(t.from) && now.Before(t.until) {
 		t.latency = append(t.latency, now.Sub(p.sent))
+	}
+	if t.load.pause > 0 {
+		time.Sleep(rand.N(t.load.pause))
+		now = time.Now()
 	}
 	return t.send(p, now)
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -85,11 +86,16 @@ func natsPublisher(subject string, body []byte) func(fd, number int) ([][]byte, 
 
 // natsAt returns a contestant that publishes to the first of the servers.
 func (o *systems) natsAt(all []*server, connections int, run time.Duration) contestant {
-	l := load{
-		addresses: []string{all[0].address}, connections: connections, run: run,
+	l := natsPublishers(all, connections)
+	l.run = run
+	return o.contest("nats", l)
+}
+
+func natsPublishers(all []*server, connections int) load {
+	return load{
+		addresses: []string{all[0].address}, connections: connections,
 		protocol: natsAnswers{}, greet: natsPublisher(natsStream, record()),
 	}
-	return o.contest("nats", l)
 }
 
 // natsRequest sends one request and returns the reply.
@@ -127,16 +133,17 @@ const natsStream = "bench"
 
 // startNats starts a cluster of NATS servers and creates a stream with a replica on each, which syncs before it
 // acknowledges. It returns the servers, the leader of the stream first.
-func startNats(ctx context.Context, peers, dir string, number int) (all []*server, err error) {
-	ports := make([]int, 2*number)
+func startNats(ctx context.Context, peers, dir string, number int, between *relays) (all []*server, err error) {
+	ports, cluster := make([]int, number), make([]peerPort, number)
 	var routes []string
 	for i := range ports {
 		if ports[i], err = freePort(); err != nil {
 			return nil, err
 		}
-		if i >= number {
-			routes = append(routes, fmt.Sprintf("nats://127.0.0.1:%d", ports[i]))
+		if cluster[i], err = between.newPort(); err != nil {
+			return nil, err
 		}
+		routes = append(routes, fmt.Sprintf("nats://127.0.0.1:%d", cluster[i].advertise))
 	}
 	defer func() {
 		if err != nil {
@@ -148,8 +155,8 @@ func startNats(ctx context.Context, peers, dir string, number int) (all []*serve
 			"jetstream { store_dir: %q, sync_interval: always }\n",
 			i, ports[i], filepath.Join(dir, "nats"+strconv.Itoa(i)))
 		if number > 1 {
-			config += fmt.Sprintf("cluster { name: c, listen: 127.0.0.1:%d, routes: [%s] }\n", ports[number+i],
-				strings.Join(routes, ", "))
+			config += fmt.Sprintf("cluster { name: c, listen: 127.0.0.1:%d, advertise: \"127.0.0.1:%d\", routes: [%s] }\n",
+				cluster[i].listen, cluster[i].advertise, strings.Join(slices.Concat(routes[:i], routes[i+1:]), ", "))
 		}
 		name := filepath.Join(dir, "nats"+strconv.Itoa(i)+".conf")
 		if err := os.WriteFile(name, []byte(config), 0o644); err != nil {

@@ -98,6 +98,9 @@ func (f *pageFigures) From(name, text string) (filled string, err error) {
 	return filled, err
 }
 
+// Has reports whether a row has been measured. The name is as in From.
+func (f *pageFigures) Has(name string) bool { return len(f.named(name)) > 0 }
+
 // Machines returns a sentence that says where the figures since its last call were measured.
 func (f *pageFigures) Machines() string {
 	used := f.machines

@@ -23,30 +23,42 @@ type trio struct {
 	binary     string
 	dir        string
 	priorities []int
-	ports      []int  // HTTP ports
-	list       string // value of the flag --nodes
+	ports      []int      // HTTP ports
+	raft       []peerPort // of the first three nodes
+	between    *relays    // nil = no delay
 	nodes      []*server
 	flags      []string // further ones of all nodes
 	procs      int      // GOMAXPROCS of the nodes, 0 = the default
 }
 
 // newTrio chooses the ports for a cluster whose nodes have these priorities. It does not start the nodes.
-func newTrio(binary, dir string, priorities [3]int) (*trio, error) {
-	t := &trio{binary: binary, dir: dir, priorities: priorities[:], ports: make([]int, len(priorities)),
-		nodes: make([]*server, len(priorities))}
-	var nodes []string
-	for i := range t.nodes {
-		var raft int
-		for _, port := range []*int{&t.ports[i], &raft} {
-			var err error
-			if *port, err = freePort(); err != nil {
-				return nil, err
-			}
-		}
-		nodes = append(nodes, fmt.Sprintf("n%d:127.0.0.1:%d:%d:%d", i+1, raft, priorities[i], t.ports[i]))
+func newTrio(binary, dir string, priorities [3]int, change ...func(*trio)) (*trio, error) {
+	t := &trio{binary: binary, dir: dir, priorities: priorities[:], nodes: make([]*server, len(priorities))}
+	for _, f := range change {
+		f(t)
 	}
-	t.list = strings.Join(nodes, ",")
+	for range t.nodes {
+		raft, err1 := t.between.newPort()
+		port, err2 := freePort()
+		if err := errors.Join(err1, err2); err != nil {
+			return nil, err
+		}
+		t.ports, t.raft = append(t.ports, port), append(t.raft, raft)
+	}
 	return t, nil
+}
+
+// list returns the value of the flag --nodes for the node with index self.
+func (t *trio) list(self int) string {
+	var nodes []string
+	for i, raft := range t.raft {
+		port := raft.advertise
+		if i == self {
+			port = raft.listen
+		}
+		nodes = append(nodes, fmt.Sprintf("n%d:127.0.0.1:%d:%d:%d", i+1, port, t.priorities[i], t.ports[i]))
+	}
+	return strings.Join(nodes, ",")
 }
 
 func (t *trio) nodeDir(i int) string { return filepath.Join(t.dir, "n"+strconv.Itoa(i+1)) }
@@ -55,7 +67,7 @@ func (t *trio) nodeDir(i int) string { return filepath.Join(t.dir, "n"+strconv.I
 // unless another one is given.
 func (t *trio) startNode(ctx context.Context, i int, others ...string) (err error) {
 	if others == nil {
-		others = []string{"--nodes", t.list}
+		others = []string{"--nodes", t.list(i)}
 	}
 	command := slices.Concat([]string{t.binary, "serve", "--port", strconv.Itoa(t.ports[i]), "--data-dir", t.nodeDir(i),
 		"--node-id", "n" + strconv.Itoa(i+1)}, others, t.flags)

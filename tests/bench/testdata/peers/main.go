@@ -3,12 +3,14 @@
 //
 //	peers nats ARGUMENTS          a NATS server
 //	peers etcd ARGUMENTS          a member of an etcd cluster
-//	peers etcd-put CLIENTS WARM RUN ENDPOINT…
+//	peers etcd-put CLIENTS WARM RUN PAUSE ENDPOINT…
+//	peers etcd-get CLIENTS WARM RUN PAUSE ENDPOINT…
 //
 // etcd-put is a closed loop of CLIENTS clients, over 16 connections at most and all of
-// them to the leader, of which each puts 64 bytes at a key of its own. It prints the
-// latency in nanoseconds of every put that began after WARM and ended before RUN after
-// that, one a line.
+// them to the leader, of which each puts 64 bytes at a key of its own and then sleeps
+// for a random time of up to PAUSE. It prints the latency in nanoseconds of every put
+// that ended within RUN after WARM, one a line. etcd-get does the same with linearizable
+// reads of those keys.
 package main
 
 import (
@@ -17,6 +19,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"
@@ -36,7 +39,10 @@ func main() {
 	case "etcd":
 		etcdmain.Main(append([]string{"etcd"}, args...)) // does not return
 	case "etcd-put":
-		err = etcdPut(args)
+		value := strings.Repeat("x", 64)
+		err = etcdLoad(args, func(key string) clientv3.Op { return clientv3.OpPut(key, value) })
+	case "etcd-get":
+		err = etcdLoad(args, func(key string) clientv3.Op { return clientv3.OpGet(key) })
 	default:
 		err = fmt.Errorf("there is no peer %q", name)
 	}
@@ -64,17 +70,18 @@ func nats(args []string) error {
 	return nil
 }
 
-func etcdPut(args []string) error {
-	if len(args) < 4 {
-		return errors.New("etcd-put CLIENTS WARM RUN ENDPOINT…")
+func etcdLoad(args []string, operation func(key string) clientv3.Op) error {
+	if len(args) < 5 {
+		return errors.New("the arguments are CLIENTS WARM RUN PAUSE ENDPOINT…")
 	}
 	clients, err1 := strconv.Atoi(args[0])
 	warm, err2 := time.ParseDuration(args[1])
 	run, err3 := time.ParseDuration(args[2])
-	if err := errors.Join(err1, err2, err3); err != nil {
+	pause, err4 := time.ParseDuration(args[3])
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
-	leader, err := etcdLeader(args[3:])
+	leader, err := etcdLeader(args[4:])
 	if err != nil {
 		return err
 	}
@@ -86,7 +93,7 @@ func etcdPut(args []string) error {
 		}
 	}
 	latencies, errs := make([][]time.Duration, clients), make([]error, clients)
-	value, from := strings.Repeat("x", 64), time.Now().Add(warm)
+	from := time.Now().Add(warm)
 	var running sync.WaitGroup
 	for i := range clients {
 		running.Go(func() {
@@ -94,12 +101,15 @@ func etcdPut(args []string) error {
 			defer cancel()
 			for key := "k/" + strconv.Itoa(i); time.Since(from) < run; {
 				began := time.Now()
-				if _, err := connections[i%most].Put(ctx, key, value); err != nil {
+				if _, err := connections[i%most].Do(ctx, operation(key)); err != nil {
 					errs[i] = err
 					return
 				}
-				if now := time.Now(); began.After(from) && now.Sub(from) < run {
+				if now := time.Now(); now.After(from) && now.Sub(from) < run {
 					latencies[i] = append(latencies[i], now.Sub(began))
+				}
+				if pause > 0 {
+					time.Sleep(rand.N(pause))
 				}
 			}
 		})
