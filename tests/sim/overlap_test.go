@@ -58,6 +58,27 @@ func TestOverlappingCalls(t *testing.T) {
 	})
 }
 
+// TestOverlappingSyncs checks that overlapping writes wait for a few syncs, but not for a second round trip.
+func TestOverlappingSyncs(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		const roundTrip = 30 * time.Millisecond
+		c, leader, _ := startWithOneLeader(t, seed)
+		setExactRoundTrip(c, roundTrip)
+		produce := func(int) error { return c.Admin.CallAt(leader, "POST", "/broker/topics/orders/produce", "x").Failure() }
+		for _, delay := range []time.Duration{roundTrip / 15, roundTrip / 6} {
+			for _, n := range c.Nodes() {
+				n.Disk.SetSyncDelay(delay)
+			}
+			slowestOverlapping(c, roundTrip, produce) // the leader learns how long a commit takes
+			took := slowestOverlapping(c, roundTrip/7, produce)
+			c.Logf("with syncs of %v, a write took %v", delay, took)
+			if limit := roundTrip + 5*delay; took > limit {
+				t.Errorf("want at most %v", limit)
+			}
+		}
+	})
+}
+
 // TestOverlappingSequences changes the leader while an idempotent producer has several batches in flight, so that raft
 // drops some of them. Each record has to be stored once and in order.
 func TestOverlappingSequences(t *testing.T) {
