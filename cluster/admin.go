@@ -84,6 +84,9 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 // Records returns the number and size of a shard's partitions, without internal topics, and the number of ranges of
 // aborted or undecided records by topic. All are empty if the shard cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int) {
+	if a.peers.health.diskHangs() {
+		return 0, 0, nil
+	}
 	sizes, _ := reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.Sizes{})
 	for _, t := range a.shards.meta().store.Topics() {
 		for partition, at := range t.Shards {

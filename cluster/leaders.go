@@ -15,13 +15,8 @@ import (
 	"leat/internal/tick"
 )
 
-const (
-	// leaderless is the number of consecutive polls, one every pollEvery, that find a shard without a leader before a
-	// warning is logged. A normal election is over by then.
-	leaderless = 5
-	// successionPause is the time between the campaigns of two nodes after a leader has ended.
-	successionPause = 200 * time.Millisecond
-)
+// successionPause is the time between the campaigns of two nodes after a leader has ended.
+const successionPause = 200 * time.Millisecond
 
 // Leaders tracks the leader of each shard. Its methods in handover.go change the leader on request.
 type Leaders struct {
@@ -74,25 +69,16 @@ func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.of(shard).
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
 func (l *Leaders) LeadersChanged() <-chan struct{} { return *l.moved.Load() }
 
-// watch logs changes of leaders, and shards without one, until ctx ends.
+// watch logs changes of leaders until ctx ends.
 func (l *Leaders) watch(ctx context.Context) {
 	ticker := time.NewTicker(pollEvery)
 	defer ticker.Stop()
-	logged, missed := make(map[uint64]uint64), make(map[uint64]int)
+	logged := make(map[uint64]uint64) // term by shard
 	for {
 		for _, s := range l.shards.here() {
-			id := s.id
-			switch lead := s.leader.Load(); {
-			case lead.id == 0:
-				if missed[id]++; missed[id] == leaderless {
-					logged[id] = 0
-					l.config.Logger.Warn("a shard has no leader: writes to it wait"+l.peers.unreachable(), "shard", id)
-				}
-			case lead.id != logged[id]:
-				l.config.Logger.Info("a shard has a leader", "shard", id, "node", l.peers.name(lead.id), "term", lead.term)
-				fallthrough
-			default:
-				logged[id], missed[id] = lead.id, 0
+			if lead := s.leader.Load(); lead.id != 0 && lead.term != logged[s.id] {
+				l.config.Logger.Info("a shard has a leader", "shard", s.id, "node", l.peers.name(lead.id), "term", lead.term)
+				logged[s.id] = lead.term
 			}
 		}
 		select {

@@ -192,7 +192,7 @@ func (n *Node) Run(ctx context.Context) error {
 // tasks returns the tasks that run until ctx ends and do not fail. They do not wait until the node is ready: a node
 // that is far behind can take hours to catch up.
 func (n *Node) tasks() []func(context.Context) {
-	c, watchdog := n.config, &n.peers.health.watchdog
+	c, watchdog := n.config, n.Watchdog()
 	monitor := &healthMonitor{health: n.peers.health, peers: n.peers, leaders: n.Leaders, logger: c.Logger}
 	tasks := []func(context.Context){
 		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },

@@ -27,7 +27,7 @@ func (n *Node) Ready() error {
 		if now.OK() && s.id == bus.MetaShard && s.leader.Load().id == 0 {
 			now.Reason = bus.NoLeader // already during an election
 		}
-		if now.OK() || now.Reason == bus.NoLeader && s.id != bus.MetaShard {
+		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.shard) {
 			continue
 		}
 		err := fault.New(fault.Unavailable, "not_ready", "%s%s", now.Describe(s.id), missing).
@@ -38,6 +38,12 @@ func (n *Node) Ready() error {
 		return err
 	}
 	return nil
+}
+
+// isReadyWithout reports whether the node is ready although a shard has no leader. A replica that has not caught up
+// since the start is waited for as long as a leader can be elected.
+func (n *Node) isReadyWithout(s *shard) bool {
+	return s.id != bus.MetaShard && (!s.isStarting() || n.control.LacksMajority(n.peers.list(), s.id))
 }
 
 // entriesBehind returns how many raft entries this node is behind in all shards together. known is false while no other

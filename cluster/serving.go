@@ -48,7 +48,7 @@ func (h *health) diskHangs() bool { return h.watchdog.Hang() != nil }
 func (h *health) serving(s *shard) bus.Serving {
 	var now bus.Serving
 	hang, outage, lead := h.watchdog.Hang(), s.health.outage.Load(), s.leader.Load()
-	starting := s.isHere() && !s.addedLive && !s.caughtUp.Load()
+	starting := s.isStarting()
 	switch {
 	case hang != nil:
 		now = bus.Serving{Reason: bus.DiskHangs, Since: hang.Since}
@@ -69,6 +69,9 @@ func (h *health) serving(s *shard) bus.Serving {
 	}
 	return now
 }
+
+// isStarting reports whether the node has started with a replica of the shard, and has not caught up with it since.
+func (s *shard) isStarting() bool { return s.isHere() && !s.addedLive && !s.caughtUp.Load() }
 
 // unserved returns the reasons for the shards that this node cannot serve.
 func (h *health) unserved() map[uint64]bus.Reason {
@@ -126,3 +129,6 @@ func (a *Admin) MemberServes(member, shard uint64) bool {
 	status := a.peers.status(member)
 	return status != nil && status.Unserved[shard] == ""
 }
+
+// Watchdog returns the watchdog of the disk, for other parts of the process that write to the data directory.
+func (n *Node) Watchdog() *disk.Watchdog { return &n.peers.health.watchdog }

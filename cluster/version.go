@@ -59,7 +59,7 @@ func (a *Admin) Version() feature.Version { return a.peers.version.Active() }
 // while a starting node does not know the first version.
 func (a *Admin) VersionStatus() feature.Status {
 	s := feature.Status{Active: a.Version(), Supported: a.peers.version.supported}
-	if s.Active >= s.Supported {
+	if s.Active >= s.Supported || a.peers.health.diskHangs() {
 		return s
 	}
 	if _, founded := a.PublicID(); !founded {
@@ -80,7 +80,7 @@ func (a *Admin) VersionStatus() feature.Status {
 
 // Active returns the version as far as this node knows it.
 func (v *clusterVersion) Active() feature.Version {
-	if feature.Version(v.known.Load()) < v.supported {
+	if feature.Version(v.known.Load()) < v.supported && !v.peers.health.diskHangs() {
 		v.learn(v.stored())
 	}
 	return feature.Version(v.known.Load())

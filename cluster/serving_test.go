@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	sm "github.com/lni/dragonboat/v4/statemachine"
+
+	"leat/internal/fault"
+	"leat/internal/testenv"
+	"leat/log/bus"
+)
+
+// TestReplicaThatIsBehind: a node is not ready while a replica lacks old entries, even if its start has ended.
+func TestReplicaThatIsBehind(t *testing.T) {
+	for name, sinceStart := range map[string]bool{"since the start": true, "later": false} {
+		t.Run(name, func(t *testing.T) { virtual(t, func(t *testing.T) { testReplicaThatIsBehind(t, sinceStart) }) })
+	}
+}
+
+func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
+	const margin = 5 // entries that the replica still applies
+	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	g.createTopic("orders", 1)
+	behind, leader := g.follower(2), g.nodes[g.leader(2)]
+	leader.shards.findHere(2).pin()
+	g.stop(behind)
+	last, released := leader.shards.store(2).Applied()+margin, make(chan struct{})
+	release := sync.OnceFunc(func() { close(released) })
+	defer release()
+	g.configs[behind].intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
+		if shard == bus.MetaShard {
+			return m
+		}
+		return held{m, last, released}
+	}
+	write := func() {
+		for range margin + 1 {
+			g.append("orders", 0, "x")
+		}
+	}
+	if sinceStart {
+		write()
+	}
+	g.open(behind)
+	n := g.nodes[behind]
+	if sinceStart {
+		n.life.ready.Store(true) // as after a start during which the shard had no majority
+		time.Sleep(2 * time.Second)
+	} else {
+		testenv.Succeeds(t, "the node is ready", n.Ready)
+		write()
+		time.Sleep(behindAfter - time.Second)
+		must(t, n.Ready())
+		time.Sleep(3 * time.Second)
+	}
+	changed := n.Leaders.ServingChanged()
+	if f := fault.As(n.Ready()); f == nil || f.Detail["reason"] != "catching_up" || f.Detail["entries_behind"] == nil {
+		t.Fatalf("Ready returns %+v", f)
+	}
+	testenv.Eventually(t, "the leader knows", func() bool {
+		return !leader.Admin.MemberServes(n.Admin.ID(), 2) && leader.Admin.MemberServes(n.Admin.ID(), bus.MetaShard)
+	})
+	release()
+	select {
+	case <-changed:
+		must(t, n.Ready())
+	case <-time.After(downAfter):
+		t.Fatal("the end of the outage was not announced")
+	}
+}
