@@ -24,7 +24,7 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 	sorting := min(most/2, maxSortBytes)
 	e.stores = localstore.NewFolder(localstore.Config{
 		Dir: filepath.Join(c.DataDir, localDir), MemoryBytes: most - sorting, Memory: e.memory, OpenFiles: e.storeFiles,
-		FS: c.Machine.FS, Admit: namingNode(c.NodeID, own.Storage.AdmitCopy), Logger: logger,
+		FS: c.Machine.FS, Watchdog: e.node.Watchdog(), Admit: namingNode(c.NodeID, own.Storage.AdmitCopy), Logger: logger,
 	})
 	if e.crashes.inLocalStore {
 		e.stores.DeleteAll()

@@ -35,6 +35,8 @@ type Config struct {
 	Dir string
 	// FS has Dir. The default is log.OS.
 	FS log.FS
+	// Watchdog may be nil.
+	Watchdog Watchdog
 	// MemoryBytes is the memory for the block cache and the memtables of all stores together.
 	MemoryBytes int64
 	// Memory counts that memory, and shrinks the cache when the node is short of it. It may be nil.
@@ -87,6 +89,9 @@ func NewFolder(config Config) *Folder {
 		if config.Dir == "" {
 			config.files, config.Dir = vfs.NewMem(), "stores"
 		}
+	}
+	if config.Watchdog != nil {
+		config.files = watchedFS{config.files, config.Watchdog}
 	}
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
