@@ -40,7 +40,7 @@ func New(c Config) (*transport.Server, error) {
 	server := transport.New(transport.Config{
 		Beside: lags.Run,
 		Limits: c.Limits.Limits, Tokens: c.Tokens, Dev: c.Dev, URL: c.URL, TLS: c.TLS, Clock: c.Clock, Logger: c.Logger,
-		Origins: c.Origins, Freezes: c.Freezes, Memory: c.Memory,
+		Origins: c.Origins, Freezes: c.Freezes, Health: c.Node, Memory: c.Memory,
 		Redirects: func() bool { return len(c.Node.Members()) > 1 },
 		ErrorBody: errorBody,
 		Count:     func(route string) func(int) { return countRoute(requests, route) },
@@ -94,11 +94,24 @@ func servedRoutes(table []route, c *Config) []transport.Route {
 			r.scope = access.Public
 		}
 		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.call.handle}
+		routes[i].Diskless = isDiskless(r.path)
 		if r.path == "/" {
 			routes[i].Browser = web.page
 		}
 	}
-	return append(routes, transport.Route{Method: "GET", Path: "/console/:file", Scope: access.Public, Handle: web.file})
+	return append(routes, transport.Route{
+		Method: "GET", Path: "/console/:file", Scope: access.Public, Handle: web.file, Diskless: true,
+	})
+}
+
+// isDiskless reports whether a route is answered while the disk hangs. These are the ones needed to diagnose that.
+func isDiskless(path string) bool {
+	switch path {
+	case "/", "/health", "/ready", "/metrics", "/metrics_ha", "/cluster", "/token", "/debug/pprof/:profile",
+		"/docs", "/docs/errors", "/docs/errors/:code", "/openapi.json":
+		return true
+	}
+	return false
 }
 
 // errorBody appends the body of an error response. Its form depends on the resource that the path belongs to.

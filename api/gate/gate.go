@@ -20,6 +20,7 @@ type Gate struct {
 	Requests    *Budget // for requests that are being received or processed
 	Responses   *Budget // for responses that are being built, or that clients have not read yet
 	Freezes     Freezes // nil = none are noticed; it must not change once clients are served
+	Health      Health  // nil = the disk never hangs
 
 	credentials atomic.Pointer[Credentials] // never nil
 	replacing   sync.Mutex                  // held while credentials is replaced

@@ -52,6 +52,9 @@ func (c *conn) start(keepSlot func() bool) error {
 	if err != nil {
 		return err
 	}
+	if err := c.config.Gate.CheckDisk(); err != nil {
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "%v", err)
+	}
 	if err := c.logIn(params["user"]); err != nil {
 		return err
 	}

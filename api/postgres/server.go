@@ -71,6 +71,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	running.Go(func() { s.watchTokens(serving) })
+	running.Go(func() { s.watchDisk(serving, listener) })
 	for {
 		var slot *gate.Slot
 		socket, err := listener.Admit(func(c net.Conn, its *gate.Slot) net.Conn {

@@ -35,6 +35,7 @@ type conn struct {
 	bulk     bool                      // the connection has had a large response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
 	stream   atomic.Bool               // the answer is a Stream
+	usesDisk atomic.Bool               // the current request may wait for the disk
 	patience time.Duration             // time allowed to write a part of a download; 0 = the write timeout
 	over     atomic.Bool               // the last read failed, or the connection is closed: nothing more can be read
 	permit   atomic.Pointer[grounds]   // what authorizes the stream; nil if there is no stream
@@ -54,11 +55,21 @@ func (c *conn) release() {
 	}
 }
 
+// abort closes the connection at once, even during a request. Any goroutine may call it.
+func (c *conn) abort() {
+	c.linger.Store(false)
+	c.over.Store(true)
+	_ = c.Conn.Close()
+}
+
 func (c *conn) Read(p []byte) (int, error) {
 	c.release()
 	// A read after a response waits for the next request.
-	if c.state.CompareAndSwap(stateAnswering, stateIdle) && c.listener.draining.Load() {
-		_ = c.SetReadDeadline(time.Time{})
+	if c.state.CompareAndSwap(stateAnswering, stateIdle) {
+		c.usesDisk.Store(false)
+		if c.listener.draining.Load() {
+			_ = c.SetReadDeadline(time.Time{})
+		}
 	}
 	n, err := c.Conn.Read(p)
 	if n == 0 && c.state.Load() == stateIdle && errors.Is(err, os.ErrDeadlineExceeded) {

@@ -112,9 +112,7 @@ func (l *listener) revoke(c *gate.Credentials, grace time.Duration) {
 // closeAll closes every connection at once, even during a request.
 func (l *listener) closeAll() {
 	for _, c := range l.All() {
-		c.linger.Store(false)
-		c.over.Store(true)
-		_ = c.Conn.Close()
+		c.abort()
 	}
 }
 

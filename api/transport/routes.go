@@ -26,6 +26,8 @@ type Route struct {
 	Handle Handler
 	// Browser, if not nil, replaces Handle for requests that accept HTML. They need no token.
 	Browser Handler
+	// Diskless is true if the handler never waits for the disk. Other routes are refused while it hangs.
+	Diskless bool
 }
 
 // Handle adds all routes, once, before the server runs. A GET route also answers HEAD. If several routes match a path,
@@ -94,6 +96,11 @@ func (r *Request) run(route *Route) error {
 	}
 	if route.Scope != access.Public {
 		if err := r.authorize(route.Scope); err != nil {
+			return err
+		}
+	}
+	if !route.Diskless {
+		if err := r.useDisk(); err != nil {
 			return err
 		}
 	}

@@ -85,6 +85,7 @@ type Config struct {
 	Clock   func() time.Time
 	Logger  *slog.Logger
 	Freezes gate.Freezes   // nil = none are noticed
+	Health  gate.Health    // nil = the disk never hangs
 	Memory  *memory.Budget // nil = requests and responses have 256 MiB each
 
 	// Redirects reports whether a client may have been redirected here by another node.
@@ -138,7 +139,7 @@ func New(c Config) *Server {
 		Connections: c.Limits.Connections, RequestBytes: c.Limits.InFlightBytes, ResponseBytes: c.Limits.AnswerBytes,
 		LoginTimeout: c.Limits.LoginTimeout, Memory: c.Memory,
 	})
-	s.gate.Freezes = c.Freezes
+	s.gate.Freezes, s.gate.Health = c.Freezes, c.Health
 	s.workspace = compression.NewWorkspace(largeBodies)
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{
@@ -169,12 +170,12 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 		return errors.New("serve HTTP: the server has run already")
 	}
 	defer s.cancel()
+	beside, stopBeside := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stopBeside()
 	if s.config.Beside != nil {
-		beside, stop := context.WithCancel(ctx)
-		var running sync.WaitGroup
 		running.Go(func() { s.config.Beside(beside) })
-		defer running.Wait()
-		defer stop()
 	}
 	scheme := "http://"
 	if s.config.TLS != nil {
@@ -185,6 +186,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	l := newListener(inner, s.config.TLS, s.gate, s.limits.WriteTimeout, s.logger)
 	defer l.refusals.Wait()
 	s.listener.Store(l)
+	running.Go(func() { s.watchDisk(beside, l) })
 	server := s.app.Server()
 	server.Handler = s.serve
 	server.CloseOnShutdown = true

@@ -1,0 +1,50 @@
+package gate
+
+import (
+	"context"
+	"time"
+
+	"leat/log/bus"
+)
+
+// Health says whether the node can serve a shard.
+type Health interface {
+	Serving(shard uint64) bus.Serving
+	ServingChanged() <-chan struct{}
+}
+
+// CheckDisk returns an error while the disk of the node hangs. Requests have to be refused then, even reads: they might
+// wait for a lock that a write holds, and no deadline ends such a wait.
+func (g *Gate) CheckDisk() error {
+	if g.Health == nil {
+		return nil
+	}
+	if now := g.Health.Serving(bus.MetaShard); now.Reason == bus.DiskHangs {
+		return now.Err(bus.MetaShard)
+	}
+	return nil
+}
+
+// OnDiskHang calls release once for each hang of the disk that outlasts grace, until ctx ends. It is for the clients
+// that were admitted before CheckDisk began to fail.
+func (g *Gate) OnDiskHang(ctx context.Context, grace time.Duration, release func(cause error)) {
+	if g.Health == nil {
+		return
+	}
+	var due <-chan time.Time // nil while the disk works
+	for {
+		changed, err := g.Health.ServingChanged(), g.CheckDisk()
+		if err == nil {
+			due = nil
+		} else if due == nil {
+			due = time.After(grace)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-due:
+			release(err)
+		}
+	}
+}
