@@ -153,6 +153,8 @@ type ShardState struct {
 	Replicas []replicaLag `json:"replicas,omitempty"`
 	// CopyingTo is the node that gets a replica, to take the place of another one.
 	CopyingTo *string `json:"copying_to,omitempty"`
+	// Unserved says why this node cannot serve the shard. It is absent if it can.
+	Unserved bus.Reason `json:"unserved,omitempty"`
 }
 
 // ShardRecords describes the partitions of users' topics in a shard.
@@ -201,6 +203,14 @@ type NodeState struct {
 	URL *string `json:"url"`
 	*MemberState
 	*DiskState
+	// Unserved is what the node itself reports. It is absent if that is nothing, or if the node does not answer.
+	Unserved []UnservedShard `json:"unserved,omitempty"`
+}
+
+// UnservedShard is a shard that a node cannot serve.
+type UnservedShard struct {
+	Shard  uint64     `json:"shard"`
+	Reason bus.Reason `json:"reason"`
 }
 
 // MemberState is the state of a member of a cluster; a lone node has none.
@@ -237,7 +247,7 @@ func (h *clusterHandler) state(req *transport.Request) (ClusterState, error) {
 	}
 	for i := range all {
 		m := &all[i]
-		n := NodeState{ID: m.ID, URL: h.node.URLOf(all, m.ReplicaID)}
+		n := NodeState{ID: m.ID, URL: h.node.URLOf(all, m.ReplicaID), Unserved: h.unserved(m, a.Shards)}
 		if m.State != "" {
 			n.MemberState = &MemberState{
 				State: m.State, RaftAddress: transport.OrNull(m.RaftAddress), Reachable: m.Reachable,
@@ -263,12 +273,26 @@ func (h *clusterHandler) state(req *transport.Request) (ClusterState, error) {
 	return a, nil
 }
 
+// unserved returns the shards that a node cannot serve.
+func (h *clusterHandler) unserved(m *bus.Member, shards []ShardState) (all []UnservedShard) {
+	for i := range shards {
+		u := UnservedShard{shards[i].Shard, shards[i].Unserved}
+		if m.ReplicaID != h.node.ID() {
+			u.Reason = m.Unserved[u.Shard]
+		}
+		if u.Reason != "" {
+			all = append(all, u)
+		}
+	}
+	return all
+}
+
 func (h *clusterHandler) shard(s *bus.Shard, all []bus.Member) ShardState {
 	a := ShardState{
 		Shard: s.ID, Kind: "data", Role: h.role(s),
 		LeaderID: h.node.NameOf(all, s.LeaderID), LeaderURL: h.node.URLOf(all, s.LeaderID), Term: s.Term,
 		Applied: s.Applied, Checkpointed: s.Checkpointed, LogTimeMs: s.LogTimeMs, QueuedBytes: s.QueuedBytes,
-		DocumentBytes: s.DocBytes, Filling: s.Filling,
+		DocumentBytes: s.DocBytes, Filling: s.Filling, Unserved: s.Serving.Reason,
 	}
 	if r := s.AtLeader; r != nil {
 		a.Applied, a.Checkpointed, a.DocumentBytes = r.Applied, r.Checkpointed, r.DocBytes

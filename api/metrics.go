@@ -35,6 +35,8 @@ type metric struct {
 func metricTable() []metric {
 	shard, partition := []string{"shard"}, []string{"topic", "partition"}
 	return slices.Concat(backupMetrics(), []metric{
+		{"leat_cluster_version", "gauge", []string{"active", "supported"},
+			"Always 1. The labels are the version of the cluster, and the highest that this node supports."},
 		{groupLag, "gauge", []string{"topic", "group"},
 			"Records that the group has not committed. Reported only for the 1000 groups with the largest lag."},
 		{"leat_http_answer_bytes", "gauge", nil, "Memory of large answers that clients have not read yet."},
@@ -73,6 +75,8 @@ func metricTable() []metric {
 		{"leat_shard_term", "gauge", shard, "Raft term."},
 		{"leat_shard_transaction_ranges", "gauge", []string{"shard", "topic"},
 			"Ranges of aborted or uncommitted records; a shard keeps up to 16,777,216."},
+		{"leat_shard_unserved", "gauge", []string{"shard", "reason"},
+			"1 if this node cannot serve the shard: no_leader, cut_off, disk_hangs or catching_up."},
 	}, sourceMetrics())
 }
 
@@ -179,6 +183,10 @@ func newCollector(n *node.Node, config *Config) *collector {
 func (c *collector) collect() samples {
 	out := newSamples()
 	c.collectNode(out)
+	if c.node.Serving(bus.MetaShard).Reason == bus.DiskHangs { // the other metrics might wait for the disk
+		return out
+	}
+	c.collectGroups(out)
 	c.collectPartitions(out)
 	c.collectQueries(out)
 	c.collectSources(out)
@@ -189,7 +197,7 @@ func (c *collector) collect() samples {
 	return out
 }
 
-// collectNode collects the metrics of the node, its shards, the members of its cluster and the consumer groups.
+// collectNode collects the metrics of the node, its shards and the members of its cluster.
 func (c *collector) collectNode(out samples) {
 	gauge := func(name string, value int64, labels ...string) { out.add(name, float64(value), labels...) }
 	n, usage := c.node, c.node.Server.Usage()
@@ -198,6 +206,9 @@ func (c *collector) collectNode(out samples) {
 	gauge("leat_http_streams", usage.Streams)
 	gauge("leat_raft_log_bytes", n.RaftLogBytes())
 	gauge("leat_ready", oneIf(c.readiness.Ready() == nil && !n.Server.Stopping()))
+	if v := clusterVersion(n.VersionStatus()); v != nil {
+		gauge("leat_cluster_version", 1, v.Active, v.Supported)
+	}
 	for _, shard := range n.Shards() {
 		id := strconv.FormatUint(shard.ID, 10)
 		gauge("leat_shard_applied_index", int64(shard.Applied), id)
@@ -209,6 +220,9 @@ func (c *collector) collectNode(out samples) {
 		gauge("leat_shard_queued_bytes", shard.QueuedBytes, id)
 		gauge("leat_shard_repaired", int64(shard.Repaired), id)
 		gauge("leat_shard_term", int64(shard.Term), id)
+		for _, reason := range bus.Reasons() {
+			gauge("leat_shard_unserved", oneIf(shard.Serving.Reason == reason), id, string(reason))
+		}
 		_, _, txnRanges := n.Records(shard.ID)
 		for topic, ranges := range txnRanges {
 			gauge("leat_shard_transaction_ranges", int64(ranges), id, topic)
@@ -230,9 +244,13 @@ func (c *collector) collectNode(out samples) {
 			}
 		}
 	}
-	lags, _ := n.GroupLags(maxGroupLags, nil) // a gap in the metric says that it cannot be read
+}
+
+// collectGroups collects the metrics of the consumer groups.
+func (c *collector) collectGroups(out samples) {
+	lags, _ := c.node.GroupLags(maxGroupLags, nil) // a gap in the metric says that it cannot be read
 	for _, g := range lags {
-		gauge(groupLag, g.Records, g.Topic, g.Group)
+		out.add(groupLag, float64(g.Records), g.Topic, g.Group)
 	}
 }
 

@@ -85,3 +85,37 @@ groups:
         annotations:
           summary: Shard {{ $labels.shard }} has used half of its ranges for aborted records, and refuses transactions at the limit.
           description: '"leat doctor" names the topic. See docs/transactions.md, "Free aborted ranges".'
+
+  - name: leat-nodes
+    rules:
+      - alert: LeatDiskHangs
+        expr: max by (cluster, instance) (leat_shard_unserved{reason="disk_hangs"}) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of node {{ $labels.instance }} does not respond.
+          description: The node refuses its clients. Its log names the file.
+
+      - alert: LeatNodeIsCutOff
+        expr: max by (cluster, instance) (leat_shard_unserved{reason="cut_off"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} cannot reach the leader of a shard.
+          description: Check that the other members run, and the network between the raft ports in both directions.
+
+      - alert: LeatShardHasNoLeader
+        expr: max by (cluster, shard) (leat_shard_unserved{reason="no_leader"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Shard {{ $labels.shard }} has no leader, and accepts no writes.
+          description: '"leat doctor" names the members that are missing.'
+
+      - alert: LeatNodeStaysBehind
+        expr: max by (cluster, instance) (leat_shard_unserved{reason="catching_up"}) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has been catching up for 30 minutes.
+          description: Unless it is copying a large shard, check its disk, memory and network. Do not restart another node.

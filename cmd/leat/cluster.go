@@ -146,6 +146,9 @@ func drawCluster(w io.Writer, view *clusterView) error {
 		if n.DiskState != nil && n.Full {
 			_, err = fmt.Fprintf(w, "the disk of node %s is full: %s bytes left\n", n.ID, usertext.Thousands(n.Free))
 		}
+		for _, u := range n.Unserved {
+			_, err = fmt.Fprintf(w, "node %s cannot serve shard %d: %s\n", n.ID, u.Shard, u.Reason)
+		}
 	}
 	for _, link := range cluster.BrokenLinks {
 		_, err = fmt.Fprintln(w, link)
