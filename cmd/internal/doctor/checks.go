@@ -45,6 +45,21 @@ func (d *Doctor) checkSettings() Finding {
 	return healthy("settings", "a node would listen on %s", d.Settings.Address())
 }
 
+// checkDirectoryInTime is like checkDirectory, but gives up on a disk that hangs. It then leaves a goroutine behind,
+// because the system call cannot be interrupted.
+func (d *Doctor) checkDirectoryInTime() []Finding {
+	const limit = 2 * syncs * stuckSync
+	done := make(chan []Finding, 1)
+	go func() { done <- d.checkDirectory() }()
+	select {
+	case found := <-done:
+		return found
+	case <-time.After(limit):
+		message := fmt.Sprintf("%d syncs in %s have not completed in %s", syncs, d.Settings.DataDir, limit)
+		return []Finding{{"sync", StatusFail, message, repairDisk}}
+	}
+}
+
 // checkDirectory checks the data directory, or the directory in which it would be made.
 func (d *Doctor) checkDirectory() []Finding {
 	dir, err := existing(d.Settings.DataDir)

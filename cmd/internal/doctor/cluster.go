@@ -32,14 +32,15 @@ const (
 
 // visit has the answers of one node.
 type visit struct {
-	err     error            // the node does not answer
-	unready string           // reason why it is not ready, "" = ready
-	ahead   time.Duration    // how far its clock is ahead of this machine's
-	version string           // "" = not known
-	damage  api.ShardDamage  // of all its shards
-	backups *api.BackupState // nil if it makes none
-	memory  *api.MemoryState // nil if it is unknown
-	expires time.Time        // expiry of its HTTPS certificate, zero for none
+	err     error             // the node does not answer
+	unready string            // reason why it is not ready, "" = ready
+	ahead   time.Duration     // how far its clock is ahead of this machine's
+	version string            // "" = not known
+	damage  api.ShardDamage   // of all its shards
+	backups *api.BackupState  // nil if it makes none
+	memory  *api.MemoryState  // nil if it is unknown
+	seen    *api.ClusterState // nil if it has not answered that
+	expires time.Time         // expiry of its HTTPS certificate, zero for none
 }
 
 // checkCluster checks the cluster as the node reports it, or, if the node does not answer, as another member named in
@@ -65,13 +66,16 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 		return found
 	}
 	visits := d.visitAll(ctx, seen.Nodes)
+	if better := betterView(&seen, visits); better != nil {
+		seen, visits = *better, d.visitAll(ctx, better.Nodes)
+	}
 	var found []Finding
 	var names []string
 	for i := range seen.Nodes {
 		names = append(names, "node "+seen.Nodes[i].ID)
 		found = append(found, d.checkMember(&seen.Nodes[i], &visits[i], seen.NodeID))
 	}
-	found = append(found, checkQuorum(seen), d.checkIdentity(seen))
+	found = append(found, checkQuorum(seen, visits), d.checkIdentity(seen))
 	found = append(found, checkShards(seen)...)
 	found = append(found, checkTransactionRanges(seen.Shards)...)
 	found = append(found, checkRecords(names, visits)...)
@@ -187,6 +191,7 @@ func (d *Doctor) visit(ctx context.Context, n *api.NodeState, v *visit) {
 		v.unready = err.Error()
 	}
 	if seen, err := d.askCluster(ctx, *n.URL); err == nil {
+		v.seen = &seen
 		v.version, v.damage, v.backups, v.memory = seen.Version, damageOf(&seen), seen.Backups, seen.Memory
 	}
 }
@@ -197,10 +202,17 @@ func (d *Doctor) checkMember(n *api.NodeState, v *visit, by string) Finding {
 	place := known(n.URL) + ", raft " + known(n.RaftAddress)
 	rejoin := fmt.Sprintf("leat cluster rejoin --node-id %s --data-dir DIR --server %s", n.ID, d.url())
 	remove := "leat cluster members remove " + n.ID
+	unserved := n.Unserved
+	if v.seen != nil {
+		unserved = ownUnserved(v.seen)
+	}
+	serving := checkServing(name, place, unserved)
 	switch {
 	case len(n.Diverged) > 0:
 		return Finding{name, StatusFail, fmt.Sprintf("%s: its state of shard %s is not that of the majority; it has stopped for good", place, joined(n.Diverged)),
 			fmt.Sprintf("on its machine: %q, then start it", rejoin)}
+	case serving.Check != "" && (n.DiskState == nil || !n.Full): // a full disk is why a node stays behind
+		return serving
 	case !n.Reachable && v.err != nil:
 		return Finding{name, StatusFail, place + ": does not answer",
 			fmt.Sprintf("start it; where its log says identity_lost, log_truncated or corrupt: %q; where it is gone for good: %q", rejoin, remove)}
@@ -238,69 +250,6 @@ func joined(shards []uint64) string {
 		all = append(all, strconv.FormatUint(n, 10))
 	}
 	return strings.Join(all, ", ")
-}
-
-// majority is the state of the voters of one shard.
-type majority struct {
-	shard         uint64
-	there, voters int
-}
-
-// spare returns how many more voters may fail. It is negative if the majority is lost.
-func (m majority) spare() int { return m.there - (m.voters/2 + 1) }
-
-// majorities returns the state of the voters of each shard, the metadata shard first. A joining member does not count
-// yet, and a leaving one only counts in the data shards that it still keeps.
-func majorities(seen api.ClusterState) (all []majority) {
-	nodes := make(map[string]api.NodeState)
-	for _, n := range seen.Nodes {
-		nodes[n.ID] = n
-	}
-	for _, s := range seen.Shards {
-		m := majority{shard: s.Shard}
-		for _, r := range s.Replicas {
-			n, known := nodes[r.ID]
-			if !known || r.NonVoting || n.State == "joining" || n.State == "leaving" && len(s.Replicas) == len(nodes) {
-				continue
-			}
-			m.voters++
-			if n.Reachable && len(n.Diverged) == 0 {
-				m.there++
-			}
-		}
-		if s.LeaderID == nil && s.Kind == "data" && len(nodes) > fewestReplicas {
-			m.voters = max(m.voters, fewestReplicas) // it still counts the replicas of nodes that were removed meanwhile
-		}
-		all = append(all, m)
-	}
-	return all
-}
-
-// checkQuorum reports how many more members may fail, whichever they are. The shard with the fewest spare voters
-// decides that: in a cluster of seven, a shard that three nodes keep survives the loss of only one of them.
-func checkQuorum(seen api.ClusterState) Finding {
-	all := majorities(seen)
-	if len(all) == 0 {
-		return Finding{}
-	}
-	weakest := slices.MinFunc(all, func(a, b majority) int { return a.spare() - b.spare() })
-	message := fmt.Sprintf("%d of %d voting members answer node %s", all[0].there, all[0].voters, seen.NodeID)
-	const restore = `start the others; where their directories are lost, docs/operations/recovery.md, "A majority is lost"`
-	if all[0].spare() < 0 {
-		return Finding{"quorum", StatusFail, message + ": nothing can be written", restore}
-	}
-	if weakest != all[0] {
-		message += fmt.Sprintf(", and %d of the %d that keep shard %d", weakest.there, weakest.voters, weakest.shard)
-	}
-	switch spare := weakest.spare(); {
-	case spare < 0:
-		return Finding{"quorum", StatusFail, message + ": nothing can be written to that shard", restore}
-	case spare == 0:
-		return Finding{"quorum", statusWarn, message + ": one more loss stops writes",
-			"bring the members above back before anything else is restarted; with none missing, add members up to three or five"}
-	default:
-		return healthy("quorum", "%s: %s more may be lost", message, usertext.Thousands(int64(spare)))
-	}
 }
 
 // checkShards reports shards without a leader and replicas that are far behind.

@@ -17,6 +17,7 @@ import (
 	"leat/client"
 	"leat/cluster/membership"
 	"leat/cmd/server"
+	"leat/log/bus"
 )
 
 // ward is a cluster of three nodes that answer as a test has it.
@@ -75,6 +76,10 @@ func startWard(t *testing.T) *ward {
 	return w
 }
 
+func (w *ward) unserved(i int, reason bus.Reason) {
+	w.seen.Nodes[i].Unserved = []api.UnservedShard{{Shard: 2, Reason: reason}}
+}
+
 func (w *ward) down(i int) {
 	w.servers[i].Close()
 	w.seen.Nodes[i].Reachable = false
@@ -96,13 +101,20 @@ func TestDoctorOfACluster(t *testing.T) {
 			"1 of 3 voting members answer node a: nothing can be written"},
 		"clients alone": {func(w *ward) { w.seen.Nodes[2].Reachable = false }, "member c fail, quorum warn", "node a does not reach it"},
 		"nodes alone":   {func(w *ward) { w.servers[2].Close() }, "member c warn", "check --host and --url"},
-		"not ready":     {func(w *ward) { w.ready[1] = false }, "member b fail", "is not ready"},
-		"full":          {func(w *ward) { w.seen.Nodes[2].DiskState = &api.DiskState{Full: true} }, "member c fail", "its disk is full"},
-		"joining":       {func(w *ward) { w.seen.Nodes[2].State = "joining" }, "member c warn, quorum warn", "2 of 2 voting; leat cluster members remove c"},
-		"leaving":       {func(w *ward) { w.seen.Nodes[2].State = "leaving" }, "member c warn, quorum warn", "is leaving"},
-		"diverged":      {func(w *ward) { w.seen.Nodes[2].Diverged = []uint64{2, 3} }, "member c fail, quorum warn", "shard 2, 3; leat cluster rejoin --node-id c"},
-		"no leader":     {func(w *ward) { w.seen.Shards[1].LeaderID = nil }, "shard 2 fail", "data shard without a leader"},
-		"behind":        {func(w *ward) { w.seen.Shards[1].Replicas[2].Lag = &late }, "shard 2 warn", "node c is 1,234,567 entries behind"},
+		"not ready":     {func(w *ward) { w.ready[1] = false }, "member b fail, quorum warn", "is not ready"},
+		"hanging disk": {func(w *ward) {
+			w.unserved(2, bus.DiskHangs)
+			w.seen.Nodes[2].Reachable = false
+		}, "member c fail, quorum warn", "its disk does not respond; one more loss"},
+		"catching up":             {func(w *ward) { w.unserved(2, bus.CatchingUp) }, "member c fail, quorum warn", "catching up with shard 2; but 1 of them cannot serve"},
+		"asked at a cut-off node": {func(w *ward) { w.unserved(0, bus.CutOff) }, "member a fail, quorum warn", "no leader of shard 2; answer node b"},
+		"not the node's fault":    {func(w *ward) { w.unserved(2, bus.NoLeader) }, "", ""},
+		"full":                    {func(w *ward) { w.seen.Nodes[2].DiskState = &api.DiskState{Full: true} }, "member c fail", "its disk is full"},
+		"joining":                 {func(w *ward) { w.seen.Nodes[2].State = "joining" }, "member c warn, quorum warn", "2 of 2 voting; leat cluster members remove c"},
+		"leaving":                 {func(w *ward) { w.seen.Nodes[2].State = "leaving" }, "member c warn, quorum warn", "is leaving"},
+		"diverged":                {func(w *ward) { w.seen.Nodes[2].Diverged = []uint64{2, 3} }, "member c fail, quorum warn", "shard 2, 3; leat cluster rejoin --node-id c"},
+		"no leader":               {func(w *ward) { w.seen.Shards[1].LeaderID = nil }, "shard 2 fail", "data shard without a leader"},
+		"behind":                  {func(w *ward) { w.seen.Shards[1].Replicas[2].Lag = &late }, "shard 2 warn", "node c is 1,234,567 entries behind"},
 		"damaged records": {func(w *ward) {
 			if err := json.Unmarshal([]byte(`{"damaged":[{"file":"/data/7.seg"}]}`), &w.seen.Shards[1]); err != nil {
 				panic(err)
@@ -192,7 +204,7 @@ func TestQuorumOfPlacedShards(t *testing.T) {
 			seen.Nodes = append(seen.Nodes, api.NodeState{ID: id, MemberState: state})
 		}
 		status, text, _ := strings.Cut(want, ": ")
-		if got := checkQuorum(seen); string(got.Status) != status || !strings.Contains(got.Message, text) {
+		if got := checkQuorum(seen, make([]visit, len(seen.Nodes))); string(got.Status) != status || !strings.Contains(got.Message, text) {
 			t.Errorf("without %q: %+v, want %s", down, got, want)
 		}
 	}
@@ -203,5 +215,22 @@ func TestDoctorOfAFullLoneNode(t *testing.T) {
 	d := doctorOf(t, `{"ok":true,"nodes":[{"id":"1","disk_full":true}]}`)
 	if found := fmt.Sprint(d.checkCluster(t.Context())); !strings.Contains(found, "its disk is full") {
 		t.Errorf("got %s, want the full disk", found)
+	}
+}
+
+func TestNamedServerSkipsTheDefaultPort(t *testing.T) {
+	t.Parallel()
+	d := &Doctor{Settings: new(server.Settings)}
+	for _, c := range []struct {
+		named  bool
+		port   int
+		checks bool
+	}{
+		{true, server.DefaultPort, false}, {true, 7011, true}, {false, server.DefaultPort, true},
+	} {
+		d.Named, d.Settings.Port = c.named, c.port
+		if d.checksPort() != c.checks {
+			t.Errorf("wrong for %+v", c)
+		}
 	}
 }

@@ -71,6 +71,9 @@ func health(ctx context.Context, c *client.Client) (date, expires time.Time, err
 	return date, expires, nil
 }
 
+// checksPort reports whether the port of the settings matters. The default one has nothing to do with a named server.
+func (d *Doctor) checksPort() bool { return !d.Named || d.Settings.Port != server.DefaultPort }
+
 // Examine runs all checks, ordered so that a failure explains those after it.
 func (d *Doctor) Examine(ctx context.Context) []Finding {
 	if d.machine.now == nil {
@@ -78,10 +81,13 @@ func (d *Doctor) Examine(ctx context.Context) []Finding {
 	}
 	found := []Finding{d.checkSettings()}
 	if d.Settings.DataDir != "" {
-		found = append(found, d.checkDirectory()...)
+		found = append(found, d.checkDirectoryInTime()...)
 	}
-	found = append(found, d.checkFiles(), d.checkPort(ctx), d.checkClock())
-	found = append(found, d.checkServer(ctx))
+	found = append(found, d.checkFiles())
+	if d.checksPort() {
+		found = append(found, d.checkPort(ctx))
+	}
+	found = append(found, d.checkClock(), d.checkServer(ctx))
 	found = append(found, d.checkResults(ctx)...)
 	found = append(found, d.checkSources(ctx)...)
 	found = append(found, d.checkTransactions(ctx)...)
