@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"path/filepath"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ type Disk struct {
 	observer  atomic.Pointer[func(crashfs.Op)]
 	crashFrom func() bool // see DeferCrash
 	hanging   gate
+	probes    gate
 	syncDelay atomic.Int64 // nanoseconds
 	foreign   atomic.Int64 // bytes that another program has taken
 }
@@ -34,6 +36,9 @@ func (d *Disk) before(op crashfs.Op) {
 	if op.Kind == "sync" && (delay > 0 || d.hanging.isShut()) && savesRaftState() {
 		time.Sleep(delay)
 		d.hanging.pass()
+	}
+	if op.Kind == "sync" && d.probes.isShut() && filepath.Base(op.Name) == "lock" {
+		d.probes.pass()
 	}
 	if f := d.beforeOp.Load(); f != nil {
 		(*f)()
@@ -53,15 +58,19 @@ func savesRaftState() bool { return bytes.Contains(debug.Stack(), []byte(").Save
 // Hang blocks the syncs of the raft log until Heal.
 func (d *Disk) Hang() { d.hanging.shut() }
 
+// HangProbe blocks the sync with which a node tests an idle disk, until Heal.
+func (d *Disk) HangProbe() { d.probes.shut() }
+
 // SetSyncDelay sets how long a sync of the raft log takes.
 func (d *Disk) SetSyncDelay(delay time.Duration) { d.syncDelay.Store(int64(delay)) }
 
 // Fill lets another program take all but some bytes of the free space.
 func (d *Disk) Fill(leftBytes int64) { d.foreign.Store(max(0, diskBytes-d.UsedBytes()-leftBytes)) }
 
-// Heal undoes Hang, SetSyncDelay and Fill. So does a crash of the node.
+// Heal undoes Hang, HangProbe, SetSyncDelay and Fill. So does a crash of the node.
 func (d *Disk) Heal() {
 	d.hanging.open()
+	d.probes.open()
 	d.syncDelay.Store(0)
 	d.foreign.Store(0)
 }
