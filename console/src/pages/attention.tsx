@@ -8,6 +8,7 @@ import { link } from '../route'
 import { may } from '../session'
 import { lookOf, troublesOfSource, type Source } from '../sources'
 import { count, duration, plural } from '../ui/format'
+import { nodeFault } from '../ui/nodefault'
 import { Name, Panel, Problem, State } from '../ui/parts'
 import { Disk } from './cluster'
 import { useOverdueHolds, type Hold } from './transactions'
@@ -118,9 +119,9 @@ export function Nodes() {
         {nodes.slice(0, shown).map((node) => (
           <li key={node.id}>
             <span>
-              <State state={node.reachable === false ? 'failed' : 'running'} word="" iconOnly /> {node.id === here && nodes.length === 1 ? 'this node' : node.id}
+              <State state={nodeFault(node) !== undefined ? 'failed' : 'running'} word="" iconOnly /> {node.id === here && nodes.length === 1 ? 'this node' : node.id}
             </span>
-            {node.reachable === false ? <span class="state failed">unreachable</span> : <span><Disk free={node.disk_free_bytes} total={node.disk_bytes} reserve={node.disk_reserve_bytes ?? 0} /></span>}
+            {nodeFault(node) !== undefined ? <span class="state failed">{nodeFault(node)}</span> : <span><Disk free={node.disk_free_bytes} total={node.disk_bytes} reserve={node.disk_reserve_bytes ?? 0} /></span>}
           </li>
         ))}
       </ul>

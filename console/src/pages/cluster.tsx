@@ -2,6 +2,7 @@ import { call } from '../api/client'
 import { useLive } from '../live'
 import { may } from '../session'
 import { bytes, count, plural } from '../ui/format'
+import { nodeFault } from '../ui/nodefault'
 import { ask, Panel, Problem, State, tell, tellFailure } from '../ui/parts'
 import { right, Table } from '../ui/table'
 
@@ -10,13 +11,16 @@ export function Cluster() {
   const live = useLive((signal) => call('get', '/cluster', { signal }), 'cluster', 2000) // it answers without a majority too
   if (!live.data) return live.error === undefined ? <p class="empty">Loading…</p> : <Problem error={live.error} />
   const cluster = live.data
-  const members = cluster.nodes.map((node) => ({ ...node, state: node.state ?? 'voting', reachable: node.reachable ?? true })) // a lone node has neither
+  const members = cluster.nodes.map((node) => ({ ...node, state: node.state ?? 'voting', reachable: node.reachable ?? true, fault: nodeFault(node) })) // a lone node has neither
   const voting = members.filter((m) => m.state !== 'joining')
   const reachable = new Set(voting.filter((m) => m.reachable).map((m) => m.id))
   // The metadata shard comes first. In a large cluster, each data shard has fewer voters than it.
   const majorities = cluster.shards.map((shard) => {
     const voters = voting.filter((m) => shard.replicas?.some((r) => r.id === m.id && !r.non_voting) ?? true)
-    return { shard: shard.shard, spare: voters.filter((m) => reachable.has(m.id)).length - (Math.floor(voters.length / 2) + 1) }
+    const there = voters.filter((m) => reachable.has(m.id))
+    const spare = there.length - (Math.floor(voters.length / 2) + 1)
+    const impaired = there.filter((m) => m.fault !== undefined).length // they may still vote, but are no reserve
+    return { shard: shard.shard, spare: Math.max(spare - impaired, Math.min(spare, 0)) }
   })
   const risk = riskOf(voting.length, reachable.size, majorities)
   return (
@@ -62,7 +66,7 @@ export function Cluster() {
                   {m.id}
                   {m.id === cluster.node_id && <span class="quiet"> (this one)</span>}
                 </td>
-                <td>{!m.reachable ? <State state="failed" word="unreachable" /> : m.state === 'voting' ? <State state="running" /> : <State state="waiting" word={m.state} />}</td>
+                <td>{m.fault !== undefined ? <State state="failed" word={m.fault} /> : m.state === 'voting' ? <State state="running" /> : <State state="waiting" word={m.state} />}</td>
                 <td>{led.length === 0 ? <span class="quiet">none</span> : led.map((shard) => shard.shard).join(', ')}</td>
                 <td>{kept.length === 0 ? <span class="quiet">none</span> : kept.map((shard) => (shard.copying_to === m.id ? `${shard.shard} (being copied)` : shard.shard)).join(', ')}</td>
                 <td class="right nowrap">{bytes(kept.reduce((sum, shard) => sum + shard.record_bytes, 0))}</td>
