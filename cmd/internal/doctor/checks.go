@@ -50,7 +50,7 @@ func (d *Doctor) checkSettings() Finding {
 func (d *Doctor) checkDirectoryInTime() []Finding {
 	const limit = 2 * syncs * stuckSync
 	done := make(chan []Finding, 1)
-	go func() { done <- d.checkDirectory() }()
+	go func() { done <- d.checkDirectory() }() // ends when the disk responds
 	select {
 	case found := <-done:
 		return found
