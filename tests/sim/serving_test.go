@@ -55,8 +55,10 @@ func stayReady(c *sim.Cluster, span time.Duration, nodes ...*sim.Node) {
 	}
 }
 
-// awaitThreeReplicas waits until a new cluster has removed the surplus replicas of its data shards.
+// awaitThreeReplicas balances a new cluster, and waits until it has removed the surplus replicas of its data shards.
 func awaitThreeReplicas(c *sim.Cluster) {
+	c.CreateTopic("everywhere", 2*len(c.Nodes())) // so that each replica applies an entry
+	c.Must(c.Admin.Retry("POST", "/cluster/balance", "").Failure())
 	absent := regexp.MustCompile(`leat_shard_applied_index\S+ 0\n`)
 	surplus := (len(c.AwaitSettled().Shards) - 1) * (len(c.Nodes()) - 3)
 	c.Within(time.Minute, "each data shard has three replicas", func() error {
@@ -192,7 +194,8 @@ func testHangingDisk(c *sim.Cluster, idle bool) {
 	if _, err := pgconn.ConnectConfig(ctx, config); !strings.Contains(fmt.Sprint(err), "57P03") {
 		c.Fatalf("a new session gets %v", err)
 	}
-	if _, err := io.Copy(io.Discard, watch.Body); time.Since(noticed) > 7*time.Second {
+	_, err = io.Copy(io.Discard, watch.Body)
+	if time.Since(noticed) > 7*time.Second {
 		c.Fatalf("the watch has ended after %s: %v", time.Since(noticed), err)
 	}
 	if _, err := session.ReceiveMessage(ctx); !strings.Contains(fmt.Sprint(err), "disk of this node") {
