@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"errors"
+	"io"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -139,6 +141,7 @@ var errNoMajority = fault.New(fault.Unavailable, "no_quorum", "no majority")
 func TestGroupCallsInTrouble(t *testing.T) {
 	t.Parallel()
 	unavailable, elsewhere := []int16{kerr.CoordinatorNotAvailable.Code}, []int16{kerr.NotCoordinator.Code}
+	loading := []int16{kerr.CoordinatorLoadInProgress.Code}
 	for name, what := range map[string]trouble{
 		"no leader":   {err: errNoMajority, leaderless: true},
 		"no majority": {err: errNoMajority},
@@ -162,9 +165,9 @@ func TestGroupCallsInTrouble(t *testing.T) {
 				{example(kmsg.JoinGroup, 3, "t", "new"), elsewhere, unavailable, unavailable},
 				{commitOf(m, 0), elsewhere, unavailable, unavailable},
 				{example(kmsg.OffsetCommit, 2, "t", "idle"), elsewhere, unavailable, unavailable},
-				{example(kmsg.OffsetFetch, 1, "t", "g"), elsewhere, elsewhere, nil},
-				{example(kmsg.OffsetFetch, 7, "t", "g"), elsewhere, elsewhere, nil},
-				{example(kmsg.OffsetFetch, 9, "t", "g"), elsewhere, elsewhere, nil},
+				{example(kmsg.OffsetFetch, 1, "t", "g"), elsewhere, loading, nil},
+				{example(kmsg.OffsetFetch, 7, "t", "g"), elsewhere, loading, nil},
+				{example(kmsg.OffsetFetch, 9, "t", "g"), elsewhere, loading, nil},
 				{example(kmsg.DescribeGroups, 5, "", "idle"), elsewhere, unavailable, nil},
 				{&kmsg.ListGroupsRequest{}, nil, nil, nil},
 				{example(kmsg.OffsetDelete, 0, "payroll", "g"), elsewhere, unavailable, nil},
@@ -213,4 +216,47 @@ func TestGroupBesideALostShard(t *testing.T) {
 	c.wants("the lost partition", commitOf(m, lost), kerr.CoordinatorNotAvailable.Code)
 	n.trouble.Store(&trouble{})
 	c.wants("the shard is back", commitOf(m, lost))
+}
+
+// TestCoordinatorBesideASlowShard: the coordinator keeps its clients while the shard of a partition times out.
+func TestCoordinatorBesideASlowShard(t *testing.T) {
+	t.Parallel()
+	for protocol, join := range map[string]func(wire) (*kmsg.HeartbeatRequest, kmsg.Request){
+		"classic": func(c wire) (*kmsg.HeartbeatRequest, kmsg.Request) {
+			m := c.joinAlone("g", coordinator.ConsumerType, "t")
+			return m, m
+		},
+		"consumer": func(c wire) (*kmsg.HeartbeatRequest, kmsg.Request) {
+			m := &c.beater("a", "t").beat().ConsumerGroupHeartbeatRequest
+			return &kmsg.HeartbeatRequest{Group: "g", MemberID: m.MemberID, Generation: m.MemberEpoch}, m
+		},
+	} {
+		_, n, c := newTroubledRig(t)
+		shard, slow := n.otherShard(t, "g")
+		m, heartbeat := join(c)
+		fetch := example(kmsg.OffsetFetch, 9, "t", "g").(*kmsg.OffsetFetchRequest)
+		fetch.Groups[0].MemberID, fetch.Groups[0].MemberEpoch = &m.MemberID, m.Generation
+		fetch.Groups[0].Topics[0].Partitions = []int32{slow}
+		n.trouble.Store(&trouble{err: context.DeadlineExceeded, shard: shard})
+		c.wants(protocol, fetch, kerr.CoordinatorLoadInProgress.Code)
+		c.wants(protocol, &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}, kerr.CoordinatorLoadInProgress.Code)
+		c.wants(protocol, commitOf(m, slow), kerr.CoordinatorNotAvailable.Code)
+		c.wants(protocol, heartbeat)
+		n.trouble.Store(&trouble{})
+		c.wants(protocol, fetch)
+	}
+}
+
+// TestOffsetFetchAtFormerCoordinator: librdkafka is disconnected, because it does not retry NOT_COORDINATOR.
+func TestOffsetFetchAtFormerCoordinator(t *testing.T) {
+	t.Parallel()
+	g, n, c := newTroubledRig(t)
+	n.trouble.Store(&trouble{err: errNoMajority, leaderless: true})
+	fetch := example(kmsg.OffsetFetch, 7, "t", "g")
+	c.asJava().wants("Java", fetch, kerr.NotCoordinator.Code)
+	for _, s := range []software{{"librdkafka", "1.9.2"}, {"confluent-kafka-go", "2.10.0"}, {"own", "1-librdkafka-2.8.0"}} {
+		if _, err := g.dial(t, "boss").as(s.name, s.version).call(fetch); !errors.Is(err, io.EOF) {
+			t.Errorf("%v: got %v, want a closed connection", s, err)
+		}
+	}
 }

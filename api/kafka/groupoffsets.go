@@ -239,8 +239,12 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 	return answer, err
 }
 
-// groupOffsets returns the answer to OffsetFetch for one group. A failure of the node is that of the whole group, and
-// is NOT_COORDINATOR: Java's consumer gives up after any code for a partition, and older ones after most other codes.
+// groupOffsets returns the answer to OffsetFetch for one group.
+//
+// If a shard is unavailable, the whole group gets COORDINATOR_LOAD_IN_PROGRESS, the only code that all clients retry
+// here. Java's consumer gives up after a code for a partition. After NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE,
+// librdkafka never starts its assigned partitions. It does retry after a disconnect, and looks up the coordinator, so
+// it is disconnected if the group has moved.
 func (r groupCall) groupOffsets(
 	ctx context.Context, asked kmsg.OffsetFetchRequestGroup, stable bool,
 ) (out kmsg.OffsetFetchResponseGroup, err error) {
@@ -248,16 +252,18 @@ func (r groupCall) groupOffsets(
 	if out.ErrorCode == 0 {
 		out.ErrorCode = r.prepareFetch(ctx, &asked)
 	}
-	if out.ErrorCode != 0 {
-		return out, nil
-	}
-	if asked.Topics == nil {
+	switch {
+	case out.ErrorCode != 0:
+	case asked.Topics == nil:
 		out.Topics, err = r.allOffsets(ctx, asked.Group, stable)
-	} else {
+	default:
 		out.Topics, err = r.someOffsets(ctx, asked, stable)
 	}
-	if err != nil {
-		out.ErrorCode, out.Topics = kerr.NotCoordinator.Code, nil
+	if err != nil || out.ErrorCode == kerr.CoordinatorNotAvailable.Code {
+		out.ErrorCode, out.Topics = kerr.CoordinatorLoadInProgress.Code, nil
+	}
+	if out.ErrorCode == kerr.NotCoordinator.Code && r.software.isLibrdkafka() {
+		return out, errClose
 	}
 	size := 0
 	for _, t := range out.Topics {
@@ -274,9 +280,6 @@ func (r groupCall) groupOffsets(
 // them. So no commit of a previous owner succeeds after the member has read the offsets.
 func (r groupCall) prepareFetch(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) int16 {
 	fence, code := r.fenceForFetch(ctx, asked)
-	if code == coordinator.NotAvailable {
-		return kerr.NotCoordinator.Code
-	}
 	if code != coordinator.OK || fence < 0 {
 		return int16(code)
 	}
@@ -300,7 +303,7 @@ func (r groupCall) prepareFetch(ctx context.Context, asked *kmsg.OffsetFetchRequ
 			continue // offsets stay readable, and the shard refuses commits too
 		}
 		if err != nil && !errors.Is(err, errSuperseded) {
-			return kerr.NotCoordinator.Code
+			return kerr.CoordinatorNotAvailable.Code
 		}
 	}
 	return 0

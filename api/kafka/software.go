@@ -33,6 +33,11 @@ func (s software) usesEpochs() bool {
 	return false
 }
 
+// isLibrdkafka reports whether the library is librdkafka or one of its bindings.
+func (s software) isLibrdkafka() bool {
+	return strings.Contains(s.name+" "+s.version, "rdkafka") || strings.HasPrefix(s.name, "confluent-kafka-")
+}
+
 // atLeast reports whether the version is major.minor or later. It is false if the version cannot be parsed.
 func (s software) atLeast(major, minor int) bool {
 	var hasMajor, hasMinor int

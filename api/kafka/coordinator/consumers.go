@@ -269,8 +269,8 @@ func (c *beatCall) leave(g *group, m *member) {
 		g.remove(m)
 	}
 	c.answer = BeatAnswer{Member: m.ID, Epoch: c.Generation}
-	if g.awaitSaved(c.ctx) == NotCoordinator {
-		c.answer.Code = NotCoordinator
+	if g.awaitSaved(c.ctx) != OK && g.unloaded {
+		c.answer.Code = g.dismissal
 	}
 }
 

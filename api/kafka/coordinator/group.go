@@ -35,6 +35,7 @@ type group struct {
 	term  uint64 // see Store.Term
 
 	loaded, unloaded bool
+	dismissal        Code          // for the calls that were waiting when the group was unloaded
 	version          uint64        // of the record
 	storing          chan struct{} // closed when the operation in progress ends, nil if there is none
 	saves            []func(Code)  // wait for the next write

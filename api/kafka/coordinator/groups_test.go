@@ -182,6 +182,20 @@ func TestTakeOver(t *testing.T) {
 	})
 }
 
+// TestLateSave: a save that takes effect after its timeout is not taken for the work of another coordinator.
+func TestLateSave(t *testing.T) {
+	t.Parallel()
+	scenario(t, "join", func(f *fixture) {
+		a := f.consumer("")
+		f.settle(a)
+		f.store.fail(errors.New("unknown outcome"))
+		f.want("join while the store is slow", a.join(), NotAvailable)
+		f.store.change(func() { f.store.failure, f.store.version = nil, f.store.version+1 })
+		f.want("join after the late save", a.join(), NotAvailable)
+		f.settle(a)
+	})
+}
+
 // TestStoreFails: a call that needs the store is refused within its timeout, and succeeds when it is repeated later.
 func TestStoreFails(t *testing.T) {
 	t.Parallel()

@@ -120,7 +120,7 @@ func (g *group) finish(apply func() Code) Code {
 	close(g.storing)
 	g.storing = nil
 	if g.unloaded {
-		return NotCoordinator
+		return g.dismissal
 	}
 	code := apply()
 	g.flush()
@@ -212,7 +212,10 @@ func (g *group) flush() {
 // saved applies the outcome of a save.
 func (g *group) saved(version uint64, code Code, saves []func(Code)) Code {
 	if code == NotCoordinator {
-		g.unload()
+		if g.unsaved && g.isCurrent() { // a save that timed out has changed the record after all
+			code = NotAvailable
+		}
+		g.unloadWith(code)
 		return code
 	}
 	g.unsaved = code != OK
@@ -246,7 +249,7 @@ func (g *group) awaitSaved(ctx context.Context) Code {
 	for g.savedChanges < needed {
 		switch {
 		case g.unloaded:
-			return NotCoordinator
+			return g.dismissal
 		case g.storing == nil && asked:
 			return NotAvailable
 		case g.storing == nil:
@@ -278,17 +281,20 @@ func (g *group) release() {
 }
 
 // unload removes a group from memory. Members that wait for an answer are told to look for the coordinator again.
-func (g *group) unload() {
+func (g *group) unload() { g.unloadWith(NotCoordinator) }
+
+// unloadWith is like unload, but the calls that wait get code.
+func (g *group) unloadWith(code Code) {
 	if g.unloaded {
 		return
 	}
-	g.unloaded = true
+	g.unloaded, g.dismissal = true, code
 	delete(g.owner.groups, g.name)
 	g.phase.stop()
 	for _, timeout := range g.pending {
 		timeout.stop()
 	}
 	for _, m := range g.members {
-		m.dismiss(NotCoordinator)
+		m.dismiss(code)
 	}
 }
