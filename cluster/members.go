@@ -38,6 +38,8 @@ type remote struct {
 	asking singleflight.Group // merges the status requests of concurrent writes, see askAgain
 
 	roundTrip roundTrip
+	// services is from its last status, also while it is not reachable.
+	services atomic.Pointer[map[string]string]
 }
 
 // othersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.

@@ -218,6 +218,7 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		status.Memory.arrived = time.Now()
 	}
 	other.memory.Store(status.Memory)
+	other.services.Store(&status.Services)
 	p.admission.NoteApplied(other.ReplicaID, status.Applied)
 	other.replicas.Store(int32(status.Replicas))
 	status.own, status.asked = p.shards.applied(), p.config.Clock()

@@ -43,7 +43,10 @@ func (p *peers) describe(m *membership.Member) bus.Member {
 	}
 	out.Diverged, out.Unserved = other.divergedShards(), p.unservedBy(other)
 	if status := other.status.Load(); status != nil {
-		out.Reachable, out.Disk, out.Services, out.Obstacles = true, status.Disk, status.Services, status.Obstacles
+		out.Reachable, out.Disk, out.Obstacles = true, status.Disk, status.Obstacles
+	}
+	if services := other.services.Load(); services != nil {
+		out.Services = *services
 	}
 	return out
 }
