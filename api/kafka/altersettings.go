@@ -171,7 +171,7 @@ func (r *call) alterConfigs(q *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResp
 		err := r.changeSettings(ctx, asked.ResourceType, asked.ResourceName, changes, q.ValidateOnly)
 		answer.Resources = append(answer.Resources, kmsg.AlterConfigsResponseResource{
 			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-			ErrorCode: controllerCode(err), ErrorMessage: messageOf(err),
+			ErrorCode: r.controllerCode(err), ErrorMessage: messageOf(err),
 		})
 	}
 	return answer, nil
@@ -190,7 +190,7 @@ func (r *call) alterSomeConfigs(q *kmsg.IncrementalAlterConfigsRequest) (*kmsg.I
 		err := r.changeSettings(ctx, asked.ResourceType, asked.ResourceName, changes, q.ValidateOnly)
 		answer.Resources = append(answer.Resources, kmsg.IncrementalAlterConfigsResponseResource{
 			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-			ErrorCode: controllerCode(err), ErrorMessage: messageOf(err),
+			ErrorCode: r.controllerCode(err), ErrorMessage: messageOf(err),
 		})
 	}
 	return answer, nil

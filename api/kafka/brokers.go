@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
+
+	"leat/log/bus"
 )
 
 // broker is a node as clients of the protocol see it.
@@ -13,9 +16,12 @@ type broker struct {
 	port int32
 }
 
+// noBroker stands for an unknown leader.
+var noBroker = broker{id: -1}
+
 // brokers lists the nodes that clients can reach, and finds the leader of a shard.
 type brokers struct {
-	cluster Cluster
+	availability
 	address string // of this node
 }
 
@@ -30,29 +36,67 @@ func (b brokers) self() broker {
 	return own
 }
 
-// all returns this node and the others that serve the protocol.
+// all returns this node, followed by the others that serve the protocol. An unreachable one is left out, unless it leads
+// a shard or the fault may be on this node's side: clients forget the brokers that are not listed.
 func (b brokers) all() []broker {
-	list := []broker{b.self()}
-	for _, m := range b.cluster.Members() {
-		if other, ok := newBroker(m.ReplicaID, m.Services[ServiceName]); ok && other.id != list[0].id {
+	list, members := []broker{b.self()}, b.cluster.Members()
+	for _, m := range members {
+		other, ok := newBroker(m.ReplicaID, m.Services[ServiceName])
+		listed := m.Reachable || inMinority(members) || b.leadsAny(m.ReplicaID) || b.uninformed()
+		if ok && listed && other.id != list[0].id {
 			list = append(list, other)
 		}
 	}
 	return list
 }
 
-// leaders returns the broker for each shard: its leader. If that does not serve the protocol, or is not known, it is
-// this node, which forwards writes.
+// inMinority reports whether at most half of the members are reachable.
+func inMinority(members []bus.Member) bool {
+	reachable := 0
+	for _, m := range members {
+		if m.Reachable {
+			reachable++
+		}
+	}
+	return 2*reachable <= len(members)
+}
+
+func (b brokers) leadsAny(member uint64) bool {
+	return slices.ContainsFunc(b.cluster.Shards(), func(s bus.Shard) bool { return s.LeaderID == member })
+}
+
+// stranded reports whether this node has started without contact to its cluster, so that it can neither serve clients
+// nor name another broker.
+func (b brokers) stranded() bool {
+	leader, _ := b.cluster.ShardLeader(bus.MetaShard)
+	return (leader == 0 || b.withdrawn()) && len(b.cluster.Members()) > 1 && len(b.all()) == 1 &&
+		inMinority(b.cluster.Members())
+}
+
+// controller returns the broker for administrative calls, given the result of all. Any that has not withdrawn will do.
+func (b brokers) controller(all []broker) broker {
+	if len(all) > 1 && b.withdrawn() {
+		return all[1+rand.IntN(len(all)-1)]
+	}
+	return all[0]
+}
+
+// leaders returns the broker for each shard: its leader. If that does not serve the protocol, or is being elected, it
+// is this node, which forwards writes. If this node cannot do that, it is noBroker.
 func (b brokers) leaders() map[uint64]broker {
-	known := make(map[int32]broker)
-	for _, other := range b.all() {
-		known[other.id] = other
+	others := make(map[int32]broker)
+	for _, other := range b.all()[1:] {
+		others[other.id] = other
 	}
 	leaders, own := make(map[uint64]broker), b.self()
 	for _, s := range b.cluster.Shards() {
-		leaders[s.ID] = own
-		if leader, ok := known[int32(s.LeaderID)]; ok {
+		switch leader, ok := others[int32(s.LeaderID)]; {
+		case ok:
 			leaders[s.ID] = leader
+		case b.serves(s.ID):
+			leaders[s.ID] = own
+		default:
+			leaders[s.ID] = noBroker
 		}
 	}
 	return leaders
@@ -78,19 +122,20 @@ func (b brokers) elsewhere(shard uint64) (broker, bool) {
 	if b.cluster.Leads(shard) {
 		return own, false
 	}
-	if leader, known := b.leaders()[shard]; known && leader.id != own.id {
+	if leader, known := b.leaders()[shard]; known && leader != own && leader != noBroker {
 		return leader, true
 	}
 	return own, false
 }
 
 // coordinator returns the broker that coordinates the groups of a shard: its leader or, if that does not serve the
-// protocol, the reachable broker with the lowest ID, so that all nodes name the same. ok is false without a leader.
+// protocol, the reachable broker with the lowest ID, so that all nodes name the same. ok is false without a leader,
+// and if the choice would depend on this node although it cannot serve the shard.
 func (b brokers) coordinator(shard uint64) (chosen broker, ok bool) {
 	leader, _ := b.cluster.ShardLeader(shard)
 	chosen = b.self()
 	if leader == 0 || leader == b.cluster.ID() {
-		return chosen, leader != 0
+		return chosen, leader != 0 && b.serves(shard)
 	}
 	for _, m := range b.cluster.Members() {
 		switch other, serves := newBroker(m.ReplicaID, m.Services[ServiceName]); {
@@ -100,14 +145,14 @@ func (b brokers) coordinator(shard uint64) (chosen broker, ok bool) {
 			chosen = other
 		}
 	}
-	return chosen, true
+	return chosen, b.serves(shard)
 }
 
 // coordinates reports whether this node coordinates the groups of a shard, and returns the shard's raft term.
 func (b brokers) coordinates(shard uint64) (term uint64, ok bool) {
 	leader, term := b.cluster.ShardLeader(shard)
 	if leader == b.cluster.ID() {
-		return term, true
+		return term, b.serves(shard)
 	}
 	chosen, ok := b.coordinator(shard)
 	return term, ok && chosen.id == int32(b.cluster.ID())

@@ -68,8 +68,17 @@ type Settings interface {
 	ChangeSettings(ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error) error
 }
 
+// Leaders has what a node knows about the leadership of shards.
+type Leaders interface {
+	// Leads reports whether this node is the leader of a shard.
+	Leads(shard uint64) bool
+	// TermBegan returns when this node learned of the present leader and term of a shard.
+	TermBegan(shard uint64) time.Time
+}
+
 // Cluster has the shards and members of a node.
 type Cluster interface {
+	Leaders
 	ID() uint64
 	// PublicID returns the ID of the cluster. ok is false while a starting node does not know it yet.
 	PublicID() (id string, ok bool)
@@ -79,12 +88,12 @@ type Cluster interface {
 	Members() []bus.Member // none for a lone node
 	// Lone reports whether this node runs without a cluster.
 	Lone() bool
-	// Leads reports whether this node is the leader of a shard.
-	Leads(shard uint64) bool
 	// ShardLeader returns the leader of a shard, 0 if there is none, and its raft term.
 	ShardLeader(shard uint64) (leader, term uint64)
-	// TermBegan returns when this node learned of that leader and term.
-	TermBegan(shard uint64) time.Time
+	// Serving returns whether this node can serve a shard. It never blocks.
+	Serving(shard uint64) bus.Serving
+	// ServingChanged returns a channel that is closed when Serving changes for any shard.
+	ServingChanged() <-chan struct{}
 	// Settle is like Confirm, but returns at once while the shard has no leader.
 	Settle(ctx context.Context, shard uint64)
 	// Confirm returns once everything acknowledged before it, by any node, can be read here.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -32,8 +33,11 @@ type conn struct {
 	net.Conn
 	server *Server
 	calls  context.Context // ends when requests in progress have to end
-	polls  context.Context // ends when the server begins to shut down
+	polls  context.Context // ends when the server begins to shut down, and with calls
 	busy   atomic.Int32    // requests in progress
+
+	endCalls, endPolls context.CancelFunc
+	closeAt            time.Time // no request is read after it, unless it is zero
 
 	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
 	arrivals    gate.Arrivals
@@ -51,7 +55,7 @@ var errClose = errors.New("the request cannot be answered")
 func (c *conn) serve() {
 	defer c.await(0)
 	for ; c.polls.Err() == nil; c.busy.Add(-1) {
-		_ = c.SetReadDeadline(time.Now().Add(c.server.limits.IdleTimeout))
+		_ = c.SetReadDeadline(cmp.Or(c.closeAt, time.Now().Add(c.server.limits.IdleTimeout)))
 		c.arrivals.Expect(false)
 		var head [sizeBytes]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
@@ -62,6 +66,18 @@ func (c *conn) serve() {
 			return
 		}
 	}
+}
+
+// interrupt makes the requests in progress answer at once. serve then returns.
+func (c *conn) interrupt() {
+	c.endPolls()
+	c.endCalls()
+}
+
+// discard closes the connection and releases its contexts.
+func (c *conn) discard() {
+	_ = c.Close()
+	c.interrupt()
 }
 
 // request reads and answers one request. It returns false if the connection has to end.

@@ -23,7 +23,7 @@ type (
 // describedBytes is about the memory of a described setting with its synonyms, without the text of its value.
 const describedBytes = 400
 
-// electionWait is how long a read of settings waits for a leader of the metadata. An election takes less.
+// electionWait is how long a batch or a read of settings waits for a leader. An election takes less.
 const electionWait = 3 * time.Second
 
 // describeConfigs answers DescribeConfigs: the settings of topics and of nodes. Other resources have none.

@@ -135,7 +135,11 @@ func (r *call) answer() (net.Buffers, error) {
 		defer context.AfterFunc(r.requestMemory.Budget.Shortage(), cancel)()
 	}
 	r.stamp.Shard = r.termShard()
-	response, err := r.handle()
+	handle := (*call).handle
+	if r.server.brokers.withdrawn() {
+		handle = (*call).handleWithdrawn
+	}
+	response, err := handle(r)
 	r.audit(response)
 	switch {
 	case errors.Is(err, errNoResponse):

@@ -53,6 +53,7 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	waiting, cancel := context.WithTimeout(r.polls, wait)
 	defer cancel()
 	for {
+		changed := r.server.config.Node.ServingChanged()
 		f.gather()
 		f.dropBuffer() // it is not charged while the request waits
 		if f.urgent || len(f.idle) == 0 || f.bytes >= int(f.request.MinBytes) || waiting.Err() != nil {
@@ -60,12 +61,12 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		}
 		if r.responseMemory.Held() > gate.FreeBytes { // it does not wait for more while others need this memory
 			shortage := r.responseMemory.Budget.Shortage()
-			tick.Receive(append(f.idle, waiting.Done(), shortage.Done())...)
+			tick.Receive(append(f.idle, changed, waiting.Done(), shortage.Done())...)
 			if shortage.Err() != nil {
 				return f.answer, nil
 			}
 		} else {
-			tick.Receive(append(f.idle, waiting.Done())...)
+			tick.Receive(append(f.idle, changed, waiting.Done())...)
 		}
 		if f.request.MinBytes > 1 {
 			_ = tick.Sleep(waiting, gatherEvery) // the next round notices the end
@@ -121,6 +122,9 @@ func (f *fetching) fill(
 	}
 	if from < p.First || from > p.End() {
 		return errOutOfRange
+	}
+	if from >= f.level.end(&p) && !f.server.brokers.serves(p.Shard) {
+		return errNoLeader // the records before are committed, but only the leader knows that there are no more
 	}
 	next, stable := from, p.Next
 	if from < f.level.end(&p) {

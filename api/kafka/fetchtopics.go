@@ -41,7 +41,8 @@ func (f *fetching) resolveID(id topicID) (bus.Topic, error) {
 		t, found = f.server.ids.find(id)
 	}
 	if !found {
-		if leader, _ := f.server.config.Node.ShardLeader(bus.MetaShard); leader == 0 {
+		leader, _ := f.server.config.Node.ShardLeader(bus.MetaShard)
+		if leader == 0 || !f.server.brokers.serves(bus.MetaShard) {
 			return bus.Topic{}, errNoLeader
 		}
 		return bus.Topic{}, errNoTopicID()

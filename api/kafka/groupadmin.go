@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -63,7 +64,7 @@ func (r groupCall) describe(ctx context.Context, name string) (d coordinator.Des
 // describeVisible is like describe, but leaves out what the token must not see.
 func (r groupCall) describeVisible(ctx context.Context, name string) (d coordinator.Description, code int16) {
 	if ctx.Err() != nil { // a request can name a large group many times
-		return d, kerr.CoordinatorNotAvailable.Code
+		return d, cmp.Or(r.checkGroup(name), kerr.CoordinatorNotAvailable.Code)
 	}
 	d, code = r.describe(ctx, name)
 	if code == 0 {

@@ -90,6 +90,7 @@ func (r groupCall) checkGroup(group string) int16 {
 
 // findCoordinator answers FindCoordinator: the node that coordinates a group or a transactional ID.
 func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
+	r.refer()
 	answer := kmsg.NewPtrFindCoordinatorResponse()
 	keys := q.CoordinatorKeys
 	if q.Version < 4 {
@@ -127,7 +128,7 @@ func (r groupCall) coordinatorOf(kind int8, key string) (broker, error) {
 	}
 	b, ok := r.server.brokers.coordinator(r.server.config.Node.DataShard(key))
 	if !ok {
-		return b, refuse(kerr.CoordinatorNotAvailable.Code, "The coordinator's shard has no leader")
+		return b, refuse(kerr.CoordinatorNotAvailable.Code, "This node knows no leader of the coordinator's shard")
 	}
 	return b, nil
 }

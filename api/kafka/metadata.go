@@ -15,14 +15,19 @@ import (
 
 // metadata answers Metadata: the nodes, and the topics with the leader of each partition.
 func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	if r.server.brokers.stranded() {
+		return nil, errClose // an answer would replace the client's other addresses with that of this node
+	}
+	r.refer()
 	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrMetadataResponse()
 	if id, ok := r.server.config.Node.PublicID(); ok {
 		answer.ClusterID = &id
 	}
-	answer.ControllerID, answer.AuthorizedOperations = r.server.brokers.self().id, math.MinInt32
-	for _, b := range r.server.brokers.all() {
+	all := r.server.brokers.all()
+	answer.ControllerID, answer.AuthorizedOperations = r.server.brokers.controller(all).id, math.MinInt32
+	for _, b := range all {
 		answer.Brokers = append(answer.Brokers, kmsg.MetadataResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
 	}
 	describe := r.topicDescriber()
@@ -59,7 +64,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 			t, err = r.findTopic(ctx, *asked.Topic, q.Version < 4 || q.AllowAutoTopicCreation)
 		}
 		if err != nil {
-			failed.ErrorCode = codeOf(err)
+			failed.ErrorCode = r.redirectCode(err, kerr.LeaderNotAvailable)
 			answer.Topics = append(answer.Topics, failed)
 			continue
 		}
@@ -148,12 +153,12 @@ func (r *call) describeTopic(
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader = i, r.server.brokers.self().id
 		p.Replicas = []int32{p.Leader}
-		at, known := r.server.config.Node.Locate(t.Name, i)
+		at, known := r.locate(t.Name, i)
 		if known && replicas[at.Shard] != nil {
 			p.Leader, p.Replicas = leaders[at.Shard].id, replicas[at.Shard]
 		}
 		p.ISR = p.Replicas
-		if at.Offline { // producers then send records without a key to the other partitions
+		if at.Offline || leaders[at.Shard] == noBroker { // producers then prefer the other partitions
 			p.Leader, p.ISR, p.ErrorCode = -1, nil, kerr.LeaderNotAvailable.Code
 		}
 		out.Partitions = append(out.Partitions, p)
@@ -163,13 +168,15 @@ func (r *call) describeTopic(
 
 // describeCluster answers DescribeCluster.
 func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+	r.refer()
 	answer := kmsg.NewPtrDescribeClusterResponse()
 	id, ok := r.server.config.Node.PublicID()
 	if !ok {
 		answer.ErrorCode, answer.ErrorMessage = kerr.BrokerNotAvailable.Code, new("The node is starting")
 	}
-	answer.ClusterID, answer.ControllerID = id, r.server.brokers.self().id
-	for _, b := range r.server.brokers.all() {
+	all := r.server.brokers.all()
+	answer.ClusterID, answer.ControllerID = id, r.server.brokers.controller(all).id
+	for _, b := range all {
 		answer.Brokers = append(answer.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
 	}
 	return answer, nil

@@ -141,8 +141,14 @@ func (r *call) store(ctx context.Context, b *pending, producer *bus.Producer) er
 	if err := r.allow(b.topic); err != nil {
 		return err
 	}
-	if at, _ := r.server.config.Node.Locate(b.topic, b.partition); at.Offline {
-		return errNotLeader // waiting would delay the later requests of the connection, for whichever partitions
+	// Waiting would delay the later requests of the connection, for whichever partitions.
+	switch at, known := r.locate(b.topic, b.partition); {
+	case at.Offline, known && !r.server.brokers.serves(at.Shard), r.ctx.Err() != nil:
+		return errNotLeader
+	case known && at.Leader == 0 && !r.server.config.Node.Lone():
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, electionWait)
+		defer cancel()
 	}
 	p, err := r.partition(ctx, b.topic, b.partition)
 	if err != nil {

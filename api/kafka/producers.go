@@ -85,7 +85,7 @@ func (r *call) tenureOf(topic string, partition int32) tenure {
 	if node.Lone() {
 		return tenure{}
 	}
-	at, _ := node.Locate(topic, partition)
+	at, _ := r.locate(topic, partition)
 	_, term := node.ShardLeader(at.Shard)
 	return tenure{at.Shard, max(term, 1)}
 }

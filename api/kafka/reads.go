@@ -32,8 +32,11 @@ func (r *readCall) status(ctx context.Context, topic string, partition int32) (b
 	if err := r.allow(topic); err != nil {
 		return bus.Partition{}, err
 	}
+	if r.server.brokers.diskHangs() {
+		return bus.Partition{}, errNotLeader
+	}
 	if at, ok := r.server.config.Node.Locate(topic, partition); ok {
-		if at.Leader == 0 && !at.Local {
+		if !at.Local && (at.Leader == 0 || !r.server.brokers.serves(at.Shard)) {
 			return bus.Partition{}, errNoLeader
 		}
 		if _, other := r.server.brokers.elsewhere(at.Shard); other && !r.anyNode {
@@ -53,7 +56,7 @@ func (r *readCall) latest(ctx context.Context, topic string, partition int32) (b
 		return p, err
 	}
 	node := r.server.config.Node
-	if at, ok := node.Locate(topic, partition); ok && at.Leader == 0 {
+	if at, ok := node.Locate(topic, partition); ok && at.Leader == 0 || !r.server.brokers.serves(p.Shard) {
 		return p, errNoLeader
 	}
 	if r.confirmed == nil {

@@ -78,7 +78,7 @@ func newRigWithReplays(t testing.TB, prepare func(*Server), replays cluster.Repl
 			*cluster.Storage
 			*cluster.Admin
 			Transactions
-			*cluster.Leaders
+			Leaders
 		}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, s.Transactions, node.Leaders},
 		Gate:    gate.New(parseTokens(t, rigTokens), gate.Limits{Connections: rigConnections, RequestBytes: rigBudget, ResponseBytes: rigBudget}),
 		Address: g.address,

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,6 +30,7 @@ type Server struct {
 	workspace  *compression.Workspace
 	seed       maphash.Seed
 	failed     failedBatches
+	blocked    atomic.Int32 // requests in progress that have begun while the disk hung
 
 	settings []setting // of topics, read-only
 }
@@ -42,7 +44,7 @@ func New(c Config) *Server {
 		workspace: compression.NewWorkspace(largeBatches),
 		seed:      maphash.MakeSeed(),
 		calls:     make(map[kmsg.Key]*served),
-		brokers:   brokers{cluster: c.Node, address: c.Address},
+		brokers:   brokers{availability{c.Node}, c.Address},
 		ids:       &topicIDs{node: c.Node},
 	}
 	s.settings = topicSettings(c.Limits)
@@ -68,6 +70,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	context.AfterFunc(polls, func() { _ = listener.Close() })
 	running.Go(func() { s.groups.Run(polls) })
 	running.Go(func() { groupUpkeep{s.groupStore, s.groups}.run(polls) })
+	running.Go(func() { s.interruptOnWithdrawal(polls, listener) })
 
 	wrap := func(accepted net.Conn, slot *gate.Slot) *conn {
 		if s.config.Gate.Credentials().Open() {
@@ -77,10 +80,13 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 		if s.config.TLS != nil {
 			accepted = tls.Server(accepted, s.config.TLS)
 		}
-		return &conn{Conn: accepted, server: s, slot: slot, calls: calls, polls: polls, arrivals: arrivals}
+		c := &conn{Conn: accepted, server: s, slot: slot, arrivals: arrivals}
+		c.calls, c.endCalls = context.WithCancel(calls)
+		c.polls, c.endPolls = context.WithCancel(polls)
+		return c
 	}
 	for {
-		c, err := listener.Admit(wrap, func(c *conn) { _ = c.Close() })
+		c, err := listener.Admit(wrap, (*conn).discard)
 		if err != nil {
 			endPolls()
 			s.drain(calls, listener)
@@ -91,7 +97,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 		}
 		running.Go(func() {
 			defer listener.Remove(c)
-			defer c.Close()
+			defer c.discard()
 			c.serve()
 		})
 	}

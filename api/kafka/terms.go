@@ -83,8 +83,8 @@ func (r groupCall) confirmGroup(ctx context.Context, group string) int16 {
 }
 
 // controllerCode is like codeOf for a call that changes topics. Clients repeat such a call after NOT_CONTROLLER.
-func controllerCode(err error) int16 {
-	if code := codeOf(err); code != kerr.NotLeaderForPartition.Code {
+func (r *call) controllerCode(err error) int16 {
+	if code := r.redirectCode(err, kerr.NotController); code != kerr.NotLeaderForPartition.Code {
 		return code
 	}
 	return kerr.NotController.Code

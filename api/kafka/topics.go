@@ -45,7 +45,7 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 	for i := range q.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
 		created, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
-		out.Topic, out.ErrorCode, out.ErrorMessage = q.Topics[i].Topic, controllerCode(err), messageOf(err)
+		out.Topic, out.ErrorCode, out.ErrorMessage = q.Topics[i].Topic, r.controllerCode(err), messageOf(err)
 		if err == nil {
 			out.NumPartitions, out.ReplicationFactor = created.Partitions, int16(r.server.replicationFactor())
 		}
@@ -155,7 +155,7 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 		default:
 			out.Topic, err = r.deleteByID(ctx, asked.TopicID)
 		}
-		out.ErrorCode, out.ErrorMessage = controllerCode(err), messageOf(err)
+		out.ErrorCode, out.ErrorMessage = r.controllerCode(err), messageOf(err)
 		answer.Topics = append(answer.Topics, out)
 	}
 	return answer, nil
@@ -220,7 +220,7 @@ func (r *call) createPartitions(q *kmsg.CreatePartitionsRequest) (*kmsg.CreatePa
 			_, err = r.server.config.Node.GrowTopic(ctx, asked.Topic, asked.Count)
 		}
 		answer.Topics = append(answer.Topics, kmsg.CreatePartitionsResponseTopic{
-			Topic: asked.Topic, ErrorCode: controllerCode(err), ErrorMessage: messageOf(err),
+			Topic: asked.Topic, ErrorCode: r.controllerCode(err), ErrorMessage: messageOf(err),
 		})
 	}
 	return answer, nil
@@ -236,7 +236,7 @@ func (r *call) deleteRecords(q *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsR
 		for _, p := range asked.Partitions {
 			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1}
 			first, err := r.deleteBefore(ctx, asked.Topic, p.Partition, log.Offset(p.Offset))
-			out.ErrorCode = codeOf(err)
+			out.ErrorCode = r.redirectCode(err, kerr.NotLeaderForPartition)
 			if err == nil {
 				out.LowWatermark = int64(first)
 			}

@@ -91,7 +91,7 @@ func asKafkaNode(s cluster.Services, l *cluster.Leaders) kafka.Node {
 		*cluster.Storage
 		*cluster.Admin
 		kafka.Transactions
-		*cluster.Leaders
+		kafka.Leaders
 	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, s.Transactions, l}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cmd/server"
 	"leat/internal/testenv"
 	"leat/tests/sim"
 )
@@ -39,8 +40,8 @@ func startKafkaNodes(t *testing.T, priorities [3]int) (nodes []*kafkaNode) {
 }
 
 // simulateKafkaCluster is startKafkaCluster within sim.Test.
-func simulateKafkaCluster(t *testing.T, seed uint64) *sim.Cluster {
-	cluster := sim.New(t, seed, 3)
+func simulateKafkaCluster(t *testing.T, seed uint64, configure ...func(*server.Settings)) *sim.Cluster {
+	cluster := sim.New(t, seed, 3, configure...)
 	var list []string
 	for i, n := range cluster.Nodes() {
 		list = append(list, fmt.Sprintf("%s:%s:%d:%d", n.ID, n.Address(sim.RaftPort), 3-i, sim.HTTPPort))

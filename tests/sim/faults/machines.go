@@ -10,8 +10,7 @@ import (
 func Machines() []sim.Fault {
 	return []sim.Fault{
 		{Name: "freeze", Inject: func(c *sim.Cluster) func() { return c.Shuffled()[0].Freeze() }},
-		// The node keeps telling Kafka's clients that it leads its partitions and coordinates its groups.
-		{Name: "hanging-disk", Inject: oneDisk((*sim.Disk).Hang), KnownStalls: []string{"kafka/"}},
+		{Name: "hanging-disk", Inject: oneDisk((*sim.Disk).Hang)},
 		{Name: "slow-disk", Inject: oneDisk(func(d *sim.Disk) { d.SetSyncDelay(slowSync) })},
 		{Name: "power-during-syncs", Inject: powerDuringSyncs, Outage: true},
 		// Writes are refused while any replica lacks space.

@@ -14,14 +14,12 @@ import (
 func Network() []sim.Fault {
 	cut, firewall, healthy := simnet.Link{Cut: true}, simnet.Link{Firewall: true}, simnet.Link{}
 	slow := simnet.Link{Delay: 50 * time.Millisecond, Jitter: 150 * time.Millisecond}
-	// A node without a leader tells Kafka's clients that it leads every partition, and answers fetches as empty.
-	misled := []string{"kafka/records/", "kafka/transactions/", "kafka/copiers-"}
 	// A statement over three shards takes more than 30 round trips, while others wait for its lock.
 	locking := []string{"sql/statements/all_shards/"}
 	return []sim.Fault{
-		{Name: "isolate", Inject: allLinks(cut, cut), KnownStalls: misled},
-		{Name: "mute", Inject: allLinks(cut, healthy), KnownStalls: misled},
-		{Name: "deaf", Inject: allLinks(healthy, cut), KnownStalls: misled},
+		{Name: "isolate", Inject: allLinks(cut, cut)},
+		{Name: "mute", Inject: allLinks(cut, healthy)},
+		{Name: "deaf", Inject: allLinks(healthy, cut)},
 		{Name: "cut-link", Inject: oneLink(cut, cut)},
 		{Name: "one-way-link", Inject: oneLink(firewall, healthy)},
 		{Name: "flapping-link", Inject: flappingLink},
