@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/api"
+	"leat/cmd/server"
 	"leat/internal/simnet"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -150,10 +151,11 @@ func TestSlowNodeStaysReady(t *testing.T) {
 }
 
 func TestHangingDisk(t *testing.T) {
+	quiet := func(s *server.Settings) { s.CompareEvery = "1h" } // a node that syncs does not probe its disk
 	for _, nodes := range []int{1, 3} {
 		for _, idle := range []bool{false, true} {
 			t.Run(fmt.Sprintf("nodes=%d,idle=%v", nodes, idle), func(t *testing.T) {
-				sim.Test(t, func(t *testing.T, seed uint64) { testHangingDisk(sim.Start(t, seed, nodes), idle) })
+				sim.Test(t, func(t *testing.T, seed uint64) { testHangingDisk(sim.Start(t, seed, nodes, quiet), idle) })
 			})
 		}
 	}
@@ -170,6 +172,7 @@ func testHangingDisk(c *sim.Cluster, idle bool) {
 	c.Must(err)
 	defer session.Close(ctx)
 	if len(nodes) > 1 {
+		c.AwaitSettled()
 		c.Transfer(2, victim)
 	}
 	watcher := c.NewClient("watcher")
