@@ -76,6 +76,7 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 		found = append(found, d.checkMember(&seen.Nodes[i], &visits[i], seen.NodeID))
 	}
 	found = append(found, checkQuorum(seen, visits), d.checkIdentity(seen))
+	found = append(found, checkLinks(seen.BrokenLinks)...)
 	found = append(found, checkShards(seen)...)
 	found = append(found, checkTransactionRanges(seen.Shards)...)
 	found = append(found, checkRecords(names, visits)...)

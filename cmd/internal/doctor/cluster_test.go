@@ -115,6 +115,12 @@ func TestDoctorOfACluster(t *testing.T) {
 		"diverged":                {func(w *ward) { w.seen.Nodes[2].Diverged = []uint64{2, 3} }, "member c fail, quorum warn", "shard 2, 3; leat cluster rejoin --node-id c"},
 		"no leader":               {func(w *ward) { w.seen.Shards[1].LeaderID = nil }, "shard 2 fail", "data shard without a leader"},
 		"behind":                  {func(w *ward) { w.seen.Shards[1].Replicas[2].Lag = &late }, "shard 2 warn", "node c is 1,234,567 entries behind"},
+		"link down": {func(w *ward) {
+			w.seen.BrokenLinks = []api.BrokenLink{{From: "b", To: "c", Down: true}}
+		}, "quorum warn, link warn", "node b cannot reach node c; one more loss can stop writes"},
+		"link not steady": {func(w *ward) {
+			w.seen.BrokenLinks = []api.BrokenLink{{From: "b", To: "c"}}
+		}, "link warn", "from node b to node c has failed recently"},
 		"damaged records": {func(w *ward) {
 			if err := json.Unmarshal([]byte(`{"damaged":[{"file":"/data/7.seg"}]}`), &w.seen.Shards[1]); err != nil {
 				panic(err)

@@ -12,12 +12,16 @@ import (
 type majority struct {
 	shard         uint64
 	there, voters int
-	impaired      int // those that answer, but cannot serve the shard
+	impaired      int  // those that answer, but cannot serve the shard
+	linkDown      bool // between two of those that answer
 }
 
 // spare returns how many more voters may fail. It is negative if the majority is lost.
 func (m majority) spare() int {
 	spare := m.there - (m.voters/2 + 1)
+	if m.linkDown && m.voters == fewestReplicas { // the ends of the link are no majority without the third voter
+		return min(spare, 0)
+	}
 	return max(spare-m.impaired, min(spare, 0)) // an impaired node may still vote
 }
 
@@ -30,6 +34,7 @@ func majorities(seen api.ClusterState, visits []visit) (all []majority) {
 	}
 	for _, s := range seen.Shards {
 		m := majority{shard: s.Shard}
+		var answering []string
 		for _, r := range s.Replicas {
 			n, known := nodes[r.ID]
 			if !known || r.NonVoting || n.State == "joining" || n.State == "leaving" && len(s.Replicas) == len(nodes) {
@@ -38,6 +43,7 @@ func majorities(seen api.ClusterState, visits []visit) (all []majority) {
 			m.voters++
 			if n.Reachable && len(n.Diverged) == 0 {
 				m.there++
+				answering = append(answering, n.ID)
 				if isImpaired(&n, visited[n.ID], s.Shard) {
 					m.impaired++
 				}
@@ -46,6 +52,7 @@ func majorities(seen api.ClusterState, visits []visit) (all []majority) {
 		if s.LeaderID == nil && s.Kind == "data" && len(nodes) > fewestReplicas {
 			m.voters = max(m.voters, fewestReplicas) // it still counts the replicas of nodes that were removed meanwhile
 		}
+		m.linkDown = hasLinkDown(seen.BrokenLinks, answering)
 		all = append(all, m)
 	}
 	return all
@@ -73,6 +80,9 @@ func checkQuorum(seen api.ClusterState, visits []visit) Finding {
 	switch spare := weakest.spare(); {
 	case spare < 0:
 		return Finding{"quorum", StatusFail, message + ": nothing can be written to that shard", restore}
+	case spare == 0 && weakest.linkDown:
+		return Finding{"quorum", statusWarn, message + ": a link between them is down, so one more loss can stop writes",
+			"repair the link before any node is restarted"}
 	case spare == 0:
 		return Finding{"quorum", statusWarn, message + ": one more loss stops writes",
 			"bring the members above back before anything else is restarted; with none missing, add members up to three or five"}
