@@ -3676,6 +3676,11 @@ export interface operations {
                             shard?: number;
                             task: string;
                         }[];
+                        broken_links?: {
+                            down: boolean;
+                            from: string;
+                            to: string;
+                        }[];
                         cluster_version?: {
                             active: string;
                             held_back_by?: {
@@ -3707,6 +3712,10 @@ export interface operations {
                             raft_address?: string | null;
                             reachable?: boolean;
                             state?: string;
+                            unserved?: {
+                                reason: string;
+                                shard: number;
+                            }[];
                             url: string | null;
                         }[];
                         /** @constant */
@@ -3753,6 +3762,7 @@ export interface operations {
                             transaction_ranges?: {
                                 [key: string]: number;
                             };
+                            unserved?: string;
                         }[];
                         version?: string;
                     };
