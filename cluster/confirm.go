@@ -2,20 +2,20 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
 	"leat/cluster/state"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
 
 // retry calls try with a shard and its leader until try returns nil or an error other than NoQuorum, or ctx ends.
 // NoQuorum means that the request was certainly not executed. Between two attempts, retry waits for retryEvery or until
-// the leader changes. It does not retry a request that has waited in a freeze.
+// the leader changes. It does not retry a request that has waited in a freeze, or whose client has left.
 //
 // The shard is looked up for each attempt, because it is replaced when this node gets a replica or gives one up.
 func (s *shards) retry(ctx context.Context, id uint64, try func(in *shard, leader uint64) error) error {
@@ -29,9 +29,10 @@ func (s *shards) retry(ctx context.Context, id uint64, try func(in *shard, leade
 		f := fault.As(err)
 		if f != nil && f.Code == raftfault.CodeShuttingDown && in.contents.IsLacking() {
 			err = raftfault.NoQuorum(errReplicaRemoved) // only the replica has stopped, not the node
-		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || errors.Is(err, errFrozen) {
+		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || isStale(err) {
 			return err
 		}
+		arrival.NoteDelay(ctx)
 		select {
 		case <-ctx.Done():
 			return err

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/cluster/transactions"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log"
@@ -165,6 +166,10 @@ func (l *heldLock) Commit(ctx context.Context) error {
 		err := l.txn.End(ctx, true)
 		if err == nil || fault.CodeOf(err) == bus.CodeProducerFenced {
 			return explainLost(err)
+		}
+		// The abort fails if an earlier attempt has decided the commit, which the next one then completes.
+		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
+			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock, because a client has left")
 		}
 		if fault.CodeOf(err) == raftfault.CodeShuttingDown || tick.Sleep(ctx, retryEvery) != nil {
 			return fault.New(fault.Timeout, raftfault.CodeUnknownOutcome,

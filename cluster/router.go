@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -41,6 +42,7 @@ type command struct {
 	copies int    // bytes that a node writes in addition when it applies the command
 	grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
 	keyed  *Keyed // the command has an idempotency key and can be repeated; nil = it has none
+	ticket Ticket // zero unless another node has forwarded the command
 
 	// At most one of these is set. It has what encode appends, so that growth need not copy a large command.
 	append *proposal.Append
@@ -107,7 +109,7 @@ func (r *router) doHere(ctx context.Context, s *shard, term uint64, c command) (
 		}
 		defer s.growing.release(growth)
 	}
-	if err := s.admit(c.keyed); err != nil {
+	if err := cmp.Or(checkClient(ctx), r.peers.checkTicket(ctx, c.ticket), s.admit(c.keyed)); err != nil {
 		return batch.Result{}, err
 	}
 	done, err := s.callIn(ctx, term, c.size, c.encode)
@@ -131,6 +133,9 @@ func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c comma
 		return err
 	}
 	defer s.growing.release(growth) // early, but the queue holds few idempotency keys
+	if err := checkClient(ctx); err != nil {
+		return err
+	}
 	return s.coalescer.Submit(ctx, lead.term, c.size, c.encode)
 }
 
@@ -163,7 +168,7 @@ func timeoutMs(ctx context.Context) int64 {
 
 // forward sends a command to the leader, and waits until this node has applied it too.
 func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c command) (batch.Result, error) {
-	ticket, release := r.peers.newTicket(lead.id, func() bool { return r.checkFresh(ctx, s, lead) == nil })
+	ticket, release := r.peers.newTicket(lead.id, r.stillWanted(ctx, s, lead))
 	defer release()
 	// The order matters: a freeze that begins after this check makes the ticket late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {

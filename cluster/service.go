@@ -91,13 +91,9 @@ func (s *service) Do(c *Command, a *Answer) error {
 	defer cancel()
 	shard := s.router.shards.of(c.Shard)
 	term := shard.leader.Load().term
-	if err := s.router.peers.checkTicket(ctx, c.Ticket); err != nil {
-		a.Refusal = refusalOf(err)
-		return nil
-	}
 	r, err := s.router.doHere(ctx, shard, term, command{
 		size: len(c.Body), encode: func(dst []byte) []byte { return append(dst, c.Body...) }, grows: c.Adds, keyed: c.Keyed,
-		body: c.Body,
+		body: c.Body, ticket: c.Ticket,
 	})
 	if err != nil {
 		a.Refusal = refusalOf(err)

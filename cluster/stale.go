@@ -21,12 +21,27 @@ import (
 //     node has led their shard all the time, because then the client cannot have written there in between.
 //  4. A forwarded command that reaches the leader late is queued only if its sender still waits for it, and would still
 //     send it.
+//  5. The commands of a delayed request are neither queued nor forwarded once its client has left. Those that are
+//     queued already precede whatever the client writes next.
 
 // errTermEnded is the error for a command whose request depends on a term that has ended. It was not executed.
 var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
 
 // errFrozen is wrapped in the error for a command whose request has waited in a freeze. Retrying it is of no use.
 var errFrozen = errors.New("the node was frozen after the request had arrived, so it was not carried out: send it again")
+
+// checkClient returns an error if the client of a request has abandoned it.
+func checkClient(ctx context.Context) error {
+	if arrival.Abandoned(ctx) {
+		return raftfault.Abandoned()
+	}
+	return nil
+}
+
+// isStale reports whether a command was refused for a reason that holds for all later attempts of its request.
+func isStale(err error) bool {
+	return errors.Is(err, errFrozen) || errors.Is(err, arrival.ErrAbandoned)
+}
 
 // checkFresh returns an error if a command for a shard with this leader belongs to a stale request.
 func (r *router) checkFresh(ctx context.Context, s *shard, lead *leadership) error {
@@ -47,12 +62,23 @@ func (r *router) checkFresh(ctx context.Context, s *shard, lead *leadership) err
 		}
 	}
 	if lead.id == s.self && !changed {
-		return nil
+		return nil // the leader calls checkClient after admission, which may wait
 	}
 	if stamp.At.Before(r.freezes.Cutoff()) {
 		return fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "%w", errFrozen)
 	}
-	return nil
+	return checkClient(ctx)
+}
+
+// stillWanted returns the function that answers the leader about a command that is being forwarded now.
+func (r *router) stillWanted(ctx context.Context, s *shard, lead *leadership) func() bool {
+	sent := time.Now()
+	return func() bool {
+		if time.Since(sent) >= lateAfter { // the leader also asks if its clock is wrong
+			arrival.NoteDelay(ctx)
+		}
+		return r.checkFresh(ctx, s, lead) == nil
+	}
 }
 
 // hasTermSince reports whether the leader and the term of the shard have not changed since a time. The leader also asks
@@ -99,12 +125,20 @@ func (p *peers) checkTicket(ctx context.Context, t Ticket) error {
 	if t.Sender == 0 || p.config.Clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
 	}
-	var wanted bool
-	if err := p.network.Call(ctx, p.name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
-		return raftfault.NoQuorum(err)
-	}
-	if !wanted {
-		return raftfault.NoQuorum(errors.New("the command reached the leader too late"))
+	// A late confirmation is outdated too. But if several in a row are late, the network is merely slow.
+	const maxCalls = 3
+	for range maxCalls {
+		asked := time.Now()
+		var wanted bool
+		if err := p.network.Call(ctx, p.name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
+			return raftfault.NoQuorum(err)
+		}
+		if !wanted {
+			return raftfault.NoQuorum(errors.New("the command reached the leader too late"))
+		}
+		if time.Since(asked) < 2*lateAfter {
+			break
+		}
 	}
 	return nil
 }

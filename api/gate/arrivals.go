@@ -17,8 +17,10 @@ type Freezes interface {
 // Arrivals tells when the requests of a connection arrived. Usually that is when they are read. But a request may have
 // been in the socket during a freeze, so after one Arrivals asks the kernel until it sees a new request.
 //
-// Only the goroutine that reads the connection may use it. The zero value knows of no freezes.
+// Only the goroutine that reads the connection may use it, apart from Client.
 type Arrivals struct {
+	Client *Presence
+
 	freezes Freezes
 	socket  net.Conn
 	opened  time.Time
@@ -30,7 +32,8 @@ type Arrivals struct {
 
 // NewArrivals returns the Arrivals of a socket that has just been accepted. freezes may be nil.
 func NewArrivals(freezes Freezes, socket net.Conn) Arrivals {
-	return Arrivals{freezes: freezes, socket: socket, opened: time.Now()}
+	now := time.Now()
+	return Arrivals{Client: &Presence{socket: socket, opened: now}, freezes: freezes, socket: socket, opened: now}
 }
 
 // Expect is called before a request is read, if clients send requests without waiting for responses. buffered says
@@ -39,12 +42,14 @@ func NewArrivals(freezes Freezes, socket net.Conn) Arrivals {
 // Requests that did not fit into the socket during a freeze arrive after it. They are recognized by following a stale
 // request without a pause.
 func (a *Arrivals) Expect(buffered bool) {
+	a.Client.EndRequest()
 	a.queued = a.stale && (buffered || hasUnread(a.socket))
 }
 
 // Next returns when the request arrived whose first bytes have just been read.
 func (a *Arrivals) Next() time.Time {
 	now := time.Now()
+	a.Client.begin(now.Sub(a.opened))
 	if a.freezes == nil {
 		return now
 	}

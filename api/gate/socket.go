@@ -2,6 +2,7 @@ package gate
 
 import (
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -18,6 +19,19 @@ func lastReceived(c net.Conn) (idle time.Duration, closed bool) {
 		return time.Since(received), hungUp
 	}
 	return kernelLastReceived(c)
+}
+
+// isClosed reports whether either side has closed a socket. It returns false if the system cannot tell.
+func isClosed(c net.Conn) bool {
+	if _, closed := lastReceived(c); closed {
+		return true
+	}
+	s, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := s.SyscallConn()
+	return err != nil || raw.Control(func(uintptr) {}) != nil
 }
 
 // hasUnread reports whether a socket has data that has not been read.

@@ -128,6 +128,7 @@ func (r *call) try(step func() error) (ok bool) {
 func (r *call) receive(size int) ([]byte, error) {
 	deadline := time.Now().Add(r.server.limits.ReadTimeout)
 	fill := func(buffer []byte) error {
+		defer r.arrivals.Client.ExcludeRead(time.Now())
 		_ = r.SetReadDeadline(deadline)
 		return transferError(&r.requestMemory, r.requestMemory.ReadFull(r.Conn, buffer))
 	}

@@ -135,6 +135,7 @@ func (r *call) answer() (net.Buffers, error) {
 		defer context.AfterFunc(r.requestMemory.Budget.Shortage(), cancel)()
 	}
 	r.stamp.Shard = r.termShard()
+	r.stamp.Client = r.waitingClient()
 	handle := (*call).handle
 	if r.server.brokers.withdrawn() {
 		handle = (*call).handleWithdrawn

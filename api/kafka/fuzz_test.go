@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/api/gate"
 	"leat/internal/testenv"
 )
 
@@ -68,6 +69,7 @@ func (g limited) send(t *testing.T, token string, request []byte) {
 	defer endPolls()
 	near, far := net.Pipe()
 	c := &conn{Conn: far, server: g.Server, calls: calls, polls: polls, login: login{token: sha256.Sum256([]byte(token))}}
+	c.arrivals = gate.NewArrivals(nil, far)
 	before, served := memoryInUse(), make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() { _, _ = near.Write(request[sizeBytes:]) })
@@ -201,6 +203,7 @@ func TestClientsThatDoNotRead(t *testing.T) {
 	for range clients {
 		near, far := net.Pipe()
 		c := &conn{Conn: far, server: g.Server, calls: ctx, polls: ctx, login: login{token: sha256.Sum256([]byte("boss"))}}
+		c.arrivals = gate.NewArrivals(nil, far)
 		running.Go(c.serve)
 		_, _ = near.Write(frame(q))
 		context.AfterFunc(ctx, func() { _ = near.Close() })

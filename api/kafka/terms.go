@@ -46,6 +46,19 @@ func (r *call) termShard() uint64 {
 	return 0
 }
 
+// waitingClient returns the client whose leaving cancels the writes of the request, as in arrival.Stamp.
+func (r *call) waitingClient() arrival.Client {
+	switch q := r.request.(type) {
+	case *produceRequest:
+		if q.Acks == 0 { // the client has not given up: it never waits
+			return nil
+		}
+	case *kmsg.JoinGroupRequest, *kmsg.ConsumerGroupHeartbeatRequest: // they write for the whole group
+		return nil
+	}
+	return r.arrivals.Client
+}
+
 // ifLeader returns the shard if this node leads it, and otherwise 0. It is for administrative calls, which any node
 // accepts. A follower forwards them and waits for elections, as it does with writes over HTTP.
 func (r *call) ifLeader(shard uint64) uint64 {
@@ -57,7 +70,7 @@ func (r *call) ifLeader(shard uint64) uint64 {
 
 // inTermOf returns a context for the part of the request that depends on the term of a shard.
 func (r *call) inTermOf(ctx context.Context, shard uint64) context.Context {
-	return arrival.NewContext(ctx, &arrival.Stamp{At: r.stamp.At, Shard: shard})
+	return arrival.NewContext(ctx, &arrival.Stamp{At: r.stamp.At, Shard: shard, Client: r.stamp.Client})
 }
 
 // coordinates reports whether this node coordinates a group or a transactional ID, and has done so in the same term

@@ -147,7 +147,7 @@ func (c *conn) forgetInterrupt() {
 
 // stamped returns the context for the statements of the current message. Their writes are refused once it is stale.
 func (c *conn) stamped() context.Context {
-	c.stamp = &arrival.Stamp{At: c.arrived}
+	c.stamp = &arrival.Stamp{At: c.arrived, Client: c.arrivals.Client}
 	return arrival.NewContext(c.ctx, c.stamp)
 }
 
@@ -190,10 +190,12 @@ func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
 			return 0, nil, err
 		}
 		body = append(make([]byte, 0, next), body...)[:next]
-		c.readUntil(time.Now().Add(c.config.Limits.Timeout))
+		began := time.Now()
+		c.readUntil(began.Add(c.config.Limits.Timeout))
 		if err := c.request.ReadFull(c.in, body[have:]); err != nil {
 			return 0, nil, errGone
 		}
+		c.arrivals.Client.ExcludeRead(began)
 	}
 	return kind, body, nil
 }

@@ -71,6 +71,9 @@ func (c *conn) Read(p []byte) (int, error) {
 			_ = c.SetReadDeadline(time.Time{})
 		}
 	}
+	if c.state.Load() != stateIdle {
+		defer c.arrivals.Client.ExcludeRead(time.Now())
+	}
 	n, err := c.Conn.Read(p)
 	if n == 0 && c.state.Load() == stateIdle && errors.Is(err, os.ErrDeadlineExceeded) {
 		n, err = c.readArrived(p)

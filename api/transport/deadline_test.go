@@ -18,6 +18,7 @@ func TestConnectionKeepsItsDeadline(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
 		c := &conn{Conn: near, listener: newListener(nil, nil, new(gate.Gate), time.Minute, nil), login: login{done: true}}
+		c.arrivals = gate.NewArrivals(nil, near)
 		c.state.Store(stateReceiving)
 		start := time.Now()
 		for _, s := range []int{10, 25} {
@@ -47,6 +48,7 @@ func TestArrivedRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := &conn{Conn: near, listener: newListener(nil, nil, new(gate.Gate), time.Minute, nil), login: login{done: true}}
+		c.arrivals = gate.NewArrivals(nil, near)
 		go func() { _, _ = far.Write([]byte("GET")) }()
 		c.listener.drain()
 		time.Sleep(time.Second)

@@ -106,7 +106,7 @@ func (r *Request) UntilShutdown() context.Context { return r.server.base }
 // handler begins none. It also ends if the client leaves while there is nothing to write, for example because a filter
 // drops all rows.
 func (r *Request) WhileReceiving() context.Context {
-	ctx, cancel := context.WithCancel(r.server.base)
+	ctx, cancel := context.WithCancel(r.stamped(r.server.base))
 	c := &receiver{cancel: cancel}
 	hangup := r.server.gate.OnHangup(r.socket(), c.hungUp).Begin()
 	c.end = func() {

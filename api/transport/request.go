@@ -61,6 +61,9 @@ func (r *Request) finish() {
 	for _, end := range r.ends {
 		end()
 	}
+	if r.conn != nil {
+		r.conn.arrivals.Client.EndRequest()
+	}
 	if r.body != nil {
 		s.recycleBody(r.body)
 	}
@@ -184,10 +187,10 @@ func (r *Request) Timeout(d time.Duration) context.Context {
 	return ctx
 }
 
-// stamped adds the arrival of the request to a context, so that its writes are refused once it is stale.
+// stamped adds the arrival of the request to a context, so that its writes are refused once it is stale or abandoned.
 func (r *Request) stamped(ctx context.Context) context.Context {
-	if c, ok := r.http.Context().Conn().(*conn); ok && r.server.gate.Freezes != nil {
-		return arrival.NewContext(ctx, &arrival.Stamp{At: c.arrived})
+	if c, ok := r.http.Context().Conn().(*conn); ok {
+		return arrival.NewContext(ctx, &arrival.Stamp{At: c.arrived, Client: c.arrivals.Client})
 	}
 	return ctx
 }

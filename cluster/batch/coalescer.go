@@ -13,6 +13,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
+	"leat/internal/arrival"
 	"leat/internal/fault"
 )
 
@@ -207,9 +208,13 @@ func (c *Coalescer) enqueue(
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if (c.isFull(size) || c.waiting > 0 && size > smallBytes) && !c.awaitRoom(ctx, size) {
+	waits := c.isFull(size) || c.waiting > 0 && size > smallBytes
+	if waits && !c.awaitRoom(ctx, size) {
 		return ticket{}, false, fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
 			"the shard takes no writes at the moment: %v", context.Cause(ctx))
+	}
+	if waits && arrival.Abandoned(ctx) {
+		return ticket{}, false, raftfault.Abandoned()
 	}
 	if c.closed {
 		return ticket{}, false, raftfault.ShuttingDown()

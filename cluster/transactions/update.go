@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -153,7 +154,7 @@ func (c *Coordinator) deliver(ctx context.Context, s stored) (stored, error) {
 	if !s.phase.ending() {
 		return s, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
+	ctx, cancel := context.WithTimeout(arrival.WithoutClient(ctx), deliveryTimeout) // readers wait for the outcome
 	defer cancel()
 	err := c.participants.End(ctx, s.ref(), s.phase == committing, s.commitMs, union(s.records, s.offsets))
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package arrival records when a request arrived and when the process was frozen. With both, a node can refuse a write
-// that its client may have given up and repeated at another node, where it would overwrite newer data.
+// Package arrival records when a request arrived, whether its client still waits, and when the process was frozen. With
+// these, a node can refuse a write that its client may have given up, and that would overwrite newer data.
 package arrival
 
 import (
@@ -13,6 +13,8 @@ type Stamp struct {
 	At time.Time
 	// Shard is the shard whose leader and term must not change after At. It is 0 if there is none, or EachShard.
 	Shard uint64
+	// Client is nil if the writes are carried out even after the client has left.
+	Client Client
 }
 
 // EachShard stands for the shard to which a write goes.

@@ -200,12 +200,12 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		defer c.changed.Broadcast()
 		defer func() { c.writing = false }()
 	}
-	writable := func() bool { return c.unread < bufferBytes || c.receivedEnd != nil }
+	writable := func() bool { return c.unread < bufferBytes || c.peerIsGone() }
 	for n < len(p) {
 		if err := c.await(&c.writeDeadline, writable); err != nil {
 			return n, opError("write", err)
 		}
-		if c.receivedEnd != nil {
+		if c.peerIsGone() {
 			return n, opError("write", syscall.EPIPE)
 		}
 		size := min(len(p)-n, bufferBytes-c.unread, packetBytes)
@@ -213,6 +213,17 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		n += size
 	}
 	return n, nil
+}
+
+// peerIsGone reports whether this end knows that the peer reads no more.
+func (c *conn) peerIsGone() bool {
+	return c.receivedEnd != nil && (c.receivedEnd != io.EOF || c.peer.err != nil)
+}
+
+// CloseWrite closes the sending side of a simulated connection, which must not be written afterwards.
+func CloseWrite(simulated net.Conn) {
+	c := simulated.(*conn)
+	c.update(func() { c.send(packet{end: io.EOF}) })
 }
 
 func (c *conn) Close() error {

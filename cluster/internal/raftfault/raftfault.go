@@ -5,6 +5,7 @@ package raftfault
 import (
 	"errors"
 
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -36,6 +37,10 @@ func Restoring(shard uint64) error {
 func NoQuorum(cause error) error {
 	return fault.New(fault.Unavailable, CodeNoQuorum, "no majority of the shard answers: %w", plain(cause))
 }
+
+// Abandoned returns the error for a write whose client has left. It was not executed. Only a client that has closed
+// just its sending side reads it.
+func Abandoned() error { return fault.New(fault.Unavailable, CodeNoQuorum, "%w", arrival.ErrAbandoned) }
 
 // UnknownOutcome returns the error for a write that was proposed but not confirmed. It may still be applied.
 func UnknownOutcome(cause error) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/internal/arrival"
 	"leat/queries"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
@@ -67,7 +68,7 @@ func (e *execution) copyOnce(ctx context.Context, c *sql.CreateTableAs) (tag str
 		return err
 	})
 	if err != nil {
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+		undo, cancel := context.WithTimeout(context.WithoutCancel(arrival.WithoutClient(ctx)), undoTime)
 		defer cancel()
 		if failure := e.queries.Undeclare(undo, d.Name); failure != nil {
 			e.warn("the empty table remains, because it could not be dropped: " + failure.Error())

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -38,7 +39,7 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	defer func() { answerOffers(accepted, outcome) }()
 	err = w.appendAll(ctx, lock, all)
 	if err == nil {
-		err = lock.Commit(ctx)
+		err = lock.Commit(onBehalfOf(ctx, accepted))
 	}
 	outcome = err
 	return err
@@ -49,7 +50,7 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 func (w *write) awaitLock(ctx context.Context, partitions []int32) (bus.Lock, error) {
 	var own *offer
 	if w.last.canShare() {
-		own = &offer{attempt: w.last, arrived: arrivalOf(ctx), outcome: make(chan error, 1)}
+		own = &offer{attempt: w.last, arrived: arrivalOf(ctx), client: arrival.ClientOf(ctx), outcome: make(chan error, 1)}
 	}
 	ctx, stop := w.watchProducers(ctx)
 	defer stop()

@@ -18,7 +18,8 @@ import (
 type offer struct {
 	attempt *Attempt
 	arrived time.Time
-	outcome chan error // gets one value if the offer is accepted, before the turn of the accepting statement ends
+	client  arrival.Client // may be nil
+	outcome chan error     // gets one value if the offer is accepted, before the turn of the accepting statement ends
 }
 
 // arrivalOf returns when the request of a statement arrived; the zero time if that is not known.
@@ -39,6 +40,9 @@ func (w *write) acceptOffers(ctx context.Context, locked map[int32]log.Offset) (
 	}
 	size, arrived := w.last.sizeBytes(), arrivalOf(ctx)
 	accepted = w.turn.accept(func(o *offer) bool {
+		if o.client != nil && o.client.Abandoned() {
+			return false
+		}
 		// The log refuses a request that is stale, but it only checks this one. An older request may be stale already.
 		if o.arrived.Before(arrived) || !o.attempt.holdsAt(locked) || size+o.attempt.sizeBytes() > appendBytes {
 			return false
@@ -55,6 +59,16 @@ func (w *write) acceptOffers(ctx context.Context, locked map[int32]log.Offset) (
 		all.include(o.attempt)
 	}
 	return accepted, all
+}
+
+// onBehalfOf returns the context for a commit that includes accepted offers. If any of their clients leaves, the lock
+// is lost, and each statement tries again by itself.
+func onBehalfOf(ctx context.Context, accepted []*offer) context.Context {
+	clients := []arrival.Client{arrival.ClientOf(ctx)}
+	for _, o := range accepted {
+		clients = append(clients, o.client)
+	}
+	return arrival.WithClients(ctx, clients)
 }
 
 // include appends copies of the records of another attempt. Each partition gets one block.

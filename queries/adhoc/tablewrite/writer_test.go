@@ -465,3 +465,26 @@ func TestInsertsThatShareALockShareOnlyAnUnknownOutcome(t *testing.T) {
 		s.want("lock[0 1] append append commit lock[0 1] append append lock[0 1] append append commit", "a=2 x=2")
 	})
 }
+
+// leftClient is an arrival.Client that has abandoned its request.
+type leftClient struct{}
+
+func (leftClient) Abandoned() bool { return true }
+func (leftClient) NoteDelay()      {}
+
+func TestAbandonedInsertDoesNotShareALock(t *testing.T) {
+	inBubble(t, func(s *scene) {
+		s.script(map[int]func() error{1: sleeps, 5: fails(fault.Unavailable, "no_quorum")})
+		abandoned := func() error {
+			ctx := arrival.NewContext(s.t.Context(), &arrival.Stamp{Client: leftClient{}})
+			return s.writer.Write(ctx, s.topic, insert("2", "a", "x"))
+		}
+		if got := s.queueUp(s.writes(insert("1", "a", "x")), abandoned); got != ",no_quorum" {
+			s.t.Errorf("the errors are %q", got)
+		}
+		ctx := arrival.NewContext(s.t.Context(), new(arrival.Stamp))
+		if !arrival.Abandoned(onBehalfOf(ctx, []*offer{{}, {client: leftClient{}}})) {
+			s.t.Error("a shared commit ignores a client that has left since")
+		}
+	})
+}
