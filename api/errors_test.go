@@ -230,7 +230,7 @@ $ curl -s localhost:1109/broker/topics -d '{}'
 {"ok":false,"error":"missing_topic","message":"Topic name is required","docs":"/docs/errors/missing_topic","pointer":"/name"}
 ` + "```" + `
 
-` + "`error`" + ` is one of the codes below. ` + "`docs`" + ` is the path of a page on the node that says what to do. Some errors have more fields: ` + "`pointer`, `line` and `column`" + ` point into the JSON you sent, ` + "`parameter`" + ` names a parameter, and ` + "`retryable`" + ` says that the same call may succeed later.
+` + "`error`" + ` is one of the codes below. ` + "`docs`" + ` is the path of a page on the node that says what to do. Some errors have more fields: ` + "`pointer`, `line` and `column`" + ` point into the JSON you sent, ` + "`parameter`" + ` names a parameter, and ` + "`retryable`" + ` is true if the same call may succeed later and is [safe to repeat](http/cluster.md#which-calls-you-can-repeat).
 
 Codes and statuses never change, messages may. The schema registry has [codes of its own](schemas.md#errors).
 

@@ -123,8 +123,8 @@ func TestProduceTimeout(t *testing.T) {
 	s.want(200, `{"ok":true,"first_offset":null,"count":2,"partition":null,"batch_id":0,"sealed":false,"durable":false,"mode":"sealed","synced":false}`,
 		"POST", "/broker/topics/t/produce-ndjson?timeout_ms=5", "x\ny")
 	m := s.wantError(503, "unknown_outcome", "POST", "/broker/topics/t/produce", "x")
-	if m["retryable"] != true {
-		t.Errorf("not retryable: %v", m)
+	if m["retryable"] != false {
+		t.Errorf("retryable without an idempotency key: %v", m)
 	}
 	s.node.failAppends(func(context.Context, bus.Append) error {
 		return fault.New(fault.Unavailable, "no_quorum", "No quorum")

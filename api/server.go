@@ -93,7 +93,7 @@ func servedRoutes(table []route, c *Config) []transport.Route {
 		if r.path == "/metrics" && c.OpenMetrics {
 			r.scope = access.Public
 		}
-		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.call.handle}
+		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.handler()}
 		routes[i].Diskless = isDiskless(r.path)
 		if r.path == "/" {
 			routes[i].Browser = web.page

@@ -73,6 +73,19 @@ func Classify(err error) *fault.Error {
 	}
 }
 
+func isTemporary(f *fault.Error) bool { return f.Kind == fault.Unavailable || f.Kind == fault.Timeout }
+
+// Unrepeatable returns the error for a request that is not idempotent. It is retryable only if the request has
+// certainly had no effect: its outcome is known, and it has neither "written" records nor "completed" statements.
+func Unrepeatable(err error) error {
+	f := Classify(err)
+	mayHaveEffect := f.Kind == fault.Timeout || f.Detail["written"] != nil || f.Detail["completed"] != nil
+	if mayHaveEffect && (isTemporary(f) || f.Detail["retryable"] != nil) {
+		return f.With("retryable", false)
+	}
+	return err
+}
+
 // Append appends the JSON body of an error response: the fixed members first, then the details of the fault, sorted by
 // name.
 func Append(dst []byte, f *fault.Error) []byte {
@@ -82,7 +95,7 @@ func Append(dst []byte, f *fault.Error) []byte {
 	dst = codecs.AppendJSONString(dst, f.Message)
 	dst = append(dst, `,"docs":`...)
 	dst = codecs.AppendJSONString(dst, docsPath(f.Code))
-	if f.Kind == fault.Unavailable || f.Kind == fault.Timeout {
+	if isTemporary(f) && f.Detail["retryable"] == nil {
 		dst = append(dst, `,"retryable":true`...)
 	}
 	names := make([]string, 0, len(f.Detail))

@@ -174,7 +174,7 @@ func Table() []Entry {
 		{"unknown_member", "400", "The call does not know this field or parameter.",
 			"The message names the nearest known one."},
 		{"unknown_outcome", "503", "Time ran out; the write may have happened.",
-			"Repeat it with the same idempotency key."},
+			"Repeat it if `retryable` is true. Otherwise first check whether it has happened."},
 		{"unknown_parameter", "400", "The call does not know this field or parameter.",
 			"The message names the nearest known one."},
 		{"unknown_query", "404", "There is no query or topic of this name.",

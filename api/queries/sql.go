@@ -137,7 +137,7 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 			}
 		}
 		if failure != nil { // the client reads the reason at the end of the incomplete file
-			a.rows = httperror.Append(nil, httperror.Classify(failure))
+			a.rows = httperror.Append(nil, httperror.Classify(httperror.Unrepeatable(failure)))
 		}
 		if err == nil {
 			_, err = w.Write(a.rows)

@@ -26,7 +26,8 @@ var ErrCanceled = sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement d
 
 // explain gives a SQLSTATE to an error that has none.
 func (e *execution) explain(ctx context.Context, err error) error {
-	if sqlstate.As(err) != nil && (ctx.Err() == nil || hasState(err, sqlstate.SerializationFailure)) {
+	tellsOutcome := hasState(err, sqlstate.SerializationFailure) || hasState(err, sqlstate.StatementCompletionUnknown)
+	if sqlstate.As(err) != nil && (ctx.Err() == nil || tellsOutcome) {
 		return err
 	}
 	f := cmp.Or(fault.As(err), fault.New(fault.Internal, "internal", "%w", err))
@@ -34,7 +35,10 @@ func (e *execution) explain(ctx context.Context, err error) error {
 	case errors.Is(err, workload.ErrEvicted):
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "%s", f.Message).
 			WithHint("%s, whose state continues on disk.", lessWorkAdvice)
-	case f.Code == codeOverloaded || f.Code == codeUnknownOutcome:
+	case f.Code == codeUnknownOutcome:
+		return faultState{f, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "%s", f.Message).
+			WithHint("Check whether the statement has taken effect before you run it again.")}
+	case f.Code == codeOverloaded:
 	case f.Code == codeNoQuorum && ctx.Err() == nil: // its cause is a deadline, but not that of the statement
 	case errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded):
 		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to statement timeout of %v", e.Timeout).
