@@ -19,6 +19,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/monitor"
 )
 
 const (
@@ -52,6 +53,7 @@ type consumption struct {
 	skipped   int64
 	pastEnd   int64       // how far the committed offset is past the end of the log, in records
 	holds     []*bus.Hold // set if there are no messages
+	stale     *monitor.Stale
 	count     int
 	truncated bool
 	more      bool // see fill
@@ -71,6 +73,7 @@ func (h *consumeHandler) consume(req *transport.Request) error {
 	if out, err = h.fill(req, r, out); err == nil && r.count == 0 && wait > 0 {
 		out, err = h.longPoll(req, r, out, wait)
 	}
+	r.stale = node.MarkStale(req, h.node.StaleTopic(r.topic, r.partition))
 	if err == nil && r.more {
 		return h.sendLong(req, r, out)
 	}
@@ -110,7 +113,7 @@ func (r *consumption) appendEnd(out []byte) []byte {
 	if r.pastEnd > 0 {
 		out = appendField(out, "past_end", r.pastEnd)
 	}
-	return append(appendHolds(out, r.holds), '}')
+	return append(node.AppendStale(appendHolds(out, r.holds), r.stale), '}')
 }
 
 // appendHolds appends the member "held_by" unless there are no holds.
@@ -334,12 +337,12 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 	return nil
 }
 
-// longPoll waits for new records and calls fill again, until there is a message, the wait time is over or the client
-// has disconnected.
+// longPoll waits for new records and calls fill again, until there is a message, the wait time is over, the client
+// has disconnected or the node is stale.
 func (h *consumeHandler) longPoll(
 	req *transport.Request, r *consumption, out []byte, wait time.Duration,
 ) ([]byte, error) {
-	ctx := req.WhileConnected(req.Timeout(wait))
+	ctx := h.node.UntilStale(req.WhileConnected(req.Timeout(wait)), req, r.topic, r.partition)
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, r.topic))
 	for r.count == 0 {
 		arrived, err := h.node.Wait(r.topic, r.partition, r.from)

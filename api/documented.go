@@ -3,6 +3,7 @@ package api
 import (
 	"leat/api/transport"
 	"leat/log/bus"
+	"leat/queries/monitor"
 )
 
 // The types in this file describe JSON that is not made from them: errors, which package httperror writes, and the
@@ -86,10 +87,11 @@ type message struct {
 
 // page ends the answer of every consume request.
 type page struct {
-	Count     int   `json:"count"`
-	Truncated bool  `json:"truncated"`
-	Skipped   int64 `json:"skipped,omitzero"`  // records that were deleted before they were read
-	PastEnd   int64 `json:"past_end,omitzero"` // records that the group has committed past the end
+	Count     int            `json:"count"`
+	Truncated bool           `json:"truncated"`
+	Skipped   int64          `json:"skipped,omitzero"`  // records that were deleted before they were read
+	PastEnd   int64          `json:"past_end,omitzero"` // records that the group has committed past the end
+	Stale     *monitor.Stale `json:"stale,omitzero"`
 	held
 }
 
@@ -116,6 +118,7 @@ type takenAnswer struct {
 	Messages []leasedMessage `json:"messages"`
 	Count    int             `json:"count"`
 	PastEnd  int64           `json:"past_end,omitzero"`
+	Stale    *monitor.Stale  `json:"stale,omitzero"`
 	held
 }
 

@@ -12,6 +12,7 @@ import (
 	"leat/api/transport"
 	running "leat/queries"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/monitor"
 	"leat/queries/sink"
 	"leat/queries/source"
 )
@@ -38,7 +39,7 @@ func openAPI(sinks sink.Kinds) schema {
 		"openapi": "3.1.0",
 		"info": schema{
 			"title": "Leat", "version": "1",
-			"description": "A replicated log with stream queries. Refusals have one form, the schema Error; GET /docs/errors lists the codes. Those of the schema registry have the form SchemaError.",
+			"description": "A replicated log with stream queries. Refusals have one form, the schema Error; GET /docs/errors lists the codes. Those of the schema registry have the form SchemaError. A response that is out of date has the schema Stale as JSON in the header Leat-Stale.",
 		},
 		"paths": paths,
 		"components": schema{
@@ -59,6 +60,7 @@ func components() map[reflect.Type]string {
 		reflect.TypeFor[schemas.Draft]():           "Draft",
 		reflect.TypeFor[schemas.Version]():         "SchemaVersion",
 		reflect.TypeFor[appendedAnswer]():          "Appended",
+		reflect.TypeFor[monitor.Stale]():           "Stale",
 		reflect.TypeFor[message]():                 "Message",
 		reflect.TypeFor[querySpec]():               "Spec",
 		reflect.TypeFor[queries.Rows]():            "Rows",

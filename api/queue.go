@@ -81,6 +81,7 @@ func (h *queueHandler) take(req *transport.Request) error {
 	if j.pastEnd > 0 {
 		out = appendField(out, "past_end", j.pastEnd)
 	}
+	out = node.AppendStale(out, node.MarkStale(req, h.node.StaleTopic(j.topic.Name)))
 	return req.SendJSON(append(appendHolds(out, j.holds), '}'))
 }
 
@@ -88,7 +89,7 @@ func (h *queueHandler) take(req *transport.Request) error {
 func (h *queueHandler) await(ctx context.Context, req *transport.Request, j *job, out []byte,
 	wait time.Duration) ([]byte, error) {
 	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because a lease overwrites nothing
-	waiting := req.WhileConnected(req.Timeout(wait))
+	waiting := h.node.UntilStale(req.WhileConnected(req.Timeout(wait)), req, j.topic.Name)
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, j.topic.Name))
 	for {
 		worker := h.workers.Wait(j.topic.Name, j.name)

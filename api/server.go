@@ -81,17 +81,20 @@ func New(c Config) (*transport.Server, error) {
 
 		transactions: &transactionHandler{node: n, transactions: c.Transactions, now: c.Clock},
 	})
-	server.Handle(servedRoutes(table, &c))
+	server.Handle(servedRoutes(table, &c, n))
 	return server, nil
 }
 
 // servedRoutes returns the routes of the table and those of the console.
-func servedRoutes(table []route, c *Config) []transport.Route {
+func servedRoutes(table []route, c *Config, n *node.Node) []transport.Route {
 	web := newConsoleHandler(c.Queries.SinkKinds())
 	routes := make([]transport.Route, len(table))
 	for i, r := range table {
 		if r.path == "/metrics" && c.OpenMetrics {
 			r.scope = access.Public
+		}
+		if r.isOverview() {
+			r.call.handle = markingStale(n, r.call.handle)
 		}
 		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.handler()}
 		routes[i].Diskless = isDiskless(r.path)

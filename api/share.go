@@ -142,6 +142,7 @@ func (h *shareHandler) consume(req *transport.Request) error {
 			return err
 		}
 	}
+	p.stale = node.MarkStale(req, h.node.StaleTopic(m.Topic.Name, p.assignment.Partitions...))
 	return req.SendJSON(p.appendEnd(out))
 }
 
@@ -213,14 +214,15 @@ func (h *shareHandler) readAssigned(
 func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, wait time.Duration) ([]byte, error) {
 	ctx := req.WhileConnected(req.Timeout(wait + h.limits.CallTimeout))
 	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because the writes of a member are fenced
+	waiting := h.node.UntilStale(ctx, req, p.member.Topic.Name, p.assignment.Partitions...)
 	end := time.Now().Add(wait)
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, p.member.Topic.Name))
 	for p.count == 0 && time.Now().Before(end) {
 		renewal := p.joined.Add(p.member.Timeout / 4)
 		changed, stop := h.groups.Watch(&p.member, &p.assignment)
-		woken, err := h.pause(ctx, req, permit, p, changed, min(time.Until(end), time.Until(renewal)))
+		woken, err := h.pause(waiting, req, permit, p, changed, min(time.Until(end), time.Until(renewal)))
 		stop()
-		if err != nil || ctx.Err() != nil {
+		if err != nil || waiting.Err() != nil {
 			return out, err
 		}
 		select {
@@ -281,7 +283,7 @@ func (p *poll) appendEnd(out []byte) []byte {
 		out = append(out, `,"warnings":["another call with this member name has received the records; `+
 			`give each consumer a name of its own"]`...)
 	}
-	return append(appendHolds(out, p.holds), '}')
+	return append(node.AppendStale(appendHolds(out, p.holds), p.stale), '}')
 }
 
 type leftGroup struct {

@@ -16,6 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/monitor"
 )
 
 // A followed partition as NDJSON, one JSON value a line:
@@ -24,6 +25,8 @@ import (
 //	{"offset":7,"partition":0,"value":"…","key":"…"}   any number of messages
 //	{"heartbeat":{"next_offset":8}}
 //	{"ok":false,"error":…}                             last line after an error
+//
+// While the node is stale, "meta" and "heartbeat" have the member "stale". A heartbeat follows each change of that.
 //
 // With server-sent events, a message is the data of an unnamed event whose id is its offset.
 //
@@ -36,14 +39,15 @@ const growthCheck = time.Second
 // tail is a stream of the records of one partition, or of all partitions of a topic.
 type tail struct {
 	*transport.Stream
-	node    *node.Node
-	grants  access.Grants
-	ctx     context.Context // ends when the server has shut down
-	timeout time.Duration   // for a new partition to become known to this node
-	topic   bus.Topic
-	whole   bool // all partitions are followed, and cursors[p] is that of partition p
-	cursors []cursor
-	form    records.Form
+	node      *node.Node
+	grants    access.Grants
+	ctx       context.Context // ends when the server has shut down
+	timeout   time.Duration   // for a new partition to become known to this node
+	topic     bus.Topic
+	whole     bool // all partitions are followed, and cursors[p] is that of partition p
+	cursors   []cursor
+	form      records.Form
+	freshness *node.Freshness
 }
 
 // cursor is the position of a stream in a partition.
@@ -165,10 +169,18 @@ func (h *consumeHandler) stream(req *transport.Request, f *tail, list []bus.Part
 		}
 		f.cursors = append(f.cursors, c)
 	}
+	f.freshness = h.node.NewFreshness(req, f.stale)
 	return req.Stream(access.Consume, node.CoversTopic(access.Consume, f.topic.Name), func(s *transport.Stream) {
-		f.Stream = s
+		f.Stream, s.Status = s, f.freshness
 		f.run()
 	})
+}
+
+func (f *tail) stale() *monitor.Stale {
+	if f.whole {
+		return f.node.StaleTopic(f.topic.Name)
+	}
+	return f.node.StaleTopic(f.topic.Name, f.cursors[0].partition)
 }
 
 // gone returns the error for a cursor whose next record has been deleted.
@@ -188,7 +200,7 @@ func (f *tail) run() {
 	} else {
 		meta = appendField(meta, "partition", int64(f.cursors[0].partition))
 	}
-	f.Event("meta", append(f.appendPastEnd(f.appendPosition(append(meta, ','))), '}'))
+	f.Event("meta", append(f.freshness.Append(f.appendPastEnd(f.appendPosition(append(meta, ',')))), '}'))
 	for open := f.Flush(); open; {
 		found, more, err := f.round()
 		switch {
@@ -267,7 +279,7 @@ func (f *tail) idle() bool {
 		f.cursors[i].arrived = nil // a read also notices that the topic is gone
 	}
 	beat := appendHolds(f.appendPosition([]byte{'{'}), f.node.BlockingTransactions(f.grants, f.topic.Name, partitions...))
-	f.Event("heartbeat", append(f.appendPastEnd(beat), '}'))
+	f.Event("heartbeat", append(f.freshness.Append(f.appendPastEnd(beat)), '}'))
 	return f.Flush()
 }
 

@@ -106,7 +106,7 @@ func (s *shards) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 func (s *shards) settle(ctx context.Context, id uint64) {
 	try := func(id uint64) {
 		_ = s.retry(ctx, id, func(in *shard, leader uint64) error { // after an error, the read may be stale
-			if leader == 0 {
+			if leader == 0 || s.isUnreached(in) {
 				return nil
 			}
 			return in.confirmOnce(ctx)

@@ -71,6 +71,8 @@ type ManagerConfig struct {
 	Version feature.Source
 	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.
 	Confirm func(ctx context.Context, shard uint64) error
+	// Health is nil if the node always serves all shards.
+	Health Health
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
 	// ZoneBytes is snapshot.Config.ZoneBytes, which tests make small.

@@ -74,6 +74,7 @@ type ageReader struct {
 	docs           Documents
 	catalogue      *catalogue.Catalogue
 	sourceProgress func(name string) (source.Progress, error) // nil if no result is reported as stale
+	health         Health                                     // may be nil
 	views          viewAges
 }
 
@@ -336,7 +337,7 @@ func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
 func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	g := ar.newAges()
 	a := g.of(q)
-	s.Stale = a.stale(g.now)
+	s.Stale = withOutage(a.stale(g.now), ar.Outage(q.Name))
 	if s.State != stateRunning {
 		return
 	}

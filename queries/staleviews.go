@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
 )
@@ -37,14 +38,18 @@ type computedAge struct {
 // Stale says how old the result of a query is, and why. It returns nil if the result is fresh, or if there is no such
 // query. It is cheap enough to be called for every read of a view.
 func (ar *ageReader) Stale(name string) *monitor.Stale {
+	outage := ar.Outage(name)
+	if outage != nil && outage.Reason == string(bus.DiskHangs) { // the rest may block
+		return outage
+	}
 	q, err := ar.catalogue.Find(name)
 	if err != nil {
 		return nil
 	}
-	return ar.staleOf(q)
+	return withOutage(ar.staleOf(q), outage)
 }
 
-// staleOf is Stale for a query that has been looked up.
+// staleOf is Stale for a query that has been looked up, without outages. Statements confirm their shards instead.
 func (ar *ageReader) staleOf(q *catalogue.Query) *monitor.Stale {
 	entry, ok := ar.views.byName.Load(q.Name)
 	if !ok {

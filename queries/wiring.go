@@ -55,6 +55,7 @@ func (m *Manager) wireReading() {
 	m.directory = &directory{catalogue: m.catalogue}
 	m.ageReader = &ageReader{
 		node: node, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, sourceProgress: c.SourceProgress,
+		health: c.Health,
 	}
 	m.statusReader = &statusReader{
 		env: statusEnv{

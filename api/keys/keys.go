@@ -13,6 +13,7 @@ import (
 	"leat/cluster/kv"
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/monitor"
 )
 
 const maxTTLMs = 100 * 366 * 24 * 3600 * 1000 // a hundred years
@@ -97,6 +98,14 @@ func (h *Handler) upToDate(req *transport.Request, shard uint64) error {
 	return h.node.Confirm(req.Deadline(), shard)
 }
 
+// markStale calls node.MarkStale for a read of the keys with prefix, unless that is linearizable.
+func (h *Handler) markStale(req *transport.Request, prefix string) *monitor.Stale {
+	if local, _ := req.Params.Flag("stale"); !local { // upToDate reports the error
+		return nil
+	}
+	return node.MarkStale(req, h.node.StaleNamespace(prefix))
+}
+
 // find reads a document.
 func (h *Handler) find(req *transport.Request, d document) (bus.Doc, error) {
 	return inShard(h, req, d.prefix, func(shard uint64) (bus.Doc, error) { return h.findIn(req, shard, d) })
@@ -123,8 +132,9 @@ func (h *Handler) findIn(req *transport.Request, shard uint64, d document) (bus.
 
 // Value is a key with its value.
 type Value struct {
-	Value []byte `json:"value"`
-	CAS   uint64 `json:"cas"`
+	Value []byte         `json:"value"`
+	CAS   uint64         `json:"cas"`
+	Stale *monitor.Stale `json:"stale,omitempty"`
 }
 
 // Get answers GET /kv/{namespace}/{key} with a Value.
@@ -137,6 +147,7 @@ func (h *Handler) Get(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	stale := h.markStale(req, d.prefix)
 	doc, err := h.find(req, d)
 	if err != nil {
 		return err
@@ -151,7 +162,7 @@ func (h *Handler) Get(req *transport.Request) error {
 	if err := req.ReserveAnswer(len(doc.Value) * 4 / 3); err != nil { // as base64
 		return err
 	}
-	return req.SendValue(http.StatusOK, transport.TypeJSON, Value{transport.NotNil(doc.Value), doc.Version})
+	return req.SendValue(http.StatusOK, transport.TypeJSON, Value{transport.NotNil(doc.Value), doc.Version, stale})
 }
 
 // Meta has the metadata of a key: the number of its last change, its size and its times.
@@ -169,6 +180,7 @@ func (h *Handler) Meta(req *transport.Request) (m Meta, err error) {
 	if err != nil {
 		return m, err
 	}
+	h.markStale(req, d.prefix)
 	doc, err := h.find(req, d)
 	if err != nil {
 		return m, err

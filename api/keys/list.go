@@ -9,6 +9,7 @@ import (
 	"leat/api/transport"
 	"leat/cluster/kv"
 	"leat/log/bus"
+	"leat/queries/monitor"
 )
 
 // Page is a part of the keys of a namespace.
@@ -18,7 +19,8 @@ type Page struct {
 	Count     int          `json:"count"`
 	NextAfter *string      `json:"next_after"` // null on the last page
 	// Version is the last change before the page was read: whoever watches from it on misses none.
-	Version uint64 `json:"version"`
+	Version uint64         `json:"version"`
+	Stale   *monitor.Stale `json:"stale,omitempty"`
 }
 
 // Listed is a key of a Page.
@@ -61,7 +63,7 @@ func (h *Handler) page(req *transport.Request, shard uint64, namespace string, l
 	if err := h.upToDate(req, shard); err != nil {
 		return a, err
 	}
-	a.Keys = []Listed{}
+	a.Keys, a.Stale = []Listed{}, h.markStale(req, kv.PrefixOf(namespace))
 	if a.Version, err = h.node.DocVersion(shard); err != nil {
 		return a, err
 	}

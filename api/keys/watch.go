@@ -12,6 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/log/bus"
+	"leat/queries/monitor"
 )
 
 // A watched namespace as NDJSON, one JSON value a line:
@@ -22,6 +23,8 @@ import (
 //	{"heartbeat":{"version":9}}
 //	{"ok":false,"error":…}                                   last line after an error
 //
+// While the node is stale, "meta" and "heartbeat" have the member "stale". A heartbeat follows each change of that.
+//
 // With server-sent events, a change is the data of an unnamed event whose id is its cas. A heartbeat has an id too:
 // otherwise a client that reconnects could ask for changes that have been dropped, because other namespaces of the
 // shard have changed since.
@@ -30,6 +33,7 @@ import (
 type watcher struct {
 	*transport.Stream
 	node      *node.Node
+	freshness *node.Freshness
 	shard     uint64
 	namespace string
 	prefix    string // key prefix of the namespace's documents
@@ -62,8 +66,9 @@ func (h *Handler) watch(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	w.freshness = h.node.NewFreshness(req, func() *monitor.Stale { return h.node.StaleNamespace(prefix) })
 	return req.Stream(access.KV, covers(namespace), func(s *transport.Stream) {
-		w.Stream = s
+		w.Stream, s.Status = s, w.freshness
 		w.run()
 	})
 }
@@ -95,7 +100,7 @@ const movingEvery = 10 * time.Millisecond
 func (w *watcher) run() {
 	meta := codecs.AppendJSONString([]byte(`{"namespace":`), w.namespace)
 	meta = strconv.AppendUint(append(meta, `,"version":`...), w.version, 10)
-	w.Event("meta", append(meta, '}'))
+	w.Event("meta", append(w.freshness.Append(meta), '}'))
 	if !w.Flush() {
 		return
 	}
@@ -131,7 +136,7 @@ func (w *watcher) run() {
 		case transport.Heartbeat:
 			w.ID(int64(w.version))
 			beat := strconv.AppendUint([]byte(`{"version":`), w.version, 10)
-			w.Event("heartbeat", append(beat, '}'))
+			w.Event("heartbeat", append(w.freshness.Append(beat), '}'))
 			if !w.Flush() {
 				return
 			}

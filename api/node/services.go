@@ -13,6 +13,7 @@ import (
 // Topics has the methods of a node for topics and records. Every method is safe for concurrent use;
 // errors are faults.
 type Topics interface {
+	Locate(topic string, partition int32) (bus.Location, bool)
 	// CreateTopic is idempotent. If the topic exists with another partition count, the error is Conflict
 	// "topic_exists".
 	CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
@@ -126,6 +127,8 @@ type Cluster interface {
 	Shards() []bus.Shard // the metadata shard first
 	// Serving returns whether this node can serve a shard. It never blocks.
 	Serving(shard uint64) bus.Serving
+	// Outages returns Serving for the shards that this node cannot serve.
+	Outages() map[uint64]bus.Serving
 	// ServingChanged returns a channel that is closed soon after Serving has got another reason for any shard.
 	ServingChanged() <-chan struct{}
 	DocBytes(shard uint64) (int64, error)

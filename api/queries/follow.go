@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries"
+	"leat/queries/monitor"
 	"leat/queries/results"
 )
 
@@ -30,6 +32,8 @@ import (
 // The member "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete",
 // or in an extra heartbeat. Like every heartbeat, that is only sent when the client has all rows so far.
 //
+// While the node is stale, "meta" and "heartbeat" have the member "stale". A heartbeat follows each change of that.
+//
 // As server-sent events: the meta line is the data of the event "meta", a row is
 // the data of an unnamed event whose id is its offset, the others are the data of
 // the events "skipped", "heartbeat", "complete" and "error".
@@ -43,14 +47,15 @@ const followPage = 256
 // resultStream is one followed result.
 type resultStream struct {
 	*transport.Stream
-	queries  Service
-	audience *queries.Audience
-	page     page
-	rows     results.Rows    // to be written next
-	began    string          // Rows.Run of the first rows
-	sent     bool            // a row has been sent
-	reason   string          // of the last "no_rows" that was sent after the last row
-	warnings func() []string // returns each warning once
+	queries   Service
+	audience  *queries.Audience
+	freshness *node.Freshness
+	page      page
+	rows      results.Rows    // to be written next
+	began     string          // Rows.Run of the first rows
+	sent      bool            // a row has been sent
+	reason    string          // of the last "no_rows" that was sent after the last row
+	warnings  func() []string // returns each warning once
 }
 
 // follow answers GET /queries/{name}/results?follow=1: it streams new rows until the query is complete, the limit is
@@ -77,8 +82,9 @@ func (h *Handler) follow(req *transport.Request) error {
 	}
 	f.began = f.rows.Run
 	req.SetHeader(runHeader, f.began)
+	f.freshness = h.node.NewFreshness(req, func() *monitor.Stale { return h.queries.Outage(p.query) })
 	return req.Stream(access.Query, h.covers(p.query), func(s *transport.Stream) {
-		f.Stream = s
+		f.Stream, s.Status = s, f.freshness
 		f.run()
 	})
 }
@@ -92,7 +98,7 @@ func (f *resultStream) read() (err error) {
 // run writes the stream. It ends when the client disconnects or reads nothing for the write timeout.
 func (f *resultStream) run() {
 	meta := fmt.Appendf(nil, `{"query":%q,"next_offset":%d,"run":%q`, f.page.query, f.page.offset, f.began)
-	f.Event("meta", append(appendWarnings(meta, f.warnings()), '}'))
+	f.Event("meta", append(appendWarnings(f.freshness.Append(meta), f.warnings()), '}'))
 	for {
 		f.appendRows()
 		switch {
@@ -153,7 +159,7 @@ func (f *resultStream) heartbeat() []byte {
 	if f.rows.Watermark != nil {
 		watermark = strconv.FormatInt(*f.rows.Watermark, 10)
 	}
-	return fmt.Appendf(nil, `{"next_offset":%d,"watermark":%s`, f.page.offset, watermark)
+	return f.freshness.Append(fmt.Appendf(nil, `{"next_offset":%d,"watermark":%s`, f.page.offset, watermark))
 }
 
 // explainTime limits the time that a heartbeat waits for its explanation.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"leat/api/httperror"
+	"leat/api/node"
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
@@ -23,8 +24,8 @@ import (
 //	{"heartbeat":{"offset":"7-2-176…"}}      likewise, after a time without changes
 //	{"ok":false,"error":…}                   last, of an error
 //
-// While the view is stale, "consistent" and "heartbeat" also have the member "stale". When the query first leaves out
-// a kind of row, a "consistent" follows that has the member "warnings".
+// While the view is stale, "meta", "consistent" and "heartbeat" have the member "stale". When the query first leaves
+// out a kind of row, a "consistent" follows that has the member "warnings".
 //
 // A key is a string, because JavaScript would round large numbers in an array, and so merge different keys.
 //
@@ -36,7 +37,7 @@ type viewStream struct {
 	*transport.Stream
 	subscription *view.Subscription
 	pending      bool // the last event does not end a round
-	stale        func() *monitor.Stale
+	freshness    *node.Freshness
 	warnings     func() []string // returns each warning once
 }
 
@@ -78,10 +79,13 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
 	grants := req.Grants
 	stale := func() *monitor.Stale { return h.staleFor(r.query, grants, func() bool { return explains }) }
-	stream := &viewStream{subscription: subscription, pending: true, stale: stale, warnings: h.newWarnings(req, r.query)}
+	stream := &viewStream{
+		subscription: subscription, pending: true, freshness: h.node.NewFreshness(req, stale),
+		warnings: h.newWarnings(req, r.query),
+	}
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
 		defer subscription.Close()
-		stream.Stream = s
+		stream.Stream, s.Status = s, stream.freshness
 		stream.run(base, r.query)
 	})
 }
@@ -96,7 +100,7 @@ func (s *viewStream) run(ctx context.Context, query string) {
 		Reset    bool     `json:"reset"`
 		Warnings []string `json:"warnings,omitempty"` // about the filter
 	}{query, !s.subscription.Resumed(), s.subscription.Warnings()}) // cannot fail
-	s.Event("meta", meta)
+	s.Event("meta", append(s.freshness.Append(meta[:len(meta)-len("}")]), '}'))
 	for {
 		err := s.subscription.Next(ctx, s.send)
 		if errors.Is(err, errEnded) || s.Stopping() {
@@ -134,11 +138,7 @@ func (s *viewStream) send(c view.Change) error {
 func (s *viewStream) mark(event string, warnings []string) {
 	offset := s.subscription.Offset()
 	s.TextID(offset)
-	data := fmt.Appendf(nil, `{"offset":%q`, offset)
-	if stale := s.stale(); stale != nil {
-		text, _ := codecs.MarshalJSON(stale) // cannot fail
-		data = append(append(data, `,"stale":`...), text...)
-	}
+	data := s.freshness.Append(fmt.Appendf(nil, `{"offset":%q`, offset))
 	s.Event(event, append(appendWarnings(data, warnings), '}'))
 	s.pending = false
 }
@@ -148,7 +148,11 @@ func (s *viewStream) wait(ctx context.Context) bool {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	wake := s.Wait(s.subscription.Changed(ctx))
-	if wake == transport.Heartbeat {
+	switch {
+	case wake != transport.Heartbeat:
+	case s.freshness.Recovered(): // the changes that the client has missed come first
+		s.pending = true
+	default:
 		s.mark("heartbeat", nil)
 	}
 	return wake != transport.Ended

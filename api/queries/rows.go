@@ -78,6 +78,8 @@ type Rows struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// NoRows says why a page of results is empty, and what helps.
 	NoRows *monitor.Wait `json:"no_rows,omitempty"`
+	// Stale is present if newer rows may be missing, because the node cannot serve a shard.
+	Stale *monitor.Stale `json:"stale,omitempty"`
 }
 
 // Late answers GET /queries/{name}/late.
@@ -99,6 +101,7 @@ func (h *Handler) rows(req *transport.Request, read readRows) (a Rows, rows resu
 	if err != nil {
 		return a, rows, err
 	}
+	stale := node.MarkStale(req, h.queries.Outage(p.query))
 	rows, err = read(p.query, p.offset, p.limit)
-	return Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped}, rows, err
+	return Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped, Stale: stale}, rows, err
 }

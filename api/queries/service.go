@@ -72,6 +72,8 @@ type Service interface {
 	View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error)
 	// Stale says how old the result is, and why; nil if it is fresh. It is cheap enough for every read of a view.
 	Stale(name string) *monitor.Stale
+	// Outage is like Stale, but its only causes are shards that this node cannot serve.
+	Outage(name string) *monitor.Stale
 	// Caveats says which rows the query and those that it reads have left out. It is as cheap as Stale.
 	Caveats(name string) []monitor.Caveat
 	// DeclaredMembers returns what CREATE TABLE has declared for the records of a topic.

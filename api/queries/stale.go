@@ -3,12 +3,8 @@ package queries
 import (
 	"leat/api/access"
 	"leat/api/transport"
-	"leat/codecs"
 	"leat/queries/monitor"
 )
-
-// staleHeader is the header of a download or scrape of a stale view. It has a monitor.Stale as JSON.
-const staleHeader = "Leat-Stale"
 
 // mayExplain reports whether a token may read the status of a query, whose messages may quote records.
 func (h *Handler) mayExplain(req *transport.Request, query string) bool {
@@ -31,12 +27,4 @@ func (h *Handler) staleFor(query string, grants access.Grants, mayExplain func()
 		return s.WithoutDetails()
 	}
 	return AudienceOf(grants, h.queries).Stale(s)
-}
-
-// setStale sets staleHeader unless s is nil.
-func setStale(req *transport.Request, s *monitor.Stale) {
-	if s != nil {
-		text, _ := codecs.MarshalJSON(s) // cannot fail
-		req.SetHeader(staleHeader, string(text))
-	}
 }

@@ -47,7 +47,7 @@ type Viewed struct {
 	*ViewedPage
 	// Warnings say which rows the query has left out, and why a filter may not select the rows that were meant.
 	Warnings []string `json:"warnings,omitempty"`
-	// Stale is present if the rows do not follow the database of their source at present.
+	// Stale is present if the rows are out of date.
 	Stale *monitor.Stale `json:"stale,omitempty"`
 }
 
@@ -81,7 +81,7 @@ func (h *Handler) View(req *transport.Request) error {
 	case r.format != "json":
 		return h.downloadView(req, r)
 	}
-	a := Viewed{Stale: h.stale(req, r.query)}
+	a := Viewed{Stale: node.MarkStale(req, h.stale(req, r.query))}
 	ctx := req.Deadline()
 	if r.lists == "" {
 		a.Row, err = h.queries.View(ctx, r.query, req.Params.List, r.order.WindowStart)
@@ -181,7 +181,7 @@ func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 	}
 	out, err := rows.AppendPrometheus(ctx, req.Out())
 	setWarnings(req, slices.Concat(rows.Warnings(), h.warnings(req, r.query)))
-	setStale(req, stale)
+	node.MarkStale(req, stale)
 	if err := cmp.Or(rows.Close(), err); err != nil {
 		req.Discard(out)
 		return err
@@ -202,7 +202,7 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 		req.SetHeader("Content-Disposition", `attachment; filename="`+r.query+`.csv"`)
 	}
 	setWarnings(req, slices.Concat(rows.Warnings(), h.warnings(req, r.query)))
-	setStale(req, stale)
+	node.MarkStale(req, stale)
 	req.SetHeader(offsetHeader, rows.Resume())
 	req.SetHeader("Cache-Control", "no-store")
 	if req.Method() == http.MethodHead {

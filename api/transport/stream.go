@@ -16,6 +16,14 @@ import (
 	"leat/internal/tick"
 )
 
+// Status is something that the heartbeats of a stream report. When it changes, a heartbeat is due at once.
+type Status interface {
+	// Signal returns a channel that is closed when the status may have changed since the last call of Changed.
+	Signal() <-chan struct{}
+	// Changed reports whether the status differs from the last one that was sent.
+	Changed() bool
+}
+
 // Stream writes a streaming response, as NDJSON or as server-sent events.
 //
 // In NDJSON, an item is a line, and an event is a line {"name":value}; the last event is a line with the value alone.
@@ -23,6 +31,7 @@ import (
 type Stream struct {
 	Events bool   // server-sent events, not NDJSON
 	Buffer []byte // a read buffer for the handler; it counts against the budget of answers
+	Status Status // may be nil
 
 	server *Server
 	permit *Permit
@@ -253,6 +262,8 @@ func (s *Stream) Wait(arrived <-chan struct{}) Wake {
 			return serverStopping
 		case <-heartbeat:
 			return heartbeatDue
+		case <-s.statusSignal():
+			return statusChanged
 		case <-arrived:
 			return firstArrival
 		}
@@ -262,8 +273,16 @@ func (s *Stream) Wait(arrived <-chan struct{}) Wake {
 // WaitAny is like Wait, for the first of several channels of any type.
 func (s *Stream) WaitAny(arrivals []any) Wake {
 	return s.wait(func(heartbeat <-chan time.Time) int {
-		return tick.Receive(append([]any{s.permit.Replaced(), s.server.stopping, heartbeat}, arrivals...)...)
+		own := []any{s.permit.Replaced(), s.server.stopping, heartbeat, s.statusSignal()}
+		return tick.Receive(append(own, arrivals...)...)
 	})
+}
+
+func (s *Stream) statusSignal() <-chan struct{} {
+	if s.Status == nil {
+		return nil
+	}
+	return s.Status.Signal()
 }
 
 // The indexes of the channels that a stream waits for.
@@ -271,6 +290,7 @@ const (
 	tokensReplaced = iota
 	serverStopping
 	heartbeatDue
+	statusChanged
 	firstArrival
 )
 
@@ -294,6 +314,10 @@ func (s *Stream) wait(receive func(heartbeat <-chan time.Time) int) Wake {
 			return Ended
 		case heartbeatDue:
 			return Heartbeat
+		case statusChanged:
+			if s.Status.Changed() {
+				return Heartbeat
+			}
 		default:
 			return Arrived
 		}

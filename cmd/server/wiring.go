@@ -80,6 +80,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
+		Health:         queryHealth{own.Admin, own.Topics},
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())
@@ -157,3 +158,11 @@ func (e *runningNode) newExecutor(c *Settings, logger *slog.Logger) (*statements
 		Limits: statements.Limits{RecordBytes: c.Limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	}), scheduler
 }
+
+// queryHealth implements queries.Health.
+type queryHealth struct {
+	*cluster.Admin
+	*cluster.Topics
+}
+
+func (queryHealth) Age(since time.Time) time.Duration { return time.Since(since) }

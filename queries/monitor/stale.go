@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"leat/internal/howto"
+	"leat/log/bus"
 	"leat/queries/results/output"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
-// Stale says that the result of a query does not follow its inputs at present, how old it is, and why.
+// Stale says that a result is out of date, how old it is, and why. Either a query does not follow its inputs, or the
+// node cannot serve a shard.
 type Stale struct {
 	// AsOfMs is the time up to which the result has all changes, by the clocks of the nodes. AgeMs is the time since.
 	AsOfMs int64 `json:"as_of_ms"`
@@ -79,6 +81,9 @@ func (w Wait) Delays() bool { return w.Reason == staleBehind || w.Reason == stal
 // WithoutDetails returns s for a client that may read only the view. The message may quote rows, the names of tables,
 // and errors of the database.
 func (s Stale) WithoutDetails() *Stale {
+	if slices.Contains(bus.Reasons(), bus.Reason(s.Reason)) { // the message names only a shard
+		return &s
+	}
 	s.Query, s.Message = "", "the result does not follow its database at present"
 	if s.Reason == staleTransaction {
 		s.Message = "an open transaction holds back the newest records"

@@ -33,7 +33,8 @@ type subscriber struct {
 	sent    time.Time // when the last one was
 	warn    func()    // passes on the caveats that are new
 	// learnLabels replaces project if an enum has further labels.
-	learnLabels func() error
+	learnLabels   func() error
+	outageChanged <-chan struct{} // also ends the wait for changes
 }
 
 // subscribe passes on the rows of a view and then its changes, until an error or the LIMIT ends it.
@@ -67,10 +68,14 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 		}
 		return err
 	}
-	for wasStale := e.queries.Stale(table.Name) != nil; err == nil; {
+	// follow has reported any cause but an outage.
+	for wasStale := e.queries.Stale(table.Name) != nil && e.queries.Outage(table.Name) == nil; err == nil; {
+		s.outageChanged = e.queries.OutageChanged()
 		stale := e.queries.Stale(table.Name)
 		if stale != nil && !wasStale {
 			e.notify("the view is stale: " + stale.Message + "; " + stale.Advice)
+		} else if stale == nil && wasStale {
+			e.notify("the view is fresh again")
 		}
 		wasStale = stale != nil
 		if err = s.round(ctx, changes, to); err == nil && s.pending {
@@ -103,7 +108,8 @@ func (e *execution) withPresentLabels(ctx context.Context, statement *sql.Select
 	return next, nil
 }
 
-// confirmQuiet fails on a node that is cut off from the majority. Such a node sees no changes either.
+// confirmQuiet fails on a node that is cut off from the majority. Such a node sees no changes either, and many
+// drivers do not show the notice that says so.
 func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
@@ -149,7 +155,10 @@ func (s *subscriber) round(ctx context.Context, changes *view.Subscription, to S
 	}
 	quiet, cancel := context.WithDeadline(ctx, s.sent.Add(heartbeat)) // changes of other queries also end the wait
 	defer cancel()
-	<-changes.Changed(quiet)
+	select {
+	case <-changes.Changed(quiet):
+	case <-s.outageChanged:
+	}
 	s.pending = quiet.Err() != nil
 	return ctx.Err()
 }

@@ -10,12 +10,7 @@ import (
 	"leat/tests/sim"
 )
 
-const (
-	pollEvery = 400 * time.Millisecond
-	// quietLimit is how long a Reader stays at a node that has no new rows. A node that is cut off answers from its
-	// replica, and does not say that it is stale.
-	quietLimit = 3 * time.Second
-)
+const pollEvery = 400 * time.Millisecond
 
 // Log is the path of a sequence of rows that is read by offset.
 type Log string
@@ -26,12 +21,14 @@ func Results(query string) Log { return Log("/queries/" + query + "/results") }
 // Topic returns the log of the first partition of a topic.
 func Topic(name string) Log { return Log("/broker/consume/" + name + "/reader/0") }
 
-// read returns the rows that a node has from an offset on, or the first page of them.
+// read returns the rows that a node has from an offset on, or the first page of them. If the node says that it is
+// stale, it also returns an error.
 func (l Log) read(client *sim.Client, n *sim.Node, offset int64) (rows []string, next int64, err error) {
 	var page struct {
 		Rows     []json.RawMessage
 		Messages []struct{ Value string }
 		Next     int64 `json:"next_offset"`
+		Stale    *struct{ Message string }
 	}
 	err = client.CallAt(n, "GET", fmt.Sprintf("%s?offset=%d&limit=10000", l, offset), "").Decode(&page)
 	for _, row := range page.Rows {
@@ -39,6 +36,9 @@ func (l Log) read(client *sim.Client, n *sim.Node, offset int64) (rows []string,
 	}
 	for _, m := range page.Messages {
 		rows = append(rows, m.Value)
+	}
+	if page.Stale != nil {
+		err = fmt.Errorf("%s%s is stale: %s", n, l, page.Stale.Message)
 	}
 	return rows, max(offset, page.Next), err
 }
@@ -58,19 +58,19 @@ func (l Log) ReadAll(c *sim.Cluster, n *sim.Node, atLeast int) (all []string) {
 	return all
 }
 
-// Reader follows a log through any node.
+// Reader follows a log through any node. It leaves one only after an error or "stale", so a node that hides its outage
+// stops its progress.
 type Reader struct {
 	cluster  *sim.Cluster
 	log      Log
 	rows     []string
 	offset   int64
-	caughtUp bool      // the last poll has reached the end of the log on the client's node
-	quiet    time.Time // since when that node has had no new rows
+	caughtUp bool // the last poll has reached the end of the log on the client's node
 }
 
 // Follow starts a client that reads a log. Its progress is a row that was written after its previous poll.
 func Follow(c *sim.Cluster, name string, log Log) *Reader {
-	r := &Reader{cluster: c, log: log, quiet: time.Now()}
+	r := &Reader{cluster: c, log: log}
 	c.Go(name, pollEvery, r.poll)
 	return r
 }
@@ -79,12 +79,9 @@ func (r *Reader) poll(client *sim.Client) error {
 	n, wasCaughtUp := client.Node(), r.caughtUp
 	rows, next, err := r.log.read(client, n, r.offset)
 	r.rows, r.offset, r.caughtUp = append(r.rows, rows...), next, true
-	switch {
-	case len(rows) > 0:
-		r.quiet = time.Now()
-	case err != nil || time.Since(r.quiet) > quietLimit:
+	if err != nil {
 		client.FailOver()
-		r.quiet, r.caughtUp = time.Now(), false
+		r.caughtUp = false
 	}
 	if err == nil && (len(rows) == 0 || !wasCaughtUp) {
 		err = fmt.Errorf("%s%s has no new rows at offset %d", n, r.log, r.offset)
