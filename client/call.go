@@ -176,6 +176,13 @@ func (c *Client) send(ctx context.Context, server *url.URL, r *Request) (*http.R
 		if err != nil {
 			return nil, unanswered(server, err)
 		}
+		if response.StatusCode/100 == 2 || response.StatusCode == http.StatusNotFound {
+			stale := staleOf(response)
+			c.outages.note(r.Path, stale)
+			if stale.isLocal() {
+				c.avoid(server.Host)
+			}
+		}
 		if response.StatusCode/100 == 2 {
 			return response, nil
 		}

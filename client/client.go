@@ -33,7 +33,7 @@ const (
 // Options are the settings of a Client. The zero value selects a node on this machine.
 type Options struct {
 	// Servers are the URLs of one or more nodes, such as http://10.0.0.1:1109. If one does not answer, the next one is
-	// called.
+	// called. If one says that it is cut off or behind, later calls and open streams move to the next one.
 	Servers []string
 	Token   string
 	TLS     *tls.Config // for https:// URLs; nil trusts the system's CAs
@@ -41,6 +41,9 @@ type Options struct {
 	// succeeded is retried only if it is idempotent. Under maximum load, a partition may forget an idempotency key
 	// after 10 seconds.
 	Retry time.Duration
+	// OnStale is called when reads become stale because a node cannot serve a shard, and with nil when they are fresh
+	// again. It may be nil. Its calls do not overlap, and it must not use the client.
+	OnStale func(*Stale)
 }
 
 // Client calls the nodes of one cluster. It is safe for concurrent use.
@@ -51,6 +54,7 @@ type Client struct {
 	instance  string // tells the members that use this client from others with the same name
 	retry     time.Duration
 	http      *http.Client
+	outages   outageReporter
 }
 
 // New returns a client. It does not connect yet, and fails only if an address is invalid.
@@ -75,6 +79,7 @@ func New(o Options) (*Client, error) {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+	c.outages.report = o.OnStale
 	for _, text := range o.Servers {
 		server, err := parseServer(text)
 		if err != nil {

@@ -44,6 +44,7 @@ type Page struct {
 	PastEnd   int64  // records by which the committed offset is past the end, see ResetGroup
 	Committed *int64 // offset of the last record that the group has processed; nil before its first commit
 	HeldBy    []Hold // set if there are no Records, and an open transaction withholds some
+	Stale     *Stale // nil unless the node may lack newer records
 }
 
 // Fetch reads records.
@@ -75,9 +76,10 @@ func (c *Client) Fetch(ctx context.Context, f Fetch) (Page, error) {
 		PastEnd   int64  `json:"past_end"`
 		Committed *int64 `json:"committed_offset"`
 		HeldBy    []Hold `json:"held_by"`
+		Stale     *Stale
 	}](ctx, c, Path("broker", "consume", f.Topic, group, strconv.Itoa(f.Partition)), q)
 	return Page{Partition: f.Partition, Records: records(answer.Messages), Next: answer.Next, Skipped: answer.Skipped,
-		PastEnd: answer.PastEnd, Committed: answer.Committed, HeldBy: answer.HeldBy}, err
+		PastEnd: answer.PastEnd, Committed: answer.Committed, HeldBy: answer.HeldBy, Stale: answer.Stale}, err
 }
 
 // recordForm returns the parameter that asks for decoded records, or else for their exact bytes.

@@ -31,6 +31,7 @@ type Value struct {
 	Answer
 	Value    []byte `json:"value"`
 	Revision uint64 `json:"cas"`
+	Stale    *Stale `json:"stale,omitempty"` // only with KV.Stale, if the node cannot serve the namespace
 }
 
 // Get returns the value of a key. If there is no such key, Error.NotFound is true.

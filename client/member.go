@@ -36,6 +36,7 @@ type Batch struct {
 	Skipped  int64    // records that were deleted before the group had read them
 	PastEnd  int64    // records by which committed offsets are past the end, see ResetGroup; set if there are no Records
 	HeldBy   []Hold   // set if there are no Records, and open transactions withhold some
+	Stale    *Stale   // nil unless the node may lack newer records
 }
 
 // Poll returns records from the partitions that are assigned to the member, beginning after the offsets that the group
@@ -59,9 +60,10 @@ func (m *Member) Poll(ctx context.Context, wait time.Duration) (Batch, error) {
 		Skipped  int64
 		PastEnd  int64  `json:"past_end"`
 		HeldBy   []Hold `json:"held_by"`
+		Stale    *Stale
 	}](ctx, m.client, Request{Method: http.MethodGet, Path: m.path(), Query: q, Header: m.instance()})
 	return Batch{Records: records(answer.Messages), Assigned: answer.Assigned, Skipped: answer.Skipped,
-		PastEnd: answer.PastEnd, HeldBy: answer.HeldBy}, err
+		PastEnd: answer.PastEnd, HeldBy: answer.HeldBy, Stale: answer.Stale}, err
 }
 
 // instance returns the header by which nodes tell this member from another one with its name.

@@ -306,6 +306,7 @@ type Rows struct {
 	NoRows   *Wait    // why there are no results at the offset; nil if Rows has some
 	Changes  bool     // see Query.Changes
 	Warnings []string // which rows the results lack, because they were late or had errors
+	Stale    *Stale   // nil unless the node may lack newer rows
 }
 
 // Rows returns rows from one of the query's logs, beginning at an offset: at most limit, or all existing rows if limit
@@ -332,6 +333,7 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 			Skipped  int64
 			NoRows   *Wait `json:"no_rows"`
 			Changes  bool
+			Stale    *Stale
 			Warnings []string
 		}](ctx, q.client, path, query)
 		if err != nil {
@@ -339,7 +341,7 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 		}
 		all.Rows = append(all.Rows, page.Rows...)
 		all.Next, all.Complete, all.Skipped = page.Next, page.Complete, all.Skipped+page.Skipped
-		all.Changes, all.Warnings = page.Changes, page.Warnings
+		all.Changes, all.Warnings, all.Stale = page.Changes, page.Warnings, page.Stale
 		if len(all.Rows) == 0 {
 			all.NoRows = page.NoRows
 		}

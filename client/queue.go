@@ -42,6 +42,7 @@ func (q Queue) Take(ctx context.Context, o TakeOptions) ([]Job, error) {
 type Taken struct {
 	Jobs   []Job
 	HeldBy []Hold // set if there are no Jobs, and open transactions withhold records
+	Stale  *Stale // nil unless the node may lack newer records
 }
 
 // Poll is like Take, but also returns the open transactions that the queue waits for.
@@ -61,12 +62,13 @@ func (q Queue) Poll(ctx context.Context, o TakeOptions) (Taken, error) {
 			Attempt int
 		}
 		HeldBy []Hold `json:"held_by"`
+		Stale  *Stale
 	}](ctx, q.client, Path("broker", "queue", q.topic, q.group), query)
 	jobs := make([]Job, len(answer.Messages))
 	for i, m := range answer.Messages {
 		jobs[i] = Job{Record: m.record(), Attempt: m.Attempt}
 	}
-	return Taken{jobs, answer.HeldBy}, err
+	return Taken{jobs, answer.HeldBy, answer.Stale}, err
 }
 
 // Settled is the response to Ack and Nack.

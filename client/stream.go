@@ -15,7 +15,9 @@ type stream struct {
 	server *url.URL
 	body   io.ReadCloser
 	lines  *bufio.Reader
-	count  int // number of lines read that are no errors
+	count  int    // number of lines read that are no errors
+	stale  *Stale // from the header, or from the last line with a status
+	event  string // the name of the last line if that has a status, else ""
 }
 
 func (c *Client) stream(ctx context.Context, path string, q url.Values) (*stream, error) {
@@ -24,7 +26,9 @@ func (c *Client) stream(ctx context.Context, path string, q url.Values) (*stream
 		return nil, err
 	}
 	server := &url.URL{Scheme: response.Request.URL.Scheme, Host: response.Request.URL.Host}
-	return &stream{server: server, body: response.Body, lines: bufio.NewReaderSize(response.Body, 64<<10)}, nil
+	return &stream{
+		server: server, body: response.Body, lines: bufio.NewReaderSize(response.Body, 64<<10), stale: staleOf(response),
+	}, nil
 }
 
 // next decodes the next line. The error is an Error if the stream has ended or the node has sent one.
@@ -37,7 +41,19 @@ func (s *stream) next(into any) error {
 		return s.refusal(bytes.TrimSpace(line))
 	}
 	s.count++
+	s.readStatus(line)
 	return decode(line, into)
+}
+
+// readStatus sets event, and stale if the line has a status.
+func (s *stream) readStatus(line []byte) {
+	s.event = ""
+	switch name, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte(`{"`)), []byte(`"`)); string(name) {
+	case "meta", "heartbeat", "consistent":
+		var status map[string]struct{ Stale *Stale }
+		_ = decode(line, &status) // next reports the error
+		s.event, s.stale = string(name), status[string(name)].Stale
+	}
 }
 
 // refusal returns the error that the last line of a stream reports.
@@ -101,8 +117,14 @@ func (r *resumable) next(into any) error {
 				return err
 			}
 		}
+		if r.stream.event == "heartbeat" && r.stream.stale.isLocal() && len(r.client.servers) > 1 {
+			r.moveToFreshNode()
+		}
 		err := r.stream.next(into)
 		if err == nil {
+			if r.stream.event != "" {
+				r.client.outages.note(r.path, r.stream.stale)
+			}
 			return nil
 		}
 		began := r.stream.count > 0
@@ -114,6 +136,21 @@ func (r *resumable) next(into any) error {
 		case !began, !errors.As(err, &refused), !refused.undone && !refused.Unreachable():
 			return err
 		}
+	}
+}
+
+// moveToFreshNode continues the stream at the next server. If that fails or is stale too, the connection stays, and its
+// next heartbeat causes another attempt.
+func (r *resumable) moveToFreshNode() {
+	r.client.avoid(r.stream.server.Host)
+	other, err := r.client.stream(r.ctx, r.path, r.rest())
+	switch {
+	case err != nil:
+	case other.stale.isLocal():
+		_ = other.body.Close()
+	default:
+		r.disconnect()
+		r.stream = other
 	}
 }
 

@@ -106,7 +106,7 @@ func (q Queries) DownloadView(
 	defer response.Body.Close()
 	done.Offset = response.Header.Get("Leat-Offset")
 	_ = json.Unmarshal([]byte(response.Header.Get("Leat-Warnings")), &done.Warnings) // the header is usually absent
-	_ = json.Unmarshal([]byte(response.Header.Get("Leat-Stale")), &done.Stale)       // likewise
+	done.Stale = staleOf(response)
 	return done, (&counted{to: to}).download(response)
 }
 
@@ -122,8 +122,8 @@ type ViewChange struct {
 	Row json.RawMessage `json:"row,omitempty"`
 	// Offset means that the rows so far are those of the view at one moment. FollowView can continue from there.
 	Offset string `json:"offset,omitempty"`
-	// Stale comes with Offset while the view is stale. A step with an Offset also follows when the view becomes stale or
-	// fresh, or gets another reason, although no row has changed.
+	// Stale comes with Reset and Offset while the view is stale. A step with an Offset also follows when the view becomes
+	// stale or fresh, or gets another reason, although no row has changed.
 	Stale *Stale `json:"stale,omitempty"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -18,13 +19,22 @@ import (
 
 // newClient returns a client for one or more servers, separated by commas. It tries each server only once, because
 // users should not have to wait until a server is available again.
-func newClient(servers, token string, secure *tls.Config) (*client.Client, error) {
+func newClient(servers, token string, secure *tls.Config, onStale func(*client.Stale)) (*client.Client, error) {
 	list := strings.Fields(strings.ReplaceAll(servers, ",", " "))
-	c, err := client.New(client.Options{Servers: list, Token: token, TLS: secure, Retry: -1})
+	c, err := client.New(client.Options{Servers: list, Token: token, TLS: secure, Retry: -1, OnStale: onStale})
 	if err != nil || len(list) == 0 {
 		return nil, usage("--server has to be like http://127.0.0.1:1109, not %q", servers)
 	}
 	return c, nil
+}
+
+// reportOutage implements client.Options.OnStale.
+func (s *session) reportOutage(stale *client.Stale) {
+	if stale == nil {
+		fmt.Fprintln(s.err, "leat: the answers are fresh again")
+		return
+	}
+	s.warn(stale.String())
 }
 
 // client returns the client that the flags describe.
@@ -33,7 +43,7 @@ func (s *session) client() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newClient(s.server, s.token, secure)
+	return newClient(s.server, s.token, secure, s.reportOutage)
 }
 
 // asking converts run to the RunE function of a command: it calls run with the client that the flags describe.

@@ -217,7 +217,7 @@ func (s *session) invitation(ctx context.Context, server string) (_ *membership.
 	if err != nil {
 		return nil, err
 	}
-	c, err := newClient(server, s.getenv("LEAT_TOKEN"), secure)
+	c, err := newClient(server, s.getenv("LEAT_TOKEN"), secure, nil)
 	if err != nil {
 		return nil, err
 	}

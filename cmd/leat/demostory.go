@@ -21,7 +21,7 @@ import (
 
 // tellDemo runs the demonstration against a node and prints it in the requested output format.
 func tellDemo(ctx context.Context, s *session, url, dir string, once bool) error {
-	c, err := newClient(url, "", nil)
+	c, err := newClient(url, "", nil, nil)
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func examinedServer(s *session, c *server.Settings, named bool) (*client.Client,
 	}
 	own, secure := c.Reachable()
 	s.server = own
-	return newClient(own, s.token, secure)
+	return newClient(own, s.token, secure, nil)
 }
 
 // printFindings prints all findings, and returns an error if one of them is a failure.

@@ -48,7 +48,7 @@ func refusal(status int, body []byte) error {
 		_, _ = w.Write(body)
 	}))
 	defer server.Close()
-	c, err := newClient(server.URL, "", nil)
+	c, err := newClient(server.URL, "", nil, nil)
 	if err == nil {
 		_, err = c.Topics(context.Background())
 	}

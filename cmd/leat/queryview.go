@@ -119,9 +119,10 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 
 const defaultViewRows = 100
 
-// warnIfStale says on standard error how old the rows are, and why. stale may be nil.
+// warnIfStale says on standard error how old the rows are, and why. stale may be nil. It leaves outages to
+// reportOutage.
 func (s *session) warnIfStale(stale *client.Stale) {
-	if stale != nil {
+	if stale != nil && !stale.IsOutage() {
 		s.warn(output.Printable(stale.String()))
 	}
 }
@@ -234,7 +235,7 @@ func (f *viewFlags) printChanges(ctx context.Context, s *session, queries client
 	for {
 		change, err := changes.Next()
 		s.warn(change.Warnings...)
-		if change.Offset != "" {
+		if change.Offset != "" && !change.Stale.IsOutage() {
 			if stale != nil && change.Stale == nil {
 				fmt.Fprintln(s.err, "leat: the result is fresh again")
 			} else if stale == nil || stale.Reason != change.Stale.Reason {

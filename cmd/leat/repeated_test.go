@@ -89,7 +89,7 @@ func TestLists(t *testing.T) {
 		}
 		got := command.Flags().Lookup(strings.Trim(c.line[1], "-=")).Value.String()
 		if c.line[0] == "doctor" {
-			nodes, err := newClient(got, "", nil)
+			nodes, err := newClient(got, "", nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -363,6 +363,17 @@ check('pages continue after a restart of the node', async () => {
   await becomes(() => page.getByText('The node has not answered since').count(), 0)
 })
 
+check('a banner says when the node is cut off', async () => {
+  const stale = JSON.stringify({ as_of_ms: Date.now(), reason: 'cut_off', message: 'no leader can be reached' })
+  await page.route('**/broker/topics/sold', async (route) => {
+    const response = await route.fetch()
+    await route.fulfill({ response, headers: { ...response.headers(), 'Leat-Stale': stale } })
+  })
+  await page.getByText(/^This page may lack changes since .*: no leader can be reached/).waitFor()
+  await page.unrouteAll({ behavior: 'wait' })
+  await becomes(() => page.getByText('This page may lack changes').count(), 0)
+})
+
 check('a topic shows who reads it, and the cluster its free disk space', async () => {
   await call('GET', '/broker/consume/flights/billing?member=ada&member_timeout_ms=3600000&limit=1')
   await call('GET', '/broker/queue/flights/mail?limit=3&lease_ms=3600000')

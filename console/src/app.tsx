@@ -1,6 +1,6 @@
 import type { ComponentType } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import { locked, lostSince } from './api/client'
+import { locked, lostSince, outage } from './api/client'
 import { Calls } from './pages/calls'
 import { Cluster } from './pages/cluster'
 import { EditQuery, NewQuery } from './pages/editquery'
@@ -46,6 +46,7 @@ export function App() {
       </a>
       <Top />
       <Lost />
+      <Outage />
       <Page />
       <Toast />
       <Dialogs />
@@ -57,6 +58,15 @@ function Lost() {
   return lostSince.value > 0 ? (
     <p class="offline" role="alert">
       The node has not answered since {new Date(lostSince.value).toLocaleTimeString('en-GB')}. This page continues when it does.
+    </p>
+  ) : null
+}
+
+function Outage() {
+  const stale = outage.value
+  return stale && lostSince.value === 0 ? (
+    <p class="offline" role="alert">
+      This page may lack changes since {new Date(stale.as_of_ms).toLocaleTimeString('en-GB')}: {stale.message}.
     </p>
   ) : null
 }
@@ -107,6 +117,7 @@ function Page() {
   const place = path.join('/')
   useEffect(() => {
     document.title = path.length === 0 ? 'Leat' : `${path.join(' / ')} · Leat`
+    outage.value = undefined
     scrollTo(0, 0)
     main.current?.focus({ preventScroll: true })
   }, [place])

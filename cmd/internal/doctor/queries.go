@@ -103,7 +103,7 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 			warn(message, advice)
 		}
 	}
-	if s := q.Stale; s != nil {
+	if s := q.Stale; s != nil && !s.IsOutage() { // the checks of the cluster report outages
 		warn(fmt.Sprintf("its result is stale, %v old: %s", s.Age(), s.Message), s.Advice)
 	}
 	for _, w := range q.Waiting {

@@ -8,6 +8,7 @@ export type PlanNode = components['schemas']['PlanNode']
 export type Topic = Answer<Operation<'/broker/topics/{topic}', 'get'>>
 export type BrowsedRecord = Answer<Operation<'/broker/topics/{topic}/records', 'get'>>['records'][number]
 
+type Stale = components['schemas']['Stale']
 type Method = 'get' | 'post' | 'put' | 'delete'
 type Operation<P extends keyof paths, M extends Method> = NonNullable<paths[P][M]>
 type Answer<O> = O extends { responses: { 200: { content: infer C } } }
@@ -53,6 +54,16 @@ export function keepToken(text: string, everywhere = false): void {
 export const locked = signal(false)
 /** When the node began to be out of reach; 0 while it answers. */
 export const lostSince = signal(0)
+/** Set while the node answers from an outdated replica. `path` is that of the last call that said so. */
+export const outage = signal<(Stale & { path: string }) | undefined>(undefined)
+
+function noteOutage(response: Response): void {
+  const header = response.headers.get('Leat-Stale')
+  const stale = header === null ? undefined : (JSON.parse(header) as Stale)
+  const path = new URL(response.url).pathname
+  if (stale && ['cut_off', 'catching_up', 'disk_hangs', 'no_leader'].includes(stale.reason)) outage.value = { ...stale, path }
+  else if (response.ok && outage.value?.path === path) outage.value = undefined
+}
 
 export function address(path: string, values: Record<string, unknown> = {}, query: Record<string, unknown> = {}): string {
   const filled = path.replace(/\{(\w+)\}/g, (_whole, name: string) => encodeURIComponent(String(values[name])))
@@ -98,6 +109,7 @@ export async function send(method: Method, target: string, body?: string | Blob 
   if (signal) init.signal = signal
   const response = await fetch(new URL(target, document.baseURI), init).catch((error: unknown) => lost(error, signal))
   lostSince.value = 0
+  noteOutage(response)
   if (response.status === 401) locked.value = true
   return response
 }

@@ -2086,14 +2086,7 @@ export interface components {
                 waits?: boolean;
                 window?: string;
             };
-            stale?: {
-                advice: string;
-                age_ms: number;
-                as_of_ms: number;
-                message: string;
-                query?: string;
-                reason: string;
-            };
+            stale?: components["schemas"]["Stale"];
             state: string;
             state_bytes: number;
             state_copy?: {
@@ -2140,6 +2133,7 @@ export interface components {
             ok: true;
             rows: unknown[];
             skipped?: number;
+            stale?: components["schemas"]["Stale"];
             warnings?: string[];
         };
         SchemaError: {
@@ -2244,6 +2238,14 @@ export interface components {
         };
         Spec: {
             [key: string]: unknown;
+        };
+        Stale: {
+            advice: string;
+            age_ms: number;
+            as_of_ms: number;
+            message: string;
+            query?: string;
+            reason: string;
         };
     };
     responses: never;
@@ -2411,6 +2413,7 @@ export interface operations {
                         messages: components["schemas"]["Message"][];
                         past_end?: number;
                         skipped?: number;
+                        stale?: components["schemas"]["Stale"];
                         truncated: boolean;
                         warnings?: string[];
                     };
@@ -2506,6 +2509,7 @@ export interface operations {
                         next_offset: number;
                         past_end?: number;
                         skipped?: number;
+                        stale?: components["schemas"]["Stale"];
                         truncated: boolean;
                     };
                 };
@@ -2888,6 +2892,7 @@ export interface operations {
                             value_b64?: string;
                         }[];
                         past_end?: number;
+                        stale?: components["schemas"]["Stale"];
                     };
                 };
             };
@@ -4719,6 +4724,7 @@ export interface operations {
                         next_after: string | null;
                         /** @constant */
                         ok: true;
+                        stale?: components["schemas"]["Stale"];
                         version: number;
                     };
                     "application/x-ndjson": string;
@@ -4758,6 +4764,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         cas: number;
+                        stale?: components["schemas"]["Stale"];
                         value: string;
                     };
                 };
@@ -5947,14 +5954,7 @@ export interface operations {
                         ok: true;
                         row?: unknown;
                         rows?: unknown[];
-                        stale?: {
-                            advice: string;
-                            age_ms: number;
-                            as_of_ms: number;
-                            message: string;
-                            query?: string;
-                            reason: string;
-                        };
+                        stale?: components["schemas"]["Stale"];
                         warnings?: string[];
                     };
                     "application/x-ndjson": string;

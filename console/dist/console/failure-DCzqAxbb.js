@@ -1,4 +1,4 @@
-import{C as e,G as t,H as n,K as r,R as i,U as a,j as o,rt as s,x as c}from"./index-BVhHhU2V.js";import{E as l,_ as u,a as d,f as ee,g as te,h as ne,i as f,l as re,n as ie,o as ae,s as p,t as oe,u as se,v as ce,y as m}from"./dist-CIcx7G1O.js";var le=`
+import{C as e,G as t,H as n,K as r,R as i,U as a,j as o,rt as s,x as c}from"./index-CR5MtLFM.js";import{E as l,_ as u,a as d,f as ee,g as te,h as ne,i as f,l as re,n as ie,o as ae,s as p,t as oe,u as se,v as ce,y as m}from"./dist-DD0LCCMT.js";var le=`
   SELECT CASE nspname WHEN 'public' THEN '' ELSE nspname || '.' END || relname AS name, c.oid::regclass AS sql,
     nspname AS schema, relname AS relation,
     CASE relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' ELSE 'query' END AS kind
