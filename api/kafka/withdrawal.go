@@ -44,7 +44,9 @@ func (a availability) reason(shard uint64) bus.Reason {
 	return ""
 }
 
-func (a availability) serves(shard uint64) bool { return a.reason(shard) == "" }
+// serves reports whether clients may use this node for a shard. Shards lose their leaders at different times, so one
+// may still seem to be in an election when the node withdraws.
+func (a availability) serves(shard uint64) bool { return a.reason(shard) == "" && !a.withdrawn() }
 
 // diskHangs reports whether a look at a partition may block, even Topics.Locate.
 func (a availability) diskHangs() bool { return a.reason(bus.MetaShard) == bus.DiskHangs }
@@ -54,7 +56,9 @@ func (a availability) withdrawn() bool {
 	if a.reason(bus.MetaShard) != bus.CutOff {
 		return a.diskHangs()
 	}
-	return !slices.ContainsFunc(a.cluster.Shards(), func(s bus.Shard) bool { return s.LeaderID != 0 && a.serves(s.ID) })
+	return !slices.ContainsFunc(a.cluster.Shards(), func(s bus.Shard) bool {
+		return s.LeaderID != 0 && a.reason(s.ID) == ""
+	})
 }
 
 // uninformed reports whether other nodes may know a leader that this one does not.

@@ -401,7 +401,7 @@ type Member struct {
 	Diverged []uint64
 	Disk     Disk
 	Full     bool // the shards that it keeps refuse writes for lack of space on its disk
-	// Services has the addresses of further services of the node, HOST:PORT by name.
+	// Services has the addresses of further services of the node, HOST:PORT by name, as it last reported them.
 	Services  map[string]string
 	Obstacles []Obstacle
 	// Unserved has the shards that the member reports it cannot serve. A member whose disk hangs reports only that,
