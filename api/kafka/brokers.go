@@ -36,7 +36,7 @@ func (b brokers) self() broker {
 	return own
 }
 
-// all returns this node, followed by the others that serve the protocol. An unreachable one is left out, unless it leads
+// all returns this node, followed by the others that serve the protocol. An unreachable one is omitted unless it leads
 // a shard or the fault may be on this node's side: clients forget the brokers that are not listed.
 func (b brokers) all() []broker {
 	list, members := []broker{b.self()}, b.cluster.Members()
