@@ -9,6 +9,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -59,16 +60,15 @@ func (c *Consumers) Commits(
 	ctx context.Context, places []bus.GroupOffset,
 ) (commits []*bus.Commit, pending []bool, err error) {
 	commits, pending = make([]*bus.Commit, len(places)), make([]bool, len(places))
-	confirmed := make(map[uint64]bool)
-	confirm := func(shard uint64) (err error) {
-		if !confirmed[shard] {
-			err = c.shards.confirm(ctx, shard)
-			confirmed[shard] = err == nil
+	var expected readscope.Shards
+	for _, g := range places {
+		if _, s, err := c.shards.locate(g.Topic, g.Partition); err == nil {
+			expected |= readscope.Of(s.id)
 		}
-		return err
 	}
+	ctx = c.shards.together(ctx, expected)
 	for i, g := range places {
-		a, err := bus.RetryMoving(ctx, func() (reads.Offset, error) { return c.readCommit(ctx, g, confirm) })
+		a, err := bus.RetryMoving(ctx, func() (reads.Offset, error) { return c.readCommit(ctx, g) })
 		if err != nil {
 			return nil, nil, fmt.Errorf("read the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 		}
@@ -80,20 +80,18 @@ func (c *Consumers) Commits(
 	return commits, pending, nil
 }
 
-// readCommit reads a commit from the shard of its partition, after it has called confirm for that shard.
-func (c *Consumers) readCommit(
-	ctx context.Context, g bus.GroupOffset, confirm func(shard uint64) error,
-) (none reads.Offset, err error) {
+// readCommit reads a commit from the shard of its partition, after it has confirmed that shard.
+func (c *Consumers) readCommit(ctx context.Context, g bus.GroupOffset) (none reads.Offset, err error) {
 	topic, s, err := c.shards.locate(g.Topic, g.Partition)
 	if err != nil { // the partition may be newer than this node's topic table
-		if err := confirm(bus.MetaShard); err != nil {
+		if err := c.shards.confirm(ctx, bus.MetaShard); err != nil {
 			return none, err
 		}
 		if topic, s, err = c.shards.locate(g.Topic, g.Partition); err != nil {
 			return none, nil //nolint:nilerr // there is no such partition
 		}
 	}
-	if err := confirm(s.id); err != nil {
+	if err := c.shards.confirm(ctx, s.id); err != nil {
 		return none, err
 	}
 	a, err := reads.Do(ctx, c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})

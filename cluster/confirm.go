@@ -10,6 +10,7 @@ import (
 	"leat/cluster/state"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -44,8 +45,10 @@ func (s *shards) retry(ctx context.Context, id uint64, try func(in *shard, leade
 
 // confirmShard waits until reads on this node include everything that was acknowledged in a shard before the call. It
 // retries until ctx ends, unless the error is permanent.
+//
+// Here and in the functions below, the start of the readscope.Scope of ctx, if it has one, counts as that of the call.
 func (s *shards) confirmShard(ctx context.Context, id uint64) error {
-	return s.retry(ctx, id, func(in *shard, _ uint64) error { return in.confirmOnce(ctx) })
+	return s.retry(ctx, id, func(in *shard, _ uint64) error { return s.confirmInScope(ctx, in) })
 }
 
 // confirmUnlessDown is like confirmShard, but gives up without an error if the shard is down.
@@ -54,13 +57,14 @@ func (s *shards) confirmUnlessDown(ctx context.Context, id uint64) error {
 		if in.isDown() {
 			return nil
 		}
-		return in.confirmOnce(ctx)
+		return s.confirmInScope(ctx, in)
 	})
 }
 
 // confirm is like confirmShard. If partitions have moved out of the shard, it also confirms the metadata and the shards
 // to which they may have moved, because the caller may not have known of the move.
 func (s *shards) confirm(ctx context.Context, id uint64) error {
+	ctx = s.withTargets(ctx, id)
 	err := s.confirmShard(ctx, id)
 	if err != nil || !s.of(id).contents.HasFenced() {
 		return err
@@ -73,13 +77,26 @@ func (s *shards) confirm(ctx context.Context, id uint64) error {
 			if in.isDown() && !s.mayHaveMoved(ctx, id, in.id) {
 				return nil
 			}
-			return in.confirmOnce(ctx)
+			return s.confirmInScope(ctx, in)
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// withTargets returns a context in which a shard with fenced partitions is confirmed together with the metadata and the
+// targets of its moves.
+func (s *shards) withTargets(ctx context.Context, id uint64) context.Context {
+	if s.isLone() || !s.of(id).contents.HasFenced() {
+		return ctx
+	}
+	expected := readscope.Of(bus.MetaShard)
+	for _, target := range s.after(id) {
+		expected |= readscope.Of(target.id)
+	}
+	return s.together(ctx, expected)
 }
 
 // after returns the shards to which partitions can move from a shard: those that were added later.
@@ -104,12 +121,13 @@ func (s *shards) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 
 // settle is like confirm, for reads that are allowed without a quorum: it does not wait for a shard without a leader.
 func (s *shards) settle(ctx context.Context, id uint64) {
+	ctx = s.withTargets(ctx, id)
 	try := func(id uint64) {
 		_ = s.retry(ctx, id, func(in *shard, leader uint64) error { // after an error, the read may be stale
 			if leader == 0 || s.isUnreached(in) {
 				return nil
 			}
-			return in.confirmOnce(ctx)
+			return s.confirmInScope(ctx, in)
 		})
 	}
 	try(id)
@@ -139,6 +157,7 @@ func (s *shards) withinQuota(ctx context.Context, id uint64, check func() error)
 //
 // Admin.Version is up to date afterwards.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
+	ctx = t.shards.together(ctx, readscope.All)
 	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
 		return err
 	}

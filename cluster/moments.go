@@ -160,6 +160,17 @@ func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	return ends, nil
 }
 
+// ClockMs returns the log time that a write would get in a data shard that this node leads. It is 0 if there is none,
+// because the clock of a follower may be far off.
+func (m *Moments) ClockMs() int64 {
+	for _, s := range m.shards.data() {
+		if s.leads() {
+			return s.clock.NowMs()
+		}
+	}
+	return 0
+}
+
 // advance is the key under which the callers of Advance share its work.
 type advance struct{ toMs int64 }
 

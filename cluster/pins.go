@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leat/internal/tick"
@@ -88,13 +89,43 @@ func (m *Moments) Pinned(id string) []int64 {
 // Pin pins a moment until release is called, and for bus.MaxPinTime at most. It returns when the other nodes have
 // acknowledged the pin, or after pinCallTime.
 func (m *Moments) Pin(ctx context.Context, pin bus.Pin) (release func()) {
+	return m.hold(ctx, pin, m.send)
+}
+
+// PinEverywhere is like Pin for all queries. reachedMs is the highest log time that any node had seen when it got the
+// pin. It is not complete if a node is too old or too slow to report that.
+func (m *Moments) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
+	var reached watermark
+	var unreported atomic.Bool
+	release = m.hold(ctx, bus.Pin{Ms: ms}, func(ctx context.Context, call PinCall, members []uint64) {
+		reached.raise(m.shards.seenLogMs())
+		m.callEach(ctx, members, func(ctx context.Context, node string) {
+			var seenMs int64
+			err := m.peers.network.Call(ctx, node, "PinAndReport", &call, &seenMs)
+			if err == nil {
+				reached.raise(seenMs)
+			} else if ctx.Err() != nil || m.peers.network.Call(ctx, node, "Pin", &call, new(bool)) == nil {
+				unreported.Store(true)
+			}
+		})
+	})
+	if m.peers.network == nil {
+		reached.raise(m.shards.seenLogMs())
+	}
+	return release, reached.Load(), !unreported.Load()
+}
+
+// hold sets a pin, announces it to the other members, and renews it there until release is called.
+func (m *Moments) hold(
+	ctx context.Context, pin bus.Pin, announce func(context.Context, PinCall, []uint64),
+) (release func()) {
 	call := PinCall{ID: rand.Uint64(), Pin: pin, LeaseMs: pinLease.Milliseconds()}
 	m.pins.set(call.ID, pin, bus.MaxPinTime)
 	if m.peers.network == nil {
 		return func() { m.pins.set(call.ID, pin, 0) }
 	}
 	told := m.concerned(pin)
-	m.send(ctx, call, told)
+	announce(ctx, call, told)
 	held, stop := context.WithTimeout(m.shards.life(), bus.MaxPinTime)
 	m.shards.scope.Start(func(ctx context.Context) {
 		for tick.Sleep(held, pinRenewal) == nil {
@@ -123,13 +154,20 @@ func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
 	return members
 }
 
-// send makes a call to some members at the same time.
+// send sets or ends a pin on some members.
 func (m *Moments) send(ctx context.Context, call PinCall, members []uint64) {
+	m.callEach(ctx, members, func(ctx context.Context, node string) {
+		_ = m.peers.network.Call(ctx, node, "Pin", &call, new(bool)) // it is repeated
+	})
+}
+
+// callEach calls some members in parallel, within pinCallTime.
+func (m *Moments) callEach(ctx context.Context, members []uint64, call func(ctx context.Context, node string)) {
 	ctx, cancel := context.WithTimeout(ctx, pinCallTime)
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, member := range members {
-		calls.Go(func() { _ = m.peers.network.Call(ctx, m.peers.name(member), "Pin", &call, new(bool)) }) // it is repeated
+		calls.Go(func() { call(ctx, m.peers.name(member)) })
 	}
 	calls.Wait()
 }
@@ -145,4 +183,31 @@ type PinCall struct {
 func (s *service) Pin(c *PinCall, _ *bool) error {
 	s.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
 	return nil
+}
+
+// PinAndReport is like Pin, and returns the highest log time that the jobs of this node may have seen without the pin.
+// Releases 0.5 and 0.6 refuse it.
+func (s *service) PinAndReport(c *PinCall, seenMs *int64) error {
+	err := s.Pin(c, nil)
+	if s.life.serving.Load() { // otherwise it runs no jobs
+		*seenMs = s.router.shards.seenLogMs()
+	}
+	return err
+}
+
+// seenLogMs returns the highest log time of a data shard that reads on this node have been able to see.
+func (s *shards) seenLogMs() int64 {
+	ms := s.remoteLogMs.Load()
+	for _, one := range s.data() {
+		ms = max(ms, one.store.LogTimeMs())
+	}
+	return ms
+}
+
+// watermark is a number that only rises. It is safe for concurrent use.
+type watermark struct{ atomic.Int64 }
+
+func (w *watermark) raise(to int64) {
+	for old := w.Load(); old < to && !w.CompareAndSwap(old, to); old = w.Load() {
+	}
 }

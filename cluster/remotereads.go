@@ -33,6 +33,7 @@ func (p *peers) read(ctx context.Context, id uint64, r *reads.Request) (reads.Re
 	if err := p.network.CallLarge(ctx, p.name(from), "Read", r, &a); err != nil {
 		return reads.Result{}, raftfault.NoQuorum(err)
 	}
+	p.shards.remoteLogMs.raise(a.Result.LogMs)
 	return a.Result, a.Refusal.err()
 }
 
@@ -68,6 +69,6 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 	if s.store.Closed() { // the answer may be that of an empty store
 		return reads.Result{}, raftfault.NoQuorum(errReplicaRemoved)
 	}
-	a.Index = s.store.Applied()
+	a.Index, a.LogMs = s.store.Applied(), s.store.LogTimeMs()
 	return a, err
 }

@@ -10,6 +10,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -84,8 +85,9 @@ func (s *Storage) tryChange(
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
 		// beginCompaction continues from where an earlier compaction has ended.
+		reading := s.shards.together(ctx, readscope.Of(t.Shards...))
 		for _, in := range s.shards.ofTopic(t) {
-			if err := s.shards.confirmUnlessDown(ctx, in.id); err != nil {
+			if err := s.shards.confirmUnlessDown(reading, in.id); err != nil {
 				return err
 			}
 		}

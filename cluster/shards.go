@@ -15,6 +15,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -28,6 +29,8 @@ type shards struct {
 	named int
 	peers *peers       // reads the shards of which this node has no replica
 	scope *reads.Scope // closed when the node stops
+	// remoteLogMs is the highest log time in the answers of other nodes to reads.
+	remoteLogMs watermark
 }
 
 func newShards(all ...*shard) *shards {
@@ -277,6 +280,9 @@ func (s *shards) awaitStatus(ctx context.Context, topic string, partition int32)
 // latestStatus is like status, but includes everything that was acknowledged before the call. Only the shard of the
 // partition needs a majority.
 func (s *shards) latestStatus(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
+	if _, in, err := s.locate(topic, partition); err == nil {
+		ctx = s.together(ctx, readscope.Of(in.id))
+	}
 	if err := s.confirmUnlessDown(ctx, bus.MetaShard); err != nil {
 		return bus.Partition{}, err
 	}

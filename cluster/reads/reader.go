@@ -57,6 +57,7 @@ func (r *Request) Reserve(pool *memory.Pool) int64 {
 type Result struct {
 	Answer any
 	Index  uint64 // raft index that was applied after the read
+	LogMs  int64  // log time after the read; releases 0.5 and 0.6 send 0
 	Fenced bool   // partitions have moved from the shard, or are about to
 }
 

@@ -20,6 +20,7 @@ package moments
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"leat/log"
 	"leat/log/bus"
@@ -35,11 +36,16 @@ type Log interface {
 	Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error)
 	// AllShards is like Ends for no topics, but concerns all shards that are not down.
 	AllShards(ctx context.Context, atMs int64) (bus.Ends, error)
+	// ClockMs returns the log time that a write would get now, or 0 if that is not known.
+	ClockMs() int64
 	// Advance moves the log time of a shard towards toMs, and at least to seenMs. The channel is closed when the shard may
 	// have decided more.
 	Advance(shard uint64, toMs, seenMs int64) <-chan struct{}
 	// Pin returns when the nodes know a pin, as far as they answer.
 	Pin(ctx context.Context, pin bus.Pin) (release func())
+	// PinEverywhere is like Pin for all queries. reachedMs is the highest log time that any node had seen when it got the
+	// pin. It is not complete if a node may have the pin, but has not reported its time.
+	PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool)
 	// Pinned returns the moments that are pinned for a version of a query, in ascending order.
 	Pinned(id string) []int64
 }
@@ -67,6 +73,7 @@ type Finder struct {
 
 	Checkpoints checkpoint.Cache
 	cuts        decoded.Cache[bus.Cut]
+	pinTime     atomic.Int64 // the duration of the last call of Log.PinEverywhere
 }
 
 // HasMoments reports whether cuts can be aligned. Otherwise only Newest may be called.

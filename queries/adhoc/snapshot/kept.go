@@ -34,7 +34,7 @@ func (k *Kept) moment(ctx context.Context, r *Reader) (_ int64, err error) {
 			"a transaction cannot keep its moment until all nodes of the cluster have been upgraded").
 			WithHint("Use the isolation level READ COMMITTED until then.")
 	}
-	k.ms, k.release, err = r.config.Moments.PinAll(ctx, func(ctx context.Context) error {
+	k.ms, k.release, err = r.config.Moments.PinAll(ctx, r.config.Clock, func(ctx context.Context) error {
 		return r.config.Topics.Barrier(ctx, bus.MetaShard)
 	})
 	return k.ms, err

@@ -79,6 +79,9 @@ func (b *Bus) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	return b.Ends(ctx, nil, atMs)
 }
 
+// ClockMs implements moments.Log.
+func (b *Bus) ClockMs() int64 { return 0 }
+
 // Advance implements moments.Log. The time comes at once.
 func (b *Bus) Advance(_ uint64, toMs, _ int64) <-chan struct{} {
 	b.mu.Lock()
@@ -113,6 +116,11 @@ func (b *Bus) Pin(_ context.Context, pin bus.Pin) (release func()) {
 		defer b.mu.Unlock()
 		delete(b.moments.pins, &pin)
 	}
+}
+
+// PinEverywhere implements moments.Log.
+func (b *Bus) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
+	return b.Pin(ctx, bus.Pin{Ms: ms}), 0, false
 }
 
 // Pins returns the number of pins that have not been released.

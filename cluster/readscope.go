@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+
+	"leat/cluster/internal/raftfault"
+	"leat/internal/fault"
+	"leat/internal/readscope"
+	"leat/log/bus"
+)
+
+// isLone reports whether the node has no cluster, so that confirmations cost nothing.
+func (s *shards) isLone() bool { return s.peers == nil || s.peers.network == nil }
+
+// together returns a context in which some shards are confirmed in parallel, and only once.
+func (s *shards) together(ctx context.Context, expected readscope.Shards) context.Context {
+	if s.isLone() {
+		return ctx
+	}
+	return readscope.With(ctx, expected)
+}
+
+// confirmInScope is like shard.confirmOnce, but shares the confirmation within the readscope.Scope of ctx.
+func (s *shards) confirmInScope(ctx context.Context, in *shard) error {
+	if s.isLone() {
+		return in.confirmOnce(ctx)
+	}
+	scope := readscope.FromContext(ctx)
+	if scope == nil {
+		return in.confirmOnce(ctx)
+	}
+	err := scope.Confirm(ctx, scopeNode{s}, in.id)
+	if err != nil && ctx.Err() != nil && fault.As(err) == nil {
+		return raftfault.NoQuorum(err)
+	}
+	return err
+}
+
+// scopeNode implements readscope.Node.
+type scopeNode struct{ shards *shards }
+
+func (n scopeNode) Available() (ids []uint64) {
+	for _, s := range n.shards.all() {
+		if s.leader.Load().id != 0 {
+			ids = append(ids, s.id)
+		}
+	}
+	return ids
+}
+
+func (n scopeNode) Revision(shard uint64) uint64 {
+	if shard == bus.MetaShard {
+		return 0
+	}
+	return n.shards.meta().store.Applied()
+}
+
+func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
+	return n.shards.of(shard).confirmOnce(ctx)
+}
+
+// Start reports every failure as NoQuorum, so that a caller that needs the shard makes an attempt of its own.
+func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
+	started := n.shards.scope.Start(func(life context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+		defer cancel()
+		defer context.AfterFunc(life, cancel)()
+		err := n.Confirm(ctx, shard)
+		if err != nil && fault.CodeOf(err) != raftfault.CodeNoQuorum {
+			err = raftfault.NoQuorum(err)
+		}
+		done(err)
+	})
+	if !started {
+		done(raftfault.ShuttingDown())
+	}
+}
