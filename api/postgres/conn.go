@@ -75,6 +75,7 @@ type conn struct {
 	reported *settings.Values // as the client knows them
 	script   string           // to which the position of an error refers
 	result   result
+	parsed   parseScope
 	skipping bool // messages are ignored until Sync, because of an error
 	synced   bool // the last message has been answered with ReadyForQuery
 }

@@ -29,6 +29,7 @@ func (c *conn) answerMessages() error {
 			c.checkToken()
 		}
 		c.synced = false
+		c.parsed.advance(kind, headBytes+len(body))
 		if err != nil || kind == 'X' || c.life.Err() != nil {
 			return cmp.Or(err, errGone)
 		}
@@ -143,7 +144,7 @@ func (c *conn) query(m *pgproto3.Query) error {
 
 func (c *conn) parse(m *pgproto3.Parse) error {
 	c.script = m.Query
-	err := c.session.Prepare(c.ctx, m.Name, m.Query, m.ParameterOIDs)
+	err := c.session.Prepare(c.parsed.begin(c.ctx, c.in.Buffered()), m.Name, m.Query, m.ParameterOIDs)
 	if err == nil {
 		c.send(&pgproto3.ParseComplete{})
 	}
@@ -256,7 +257,8 @@ func (c *conn) execute(m *pgproto3.Execute) error {
 	}
 	defer c.hangup.Begin().End()
 	c.result = result{described: true, columns: p.Columns, formats: p.Formats}
-	switch tag, suspended, err := c.session.Execute(c.stamped(), p, int64(max(int32(m.MaxRows), 0)), !c.syncFollows()); {
+	ctx := c.parsed.take(c.stamped())
+	switch tag, suspended, err := c.session.Execute(ctx, p, int64(max(int32(m.MaxRows), 0)), !c.syncFollows()); {
 	case err != nil:
 		return err
 	case suspended:

@@ -132,7 +132,7 @@ func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 		if !framed {
 			if d.unknownFingerprint(v) && !asked {
 				asked = true
-				if err := library.catchUp(ctx); err != nil {
+				if err := library.catchUpWithRecords(ctx); err != nil {
 					return err
 				}
 			}
@@ -147,7 +147,7 @@ func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 		}
 		if before > library.last.Load() && !asked {
 			asked = true
-			if err := library.catchUp(ctx); err != nil {
+			if err := library.catchUpWithRecords(ctx); err != nil {
 				return err
 			}
 		}

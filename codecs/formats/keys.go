@@ -96,7 +96,7 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 		// A known schema may just have been added to the subject of the topic.
 		if err == nil && !asked && (d.pinned == nil || d.pinned.originOf(s.source) == otherKey) {
 			asked = true
-			err = d.format.library.catchUp(ctx)
+			err = d.format.library.catchUpWithRecords(ctx)
 		}
 		if err == nil {
 			d.schemas[id] = s

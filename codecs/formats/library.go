@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"leat/codecs/registry"
+	"leat/internal/readscope"
 )
 
 // Schemas has the methods of registry.Registry that are needed to read records.
@@ -60,6 +61,11 @@ func (l *Library) catchUp(ctx context.Context) error {
 		seen = l.last.Load()
 	}
 	return nil
+}
+
+// catchUpWithRecords is like catchUp for the schemas of records, which may be newer than the request that reads them.
+func (l *Library) catchUpWithRecords(ctx context.Context) error {
+	return l.catchUp(readscope.Without(ctx))
 }
 
 // byID returns the schema with an ID, which must not be greater than the last registered one.

@@ -76,6 +76,9 @@ func (s *Insert) Rows(defaults Defaults) *Select {
 	return &Select{node: mapRows(s.rows, defaults.fill)}
 }
 
+// HasValues reports whether the rows come from VALUES.
+func (s *Insert) HasValues() bool { return len(s.rows.GetValuesLists()) > 0 }
+
 // mapRows returns a copy of VALUES in which each row is replaced.
 func mapRows(n *ast.SelectStmt, replace func(values []*ast.Node) []*ast.Node) *ast.SelectStmt {
 	mapped := &ast.SelectStmt{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/internal/howto"
+	"leat/internal/readscope"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
@@ -190,6 +191,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 		}
 		if impatient == nil { // the wait for another statement uses up no patience
 			w.until = time.Now().Add(left)
+			readscope.Restart(ctx)
 		}
 	}
 	return err

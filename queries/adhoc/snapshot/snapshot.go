@@ -11,6 +11,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/memory"
+	"leat/internal/readscope"
 	"leat/internal/usertext"
 	"leat/log"
 	"leat/log/bus"
@@ -146,6 +147,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 		return explainDeleted(err)
 	}
 	defer r.close(topics)
+	ctx = readscope.Without(ctx) // a record may look up a value that is newer than the statement
 	options := c.Options
 	options.FixedEpochs, options.StateLimit = true, run.MemoryBytes
 	if !run.Alone {

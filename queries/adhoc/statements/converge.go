@@ -13,7 +13,7 @@ import (
 // cannot follow is an error. Converge does not wait for rebuilds. The warnings of its result are the notices.
 func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (result queries.Redefined, err error) {
 	var to collector
-	err = x.doStatement(ctx, r, &s, &to, func(ctx context.Context, e *execution) error {
+	err = x.doStatement(ctx, r, &Prepared{Statement: s}, &to, func(ctx context.Context, e *execution) error {
 		e.converged = &result
 		_, err := e.define(ctx, s.Command)
 		return err

@@ -49,7 +49,7 @@ func (x *Executor) Open(ctx context.Context, r Request, p *Prepared) *Cursor {
 	go func() { // Close waits for it
 		defer close(c.parts)
 		to := &handover{parts: c.parts}
-		c.err = x.doStatement(ctx, r, &p.Statement, to, func(ctx context.Context, e *execution) error {
+		c.err = x.doStatement(ctx, r, p, to, func(ctx context.Context, e *execution) error {
 			to.execution, to.ctx, to.account = e, ctx, e.task.NewAccount()
 			if !c.endless {
 				to.timeout = time.AfterFunc(e.Timeout, func() { cancel(context.DeadlineExceeded) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/queries"
 	"leat/queries/adhoc/tablewrite"
@@ -181,6 +182,7 @@ func (e *execution) beginStatement(ctx context.Context, text string) error {
 }
 
 func (e *execution) script(ctx context.Context) error {
+	ctx = readscope.With(ctx, readscope.None)
 	tag, begun, err := e.answerRecent(ctx)
 	if err != nil {
 		return err
@@ -192,6 +194,10 @@ func (e *execution) script(ctx context.Context) error {
 		return err
 	}
 	for i, s := range list {
+		if i > 0 {
+			ctx = readscope.Without(ctx) // each statement has its own
+		}
+		ctx := e.withReadScope(ctx, &Prepared{Statement: s})
 		if err := e.beginStatement(ctx, s.Text); err != nil {
 			return err
 		}

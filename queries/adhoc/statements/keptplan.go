@@ -80,6 +80,7 @@ func (e *execution) answerByKeptPlan(ctx context.Context, p *Prepared) (tag stri
 	if k != nil && !k.holds(ctx, e) {
 		k = nil
 		p.runs.Store(1)
+		p.shards.Store(0)
 	}
 	if runs := p.runs.Add(1); k == nil && runs > 1 && bits.OnesCount64(uint64(runs)) == 1 {
 		k = e.keepPlan(ctx, s)
@@ -90,6 +91,7 @@ func (e *execution) answerByKeptPlan(ctx context.Context, p *Prepared) (tag stri
 	defer p.kept.Store(k)
 	k.params, k.out.take, k.out.count = e.Params, e.to.Row, 0
 	defer k.release()
+	defer p.noteShards(ctx)
 	return k.answer(ctx, e)
 }
 

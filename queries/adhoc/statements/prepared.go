@@ -19,6 +19,8 @@ type Prepared struct {
 	sql.Statement
 	runs atomic.Int64
 	kept atomic.Pointer[keptPlan] // an execution takes it out while it uses it
+	// shards has the readscope.Shards of the last run of the kept plan.
+	shards atomic.Uint64
 }
 
 // Parse parses r.SQL, which may have the statements of a session. The caller has to execute those itself.
@@ -32,10 +34,11 @@ func (x *Executor) Parse(ctx context.Context, r Request) (list []sql.Statement, 
 
 // doStatement is like do, for one statement of a script.
 func (x *Executor) doStatement(
-	ctx context.Context, r Request, s *sql.Statement, to Receiver, step func(context.Context, *execution) error,
+	ctx context.Context, r Request, s *Prepared, to Receiver, step func(context.Context, *execution) error,
 ) error {
 	r.SQL = s.Text
 	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error {
+		ctx = e.withReadScope(ctx, s)
 		if err := e.beginStatement(ctx, s.Text); err != nil {
 			return err
 		}
@@ -55,7 +58,7 @@ type Stream interface {
 // ExecutePrepared executes one statement. A subscription has no timeout.
 func (x *Executor) ExecutePrepared(ctx context.Context, r Request, p *Prepared, to Stream) error {
 	r.endless = p.subscribes()
-	return x.doStatement(ctx, r, &p.Statement, to, p.execute)
+	return x.doStatement(ctx, r, p, to, p.execute)
 }
 
 func (p *Prepared) subscribes() bool {
@@ -79,7 +82,7 @@ func (p *Prepared) execute(ctx context.Context, e *execution) error {
 func (x *Executor) Describe(
 	ctx context.Context, r Request, s sql.Statement, params []sqltype.Type,
 ) (columns []Column, err error) {
-	err = x.doStatement(ctx, r, &s, nil, func(ctx context.Context, e *execution) (err error) {
+	err = x.doStatement(ctx, r, &Prepared{Statement: s}, nil, func(ctx context.Context, e *execution) (err error) {
 		if len(params) > 0 {
 			e.described = params
 		}
@@ -162,7 +165,7 @@ func (e *execution) describeInsert(ctx context.Context, s *sql.Insert) error {
 func (x *Executor) Arguments(
 	ctx context.Context, r Request, s sql.Statement, types []sqltype.Type,
 ) (params []*scalar.Expr, err error) {
-	err = x.doStatement(ctx, r, &s, &collector{}, func(ctx context.Context, e *execution) error {
+	err = x.doStatement(ctx, r, &Prepared{Statement: s}, &collector{}, func(ctx context.Context, e *execution) error {
 		q, err := e.bind(ctx, s.Command.(*sql.Execute).Params, types)
 		if err != nil {
 			return err

@@ -60,6 +60,7 @@ func (e *execution) answerRecent(ctx context.Context) (tag string, begun bool, e
 		p = &Prepared{Statement: list[0]}
 	}
 	defer pool.Put(p)
+	ctx = e.withReadScope(ctx, p)
 	if err := e.beginStatement(ctx, e.SQL); err != nil {
 		return "", false, err
 	}

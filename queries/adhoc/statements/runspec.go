@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/howto"
+	"leat/internal/readscope"
 	"leat/internal/usertext"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/engine/checkpoint"
@@ -53,7 +54,7 @@ func (x *Executor) RunSpec(ctx context.Context, r SpecRequest) (SpecSummary, err
 	err := x.do(ctx, limits, nil, func(ctx context.Context, e *execution) error {
 		for attempt := 1; ; attempt++ {
 			run = specRun{execution: e, request: r}
-			err := run.execute(ctx)
+			err := run.execute(readscope.With(ctx, readscope.All))
 			if run.hasRows || attempt == maxAttempts || !hasState(err, sqlstate.SerializationFailure) {
 				return err
 			}

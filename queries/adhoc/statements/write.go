@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
@@ -64,7 +65,7 @@ func (e *execution) write(
 	defer w.held.release()
 	for attempt := 1; attempt == 1 || w.rebind && attempt <= maxAttempts; attempt++ {
 		w.rebind = false
-		err = e.writer.Write(ctx, w.topic, w)
+		err = e.writer.Write(readscope.Without(ctx), w.topic, w)
 	}
 	for _, text := range w.notices {
 		e.to.Notice(text)
@@ -189,6 +190,9 @@ func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) er
 		if err := w.beginRead(ctx, t); err != nil {
 			return err
 		}
+	}
+	if w.records.IsDelayed() { // the other tables must not be older than the writes that it has waited for
+		readscope.Restart(ctx)
 	}
 	_, err := w.rows(ctx, q, take)
 	w.rebind = err != nil && w.isReplaced(q)

@@ -51,6 +51,9 @@ func (a *Attempt) ReadAll(ctx context.Context) error {
 // Ends returns the offsets at which the reads of the statement have to stop, for those partitions that have one.
 func (a *Attempt) Ends() map[int32]log.Offset { return a.locked }
 
+// IsDelayed reports whether the statement has taken a lock, or has waited for another write or been refused by one.
+func (a *Attempt) IsDelayed() bool { return a.locked != nil || a.write.contended }
+
 func allPartitions(topic bus.Topic) (all []int32) {
 	for p := range topic.Partitions {
 		all = append(all, p)

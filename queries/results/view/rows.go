@@ -10,6 +10,7 @@ import (
 	"math"
 
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
@@ -296,7 +297,7 @@ func (t *table) canFollow(ctx context.Context, l *logs) (bool, error) {
 	// The table is ahead if another request has seen a later trim, or if the replica is still applying its raft log.
 	ahead := func() bool { return h.Copy.Results > l.copy.Results || !t.verified && h.Target > l.results.Next }
 	if ahead() {
-		if err := cmp.Or(l.topics.Barrier(ctx, l.query.Shard), l.load()); err != nil || ahead() {
+		if err := cmp.Or(l.topics.Barrier(readscope.Without(ctx), l.query.Shard), l.load()); err != nil || ahead() {
 			return false, err
 		}
 	}

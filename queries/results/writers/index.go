@@ -10,6 +10,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -123,7 +124,7 @@ func (x *Index) sole(ctx context.Context, name string) (s catalogue.Sink, ok boo
 
 // computedRows returns the number of rows in the log of a sink, with those of earlier versions.
 func (x *Index) computedRows(ctx context.Context, s catalogue.Sink) (log.Offset, error) {
-	if err := x.topics.Barrier(ctx, s.Version.Shard); err != nil {
+	if err := x.topics.Barrier(readscope.Without(ctx), s.Version.Shard); err != nil {
 		return 0, err
 	}
 	parts, err := results.PartsOf(x.docs, s.Version, s.To.Log)
