@@ -166,7 +166,7 @@ type partitionQueue struct {
 
 // list answers GET /broker/topics/{topic}/groups.
 func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) {
-	t, err := h.node.LatestOf(req, access.Consume)
+	t, ends, err := h.node.LatestWithPartitions(req, access.Consume)
 	if err != nil {
 		return a, err
 	}
@@ -175,10 +175,6 @@ func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) 
 		return a, err
 	}
 	after, _ := req.Params.Get("after")
-	ends, err := h.node.PartitionsOf(req, t)
-	if err != nil {
-		return a, err
-	}
 	ctx := req.Deadline()
 	shared, err := h.shared.Names(ctx, t, after, limit+1)
 	if err != nil {

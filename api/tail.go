@@ -97,15 +97,11 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 
 // tailTopic answers GET /broker/stream/{topic}, which is like tail for all present and future partitions.
 func (h *consumeHandler) tailTopic(req *transport.Request) error {
-	t, err := h.node.LatestOf(req, access.Consume)
+	t, partitions, err := h.node.LatestWithPartitions(req, access.Consume)
 	if err != nil {
 		return err
 	}
 	offsets, err := resumedOffsets(req, t)
-	if err != nil {
-		return err
-	}
-	partitions, err := h.node.PartitionsOf(req, t)
 	if err != nil {
 		return err
 	}

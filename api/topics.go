@@ -169,11 +169,7 @@ type topicSchema struct {
 
 // describe answers GET /broker/topics/{topic}.
 func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err error) {
-	t, err := h.node.LatestOf(req, access.Admin|access.Produce|access.Consume)
-	if err != nil {
-		return a, err
-	}
-	partitions, err := h.node.PartitionsOf(req, t)
+	t, partitions, err := h.node.LatestWithPartitions(req, access.Admin|access.Produce|access.Consume)
 	if err != nil {
 		return a, err
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -67,8 +68,9 @@ func (h *transactionHandler) list(req *transport.Request) (a transactionList, er
 		return a, err
 	}
 	var open []bus.Transaction
-	for _, shard := range h.node.Shards() {
-		some, err := h.openIn(req.Deadline(), &shard)
+	scope := readscope.FromContext(readscope.With(req.Deadline(), readscope.All))
+	for _, shard := range h.node.Shards() { // each has its own deadline, so that a slow one does not hide the others
+		some, err := h.openIn(readscope.NewContext(req.Deadline(), scope), &shard)
 		if err != nil {
 			a.Warnings = append(a.Warnings, fmt.Sprintf("the transactions of shard %d are not listed: %v", shard.ID, err))
 		}

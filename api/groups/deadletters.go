@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -148,16 +149,14 @@ func (d *DeadLetters) EndRuns(ctx context.Context, topic bus.Topic, group string
 
 func (d *DeadLetters) tryEndRuns(ctx context.Context, topic bus.Topic, group string, partitions []int32) error {
 	ended := make(map[uint64][]string) // keys, by shard
+	reading := readscope.With(ctx, readscope.All)
 	for _, partition := range partitions {
 		p, err := d.node.AwaitPartition(ctx, topic.Name, partition)
 		if err != nil {
 			return err
 		}
-		if _, confirmed := ended[p.Shard]; !confirmed {
-			ended[p.Shard] = nil
-			if err := d.node.Confirm(ctx, p.Shard); err != nil {
-				return err
-			}
+		if err := d.node.Confirm(reading, p.Shard); err != nil {
+			return err
 		}
 		key := runKey(topic.ID, partition, group)
 		old, err := d.node.Doc(p.Shard, key)
@@ -169,9 +168,6 @@ func (d *DeadLetters) tryEndRuns(ctx context.Context, topic bus.Topic, group str
 		}
 	}
 	for shard, keys := range ended {
-		if len(keys) == 0 {
-			continue
-		}
 		if _, err := d.node.Transact(ctx, bus.Txn{Shard: shard, Deletes: keys}); err != nil {
 			return fmt.Errorf("end the run of queue %q: %w", group, err)
 		}

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -231,14 +232,16 @@ func (g *Groups) assignment(home uint64, m *Member) (d bus.Doc, a Assignment, er
 // takeOver makes a member the owner of the partitions assigned to it. It removes those from a that were assigned to
 // another member meanwhile, or on which another one still works.
 func (g *Groups) takeOver(ctx context.Context, m *Member, a *Assignment) error {
-	shards := make(map[uint64]bool)
+	reading := ctx
+	if len(a.Partitions) > 1 {
+		reading = readscope.With(ctx, readscope.All)
+	}
 	claimed, errs := make([]claim, len(a.Partitions)), make([]error, len(a.Partitions))
 	var claims sync.WaitGroup
 	for i, partition := range a.Partitions {
 		p, err := g.node.AwaitPartition(ctx, m.Topic.Name, partition)
-		if err == nil && !shards[p.Shard] {
-			shards[p.Shard] = true
-			err = g.node.Confirm(ctx, p.Shard)
+		if err == nil {
+			err = g.node.Confirm(reading, p.Shard)
 		}
 		if err != nil {
 			errs[i] = err

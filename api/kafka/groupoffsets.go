@@ -13,6 +13,7 @@ import (
 	"leat/api/kafka/assignment"
 	"leat/api/kafka/coordinator"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -183,6 +184,7 @@ func (r groupCall) allCommits(
 	ctx context.Context, group string, wanted func(topic string) bool,
 ) ([]bus.GroupOffset, []storedCommit, error) {
 	var places []bus.GroupOffset
+	ctx = readscope.With(ctx, readscope.All)
 	r.server.config.Node.Settle(ctx, bus.MetaShard)
 	for _, t := range r.server.config.Node.ListTopics() {
 		if wanted(t.Name) {

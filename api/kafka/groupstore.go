@@ -19,6 +19,7 @@ import (
 	"leat/api/kafka/coordinator"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/internal/tick"
 	"leat/log/bus"
 )
@@ -133,6 +134,7 @@ func adoptClients(r *coordinator.Record, announced bus.Doc) {
 
 // hasHTTPMembers is like groups.HasMembers, but includes the members that have just joined or left at another node.
 func (s *groupStore) hasHTTPMembers(ctx context.Context, group string) (bool, error) {
+	ctx = readscope.With(ctx, readscope.All)
 	for _, shard := range s.node.Shards() {
 		s.node.Settle(ctx, shard.ID)
 	}
@@ -164,11 +166,12 @@ func (s *groupStore) announce(ctx context.Context, group string) (taken bool, er
 	if _, err := s.node.Transact(ctx, bus.Txn{Shard: home, Puts: []bus.Doc{list}}); err != nil {
 		return false, err
 	}
+	reading := readscope.With(ctx, readscope.All)
 	for _, shard := range s.node.Shards() {
 		if shard.LeaderID == 0 { // nobody can join there
 			continue
 		}
-		if err := s.node.Confirm(ctx, shard.ID); err != nil {
+		if err := s.node.Confirm(reading, shard.ID); err != nil {
 			return false, err
 		}
 	}

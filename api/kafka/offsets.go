@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -24,6 +25,15 @@ func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespons
 	ctx, cancel := context.WithTimeout(r.ctx, readTimeout)
 	defer cancel()
 	answer, reader := kmsg.NewPtrListOffsetsResponse(), readCall{call: r, level: r.isolation(q.IsolationLevel)}
+	var shards readscope.Shards
+	for _, asked := range q.Topics {
+		for _, p := range asked.Partitions {
+			if at, ok := r.server.config.Node.Locate(asked.Topic, p.Partition); ok {
+				shards |= readscope.Of(at.Shard)
+			}
+		}
+	}
+	ctx = readscope.With(ctx, shards)
 	for _, asked := range q.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
 		for _, p := range asked.Partitions {

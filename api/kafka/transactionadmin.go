@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -30,7 +31,9 @@ func (r *call) listTransactions(q *kmsg.ListTransactionsRequest) (*kmsg.ListTran
 		return answer, nil
 	}
 	answer.UnknownStateFilters = filter.unknownStates
-	for _, shard := range slices.Sorted(maps.Keys(r.server.groupStore.shards())) {
+	shards := slices.Sorted(maps.Keys(r.server.groupStore.shards()))
+	ctx = readscope.With(ctx, readscope.Of(shards...))
+	for _, shard := range shards {
 		all, err := r.server.config.Node.ListTransactions(ctx, shard, filter.openOnly)
 		all = slices.DeleteFunc(all, func(t bus.Transaction) bool {
 			return ctx.Err() != nil || !r.sees(t.ID) || !filter.passes(&t) // a pattern can be slow
@@ -180,6 +183,7 @@ func (a *aborting) abort(ctx context.Context, m *kmsg.WriteTxnMarkersRequestMark
 
 // listOpen asks all shards for their open transactions, because a marker does not name the transactional ID.
 func (a *aborting) listOpen(ctx context.Context) {
+	ctx = readscope.With(ctx, readscope.All)
 	a.open = make(map[batchSender]bus.Transactor)
 	for _, shard := range a.server.config.Node.Shards() {
 		if shard.ID == bus.MetaShard {

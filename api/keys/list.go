@@ -8,6 +8,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/cluster/kv"
+	"leat/internal/readscope"
 	"leat/log/bus"
 	"leat/queries/monitor"
 )
@@ -104,8 +105,9 @@ func (h *Handler) Namespaces(req *transport.Request) (a Names, err error) {
 	}
 	after, _ := req.Params.Get("after")
 	var names []string
+	ctx := readscope.With(req.Deadline(), readscope.All)
 	for _, shard := range h.node.Shards() {
-		h.node.Settle(req.Deadline(), shard.ID)
+		h.node.Settle(ctx, shard.ID)
 		more, err := h.spacesOf(req, shard, after, limit+1)
 		if err != nil {
 			return a, err

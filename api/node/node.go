@@ -2,11 +2,13 @@
 package node
 
 import (
+	"context"
 	"strconv"
 
 	"leat/api/access"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -142,17 +144,38 @@ func (n *Node) PathPartition(req *transport.Request, t bus.Topic) (int32, error)
 
 // PartitionsOf returns all partitions of a topic. They include everything that was acknowledged before the request,
 // unless their shard has no leader.
-func (n *Node) PartitionsOf(req *transport.Request, t bus.Topic) (all []bus.Partition, err error) {
+func (n *Node) PartitionsOf(req *transport.Request, t bus.Topic) ([]bus.Partition, error) {
+	return n.partitionsOf(req.Deadline(), t)
+}
+
+// LatestWithPartitions combines LatestOf and PartitionsOf, and confirms their shards in parallel.
+func (n *Node) LatestWithPartitions(req *transport.Request, scopes access.Scope) (bus.Topic, []bus.Partition, error) {
+	name, err := TopicName(req, scopes)
+	if err != nil {
+		return bus.Topic{}, nil, err
+	}
+	ctx := readscope.With(req.Deadline(), readscope.All)
+	n.Settle(ctx, bus.MetaShard)
+	t, err := n.Lookup(req, name)
+	if err != nil {
+		return t, nil, err
+	}
+	all, err := n.partitionsOf(ctx, t)
+	return t, all, err
+}
+
+func (n *Node) partitionsOf(ctx context.Context, t bus.Topic) (all []bus.Partition, err error) {
 	all = make([]bus.Partition, t.Partitions)
-	settled := make(map[uint64]bool)
+	var shards readscope.Shards
 	for p := range all {
-		if all[p], err = n.AwaitPartition(req.Deadline(), t.Name, int32(p)); err != nil {
+		if all[p], err = n.AwaitPartition(readscope.Without(ctx), t.Name, int32(p)); err != nil {
 			return nil, err
 		}
-		if shard := all[p].Shard; !settled[shard] {
-			n.Settle(req.Deadline(), shard)
-			settled[shard] = true
-		}
+		shards |= readscope.Of(all[p].Shard)
+	}
+	ctx = readscope.With(ctx, shards)
+	for p := range all {
+		n.Settle(ctx, all[p].Shard)
 		if all[p], err = n.Partition(t.Name, int32(p)); err != nil {
 			return nil, err
 		}
