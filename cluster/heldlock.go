@@ -36,6 +36,7 @@ type heldLock struct {
 	topic  bus.Topic
 	txn    *transactions.Statement
 	ends   map[int32]log.Offset
+	early  earlyPrepare
 
 	stopRenewing func() // returns when the renewals have stopped
 	ending       sync.Once
@@ -60,6 +61,10 @@ func newHeldLock(topics *Topics, topic bus.Topic, txn *transactions.Statement, t
 }
 
 func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
+
+// PrepareEarly begins the first phase of the commit, and has to precede all calls of Append. The partitions decide no
+// moments from then on, so Committed fails with bus.CodeLockLost instead of waiting for a producer.
+func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
 func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockStepTime)
@@ -145,6 +150,9 @@ func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.
 		if err != nil || !slices.ContainsFunc(producers, undecided) {
 			return err
 		}
+		if l.early.isStarted() {
+			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has given up its lock for a producer")
+		}
 		if err := tick.Sleep(ctx, outcomeEvery); err != nil {
 			return err
 		}
@@ -162,8 +170,12 @@ func (l *heldLock) Commit(ctx context.Context) error {
 	defer l.end(func() {})
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockStepTime)
 	defer cancel()
+	commit := func() error { return l.txn.End(ctx, true) }
+	if ms := l.early.commitMs(ctx); ms != 0 {
+		commit = func() error { return l.txn.CommitAt(ctx, ms) }
+	}
 	for {
-		err := l.txn.End(ctx, true)
+		err := commit()
 		if err == nil || fault.CodeOf(err) == bus.CodeProducerFenced {
 			return explainLost(err)
 		}
@@ -190,6 +202,7 @@ func (l *heldLock) Abort() {
 func (l *heldLock) end(last func()) {
 	l.ending.Do(func() {
 		l.stopRenewing()
+		l.early.close()
 		last()
 		l.txn.Release()
 	})

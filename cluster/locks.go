@@ -3,8 +3,11 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"leat/cluster/internal/wire"
@@ -22,9 +25,11 @@ const (
 	// lockTimeout is how long a lock outlasts its last renewal. Its records hold back readers for that long after its node
 	// has failed.
 	lockTimeout = 5 * time.Second
-	// lockWait is how long Lock waits for other locks. Shards are locked in ascending order, but a partition that moves
-	// can still cause a deadlock, which this limit ends.
+	// lockWait is how long Lock waits for other locks. It also ends the deadlocks that a moving partition can cause.
 	lockWait = 2 * time.Second
+	// unorderedAttempts is how often a statement that has its first shard asks for another while it holds a higher one.
+	// That is enough for a competitor to abort.
+	unorderedAttempts = 5
 	// maxLockPause limits the random pause between two attempts to lock a shard.
 	maxLockPause = 16 * time.Millisecond
 	// lockStepTime limits each step of a lock that waits for a majority. It is enough for several elections.
@@ -73,16 +78,31 @@ func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, parti
 		ids[i] = state.PartitionID{Topic: topic.ID, Partition: p}
 		shards[i] = l.shardOf(ids[i])
 	}
-	txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shards, lockTimeout.Milliseconds())
-	if err != nil {
-		return nil, explainLost(err)
+	serial := 0
+	if prefix == bus.LockPrefix && slices.ContainsFunc(ids, l.seemsLocked) {
+		serial = 1
 	}
-	held := newHeldLock(l.topics, topic, txn, lockTimeout)
-	if held.ends, err = l.open(ctx, txn.Ref, ids); err != nil {
+	for ; ; serial++ {
+		txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shards, lockTimeout.Milliseconds())
+		if err != nil {
+			return nil, explainLost(err)
+		}
+		held := newHeldLock(l.topics, topic, txn, lockTimeout)
+		held.early = earlyPrepare{participants: l.participants, partitions: ids, shards: shards}
+		if held.ends, err = l.open(ctx, txn.Ref, ids, serial); err == nil {
+			return held, nil
+		}
 		held.Abort()
-		return nil, explainLost(err)
+		if !errors.Is(err, errLockOrder) {
+			return nil, explainLost(err)
+		}
 	}
-	return held, nil
+}
+
+// seemsLocked reports whether this node's replica of a partition has a lock.
+func (l *Locks) seemsLocked(id state.PartitionID) bool {
+	s := l.topics.shards.findHere(l.shardOf(id))
+	return s != nil && s.store.IsLocked(id)
 }
 
 // shardOf returns 0 if this node does not know the partition.
@@ -91,34 +111,97 @@ func (l *Locks) shardOf(id state.PartitionID) uint64 {
 	return shard
 }
 
-// open opens a transaction in one shard after the other, and returns the ends of its partitions.
-func (l *Locks) open(ctx context.Context, txn state.TxnRef, left []state.PartitionID) (map[int32]log.Offset, error) {
-	ends, until := make(map[int32]log.Offset, len(left)), time.Now().Add(lockWait)
-	for pause := time.Millisecond; len(left) > 0; {
-		byShard := make(map[uint64][]state.PartitionID)
-		lowest := ^uint64(0)
-		for _, id := range left {
-			shard := l.shardOf(id)
-			byShard[shard], lowest = append(byShard[shard], id), min(lowest, shard)
+var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
+
+// open opens a transaction in its partitions, and returns their ends. It asks the lowest serial shards one after the
+// other, and the rest in parallel.
+//
+// Waiting for a shard is free of deadlocks only while no higher one is held. Otherwise open fails with errLockOrder,
+// and the caller has to abort. Of two statements that have split the same shards, the one without the first yields.
+func (l *Locks) open(
+	ctx context.Context, txn state.TxnRef, ids []state.PartitionID, serial int,
+) (map[int32]log.Offset, error) {
+	ends, until := make(map[int32]log.Offset, len(ids)), time.Now().Add(lockWait)
+	var held []uint64
+	for pause, unordered := time.Millisecond, 0; ; {
+		parts := l.unlocked(ids, ends)
+		if len(parts) == 0 {
+			return ends, nil
 		}
-		err := l.openIn(ctx, lowest, proposal.Lock{Txn: txn, Partitions: byShard[lowest]}, ends)
+		if down := slices.IndexFunc(parts, l.lacksLeader); down >= 0 {
+			parts = parts[down : down+1] // the others stay free for statements that do not need this one
+		} else if len(held) < serial {
+			parts = parts[:1]
+		}
+		l.openAll(ctx, txn, parts)
+		var refused *lockPart // the lowest one
+		for _, part := range parts {
+			switch {
+			case part.err == nil:
+				maps.Copy(ends, part.ends)
+				held = append(held, part.shard)
+			case bus.IsMoving(part.err), fault.CodeOf(part.err) == bus.CodePartitionLocked:
+				refused = cmp.Or(refused, part)
+			default:
+				return nil, part.err
+			}
+		}
 		switch {
-		case err == nil:
-			left = slices.DeleteFunc(slices.Clone(left), func(id state.PartitionID) bool {
-				_, locked := ends[id.Partition]
-				return locked
-			})
+		case refused == nil:
 			continue
-		case bus.IsMoving(err):
-		case fault.CodeOf(err) != bus.CodePartitionLocked || time.Now().After(until):
-			return nil, err
+		case bus.IsMoving(refused.err):
+		case held != nil && refused.shard < slices.Max(held):
+			unordered++
+			if refused.shard < slices.Min(held) || unordered == unorderedAttempts {
+				return nil, errLockOrder
+			}
+		case time.Now().After(until):
+			return nil, refused.err
 		}
 		if tick.Sleep(ctx, rand.N(pause)) != nil {
-			return nil, err
+			return nil, refused.err
 		}
-		pause = min(2*pause, maxLockPause)
+		pause, serial = min(2*pause, maxLockPause), max(serial, 1)
 	}
-	return ends, nil
+}
+
+// lockPart is an attempt to lock the partitions of one shard.
+type lockPart struct {
+	shard uint64
+	ids   []state.PartitionID
+	ends  map[int32]log.Offset
+	err   error
+}
+
+func (l *Locks) lacksLeader(part *lockPart) bool {
+	s := l.topics.shards.find(part.shard)
+	return s == nil || s.leader.Load().id == 0
+}
+
+// unlocked groups the partitions that have no end yet by their shards, in ascending order.
+func (l *Locks) unlocked(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
+	byShard := make(map[uint64][]state.PartitionID)
+	for _, id := range ids {
+		if _, locked := ends[id.Partition]; !locked {
+			shard := l.shardOf(id)
+			byShard[shard] = append(byShard[shard], id)
+		}
+	}
+	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
+		parts = append(parts, &lockPart{shard: shard, ids: byShard[shard], ends: make(map[int32]log.Offset)})
+	}
+	return parts
+}
+
+// openAll makes some attempts in parallel.
+func (l *Locks) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPart) {
+	var opening sync.WaitGroup
+	for _, part := range parts {
+		opening.Go(func() {
+			part.err = l.openIn(ctx, part.shard, proposal.Lock{Txn: txn, Partitions: part.ids}, part.ends)
+		})
+	}
+	opening.Wait()
 }
 
 // openIn proposes a lock in a shard, and adds the ends of its partitions to ends.

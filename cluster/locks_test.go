@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"testing"
 	"time"
 
+	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -221,5 +223,46 @@ func testLockMovesWithItsPartitions(t *testing.T) {
 			at, err := r.Partition("t", p)
 			return err == nil && at.Withheld == 0 && int64(at.Next)-at.Hidden == 1
 		})
+	}
+}
+
+// TestEarlyPrepareCommitsAfterAllAppends: no moment between two appends has only the first of them.
+func TestEarlyPrepareCommitsAfterAllAppends(t *testing.T) {
+	virtual(t, testEarlyPrepareCommitsAfterAllAppends)
+}
+func testEarlyPrepareCommitsAfterAllAppends(t *testing.T) {
+	r, topic := startWithLocks(t)
+	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
+	must(t, err)
+	defer lock.Abort()
+	lock.(*heldLock).PrepareEarly(t.Context())
+	_, err = lock.Append(t.Context(), 0, block("a"))
+	must(t, err)
+	between := bus.MomentAfter(r.Moments.ClockMs() + bus.MomentMs)
+	testenv.Eventually(t, "the moment has passed", func() bool { return r.Moments.ClockMs() > between+bus.MomentMs })
+	_, err = lock.Append(t.Context(), 1, block("a"))
+	must(t, err)
+	must(t, lock.Commit(t.Context()))
+	r.wantCommitted(t, "a")
+	ends, err := r.Moments.Ends(t.Context(), []string{"t"}, between)
+	if err != nil || ends.Awaited != nil || !slices.Equal(ends.Offsets["t"], []log.Offset{0, 0}) {
+		t.Errorf("the moment between the appends has %+v: %v", ends, err)
+	}
+}
+
+// TestLockWaitsWithoutHigherShards: a statement that is refused the lowest shard does not wait with the other one.
+func TestLockWaitsWithoutHigherShards(t *testing.T) { virtual(t, testLockWaitsWithoutHigherShards) }
+func testLockWaitsWithoutHigherShards(t *testing.T) {
+	r, topic := startWithLocks(t)
+	ids := []state.PartitionID{{Topic: topic.ID}, {Topic: topic.ID, Partition: 1}}
+	lowest := r.Locks.unlocked(ids, nil)[0].ids[0]
+	other, err := r.Locks.Lock(t.Context(), topic, []int32{lowest.Partition})
+	must(t, err)
+	defer other.Abort()
+	txn, err := r.Transactions.BeginStatement(t.Context(), bus.LockPrefix, ids, nil, bus.MaxTransactionMs)
+	must(t, err)
+	defer txn.Release()
+	if _, err := r.Locks.open(t.Context(), txn.Ref, ids, 0); !errors.Is(err, errLockOrder) {
+		t.Errorf("the error is %v, want %v", err, errLockOrder)
 	}
 }

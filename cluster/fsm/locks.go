@@ -79,3 +79,13 @@ func (a *applier) end(index uint64, id state.PartitionID) log.Offset {
 	}
 	return end
 }
+
+// IsLocked reports whether a statement has locked a partition.
+func (s *Store) IsLocked(id state.PartitionID) bool {
+	return look(s, func(s *state.State) (locked bool) {
+		if p := s.Partition(id); p != nil {
+			_, locked = p.LockHolder()
+		}
+		return locked
+	})
+}

@@ -15,6 +15,8 @@ import (
 
 // Statement is the transaction of a bus.Lock. The node itself is its producer, with a new epoch for each transaction.
 // The caller opens it in its partitions, and has to call Release.
+//
+// Apart from timers, only this node changes the status, so its own copy is usually current even if it does not lead.
 type Statement struct {
 	Ref         state.TxnRef
 	coordinator *Coordinator
@@ -25,13 +27,15 @@ type Statement struct {
 func (c *Coordinator) BeginStatement(
 	ctx context.Context, prefix string, partitions []state.PartitionID, shards []uint64, timeoutMs int64,
 ) (*Statement, error) {
-	// With such an ID, the statement does not depend on a further shard that may be down.
+	// With such an ID, the statement does not depend on a further shard that may be down. A write to a shard that this
+	// node leads also takes one round trip instead of two.
 	id := c.statementIDs.take(prefix, func(id string) bool {
-		shard := c.shards.DataShard(id)
-		return c.shards.Leads(shard) || slices.Contains(shards, shard)
+		return c.shards.Leads(c.shards.DataShard(id))
+	}, func(id string) bool {
+		return slices.Contains(shards, c.shards.DataShard(id))
 	})
 	for {
-		now, err := c.update(ctx, id, func(s status) (status, error) {
+		now, err := c.updateFrom(ctx, id, true, func(s status) (status, error) {
 			unused := bus.MaxStatementProducer - rand.Int64N(math.MaxInt64)
 			next, err := s.initialize(nobody(id), timeoutMs, unused)
 			if err != nil || next.fenced {
@@ -70,7 +74,23 @@ func (s *Statement) Renew(ctx context.Context) error {
 // End commits or aborts the transaction, and can be repeated. If it returns nil, all partitions have applied the
 // outcome. The error of a commit is bus.CodeProducerFenced if the transaction has been aborted.
 func (s *Statement) End(ctx context.Context, commit bool) error {
-	now, err := s.coordinator.update(ctx, s.Ref.ID, s.coordinator.deciding(ctx, s.Ref.Transactor, commit))
+	return s.end(ctx, s.coordinator.deciding(ctx, s.Ref.Transactor, commit))
+}
+
+// CommitAt is like End for a transaction whose partitions the caller has prepared. commitMs has to be after the log
+// times of the preparations and of all records.
+func (s *Statement) CommitAt(ctx context.Context, commitMs int64) error {
+	return s.end(ctx, func(have status) (status, error) {
+		next, err := have.decide(s.Ref.Transactor, true)
+		if have.phase == ongoing {
+			next.commitMs = commitMs
+		}
+		return next, err
+	})
+}
+
+func (s *Statement) end(ctx context.Context, decide transition) error {
+	now, err := s.coordinator.updateFrom(ctx, s.Ref.ID, true, decide)
 	if err == nil {
 		_, err = s.coordinator.deliver(ctx, now)
 	}
@@ -93,24 +113,29 @@ func newIDPool() *idPool {
 	return &idPool{process: fmt.Sprintf("%016x-", rand.Uint64()), used: make(map[string]bool)}
 }
 
-// maxPassedIDs is the number of free IDs after which take accepts one that is not preferred.
+// maxPassedIDs is the number of free IDs among which take chooses.
 const maxPassedIDs = 64
 
-// take returns the first free ID with a prefix that is preferred.
-func (p *idPool) take(prefix string, preferred func(id string) bool) string {
+// take returns the first free ID with a prefix that is best, or else the first that is good, or else any.
+func (p *idPool) take(prefix string, best, good func(id string) bool) (chosen string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for n, passed := 0, 0; ; n++ {
+	for n, passed := 0, 0; passed <= maxPassedIDs; n++ {
 		id := fmt.Sprint(prefix, p.process, n)
 		if p.used[id] {
 			continue
 		}
-		if passed == maxPassedIDs || preferred(id) {
-			p.used[id] = true
-			return id
+		if best(id) {
+			chosen = id
+			break
+		}
+		if chosen == "" && (passed == maxPassedIDs || good(id)) {
+			chosen = id
 		}
 		passed++
 	}
+	p.used[chosen] = true
+	return chosen
 }
 
 func (p *idPool) release(id string) {

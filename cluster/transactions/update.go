@@ -22,6 +22,8 @@ const (
 	deliveryTimeout = 2 * time.Second
 	// completionDelayMs is how long after a decision the timer leaves the transaction to the calls of its producer.
 	completionDelayMs = 250
+	// maxCompletionDelayMs limits that time for a slow statement.
+	maxCompletionDelayMs = 2000
 )
 
 // stored is a status with the document that it comes from.
@@ -40,10 +42,15 @@ type transition func(status) (status, error)
 // The leader first tries its own copy of the document, because a successful write proves that it was current. A result
 // without a write, such as a refusal, counts only if it comes from a confirmed read.
 func (c *Coordinator) update(ctx context.Context, id string, step transition) (stored, error) {
+	return c.updateFrom(ctx, id, c.shards.Leads(c.shards.DataShard(id)), step)
+}
+
+// updateFrom is like update. ownCopy says whether the first attempt uses this node's copy without confirming it.
+func (c *Coordinator) updateFrom(ctx context.Context, id string, ownCopy bool, step transition) (stored, error) {
 	if err := c.CheckTransactionalID(id); err != nil {
 		return stored{}, err
 	}
-	for confirm := !c.shards.Leads(c.shards.DataShard(id)); ; confirm = true {
+	for confirm := !ownCopy; ; confirm = true {
 		have, err := c.read(ctx, id, confirm)
 		if err != nil {
 			return stored{}, err
@@ -137,7 +144,7 @@ func (c *Coordinator) write(ctx context.Context, have stored, next status) (stor
 	case next.phase != have.phase:
 		due := timer{number: next.number, waitMs: next.timeoutMs}
 		if next.phase.ending() {
-			due.waitMs = completionDelayMs
+			due.waitMs = c.completionDelay(have)
 		}
 		t.Puts = append(t.Puts, bus.Doc{Key: timerPrefix + next.ID, Value: due.encode()})
 	}
@@ -146,6 +153,15 @@ func (c *Coordinator) write(ctx context.Context, have stored, next status) (stor
 		return stored{}, err
 	}
 	return stored{status: next, shard: have.shard, version: result.Versions[0], timed: next.phase.unfinished()}, nil
+}
+
+// completionDelay returns the wait in ms for the timer of a decided transaction. Between distant nodes, the timer of a
+// statement would otherwise race with the beginning of the next one, which follows after about the same duration.
+func (c *Coordinator) completionDelay(s stored) int64 {
+	if !s.IsStatement() || !c.shards.Leads(s.shard) {
+		return completionDelayMs
+	}
+	return min(max(2*(c.shards.NowMs(s.shard)-s.startedMs), completionDelayMs), maxCompletionDelayMs)
 }
 
 // deliver sends the outcome of a transaction that is ending to its partitions, and returns the completed status without

@@ -37,12 +37,25 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	// The other statements get an answer even after a panic, because they wait for it without a time limit.
 	outcome := error(fault.New(fault.Timeout, codeUnknownOutcome, "the statement that shared its lock has crashed"))
 	defer func() { answerOffers(accepted, outcome) }()
+	w.prepareEarly(ctx, lock, all)
 	err = w.appendAll(ctx, lock, all)
 	if err == nil {
 		err = lock.Commit(onBehalfOf(ctx, accepted))
 	}
 	outcome = err
 	return err
+}
+
+// earlyPreparer is a bus.Lock that can prepare its commit during the appends.
+type earlyPreparer interface{ PrepareEarly(ctx context.Context) }
+
+// prepareEarly does that if the appends will be quick, because readers of moments wait for a prepared transaction. Such
+// a lock is lost if it meets the transaction of a producer, so a statement tries this only once.
+func (w *write) prepareEarly(ctx context.Context, lock bus.Lock, a *Attempt) {
+	if p, ok := lock.(earlyPreparer); ok && a.isSmall() && !w.metProducer && !w.preparedEarly {
+		w.preparedEarly = true
+		p.PrepareEarly(ctx)
+	}
 }
 
 // awaitLock takes the turn and a lock. If another statement has accepted the records meanwhile, it returns no lock, and

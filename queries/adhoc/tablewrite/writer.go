@@ -103,7 +103,8 @@ type write struct {
 	locksAll  bool     // an attempt under a lock has needed other partitions than the one before it
 	contended bool     // the statement has waited for another write, or has been refused because of one
 	// metProducer means that it has waited for a producer's transaction. Each attempt may have to wait for another one.
-	metProducer bool
+	metProducer   bool
+	preparedEarly bool // an attempt has called PrepareEarly
 }
 
 func (w *write) run(ctx context.Context) error {

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"leat/cluster/reads"
+	"leat/cluster/state"
+)
+
+// earlyPrepare prepares the transaction of a lock while its records are appended, which saves a serial raft commit.
+// The commit time must then also be after the append times, or a moment could have only some of the records.
+type earlyPrepare struct {
+	participants *participants
+	partitions   []state.PartitionID
+	shards       []uint64 // of the partitions, before they were locked
+
+	stop    context.CancelFunc // nil unless it has been started
+	running errgroup.Group
+	leastMs int64 // the result of participants.Prepare
+}
+
+func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
+	if !e.participants.maySpanShards(e.partitions) {
+		return
+	}
+	ctx, e.stop = context.WithTimeout(ctx, lockStepTime)
+	e.running.Go(func() (err error) {
+		e.leastMs, err = e.participants.Prepare(ctx, txn, e.partitions, false)
+		return err
+	})
+}
+
+func (e *earlyPrepare) isStarted() bool { return e.stop != nil }
+
+// commitMs returns the commit time, or 0 if the transaction still has to be prepared. All appends have returned.
+func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
+	if e.running.Wait() != nil || e.leastMs == 0 {
+		return 0
+	}
+	for i, id := range e.partitions {
+		if _, shard := e.participants.locate(id); shard != e.shards[i] {
+			return 0
+		}
+	}
+	ms := e.leastMs
+	for _, shard := range slices.Compact(slices.Sorted(slices.Values(e.shards))) {
+		now, err := reads.Do(ctx, e.participants.consumers.shards.of(shard).contents, reads.Ends{})
+		if err != nil {
+			return 0
+		}
+		ms = max(ms, now.LogMs+1)
+	}
+	return ms
+}
+
+func (e *earlyPrepare) close() {
+	if e.isStarted() {
+		e.stop()
+		_ = e.running.Wait() // the transaction has ended or is being aborted
+	}
+}
