@@ -192,10 +192,10 @@ func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c comm
 	if err := a.Refusal.err(); err != nil {
 		return batch.Result{}, err
 	}
-	s.contents.Promise(a.Outcome.Index)
 	if !s.isBehind() {
 		s.store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
 	}
+	s.contents.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
