@@ -14,8 +14,6 @@ import (
 func Network() []sim.Fault {
 	cut, firewall, healthy := simnet.Link{Cut: true}, simnet.Link{Firewall: true}, simnet.Link{}
 	slow := simnet.Link{Delay: 50 * time.Millisecond, Jitter: 150 * time.Millisecond}
-	// A statement over three shards takes more than 30 round trips, while others wait for its lock.
-	locking := []string{"sql/statements/all_shards/"}
 	return []sim.Fault{
 		{Name: "isolate", Inject: allLinks(cut, cut)},
 		{Name: "mute", Inject: allLinks(cut, healthy)},
@@ -23,7 +21,7 @@ func Network() []sim.Fault {
 		{Name: "cut-link", Inject: oneLink(cut, cut)},
 		{Name: "one-way-link", Inject: oneLink(firewall, healthy)},
 		{Name: "flapping-link", Inject: flappingLink},
-		{Name: "delay", Inject: allLinks(slow, slow), KnownStalls: locking},
+		{Name: "delay", Inject: allLinks(slow, slow)},
 		{Name: "reset", Inject: resetConnections},
 	}
 }
