@@ -2,6 +2,7 @@ package aggregates
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math/bits"
 	"strings"
@@ -85,9 +86,9 @@ func (b *bag) size() int {
 	case b.sketch != nil:
 		return b.sketch.size()
 	case b.uniques != nil && b.apart:
-		return len(b.uniques.list) - b.uniques.saved
+		return b.uniques.size() - b.uniques.saved
 	case b.uniques != nil:
-		return len(b.uniques.list)
+		return b.uniques.size()
 	case b.apart:
 		return b.pending + len(b.list) - b.saved.bytes
 	}
@@ -211,7 +212,7 @@ func (a *accumulator) appendBag(dst []byte, b *bag) []byte {
 	case b.apart:
 		return append(dst, bagApart)
 	case b.uniques != nil:
-		return appendSized(append(dst, bagListed), b.uniques.list)
+		return b.uniques.appendList(binary.AppendUvarint(append(dst, bagListed), uint64(b.uniques.size())))
 	}
 	return a.bag.append(append(dst, bagWhole), b)
 }

@@ -83,7 +83,7 @@ func (s *dequeuer) sort(q *valueQueue, bags int) {
 func (s *dequeuer) prefetch(q *valueQueue, bags []bag) (sum uint64) {
 	for _, i := range s.used {
 		if u := bags[i].uniques; u != nil {
-			sum += uint64(u.n) + uint64(len(u.wide))
+			sum += uint64(u.n) + uint64(u.size())
 		}
 	}
 	from := int32(0)
@@ -110,7 +110,7 @@ const (
 // add adds some values of a queue to uniques, and returns by how many bytes their list has grown.
 func (s *dequeuer) add(q *valueQueue, values []uint16, u *uniques) (bytes int) {
 	most := int(u.n) + len(values)
-	borrows := u.table == nil && most > maxUnindexed && most <= maxBorrowing && len(u.list) <= borrowingBytes*len(values)
+	borrows := u.table == nil && most > maxUnindexed && most <= maxBorrowing && u.size() <= borrowingBytes*len(values)
 	if borrows {
 		s.table = codecs.Resize(s.table, 2<<bits.Len(uint(most)))
 		clear(s.table)

@@ -138,7 +138,7 @@ func updateUnion(all []*uniques) (union *uniques) {
 		if !complete {
 			union.addAll(u, u.kept.merged)
 		}
-		u.kept.merged = len(u.list)
+		u.kept.merged = u.size()
 	}
 	return union
 }
@@ -168,7 +168,7 @@ func (o *overlap) updateCount(all []*uniques) int64 {
 	for _, u := range all {
 		k := u.keep()
 		if k.round != o.round {
-			k.round, k.firstNew, k.seen = o.round, k.seen, len(u.list)
+			k.round, k.firstNew, k.seen = o.round, k.seen, u.size()
 		}
 		bytes, added = bytes+k.seen, added+k.seen-k.firstNew
 	}
@@ -191,7 +191,7 @@ func (o *overlap) updateCount(all []*uniques) int64 {
 // countNew returns the number of values that none of all had before this round.
 func countNew(all []*uniques) (n int64) {
 	for i, u := range all {
-		for next := u.kept.firstNew; next < len(u.list); {
+		for next := u.kept.firstNew; next < u.size(); {
 			var x unique
 			x, next = u.at(next)
 			counted := false

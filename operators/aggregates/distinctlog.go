@@ -33,7 +33,7 @@ func (l *List) separateUniques(p *Groups, slot uint32) {
 	size := 0
 	for i := range p.bagWidth {
 		if u := p.bag(slot, i).uniques; u != nil {
-			size += len(u.list)
+			size += u.size()
 		}
 	}
 	for i := 0; size > maxListedInEntry && i < p.bagWidth; i++ {
@@ -43,16 +43,17 @@ func (l *List) separateUniques(p *Groups, slot uint32) {
 	}
 }
 
-// piece returns the values from an offset on that fill a block, and at least one.
+// piece returns the values from an offset on that fill a block or end a page, and at least one.
 func (u *uniques) piece(from int) []byte {
-	if len(u.list)-from <= uniquesBlockBytes {
-		return u.list[from:]
+	values := u.from(from)
+	if len(values) <= uniquesBlockBytes {
+		return values
 	}
 	to := from
 	for to-from < uniquesBlockBytes {
 		_, to = u.compare(to, unique{})
 	}
-	return u.list[from:to]
+	return values[:to-from]
 }
 
 // uniquesBlock is a block that is being filled.
@@ -78,7 +79,7 @@ func (k *uniquesBlock) write(bag int, u *uniques, all bool, put func(name, value
 	if all {
 		u.saved = 0
 	}
-	for u.saved < len(u.list) {
+	for u.saved < u.size() {
 		piece := u.piece(u.saved)
 		u.saved += len(piece)
 		k.add(bag, piece)
@@ -90,7 +91,7 @@ func (k *uniquesBlock) write(bag int, u *uniques, all bool, put func(name, value
 
 // rewrite is like valueWriter.rewrite.
 func (k *uniquesBlock) rewrite(bag int, u *uniques, at *place, put func(name, value []byte) bool) (done bool) {
-	for at.bytes < len(u.list) {
+	for at.bytes < u.size() {
 		piece := u.piece(at.bytes)
 		k.add(bag, piece)
 		if !put(k.take()) {
@@ -141,7 +142,7 @@ func (a *accumulator) restoreListed(piece []byte, b *bag) (ok bool) {
 			return false
 		case head&1 == 0:
 			b.uniquesOf().add(unique{mark: markOfInt(intOfHead(head))})
-			b.uniques.saved = len(b.uniques.list)
+			b.uniques.saved = b.uniques.size()
 		case !a.restoreKey(key, b):
 			return false
 		}
@@ -168,7 +169,7 @@ func (a *accumulator) restoreKey(key []byte, b *bag) (ok bool) {
 		return false
 	}
 	b.uniquesOf().add(uniqueOfKey(key))
-	b.uniques.saved = len(b.uniques.list)
+	b.uniques.saved = b.uniques.size()
 	return true
 }
 

@@ -80,7 +80,7 @@ func (distincts) store(a *accumulator, s *set, b *bag) {
 		}
 		return
 	}
-	for at := 0; at < len(u.list); {
+	for at := 0; at < u.size(); {
 		var x unique
 		x, at = u.at(at)
 		add(x.canonical(&in.member))
@@ -91,7 +91,7 @@ func (distincts) store(a *accumulator, s *set, b *bag) {
 func (u *uniques) sortedKeys() [][]byte {
 	keys := headroom.Make[[]byte](int(u.n))
 	var ints, buffer []byte
-	for at := 0; at < len(u.list); {
+	for at := 0; at < u.size(); {
 		var x unique
 		if x, at = u.at(at); x.key == nil {
 			key := x.canonical(&buffer)

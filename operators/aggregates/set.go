@@ -61,7 +61,7 @@ func (b *bag) outgrowsEntry() bool {
 	case b.tally != nil:
 		return b.tally.live() > maxEntryValues || len(b.tally.keys)-b.tally.unkeyed > maxEntryBytes
 	case b.uniques != nil:
-		return b.uniques.n > maxEntryValues || len(b.uniques.list) > maxEntryBytes
+		return b.uniques.n > maxEntryValues || b.uniques.size() > maxEntryBytes
 	case b.sketch != nil:
 		return b.sketch.dense != nil || len(b.sketch.sparse) > maxEntryRegisters
 	}

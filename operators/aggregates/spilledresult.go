@@ -145,7 +145,7 @@ func (g *spilledGroup) countDistinct() int64 {
 		b := p.bag(g.accumulator)
 		first = cmp.Or(first, b.set)
 		if b.uniques != nil {
-			now.seen[b.uniques] = len(b.uniques.list)
+			now.seen[b.uniques] = b.uniques.size()
 		}
 	}
 	window, keeps := int64(0), g.repeated

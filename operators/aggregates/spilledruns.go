@@ -91,7 +91,7 @@ func (b *bag) sortedValues() *valueCursor {
 		}
 	} else if u != nil {
 		places, valueAt = headroom.Make[valuePlace](int(u.n)), u.listedAt
-		for at := 0; at < len(u.list); at += len(u.listedAt(at)) {
+		for at := 0; at < u.size(); at += len(u.listedAt(at)) {
 			add(at)
 		}
 	}
@@ -117,11 +117,12 @@ func (b *bag) sortedValues() *valueCursor {
 
 // listedAt returns the bytes of the value at an offset of the list.
 func (u *uniques) listedAt(at int) []byte {
-	if word, size := u.head(at); word&1 == 0 {
-		return u.list[at : at+size]
+	values := u.from(at)
+	if word, size := headOf(values); word&1 == 0 {
+		return values[:size]
 	}
 	_, next := u.keyAt(at)
-	return u.list[at:next]
+	return values[:next-at]
 }
 
 // runReader is the cursor of a run. It has one block in memory.

@@ -20,8 +20,7 @@ import (
 //
 // The state log has values in this form too, so it must never change.
 type uniques struct {
-	// list has a spare capacity of at least one word, so that a word can be read or written wherever a value begins.
-	list []byte
+	list []byte // the first page of the list, see uniquespages.go
 	// table has 0 in a free place. Otherwise the low bits are 1 + the offset of a value in the list, and the other bits
 	// are from its hash. The length is a power of two. It is nil until a value is looked for among more than
 	// maxUnindexed.
@@ -30,8 +29,8 @@ type uniques struct {
 	offsetBits uint8
 	saved      int // length of the part of the list that the state log has, if the bag is apart
 
-	wide []uint64   // replaces table when an offset no longer fits there
-	kept *keptCount // nil unless results are repeated
+	large *largeUniques // nil while the list has one page
+	kept  *keptCount    // nil unless results are repeated
 }
 
 // unique is a value of uniques.
@@ -104,23 +103,24 @@ func (x unique) hash() uint64 {
 	return (h ^ h>>32) * 0xD6E8FEB86659FD93
 }
 
-// head returns the bytes of the uvarint at an offset of the list, in little endian, and their number.
-func (u *uniques) head(at int) (word uint64, size int) {
-	word = binary.LittleEndian.Uint64(u.list[at : at+wordBytes])
+// headOf returns the bytes of the first uvarint in the rest of a page, in little endian, and their number.
+func headOf(values []byte) (word uint64, size int) {
+	word = binary.LittleEndian.Uint64(values[:wordBytes])
 	last := ^word & 0x8080808080808080
 	return word & (last ^ (last - 1)), bits.TrailingZeros64(last)/8 + 1
 }
 
 // keyAt returns the key of the value at an offset, which is not an integer, and the offset of the next value.
 func (u *uniques) keyAt(at int) (key []byte, next int) {
-	head, size := binary.Uvarint(u.list[at:])
-	next = at + size + int(head>>1)
-	return u.list[at+size : next], next
+	values := u.from(at)
+	head, size := binary.Uvarint(values)
+	end := size + int(head>>1)
+	return values[size:end], at + end
 }
 
 // at returns the value at an offset, and the offset of the next one.
 func (u *uniques) at(at int) (x unique, next int) {
-	if word, size := u.head(at); word&1 == 0 {
+	if word, size := headOf(u.from(at)); word&1 == 0 {
 		return unique{mark: word}, at + size
 	}
 	key, next := u.keyAt(at)
@@ -129,7 +129,7 @@ func (u *uniques) at(at int) (x unique, next int) {
 
 // compare reports whether the value at an offset is x, and returns the offset of the next one.
 func (u *uniques) compare(at int, x unique) (equal bool, next int) {
-	if word, size := u.head(at); word&1 == 0 {
+	if word, size := headOf(u.from(at)); word&1 == 0 {
 		return word == x.mark, at + size
 	}
 	key, next := u.keyAt(at)
@@ -139,16 +139,16 @@ func (u *uniques) compare(at int, x unique) (equal bool, next int) {
 // find returns the offset of a value. If there is none, at is the free place of the table where it belongs.
 // It may make the table.
 func (u *uniques) find(x unique) (at int, found bool) {
-	if u.table == nil && u.wide == nil && u.n > maxUnindexed {
+	if u.table == nil && !u.isWide() && u.n > maxUnindexed {
 		u.index()
 	}
 	switch {
 	case u.table != nil:
 		return probe(u, u.table, x)
-	case u.wide != nil:
-		return probe(u, u.wide, x)
+	case u.isWide():
+		return probe(u, u.large.wide, x)
 	}
-	for next := 0; at < len(u.list); at = next {
+	for next := 0; at < u.size(); at = next {
 		if found, next = u.compare(at, x); found {
 			return at, true
 		}
@@ -182,7 +182,7 @@ func probe[T indexEntry](u *uniques, table []T, x unique) (at int, found bool) {
 			continue
 		}
 		at = int(entry^tag) - 1
-		if word, _ := u.head(at); word&1 == 0 {
+		if word, _ := headOf(u.from(at)); word&1 == 0 {
 			found = word == x.mark
 		} else {
 			found, _ = u.compare(at, x)
@@ -205,33 +205,34 @@ func (u *uniques) add(x unique) (bytes int) {
 	if found {
 		return 0
 	}
-	at := len(u.list)
-	if size := len(x.key) + 2*wordBytes; cap(u.list)-at < size {
-		u.grow(size)
+	at, page := u.size(), &u.list
+	if at >= listPageBytes {
+		page = u.lastPage()
+	}
+	end := len(*page)
+	if size := len(x.key) + 2*wordBytes; cap(*page)-end < size {
+		*page = growPage(*page, size)
 	}
 	if x.mark&1 == 0 {
-		binary.LittleEndian.PutUint64(u.list[at:at+wordBytes], x.mark)
-		u.list = u.list[:at+markBytes(x.mark)]
+		binary.LittleEndian.PutUint64((*page)[end:end+wordBytes], x.mark)
+		*page = (*page)[:end+markBytes(x.mark)]
 	} else {
-		u.list = append(binary.AppendUvarint(u.list, uint64(2*len(x.key)+1)), x.key...)
+		*page = append(binary.AppendUvarint(*page, uint64(2*len(x.key)+1)), x.key...)
 	}
-	fits := len(u.list)>>(u.offsetBits&63) == 0
+	if bytes = len(*page) - end; at >= listPageBytes {
+		u.large.bytes += bytes
+	}
+	fits := (at+bytes)>>(u.offsetBits&63) == 0
 	switch u.n++; {
 	case fits && !isCrowded(u.n, len(u.table)):
 		u.table[place] = tagOf[uint32](x.hash(), u.offsetBits) | uint32(at+1)
-	case u.table == nil && u.wide == nil:
-	case fits && !isCrowded(u.n, len(u.wide)):
-		u.wide[place] = tagOf[uint64](x.hash(), u.offsetBits) | uint64(at+1)
+	case u.table == nil && !u.isWide():
+	case fits && u.isWide() && !isCrowded(u.n, len(u.large.wide)):
+		u.large.wide[place] = tagOf[uint64](x.hash(), u.offsetBits) | uint64(at+1)
 	default:
 		u.index()
 	}
-	return len(u.list) - at
-}
-
-// grow makes room for so many more bytes in the list.
-func (u *uniques) grow(size int) {
-	const doubledBytes = 1 << 20
-	u.list = headroom.Grow(u.list, max(2*wordBytes, min(len(u.list), doubledBytes))+size)
+	return bytes
 }
 
 func isCrowded(values uint32, places int) bool { return 4*int(values) > 3*places }
@@ -243,27 +244,27 @@ func (u *uniques) index() {
 	for isCrowded(u.n, places) {
 		places *= 2
 	}
-	if needed := uint8(bits.Len(uint(len(u.list)))); needed <= 32 && u.wide == nil {
+	if needed := uint8(bits.Len(uint(u.size()))); needed <= 32 && !u.isWide() {
 		u.offsetBits = min(needed+spareBits, 32)
 		u.table = fillIndex(u, headroom.Make[uint32](places)[:places])
 	} else {
 		u.offsetBits = needed + spareBits
-		u.table, u.wide = nil, fillIndex(u, headroom.Make[uint64](places)[:places])
+		u.table, u.large.wide = nil, fillIndex(u, headroom.Make[uint64](places)[:places])
 	}
 }
 
 // borrow builds the hash table in memory that the caller provides, which must be zeroed. The uniques must not have a
 // table yet, and their list must be short. The caller takes the memory back by setting u.table to nil.
 func (u *uniques) borrow(table []uint32) {
-	u.offsetBits = uint8(bits.Len(uint(len(u.list) + maxBorrowing*wordBytes)))
+	u.offsetBits = uint8(bits.Len(uint(u.size() + maxBorrowing*wordBytes)))
 	u.table = fillIndex(u, table)
 }
 
 // fillIndex enters all values in an empty table.
 func fillIndex[T indexEntry](u *uniques, table []T) []T {
 	places := len(table)
-	for at := 0; at < len(u.list); {
-		word, size := u.head(at)
+	for at, end := 0, u.size(); at < end; {
+		word, size := headOf(u.from(at))
 		x, next := unique{mark: word}, at+size
 		if word&1 != 0 {
 			x, next = u.at(at)
@@ -280,7 +281,7 @@ func fillIndex[T indexEntry](u *uniques, table []T) []T {
 
 // addAll adds the values of other uniques from an offset on.
 func (u *uniques) addAll(from *uniques, at int) {
-	for at < len(from.list) {
+	for at < from.size() {
 		var x unique
 		x, at = from.at(at)
 		u.add(x)
@@ -290,8 +291,8 @@ func (u *uniques) addAll(from *uniques, at int) {
 // clone returns new uniques with the same values.
 func (u *uniques) clone() *uniques {
 	return &uniques{
-		list:  append(headroom.Make[byte](len(u.list)+wordBytes), u.list...),
-		table: headroom.Clone(u.table), wide: headroom.Clone(u.wide), n: u.n, offsetBits: u.offsetBits,
+		list: clonePage(u.list), large: u.large.clone(),
+		table: headroom.Clone(u.table), n: u.n, offsetBits: u.offsetBits,
 	}
 }
 
@@ -301,5 +302,5 @@ const indexBytes = 8
 
 // memory returns the size without the spare capacity of the list. It does not depend on the order of the values.
 func (u *uniques) memory() int64 {
-	return int64(int(unsafe.Sizeof(*u)) + len(u.list) + indexBytes*int(u.n))
+	return int64(int(unsafe.Sizeof(*u)) + u.size() + indexBytes*int(u.n))
 }

@@ -10,11 +10,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"leat/codecs"
 	"leat/codecs/codecstest"
+	"leat/internal/headroom"
 	"leat/internal/testenv"
 )
 
@@ -47,8 +49,8 @@ func TestUniquesAreCanonicalKeys(t *testing.T) {
 		u, known := &uniques{}, map[string]bool{}
 		var buffer, other []byte
 		for range 20_000 {
-			if wide && u.wide == nil && u.table != nil {
-				u.wide = []uint64{}
+			if wide && !u.isWide() && u.table != nil {
+				u.large = &largeUniques{wide: []uint64{}}
 				u.index()
 			}
 			v := similarValue(r)
@@ -64,6 +66,49 @@ func TestUniquesAreCanonicalKeys(t *testing.T) {
 		}
 		if int(u.n) != len(known) || wide != (u.table == nil) {
 			t.Errorf("wide %v: %d values in %d narrow places, want %d", wide, u.n, len(u.table), len(known))
+		}
+	}
+}
+
+// TestUniquesArePaged: a long list has no large array, and its values are found, cloned and written across pages.
+func TestUniquesArePaged(t *testing.T) {
+	t.Parallel()
+	const values, huge = 600, 301
+	var buffer []byte
+	value := func(i int) unique {
+		if i%2 == 0 {
+			return uniqueOf(codecs.IntValue(int64(i)), &buffer)
+		}
+		length := 60_000
+		if i == huge {
+			length = 2 * listPageBytes
+		}
+		return uniqueOf(codecs.StringValue(strconv.Itoa(i)+strings.Repeat("x", length)), &buffer)
+	}
+	u := &uniques{}
+	for i := range values {
+		u.add(value(i))
+		if at, _ := u.find(value(0)); i < huge && cap(u.from(at)) >= headroom.Step {
+			t.Fatalf("%d values are in an array of %d bytes", i+1, cap(u.from(at)))
+		}
+	}
+	var pieces []byte
+	for len(pieces) < u.size() {
+		pieces = append(pieces, u.piece(len(pieces))...)
+	}
+	if !bytes.Equal(pieces, u.appendList(nil)) {
+		t.Error("the pieces differ from the list")
+	}
+	for name, u := range map[string]*uniques{"original": u, "clone": u.clone()} {
+		next := 0
+		for i := range values {
+			if at, found := u.find(value(i)); !found || at != next {
+				t.Fatalf("%s: value %d is at %d (found: %v), want %d", name, i, at, found, next)
+			}
+			next += len(u.listedAt(next))
+		}
+		if added := u.add(value(values + 1)); u.size() != next+added || u.n != values+1 {
+			t.Errorf("%s: %d values in %d bytes, want %d in %d", name, u.n, u.size(), values+1, next+added)
 		}
 	}
 }

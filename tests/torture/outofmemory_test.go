@@ -81,7 +81,6 @@ func hungryQueries() (all []hungryQuery) {
 				spec: in.spec + callsOf(false, longText, fn), quick: in.name == "windows" && fn != "top_k"})
 		}
 	}
-	// These need a limit: the values of a group are in one array, whose growth fails before the node is short of memory.
 	for _, window := range []string{"tumbling", "session"} {
 		all = append(all, hungryQuery{name: "values of one group in small batches, " + window, completes: true,
 			spec: ordered + `"max_state_bytes":"32MiB","window":{"` + window + `":"1d"},` +
