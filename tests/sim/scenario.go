@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"os"
 	"testing"
 	"time"
 
@@ -35,9 +34,6 @@ type Fault struct {
 	Lasting bool
 	// Outage says that clients need not make progress during the fault, for example because no majority is left.
 	Outage bool
-	// KnownStalls are prefixes of the names of clients that should make progress during the fault, but that a known
-	// defect of the product can stop. With LEAT_SIM_STRICT=1 they are checked too.
-	KnownStalls []string
 }
 
 // Scenario is a run of workloads under one fault after the other.
@@ -90,10 +86,7 @@ func (f Fault) Run(c *Cluster) {
 	heal := f.Inject(c)
 	c.Sleep(0, 3*time.Second)
 	if (c.Rand.IntN(3) > 0 || f.Lasting) && !f.Outage {
-		if strict := os.Getenv("LEAT_SIM_STRICT"); strict != "" && strict != "0" {
-			f.KnownStalls = nil
-		}
-		c.Logf("progress during the fault after %s", c.AwaitProgress(ProgressLimit, f.KnownStalls...))
+		c.Logf("progress during the fault after %s", c.AwaitProgress(ProgressLimit))
 	}
 	heal()
 	c.Logf("healed")

@@ -2,8 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,14 +72,12 @@ func (w *worker) stall(since time.Time) string {
 }
 
 // AwaitProgress waits until each client of Go has begun and completed a step, and returns how long that took. The
-// simulation fails if it takes longer than limit. It ignores the clients whose names begin with a prefix in except.
-func (c *Cluster) AwaitProgress(limit time.Duration, except ...string) time.Duration {
+// simulation fails if it takes longer than limit.
+func (c *Cluster) AwaitProgress(limit time.Duration) time.Duration {
 	for since := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		stalls := ""
 		for _, w := range c.workers.all {
-			if !slices.ContainsFunc(except, func(prefix string) bool { return strings.HasPrefix(w.name, prefix) }) {
-				stalls += w.stall(since)
-			}
+			stalls += w.stall(since)
 		}
 		if stalls == "" {
 			return time.Since(since)
