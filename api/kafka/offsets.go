@@ -28,7 +28,7 @@ func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespons
 	var shards readscope.Shards
 	for _, asked := range q.Topics {
 		for _, p := range asked.Partitions {
-			if at, ok := r.server.config.Node.Locate(asked.Topic, p.Partition); ok {
+			if at, ok := r.locate(asked.Topic, p.Partition); ok {
 				shards |= readscope.Of(at.Shard)
 			}
 		}
