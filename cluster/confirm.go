@@ -124,7 +124,7 @@ func (s *shards) settle(ctx context.Context, id uint64) {
 	ctx = s.withTargets(ctx, id)
 	try := func(id uint64) {
 		_ = s.retry(ctx, id, func(in *shard, leader uint64) error { // after an error, the read may be stale
-			if leader == 0 || s.isUnreached(in) {
+			if leader == 0 || s.peers.health.isUnreached(in) {
 				return nil
 			}
 			return s.confirmInScope(ctx, in)

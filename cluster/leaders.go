@@ -13,7 +13,6 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/tick"
-	"leat/log/bus"
 )
 
 // successionPause is the time between the campaigns of two nodes after a leader has ended.
@@ -53,11 +52,11 @@ func (l *Leaders) announceMove() { close(*l.moved.Swap(new(make(chan struct{})))
 // Leads reports whether this node is the leader of a shard.
 func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
 
-// HasLeader reports whether this node knows a leader of a shard, and reaches it. Unlike Serving, it is false during an
-// election, and true while the node catches up.
+// HasLeader reports whether this node knows a leader of a shard, and reaches it. Unlike Admin.Serving, it is false
+// during an election, and true while the node catches up.
 func (l *Leaders) HasLeader(shard uint64) bool {
-	reason := l.Serving(shard).Reason
-	return l.shards.of(shard).leader.Load().id != 0 && reason != bus.CutOff && reason != bus.NoLeader
+	s := l.shards.of(shard)
+	return s.leader.Load().id != 0 && !l.peers.health.isUnreached(s)
 }
 
 // LeaderName returns the name of the node that leads a shard. It is "" if no leader is known, and on a lone node.

@@ -10,7 +10,7 @@ import (
 // The node has to serve all shards that it keeps. A data shard without a leader is exempt: it would take all its nodes
 // out of service at once, although the other shards work.
 func (n *Node) Ready() error {
-	if hang := n.Leaders.Serving(bus.MetaShard); hang.Reason == bus.DiskHangs {
+	if hang := n.Admin.Serving(bus.MetaShard); hang.Reason == bus.DiskHangs {
 		return hang.Err(bus.MetaShard)
 	}
 	missing := n.peers.unreachable()

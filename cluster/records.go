@@ -283,10 +283,9 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 	if err != nil {
 		return bus.Location{}, false
 	}
-	serving := t.shards.peers.health.serving(s)
 	return bus.Location{
-		Shard: s.id, Leader: s.leader.Load().id, Local: serving.Reason != bus.DiskHangs && s.contents.IsCurrent(),
-		Offline: s.isDown() && t.shards.meta().leader.Load().id != 0, Serving: serving,
+		Shard: s.id, Leader: s.leader.Load().id, Local: !t.shards.peers.health.diskHangs() && s.contents.IsCurrent(),
+		Offline: s.isDown() && t.shards.meta().leader.Load().id != 0,
 	}, true
 }
 

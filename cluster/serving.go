@@ -73,13 +73,30 @@ func (h *health) serving(s *shard) bus.Serving {
 // isStarting reports whether the node has started with a replica of the shard, and has not caught up with it since.
 func (s *shard) isStarting() bool { return s.isHere() && !s.addedLive && !s.caughtUp.Load() }
 
-// unserved returns the reasons for the shards that this node cannot serve.
-func (h *health) unserved() map[uint64]bus.Reason {
-	reasons := make(map[uint64]bus.Reason)
+// isUnreached reports whether it is known that no leader of a shard answers this node, although raft may name one.
+func (h *health) isUnreached(s *shard) bool {
+	reason := h.serving(s).Reason
+	return reason == bus.CutOff || reason == bus.NoLeader
+}
+
+// outages returns the shards that this node cannot serve. On a healthy node it allocates nothing.
+func (h *health) outages() (outages map[uint64]bus.Serving) {
 	for _, s := range h.shards.all() {
 		if now := h.serving(s); !now.OK() {
-			reasons[s.id] = now.Reason
+			if outages == nil {
+				outages = make(map[uint64]bus.Serving)
+			}
+			outages[s.id] = now
 		}
+	}
+	return outages
+}
+
+// unserved returns the reasons of the outages.
+func (h *health) unserved() map[uint64]bus.Reason {
+	reasons := make(map[uint64]bus.Reason)
+	for id, outage := range h.outages() {
+		reasons[id] = outage.Reason
 	}
 	return reasons
 }
@@ -108,27 +125,13 @@ func (p *peers) unservedBy(other *remote) map[uint64]bus.Reason {
 
 // Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
 // cheap enough for each request.
-func (l *Leaders) Serving(shard uint64) bus.Serving {
-	return l.peers.health.serving(l.shards.of(shard))
-}
+func (a *Admin) Serving(shard uint64) bus.Serving { return a.peers.health.serving(a.shards.of(shard)) }
 
-// ServingChanged returns a channel that is closed soon after Serving has got another reason for any shard.
-func (l *Leaders) ServingChanged() <-chan struct{} { return *l.peers.health.changed.Load() }
+// Outages returns Serving for the shards that this node cannot serve.
+func (a *Admin) Outages() map[uint64]bus.Serving { return a.peers.health.outages() }
 
-// Serving is Leaders.Serving.
-func (a *Admin) Serving(shard uint64) bus.Serving { return a.leaders.Serving(shard) }
-
-// ServingChanged is Leaders.ServingChanged.
-func (a *Admin) ServingChanged() <-chan struct{} { return a.leaders.ServingChanged() }
-
-// MemberServes reports whether a member, which may be this node, is reachable and can serve a shard by its own account.
-func (a *Admin) MemberServes(member, shard uint64) bool {
-	if member == a.ID() {
-		return a.Serving(shard).OK()
-	}
-	status := a.peers.status(member)
-	return status != nil && status.Unserved[shard] == ""
-}
+// ServingChanged returns a channel that is closed soon after the reason of Serving has changed for any shard.
+func (a *Admin) ServingChanged() <-chan struct{} { return *a.peers.health.changed.Load() }
 
 // Watchdog returns the watchdog of the disk, for other parts of the process that write to the data directory.
 func (n *Node) Watchdog() *disk.Watchdog { return &n.peers.health.watchdog }

@@ -55,12 +55,13 @@ func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
 		must(t, n.Ready())
 		time.Sleep(3 * time.Second)
 	}
-	changed := n.Leaders.ServingChanged()
+	changed := n.Admin.ServingChanged()
 	if f := fault.As(n.Ready()); f == nil || f.Detail["reason"] != "catching_up" || f.Detail["entries_behind"] == nil {
 		t.Fatalf("Ready returns %+v", f)
 	}
 	testenv.Eventually(t, "the leader knows", func() bool {
-		return !leader.Admin.MemberServes(n.Admin.ID(), 2) && leader.Admin.MemberServes(n.Admin.ID(), bus.MetaShard)
+		unserved := leader.peers.unservedBy(leader.peers.members().others[n.Admin.ID()])
+		return len(unserved) == 1 && unserved[2] == bus.CatchingUp
 	})
 	release()
 	select {

@@ -129,7 +129,7 @@ type Cluster interface {
 	Serving(shard uint64) bus.Serving
 	// Outages returns Serving for the shards that this node cannot serve.
 	Outages() map[uint64]bus.Serving
-	// ServingChanged returns a channel that is closed soon after Serving has got another reason for any shard.
+	// ServingChanged returns a channel that is closed soon after the reason of Serving has changed for any shard.
 	ServingChanged() <-chan struct{}
 	DocBytes(shard uint64) (int64, error)
 	// Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
