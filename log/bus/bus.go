@@ -100,7 +100,6 @@ type Location struct {
 	// Offline is true if the shard has had no leader for longer than an election takes, while the cluster has a
 	// majority. Clients should then use the other partitions instead of waiting for this one.
 	Offline bool
-	Serving Serving // whether this node can serve the shard
 }
 
 // Append asks for a block of records to become durable in one partition, all or
