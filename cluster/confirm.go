@@ -155,7 +155,7 @@ func (s *shards) withinQuota(ctx context.Context, id uint64, check func() error)
 // names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
 // the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
 //
-// Admin.Version is up to date afterwards.
+// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, its start counts as that of the call.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	ctx = t.shards.together(ctx, readscope.All)
 	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
