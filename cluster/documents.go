@@ -13,6 +13,7 @@ import (
 	"leat/cluster/split"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -123,6 +124,9 @@ func (d *Documents) AddedShards() []uint64 { return d.DataShards()[d.shards.name
 // Confirm waits until this node has applied everything that any node acknowledged in the shard before the call. Reads
 // of the shard after it are linearizable.
 func (d *Documents) Confirm(ctx context.Context, shard uint64) error {
+	if shard == bus.MetaShard && readscope.HasLocalMetadata(ctx) {
+		return nil
+	}
 	return d.shards.confirm(ctx, shard)
 }
 

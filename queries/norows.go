@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/dataflow"
+	"leat/internal/readscope"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -34,6 +35,7 @@ func (rr *resultReader) WhyNoRows(ctx context.Context, name string) *monitor.Wai
 	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()): // else the records decide on the advice
 		return &s.Waiting[held]
 	}
+	ctx = readscope.WithLocalMetadata(ctx) // an empty view must not wait for a majority
 	compiled, err := rr.planOf(ctx, q)
 	if err != nil {
 		return nil

@@ -74,6 +74,33 @@ func checkReads(c *sim.Cluster, n *sim.Node, stale bool) {
 	}
 }
 
+// TestViewsNeedNoMajority: reads that need the plan of a query answer at once at a node that is cut off.
+func TestViewsNeedNoMajority(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		c := sim.Start(t, seed, 3)
+		nodes := c.Shuffled()
+		c.Admin.Retry("POST", "/sql", "CREATE TABLE sales (shop text, amount int); INSERT INTO sales VALUES ('north', 1);"+
+			"CREATE MATERIALIZED VIEW totals AS SELECT shop, sum(amount) AS total FROM sales GROUP BY shop;"+
+			"CREATE MATERIALIZED VIEW large AS SELECT shop, count(*) FROM sales WHERE amount > 9 GROUP BY shop;"+
+			"TABLE totals; TABLE large")
+		c.AwaitSettled()
+		c.Must(c.Admin.CallAt(nodes[0], "POST", "/sql", "TABLE totals").Failure())
+		cutFrom(c, nodes[0], nodes[1:]...)
+		time.Sleep(staleLimit)
+		for path, want := range map[string]string{
+			"totals/view?filter=total%3E0": "north", "totals/view?order=-total": "north",
+			"totals/view?format=prometheus": "north", "totals/view?key=south": "not_found", "large/view": `"rows":[]`,
+		} {
+			began := time.Now()
+			r := c.Admin.CallAt(nodes[0], "GET", "/queries/"+path, "")
+			took := time.Since(began)
+			if !strings.Contains(string(r.Body), want) || r.Header.Get("Leat-Stale") == "" || took > time.Second {
+				t.Errorf("%s: got %s after %s, want a stale %s at once", path, r, took, want)
+			}
+		}
+	})
+}
+
 // TestStaleReads: a node that is cut off keeps answering, says so in all reads and streams, and says when it is fresh.
 func TestStaleReads(t *testing.T) {
 	for name, deaf := range map[string]bool{"isolated": true, "mute": false} {

@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/readscope"
 	"leat/operators"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
@@ -75,7 +76,7 @@ func (p *promisedColumns) check(ctx context.Context, c *catalogue.Catalogue, bef
 // columnsOf returns the columns of the results of a version. They are nil if only the rows show them, or if the spec no
 // longer compiles, so that no further rows will come.
 func columnsOf(ctx context.Context, c *catalogue.Catalogue, q *catalogue.Query) ([]sqltable.Column, error) {
-	p, err := c.Compile(ctx, q)
+	p, err := c.Compile(readscope.WithLocalMetadata(ctx), q)
 	switch {
 	case err == nil:
 		return sqltable.OfResults(sqltable.Query, new(p.AsWriter())).Columns, nil

@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/readscope"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sql/sqltype"
@@ -12,17 +13,18 @@ import (
 
 // The JSON of a row does not tell how its values compare. For example, intervals, bytes and NaN are texts, and a
 // decimal may have more digits than a float. So a view takes the types of its members from the plan of its query.
+// It compiles that with the local schemas, because a node that is cut off has to answer too.
 
 // planOf returns the plan of a query. It returns nil without an error if the query can no longer run, as after the
 // deletion of its topic, because its view can still be read.
 func (v *Views) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
-	p, err := v.config.Catalogue.Compile(ctx, q)
+	p, err := v.config.Catalogue.Compile(readscope.WithLocalMetadata(ctx), q)
 	return p, ifTemporary(ctx, err)
 }
 
 // rowType returns the type of the rows in the plan of a query. Like planOf, it may return nil without an error.
 func (v *Views) rowType(ctx context.Context, q *catalogue.Query) (*codecs.Type, error) {
-	row, err := v.config.Catalogue.PlannedRow(ctx, q)
+	row, err := v.config.Catalogue.PlannedRow(readscope.WithLocalMetadata(ctx), q)
 	return row, ifTemporary(ctx, err)
 }
 
