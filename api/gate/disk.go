@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"leat/log/bus"
@@ -15,11 +16,18 @@ type Health interface {
 
 // CheckDisk returns an error while the disk of the node hangs. Requests have to be refused then, even reads: they might
 // wait for a lock that a write holds, and no deadline ends such a wait.
-func (g *Gate) CheckDisk() error {
+func (g *Gate) CheckDisk() error { return g.refuseFor(bus.DiskHangs) }
+
+// CheckSession returns an error while the node cannot run any statement and another node may. Drivers with several
+// hosts try the next one only if the login fails.
+func (g *Gate) CheckSession() error { return g.refuseFor(bus.DiskHangs, bus.CutOff) }
+
+// refuseFor returns an error if the node cannot serve the metadata shard for one of the reasons.
+func (g *Gate) refuseFor(reasons ...bus.Reason) error {
 	if g.Health == nil {
 		return nil
 	}
-	if now := g.Health.Serving(bus.MetaShard); now.Reason == bus.DiskHangs {
+	if now := g.Health.Serving(bus.MetaShard); slices.Contains(reasons, now.Reason) {
 		return now.Err(bus.MetaShard)
 	}
 	return nil

@@ -52,7 +52,7 @@ func (c *conn) start(keepSlot func() bool) error {
 	if err != nil {
 		return err
 	}
-	if err := c.config.Gate.CheckDisk(); err != nil {
+	if err := c.config.Gate.CheckSession(); err != nil {
 		return sqlstate.Errorf(sqlstate.CannotConnectNow, "%v", err)
 	}
 	if err := c.logIn(params["user"]); err != nil {
