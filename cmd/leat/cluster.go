@@ -196,7 +196,7 @@ func notesOn(h *api.ShardState) (notes []string) {
 		notes = append(notes, fmt.Sprintf("shard %d waits to get its share of the data", h.Shard))
 	}
 	if h.LeaderID == nil {
-		notes = append(notes, fmt.Sprintf("shard %d has no leader and takes no writes", h.Shard))
+		notes = append(notes, fmt.Sprintf("shard %d has no leader that this node can reach", h.Shard))
 	}
 	if h.CopyingTo != nil {
 		notes = append(notes, fmt.Sprintf("copying shard %d to node %s: %s bytes of records",

@@ -253,8 +253,8 @@ func StalledWait(query string) Wait {
 			checkCluster, howto.PauseQuery.For(query), howto.ResumeQuery.For(query))}
 }
 
-// LeaderWait describes a query whose shard has no leader.
+// LeaderWait describes a query whose shard has no known leader. If this node is cut off, it may run elsewhere.
 func LeaderWait(shard uint64) Wait {
-	return Wait{waitLeader, fmt.Sprintf("no node runs the query, because its shard %d has no leader", shard),
-		"start the nodes that " + howto.ShowCluster + " shows as down; the query then continues by itself"}
+	return Wait{waitLeader, fmt.Sprintf("the query's shard %d has no leader that this node can reach", shard),
+		"start or reconnect the nodes that " + howto.ShowCluster + " shows as down; the query then continues by itself"}
 }
