@@ -12,6 +12,7 @@ import (
 type Health interface {
 	Serving(shard uint64) bus.Serving
 	ServingChanged() <-chan struct{}
+	Lone() bool
 }
 
 // CheckDisk returns an error while the disk of the node hangs. Requests have to be refused then, even reads: they might
@@ -22,12 +23,13 @@ func (g *Gate) CheckDisk() error { return g.refuseFor(bus.DiskHangs) }
 // hosts try the next one only if the login fails.
 func (g *Gate) CheckSession() error { return g.refuseFor(bus.DiskHangs, bus.CutOff) }
 
-// refuseFor returns an error if the node cannot serve the metadata shard for one of the reasons.
+// refuseFor returns an error if the node cannot serve the metadata shard for one of the reasons. A lone node
+// refuses nothing, because its clients have no other node to go to.
 func (g *Gate) refuseFor(reasons ...bus.Reason) error {
 	if g.Health == nil {
 		return nil
 	}
-	if now := g.Health.Serving(bus.MetaShard); slices.Contains(reasons, now.Reason) {
+	if now := g.Health.Serving(bus.MetaShard); slices.Contains(reasons, now.Reason) && !g.Health.Lone() {
 		return now.Err(bus.MetaShard)
 	}
 	return nil

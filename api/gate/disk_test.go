@@ -14,6 +14,7 @@ type fakeHealth struct {
 	changed chan struct{}
 }
 
+func (h *fakeHealth) Lone() bool                      { return false }
 func (h *fakeHealth) Serving(uint64) bus.Serving      { return bus.Serving{Reason: *h.reason.Load()} }
 func (h *fakeHealth) ServingChanged() <-chan struct{} { return h.changed }
 

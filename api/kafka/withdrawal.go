@@ -32,7 +32,8 @@ const (
 	maxBlocked = 64
 )
 
-// availability interprets Cluster.Serving for Kafka's clients. Its methods never block.
+// availability interprets Cluster.Serving for Kafka's clients. Its methods do not wait for a disk that is known to
+// hang.
 type availability struct{ cluster Cluster }
 
 // reason returns why clients should not use this node for a shard, or "". A node that catches up is no obstacle,

@@ -44,6 +44,8 @@ type Topics interface {
 	// Wait returns a channel that is closed once the partition's next offset is above after. It may be closed earlier,
 	// so callers have to check.
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+	// Lone reports whether the node runs without a cluster.
+	Lone() bool
 }
 
 // Consumers has the methods of a node for the offsets of consumer groups and the leases of work queues. Every method is

@@ -190,6 +190,14 @@ func testHangingDisk(c *sim.Cluster, idle bool) {
 		write(victim)
 	}
 	awaitUnserved(c, victim, bus.DiskHangs, 20*time.Second)
+	if len(nodes) == 1 { // its clients wait for the disk
+		time.Sleep(10 * time.Second)
+		time.AfterFunc(time.Second, victim.Disk.Heal)
+		c.Must(write(victim).Failure())
+		c.Must(session.Ping(ctx))
+		awaitUnserved(c, victim, "", healLimit)
+		return
+	}
 	noticed := time.Now()
 	if r := write(victim); r.Code() != "not_ready" || time.Since(noticed) > time.Second {
 		c.Fatalf("a write gives %s after %s", r, time.Since(noticed))
@@ -204,12 +212,10 @@ func testHangingDisk(c *sim.Cluster, idle bool) {
 	if _, err := session.ReceiveMessage(ctx); !strings.Contains(fmt.Sprint(err), "disk of this node") {
 		c.Fatalf("an open session gets %v", err)
 	}
-	if len(nodes) > 1 {
-		for _, n := range nodes {
-			c.Within(healLimit, "the others lead", func() error { return checkReplaced(c, n, victim) })
-		}
-		c.Must(write(nodes[1]).Failure())
+	for _, n := range nodes {
+		c.Within(healLimit, "the others lead", func() error { return checkReplaced(c, n, victim) })
 	}
+	c.Must(write(nodes[1]).Failure())
 	victim.Disk.Heal()
 	awaitUnserved(c, victim, "", healLimit)
 	c.Within(healLimit, "the node writes again", func() error { return write(victim).Failure() })
