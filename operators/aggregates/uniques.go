@@ -219,7 +219,8 @@ func (u *uniques) add(x unique) (bytes int) {
 	} else {
 		*page = append(binary.AppendUvarint(*page, uint64(2*len(x.key)+1)), x.key...)
 	}
-	if bytes = len(*page) - end; at >= listPageBytes {
+	bytes = len(*page) - end
+	if at >= listPageBytes {
 		u.large.bytes += bytes
 	}
 	fits := (at+bytes)>>(u.offsetBits&63) == 0
