@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/internal/iolock"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
@@ -25,7 +26,7 @@ type viewAges struct {
 }
 
 type viewAge struct {
-	computing sync.Mutex
+	computing iolock.Mutex
 	last      atomic.Pointer[computedAge] // nil before the first has been computed
 }
 
