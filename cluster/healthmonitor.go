@@ -90,14 +90,14 @@ func (m *healthMonitor) observeOthers(o *observation) {
 			served = served || status.Leads[s.id] != 0 || status.Follows[s.id].Member != 0
 		}
 	}
-	o.ledElsewhere = lasting(o.ledElsewhere, served) // others may learn of a new leader a poll earlier
-	voters, reached := members.Voters(bus.MetaShard), 0
+	o.ledElsewhere = lasting(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
+	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that may be running out of reach
 	for _, member := range voters {
-		if member == s.self || m.peers.status(member) != nil {
-			reached++
+		if other := members.others[member]; other != nil && other.status.Load() == nil && !other.ended.Load() {
+			unknown++
 		}
 	}
-	inMinority := reached <= len(voters)/2
+	inMinority := 2*unknown >= len(voters)
 	s.health.isolated.Store(inMinority || o.ledElsewhere > pollAge || served && o.announced.Reason == bus.CutOff)
 }
 

@@ -104,6 +104,7 @@ func (l *Leaders) succeed(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case node := <-l.peers.network.Ended:
+			l.peers.noteEnded(node)
 			for _, s := range l.shards.here() {
 				if lead := s.leader.Load(); l.peers.name(lead.id) == node {
 					campaigns.Go(func() { l.campaign(ctx, s.shard, lead.id) })

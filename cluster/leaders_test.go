@@ -52,10 +52,10 @@ func testWatchLeaders(t *testing.T) {
 	g.stop(1)
 	g.stop(2)
 	testenv.Eventually(t, "the log tells of the shard", func() bool {
-		return log.has(`"this node cannot serve a shard; not reached: b, c" shard=1 reason=cut_off`)
+		return log.has(`"this node cannot serve a shard; not reached: b, c" shard=1 reason=no_leader`)
 	})
 	err := g.nodes[0].Ready()
-	if err == nil || !strings.Contains(err.Error(), "shard 1 has no leader that this node can reach; not reached: b, c") {
+	if err == nil || !strings.Contains(err.Error(), "shard 1 has no leader; not reached: b, c") {
 		t.Error(err)
 	}
 	log.mu.Lock()

@@ -32,6 +32,9 @@ type remote struct {
 	replicas  atomic.Int32                 // its Config.Replicas at the last answer
 	diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
 	diskHangs atomic.Bool                  // it has answered the last poll with errDiskHangs
+	// ended is true if the node has closed its connection and then refused a new one, until it answers a poll or its
+	// machine falls silent. A refusal alone may come from a firewall.
+	ended atomic.Bool
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
 	missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata

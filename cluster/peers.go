@@ -201,6 +201,9 @@ func (p *peers) poll(ctx context.Context, other *remote, polled func()) {
 func (p *peers) ask(ctx context.Context, other *remote) error {
 	status, err := p.fetchStatus(ctx, other)
 	other.diskHangs.Store(reportsHangingDisk(err))
+	if err == nil || errors.Is(err, context.DeadlineExceeded) {
+		other.ended.Store(false)
+	}
 	if err != nil {
 		for _, s := range p.shards.all() {
 			s.hearOfLeader(other.ReplicaID, 0, 0)
@@ -257,6 +260,15 @@ func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error)
 		return nil, err
 	}
 	return status, nil
+}
+
+// noteEnded records that the process of a node has ended.
+func (p *peers) noteEnded(node string) {
+	for _, other := range p.members().others {
+		if other.ID == node {
+			other.ended.Store(true)
+		}
+	}
 }
 
 // leaderStatus returns the last status of a shard's leader. It is nil if there is no leader, or if it is this node.

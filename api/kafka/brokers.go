@@ -61,6 +61,12 @@ func inMinority(members []bus.Member) bool {
 	return 2*reachable <= len(members)
 }
 
+// isSurvivor reports whether a shard has no leader because most nodes have ended. Consumers have no better node then,
+// and can read the records that this one has.
+func (b brokers) isSurvivor(shard uint64) bool {
+	return b.reason(shard) == bus.NoLeader && !b.withdrawn() && inMinority(b.cluster.Members())
+}
+
 func (b brokers) leadsAny(member uint64) bool {
 	return slices.ContainsFunc(b.cluster.Shards(), func(s bus.Shard) bool { return s.LeaderID == member })
 }
@@ -93,7 +99,7 @@ func (b brokers) leaders() map[uint64]broker {
 		switch leader, ok := others[int32(s.LeaderID)]; {
 		case ok:
 			leaders[s.ID] = leader
-		case b.serves(s.ID):
+		case b.serves(s.ID), b.isSurvivor(s.ID):
 			leaders[s.ID] = own
 		default:
 			leaders[s.ID] = noBroker

@@ -173,6 +173,28 @@ func checkBootstrap(cluster *sim.Cluster, address string) {
 	cluster.Must(client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
 }
 
+// TestKafkaAtLastNode: a node that has seen the others end keeps its connections, and offers its partitions.
+func TestKafkaAtLastNode(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		cluster := simulateKafkaCluster(t, seed)
+		cluster.CreateTopic("last", 3)
+		nodes := cluster.Shuffled()
+		c, request := converseSimulated(cluster, nodes[0]), &kmsg.MetadataRequest{Version: 4}
+		sim.Kill(nodes[1:]...)
+		for range 15 {
+			time.Sleep(time.Second)
+			c.write(request)
+			response, err := c.read(request)
+			cluster.Must(err)
+			for _, p := range response.(*kmsg.MetadataResponse).Topics[0].Partitions {
+				if p.Leader < 0 {
+					t.Fatalf("partition %d has no leader", p.Partition)
+				}
+			}
+		}
+	})
+}
+
 // TestKafkaAtNodeThatStartsCutOff: the node never tells a client that it is the only broker.
 func TestKafkaAtNodeThatStartsCutOff(t *testing.T) {
 	sim.Test(t, func(t *testing.T, seed uint64) {
