@@ -88,8 +88,16 @@ func (c *Client) Retry(method, path, body string) Response {
 			return r
 		}
 		if time.Since(began) > testenv.Patience {
+			c.logNodes()
 			c.cluster.Fatalf("%s: %s %s %.200q still fails after %s: %s", c.Name, method, path, body, testenv.Patience, r)
 		}
+	}
+}
+
+// logNodes logs what each node reports about the cluster, because a rare failure may not recur with its seed.
+func (c *Client) logNodes() {
+	for _, n := range c.cluster.Nodes() {
+		c.cluster.Logf("%s: %s\n%s", n, c.CallAt(n, "GET", "/ready", ""), c.CallAt(n, "GET", "/cluster", "").Body)
 	}
 }
 
