@@ -294,8 +294,12 @@ func (n *Network) dialAs(ctx context.Context, hello *Hello) (*tracked, error) {
 	if !n.track(tcp, nil) {
 		return nil, fault.New(fault.Unavailable, "shutting_down", "the node is shutting down")
 	}
-	if hello.Kind == kindRaft || hello.Kind == kindSnapshot { // the shutdown of raft waits for these
-		defer context.AfterFunc(ctx, func() { _ = tcp.Close() })()
+	if hello.Kind != kindCalls { // the shutdown of raft waits for the others, also for the probe of reportEnd
+		defer context.AfterFunc(ctx, func() {
+			if hello.Kind != kindProbe || errors.Is(ctx.Err(), context.Canceled) { // a late refusal still counts
+				_ = tcp.Close()
+			}
+		})()
 	}
 	conn, err := n.guard.secureDial(connecting, tcp, node)
 	var answer welcome
