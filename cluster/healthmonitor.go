@@ -144,7 +144,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 }
 
-// announce wakes those who wait for a change of the shard's reason, and logs it. It does not log an ordinary start,
+// announce signals ServingChanged and logs when the shard's reason changes. It does not log an ordinary start,
 // nor a hanging disk, which the watchdog logs once for all shards.
 func (m *healthMonitor) announce(o *observation) {
 	id, was, now := o.shard.id, o.announced, m.health.serving(o.shard)

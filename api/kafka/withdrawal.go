@@ -16,7 +16,7 @@ import (
 // enough for that. librdkafka asks the broker that it used last for metadata, and Java's client one without requests in
 // flight, so both would keep asking this node. Leader epochs do not tell them that its answers are old. So the node
 //
-//   - names itself neither as a leader nor as a coordinator, and lists the brokers that it no longer reaches;
+//   - names itself neither as a leader nor as a coordinator, and lists the unreachable brokers too;
 //   - closes a connection soon after such an answer, so that the client chooses another broker;
 //   - interrupts the requests in progress, and lets no new one wait for other nodes.
 //

@@ -138,8 +138,8 @@ func (c *Controller) Preferred(shard uint64) uint64 {
 	}
 }
 
-// Candidates returns the preferred leaders of a shard. able has the members with the highest priority among the best
-// connected of those that can lead it now. equal has all voters with that priority, whether or not they can lead.
+// Candidates returns the preferred leaders of a shard. able has the healthy voters with the fewest broken links and,
+// among them, the highest priority. equal has all voters with that priority, whether or not they can lead.
 func (c *Controller) Candidates(m List, shard uint64) (able, equal []uint64) {
 	voters := m.VotersByPriority(shard)
 	var healthy []uint64

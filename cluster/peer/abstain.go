@@ -11,7 +11,7 @@ import (
 // still votes and acknowledges entries, as far as it can.
 func (n *Network) Abstain(on bool) { n.abstains.Store(on) }
 
-// dropLeading returns the messages without those that Abstain suppresses.
+// dropLeading filters out heartbeats, entries and vote requests while the node abstains.
 func (n *Network) dropLeading(messages []pb.Message) []pb.Message {
 	if !n.abstains.Load() {
 		return messages

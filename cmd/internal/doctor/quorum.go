@@ -12,8 +12,8 @@ import (
 type majority struct {
 	shard         uint64
 	there, voters int
-	impaired      int  // those that answer, but cannot serve the shard
-	linkDown      bool // between two of those that answer
+	impaired      int  // reachable voters that cannot serve the shard
+	linkDown      bool // between two reachable voters
 }
 
 // spare returns how many more voters may fail. It is negative if the majority is lost.
