@@ -51,6 +51,7 @@ func simulateKafkaCluster(t *testing.T, seed uint64, configure ...func(*server.S
 		n.Start()
 	}
 	cluster.AwaitReady()
+	awaitFirstNodeLeads(cluster) // a request that meets a transfer of the leadership is refused
 	return cluster
 }
 
