@@ -148,6 +148,13 @@ func (g raftGroups) Remove(ctx context.Context, shard, replica uint64) error {
 	return host.RequestError(g.node.host.SyncRequestDeleteReplica(ctx, shard, replica, 0))
 }
 
+func (g raftGroups) Resume(shard, replica uint64) {
+	s := g.node.shards.of(shard)
+	if lead := s.leader.Load(); lead.id == s.self {
+		g.node.peers.network.Resume(shard, lead.term, s.replica, replica)
+	}
+}
+
 func (g raftGroups) Transfer(shard, replica uint64) error {
 	return g.node.host.RequestLeaderTransfer(shard, replica)
 }

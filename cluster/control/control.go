@@ -56,6 +56,8 @@ type Raft interface {
 	Add(ctx context.Context, shard, replica uint64, node string) error
 	Promote(ctx context.Context, shard, replica uint64, node string) error
 	Remove(ctx context.Context, shard, replica uint64) error
+	// Resume makes raft send a non-voting replica what it lacks. It does not wait.
+	Resume(shard, replica uint64)
 	// Transfer starts a transfer of the leadership. Raft gives up after an election timeout.
 	Transfer(shard, replica uint64) error
 }

@@ -89,7 +89,7 @@ func (w *world) start(member uint64) *node {
 	c := &Controller{
 		Self: member, InitialShards: w.initial, View: n, Raft: n, Obstacles: &Obstacles{Logger: logger}, Logger: logger,
 	}
-	n.r = &reconfigurer{c, n, make(map[uint64][2]uint64)}
+	n.r = newReconfigurer(c, n)
 	w.nodes[member] = n
 	return n
 }
@@ -307,6 +307,8 @@ func (n *node) Remove(_ context.Context, shard, replica uint64) error {
 		g.removed = append(g.removed, replica)
 	})
 }
+
+func (*node) Resume(_, _ uint64) {}
 
 func (n *node) Transfer(shard, replica uint64) error {
 	return n.change("Transfer", shard, replica, func(g *group) { g.leader, g.term = peer.MemberOf(replica), g.term+1 })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/cluster/membership"
+	"leat/cluster/peer"
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log/bus"
@@ -31,12 +32,17 @@ const (
 type reconfigurer struct {
 	*Controller
 	store Store
-	done  map[uint64][2]uint64 // by shard: the version of the list and the term in which no more changes were needed
+	done  map[uint64][2]uint64       // by shard: the version of the list and the term in which no more changes were needed
+	votes map[uint64]map[uint64]bool // by shard: its replicas at the last step
+}
+
+func newReconfigurer(c *Controller, store Store) *reconfigurer {
+	return &reconfigurer{c, store, make(map[uint64][2]uint64), make(map[uint64]map[uint64]bool)}
 }
 
 // Reconfigure carries out the changes of the member list, until ctx ends.
 func (c *Controller) Reconfigure(ctx context.Context, store Store) {
-	r := &reconfigurer{c, store, make(map[uint64][2]uint64)}
+	r := newReconfigurer(c, store)
 	for range tick.Every(ctx, reconfigureEvery) {
 		r.round(ctx)
 	}
@@ -66,6 +72,7 @@ func (r *reconfigurer) round(ctx context.Context) {
 			}
 		}
 		r.Obstacles.Report(taskReplicas, shard, err)
+		r.resumeNonVoters(shard)
 	}
 	var placing, finishing error
 	if m.Placements != nil && r.leads(bus.MetaShard) {
@@ -76,6 +83,16 @@ func (r *reconfigurer) round(ctx context.Context) {
 	}
 	r.Obstacles.Report(taskPlace, 0, placing)
 	r.Obstacles.Report(taskMembers, 0, finishing)
+}
+
+// resumeNonVoters keeps up the replication to the running non-voting replicas of a shard that this node leads. Raft
+// starts and retries it when a heartbeat is answered, but dragonboat sends them no heartbeat while a read is pending.
+func (r *reconfigurer) resumeNonVoters(shard uint64) {
+	for replica, votes := range r.votes[shard] {
+		if !votes && r.leads(shard) && r.View.Replica(peer.MemberOf(replica), shard).Open {
+			r.Raft.Resume(shard, replica)
+		}
+	}
 }
 
 // leaveEarly transfers the leadership of all shards from this node if it is leaving the cluster and not ready. It may
@@ -111,6 +128,7 @@ func (r *reconfigurer) step(ctx context.Context, m List, shard uint64) (reached 
 	if err != nil {
 		return underWay, err
 	}
+	r.votes[shard] = votes
 	wanted := m.wanted(shard)
 	reached = complete
 	for _, replica := range slices.Sorted(maps.Keys(votes)) {

@@ -85,3 +85,20 @@ func addShardsAndKill(c *sim.Cluster) (heal func()) {
 		}
 	}
 }
+
+// TestJoinDuringReads adds a member while all shards always have a read to confirm, and nobody writes.
+func TestJoinDuringReads(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		c := sim.Start(t, seed, 3)
+		c.AwaitSettled()
+		setExactRoundTrip(c, zoneTrip)
+		for _, n := range slices.Repeat(c.Nodes(), 3) {
+			c.Go("reader", time.Millisecond, func(client *sim.Client) error {
+				return client.CallAt(n, "GET", "/kv", "").Failure()
+			})
+		}
+		c.AddMember().Start()
+		c.AwaitSettled()
+		c.StopClients()
+	})
+}
