@@ -13,6 +13,8 @@ const (
 	roundTripSamples = 120
 	// steadySamples polls in a row whose durations differ by at most a quarter replace all earlier ones.
 	steadySamples = 4
+	// After a poll that takes slowPoll, a node is not near, whatever the estimate is.
+	slowPoll = 20 * time.Millisecond
 )
 
 // roundTrip estimates the network's round-trip time to a node as the minimum duration of the recent polls. Load makes
@@ -40,6 +42,13 @@ func (r *roundTrip) estimate() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.least
+}
+
+// isNear reports whether the node is known to answer as quickly as one on the same local network.
+func (r *roundTrip) isNear() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.samples) > 0 && r.least < batch.MinRoundTrip && r.samples[len(r.samples)-1] < slowPoll
 }
 
 // majorityRoundTrip returns the time in which this node hears from enough of the other replicas of a shard to form a
@@ -74,6 +83,11 @@ func (p *peers) updateRoundTrips() {
 		distant = distant || commit >= batch.MinRoundTrip
 	}
 	p.distant.Store(distant)
+	near := true
+	for _, other := range m.others {
+		near = near && other.roundTrip.isNear()
+	}
+	p.near.Store(near)
 }
 
 // Distant reports whether the other nodes are so far away that even small appends should overlap.

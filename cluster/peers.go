@@ -56,6 +56,7 @@ type peers struct {
 	probes    sync.WaitGroup // those that are left after a refusal end when the network is closed
 	tickets   sync.Map       // func() bool by Ticket.Number, of the commands that are being forwarded
 	distant   atomic.Bool    // see Topics.Distant
+	near      atomic.Bool    // all other nodes are near, see roundTrip.isNear
 }
 
 // connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a

@@ -48,6 +48,8 @@ func (n scopeNode) Available() (ids []uint64) {
 	return ids
 }
 
+func (n scopeNode) Near() bool { return n.shards.peers.near.Load() }
+
 func (n scopeNode) Revision(shard uint64) uint64 {
 	if shard == bus.MetaShard {
 		return 0

@@ -12,6 +12,7 @@ package readscope
 import (
 	"context"
 	"maps"
+	"math/bits"
 	"sync"
 )
 
@@ -33,6 +34,8 @@ func Of(ids ...uint64) (set Shards) {
 type Node interface {
 	// Available returns the shards that are worth confirming in advance.
 	Available() []uint64
+	// Near reports whether round trips are so short that they matter less than the work of needless confirmations.
+	Near() bool
 	// Revision identifies the metadata that can refer to a shard. A confirmation that began at another revision is not
 	// reused: the metadata may now name something that has moved to the shard or been created there since.
 	Revision(shard uint64) uint64
@@ -121,8 +124,8 @@ func (s *Scope) Confirm(ctx context.Context, n Node, shard uint64) error {
 		maps.DeleteFunc(s.byShard, func(id uint64, c *confirmation) bool { return c.revision != n.Revision(id) })
 		s.asked, s.repeated = None, true
 	}
-	s.startExpected(n, shard)
 	s.used |= Of(shard)
+	s.startExpected(n, shard)
 	known, c := s.byShard, s.byShard[shard] // a result must not get into the map of a later Restart
 	s.mu.Unlock()
 	var err error
@@ -149,6 +152,10 @@ func (s *Scope) Confirm(ctx context.Context, n Node, shard uint64) error {
 	return nil
 }
 
+// lookupShards is the number of shards that a lookup by key needs, with the metadata. Between near nodes, a scope asks
+// all shards only once it has needed more.
+const lookupShards = 2
+
 // startExpected starts the confirmations of the expected shards but one. The caller holds s.mu.
 func (s *Scope) startExpected(n Node, except uint64) {
 	if s.byShard == nil {
@@ -156,6 +163,9 @@ func (s *Scope) startExpected(n Node, except uint64) {
 	}
 	due := s.expected &^ s.asked
 	if due == None {
+		return
+	}
+	if s.expected == All && bits.OnesCount64(uint64(s.used)) <= lookupShards && n.Near() {
 		return
 	}
 	s.asked = s.expected
