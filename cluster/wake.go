@@ -17,15 +17,29 @@ type Wake struct {
 	WatchMs int64
 }
 
+// wakeCall is the key under which the callers of WakeJobAt share a call.
+type wakeCall struct {
+	leader uint64
+	hint   Wake
+}
+
 // WakeJobAt passes a hint to the function that the leader of a shard has set with OnWake, unless this node is that
-// leader. It returns when the leader has received it, or when ctx ends.
+// leader. It returns when the leader has received it, or when ctx ends. The hint is delivered in either case, and
+// equal hints share one call.
 func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration) {
 	s := l.shards.find(shard)
 	if s == nil || s.leads() || l.peers.network == nil {
 		return
 	}
 	if leader := s.leader.Load().id; !l.peers.hangs(leader) {
-		_ = l.peers.network.Call(ctx, l.peers.name(leader), "Wake", &Wake{id, watch.Milliseconds()}, new(bool))
+		hint := Wake{id, watch.Milliseconds()}
+		delivered := s.contents.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
+			return l.peers.network.Call(ctx, l.peers.name(leader), "Wake", &hint, new(bool))
+		})
+		select {
+		case <-delivered:
+		case <-ctx.Done():
+		}
 	}
 }
 

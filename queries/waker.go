@@ -14,8 +14,8 @@ const (
 	watchSpan = 30 * time.Second
 	// watchAgain is the time after which waker.watch tells the job of a query again.
 	watchAgain = 2 * time.Second
-	// wakeTime limits how long a node waits for another one to wake a job.
-	wakeTime = 250 * time.Millisecond
+	// wakeTime limits how long a node waits for another one to wake a job. A distant one gets the hint later.
+	wakeTime = 5 * time.Millisecond
 )
 
 // waker tells the job of a query that somebody is waiting for its results, on whichever node it runs. Without that, the
