@@ -82,6 +82,19 @@ func (f *Finder) NewGoal(q Query, inputs []*spec.Source, clock Clock) (Goal, err
 	return Goal{seeker: Seeker{Finder: f, Clock: clock, Urgent: true}, query: q, ends: ends}, err
 }
 
+// Share lowers the goal to the ends that earlier goals had in the same topics, and adds its other ends to these. So a
+// client that awaits several queries does not also wait for the records that arrive meanwhile.
+func (g *Goal) Share(inputs []*spec.Source, byTopic map[string][]log.Offset) {
+	for i, input := range inputs {
+		if earlier := byTopic[input.Topic]; len(earlier) == len(g.ends[i]) {
+			for p, end := range earlier {
+				g.ends[i][p] = min(g.ends[i][p], end)
+			}
+		}
+		byTopic[input.Topic] = g.ends[i]
+	}
+}
+
 // Try looks at the query without waiting. job is what its job has last reported, if that runs on this node.
 func (g *Goal) Try(job *activity.Activity, local bool) (Progress, error) {
 	f := g.seeker.Finder

@@ -117,3 +117,23 @@ func TestAClientNeverPausesLong(t *testing.T) {
 		}
 	})
 }
+
+func TestGoalsShareTheirEnds(t *testing.T) {
+	t.Parallel()
+	shared := map[string][]log.Offset{}
+	for _, c := range []struct {
+		topic      string
+		ends, want []log.Offset
+	}{
+		{"clicks", []log.Offset{5}, []log.Offset{5}},
+		{"clicks", []log.Offset{9}, []log.Offset{5}},
+		{"orders", []log.Offset{7}, []log.Offset{7}},
+		{"clicks", []log.Offset{9, 1}, []log.Offset{9, 1}}, // with a new partition
+	} {
+		goal := Goal{ends: [][]log.Offset{slices.Clone(c.ends)}}
+		goal.Share([]*spec.Source{{Topic: c.topic}}, shared)
+		if !slices.Equal(goal.ends[0], c.want) {
+			t.Errorf("the goal for %s at %v is %v, want %v", c.topic, c.ends, goal.ends[0], c.want)
+		}
+	}
+}

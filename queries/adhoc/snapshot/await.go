@@ -7,6 +7,7 @@ import (
 
 	"leat/internal/howto"
 	"leat/internal/readscope"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
@@ -29,6 +30,7 @@ type waiting struct {
 	notices   *Notices
 	confirmed []uint64 // shards
 	awaited   []awaitedView
+	ends      map[string][]log.Offset // see moments.Goal.Share; nil if each goal has its own
 	// futile is true while the inputs of a view are looked at that will not process them soon. Nothing is waited for then,
 	// but the notices about these inputs are still collected.
 	futile bool
@@ -64,6 +66,9 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 	began := time.Now()
 	m = Moment{waiting: waiting{Reader: r, patience: p, notices: notices}, tables: tables}
 	w := &m.waiting
+	if len(tables) > 1 && !p.Writes { // a write may wait for a lock, and then has to see what its holder wrote
+		w.ends = map[string][]log.Offset{}
+	}
 	for _, t := range tables {
 		w.until = began.Add(p.Most)
 		switch t.Kind {
@@ -220,6 +225,9 @@ func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) (*checkpoin
 	goal, err := w.config.Moments.NewGoal(moments.Query{ID: q.ID, Name: q.Name, Shard: q.Shard}, inputs, w.config.Clock)
 	if err != nil {
 		return nil, err
+	}
+	if w.ends != nil && !w.futile && !w.gaveUp {
+		goal.Share(inputs, w.ends)
 	}
 	// A query that reads a stopped one together with other inputs cannot go on.
 	w.futile = w.futile || w.gaveUp && len(inputs) > 1 && q.Parsed.Rows.IsTable() && w.isInStep(q)
