@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"leat/cluster/fsm"
@@ -43,6 +44,7 @@ type shardEnds struct {
 	into   []*log.Offset // by read.IDs
 	shared bool          // producers may write to one of the partitions, so a transaction may also be in other shards
 	found  fsm.Ends
+	err    error
 }
 
 // Ends returns where some topics end at a moment, or at bus.Present. It reads the replicas of this node as far as they
@@ -53,14 +55,14 @@ func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 	if err != nil {
 		return ends, err
 	}
+	readEnds(ctx, parts, atMs)
 	sharing, commitMs := 0, int64(0)
 	for i := range parts {
 		part := &parts[i]
-		part.read.AtMs = atMs
-		if part.found, err = reads.Do(ctx, part.in.contents, part.read); fault.CodeOf(err) == reads.CodeNotOpen {
+		if fault.CodeOf(part.err) == reads.CodeNotOpen {
 			return ends, m.explainNotOpen(topics, part)
-		} else if err != nil {
-			return ends, err
+		} else if part.err != nil {
+			return ends, part.err
 		}
 		part.copyTo(&ends)
 		for _, id := range part.found.Trimmed {
@@ -84,6 +86,23 @@ func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 	}
 	return ends, nil
 }
+
+// readEnds sets found and err of each part. It asks other nodes in parallel.
+func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
+	var remote sync.WaitGroup
+	for i := range parts {
+		part := &parts[i]
+		part.read.AtMs = atMs
+		if i == len(parts)-1 || !part.in.contents.IsLacking() {
+			part.load(ctx)
+		} else {
+			remote.Go(func() { part.load(ctx) })
+		}
+	}
+	remote.Wait()
+}
+
+func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.contents, s.read) }
 
 // divide groups the partitions of topics by their shards, and makes room for their offsets in ends.
 func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {

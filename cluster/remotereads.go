@@ -6,6 +6,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
+	"leat/internal/feature"
 )
 
 // read answers a read of a shard whose replica on this node is missing or behind. It asks the leader. If the shard is
@@ -29,6 +30,9 @@ func (p *peers) read(ctx context.Context, id uint64, r *reads.Request) (reads.Re
 		}
 	}
 	r.TimeoutMs = timeoutMs(ctx)
+	if !p.version.Active().Has(feature.Prefetch) {
+		r.Prefetch = nil
+	}
 	var a Contents
 	if err := p.network.CallLarge(ctx, p.name(from), "Read", r, &a); err != nil {
 		return reads.Result{}, raftfault.NoQuorum(err)
@@ -66,9 +70,9 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 	if err == nil && r.Question != nil {
 		a.Answer, err = r.Question.Answer(s.contents.Replica())
 	}
+	s.contents.Replica().Complete(r, &a)
 	if s.store.Closed() { // the answer may be that of an empty store
 		return reads.Result{}, raftfault.NoQuorum(errReplicaRemoved)
 	}
-	a.Index, a.LogMs = s.store.Applied(), s.store.LogTimeMs()
 	return a, err
 }

@@ -128,6 +128,8 @@ func (m *Machine) Store() *Store { return m.store }
 func (m *Machine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	m.writer.Lock()
 	defer m.writer.Unlock()
+	last := entries[len(entries)-1].Index
+	m.store.applying.Store(last)
 	m.apply.ops = m.apply.ops[:0]
 	for i := range entries {
 		m.taken.Add(uint64(len(entries[i].Cmd)))
@@ -137,7 +139,6 @@ func (m *Machine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 		}
 		entries[i].Result = sm.Result{Value: entries[i].Index, Data: answers}
 	}
-	last := entries[len(entries)-1].Index
 	if err := m.writeStateLog(last); err != nil {
 		return nil, fmt.Errorf("write the state log of shard %d: %w", m.dir.shard, err)
 	}

@@ -20,6 +20,7 @@ type Store struct {
 	shard      uint64
 	meter      meter
 	generation atomic.Uint64 // see Generation
+	applying   atomic.Uint64 // see Applying
 
 	mu           storeLock // guards the fields below
 	state        *state.State
@@ -105,6 +106,9 @@ func (s *Store) close() error {
 
 // Applied returns the raft index of the last applied entry. It never blocks.
 func (s *Store) Applied() uint64 { return s.applied.Load() }
+
+// Applying is like Applied, but includes the entries that are being applied, whose effects reads may already see.
+func (s *Store) Applying() uint64 { return max(s.applying.Load(), s.Applied()) }
 
 // Serves reports whether the Machine is open, has its whole state, and has applied the entry at a raft index.
 func (s *Store) Serves(index uint64) bool {

@@ -33,7 +33,8 @@ type Request struct {
 	Seen      uint64 // raft index of earlier answers; a replica that is behind it is not asked
 	Confirm   bool   // also wait for everything that was acknowledged before the call
 	TimeoutMs int64
-	Question  Question // nil for a confirmation alone
+	Question  Question   // nil for a confirmation alone
+	Prefetch  []Question // see prefetcher
 }
 
 // scarceBytes is the size of a read of records for which there is no memory.
@@ -56,9 +57,13 @@ func (r *Request) Reserve(pool *memory.Pool) int64 {
 // Result is the answer to a Request.
 type Result struct {
 	Answer any
-	Index  uint64 // raft index that was applied after the read
+	Index  uint64 // raft index of the last entry that the answer may include
 	LogMs  int64  // log time after the read; releases 0.5 and 0.6 send 0
 	Fenced bool   // partitions have moved from the shard, or are about to
+
+	Prefetched map[int]any // by position in Request.Prefetch
+	// Serial orders the results of a replica. Index is not enough, because compaction changes partitions without raft.
+	Serial uint64
 }
 
 // ErrDown is the cause of a NoQuorum error for a shard that has had no leader for some time and has no replica that
@@ -80,6 +85,8 @@ type Reader struct {
 	seen     *atomic.Uint64 // highest raft index of an answer from another node
 	fenced   atomic.Bool    // Result.Fenced of the last confirmation
 	docs     atomic.Uint64  // last version of the documents that DocsChanged has reported
+
+	prefetcher prefetcher
 
 	mu      sync.Mutex
 	watches map[any]chan struct{} // the calls of Watch that are in progress
@@ -118,9 +125,10 @@ func raise(value *atomic.Uint64, index uint64) {
 }
 
 // IsCurrent reports whether the replica of this node has everything that its clients may have seen.
-func (r *Reader) IsCurrent() bool {
-	return r.serves(max(r.promised.Load(), r.seen.Load()))
-}
+func (r *Reader) IsCurrent() bool { return r.serves(r.needed()) }
+
+// needed returns the raft index that a read has to include.
+func (r *Reader) needed() uint64 { return max(r.promised.Load(), r.seen.Load()) }
 
 func (r *Reader) serves(index uint64) bool { return !r.lacking.Load() && r.replica.Store.Serves(index) }
 
@@ -140,7 +148,7 @@ func (r *Reader) HasFenced() bool { return r.replica.Store.Moves().HasFenced() |
 
 // Confirm makes reads include everything that was acknowledged before the call, without the replica of this node.
 func (r *Reader) Confirm(ctx context.Context) error {
-	a, err := r.leader(ctx, &Request{Shard: r.replica.Shard, Confirm: true})
+	a, err := r.ask(ctx, &Request{Shard: r.replica.Shard, Confirm: true})
 	if err == nil {
 		r.Promise(a.Index)
 		r.fenced.Store(a.Fenced)
@@ -153,6 +161,11 @@ func (r *Reader) Confirm(ctx context.Context) error {
 func Do[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
 	if r.IsCurrent() || r.catchesUp(ctx) {
 		return local[A](r.replica, read)
+	}
+	if key := prefetchKey(read); key != nil && r.IsLacking() {
+		if a, ok := r.prefetcher.lookUp(key, question[A, R]{read}, r.needed()).(answer[A, R]); ok {
+			return a.Value, nil
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -177,12 +190,21 @@ func (r *Reader) mayRetry(err error) bool {
 
 // remote makes one attempt to read at another node.
 func remote[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
-	result, err := r.leader(ctx, &Request{
+	result, err := r.ask(ctx, &Request{
 		Shard: r.replica.Shard, Index: r.promised.Load(), Seen: r.seen.Load(), Question: question[A, R]{read},
 	})
-	raise(r.seen, result.Index)
 	a, _ := result.Answer.(answer[A, R]) // there is none after an error
 	return a.Value, err
+}
+
+// ask sends a request to another node.
+func (r *Reader) ask(ctx context.Context, request *Request) (Result, error) {
+	sent := time.Now()
+	keys := r.prefetcher.extend(request, sent)
+	result, err := r.leader(ctx, request)
+	raise(r.seen, result.Index)
+	r.prefetcher.keep(request, keys, sent, &result)
+	return result, err
 }
 
 // Arrival returns a channel that is closed once a partition can be read beyond the offset after. It may be closed

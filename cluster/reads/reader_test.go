@@ -58,7 +58,7 @@ func (s *shard) answer(_ context.Context, sent *Request) (result Result, err err
 	if r.Question != nil {
 		result.Answer, err = r.Question.Answer(&s.Replica)
 	}
-	result.Index = s.Store.Applied()
+	s.Complete(&r, &result)
 	return throughGob(s.t, result), err
 }
 

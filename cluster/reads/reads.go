@@ -4,6 +4,7 @@ package reads
 
 import (
 	"encoding/gob"
+	"sync/atomic"
 
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
@@ -21,6 +22,8 @@ type Replica struct {
 	Added bool
 	// Places returns the shard of each partition. A moving partition is also in another one.
 	Places func() map[state.PartitionID]uint64
+
+	results atomic.Uint64 // the last Result.Serial
 }
 
 // Read is a read of a replica. Its exported fields are sent to other nodes, also to those of other versions: they may

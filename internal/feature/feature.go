@@ -39,6 +39,7 @@ const (
 	KeepTypes
 	KeepHeaders
 	KeepKey
+	Prefetch
 
 	count
 )
@@ -80,6 +81,7 @@ var definitions = [count]struct {
 	KeepTypes:      {V07, `"keep_types"`},
 	KeepHeaders:    {V07, `"keep_headers"`},
 	KeepKey:        {V07, `"key": "key()" for sinks`},
+	Prefetch:       {V07, "prefetching of reads"},
 }
 
 // String returns the name of the feature in messages.

@@ -104,6 +104,23 @@ func TestRoundTrips(t *testing.T) {
 	})
 }
 
+// TestRoundTripsWithoutReplicas reads views in a cluster of five, where two nodes have no replica of each shard.
+func TestRoundTripsWithoutReplicas(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		c := sim.Start(t, seed, 5)
+		c.Balance()
+		c.Admin.Retry("POST", "/sql", zoneTables)
+		setExactRoundTrip(c, zoneTrip)
+		for _, n := range c.Nodes() {
+			z := connectZone(c, n)
+			for range 3 { // the node measures the distance
+				c.Must(z.simple("TABLE twice"))
+			}
+			wantTrips(c, "a view over a view at "+n.ID, 2, func() error { return z.simple("TABLE twice") })
+		}
+	})
+}
+
 func countStatementTrips(z zoneClient) {
 	for _, s := range []struct {
 		most float64

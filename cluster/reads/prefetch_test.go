@@ -1,0 +1,122 @@
+package reads
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// distantShard is a leader with the documents a and b, and a Reader that has been reading both.
+type distantShard struct {
+	*shard
+	reader *Reader
+	calls  int
+	last   *Request
+}
+
+const trip = 100 * time.Millisecond
+
+func newDistantShard(t *testing.T, roundTrip time.Duration) *distantShard {
+	d := &distantShard{shard: newShard(t)}
+	d.reader = absent(t, func(ctx context.Context, r *Request) (Result, error) {
+		d.calls++
+		d.last = r
+		defer time.Sleep(roundTrip)
+		return d.answer(ctx, r)
+	})
+	d.put("a", "old")
+	d.put("b", "old")
+	for _, key := range []string{"a", "b", "a", "b"} {
+		d.want(key, "old", 1)
+	}
+	return d
+}
+
+func (d *distantShard) want(key, value string, calls int) {
+	d.t.Helper()
+	d.calls = 0
+	doc, err := Do(d.t.Context(), d.reader, Doc{Key: key})
+	if err != nil || string(doc.Value) != value || d.calls != calls {
+		d.t.Errorf("%s is %.9q after %d calls, want %.9q after %d: %v", key, doc.Value, d.calls, value, calls, err)
+	}
+}
+
+func TestPrefetchedReadsNeverGoBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		after func(d *distantShard)
+		value string
+		calls int
+	}{
+		"nothing":        {func(*distantShard) {}, "old", 0},
+		"a confirmation": {func(d *distantShard) { _ = d.reader.Confirm(d.t.Context()) }, "new", 0},
+		"another read":   {func(d *distantShard) { d.want("c", "", 1) }, "new", 0},
+		"a long poll":    {func(d *distantShard) { <-d.reader.DocsChanged() }, "new", 0},
+		"a write":        {func(d *distantShard) { d.reader.Promise(d.Store.Applied()) }, "new", 1},
+		"a pause":        {func(*distantShard) { time.Sleep(4 * trip) }, "new", 1},
+	} {
+		t.Run("after "+name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDistantShard(t, trip)
+				d.put("a", "new")
+				d.put("b", "new")
+				c.after(d)
+				d.want("a", c.value, c.calls)
+				d.want("b", c.value, 0)
+			})
+		})
+	}
+}
+
+func TestPrefetchLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newDistantShard(t, prefetchDistance/2).want("a", "old", 1)
+
+		d, large := newDistantShard(t, trip), strings.Repeat("x", maxPrefetchBytes+1)
+		d.put("c", large)
+		d.want("c", large, 1)
+		d.want("c", large, 1)
+		for i := range 2 * maxPrefetched {
+			d.want(fmt.Sprint(i), "", 1)
+		}
+		if n := len(d.last.Prefetch); n != maxPrefetched {
+			t.Errorf("%d reads are prefetched, want %d", n, maxPrefetched)
+		}
+		time.Sleep(prefetchMemory)
+		d.want("a", "old", 1)
+		if n := len(d.last.Prefetch); n != 1 {
+			t.Errorf("%d reads are prefetched after a long pause, want 1", n)
+		}
+	})
+}
+
+func TestOvertakenResultsAreIgnored(t *testing.T) {
+	var p prefetcher
+	sent := time.Now().Add(-trip)
+	for _, r := range []Result{{Index: 5, Serial: 8}, {Index: 5, Serial: 7}, {Index: 4, Serial: 9}} {
+		r.Prefetched = map[int]any{0: r.Serial}
+		p.keep(&Request{}, []any{"a"}, sent, &r)
+		if got := p.answers["a"]; got != uint64(8) {
+			t.Errorf("after %+v, the answer is of result %v, want 8", r, got)
+		}
+	}
+}
+
+// writingQuestion applies an entry while it is answered.
+type writingQuestion struct{ *shard }
+
+func (q writingQuestion) Answer(*Replica) (any, error) {
+	q.put("a", "new")
+	return true, nil
+}
+
+func TestPrefetchedAnswersAreOfOneIndex(t *testing.T) {
+	s := newShard(t)
+	var result Result
+	s.Complete(&Request{Prefetch: []Question{writingQuestion{s}}}, &result)
+	if result.Prefetched != nil || result.Index != 1 {
+		t.Errorf("the result is %+v, want the index 1 and no answers", result)
+	}
+}
