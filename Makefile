@@ -137,7 +137,8 @@ race: ## the tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 3h $(SLOW_PACKAGES) ./...
 
 # The tests of real processes wait for much of their time, in which the simulation and the oracle compute. These are parts
-# of one pipeline, so that an interrupt ends them all.
+# of one pipeline, so that an interrupt ends them all. The check of the disk use needs its full rate of writes: each third
+# of it has to include several deletions of each log's files.
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
@@ -145,10 +146,9 @@ faults: ## make simulate, kills, torture, migrations, oracle and level, and a su
 	@log=$$(mktemp); \
 	run() { "$$@" --no-print-directory || echo "make faults: failed"; }; \
 	{ run $(IN_PAUSES) $(MAKE) simulate; run $(IN_PAUSES) $(MAKE) oracle; } >$$log.virtual 2>&1 | \
-	run $(IN_PAUSES) $(MAKE) level >$$log.level 2>&1 | \
-	{ run $(MAKE) kills; run $(MAKE) torture; run $(MAKE) migrations; } 2>&1 | tee $$log; \
-	cat $$log.virtual $$log.level | tee -a $$log; printf '\nSummary\n'; sed -n 's/^.*summary: //p; /^| disk use/p' $$log | sort; \
-	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.virtual $$log.level; exit $$failed
+	{ run $(MAKE) level; run $(MAKE) kills; run $(MAKE) torture; run $(MAKE) migrations; } 2>&1 | tee $$log; \
+	cat $$log.virtual | tee -a $$log; printf '\nSummary\n'; sed -n 's/^.*summary: //p; /^| disk use/p' $$log | sort; \
+	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.virtual; exit $$failed
 
 LONG_RUN = -vet=off -count=1 -timeout 5h -v
 
