@@ -127,7 +127,10 @@ func (p *prefetcher) keep(r *Request, keys []any, sent time.Time, result *Result
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if result.Index != 0 && !r.isLongPoll() {
+	if result.Index == 0 { // nobody has answered
+		return
+	}
+	if !r.isLongPoll() {
 		p.trips = [3]time.Duration{p.trips[1], p.trips[2], now.Sub(sent)}
 	}
 	isOlder := result.Index < p.index || result.Index == p.index && result.Serial < p.serial

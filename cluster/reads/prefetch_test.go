@@ -98,6 +98,7 @@ func TestOvertakenResultsAreIgnored(t *testing.T) {
 	for _, r := range []Result{{Index: 5, Serial: 8}, {Index: 5, Serial: 7}, {Index: 4, Serial: 9}} {
 		r.Prefetched = map[int]any{0: r.Serial}
 		p.keep(&Request{}, []any{"a"}, sent, &r)
+		p.keep(&Request{}, nil, time.Now().Add(trip), &Result{}) // a later call fails
 		if got := p.answers["a"]; got != uint64(8) {
 			t.Errorf("after %+v, the answer is of result %v, want 8", r, got)
 		}
