@@ -63,7 +63,7 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 	if r.Confirm {
 		err = s.reads.Wait(ctx)
 	}
-	if err == nil && !s.store.AwaitApplied(ctx, r.Index) {
+	if err == nil && !s.store.AwaitApplied(ctx, max(r.Index, r.Seen)) {
 		err = raftfault.NoQuorum(errNoConfirmation)
 	}
 	a.Fenced = s.store.Moves().HasFenced()

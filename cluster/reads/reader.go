@@ -30,7 +30,7 @@ const (
 type Request struct {
 	Shard     uint64
 	Index     uint64 // raft index that has to be applied first
-	Seen      uint64 // raft index of earlier answers; a replica that is behind it is not asked
+	Seen      uint64 // raft index of earlier answers, which has to be applied too
 	Confirm   bool   // also wait for everything that was acknowledged before the call
 	TimeoutMs int64
 	Question  Question   // nil for a confirmation alone
