@@ -88,8 +88,11 @@ func (r *reconfigurer) round(ctx context.Context) {
 // resumeNonVoters keeps up the replication to the running non-voting replicas of a shard that this node leads. Raft
 // starts and retries it when a heartbeat is answered, but dragonboat sends them no heartbeat while a read is pending.
 func (r *reconfigurer) resumeNonVoters(shard uint64) {
+	if !r.leads(shard) {
+		delete(r.votes, shard)
+	}
 	for replica, votes := range r.votes[shard] {
-		if !votes && r.leads(shard) && r.View.Replica(peer.MemberOf(replica), shard).Open {
+		if !votes && r.View.Replica(peer.MemberOf(replica), shard).Open {
 			r.Raft.Resume(shard, replica)
 		}
 	}
@@ -175,6 +178,7 @@ func (r *reconfigurer) step(ctx context.Context, m List, shard uint64) (reached 
 			return underWay, r.changed("a member joins a shard", shard, replica, err)
 		}
 		if r.mayVote(member.ReplicaID, shard) && r.staysAvailable(votes, replica) {
+			delete(r.votes, shard) // a voter must not be resumed, because it would count toward the quorum
 			err := r.Raft.Promote(ctx, shard, replica, member.ID)
 			return underWay, r.changed("a member has caught up and votes", shard, replica, err)
 		}
