@@ -96,6 +96,7 @@ func (p *Part) isCached(name []byte) bool {
 // fetchListed looks the listed names up. With prefixes, they stand for all members of their keys.
 func (p *Part) fetchListed(prefixes bool) {
 	f, full := &p.fetching, p.memory+maxFetchedBytes
+	defer f.reset() // a failed read panics, and other workers go on until their batch ends
 	slices.SortFunc(f.keys, bytes.Compare)
 	for _, key := range slices.CompactFunc(f.keys, bytes.Equal) {
 		name := key[headBytes:]
@@ -109,6 +110,9 @@ func (p *Part) fetchListed(prefixes bool) {
 			break
 		}
 	}
+}
+
+func (f *fetching) reset() {
 	clear(f.keys)
 	f.keys, f.text = f.keys[:0], f.text[:0]
 }
