@@ -71,9 +71,12 @@ func (c *campaigns) begun(shard, term uint64) bool {
 
 // Campaign makes a replica of this node campaign for a shard at once, as if the leader of the term had asked for it.
 func (n *Network) Campaign(shard, term, leader, replica uint64) {
-	batch := pb.MessageBatch{DeploymentId: n.deployment, BinVer: raftio.TransportBinVersion, Requests: []pb.Message{{
-		Type: pb.TimeoutNow, ShardID: shard, Term: term, From: leader, To: replica,
-	}}}
+	batch := n.localBatch(pb.Message{Type: pb.TimeoutNow, ShardID: shard, Term: term, From: leader, To: replica})
 	n.messages(batch)
 	n.insist(&batch)
+}
+
+// localBatch wraps a message that this node passes to one of its own replicas.
+func (n *Network) localBatch(m pb.Message) pb.MessageBatch {
+	return pb.MessageBatch{DeploymentId: n.deployment, BinVer: raftio.TransportBinVersion, Requests: []pb.Message{m}}
 }

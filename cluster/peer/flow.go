@@ -209,7 +209,5 @@ func (n *Network) noteAnswers(batch *pb.MessageBatch) {
 // Resume makes the leader on this node continue to replicate to a replica, as if that had answered a heartbeat. The
 // answer confirms no read and acknowledges no entry.
 func (n *Network) Resume(shard, term, leader, replica uint64) {
-	n.messages(pb.MessageBatch{DeploymentId: n.deployment, BinVer: raftio.TransportBinVersion, Requests: []pb.Message{{
-		Type: pb.HeartbeatResp, ShardID: shard, Term: term, From: replica, To: leader,
-	}}})
+	n.messages(n.localBatch(pb.Message{Type: pb.HeartbeatResp, ShardID: shard, Term: term, From: replica, To: leader}))
 }
