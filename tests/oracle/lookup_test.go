@@ -28,7 +28,8 @@ func TestSeeds(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
 		2006795, 3007401, 22014953, // keys and counted values hold objects that nest as deep as may be
-		22018870, // hopping windows over append times beyond the range of event times, restored
+		22018870,  // hopping windows over append times beyond the range of event times, restored
+		919505617, // a worker fetches spilled groups after a failed fetch
 	} {
 		if _, _, err := checkBoth(t.Context(), Generate(seed)); err != nil && !errors.Is(err, errRefused) {
 			t.Error(explain(t.Context(), seed, err))
