@@ -24,7 +24,7 @@ type wakeCall struct {
 }
 
 // WakeJobAt passes a hint to the function that the leader of a shard has set with OnWake, unless this node is that
-// leader. It returns when the leader has received it, or when ctx ends. The hint is delivered in either case, and
+// leader. It returns when the leader has received it, or when ctx ends. The call continues after ctx ends, and
 // equal hints share one call.
 func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration) {
 	s := l.shards.find(shard)

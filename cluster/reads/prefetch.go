@@ -18,8 +18,8 @@ const (
 	prefetchDistance = 10 * time.Millisecond
 	// maxPrefetched is the number of reads that a Reader prefetches.
 	maxPrefetched = 64
-	// It forgets a read that is unused for prefetchMemory, or for momentMemory if the read is of a pinned moment.
-	prefetchMemory, momentMemory = time.Minute, 2 * time.Second
+	// An unused read is evicted after prefetchTTL, or after momentTTL if the read is of a pinned moment.
+	prefetchTTL, momentTTL = time.Minute, 2 * time.Second
 	// maxPrefetchBytes limits the documents and offsets in the prefetched answers of one Result.
 	maxPrefetchBytes = 32 << 10
 	// prefetchesPerSecond limits the traffic that prefetching adds for a shard.
@@ -77,20 +77,20 @@ func (p *prefetcher) lookUp(key any, q Question, index uint64) any {
 		p.recent = make(map[any]recentRead)
 	}
 	if _, known := p.recent[key]; !known && len(p.recent) == maxPrefetched {
-		p.forgetOldest()
+		p.evictOldest()
 	}
-	memory := prefetchMemory
+	ttl := prefetchTTL
 	if ends, ok := q.(question[fsm.Ends, Ends]); ok && ends.Read.AtMs != bus.Present {
-		memory = momentMemory
+		ttl = momentTTL
 	}
-	p.recent[key] = recentRead{q, now.Add(memory)}
+	p.recent[key] = recentRead{q, now.Add(ttl)}
 	if p.index < index || now.Sub(p.received) > min(3*p.roundTrip(), maxPrefetchAge) {
 		return nil
 	}
 	return p.answers[key]
 }
 
-func (p *prefetcher) forgetOldest() {
+func (p *prefetcher) evictOldest() {
 	var oldest any
 	var expires time.Time
 	for key, read := range p.recent {
@@ -156,7 +156,7 @@ func (r *Request) isLongPoll() bool {
 }
 
 // Complete sets the fields of a result that describe the replica, after the request's Question has been answered. It
-// omits the prefetched answers if entries are being applied meanwhile, and also those that fail or do not fit.
+// skips failed and oversized prefetches, and drops all of them if an entry is applied concurrently.
 func (r *Replica) Complete(request *Request, result *Result) {
 	result.Serial = r.results.Add(1)
 	applied := r.Store.Applied()

@@ -84,7 +84,7 @@ func TestPrefetchLimits(t *testing.T) {
 		if n := len(d.last.Prefetch); n != maxPrefetched {
 			t.Errorf("%d reads are prefetched, want %d", n, maxPrefetched)
 		}
-		time.Sleep(prefetchMemory)
+		time.Sleep(prefetchTTL)
 		d.want("a", "old", 1)
 		if n := len(d.last.Prefetch); n != 1 {
 			t.Errorf("%d reads are prefetched after a long pause, want 1", n)
