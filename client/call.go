@@ -88,7 +88,7 @@ func (c *Client) timeout(r *Request) time.Duration {
 	if !r.Repeatable || c.retry <= 0 {
 		return callTimeout + r.work
 	}
-	return min(callTimeout, writeTimeout+time.Duration(len(r.Body))*time.Second/slowestUpload)
+	return min(callTimeout, writeTimeout+time.Duration(len(r.Body))*time.Second/slowestUpload) + r.work
 }
 
 // Open sends a request and returns the response before its body is read. The caller has to close the body.

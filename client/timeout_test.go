@@ -47,3 +47,18 @@ func TestSlowUpload(t *testing.T) {
 		t.Errorf("%s for a small write, %s for a batch", small, batch)
 	}
 }
+
+func TestTimeoutIncludesWork(t *testing.T) {
+	t.Parallel()
+	for _, retry := range []time.Duration{-1, 0} {
+		c, err := New(Options{Retry: retry})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, repeatable := range []bool{false, true} {
+			if got := c.timeout(&Request{Repeatable: repeatable, work: time.Hour}); got <= time.Hour {
+				t.Errorf("retry %v, repeatable %v: an hour of work times out after %v", retry, repeatable, got)
+			}
+		}
+	}
+}
