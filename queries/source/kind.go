@@ -114,7 +114,7 @@ type Findings struct {
 
 // Found is a table that Check has found.
 type Found struct {
-	store.Table // with Name, Columns, Key and Estimated
+	store.Table // with Name, Columns, Enums, Key and Estimated
 	// Short is its name without quotes, and without the default schema: orders, or sales.orders.
 	Short string
 }

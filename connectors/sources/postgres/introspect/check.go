@@ -127,6 +127,12 @@ func foundOf(r Relation) source.Found {
 	t := store.Table{Name: r.Name, Estimated: r.Rows}
 	for _, c := range r.Columns {
 		t.Columns = append(t.Columns, c.Column)
+		if enum, ok := r.Enums[c.Number].Enum(); ok && c.Family == store.FamilyEnum {
+			if t.Enums == nil {
+				t.Enums = map[string]store.Enum{}
+			}
+			t.Enums[c.Name] = enum
+		}
 	}
 	for _, i := range r.Key {
 		t.Key = append(t.Key, r.Columns[i].Name)
