@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
 	"strings"
 
+	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/sql"
 	"leat/queries/sql/sqltable"
@@ -16,10 +18,56 @@ import (
 )
 
 // A view may read a topic of JSON whose columns are inferred from its records. An empty cluster could not create that
-// view, so the export has a CREATE TABLE for the topic. Where the topic is not declared, that very statement counts as
-// no change.
+// view, so the export has a CREATE TABLE for the topic. Where the topic is not declared, such a statement counts as
+// no change, even if the records have gained fields since the export.
 
-// impliedTables returns these declarations by name. A materialized view gives the columns that it was created with, and
+// compareWithImplied sets isImplied for a statement whose name is not declared, and warns of fields that it omits.
+func (s *statement) compareWithImplied(ctx context.Context, at *site) error {
+	create, isTable := s.Command.(*sql.CreateTable)
+	_, isTopic := at.topics.Topic(s.name)
+	if !isTable || !isTopic || at.madeTopics[s.name] != 0 || len(create.Columns) == 0 {
+		return nil
+	}
+	implied, err := s.implied()
+	inferred := implied[s.name]
+	if inferred == nil || err != nil {
+		return err
+	}
+	listed := *inferred
+	listed.Columns = nil
+	for _, given := range create.Columns {
+		if i := slices.IndexFunc(inferred.Columns, func(c sqltable.Column) bool { return c.Name == given.Name }); i >= 0 {
+			listed.Columns = append(listed.Columns, inferred.Columns[i])
+		}
+	}
+	s.isImplied = at.declarationText(&listed) == s.Text+";\n"
+	if omitted := at.omittedFields(ctx, s.name, create); omitted != nil {
+		effect := "declaring the table hides them from SQL"
+		if s.isImplied {
+			effect = "SQL can read them here, but not in a cluster that is created from the files"
+		}
+		s.warn(fmt.Sprintf("the records of topic %q have fields that its CREATE TABLE lacks (%s); %s", s.name,
+			fault.Clip(strings.Join(omitted, ", "), 200), effect))
+	}
+	return nil
+}
+
+// omittedFields returns the fields in the newest records of an undeclared topic for which create has no column.
+func (s *site) omittedFields(ctx context.Context, topic string, create *sql.CreateTable) (names []string) {
+	sampled, err := s.queries.Resolve(ctx, sqltable.Request{Name: topic})
+	if err != nil { // there are no records to infer fields from
+		return nil
+	}
+	for _, field := range sampled.Columns {
+		reads := func(c sql.ColumnDefinition) bool { return strings.EqualFold(c.Name, field.Name) }
+		if !slices.ContainsFunc(create.Columns, reads) {
+			names = append(names, field.Name)
+		}
+	}
+	return names
+}
+
+// impliedTables returns the implied tables by name. A materialized view gives the columns that it was created with, and
 // any other view those of the newest records.
 func (s *site) impliedTables(ctx context.Context) (map[string]*sqltable.Definition, error) {
 	all, err := s.queries.Queries(ctx)

@@ -26,6 +26,8 @@ type statement struct {
 	// file.
 	topic      string
 	partitions int32
+	// isImplied means that the statement only repeats inferred columns, and is not executed. The trial sets it.
+	isImplied bool
 }
 
 func (in *reader) readSQL(f *File) error {
@@ -88,16 +90,19 @@ func (s *statement) show(ctx context.Context, at *site) (text string, err error)
 	if d != nil {
 		return at.declarationText(d), nil
 	}
-	if _, isTopic := at.topics.Topic(s.name); isTopic && err == nil && at.madeTopics[s.name] == 0 {
-		implied, err := s.implied()
-		if d := implied[s.name]; d != nil && at.declarationText(d) == s.Text+";\n" {
-			return s.Text + ";\n", err
-		}
+	if err == nil && at.trial != nil {
+		err = s.compareWithImplied(ctx, at)
+	}
+	if s.isImplied {
+		return s.Text + ";\n", err
 	}
 	return "", err
 }
 
 func (s *statement) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
+	if s.isImplied {
+		return result, nil
+	}
 	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, Timeout: stepTime}
 	if s.topic == s.name {
 		request.MadeTopic = at.madeTopics[s.topic]
