@@ -21,7 +21,7 @@ import (
 // The error is Conflict "topic_exists" if a topic that is not owned has the name.
 func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bus.Topic, error) {
 	if t.shards.topic(name) == nil {
-		if err := t.checkPartitions(ctx, 1); err != nil {
+		if err := t.CheckPartitions(ctx, 1); err != nil {
 			return bus.Topic{}, err
 		}
 	}

@@ -168,7 +168,7 @@ func (t *Topics) CreateTopicWith(
 	if t.shards.topic(name) != nil {
 		return bus.Topic{}, errTopicExists(name)
 	}
-	if err := t.checkPartitions(ctx, int(partitions)); err != nil {
+	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 		return bus.Topic{}, err
 	}
 	added := t.newTopic(name, partitions, hash)

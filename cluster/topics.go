@@ -133,7 +133,7 @@ func (t *Topics) createOpen(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
 	if t.shards.topic(name) == nil {
-		if err := t.checkPartitions(ctx, int(partitions)); err != nil {
+		if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 			return bus.Topic{}, err
 		}
 	}
@@ -173,7 +173,7 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	if topic.Owned && partitions > 1 {
 		return bus.Topic{}, bus.OwnedError(name, bus.OnePartition)
 	}
-	if err := t.checkPartitions(ctx, max(int(partitions)-len(topic.Shards), 0)); err != nil {
+	if err := t.CheckPartitions(ctx, max(int(partitions)-len(topic.Shards), 0)); err != nil {
 		return bus.Topic{}, err
 	}
 	shards, before := t.placement(name, partitions), len(topic.Shards)
@@ -210,9 +210,9 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	return busTopic(topic), nil
 }
 
-// checkPartitions returns an error if the additional partitions would exceed Config.MaxPartitions, or the memory of a
+// CheckPartitions returns an error if the additional partitions would exceed Config.MaxPartitions, or the memory of a
 // node.
-func (t *Topics) checkPartitions(ctx context.Context, more int) error {
+func (t *Topics) CheckPartitions(ctx context.Context, more int) error {
 	return t.shards.withinQuota(ctx, bus.MetaShard, func() error {
 		have := 0
 		for _, topic := range t.shards.meta().store.Topics() {

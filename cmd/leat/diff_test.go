@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -33,4 +34,28 @@ func TestDiffAfterNewField(t *testing.T) {
 		d.write("sql/clicks.sql", edited)
 		d.want(4, "lacks (ad); declaring the table hides them", "diff", "DIR")
 	}
+}
+
+func TestDiffChecksLimits(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.want(0, "", "sql", "CREATE TABLE old (v int)")
+	for i := range 78 { // they leave room for 31 partitions
+		d.write(fmt.Sprintf("topics/t%d.json", i), `{"partitions": 256}`)
+	}
+	const total = "limit of 20000"
+	for _, c := range []struct{ path, text, problem string }{
+		{"topics/new.json", `{"partitions": 32}`, total},
+		{"topics/old.json", `{"partitions": 33}`, total},
+		{"a.sql", "CREATE TABLE fresh (v int) WITH (partitions = 32)", total},
+		{"a.sql", "CREATE TABLE old (v int) WITH (partitions = 33)", total},
+		{"queries/q.json", `{"name": "q", "source": {"topic": "t0"}, "sink": {"topic": "out"}}`, total},
+		{"a.sql", "CREATE TABLE old (v int) WITH (partitions = 257)", "DIR/a.sql:1: "},
+	} {
+		d.write(c.path, c.text)
+		d.want(1, c.problem, "diff", "DIR")
+		d.write(c.path, "")
+	}
+	d.write("topics/old.json", `{"partitions": 32}`)
+	d.want(4, "alter topic old", "diff", "DIR")
 }

@@ -53,6 +53,8 @@ type run struct {
 	implied func() (map[string]*sqltable.Definition, error) // site.impliedTables of the cluster
 	// numbers has the number that each version in a file of a subject has in the registry.
 	numbers map[registry.Reference]int
+	// newSourceTopics counts the tables that sources gain. Each takes one partition.
+	newSourceTopics int
 	// later has the names of the objects that the trial cannot know: the new tables of sources, and their readers.
 	later   []string
 	defined []string         // the queries that the files define
@@ -110,6 +112,9 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, a
 	t := &trial{run: r, site: s.newTrial(r.Scope)}
 	if t.unsettled, err = cluster.queries.Unsettled(); err == nil {
 		err = t.try(ctx, ordered(steps))
+	}
+	if err == nil {
+		err = t.checkCapacity(ctx)
 	}
 	return t.needed, t.awaited, err
 }
@@ -181,7 +186,7 @@ func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
 func isTemporary(ctx context.Context, err error) bool {
 	f := fault.As(err)
 	return ctx.Err() != nil || f != nil && (fault.Retryable(f) || f.Kind == fault.Timeout || f.Kind == fault.DiskFull) &&
-		f.Code != "database_error"
+		f.Code != "database_error" && f.Code != "quota_exceeded"
 }
 
 // errPartial returns the error for a step that has failed on the cluster, after some changes have been made.

@@ -85,6 +85,8 @@ type Config struct {
 	Topics     interface {
 		Topics
 		overlay.StoredTopics
+		// CheckPartitions returns Exhausted if the cluster has no room for more partitions.
+		CheckPartitions(ctx context.Context, more int) error
 	}
 	Docs     overlay.StoredDocuments
 	Subjects *registry.Registry

@@ -14,7 +14,7 @@ import (
 
 // Problem is a reason why definitions are refused.
 type Problem struct {
-	File     string `json:"file,omitempty"` // absent if an object cannot be dropped
+	File     string `json:"file,omitempty"` // absent if no single file is the cause
 	Line     int    `json:"line,omitempty"`
 	Message  string `json:"message"`
 	SQLState string `json:"sqlstate,omitempty"`

@@ -68,6 +68,7 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result queries.Redefi
 	for _, topic := range accepted.Topics {
 		if _, exists := at.topics.Topic(topic); !exists {
 			s.later = append(s.later, topic)
+			s.newSourceTopics++
 		}
 	}
 	s.validated, s.tables = true, accepted.Tables

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/sql"
@@ -170,6 +171,23 @@ func (t *topicSpec) create(ctx context.Context, at *site) error {
 	hash, _ := bus.ParseKeyHash(cmp.Or(t.KeyHash, bus.XXHash.String()))
 	created, err := at.topics.CreateTopicWith(ctx, t.Name, cmp.Or(t.Partitions, 1), hash, t.settings(cleanup))
 	at.madeTopics[t.Name] = created.ID
+	return err
+}
+
+// checkCapacity refuses a plan whose topics, tables, sinks and sources together need more partitions than are left.
+func (t *trial) checkCapacity(ctx context.Context) error {
+	more := t.newSourceTopics
+	for _, planned := range t.site.topics.ListTopics() {
+		present, _ := t.config.Topics.Topic(planned.Name)
+		more += int(max(planned.Partitions-present.Partitions, 0))
+	}
+	if more == 0 {
+		return nil
+	}
+	err := t.config.Topics.CheckPartitions(ctx, more)
+	if fault.KindOf(err) == fault.Exhausted {
+		return refusal([]Problem{{Message: err.Error(), Hint: "Use fewer partitions, or delete topics first."}})
+	}
 	return err
 }
 
