@@ -59,3 +59,18 @@ func TestDiffChecksLimits(t *testing.T) {
 	d.write("topics/old.json", `{"partitions": 32}`)
 	d.want(4, "alter topic old", "diff", "DIR")
 }
+
+func TestExportWithLimitedToken(t *testing.T) {
+	t.Parallel()
+	server := launchWith(t, t.TempDir(), []string{"LEAT_TOKENS=root:team@admin=shop."}).Ready(t)
+	d := deployment{t, t.TempDir(), map[string]string{"LEAT_SERVER": server, "LEAT_TOKEN": "root"}}
+	d.want(0, "", "sql", ordersFile+`CREATE TABLE pay (v int); CREATE MATERIALIZED VIEW other AS TABLE pay;
+		CREATE TABLE shop.alias (v int) WITH (topic = 'pay'); CREATE MATERIALIZED VIEW shop.reads AS TABLE pay;
+		CREATE MATERIALIZED VIEW shop.writes WITH (sink.topic = 'out') AS TABLE shop.orders`)
+	if got := leat(t.Context(), "", d.environment, "export", t.TempDir(), "--prefix", "shop."); got.err != "" {
+		t.Errorf("an export with all rights prints %s", got.err)
+	}
+	d.environment["LEAT_TOKEN"] = "team"
+	d.want(0, "leaves out 3 of the tables and queries", "export", "DIR/all", "--prefix", "shop.")
+	d.want(0, "the token is limited", "export", "DIR/one", "--prefix", "shop.orders")
+}

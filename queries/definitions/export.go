@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"leat/codecs/registry"
+	"leat/internal/fault"
 	"leat/queries/adhoc/statements"
 	"leat/queries/catalogue"
 	"leat/queries/sink"
@@ -35,19 +36,54 @@ type export struct {
 
 // Export returns the definitions of the objects in a scope. Errors are faults.
 func (s *Service) Export(ctx context.Context, scope Scope) (Exported, error) {
-	cluster, ctx, err := s.cluster(ctx, scope)
+	cluster, limited, err := s.cluster(ctx, scope)
 	x := &export{site: cluster, texts: map[string]string{}, warnings: []string{}}
 	parts := []func(context.Context) error{x.addTables, x.addQueries, x.addTopics, x.addSubjects, x.addSources}
 	for _, add := range parts {
 		if err == nil {
-			err = add(ctx)
+			err = add(limited)
 		}
+	}
+	if err == nil {
+		err = x.warnOfToken(ctx)
 	}
 	result := Exported{Files: []File{}, Warnings: x.warnings}
 	for _, path := range slices.Sorted(maps.Keys(x.texts)) {
 		result.Files = append(result.Files, File{path, x.texts[path]})
 	}
 	return result, err
+}
+
+// warnOfToken says what the export lacks because of the client's token. ctx must not be limited to that token.
+func (x *export) warnOfToken(ctx context.Context) error {
+	if statements.AudienceOf(x.Guard, x.queries) == nil {
+		return nil
+	}
+	x.warn("the token is limited to a prefix, so the export has only names that begin with %q", x.Prefix)
+	hidden, err := x.countHidden(ctx)
+	if hidden > 0 {
+		x.warn("the export is incomplete: it leaves out %d of the tables and queries with that prefix, because they read "+
+			"or write names that the token does not cover", hidden)
+	}
+	return err
+}
+
+// countHidden counts the declarations and queries in the scope that the client may not see.
+func (x *export) countHidden(ctx context.Context) (hidden int, _ error) {
+	limited := statements.Limited(ctx, x.Guard)
+	declared, err := x.queries.Declarations(ctx)
+	for _, d := range declared {
+		if _, err := x.queries.Declaration(limited, d.Name); err != nil && x.has(Table, d.Name) {
+			hidden++
+		}
+	}
+	all, other := x.queries.Queries(ctx)
+	for _, q := range all {
+		if _, err := x.queries.Query(limited, q.Name); fault.KindOf(err) == fault.Forbidden && x.has(Query, q.Name) {
+			hidden++
+		}
+	}
+	return hidden, cmp.Or(err, other)
 }
 
 // add adds the text of an object. A schema, a table and a materialized view that have the same name share a file.
