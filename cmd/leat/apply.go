@@ -26,6 +26,7 @@ type applyRun struct {
 	client  *client.Client
 	folder  string
 	files   []client.DefinitionFile
+	leftOut []string // warnings about the files that are not sent
 }
 
 func newDiff(s *session) *cobra.Command {
@@ -56,8 +57,11 @@ running it again continues. Tables, topics, sources and subjects are never dropp
 func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *cobra.Command {
 	c.RunE = r.asking(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 		r.client, r.folder = c, args[0]
-		if r.files, err = readFolder(r.folder); err != nil {
+		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
 			return err
+		}
+		if r.format == output.FormatTable { // otherwise the result has them, and a refusal is only JSON
+			r.warn(r.leftOut...)
 		}
 		return r.withProblems(run(cmd.Context()))
 	})
@@ -70,11 +74,19 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 
 func (r *applyRun) diff(ctx context.Context) error {
 	planned, err := r.client.ApplyDefinitions(ctx, r.files, r.options)
+	if err != nil {
+		return err
+	}
 	r.warn(planned.Warnings...)
 	if len(planned.Rebuilding) > 0 {
 		r.warn("earlier changes are still being computed for " + strings.Join(planned.Rebuilding, ", "))
 	}
-	err = r.answer(planned.JSON(), err, func(w io.Writer) error { return drawChanges(w, planned.Changes) })
+	planned.Warnings = append(planned.Warnings, r.leftOut...)
+	result := struct {
+		OK bool `json:"ok"`
+		client.AppliedDefinitions
+	}{true, planned}
+	err = r.show(result, func(w io.Writer) error { return drawChanges(w, planned.Changes) })
 	if err == nil && len(planned.Changes) > 0 {
 		return exitWith(exitConflict)
 	}
@@ -106,7 +118,7 @@ func (r *applyRun) apply(ctx context.Context) error {
 			first.Warnings = append(first.Warnings, text)
 		}
 	}
-	done := map[string]any{"ok": true, "changes": first.Changes, "warnings": first.Warnings}
+	done := map[string]any{"ok": true, "changes": first.Changes, "warnings": append(first.Warnings, r.leftOut...)}
 	return r.show(done, func(w io.Writer) error {
 		switch {
 		case len(first.Changes) > 0:

@@ -74,3 +74,57 @@ func TestExportWithLimitedToken(t *testing.T) {
 	d.want(0, "leaves out 3 of the tables and queries", "export", "DIR/all", "--prefix", "shop.")
 	d.want(0, "the token is limited", "export", "DIR/one", "--prefix", "shop.orders")
 }
+
+func TestApplySchemaFiles(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	const (
+		money = `syntax = "proto3"; message Money { int64 cents = 1; }`
+		user  = `{"type": "record", "name": "User", "namespace": "a", "fields": [{"name": "home", "type": "Place"}]}`
+	)
+	d.write("subjects/orders-value.proto", `syntax = "proto3"; import "lib/price.proto";
+			import "google/protobuf/timestamp.proto"; message Order { Price price = 1; google.protobuf.Timestamp at = 2; }`,
+		"subjects/lib/price.proto", `syntax = "proto3"; import "money.proto"; message Price { Money net = 1; }`,
+		"subjects/lib/money.proto", money, "subjects/users-value.AVSC", "\ufeff// a comment\r\n"+user,
+		"subjects/lib/place.avsc", `{"type": "enum", "name": "a.Place", "symbols": ["here"]}`,
+		"topics/orders.jsonc", "{} // a comment", "topics/users.json", "{}",
+		"queries/q.jsonc", `{"name": "q", /* a comment */ "sql": "SELECT home FROM users"}`,
+		"a.sql", "CREATE VIEW prices AS SELECT price FROM orders")
+	d.want(0, "applied 6", "apply", "DIR")
+	if got := leat(t.Context(), "", d.environment, "diff", d.dir, "--prune"); got.out+got.err != "no changes\n" {
+		t.Errorf("diff prints %s%s", got.out, got.err)
+	}
+	before := d.files(".")
+	for _, c := range []struct {
+		path, text, want string
+		exit             int
+	}{
+		{"subjects/users-value.AVSC", strings.Replace(user, "Place", "int", 1), "incompatible", 1},
+		{"subjects/x.avsc", "{", "DIR/subjects/x.avsc:1: ", 1},
+		{"subjects/lib/money.proto", "", `imports "money.proto", which is not in the folder`, 1},
+		{"subjects/lib/money.proto", `import "orders-value.proto";`, "import each other", 1},
+		{"subjects/orders-value.avsc", user, "is defined in", 1},
+		{"subjects/lib/unused.proto", money, "no schema imports it", 0},
+		{"topics/users.jsonc", `{"partitions": 2}`, "because topics/users.json defines", 0},
+		{"topics/x.yaml", "partitions: 2", `"topics/x.yaml" is left out`, 0},
+		{"x.proto", money, `"x.proto" is left out`, 0},
+		{"x.jsonc", "{}", `"x.jsonc" is left out`, 0},
+		{".x.sql", "CREATE SCHEMA x", "because it is hidden", 0},
+	} {
+		d.write(c.path, c.text)
+		d.want(c.exit, c.want, "diff", "DIR")
+		d.write(c.path, before[c.path])
+	}
+	d.write("subjects/lib/money.proto", strings.Replace(money, "}", "string unit = 2; }", 1))
+	d.want(0, "alter subject orders-value\napplied 1", "apply", "DIR")
+	d.write("subjects/lib/money.proto", money)
+	d.want(0, "version 2 stays the newest", "diff", "DIR")
+	d.write("notes.txt", "text")
+	for _, command := range []string{"diff", "apply"} {
+		if got := leat(t.Context(), "", d.environment, command, d.dir, "-o", "json"); !strings.Contains(got.out, "notes.txt") {
+			t.Errorf("%s prints %s", command, got.out)
+		}
+	}
+	d.want(0, "", "export", "DIR/.out")
+	newDeployment(t).want(0, "applied", "apply", d.dir+"/.out")
+}

@@ -89,26 +89,45 @@ func writeFolder(folder string, files []client.DefinitionFile) error {
 	return nil
 }
 
-// readFolder returns the files of SQL and JSON in a folder and below it, except hidden ones.
-func readFolder(folder string) (files []client.DefinitionFile, _ error) {
+// definitionPatterns describes the paths that mayDefine accepts.
+const definitionPatterns = "*.sql, *.json, *.jsonc, subjects/*.avsc or subjects/*.proto"
+
+// mayDefine reports whether the file at a slash-separated path in a folder can have definitions.
+func mayDefine(path string) bool {
+	switch strings.ToLower(filepath.Ext(path)) {
+	case ".sql", ".json", ".jsonc":
+		return true
+	case ".avsc", ".proto":
+		return strings.HasPrefix(path, "subjects/")
+	}
+	return false
+}
+
+// readFolder returns the files with definitions in a folder and below it, and a warning for each other file. It ignores
+// hidden folders, and hidden files such as .gitignore.
+func readFolder(folder string) (files []client.DefinitionFile, warnings []string, _ error) {
 	if info, err := os.Stat(folder); err != nil {
-		return nil, err
+		return nil, nil, err
 	} else if !info.IsDir() {
-		return nil, usage(`%s is not a folder; to run one file of SQL, write "leat sql -f %[1]s"`, folder)
+		return nil, nil, usage(`%s is not a folder; to run one file of SQL, write "leat sql -f %[1]s"`, folder)
 	}
 	err := fs.WalkDir(os.DirFS(folder), ".", func(path string, entry fs.DirEntry, err error) error {
-		full, extension := filepath.Join(folder, path), strings.ToLower(filepath.Ext(path))
+		full := filepath.Join(folder, path)
 		switch {
 		case err != nil || path == ".":
 			return err
 		case isHidden(entry) && entry.IsDir():
 			return fs.SkipDir
+		case isHidden(entry) && mayDefine(path):
+			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it is hidden", path))
+			return nil
 		case isHidden(entry) || entry.IsDir():
 			return nil
-		case extension != ".sql" && extension != ".json":
+		case !mayDefine(path):
 			if info, err := os.Stat(full); err == nil && info.IsDir() { // --prune would drop all that is defined there
 				return fmt.Errorf("%s is a link to a folder, which is not followed; copy its files instead", full)
 			}
+			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it is not %s", path, definitionPatterns))
 			return nil
 		}
 		text, err := readTextFile(full)
@@ -116,7 +135,7 @@ func readFolder(folder string) (files []client.DefinitionFile, _ error) {
 		return err
 	})
 	if err == nil && files == nil {
-		return nil, fmt.Errorf(`%s has no files *.sql or *.json; "leat export" writes them`, folder)
+		return nil, nil, fmt.Errorf(`%s has no files %s; "leat export" writes them`, folder, definitionPatterns)
 	}
-	return files, err
+	return files, warnings, err
 }

@@ -46,11 +46,12 @@ type object interface {
 type reader struct {
 	*run
 	steps    []*step
+	schemas  []*File // they import each other, so they are read together
 	problems []Problem
 	outside  int // objects that are not in the scope
 }
 
-// readFiles returns the steps for the objects in the scope, in the order of the paths.
+// readFiles returns the steps for the objects in the scope. Their order depends only on the paths.
 func (r *run) readFiles() ([]*step, error) {
 	in := &reader{run: r}
 	files := slices.SortedFunc(slices.Values(r.Files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })
@@ -58,9 +59,11 @@ func (r *run) readFiles() ([]*step, error) {
 		f.Text = withUnixLines(strings.TrimPrefix(f.Text, "\ufeff"))
 		in.read(&f)
 	}
+	in.readSchemas()
 	if in.steps == nil && in.problems == nil && in.outside == 0 {
 		return nil, refusal([]Problem{{Message: "none of the files has a definition; " + whereDefinitionsAre}})
 	}
+	in.dropShadowed()
 	in.checkDistinct()
 	in.checkPartitions()
 	if in.outside > 0 {
@@ -70,23 +73,28 @@ func (r *run) readFiles() ([]*step, error) {
 	return in.steps, refusal(in.problems)
 }
 
-const whereDefinitionsAre = "definitions are in files *.sql, and in files *.json in the top-level folders " +
-	queryFolder + ", " + sourceFolder + ", " + topicFolder + " and " + subjectFolder
+const whereDefinitionsAre = "definitions are in files *.sql, in *.json and *.jsonc in the top-level folders " +
+	queryFolder + ", " + sourceFolder + ", " + topicFolder + " and " + subjectFolder +
+	", and in *.avsc and *.proto in " + subjectFolder
 
 func (in *reader) read(f *File) {
 	folder, _, _ := strings.Cut(f.Path, "/")
 	var err error
-	switch extension := strings.ToLower(path.Ext(f.Path)); {
+	extension := f.extension()
+	isJSON := extension == ".json" || extension == ".jsonc"
+	switch {
 	case extension == ".sql":
 		err = in.readSQL(f)
-	case extension == ".json" && folder == queryFolder:
+	case isJSON && folder == queryFolder:
 		err = in.readQuery(f)
-	case extension == ".json" && folder == topicFolder:
+	case isJSON && folder == topicFolder:
 		err = in.readTopic(f)
-	case extension == ".json" && folder == subjectFolder:
+	case isJSON && folder == subjectFolder:
 		err = in.readSubject(f)
-	case extension == ".json" && folder == sourceFolder:
+	case isJSON && folder == sourceFolder:
 		err = in.readSource(f)
+	case (extension == ".avsc" || extension == ".proto") && folder == subjectFolder:
+		in.schemas = append(in.schemas, f)
 	case in.Prune && strings.Contains(f.Path, "/"+queryFolder+"/"):
 		err = errors.New("the file would be left out, and its query dropped; " + whereDefinitionsAre)
 	default:
@@ -125,6 +133,26 @@ func (s *step) identity() identity {
 	return identity{s.kind, s.name}
 }
 
+// dropShadowed lets a file *.sql or *.json win over one of another type that defines the same object. Folders for
+// release 0.6 may have both, such as a schema and the file of its subject.
+func (in *reader) dropShadowed() {
+	wins := func(s *step) bool { return s.file.extension() == ".sql" || s.file.extension() == ".json" }
+	winners := map[identity]*File{}
+	for _, s := range in.steps {
+		if wins(s) {
+			winners[s.identity()] = s.file
+		}
+	}
+	in.steps = slices.DeleteFunc(in.steps, func(s *step) bool {
+		winner := winners[s.identity()]
+		if winner == nil || wins(s) {
+			return false
+		}
+		in.warn(fmt.Sprintf("file %q is left out, because %s defines %q too", s.file.Path, winner.Path, s.name))
+		return true
+	})
+}
+
 func (in *reader) checkDistinct() {
 	first := map[identity]*step{}
 	for _, s := range in.steps {
@@ -152,6 +180,8 @@ func decodeFile(f *File, into any) error {
 	}
 	return nil
 }
+
+func (f *File) extension() string { return strings.ToLower(path.Ext(f.Path)) }
 
 // baseName returns the name of an object whose file does not state it.
 func baseName(f *File) string { return strings.TrimSuffix(path.Base(f.Path), path.Ext(f.Path)) }

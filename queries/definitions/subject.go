@@ -84,7 +84,12 @@ func (in *reader) readSubject(f *File) error {
 }
 
 func (s *subjectSpec) show(ctx context.Context, at *site) (text string, _ error) {
-	f, err := at.subjectFile(ctx, s.Name)
+	return at.showSubject(ctx, s.Name)
+}
+
+// showSubject is object.show for a subject.
+func (s *site) showSubject(ctx context.Context, name string) (text string, _ error) {
+	f, err := s.subjectFile(ctx, name)
 	if f.Versions == nil {
 		return "", err
 	}
@@ -103,30 +108,45 @@ func (s *subjectSpec) apply(ctx context.Context, at *site) (result queries.Redef
 	if err == nil && level != present.Compatibility {
 		err = setLevel(ctx, at, s.Name, level)
 	}
+	var registered registry.Version
 	for i := 0; i < len(s.Versions) && err == nil; i++ {
-		var registered registry.Version
-		if registered, err = at.subjects.Register(ctx, s.Name, s.draft(at, s.Versions[i])); err != nil {
+		if registered, err = at.register(ctx, s.Name, s.draft(s.Versions[i])); err != nil {
 			err = fmt.Errorf("version %d of subject %q: %w", cmp.Or(s.Versions[i].Version, i+1), s.Name, err)
 			break
 		}
 		s.numbers[registry.Reference{Subject: s.Name, Version: cmp.Or(s.Versions[i].Version, i+1)}] = registered.Number
 		result.Warnings = append(result.Warnings, registered.Warnings...)
 	}
+	result.Warnings = append(result.Warnings, present.newerThan(registered.Number)...)
 	if level != s.Compatibility && err == nil {
 		err = setLevel(ctx, at, s.Name, s.Compatibility)
 	}
 	return result, err
 }
 
-func (s *subjectSpec) draft(at *site, v subjectVersion) registry.Draft {
+func (s *subjectSpec) draft(v subjectVersion) registry.Draft {
 	d := registry.Draft{Type: v.Type, Text: string(v.Schema), References: slices.Clone(v.References)}
 	for i, r := range d.References {
 		d.References[i].Version = cmp.Or(s.numbers[registry.Reference{Subject: r.Subject, Version: r.Version}], r.Version)
 	}
-	if at.Guard != nil {
-		d.Reads = func(subject string) bool { return at.Guard.Allows(statements.Read, registry.Topic(subject)) }
-	}
 	return d
+}
+
+// register adds a version, which may refer only to subjects that the client may read.
+func (s *site) register(ctx context.Context, subject string, d registry.Draft) (registry.Version, error) {
+	if s.Guard != nil {
+		d.Reads = func(other string) bool { return s.Guard.Allows(statements.Read, registry.Topic(other)) }
+	}
+	return s.subjects.Register(ctx, subject, d)
+}
+
+// newerThan returns a warning if the subject has a version after last, with which its file ends.
+func (f *subjectFile) newerThan(last int) []string {
+	if n := len(f.Versions); n > 0 && f.Versions[n-1].Version > last {
+		return []string{fmt.Sprintf("the file ends with version %d, but version %d stays the newest in the registry", last,
+			f.Versions[n-1].Version)}
+	}
+	return nil
 }
 
 // setLevel removes the level of a subject if level is "".
