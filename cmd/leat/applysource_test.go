@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 
 	"leat/internal/testenv"
@@ -32,5 +33,34 @@ func TestApplyOrdersEnums(t *testing.T) {
 			c.name+".sql", "CREATE MATERIALIZED VIEW "+c.name+" AS SELECT "+c.selected)
 		d.want(0, "applied 2", "apply", "DIR")
 		d.await("TABLE "+c.name, "max\nlarge\n")
+	}
+}
+
+func TestApplyAfterMigration(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	d, migrate := newSourceDeployment(t)
+	migrate("create table t (id int primary key, code text); insert into t values (1, '7')")
+	d.write("sources/pg.json", `{"name": "pg", "postgres": "pg", "schemas": ["public"]}`,
+		"a.sql", "CREATE VIEW codes AS SELECT code FROM pg.t")
+	d.want(0, "applied 2", "apply", "DIR")
+	d.await("TABLE codes", "code\n7\n")
+	d.write("sources/pg.json", "", "a.sql", "")
+	for i, c := range []struct{ migration, path, text string }{
+		{"alter table t add a int", "a.sql", "CREATE VIEW v%d AS SELECT a FROM pg.t"},
+		{"alter table t rename a to b", "a.sql", `CREATE MATERIALIZED VIEW v%d AS SELECT b FROM "pg"."t"`},
+		{"alter table t add c float default random()", "queries/q.json", `{"name": "v%d", "sql": "SELECT c FROM pg.t"}`},
+		{"alter table t alter code type int using code::int", "a.sql", "CREATE VIEW v%d AS SELECT sum(code) FROM codes"},
+		{"create table u (id int primary key)", "a.sql", "CREATE VIEW v%d AS TABLE pg.u"},
+	} {
+		d.write(c.path, fmt.Sprintf(c.text, i))
+		migrate(c.migration)
+		d.want(0, "applied 1", "apply", "DIR")
+		d.write(c.path, "")
+	}
+	d.want(0, "", "source", "pause", "pg")
+	for column, exit := range map[string]int{"id": 4, "missing": 1} {
+		d.write("a.sql", "CREATE VIEW w AS SELECT "+column+" FROM pg.t")
+		d.want(exit, `source "pg" is paused`, "diff", "DIR")
 	}
 }

@@ -51,6 +51,7 @@ type run struct {
 	result Result
 
 	implied func() (map[string]*sqltable.Definition, error) // site.impliedTables of the cluster
+	sources []*usedSource
 	// numbers has the number that each version in a file of a subject has in the registry.
 	numbers map[registry.Reference]int
 	// newSourceTopics counts the tables that sources gain. Each takes one partition.
@@ -72,13 +73,15 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &run{
-		Request: request, config: &s.config, result: Result{Changes: []Change{}, Warnings: []string{}},
-		numbers: map[registry.Reference]int{}, changed: map[identity]int{},
-	}
-	r.implied = sync.OnceValues(func() (map[string]*sqltable.Definition, error) { return cluster.impliedTables(ctx) })
+	r := s.newRun(ctx, request, cluster)
 	steps, awaited, err := s.plan(ctx, r, cluster)
+	if fault.CodeOf(err) == codeInvalid && r.awaitLateSources(ctx) {
+		r = s.newRun(ctx, request, cluster)
+		steps, awaited, err = s.plan(ctx, r, cluster)
+	}
 	switch {
+	case fault.CodeOf(err) == codeInvalid:
+		err = r.withSourceLags(err)
 	case err != nil:
 	case r.DryRun:
 		r.result.Rebuilding, _ = cluster.queries.Rebuilding(awaited) // the changes include a rebuild that has failed
@@ -90,6 +93,15 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	}
 	r.result.Rebuilding = append([]string{}, r.result.Rebuilding...)
 	return r.result, err
+}
+
+func (s *Service) newRun(ctx context.Context, request Request, cluster *site) *run {
+	r := &run{
+		Request: request, config: &s.config, result: Result{Changes: []Change{}, Warnings: []string{}},
+		numbers: map[registry.Reference]int{}, changed: map[identity]int{},
+	}
+	r.implied = sync.OnceValues(func() (map[string]*sqltable.Definition, error) { return cluster.impliedTables(ctx) })
+	return r
 }
 
 // plan returns the steps that have something to do, in an order in which they succeed, and the queries that they await.
@@ -109,6 +121,7 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, a
 	if err != nil {
 		return nil, nil, err
 	}
+	r.awaitSources(ctx, cluster, steps)
 	t := &trial{run: r, site: s.newTrial(r.Scope)}
 	if t.unsettled, err = cluster.queries.Unsettled(); err == nil {
 		err = t.try(ctx, ordered(steps))

@@ -76,6 +76,8 @@ type Sources interface {
 	Put(ctx context.Context, s source.Spec, force bool) (source.Accepted, error)
 	Get(name string) (source.Status, error)
 	List() ([]source.Status, error)
+	Await(ctx context.Context, name string, topics []bus.Topic) error
+	AwaitTable(ctx context.Context, topic string) error
 }
 
 // Config has the parts of a node that a Service uses. All are required.

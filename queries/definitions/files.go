@@ -33,6 +33,16 @@ type step struct {
 	object
 }
 
+// names reports whether the definition seems to refer to the object name.
+func (s *step) names(name string) bool {
+	return slices.Contains(s.mentions, sqltext.LastWord(name)) && strings.Contains(s.foldedText(), strings.ToLower(name))
+}
+
+// foldedText returns the definition in lower case, without the quotes of names. A spec has these escaped.
+func (s *step) foldedText() string {
+	return strings.ToLower(strings.ReplaceAll(strings.ReplaceAll(s.text, `\"`, ""), `"`, ""))
+}
+
 // object is the part of a step that depends on its kind. Its methods are called for the trial, and then for the
 // cluster.
 type object interface {

@@ -21,6 +21,8 @@ type Problem struct {
 	Hint     string `json:"hint,omitempty"`
 }
 
+const codeInvalid = "invalid_definitions"
+
 // maxProblems limits the problems of an error, because one mistake makes all steps fail that depend on it.
 const maxProblems = 20
 
@@ -69,7 +71,7 @@ func refusal(problems []Problem) error {
 	if problems == nil {
 		return nil
 	}
-	return fault.New(fault.Unprocessable, "invalid_definitions", "%s", problems[0]).
+	return fault.New(fault.Unprocessable, codeInvalid, "%s", problems[0]).
 		With("problems", problems[:min(len(problems), maxProblems)])
 }
 

@@ -97,8 +97,7 @@ func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source
 // awaitColumns waits until the running source has the columns that the trial has expected. If it does not get them in
 // time, as when it is paused, the step that needs one reports that.
 func (s *sourceSpec) awaitColumns(ctx context.Context, at *site) {
-	const most, pause = 30 * time.Second, 50 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, most)
+	ctx, cancel := context.WithTimeout(ctx, longSourceWait)
 	defer cancel()
 	lacksColumn := func(table source.TableStatus) bool {
 		return slices.ContainsFunc(s.tables[table.Topic].Columns, func(wanted store.Column) bool {
@@ -111,7 +110,7 @@ func (s *sourceSpec) awaitColumns(ctx context.Context, at *site) {
 			return
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(sourcePoll):
 		case <-ctx.Done():
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"leat/queries"
 	"leat/queries/sql/sqltable"
-	"leat/queries/sql/sqltext"
 )
 
 // Action is what happens to an object.
@@ -154,12 +153,7 @@ func (t *trial) awaits(s *step) bool {
 }
 
 // needsLater reports whether a step names an object that the trial cannot know.
-func (t *trial) needsLater(s *step) bool {
-	text := strings.ToLower(strings.ReplaceAll(s.text, `"`, ""))
-	return slices.ContainsFunc(t.later, func(name string) bool {
-		return slices.Contains(s.mentions, sqltext.LastWord(name)) && strings.Contains(text, strings.ToLower(name))
-	})
-}
+func (t *trial) needsLater(s *step) bool { return slices.ContainsFunc(t.later, s.names) }
 
 // postpone keeps the failed steps that may need a source for the cluster, and returns the problems of the others.
 func (t *trial) postpone(ctx context.Context, failed []*step, errs []error) error {
