@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/plan/sourcetable"
+	"leat/queries/plan/tablechange"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
@@ -90,4 +91,37 @@ func (t Trial) misfits(ctx context.Context, topics []string) (map[string]string,
 		}
 	}
 	return found, err
+}
+
+// DeclarationMisfit says why a table or a plain view cannot be read. It returns "" if it can, or if that is unknown.
+func (t Trial) DeclarationMisfit(ctx context.Context, name string) string {
+	err := t.compiler.checkView(ctx, name)
+	if err == nil || ctx.Err() != nil || fault.Retryable(err) || fault.KindOf(err) == fault.Forbidden {
+		return ""
+	}
+	return reasonOf(err)
+}
+
+// QueryMisfit describes the migration because of which the spec of a query has to be edited. It returns "" if there is
+// none, or if the query cannot be examined.
+func (t Trial) QueryMisfit(ctx context.Context, name string) string {
+	q, err := t.Query(ctx, name)
+	if err != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {
+		return ""
+	}
+	old, err := t.catalogue.Compile(ctx, newest(q))
+	if err != nil {
+		return ""
+	}
+	present, _ := old.PresentTables(t.compiler.presentTables(ctx)) // after an error there is nothing to compare
+	change := old.ChangeOfTables(present, false)
+	if change.Effect == tablechange.Relabeled {
+		return change.String()
+	}
+	if change.Effect >= tablechange.Converted {
+		if obstacle, _ := t.compiler.checkSpec(ctx, newest(q), old); obstacle != "" {
+			return change.String() + ", and " + obstacle
+		}
+	}
+	return ""
 }

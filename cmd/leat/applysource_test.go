@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"leat/internal/testenv"
@@ -63,4 +64,44 @@ func TestApplyAfterMigration(t *testing.T) {
 		d.write("a.sql", "CREATE VIEW w AS SELECT "+column+" FROM pg.t")
 		d.want(exit, `source "pg" is paused`, "diff", "DIR")
 	}
+}
+
+func TestDiffNamesStoppedViews(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	d, migrate := newSourceDeployment(t)
+	migrate(`create type mood as enum ('glad'); create table u (id int primary key);
+		create table t (id int primary key, a int, b int, c int, m mood); insert into t values (1, 2, 3, 4, 'glad')`)
+	const views = "CREATE VIEW dropped AS\nSELECT (b) FROM pg.t;\n" + // as exported, so that its step is skipped
+		`CREATE MATERIALIZED VIEW renamed AS SELECT sum(a) FROM pg.t;
+		CREATE MATERIALIZED VIEW retyped AS SELECT sum(c) FROM pg.t; CREATE MATERIALIZED VIEW reader AS TABLE renamed;
+		CREATE MATERIALIZED VIEW relabeled AS SELECT id FROM pg.t WHERE m = 'glad'`
+	d.write("sources/pg.json", `{"name": "pg", "postgres": "pg", "tables": ["t", "u"]}`, "a.sql", views)
+	d.want(0, "applied 6", "apply", "DIR")
+	d.await("TABLE reader", "sum\n2\n")
+	diff := func() string { return leat(t.Context(), "", d.environment, "diff", d.dir).err }
+	for _, c := range []struct{ migration, warning string }{
+		{"alter table t rename a to z", `"renamed" in a.sql no longer fits`},
+		{"insert into t values (2)", `query "reader" is stale`},
+		{"alter table t drop b", `"dropped" in a.sql no longer fits`},
+		{"alter table t alter c type text", `"retyped" in a.sql no longer fits`},
+		{"alter type mood rename value 'glad' to 'happy'", `"relabeled" in a.sql no longer fits`},
+		{"drop table u", `stopped following table "pg.u"`},
+	} {
+		migrate(c.migration)
+		testenv.Succeeds(t, c.warning, func() error {
+			if got := diff(); !strings.Contains(got, c.warning) {
+				return fmt.Errorf("diff prints %q", got)
+			}
+			return nil
+		})
+	}
+	d.want(0, `"renamed" in a.sql no longer fits`, "apply", "DIR")
+	d.write("a.sql", strings.NewReplacer("(a)", "(z)", "(b)", "id", "(c)", "(c::int)", "glad", "happy").Replace(views))
+	if got := diff(); strings.Contains(got, "no longer fits") || strings.Contains(got, "is stale") {
+		t.Errorf("diff of the corrected files prints %s", got)
+	}
+	d.want(0, "applied 5", "apply", "DIR")
+	d.want(0, "", "query", "pause", "reader")
+	d.want(0, `query "reader" is paused`, "diff", "DIR")
 }

@@ -10,8 +10,6 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries/adhoc/statements"
-	"leat/queries/monitor"
 	"leat/queries/sql/sqltable"
 )
 
@@ -89,6 +87,7 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 		r.result.Rebuilding, err = r.execute(ctx, cluster, steps)
 	}
 	if err == nil {
+		r.warnOfStoppedTables()
 		r.warnOfQueries(ctx, cluster)
 	}
 	r.result.Rebuilding = append([]string{}, r.result.Rebuilding...)
@@ -128,6 +127,9 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, a
 	}
 	if err == nil {
 		err = t.checkCapacity(ctx)
+	}
+	if err == nil {
+		t.warnOfMisfits(ctx, steps)
 	}
 	return t.needed, t.awaited, err
 }
@@ -174,25 +176,6 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 		}
 	}
 	return pending, ctx.Err()
-}
-
-// warnOfQueries adds a warning for each query of the files that has failed or has left out rows.
-func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
-	audience := statements.AudienceOf(r.Guard, cluster.queries)
-	for _, name := range r.defined {
-		status, err := cluster.queries.Get(ctx, name)
-		switch {
-		case err != nil || audience.Hides(name): // a dry run has not created it
-		case status.State == "failed":
-			r.warn(audience.Text(fmt.Sprintf("query %q has failed: %s", name, status.Error)))
-		case status.Rebuild == nil:
-			if q, err := cluster.queries.Query(ctx, name); err == nil { // otherwise it has just been dropped
-				for _, text := range monitor.Messages(monitor.LeftOut(monitor.SubjectOf(q), &status.Rows)) {
-					r.warn(text)
-				}
-			}
-		}
-	}
 }
 
 // isTemporary reports whether an error says nothing about the definitions.
