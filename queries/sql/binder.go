@@ -50,6 +50,7 @@ type level struct {
 	grouping   grouping
 	windows    windows
 	sets       []setCall
+	written    *writtenColumns // nil unless the level is RETURNING
 }
 
 // clause says where an expression stands, and which kinds of functions it may call.

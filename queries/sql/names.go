@@ -164,6 +164,9 @@ func (l *level) column(ref *ast.ColumnRef) field {
 func (l *level) read(f field, at place) field {
 	l.reads++
 	f.at = at
+	if l.written != nil {
+		f.value = l.writtenColumn(f)
+	}
 	if l.clause.aggregates {
 		l.grouping.named = append(l.grouping.named, f)
 	}

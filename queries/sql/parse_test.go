@@ -46,7 +46,7 @@ func TestRefusedStatements(t *testing.T) {
 		"CREATE TABLE t (a int) WITH (a.b = 1, ^a = 2)":          "more than once",
 		"CREATE TEMP TABLE ^t (a int)":                           "temporary",
 		"^ALTER VIEW v SET (a = 1)":                              "CREATE OR REPLACE VIEW",
-		"DELETE FROM t ^RETURNING *":                             "RETURNING is not",
+		"DELETE FROM t ^RETURNING WITH (OLD AS o) o.a":           "RETURNING WITH is not",
 		"UPDATE t SET ^a[1] = 2":                                 "whole column",
 		"^COPY t FROM 'rows.csv'":                                "FROM STDIN",
 		"COPY t FROM STDIN (^FORMAT binary)":                     "text or csv",

@@ -57,6 +57,8 @@ type Options struct {
 	Assign []sqltype.Type
 	// Conflicts is the ConflictTable for the SELECT of OnConflict.Rows. Without Constants, only Query.Simple can be run.
 	Conflicts *Table
+	// Written is set for the SELECT of a RETURNING clause.
+	Written *Written
 	// Settings are those of the session; nil if there is none.
 	Settings *settings.Values
 	Path     Path
@@ -86,6 +88,8 @@ type Query struct {
 	Compared []*sqltype.UserType
 	// UserTypes has the enums and the citext among Columns, by Output.Member. Output.Type is plain text for these.
 	UserTypes map[string]*sqltype.UserType
+	// Returned has the columns of Options.Written.
+	Returned []ReturnedColumn
 
 	HasStar      bool          // a list of outputs has * or name.*
 	Subscription *Subscription // nil unless the statement reads subscribe()

@@ -38,6 +38,8 @@ func (b *binder) query(s *ast.SelectStmt, outer *level) (r result) {
 		r = l.sorted(l.setOperation(s), s.SortClause)
 	case s.ValuesLists != nil:
 		r = l.sorted(l.values(s), s.SortClause)
+	case s == b.statement && b.Written != nil:
+		r = l.returning(s)
 	default:
 		r = l.simple(s)
 	}

@@ -22,17 +22,19 @@ type AssignedColumn struct {
 // Insert is INSERT.
 type Insert struct {
 	Object
-	Columns  []AssignedColumn // nil: the first columns of the table
-	Conflict *OnConflict      // nil without that clause
-	rows     *ast.SelectStmt
+	Columns   []AssignedColumn // nil: the first columns of the table
+	Conflict  *OnConflict      // nil without that clause
+	Returning *Select          // nil without that clause; it has to be bound with Options.Written
+	rows      *ast.SelectStmt
 }
 
 // Delete is DELETE.
 type Delete struct {
 	Object
-	from  []*ast.Node // the table comes first
-	where *ast.Node
-	with  *ast.WithClause
+	Returning *Select     // as in Insert
+	from      []*ast.Node // the table comes first
+	where     *ast.Node
+	with      *ast.WithClause
 }
 
 // Update is UPDATE.
@@ -184,16 +186,15 @@ func listNode(items ...*ast.Node) *ast.Node {
 	return &ast.Node{Node: &ast.Node_List{List: &ast.List{Items: items}}}
 }
 
-func (r *reader) refuseReturning(clause *ast.ReturningClause) {
-	r.refuseClause(clause != nil, "RETURNING", "Read the rows with a SELECT in the same request.")
-}
-
 func (r *reader) insert(n *ast.InsertStmt) *Insert {
 	s := &Insert{Object: r.object(n.Relation), Columns: r.assigned(n.Cols), rows: n.SelectStmt.GetSelectStmt()}
 	if n.OnConflictClause != nil {
 		s.Conflict = r.onConflict(n)
 	}
-	r.refuseReturning(n.ReturningClause)
+	if n.ReturningClause != nil {
+		same := &ast.DeleteStmt{Relation: n.Relation, WithClause: n.WithClause, ReturningClause: n.ReturningClause}
+		s.Returning = r.delete(same).Returning
+	}
 	if s.rows == nil { // DEFAULT VALUES
 		s.rows = emptySelect()
 		s.rows.ValuesLists = []*ast.Node{listNode(defaultNode())}
@@ -216,14 +217,16 @@ func (r *reader) assigned(targets []*ast.Node) (columns []AssignedColumn) {
 }
 
 func (r *reader) delete(n *ast.DeleteStmt) *Delete {
-	r.refuseReturning(n.ReturningClause)
 	for _, node := range n.WithClause.GetCtes() { // in the SELECT of the rows it would hide the table
 		if named := node.GetCommonTableExpr(); named.Ctename == n.Relation.Relname {
 			r.refuse(int(named.Location), "a subquery with the name of the table", "Give it another name.")
 		}
 	}
 	from := append([]*ast.Node{{Node: &ast.Node_RangeVar{RangeVar: n.Relation}}}, n.UsingClause...)
-	return &Delete{Object: r.object(n.Relation), from: from, where: n.WhereClause, with: n.WithClause}
+	return &Delete{
+		Object: r.object(n.Relation), from: from, where: n.WhereClause, with: n.WithClause,
+		Returning: r.returning(n.ReturningClause, from, n.WithClause),
+	}
 }
 
 func (r *reader) update(n *ast.UpdateStmt) *Update {

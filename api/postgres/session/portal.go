@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -28,6 +29,8 @@ type Portal struct {
 	hold   bool                    // it outlives its transaction
 	cursor *statements.Cursor      // nil unless its rows are fetched in parts
 	moment *statements.Transaction // that cursor reads; nil if it has its own
+	unsent [][]codecs.Value        // rows of RETURNING
+	verb   string                  // the tag of a write with RETURNING, up to its count
 	ran    bool
 	failed bool
 }
@@ -100,7 +103,7 @@ func (s *Session) closePortals(which func(*Portal) bool) {
 	}
 }
 
-// Execute runs a portal until it has given so many rows of a SELECT, or all for 0. An empty statement has no tag.
+// Execute runs a portal until it has given so many rows, or all for 0. An empty statement has no tag.
 // pipeline says that further statements may follow before Sync.
 func (s *Session) Execute(
 	ctx context.Context, p *Portal, rows int64, pipeline bool,
@@ -111,19 +114,25 @@ func (s *Session) Execute(
 			return "", false, err
 		}
 	}
-	if !p.ran {
-		prepared, err := s.usable(ctx, p.Statement)
-		if p.ran = err == nil; p.ran {
-			tag, err = s.run(ctx, prepared, p.Params)
-			p.failed = err != nil
-		}
-		return tag, false, err
-	}
 	if rows == 0 {
 		rows = math.MaxInt64
 	}
-	count, ended, err := s.advance(ctx, p, rows, &s.stream)
-	return "SELECT " + strconv.FormatInt(count, 10), !ended, err
+	if p.ran {
+		count, ended, err := s.advance(ctx, p, rows, &s.stream)
+		return cmp.Or(p.verb, "SELECT ") + strconv.FormatInt(count, 10), !ended, err
+	}
+	prepared, err := s.usable(ctx, p.Statement)
+	if err != nil {
+		return "", false, err
+	}
+	p.ran = true
+	if p.returnsWrittenRows(prepared.Command) {
+		tag, suspended, err = s.runReturning(ctx, p, prepared, rows)
+	} else {
+		tag, err = s.run(ctx, prepared, p.Params)
+	}
+	p.failed = err != nil
+	return tag, suspended, err
 }
 
 func (s *Session) open(p *Portal, r statements.Request, prepared *statements.Prepared) error {
@@ -146,7 +155,7 @@ func (s *Session) advance(
 	case p.failed || !p.ran || p.Columns == nil:
 		return 0, false, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the portal cannot be run")
 	case p.cursor == nil:
-		return 0, true, to.Columns(p.Columns)
+		return p.sendUnsent(rows, to)
 	}
 	columns, err := p.cursor.Columns(ctx)
 	if err == nil {

@@ -47,15 +47,21 @@ func (b *meteredBuffer) DropRows() {
 }
 
 func (b *meteredBuffer) Complete(tag string) error {
-	if b.grown {
-		b.grown = false
-		if err := b.task.BeginOutput(); err != nil {
-			return err
-		}
-		defer b.task.EndOutput()
-		if err := b.Reserve(b.ctx); err != nil {
-			return err
-		}
+	if err := b.reserve(); err != nil {
+		return err
 	}
 	return b.Buffer.Complete(tag)
+}
+
+// reserve calls Reserve if the results have grown.
+func (b *meteredBuffer) reserve() error {
+	if !b.grown {
+		return nil
+	}
+	b.grown = false
+	if err := b.task.BeginOutput(); err != nil {
+		return err
+	}
+	defer b.task.EndOutput()
+	return b.Reserve(b.ctx)
 }

@@ -140,6 +140,9 @@ func (w *writer) withoutGenerated(s *sql.Insert) *sql.Insert {
 func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
 	s = w.withoutGenerated(s)
 	a, err := w.assign(ctx, s.Columns)
+	if err == nil {
+		err = w.beginReturning(ctx, s.Returning, false)
+	}
 	if err != nil {
 		return err
 	}
@@ -171,18 +174,22 @@ func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
 
 func (w *writer) update(ctx context.Context, s *sql.Update) error {
 	a, err := w.assign(ctx, s.Columns)
+	if err == nil {
+		err = w.beginReturning(ctx, s.Returning, false)
+	}
 	if err != nil {
 		return err
 	}
 	given := map[string]bool{} // the new keys
 	var moved keySet           // those that differ from the old key of their row
-	err = w.eachChanged(ctx, s.Rows(a.defaults, columnNames(w.table.Columns)), a.types, func(values []codecs.Value) error {
+	rows := s.Rows(a.defaults, columnNames(w.table.Columns))
+	err = w.eachChanged(ctx, rows, a.types, func(values, selected []codecs.Value) error {
 		copy(a.row, values[len(a.columns):])
 		old, err := w.claim(a.row)
 		if old == nil {
 			return err
 		}
-		key, err := w.put(a.set(values[:len(a.columns)]))
+		key, err := w.put(a.set(values[:len(a.columns)]), selected...)
 		if err == nil && given[string(key)] {
 			err = sqlstate.Errorf(sqlstate.UniqueViolation, "UPDATE gives the key %s to several rows", key)
 		}
@@ -200,31 +207,36 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 }
 
 func (w *writer) delete(ctx context.Context, s *sql.Delete) error {
+	if err := w.beginReturning(ctx, s.Returning, true); err != nil {
+		return err
+	}
 	key := w.byName(w.table.Key)
-	return w.eachChanged(ctx, s.Rows(w.table.Key), nil, func(values []codecs.Value) error {
+	return w.eachChanged(ctx, s.Rows(w.table.Key), nil, func(values, selected []codecs.Value) error {
 		old, err := w.claim(key.set(values))
 		if old == nil {
 			return err
 		}
 		w.count++
-		return w.remove(old)
+		return cmp.Or(w.remove(old), w.addReturned(nil, selected))
 	})
 }
 
-// eachChanged runs the SELECT of an UPDATE or a DELETE.
+// eachChanged runs the SELECT of an UPDATE or a DELETE. take gets its outputs, and those of returning.selected.
 func (w *writer) eachChanged(
-	ctx context.Context, s *sql.Select, assign []sqltype.Type, take func([]codecs.Value) error,
+	ctx context.Context, s *sql.Select, assign []sqltype.Type, take func(values, selected []codecs.Value) error,
 ) error {
 	if w.table.Key == nil {
 		return sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
 			"rows of %q cannot be updated or deleted, because it has no key", w.table.Name).
 			WithHint("Declare the table with a PRIMARY KEY. Without one, rows are only appended."), w.name.At)
 	}
+	s.AppendColumns(w.returning.selected)
 	q, err := w.bind(ctx, s, assign)
 	if err != nil {
 		return err
 	}
-	return w.read(ctx, q, take)
+	own := len(q.Columns) - len(w.returning.selected)
+	return w.read(ctx, q, func(row []codecs.Value) error { return take(row[:own], row[own:]) })
 }
 
 // claim returns the key of a row that is to be changed. It returns nil if a join has brought the row before.

@@ -1,7 +1,6 @@
 package statements
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"leat/codecs/exact"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
-	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
@@ -83,16 +81,7 @@ func (u *upsert) bindUpdate(ctx context.Context, conflicts [][]codecs.Value) (bo
 	}
 	table := sql.ConflictTable(columns)
 	if conflicts != nil {
-		table.Rows = int64(len(conflicts))
-		table.Constants = func(columns []int, _ map[int][]codecs.Value) ([][]codecs.Value, error) {
-			rows := make([][]codecs.Value, len(conflicts))
-			for i, row := range conflicts {
-				for _, column := range columns {
-					rows[i] = append(rows[i], row[column])
-				}
-			}
-			return rows, nil
-		}
+		table.SetConstants(conflicts)
 	}
 	rows := u.clause.Rows(u.name.Name, u.set.defaults)
 	return u.bindWith(ctx, rows, sql.Options{Assign: u.set.types, Conflicts: table})
@@ -180,15 +169,9 @@ func (u *upsert) computeUpdates(ctx context.Context, update bound) error {
 // because there is no record yet.
 func (u *upsert) generateProposed() error {
 	stored := len(u.table.Columns)
-	generated := u.columns[stored:]
-	if len(generated) == 0 {
+	if stored == len(u.columns) {
 		return nil
 	}
-	var paths []codecs.Path
-	for _, c := range generated {
-		paths = append(paths, codecs.MemberPath(cmp.Or(c.Member, c.Name)))
-	}
-	decoder, cells := u.declared.Decoder(paths), &codecs.Columns{}
 	for _, p := range u.proposals {
 		if _, conflicts := u.present[p.key]; !conflicts {
 			continue
@@ -197,16 +180,11 @@ func (u *upsert) generateProposed() error {
 		if err != nil {
 			return err
 		}
-		decoder.Decode([][]byte{record}, cells) // record has checked that it can be decoded
-		for i, c := range generated {
-			v, err := scalar.DecodeCell(c.Type, cells.Cols[i].Value(0))
-			if err != nil {
-				return err
-			}
-			if !v.IsNull() {
-				p.row[stored+i] = v.Clone()
-			}
+		row, err := u.decode(record)
+		if err != nil {
+			return err
 		}
+		copy(p.row[stored:], cloneRow(row[stored:]))
 		if err := u.held.add(rowBytes(p.row[stored:])); err != nil {
 			return err
 		}
@@ -239,14 +217,7 @@ func (u *upsert) evaluate(ctx context.Context, update bound, take func([]codecs.
 		}
 		return u.read(ctx, planned, take)
 	}
-	u.notify(update.Warnings...)
-	project, out := newProjection(ctx, simple), newOutput(update.Query, take, heldRows{})
-	for row := range conflicts {
-		if err := project.addValues(row, out); err != nil {
-			return err
-		}
-	}
-	return nil
+	return u.project(ctx, update, simple, conflicts, take)
 }
 
 // conflictRow returns a row of sql.ConflictTable. Its parts are results of other SELECTs, in which the long numbers of

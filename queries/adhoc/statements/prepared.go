@@ -98,6 +98,7 @@ func (x *Executor) Describe(
 }
 
 func (e *execution) describe(ctx context.Context, command any) (_ []Column, err error) {
+	var returning *sql.Select
 	switch c := command.(type) {
 	case *sql.Select:
 		q, err := e.bindAnswer(ctx, c)
@@ -120,13 +121,19 @@ func (e *execution) describe(ctx context.Context, command any) (_ []Column, err 
 	case *sql.CopyFrom:
 		return e.describeWrite(ctx, c.Object, c.Columns, nil)
 	case *sql.Insert:
+		returning = c.Returning
 		err = e.describeInsert(ctx, c)
 	case *sql.Update:
+		returning = c.Returning
 		_, err = e.describeWrite(ctx, c.Object, c.Columns, func(d sql.Defaults) *sql.Select { return c.Rows(d, nil) })
 	case *sql.Delete:
+		returning = c.Returning
 		_, err = e.describeWrite(ctx, c.Object, nil, func(sql.Defaults) *sql.Select { return c.Rows(nil) })
 	}
-	return nil, err
+	if err != nil {
+		return nil, err
+	}
+	return e.describeReturning(ctx, returning)
 }
 
 // describeWrite returns the columns to which a statement assigns. It binds the SELECT of its rows, unless rows is nil.

@@ -63,7 +63,7 @@ func (e *execution) bindNow(ctx context.Context, s *sql.Select, o sql.Options) (
 	catalog := e.queries.Tables(ctx, true)
 	o.Catalog, o.System, o.Once, o.Now = catalog, e.systemCatalog(ctx), true, e.now
 	o.Params, o.Describe, o.Path, o.Target = e.Params, e.described, sql.PathOf(e.Settings), e.target
-	o.Settings, o.Subscribes = e.Settings, e.Settings != nil && o.Assign == nil
+	o.Settings, o.Subscribes = e.Settings, e.Settings != nil && o.Assign == nil && o.Written == nil
 	q, err := sql.Bind(s, o)
 	if err == nil {
 		q.Warnings = append(q.Warnings, catalog.Warnings()...)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
 	"leat/codecs"
@@ -35,6 +36,9 @@ type writer struct {
 	awaited        bool                // the node has the records of the table that were acknowledged before the statement
 	checksKeys     bool                // a key of the table may be ambiguous
 	rebind         bool                // an attempt has failed because a view that it reads has been rebuilt
+	offered        []Column            // those of RETURNING, once the receiver has them
+	decoder        codecs.Decoder      // of columns; nil before the first call of decode
+	cells          codecs.Columns      // its output
 
 	attempt
 }
@@ -51,6 +55,7 @@ type attempt struct {
 	warns    bool // replaced is a warning
 	// ambiguous is the record key that the warning about ambiguous keys shows, or nil if there is no warning.
 	ambiguous []byte
+	returning returning
 }
 
 // write executes a statement that changes a table. collect gives its rows to the writer, once for each attempt.
@@ -61,7 +66,13 @@ func (e *execution) write(
 	if err != nil {
 		return "", err
 	}
-	w.collect, e.scanned = collect, false
+	e.scanned = false
+	w.collect = func(w *writer) error { // it needs the read scope of ctx, which Compute does not get
+		if err := collect(w); err != nil {
+			return err
+		}
+		return w.evaluateReturning(ctx)
+	}
 	defer w.held.release()
 	for attempt := 1; attempt == 1 || w.rebind && attempt <= maxAttempts; attempt++ {
 		w.rebind = false
@@ -80,6 +91,7 @@ func (e *execution) write(
 	}
 	if err == nil && w.count > 0 {
 		e.leaveMoment()
+		err = w.sendReturned()
 	}
 	return fmt.Sprint(verb, " ", w.count), err
 }
@@ -154,7 +166,10 @@ func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
 	client := w.to
 	defer func() { w.to = client }()
 	w.to = heldNotices{client, &w.notices}
-	return w.collect(w)
+	if err := w.collect(w); err != nil {
+		return err
+	}
+	return w.offerReturned(client)
 }
 
 // IsCheap implements tablewrite.Statement.
@@ -227,8 +242,45 @@ func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	return key, value, err
 }
 
-// put adds the record of a row of SQL values, and returns its key.
-func (w *writer) put(row []codecs.Value) (key []byte, _ error) {
+// decode returns the row of SQL values that readers get for a record. It is valid until the next call. Columns with
+// record functions are null.
+func (w *writer) decode(record []byte) (row []codecs.Value, err error) {
+	if w.decoder == nil {
+		var paths []codecs.Path
+		for _, c := range w.columns {
+			paths = append(paths, codecs.MemberPath(cmp.Or(c.Member, c.Name)))
+		}
+		w.decoder = w.declared.Decoder(paths)
+	}
+	if bad := w.decoder.Decode([][]byte{record}, &w.cells); len(bad) > 0 {
+		return nil, sqlstate.OfRow(bad[0].Reason)
+	}
+	row = make([]codecs.Value, len(w.columns))
+	for i := 0; i < len(row) && err == nil; i++ {
+		row[i] = codecs.NullValue()
+		if cell := w.cells.Cols[i].Value(0); !cell.IsNull() {
+			row[i], err = scalar.DecodeCell(w.columns[i].Type, cell)
+		}
+	}
+	return row, err
+}
+
+// project calls take with the outputs of a SELECT for some rows of its table. simple is q.Simple().
+func (w *writer) project(
+	ctx context.Context, q bound, simple *sql.Simple, rows iter.Seq[[]codecs.Value], take func([]codecs.Value) error,
+) error {
+	w.notify(q.Warnings...)
+	p, out := newProjection(ctx, simple), newOutput(q.Query, take, heldRows{})
+	for row := range rows {
+		if err := p.addValues(row, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// put adds the record of a row of SQL values, and returns its key. selected has the values of returning.selected.
+func (w *writer) put(row []codecs.Value, selected ...codecs.Value) (key []byte, _ error) {
 	key, value, err := w.record(row)
 	if err != nil {
 		return nil, err
@@ -238,7 +290,7 @@ func (w *writer) put(row []codecs.Value) (key []byte, _ error) {
 	}
 	w.records.Put(key, value)
 	w.count++
-	return key, nil
+	return key, w.addReturned(value, selected)
 }
 
 // remove adds the record that deletes the row of a key.

@@ -32,6 +32,20 @@ type Table struct {
 	Origins map[string]sqltype.Origin
 }
 
+// SetConstants gives the table fixed rows.
+func (t *Table) SetConstants(all [][]codecs.Value) {
+	t.Rows = int64(len(all))
+	t.Constants = func(columns []int, _ map[int][]codecs.Value) ([][]codecs.Value, error) {
+		rows := make([][]codecs.Value, len(all))
+		for i, row := range all {
+			for _, column := range columns {
+				rows[i] = append(rows[i], row[column])
+			}
+		}
+		return rows, nil
+	}
+}
+
 // TableColumn is a column of a Table.
 type TableColumn struct {
 	Name    string
