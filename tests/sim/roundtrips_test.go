@@ -135,6 +135,7 @@ func countStatementTrips(z zoneClient) {
 		{4, "INSERT INTO stock VALUES (1, 1)"},
 		{4, "INSERT INTO stock VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = 2"},
 		{4, "UPDATE stock SET n = n + 1 WHERE id = 1"},
+		{4, "UPDATE stock SET n = n + 1 WHERE id = 1 RETURNING n"},
 		{10, "INSERT INTO stock SELECT * FROM sales"},
 		{10, "UPDATE stock SET n = n + 1"},
 		{10, "DELETE FROM stock WHERE id > (SELECT max(id) - 3 FROM stock)"},

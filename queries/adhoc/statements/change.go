@@ -236,7 +236,7 @@ func (w *writer) eachChanged(
 		return err
 	}
 	own := len(q.Columns) - len(w.returning.selected)
-	return w.read(ctx, q, func(row []codecs.Value) error { return take(row[:own], row[own:]) })
+	return w.readChanged(ctx, q, func(row []codecs.Value) error { return take(row[:own], row[own:]) })
 }
 
 // claim returns the key of a row that is to be changed. It returns nil if a join has brought the row before.
@@ -251,6 +251,7 @@ func (w *writer) claim(row []codecs.Value) ([]byte, error) {
 		return nil, nil
 	}
 	w.seen[string(key)] = true
+	w.watch(key, cells)
 	if err := w.held.add(keyBytes(string(key))); err != nil {
 		return nil, err
 	}

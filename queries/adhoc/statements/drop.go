@@ -62,6 +62,7 @@ func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
 // dropOrdered drops the objects that add has checked.
 func (d *dropping) dropOrdered(ctx context.Context) error {
 	for _, o := range d.ordered {
+		d.Transaction.noteDropped(o.name)
 		remove := d.queries.Undeclare
 		if o.kind == sql.KindMaterializedView {
 			remove = d.queries.Delete

@@ -12,6 +12,7 @@ import (
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/queries"
+	"leat/queries/adhoc/snapshot"
 	"leat/queries/adhoc/tablewrite"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
@@ -120,6 +121,7 @@ type execution struct {
 	statement  string             // the text of the current one
 	system     *pgcatalog.Catalog // of the current statement; nil until it is bound
 	writes     bool               // the current statement changes rows
+	readsAt    *snapshot.Kept     // see writer.readAt
 	current    []uint64           // the IDs of the topics whose sources the current statement has waited for
 	sought     []string           // the unknown tables that it has waited for
 	analysis   *analysis          // nil unless it is EXPLAIN ANALYZE

@@ -39,6 +39,13 @@ func (w *writer) addKey(to *keySet, row []codecs.Value) (key string, _ error) {
 func (w *writer) eachPresent(
 	ctx context.Context, of keySet, columns []string, take func(key string, row []codecs.Value) error,
 ) error {
+	return w.eachPresentAt(ctx, nil, of, columns, take)
+}
+
+// eachPresentAt is like eachPresent, but reads at a moment of the transaction unless kept is nil.
+func (w *writer) eachPresentAt(
+	ctx context.Context, kept *snapshot.Kept, of keySet, columns []string, take func(string, []codecs.Value) error,
+) error {
 	if len(of.keys) == 0 {
 		return nil
 	}
@@ -48,11 +55,11 @@ func (w *writer) eachPresent(
 	}
 	if !of.ambiguous {
 		for key := range of.keys {
-			q.changed.keys = append(q.changed.keys, []byte(key))
+			q.keys = append(q.keys, []byte(key))
 		}
 	}
 	selected := w.byName(columns)
-	return w.read(ctx, q, func(values []codecs.Value) error {
+	filter := func(values []codecs.Value) error {
 		cells, err := w.encode.Convert(selected.set(values))
 		if err != nil {
 			return err
@@ -61,7 +68,11 @@ func (w *writer) eachPresent(
 			return take(key, selected.row)
 		}
 		return nil
-	})
+	}
+	if kept != nil {
+		return w.readAt(ctx, kept, q, filter)
+	}
+	return w.read(ctx, q, filter)
 }
 
 // checkKey notes a key for the warning, among the rows that the statement changes or proposes. Any of them may collide

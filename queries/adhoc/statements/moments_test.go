@@ -124,7 +124,8 @@ func TestTransactionKeepsItsMoment(t *testing.T) {
 	n.want(`CREATE OR REPLACE MATERIALIZED VIEW later AS SELECT 2 * sum(moves) FROM third`, "CREATE MATERIALIZED VIEW")
 	inside(`TABLE later`, "40001")
 
-	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 1`, "UPDATE 1; the write is stored at once…")
+	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 1`, "40001")
+	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 2`, "UPDATE 1; the write is stored at once…")
 	inside(`SELECT moves FROM total`, "14")
 	if err := n.bus.Trim("entries", 0, 3); err != nil {
 		t.Fatal(err)
@@ -159,10 +160,10 @@ func TestWhatBeginsAndEndsAMoment(t *testing.T) {
 		inside(`SELECT v FROM r`, fmt.Sprint(i))
 	}
 	inside(`UPDATE r SET v = 0 WHERE id = 2`, "UPDATE 0")
-	inside(`INSERT INTO r VALUES (1, 0) ON CONFLICT DO NOTHING`, "INSERT 0 0")
+	inside(`INSERT INTO r VALUES (1, 0) ON CONFLICT DO NOTHING`, "40001")
 	inside(`SELECT v FROM r`, "1")
-	inside(`UPDATE r SET v = 12`, "UPDATE 1; the write is stored at once, and may have overwritten changes…")
-	inside(`SELECT v FROM r`, "12")
+	inside(`INSERT INTO r VALUES (2, 10)`, "INSERT 0 1; the write is stored at once…")
+	inside(`SELECT sum(v) FROM r`, "12")
 	n.want(`DROP TABLE r; CREATE TABLE r (id int PRIMARY KEY, v int); INSERT INTO r VALUES (1, 0)`, "INSERT 0 1")
 	inside(`SELECT v FROM r`, "40001")
 	txn.End()

@@ -29,8 +29,9 @@ func (q bound) tables() []snapshot.Table {
 			tables[i].Needed = q.Equalities(use.Table)
 		}
 		if q.changed.has(tables[i]) {
-			tables[i].Ends, tables[i].Keys = q.changed.ends, q.changed.keys
+			tables[i].Ends = q.changed.ends
 		}
+		tables[i].Keys = q.keys
 	}
 	return tables
 }

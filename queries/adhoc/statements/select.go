@@ -26,6 +26,7 @@ type bound struct {
 	*sql.Query
 	catalog *sqltable.Catalog
 	changed changedTopic
+	keys    [][]byte         // see snapshot.Table.Keys; only for a SELECT of one table
 	moment  *snapshot.Moment // nil until its tables have been awaited
 	buffer  Buffer           // see output.buffer
 }
@@ -35,7 +36,6 @@ type bound struct {
 type changedTopic struct {
 	name string
 	ends map[int32]log.Offset // see snapshot.Table.Ends
-	keys [][]byte             // see snapshot.Table.Keys
 }
 
 func (c changedTopic) has(t snapshot.Table) bool { return c.name != "" && t.Topic == c.name }

@@ -25,7 +25,10 @@ func (e *execution) truncate(ctx context.Context, c *sql.Truncate) (err error) {
 	}
 	for i, o := range names {
 		if tables[i].Key != nil {
-			_, err = e.write(ctx, "DELETE", o, func(w *writer) error { return w.delete(ctx, sql.DeleteAll(o)) })
+			_, err = e.write(ctx, "DELETE", o, func(w *writer) error {
+				w.truncates = true
+				return w.delete(ctx, sql.DeleteAll(o))
+			})
 		} else {
 			err = e.erase(ctx, tables[i])
 		}

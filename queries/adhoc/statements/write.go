@@ -36,6 +36,8 @@ type writer struct {
 	awaited        bool                // the node has the records of the table that were acknowledged before the statement
 	checksKeys     bool                // a key of the table may be ambiguous
 	rebind         bool                // an attempt has failed because a view that it reads has been rebuilt
+	truncates      bool                // the statement is TRUNCATE, which also deletes what its transaction has not seen
+	conflict       error               // see errConflict
 	offered        []Column            // those of RETURNING, once the receiver has them
 	decoder        codecs.Decoder      // of columns; nil before the first call of decode
 	cells          codecs.Columns      // its output
@@ -54,8 +56,9 @@ type attempt struct {
 	replaced string
 	warns    bool // replaced is a warning
 	// ambiguous is the record key that the warning about ambiguous keys shows, or nil if there is no warning.
-	ambiguous []byte
-	returning returning
+	ambiguous  []byte
+	returning  returning
+	overwrites overwrites
 }
 
 // write executes a statement that changes a table. collect gives its rows to the writer, once for each attempt.
@@ -71,6 +74,9 @@ func (e *execution) write(
 		if err := collect(w); err != nil {
 			return err
 		}
+		if err := w.checkOverwrites(ctx); err != nil {
+			return err
+		}
 		return w.evaluateReturning(ctx)
 	}
 	defer w.held.release()
@@ -78,6 +84,7 @@ func (e *execution) write(
 		w.rebind = false
 		err = e.writer.Write(readscope.Without(ctx), w.topic, w)
 	}
+	err = cmp.Or(w.conflict, err)
 	for _, text := range w.notices {
 		e.to.Notice(text)
 	}
@@ -90,6 +97,7 @@ func (e *execution) write(
 		w.warnOfAmbiguousKey()
 	}
 	if err == nil && w.count > 0 {
+		w.rememberWritten()
 		e.leaveMoment()
 		err = w.sendReturned()
 	}
@@ -163,6 +171,9 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
 	w.held.release()
 	w.attempt = attempt{records: a, seen: map[string]bool{}, held: w.holdRows("Write the rows with several statements.")}
+	if w.checksOverwrites() {
+		w.overwrites = newOverwrites()
+	}
 	client := w.to
 	defer func() { w.to = client }()
 	w.to = heldNotices{client, &w.notices}
@@ -237,6 +248,7 @@ func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	w.checkKey(cells)
 	key, value, err = w.table.Record(cells)
 	if err == nil {
+		w.watch(key, cells)
 		err = w.checkGenerated(value)
 	}
 	return key, value, err
@@ -290,7 +302,7 @@ func (w *writer) put(row []codecs.Value, selected ...codecs.Value) (key []byte, 
 	}
 	w.records.Put(key, value)
 	w.count++
-	return key, w.addReturned(value, selected)
+	return key, cmp.Or(w.noteWritten(key, value), w.addReturned(value, selected))
 }
 
 // remove adds the record that deletes the row of a key.
@@ -299,7 +311,7 @@ func (w *writer) remove(key []byte) error {
 		return err
 	}
 	w.records.Delete(key)
-	return nil
+	return w.noteWritten(key, nil)
 }
 
 // hold checks the limits for a further record of some size.
