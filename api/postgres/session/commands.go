@@ -75,8 +75,8 @@ func (s *Session) execute(ctx context.Context, r statements.Request, p *statemen
 
 // write executes a statement that changes rows or tables, and counts it unless it is known to have changed nothing.
 func (s *Session) write(ctx context.Context, r statements.Request, p *statements.Prepared) (tag string, _ error) {
-	if s.Settings().ReadOnly() {
-		return "", sqlstate.Errorf(sqlstate.ReadOnlySQLTransaction, "cannot write in a read-only transaction")
+	if err := s.checkWritable(p.Command); err != nil {
+		return "", err
 	}
 	if c, ok := p.Command.(*sql.CopyFrom); ok {
 		columns, err := s.config.Executor.Describe(ctx, r, p.Statement, nil)

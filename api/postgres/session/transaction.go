@@ -69,6 +69,20 @@ func (s *Session) checkUsable(command any) error {
 		"current transaction is aborted, commands ignored until end of transaction block")
 }
 
+// checkWritable refuses a command that changes rows or definitions, if the settings say so.
+func (s *Session) checkWritable(command any) error {
+	if s.Settings().ReadOnly() {
+		return sqlstate.Errorf(sqlstate.ReadOnlySQLTransaction, "cannot write in a read-only transaction")
+	}
+	if _, onlyWaits := command.(*sql.Refresh); onlyWaits || !s.block.open || !s.Settings().RefusesWritesInTransaction() {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.ActiveSQLTransaction,
+		"cannot write inside a transaction block, because ROLLBACK could not undo the write").
+		WithHint("Use autocommit, or allow it for one transaction with SET LOCAL %s = off.",
+			settings.RefuseWritesInTransaction)
+}
+
 func errNoBlock(what string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.NoActiveSQLTransaction, "%s can only be used in transaction blocks", what)
 }
@@ -141,7 +155,8 @@ func (s *Session) rollBack(to state) error {
 	s.state.lasting, s.state.current, s.block.failed = to.lasting, to.current, false
 	if n := s.state.writes - to.writes; n > 0 {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "the changes of %d earlier statement(s) have been stored, "+
-			"and cannot be rolled back", n).WithHint("Each statement takes effect by itself, also within BEGIN and COMMIT.")
+			"and cannot be rolled back", n).WithHint("Each statement takes effect by itself, also within BEGIN and COMMIT. "+
+			"SET %s = on refuses such writes.", settings.RefuseWritesInTransaction)
 	}
 	return nil
 }

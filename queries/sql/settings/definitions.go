@@ -107,10 +107,14 @@ var ignored = []definition{
 
 const allowLoss, awaitSources = "leat.allow_loss", "leat.await_sources"
 
+// RefuseWritesInTransaction is the name of a setting.
+const RefuseWritesInTransaction = "leat.refuse_writes_in_transaction"
+
 // own has the settings that Postgres lacks.
 var own = []definition{
 	{allowLoss, "off", boolean, false, "If it is on, a statement may rebuild views although their results lose rows."},
 	{awaitSources, "off", boolean, false, "If it is on, a statement sees what the databases of sources had committed."},
+	{RefuseWritesInTransaction, "off", boolean, false, "If it is on, writes after BEGIN are refused."},
 }
 
 // definitions has one entry for each name, in alphabetical order. byName has the names in lower case.

@@ -89,6 +89,11 @@ func (v *Values) AwaitsSources() bool { return v.orDefaults().changed[awaitSourc
 // AllowsLoss returns leat.allow_loss.
 func (v *Values) AllowsLoss() bool { return v.orDefaults().changed[allowLoss] == "on" }
 
+// RefusesWritesInTransaction returns leat.refuse_writes_in_transaction.
+func (v *Values) RefusesWritesInTransaction() bool {
+	return v.orDefaults().changed[RefuseWritesInTransaction] == "on"
+}
+
 // Isolation is an isolation level, as SHOW has it.
 type Isolation string
 
