@@ -79,3 +79,11 @@ func TestRowsThatReplaceEachOtherGetANotice(t *testing.T) {
 	n.want(`SELECT * FROM t ORDER BY id`, "5|2; 6|0; 7|2; 8|1")
 	n.want(`CREATE TABLE s (n int); INSERT INTO s VALUES (1), (1)`, "INSERT 0 2")
 }
+
+func TestInsertGeneratesRecordKeys(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (a int) WITH ("table" = true); INSERT INTO t VALUES (1), (1); TABLE t`, "1; 1")
+	n.want(`CREATE TABLE "in" (a int) WITH ("table" = true)`, "CREATE TABLE")
+	n.want(`INSERT INTO "in" VALUES (1)`, `55000 at "in"`)
+}

@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"iter"
 	"slices"
@@ -296,6 +297,9 @@ func (w *writer) put(row []codecs.Value, selected ...codecs.Value) (key []byte, 
 	key, value, err := w.record(row)
 	if err != nil {
 		return nil, err
+	}
+	if w.table.GeneratesKeys() {
+		key = []byte("row-" + rand.Text())
 	}
 	if err := w.hold(len(key) + len(value)); err != nil {
 		return nil, err

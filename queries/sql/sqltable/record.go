@@ -20,11 +20,17 @@ func (d *Definition) Writable() error {
 		return refuse(sqlstate.WrongObjectType, "it is a "+string(d.Kind), "Change the tables that it reads.")
 	case d.HasSchema, format != "" && format != codecs.FormatJSON && !d.HasLines(), d.Options["envelope"] != nil:
 		return refuse(sqlstate.FeatureNotSupported, "its records are not plain JSON", "Produce records to its topic.")
-	case d.Changes && d.Key == nil:
+	case d.Changes && d.Key == nil && !d.GeneratesKeys():
 		return refuse(sqlstate.ObjectNotInPrerequisiteState, "the columns of its key are not known",
 			"Declare it with CREATE TABLE and a PRIMARY KEY.")
 	}
 	return nil
+}
+
+// GeneratesKeys reports whether each inserted row needs a new record key, because only that identifies it. The keys of
+// a topic that CREATE TABLE has not made are left to its producers.
+func (d *Definition) GeneratesKeys() bool {
+	return d.Key == nil && d.MadeTopic != 0 && string(d.Options["table"]) == "true"
 }
 
 // Record returns the record for a row, which has a value for each column as scalar.Encode gives it. The table has to be
