@@ -187,10 +187,10 @@ func TestSQLClientDBT(t *testing.T) {
 	p.wantComputed(t, "run", byRegion, byManager)
 	p.wantRows(t, totals, `[[Ada "A.", Countess 10.50] [Grace 7.00]]`)
 
-	t.Log("An edited seed rebuilds its dependent, and a materialized view becomes a view.")
+	t.Log("An edited seed rebuilds nothing, and a materialized view becomes a view.")
 	p.edit(t, "seeds/regions.csv", "Grace", "Hopper")
 	p.edit(t, "models/order_count.sql", "'materialized_view'", "'view'")
-	p.wantComputed(t, "build --select regions+ order_count", byManager)
+	p.wantComputed(t, "build --select regions+ order_count")
 	p.wantRows(t, totals, `[[Ada "A.", Countess 10.50] [Hopper 7.00]]`)
 
 	t.Log("A full refresh computes an unchanged model again.")
@@ -208,4 +208,100 @@ func TestSQLClientDBT(t *testing.T) {
 	}
 	p.wantRows(t, kinds, "[[by_region m] [order_count v] [regions r] [sales v]]")
 	p.wantRows(t, totals, `[[Ada "A.", Countess 10.50] [Hopper 7.00]]`)
+
+	checkSeedEdits(t, p)
+	checkComputedModels(t, p)
+}
+
+func (p *dbtProject) write(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(p.dir, file), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantPrinted runs dbt, and checks its outcome and parts of its output.
+func (p *dbtProject) wantPrinted(t *testing.T, command string, succeeds bool, parts ...string) {
+	t.Helper()
+	printed, succeeded := p.run(t, command)
+	if succeeded != succeeds || slices.ContainsFunc(parts, func(s string) bool { return !strings.Contains(printed, s) }) {
+		t.Fatalf("dbt %s: want success %t and %q:\n%s", command, succeeds, parts, printed)
+	}
+}
+
+func checkSeedEdits(t *testing.T, p *dbtProject) {
+	const seed = "seed --select plain keyed stream"
+	p.write(t, "seeds/properties.yml", `seeds:
+  - {name: keyed, config: {unique_key: Name}}
+  - {name: stream, config: {options: {table: false}}}`)
+	p.write(t, "seeds/plain.csv", "Name,n\na,1\na,1\n,2\nb,3\nc,4\n")
+	p.write(t, "seeds/keyed.csv", "Name,n\na,1\nb,3\nc,4\n")
+	p.write(t, "seeds/stream.csv", "n\n1\n")
+	p.wantComputed(t, seed)
+	p.wantRows(t, `INSERT INTO mart.plain VALUES ('manual', 0)`, "[]")
+	for _, name := range []string{"plain", "keyed"} {
+		p.wantRows(t, fmt.Sprintf(`CREATE MATERIALIZED VIEW %s_sum AS SELECT sum(n) FROM mart.%[1]s`, name), "[]")
+		p.wantRows(t, fmt.Sprintf(`REFRESH MATERIALIZED VIEW %s_sum`, name), "[]")
+	}
+	results := func() string {
+		var all []byte
+		for _, name := range []string{"plain_sum", "keyed_sum"} {
+			body, err := p.http.Get(nodetest.Deadline(t), "/queries/"+name+"/results", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, body...)
+		}
+		return string(all)
+	}
+	before := strings.Count(results(), `"sum":`)
+
+	t.Log("Edits that keep the sums of seeds write no other sum on the way.")
+	p.write(t, "seeds/plain.csv", "Name,n\n,2\na,1\nb,4\nd,4\n")
+	p.write(t, "seeds/keyed.csv", "Name,n\na,1\nb,5\nd,2\n")
+	p.write(t, "seeds/stream.csv", "n\n1\n2\n")
+	p.wantPrinted(t, seed, true, "INSERT 4 (5 changed)", "INSERT 3 (3 changed)", "INSERT 2 (1 changed)")
+	p.wantRows(t, `TABLE mart.plain ORDER BY 1`, "[[a 1] [b 4] [d 4] [<nil> 2]]")
+	p.wantRows(t, `SELECT * FROM plain_sum, keyed_sum`, "[[11 8]]")
+	if after := results(); before == 0 || strings.Count(after, `"sum":`) != before {
+		t.Errorf("the views had written %d sums, and now have %s", before, after)
+	}
+
+	p.write(t, "seeds/keyed.csv", "Name,n\na,1\na,2\n")
+	p.write(t, "seeds/stream.csv", "n\n2\n")
+	p.wantPrinted(t, seed, false, "UNCHANGED 4", "have the unique_key a", "is truncated")
+	p.wantRows(t, `TABLE mart.keyed ORDER BY 1`, "[[a 1] [b 5] [d 2]]")
+	p.wantRows(t, `TABLE mart.stream`, "[[2]]")
+}
+
+func checkComputedModels(t *testing.T, p *dbtProject) {
+	const (
+		table = "{{ config(materialized='table') }} "
+		timed = table + "select n, now() as at from {{ ref('stream') }} -- 100%"
+		live  = table + "select n from {{ ref('stream') }}"
+		kinds = `SELECT relname::text, relkind::text FROM pg_class WHERE relname LIKE 'flip%' ORDER BY 1`
+	)
+	p.write(t, "models/timed.sql", timed)
+	p.write(t, "models/flip.sql", live)
+	p.write(t, "models/reader.sql", table+"select sum(n) from {{ ref('timed') }}")
+	p.wantPrinted(t, "run --select timed+ flip", true, `"timed" is computed once in each run`)
+	p.wantRows(t, `INSERT INTO mart.stream VALUES (5)`, "[]")
+	p.wantRows(t, `TABLE mart.reader`, "[[2]]")
+
+	t.Log("The next run has the new rows and a new column, and a materialized view becomes a table.")
+	p.edit(t, "models/timed.sql", "as at", "as at, array['', null] as list")
+	p.write(t, "models/flip.sql", timed)
+	p.wantPrinted(t, "run --select timed flip", true, "SELECT 2")
+	p.wantRows(t, `SELECT DISTINCT sum, list::text FROM mart.reader, mart.timed`, `[[7 {"",NULL}]]`)
+	p.wantRows(t, kinds, "[[flip r] [flip__dbt_computed v]]")
+
+	t.Log("It becomes a materialized view again. Dependents and the tables of others stay.")
+	p.wantRows(t, `CREATE TABLE mart.taken (n int) WITH ("table" = true)`, "[]")
+	p.write(t, "models/taken.sql", timed)
+	p.write(t, "models/flip.sql", live)
+	p.write(t, "models/timed.sql", live)
+	p.write(t, "models/strict.sql", strings.Replace(timed, "'table'", "'materialized_view'", 1))
+	p.wantPrinted(t, "run --select timed flip taken strict", false, "is a table", "MODEL+", "present time", "ERROR=3")
+	p.wantRows(t, kinds, "[[flip m]]")
+	p.wantRows(t, `SELECT * FROM mart.reader, mart.timed__dbt_computed`, "[[7 2]]")
 }

@@ -1,19 +1,17 @@
 """What the macros need from Python."""
 
-import io
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timezone
-from decimal import Decimal
-from typing import Any
+from typing import Any, cast
 
+import psycopg2
 from dbt.adapters.base import BaseRelation, available
-from dbt.adapters.leat.connections import LeatConnectionManager
+from dbt.adapters.leat.computed import ComputedModel
+from dbt.adapters.leat.connections import LeatConnectionManager, Rows, logger
+from dbt.adapters.leat.table import Table, literal
 from dbt.adapters.postgres.impl import PostgresAdapter, PostgresConfig
-from dbt_common.exceptions import CompilationError
-
-Rows = Iterable[Iterable[object]]
+from dbt_common.exceptions import CompilationError, DbtDatabaseError
 
 
 @dataclass
@@ -37,48 +35,63 @@ class LeatAdapter(PostgresAdapter):
         return "with (" + ", ".join(f"{self.quote(name)} = {option(value)}" for name, value in options.items()) + ")"
 
     @available.parse_none
-    def copy_rows(self, relation: BaseRelation, columns: str, rows: Rows) -> None:
-        """Stores all rows or none. Unlike an INSERT, a COPY is not limited to 1 MiB."""
-        sql = f"copy {relation} ({columns}) from stdin (format csv)"
-        data = io.StringIO("".join(",".join(map(csv_field, row)) + "\n" for row in rows))
-        handle = self.connections.get_thread_connection().handle
-        with self.connections.exception_handler(sql), handle.cursor() as cursor:
-            cursor.copy_expert(sql, data)
+    def create_seed(
+        self, relation: BaseRelation, definitions: list[str], names: list[str], key: list[str], append_only: bool
+    ) -> None:
+        self._table(relation).create(definitions, names, key, append_only)
 
     @available.parse_none
-    def has_rows(self, table: BaseRelation, scratch: BaseRelation, columns: str, rows: Rows) -> bool:
-        """Reports whether a table has exactly these rows, in any order.
+    def load_seed(self, relation: BaseRelation, columns: str, rows: Rows) -> int:
+        """Gives a table the rows of a file, and returns the number of changes.
 
         They are loaded into a scratch table with the same columns. So they are compared as Leat stores them, and rows
         that do not fit the table raise an error before anything has changed.
         """
-        # As numbers, 1.5 and 1.50 would be equal.
-        texts = ", ".join(f"{column.quoted}::text" for column in self.get_columns_in_relation(table))
-        old, new = f"select {texts} from {table}", f"select {texts} from {scratch}"
-        self.execute(f"drop table if exists {scratch}")  # a run that was killed leaves it behind
-        self.execute(f"create table {scratch} as select * from {table} limit 0")
+        table = self._table(relation)
+        with table.scratch("tmp", f"as select * from {table} limit 0") as scratch:
+            table.session.copy(f"{scratch} ({columns})", rows)
+            stored = scratch.rows()
+        return table.replace_rows(stored)
+
+    @available.parse_none
+    def warn_of_other_key(self, relation: BaseRelation, key: Sequence[str]) -> None:
+        table = self._table(relation)
+        columns = table.columns()
+        if [columns[i].name.lower() for i in table.key()] != [name.strip('"').lower() for name in key]:
+            logger.warning("The new unique_key of {} takes effect only with --full-refresh.", str(table))
+
+    @available.parse_none
+    def is_computed(self, relation: BaseRelation) -> bool:
+        return ComputedModel(self._table(relation)).exists()
+
+    @available.parse_none
+    def build_table_model(self, relation: BaseRelation, sql: str, key: list[str]) -> int | None:
+        """Returns None if the model has become a materialized view, or else the number of its computed rows."""
+        table = self._table(relation)
+        model = ComputedModel(table)
+        # Only CREATE finds all obstacles. While the name is taken by a table, it is tried under another one.
+        view = table.sibling("probe") if model.exists() else table
         try:
-            self.copy_rows(scratch, columns, rows)
-            _, found = self.execute(f"({old} except all {new}) union all ({new} except all {old}) limit 1", fetch=True)
-        finally:
-            self.execute(f"drop table {scratch}")
-        return not found.rows
+            table.session.run(f"create or replace materialized view {view} as\n{sql}")
+        except DbtDatabaseError as error:
+            if not isinstance(error.__cause__, psycopg2.errors.FeatureNotSupported):
+                raise
+            count = model.compute(sql, key)
+            reason = error.__cause__.diag.message_primary
+            logger.info("NOTICE:  {} is computed once in each run, and not kept up to date: {}", str(table), reason)
+            return count
+        if view != table:
+            table.session.run(f"drop materialized view {view}")
+            model.drop()
+            table.session.run(f"create materialized view {table} as\n{sql}")
+        return None
+
+    def _table(self, relation: BaseRelation) -> Table:
+        return Table(cast(LeatConnectionManager, self.connections), str(relation.schema), str(relation.identifier))
 
 
 def option(value: object) -> str:
     """Returns the SQL for the value of an option. Leat takes a list or a dictionary as a string with JSON."""
     if isinstance(value, bool | int | float):
         return json.dumps(value)
-    text = value if isinstance(value, str) else json.dumps(value)
-    return "'" + text.replace("'", "''") + "'"
-
-
-def csv_field(value: object) -> str:
-    """Returns a value of a seed as COPY reads it. Only null has no quotes."""
-    if value is None:
-        return ""
-    if isinstance(value, Decimal) and value.is_finite() and value == int(value):
-        value = int(value)  # dbt declares a column with 1.0 and 2.0 as integer
-    elif isinstance(value, datetime) and value.tzinfo:
-        value = value.astimezone(timezone.utc)  # a column without a time zone ignores the offset
-    return '"' + str(value).replace('"', '""') + '"'
+    return literal(value if isinstance(value, str) else json.dumps(value))

@@ -1,8 +1,11 @@
 """Sessions with a node."""
 
-from collections.abc import Iterator
+import io
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from datetime import datetime, timezone
+from decimal import Decimal
 from typing import Any
 
 import psycopg2
@@ -12,6 +15,8 @@ from dbt.adapters.postgres.connections import PostgresConnectionManager, Postgre
 from dbt_common.exceptions import DbtDatabaseError
 
 logger = AdapterLogger("Leat")
+
+Rows = Iterable[Iterable[object]]
 
 # dbt causes these notices in ordinary runs, with IF EXISTS and with the COMMIT before a hook.
 ROUTINE_NOTICES = (", skipping", "there is no transaction in progress")
@@ -46,6 +51,19 @@ class LeatConnectionManager(PostgresConnectionManager):
                 cursor.execute("set statement_timeout = %s", [connection.credentials.statement_timeout])
         return connection
 
+    def run(self, sql: str) -> list[tuple[Any, ...]]:
+        """Executes a statement. Unlike execute, it returns the values as they are, without guessing their types."""
+        _, cursor = self.add_query(self._add_query_comment(sql), auto_begin=False)
+        self.get_response(cursor)
+        return list(cursor) if cursor.description else []
+
+    def copy(self, target: str, rows: Rows) -> None:
+        """Stores all rows or none. Unlike an INSERT, a COPY is not limited to 1 MiB."""
+        sql = f"copy {target} from stdin (format csv)"
+        data = io.StringIO("".join(",".join(map(csv_field, row)) + "\n" for row in rows))
+        with self.exception_handler(sql), self.get_thread_connection().handle.cursor() as cursor:
+            cursor.copy_expert(sql, data)
+
     def add_commit_query(self) -> None:
         pass
 
@@ -78,3 +96,14 @@ class LeatConnectionManager(PostgresConnectionManager):
             else:
                 logger.info("{}", notice)
         return super().get_response(cursor)
+
+
+def csv_field(value: object) -> str:
+    """Returns a value of a seed as COPY reads it. Only null has no quotes."""
+    if value is None:
+        return ""
+    if isinstance(value, Decimal) and value.is_finite() and value == int(value):
+        value = int(value)  # dbt declares a column with 1.0 and 2.0 as integer
+    elif isinstance(value, datetime) and value.tzinfo:
+        value = value.astimezone(timezone.utc)  # a column without a time zone ignores the offset
+    return '"' + str(value).replace('"', '""') + '"'

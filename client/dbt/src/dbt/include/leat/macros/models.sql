@@ -7,7 +7,8 @@
 {% endmaterialization %}
 
 {% materialization table, adapter='leat' %}
-  {{ return(leat_define_view('materialized_view')) }}
+  {# Options, such as a sink, need a materialized view. #}
+  {{ return(leat_define_view('materialized_view', may_compute=not config.get('options'))) }}
 {% endmaterialization %}
 
 {% materialization incremental, adapter='leat' %}
@@ -22,7 +23,7 @@
 {% endmaterialization %}
 
 {# Leat compares the statement with the stored one, and rebuilds what a change affects. So it is sent in every run. #}
-{% macro leat_define_view(type) %}
+{% macro leat_define_view(type, may_compute=false) %}
   {% set relation = this.incorporate(type=type) %}
   {% set existing = load_cached_relation(this) %}
   {% set materialized = type == 'materialized_view' %}
@@ -31,7 +32,8 @@
 {{ sql }}
   {% endset %}
 
-  {% if existing and existing.is_table and not should_full_refresh() %}
+  {% set computed = existing and existing.is_table and adapter.is_computed(existing) %}
+  {% if existing and existing.is_table and not computed and not should_full_refresh() %}
     {% do exceptions.raise_compiler_error(
       relation ~ " is a table. Give the model another name, or run it with --full-refresh to delete the table's rows.") %}
   {% endif %}
@@ -44,16 +46,20 @@
     {% do get_assert_columns_equivalent(sql) %}
   {% endif %}
 
-  {% if existing and (existing.type != type or should_full_refresh()) %}
+  {% if existing and (existing.type != type and not (computed and may_compute) or should_full_refresh()) %}
     {# Nothing can undo the drop, so a mistake in the model has to show before it. #}
-    {% do run_query('explain ' ~ ('create materialized view ' ~ definition if materialized else sql)) %}
+    {% do run_query('explain ' ~ ('create materialized view ' ~ definition if materialized and not may_compute else sql)) %}
     {% do adapter.drop_relation(existing) %}
   {% endif %}
 
-  {% call statement('main') -%}
-    create or replace {{ 'materialized view' if materialized else 'view' }} {{ definition | trim }}
-  {% endcall %}
-  {% if materialized %}
+  {% if may_compute %}
+    {% set relation = leat_build_table_model(relation) %}
+  {% else %}
+    {% call statement('main') -%}
+      create or replace {{ 'materialized view' if materialized else 'view' }} {{ definition | trim }}
+    {% endcall %}
+  {% endif %}
+  {% if relation.is_materialized_view %}
     {# A new view computes its rows after CREATE has returned. Tests must not see only a part of them. #}
     {% do run_query('refresh materialized view ' ~ relation) %}
   {% endif %}
@@ -61,4 +67,19 @@
   {% do leat_warn_of_ignored_configs() %}
   {% do leat_run_hooks(post_hooks, [true, false]) %}
   {{ return({'relations': [relation]}) }}
+{% endmacro %}
+
+{# Returns the relation with the type that it has got. #}
+{% macro leat_build_table_model(relation) %}
+  {% do write(sql) %}
+  {% set count = adapter.build_table_model(relation, sql | trim, leat_unique_key()) %}
+  {% if count is none %}
+    {% do store_raw_result('main', message='CREATE MATERIALIZED VIEW', code='CREATE MATERIALIZED VIEW', rows_affected=-1) %}
+    {{ return(relation) }}
+  {% endif %}
+  {% if leat_unique_key() %}
+    {% do adapter.warn_of_other_key(relation, leat_unique_key()) %}
+  {% endif %}
+  {% do store_raw_result('main', message='SELECT ' ~ count, code='SELECT', rows_affected=count) %}
+  {{ return(relation.incorporate(type='table')) }}
 {% endmacro %}

@@ -6,22 +6,35 @@
   {% do store_result('agate_table', response='OK', agate_table=file) %}
 
   {% do leat_run_hooks(pre_hooks, [false, true]) %}
-  {% if not existing or not existing.is_table or should_full_refresh() %}
+  {% set creates = not existing or not existing.is_table or should_full_refresh() %}
+  {% if creates %}
     {% do drop_relation_if_exists(existing) %}
-    {% do create_csv_table(model, file) %}
-    {% do adapter.copy_rows(relation, columns, file.rows) %}
-    {% set outcome = 'CREATE' %}
-  {% elif adapter.has_rows(relation, make_intermediate_relation(relation), columns, file.rows) %}
-    {% set outcome = 'UNCHANGED' %} {# TRUNCATE would rebuild the dependents #}
-  {% else %}
-    {% do adapter.truncate_relation(relation) %}
-    {% do adapter.copy_rows(relation, columns, file.rows) %}
-    {% set outcome = 'INSERT' %}
+    {% do leat_create_seed(relation, file) %}
+  {% elif leat_unique_key() %}
+    {% do adapter.warn_of_other_key(relation, leat_unique_key()) %}
   {% endif %}
+  {% set changes = adapter.load_seed(relation, columns, file.rows) %}
+  {% set outcome = 'CREATE' if creates else 'INSERT' if changes else 'UNCHANGED' %}
   {% set count = file.rows | length %}
-  {% do store_raw_result('main', message=outcome ~ ' ' ~ count, code=outcome, rows_affected=count) %}
+  {% set message = outcome ~ ' ' ~ count ~ (' (' ~ changes ~ ' changed)' if outcome == 'INSERT' else '') %}
+  {% do store_raw_result('main', message=message, code=outcome, rows_affected=count) %}
 
   {% do leat_warn_of_ignored_configs() %}
   {% do leat_run_hooks(post_hooks, [true, false]) %}
   {{ return({'relations': [relation]}) }}
 {% endmaterialization %}
+
+{% macro leat_create_seed(relation, file) %}
+  {% set quoting = config.get('quote_columns') %}
+  {% set definitions = [] %}
+  {% for name in file.column_names %}
+    {% set type = config.get('column_types', {}).get(name) or adapter.convert_type(file, loop.index0) %}
+    {% do definitions.append(adapter.quote_seed_column(name | string, quoting) ~ ' ' ~ type) %}
+  {% endfor %}
+  {% set key = [] %}
+  {% for name in leat_unique_key() %}
+    {% do key.append(adapter.quote_seed_column(name, quoting)) %}
+  {% endfor %}
+  {% set append_only = (config.get('options') or {}).get('table') is false %}
+  {% do adapter.create_seed(relation, definitions, file.column_names, key, append_only) %}
+{% endmacro %}

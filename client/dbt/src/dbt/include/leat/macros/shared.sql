@@ -5,6 +5,11 @@
   {% endfor %}
 {% endmacro %}
 
+{% macro leat_unique_key() %}
+  {% set key = config.get('unique_key') or [] %}
+  {{ return([key] if key is string else key) }}
+{% endmacro %}
+
 {% macro leat_warn_of_ignored_configs() %}
   {% set constraints = model.get('constraints') or model.columns.values() | selectattr('constraints') | list %}
   {% for name, value, reason in [
