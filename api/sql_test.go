@@ -74,6 +74,8 @@ func TestSQLNeedsScopes(t *testing.T) {
 		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = (SELECT max(k) FROM pay)`},
 		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = 1 WHERE EXISTS (TABLE app.v)`},
 		{`INSERT INTO pay VALUES (1) ON CONFLICT DO NOTHING`},
+		{`INSERT INTO app.t VALUES (1) RETURNING k`, "owner"},
+		{`INSERT INTO app.t VALUES (1) RETURNING (SELECT max(k) FROM pay)`},
 		{`DELETE FROM app.t`, "owner"},
 		{`TABLE kv."app.n"`, "owner"},
 		{`CREATE TABLE app.u (a int)`, "owner"},
