@@ -54,10 +54,10 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 		return 0, err
 	}
 	defer changes.Close()
-	changes.ExpectColumns(table.Writer)
 	s := &subscriber{
 		table: table, project: newProjection(ctx, q.Simple()), out: newOutput(q.Query, to.Row, heldRows{}), pending: true,
 	}
+	changes.ExpectColumns(table.Writer, s.project.paths)
 	s.warn = func() { e.notify(told.News(e.queries.Caveats(table.Name))...) }
 	s.learnLabels = func() (err error) {
 		if q.checkLabels() == nil {

@@ -79,7 +79,8 @@ func TestSubscriptionsAfterAChange(t *testing.T) {
 		{"edit", totals, "sum(n)::text AS total", "ended continues", "continues continues", "continues continues"},
 		{"edit", totals, total + ", sum(n) + 1 AS more", "continues continues", "continues continues", "continues continues"},
 		{"edit", totals, "sum(n) + 0 AS total", "continues continues", "continues continues", "continues continues"},
-		{"edit", windows, "sum(n) AS revenue", "ended ended", "ended ended", "ended continues"},
+		{"edit", windows, "sum(n) AS revenue", "ended ended", "ended ended", "continues continues"},
+		{"edit", windows, total + ", sum(n) + 1 AS more", "continues continues", "continues continues", "continues continues"},
 		{"rebuild", totals, total, "ended ended", "ended ended", "continues continues"},
 		{"rebuild", windows, "sum(n) AS revenue", "ended ended", "ended ended", "continues continues"},
 		{"replace", totals, "sum(n) AS revenue", "ended ended", "ended ended", "continues continues"},
@@ -103,7 +104,7 @@ func TestSubscriptionsAfterAChange(t *testing.T) {
 			default:
 				_, err = n.Run(t.Context(), Request{SQL: "DROP MATERIALIZED VIEW v; CREATE MATERIALIZED VIEW v AS " + changed})
 			}
-			if err != nil || strings.Contains(fmt.Sprint(warnings), "state=rebuild") != strings.HasPrefix(c.fresh, "ended") {
+			if err != nil || strings.Contains(fmt.Sprint(warnings), "state=rebuild") != (c.change == "edit" && c.text == windows) {
 				t.Fatalf("%s to %s: warnings %q, error %v", c.change, changed, warnings, err)
 			}
 			time.Sleep(5 * time.Second) // of the bubble
@@ -118,4 +119,27 @@ func TestSubscriptionsAfterAChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSubscriptionIgnoresColumnsThatItDoesNotRead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE s (k int); INSERT INTO s VALUES (1);
+			CREATE MATERIALIZED VIEW v AS SELECT k, count(*) AS n FROM s GROUP BY k; TABLE v`, "1|1")
+		parsed, err := sql.Parse("SELECT k FROM subscribe(v) WHERE k > 0 LIMIT 3")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ended, r := make(chan error), Request{Settings: settings.New("ada", "leat", 1)}
+		go func() {
+			ended <- n.ExecutePrepared(t.Context(), r, &Prepared{Statement: parsed[0]}, rowStream(func() {}))
+		}()
+		time.Sleep(time.Second) // of the bubble
+		_, _, _, err = n.manager.Edit(t.Context(), []byte(`{"name":"v","sql":"SELECT k, count(*) AS m FROM s GROUP BY k"}`))
+		n.want(`INSERT INTO s VALUES (2), (3)`, "INSERT 0 2")
+		if failure := <-ended; err != nil || failure != nil {
+			t.Errorf("the edit returns %v, and the subscription %v", err, failure)
+		}
+	})
 }

@@ -6,11 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/internal/howto"
 	"leat/internal/readscope"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
@@ -22,12 +23,20 @@ import (
 // has been promised the columns that the view had when it subscribed. So its subscription ends if one of them is gone.
 // New columns do not end it.
 
-// ExpectColumns is for a subscriber that decodes rows into the columns of a description. The subscription then also
-// ends if one of these columns gets another type, or if a row lacks one. It may only be called before Next.
-func (s *Subscription) ExpectColumns(of *spec.Writer) {
-	s.columns = promisedColumns{list: sqltable.OfResults(sqltable.Query, of).Columns, typed: true}
+// ExpectColumns is for a subscriber that decodes some members of the rows into the columns of a description. Only these
+// columns can then end the subscription, and also by getting another type. It may only be called before Next.
+func (s *Subscription) ExpectColumns(of *spec.Writer, read []codecs.Path) {
+	table := sqltable.OfResults(sqltable.Query, of)
+	s.columns = promisedColumns{list: []sqltable.Column{}, typed: true}
+	for _, path := range read {
+		if c := table.ColumnAt(path); c != nil {
+			s.columns.list = append(s.columns.list, *c)
+		}
+	}
 	for _, name := range of.Members {
-		s.columns.members = append(s.columns.members, member{name, append(codecs.AppendJSONString(nil, name), ':')})
+		if slices.ContainsFunc(read, codecs.MemberPath(name).Equal) {
+			s.columns.members = append(s.columns.members, member{name, append(codecs.AppendJSONString(nil, name), ':')})
+		}
 	}
 }
 
@@ -35,7 +44,7 @@ func (s *Subscription) ExpectColumns(of *spec.Writer) {
 type promisedColumns struct {
 	list    []sqltable.Column // nil until they are needed
 	typed   bool              // it also relies on their types
-	members []member          // that each row has to have
+	members []member          // that each new row has
 	checked uint64            // the last revision of the query that is known to have the columns
 }
 
@@ -86,18 +95,30 @@ func columnsOf(ctx context.Context, c *catalogue.Catalogue, q *catalogue.Query) 
 	return nil, nil
 }
 
-// checkRow returns an error if a row was written with other columns. That is so for rows from before an edit, and for
-// those from after an edit of which this node has not heard yet.
-func (p *promisedColumns) checkRow(query string, row []byte) error {
-	for _, m := range p.members {
-		if bytes.Contains(row, m.text) || membersOf(row)[m.name] != nil {
-			continue
-		}
-		return fault.New(fault.OutOfRange, codeGone, `a row of the view of query %q lacks the column %q, because an edit has `+
-			`changed the columns; subscribe again without an offset, and if rows from before the edit remain, compute them `+
-			`again with %s`, query, m.name, howto.RebuildQuery.For(query))
+// areIn reports whether a row has all promised members.
+func (p *promisedColumns) areIn(row []byte) bool {
+	return !slices.ContainsFunc(p.members, func(m member) bool {
+		return !bytes.Contains(row, m.text) && membersOf(row)[m.name] == nil
+	})
+}
+
+// confirmTime limits the wait of confirmColumns.
+const confirmTime = 15 * time.Second
+
+// confirmColumns is called for a row that lacks a promised member. Either the row is older than the edit that added the
+// member, which is then null, or an edit of which this node has not heard yet has removed it.
+func (s *Subscription) confirmColumns(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(readscope.Without(ctx), confirmTime)
+	defer cancel()
+	config := &s.views.config
+	if err := config.Topics.Barrier(ctx, bus.MetaShard); err != nil {
+		return err
 	}
-	return nil
+	q, err := config.Catalogue.Readable(s.query.Name)
+	if err != nil {
+		return err
+	}
+	return s.columns.check(ctx, config.Catalogue, s.query, q)
 }
 
 // checkResumedColumns returns an error if the last row that the subscriber got has a column that is gone.

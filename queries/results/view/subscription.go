@@ -161,11 +161,13 @@ func (s *Subscription) Close() {
 // which may be that of take, the subscription cannot continue.
 func (s *Subscription) Next(ctx context.Context, take func(Change) error) error {
 	config := &s.views.config
+	confirmed := false // all changes of this call precede the confirmation
 	checked := func(c Change) error {
-		if c.Row != nil {
-			if err := s.columns.checkRow(s.query.Name, c.Row); err != nil {
+		if c.Row != nil && !confirmed && !s.columns.areIn(c.Row) {
+			if err := s.confirmColumns(ctx); err != nil {
 				return err
 			}
+			confirmed = true
 		}
 		return take(c)
 	}
