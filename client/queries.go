@@ -11,8 +11,9 @@ import (
 
 // Queries are the continuous queries of a cluster.
 type Queries struct {
-	client *Client
-	node   string // see On
+	client    *Client
+	node      string // see On
+	allowLoss bool   // see AllowingLoss
 }
 
 // Queries returns the continuous queries of the cluster.
@@ -20,7 +21,16 @@ func (c *Client) Queries() Queries { return Queries{client: c} }
 
 // On returns queries whose Create, Rebuild and Restart put a query on the node with a name. With "", the cluster
 // chooses. Nodes of release 0.5 or earlier ignore the name.
-func (q Queries) On(node string) Queries { return Queries{q.client, node} }
+func (q Queries) On(node string) Queries {
+	q.node = node
+	return q
+}
+
+// AllowingLoss returns queries whose Rebuild starts even if the spec is unchanged and rows may be lost or repeated.
+func (q Queries) AllowingLoss() Queries {
+	q.allowLoss = true
+	return q
+}
 
 // withNode adds the node of On to the parameters of a request.
 func (q Queries) withNode(query url.Values) url.Values {
@@ -58,10 +68,14 @@ func (q Queries) Edit(ctx context.Context, name string, spec []byte) (done Accep
 }
 
 // Rebuild replaces the spec of a query after the results of the new spec have been computed from the start. Until then
-// Query.Rebuild has the progress. The spec may be unchanged. During a rebuild with another spec, the spec that the
-// query runs with cancels that rebuild.
+// Query.Rebuild has the progress. The spec may be unchanged, but see AllowingLoss. During a rebuild with another spec,
+// the spec that the query runs with cancels that rebuild.
 func (q Queries) Rebuild(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return q.send(ctx, http.MethodPut, Path("queries", name), q.withNode(url.Values{"state": {"rebuild"}}), spec)
+	query := q.withNode(url.Values{"state": {"rebuild"}})
+	if q.allowLoss {
+		query.Set("allow_loss", "1")
+	}
+	return q.send(ctx, http.MethodPut, Path("queries", name), query, spec)
 }
 
 func (q Queries) send(ctx context.Context, method, path string, query url.Values, spec []byte) (Accepted, error) {

@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
+	"leat/queries/results/sweep"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
 )
@@ -41,6 +42,7 @@ type round struct {
 	caused    map[string]bool // those of them that get it because of the change
 	updates   []update
 	obstacles []obstacle
+	accepted  []string // warnings about the losses that the change allows
 }
 
 // update is the next entry of a query.
@@ -72,6 +74,7 @@ func (c *cascade) run() error {
 			c.warn(o.warning)
 		}
 	}
+	c.result.Warnings = append(c.result.Warnings, c.accepted...)
 	for _, q := range affected {
 		c.report(q)
 		c.markTruncated(q)
@@ -273,8 +276,12 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 		c.obstacles = append(c.obstacles, c.foreign(q))
 		return nil
 	}
-	if caused && !c.change.AllowLoss {
-		if loss := c.editor.losses.Of(q, next, c.change.Topic); loss != "" {
+	if caused {
+		switch loss := c.editor.losses.Of(q, next, c.change.Topic); {
+		case loss == "":
+		case c.change.AllowLoss:
+			c.accepted = append(c.accepted, sweep.Warning(q.Name, loss))
+		default:
 			c.obstacles = append(c.obstacles, c.losing(q, loss))
 			return nil
 		}

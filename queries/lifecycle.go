@@ -156,8 +156,8 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	return lc.catalogue.Alter(ctx, "restart", name, restart)
 }
 
-// RestartWarnings returns a warning for each sink that would lose keys for good if a query were restarted now. It
-// returns none if it cannot find the query; Restart reports why.
+// RestartWarnings says what would be lost if a query were restarted now. It returns nothing if it cannot find the
+// query; Restart reports why.
 func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
 	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
@@ -26,6 +27,9 @@ import (
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. The spec may be the one that the query already has.
+//
+// The warnings say what the rebuild loses. Scripts send unchanged specs, so such a spec starts no rebuild with a loss
+// unless ctx comes from AllowingLoss.
 //
 // During a rebuild, the spec of that rebuild lets it continue, and existing is true. The spec of the current version
 // cancels it, unless the tables of a source have changed since. If no rebuild is in progress after the call, one of the
@@ -70,6 +74,13 @@ func (ed *editor) Rebuild(
 			if err := ed.readerGuard.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
+			if warning := ed.reasonToKeep(ctx, q, built, next); warning != "" {
+				e.Rebuild, losses, existing = nil, spec.Warnings{warning}, true
+				if spec.Differences(q.Spec, text) == nil {
+					e.Text = writtenText(body)
+				}
+				return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
+			}
 			losses = slices.Concat(ed.losses.Warnings(q, built), retypedSince04(ctx, ed.catalogue, q, next),
 				ed.compiler.formerLabels(ctx, q, next))
 			if q.Paused {
@@ -82,6 +93,33 @@ func (ed *editor) Rebuild(
 		return "", nil, false, err
 	}
 	return name, append(warnings, losses...), existing, nil
+}
+
+type allowLossKey struct{}
+
+// AllowingLoss returns a context in which Rebuild accepts a loss even for an unchanged spec.
+func AllowingLoss(ctx context.Context) context.Context {
+	return context.WithValue(ctx, allowLossKey{}, true)
+}
+
+// reasonToKeep returns a warning if q must keep its results instead of being replaced by built, whose plan is next.
+func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) string {
+	hasSpec := func(v *catalogue.Query) bool {
+		return v != nil && spec.Differences(spec.Reworded(v.Spec, built.Spec), built.Spec) == nil
+	}
+	if ctx.Value(allowLossKey{}) != nil || !hasSpec(q) || hasSpec(q.Rebuild) {
+		return ""
+	}
+	losses, lacksRecords := ed.losses.WithReaders(q, built)
+	moves := built.Shard != q.Shard // the caller has named another node, so the call is no mere repetition
+	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, next, q) {
+		return ""
+	}
+	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) { // only a rebuild continues it
+		return ""
+	}
+	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
+		strings.Join(losses, "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
 }
 
 const (
@@ -99,11 +137,13 @@ func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 		return false
 	}
 	p, err := ed.catalogue.Compile(ctx, v)
-	if err != nil {
-		return false
-	}
+	return err == nil && (ed.tablesHaveChanged(ctx, p) || p.TablesDiffer(next))
+}
+
+// tablesHaveChanged reports whether a migration has changed keys, types or labels that a plan relies on.
+func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 	present, _ := p.PresentTables(ed.compiler.presentTables(ctx)) // after an error there is nothing to compare with
-	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped || p.TablesDiffer(next)
+	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
 // rebuildOf returns the version that the status of a query shows as its rebuild, or nil. That is the current version

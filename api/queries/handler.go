@@ -79,6 +79,10 @@ func (h *Handler) Put(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	allowLoss, err := req.Params.Flag("allow_loss")
+	if err != nil {
+		return err
+	}
 	if state != "" {
 		change := h.queries.Edit
 		if state == "rebuild" {
@@ -89,7 +93,7 @@ func (h *Handler) Put(req *transport.Request) error {
 			return fault.New(fault.Invalid, "invalid_parameter",
 				"An edit keeps the query on its node; state=rebuild can move it").With("parameter", "node")
 		case err == nil:
-			return h.createSpec(req, written, plain, h.editing(change))
+			return h.createSpec(req, written, plain, h.editing(change, allowLoss))
 		case !isUnknown(err):
 			return err
 		}
@@ -112,8 +116,11 @@ func onNode(ctx context.Context, req *transport.Request) context.Context {
 type accept func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 
 // editing adapts Edit or Rebuild to the results of Create: existing is always true.
-func (h *Handler) editing(change accept) accept {
+func (h *Handler) editing(change accept, allowLoss bool) accept {
 	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
+		if allowLoss {
+			ctx = queries.AllowingLoss(ctx)
+		}
 		if name, warnings, _, err = change(ctx, body); err == nil {
 			warnings = append(warnings, h.queries.BrokenViews(ctx, name)...)
 		}

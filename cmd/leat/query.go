@@ -419,7 +419,7 @@ func resumedOutcome(state string, warnings []string) string {
 
 func newQueryEdit(s *session) *cobra.Command {
 	var file, node string
-	var rebuild bool
+	var rebuild, allowLoss bool
 	c := &cobra.Command{
 		Use:   "edit NAME [-f SPEC.json]",
 		Short: "Change the spec of a query, which keeps its state and results",
@@ -429,17 +429,24 @@ state is refused.
 
 --rebuild computes the results again from the start, with a changed or an unchanged spec. It
 allows any change. The old spec keeps running until the new one has caught up. To cancel a rebuild,
-send the old spec without --rebuild.`,
+send the old spec without --rebuild.
+
+A rebuild warns if records have expired, or if a sink would get rows twice. With an unchanged spec,
+it then starts only with --allow-loss.`,
 		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --rebuild",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if node != "" && !rebuild {
 				return usage("--node needs --rebuild, because an edit keeps the state on its node")
 			}
+			queries := c.Queries().On(node)
+			if allowLoss {
+				queries = queries.AllowingLoss()
+			}
 			send := func(spec []byte, err error) error {
 				if err != nil {
 					return err
 				}
-				return s.sendSpec(cmd.Context(), c.Queries().On(node), args[0], spec, rebuild)
+				return s.sendSpec(cmd.Context(), queries, args[0], spec, rebuild)
 			}
 			if file != "" {
 				return send(s.readSpec(file))
@@ -454,6 +461,7 @@ send the old spec without --rebuild.`,
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
 	once(c.Flags(), "file")
 	c.Flags().BoolVar(&rebuild, "rebuild", false, "compute the results again, from the start of the sources")
+	allowLossFlag(c.Flags(), &allowLoss)
 	nodeFlag(c, &node, "its present one")
 	return c
 }

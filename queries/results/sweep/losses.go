@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/log"
 	"leat/log/bus"
@@ -15,8 +16,8 @@ import (
 	"leat/queries/spec"
 )
 
-// Losses predicts which sweeps delete keys that cannot be computed again, because their records are gone. It leaves out
-// what it cannot read: a query has to be restarted even if its shard is down.
+// Losses predicts what is lost by computing a query again. Its methods do not fail, because
+// a query has to be restarted even if its shard is down.
 type Losses struct {
 	Catalogue *catalogue.Catalogue
 	Topics    Topics
@@ -41,9 +42,47 @@ func (g gaps) cause(q, next *catalogue.Query) (cause string) {
 	return cause
 }
 
-// Warnings returns a warning for each sink that loses keys if next replaces the current version of q. These are the
-// sink of q and those of the queries that read it, which are rebuilt too.
+// Warnings says what is lost if next replaces the current version of q: rows of q and of the queries that read it,
+// which are rebuilt too, and keys in their sinks.
 func (l Losses) Warnings(q, next *catalogue.Query) (warnings spec.Warnings) {
+	swept := l.sweptKeys(q, next)
+	losses, _ := l.WithReaders(q, next)
+	for _, loss := range losses {
+		if !slices.ContainsFunc(swept, func(w string) bool { return strings.HasPrefix(w, loss) }) {
+			warnings = append(warnings, Warning(q.Name, loss))
+		}
+	}
+	return append(warnings, swept...)
+}
+
+// Warning returns the warning about a loss that is accepted.
+func Warning(query, loss string) string {
+	return fmt.Sprintf("computing %q again may lose or repeat rows: %s", query, loss)
+}
+
+// WithReaders is like Of, but returns all losses, including those of the queries that read q. The token of the caller
+// may not cover these, so their topics are not named. lacksRecords is false if rows would only be repeated.
+func (l Losses) WithReaders(q, next *catalogue.Query) (losses []string, lacksRecords bool) {
+	records, repeats := l.of(q, next, "", nil)
+	losses, lacksRecords = []string{records, repeats}, records != ""
+	rerun := []string{q.Name}
+	readers, _ := l.Catalogue.Dependents(q.Name)
+	for _, r := range readers {
+		records, repeats := l.of(r, r, "", rerun)
+		if records != "" {
+			lacksRecords = true
+			losses = append(losses, fmt.Sprintf("query %q depends on it, and cannot read all of its records again", r.Name))
+		}
+		if repeats != "" {
+			losses = append(losses, fmt.Sprintf("query %q depends on it, and %s", r.Name, repeats))
+		}
+		rerun = append(rerun, r.Name)
+	}
+	return slices.DeleteFunc(losses, func(loss string) bool { return loss == "" }), lacksRecords
+}
+
+// sweptKeys returns a warning for each sink that deletes keys for good. It leaves out what it cannot read.
+func (l Losses) sweptKeys(q, next *catalogue.Query) (warnings spec.Warnings) {
 	if next.Unreadable != nil {
 		return nil
 	}
@@ -70,37 +109,43 @@ func (l Losses) Warnings(q, next *catalogue.Query) (warnings spec.Warnings) {
 
 // Of says what is lost if next replaces the current version of q, or returns "". That is a record which the current
 // version has read and next cannot read, or the guarantee that a sink gets each row once. The records of the topic
-// erased do not count, because the caller deletes them on purpose. Unlike Warnings, it reports what it cannot read.
+// erased do not count, because the caller deletes them on purpose. What it cannot read counts as a loss.
 func (l Losses) Of(q, next *catalogue.Query, erased string) string {
+	return cmp.Or(l.of(q, next, erased, nil))
+}
+
+// of returns the two kinds of losses of Of. The queries in rerun write their results again, so those are complete.
+func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (records, repeats string) {
 	if q.Unreadable != nil || next.Unreadable != nil {
-		return ""
+		return "", ""
 	}
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
-		return unknownLoss(err)
+		return unknownLoss(err), ""
 	}
 	isKept := func(s *spec.Source) bool { return s.Topic != erased && !slices.Contains(q.Truncated, s.Topic) }
 	if !slices.ContainsFunc(q.Parsed.Topics(), isKept) {
-		return ""
+		return "", ""
 	}
 	for _, source := range plan.SourcesOf(next.Parsed) {
+		if source.Writer != nil && slices.Contains(rerun, source.Writer.Name) {
+			continue
+		}
 		for i, read := range q.Parsed.Topics() {
 			if read.Topic != source.Topic || !isKept(read) || i >= len(saved.Sources) {
 				continue
 			}
-			if loss := l.lostOf(&source, saved.Sources[i]); loss != "" {
-				return loss
-			}
+			records = cmp.Or(records, l.lostOf(&source, saved.Sources[i]))
 		}
 	}
 	for _, to := range next.Sinks {
 		again := func(s sink.Sink) bool { return s.Log == to.Log && s.String() == to.String() && s.Address == to.Address }
 		appends := !to.Keyed() || to.Topic != "" && !next.Parsed.Rows.HasView() // the key of an event replaces nothing
 		if to.Log == output.Results && appends && saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
-			return "its sink appends rows, and would get all of them a second time"
+			return records, "its sink appends rows, and would get all of them a second time"
 		}
 	}
-	return ""
+	return records, ""
 }
 
 // lostOf says why a source cannot read the records again that a version has read, or returns "".
