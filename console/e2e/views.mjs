@@ -117,6 +117,10 @@ check('a rebuild that loses rows needs consent, and the options of the view stay
   await heading('seen').waitFor()
   await becomes(() => rowsOf('TABLE seen'), [{ page: 'a' }])
   assert.deepEqual((await call('GET', '/queries/seen')).spec.sink, { topic: 'seen_pages' })
+  await button('Rebuild').click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Rebuild' }).click()
+  await button('Rebuild anyway').click()
+  await page.getByText('seen is being rebuilt.').waitFor()
 })
 
 check('a save that runs out of time counts only if the definition is stored', async () => {

@@ -5484,6 +5484,7 @@ export interface operations {
             query?: {
                 state?: string;
                 node?: string;
+                allow_loss?: string;
             };
             header?: never;
             path: {

@@ -18,7 +18,7 @@ import { go, link, route } from '../route'
 import { may } from '../session'
 import { loadSources } from '../sources'
 import { count, plural } from '../ui/format'
-import { ask, CopyCurl, Name, Panel, Problem, tell } from '../ui/parts'
+import { ask, CopyCurl, Name, Panel, Problem, tellOutcome } from '../ui/parts'
 import { columnsOf } from '../ui/rows'
 import { parseSpec, writtenSpec } from '../written'
 
@@ -145,8 +145,8 @@ export function Edit({ name }: { name?: string }) {
       const started = await launch(text, name, original)
       if (started !== undefined) {
         sessionStorage.removeItem(draftKey)
-        tell(name === started ? `${started} has the new spec` : `${started} started`)
-        go(link(['queries', started]))
+        tellOutcome(name === started.name ? `${name} has the new spec` : `${started.name} started`, started.warnings)
+        go(link(['queries', started.name]))
       }
     } catch (problem) {
       setError(problem)
@@ -216,21 +216,24 @@ function nameIn(text: string): string {
   }
 }
 
-/** Starts or changes the query and answers its name; undefined where the reader thought better of it. */
-async function launch(text: string, edited: string | undefined, original: string): Promise<string | undefined> {
-  if (edited === undefined || nameIn(text) !== edited) return (await call('post', '/queries', { body: text })).name
-  if (text === original) return edited
+/** Only a rebuild has warnings that the editor has not shown yet. */
+type Launched = { name: string; warnings?: string[] }
+
+/** Starts or changes the query; undefined where the reader thought better of it. */
+async function launch(text: string, edited: string | undefined, original: string): Promise<Launched | undefined> {
+  if (edited === undefined || nameIn(text) !== edited) return { name: (await call('post', '/queries', { body: text })).name }
+  if (text === original) return { name: edited }
   const now = writtenSpec(await call('get', '/queries/{query}', { path: { query: edited } }))
   const replaced = 'Somebody has changed the query since you opened it. Your spec takes the place of theirs.'
   if (now !== original && !(await ask(`Replace the spec of ${edited}?`, replaced, 'Replace'))) return undefined
   const change = (state: string) => call('put', '/queries/{query}', { path: { query: edited }, query: { state }, body: text })
   try {
-    return (await change('keep')).name
+    return { name: (await change('keep')).name }
   } catch (error) {
     if (!(error instanceof Refusal) || error.code !== 'state_incompatible') throw error
   }
   const what = 'The state of the query does not fit this spec. A rebuild reads all records again with the new spec, while the old one keeps running. When it has caught up, all its rows are added to the results.'
-  return (await ask(`Rebuild ${edited}?`, what, 'Rebuild', false)) ? (await change('rebuild')).name : undefined
+  return (await ask(`Rebuild ${edited}?`, what, 'Rebuild', false)) ? change('rebuild') : undefined
 }
 
 function Findings({ judged }: { judged: Judgement | undefined }) {

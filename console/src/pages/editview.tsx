@@ -12,8 +12,8 @@ import { Dependents } from '../sql/dependents'
 import { Failed, useMarks, type Failure } from '../sql/failure'
 import { sqlLanguage } from '../sql/language'
 import { loadReplacement, parseReplacement, replaceView, type Saved } from '../sql/replacement'
-import { plural, sentence } from '../ui/format'
-import { CopyCurl, Panel, Problem, tell, tellFailure, tellWarning } from '../ui/parts'
+import { plural } from '../ui/format'
+import { CopyCurl, Panel, Problem, tellFailure, tellOutcome } from '../ui/parts'
 
 const pauseMs = 350
 
@@ -41,8 +41,7 @@ export function EditView({ query }: { query: QueryStatus }) {
 
 function announce(name: string, { warnings, rebuilding }: Saved): void {
   const done = rebuilding ? `${name} is saved, and the rebuilds continue` : `${name} has the new definition`
-  if (warnings.length === 0) tell(done)
-  else tellWarning([`${done}.`, ...warnings.map(sentence)].join('\n'))
+  tellOutcome(done, warnings)
 }
 
 function Editing({ query, original }: { query: QueryStatus; original: string }) {

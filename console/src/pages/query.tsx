@@ -14,7 +14,7 @@ import { Course } from '../ui/course'
 import { bytes, duration, percent, plural, rate, sentence, short } from '../ui/format'
 import { Ledger } from '../ui/ledger'
 import { NoRows } from '../ui/norows'
-import { ask, attempt, copy, Panel, Problem, State, Tabs, tell, tellFailure, Time } from '../ui/parts'
+import { ask, attempt, copy, Panel, Problem, State, Tabs, tell, tellFailure, tellOutcome, Time } from '../ui/parts'
 import { OperatorGraph } from '../ui/plan'
 import { RowTable, type Lead } from '../ui/rows'
 import { Warnings, withCalls } from '../ui/warnings'
@@ -141,7 +141,7 @@ function Missing({ name, error }: { name: string; error: unknown }) {
   )
 }
 
-const act = (name: string, what: 'pause' | 'resume' | 'restart', done: string, reload: () => void): Promise<void> =>
+const act = (name: string, what: 'pause' | 'resume', done: string, reload: () => void): Promise<void> =>
   attempt(() => call('post', `/queries/{query}/${what}`, { path: { query: name } }), done, reload)
 
 /** The pause lets a query continue even if records were deleted before it read them. */
@@ -153,14 +153,27 @@ async function retry(name: string, reload: () => void): Promise<void> {
 function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) {
   const { name, state } = query
   const restart = async () => {
-    if (await ask(`Restart ${name}?`, 'Its results and state are emptied, and all records are read again.', 'Restart')) await act(name, 'restart', `${name} starts over`, reload)
+    if (!(await ask(`Restart ${name}?`, 'Its results and state are emptied, and all records are read again.', 'Restart'))) return
+    try {
+      const { warnings } = await call('post', '/queries/{query}/restart', { path: { query: name } })
+      tellOutcome(`${name} starts over`, warnings)
+    } catch (error) {
+      tellFailure(error)
+    }
+    reload()
   }
   const rebuild = async () => {
     const what = 'All records are read again with the same spec, while the query keeps running. When that has caught up, all its rows are added to the results.'
     if (!(await ask(`Rebuild ${name}?`, what, 'Rebuild', false))) return
     try {
-      const { rebuilding, warnings } = await call('put', '/queries/{query}', { path: { query: name }, query: { state: 'rebuild' }, body: writtenSpec(query) })
-      tell(rebuilding === false ? sentence(warnings.join('; ')) : `${name} is being rebuilt`)
+      const send = (allowLoss: string) => call('put', '/queries/{query}', { path: { query: name }, query: { state: 'rebuild', allow_loss: allowLoss }, body: writtenSpec(query) })
+      let answer = await send('0')
+      const loss = answer.warnings.find((warning) => warning.includes('allow_loss'))
+      if (loss !== undefined) {
+        if (!(await ask(`Rebuild ${name} anyway?`, sentence(loss.slice(0, loss.lastIndexOf(';'))), 'Rebuild anyway'))) return
+        answer = await send('1')
+      }
+      tellOutcome(answer.rebuilding === false ? `${name} is not rebuilt` : `${name} is being rebuilt`, answer.warnings)
       reload()
     } catch (error) {
       tellFailure(error)

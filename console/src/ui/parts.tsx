@@ -2,7 +2,7 @@ import { signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { Refusal } from '../api/client'
-import { exactTime, localTime, shortTimes, utcTime } from './format'
+import { exactTime, localTime, sentence, shortTimes, utcTime } from './format'
 
 /** A time in the reader's zone; the tooltip has it in UTC and, with `raw`, the number. */
 export function Time({ ms, raw }: { ms: number; raw?: boolean }) {
@@ -104,6 +104,12 @@ export function tellFailure(error: unknown): void {
 export function tellWarning(text: string): void {
   clearTimeout(toastTimer)
   toast.value = { text, kind: 'warned' }
+}
+
+/** Says what has been done, with the warnings of the node. */
+export function tellOutcome(done: string, warnings: string[] = []): void {
+  if (warnings.length === 0) tell(done)
+  else tellWarning([`${done}.`, ...warnings.map(sentence)].join('\n'))
 }
 
 /** Runs an action, says how it went, and then calls `after`. */
