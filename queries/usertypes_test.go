@@ -186,6 +186,7 @@ func TestWarningSaysToRebuildAViewThatIsOlderThanTheType(t *testing.T) {
 func TestWarningSaysThatASinkKeyNeedsText(t *testing.T) {
 	withTickets(t, func(s *sourceScene) {
 		const sink = `,"sink":{"kv":"x","key":"email"}`
+		s.startAgain(func(c *ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		s.create(named("q", `"sql":"SELECT email, max(level) AS v FROM shop.t GROUP BY 1"`+sink))
 		s.wantWarnings("q", "the sink key that is valid only for text", "the sink key that is valid only for text")
 		s.check(s.send(s.Rebuild, named("q", `"sql":"SELECT lower(email) email, max(level) v FROM shop.t GROUP BY 1"`+sink)))

@@ -40,6 +40,7 @@ const (
 	KeepHeaders
 	KeepKey
 	Prefetch
+	RegroupedRows
 
 	count
 )
@@ -82,6 +83,7 @@ var definitions = [count]struct {
 	KeepHeaders:    {V07, `"keep_headers"`},
 	KeepKey:        {V07, `"key": "key()" for sinks`},
 	Prefetch:       {V07, "prefetching of reads"},
+	RegroupedRows:  {V07, "sink keys that rely on citext"},
 }
 
 // String returns the name of the feature in messages.

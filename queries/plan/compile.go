@@ -18,10 +18,11 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 
 // compileDraft is CompileDraft for one value of Semantics.PlainProtobuf.
 func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
+	n.SQLTables = n.withProvenKey(ctx, draft)
 	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
 	if fallback, ok := n.fallbackFor(q); ok && p == nil {
-		return fallback.compileDraft(ctx, draft)
+		return n.compileFallback(ctx, draft, fallback)
 	}
 	if p != nil || q == nil || n.Keys != BestKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
 		return p, warnings, problems

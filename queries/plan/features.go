@@ -17,6 +17,7 @@ func (p *Plan) Features() (needed []feature.Feature) {
 		}
 	}
 	need(feature.KeepLatest, p.DropsLatest())
+	need(feature.RegroupedRows, p.query.Statement != nil && p.query.Statement.Tables.Options().UniqueBy != nil)
 	for i := range p.Sources {
 		s := &p.Sources[i]
 		need(feature.RecordOptions, s.hasLines)

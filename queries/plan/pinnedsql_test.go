@@ -106,7 +106,7 @@ func readPinnedTables(t *testing.T) (tables pinnedTables) {
 // text, so that some joins are ordered by size and others by the rule for ties.
 func (tables pinnedTables) compile(t *testing.T, version int, statement string) *Plan {
 	t.Helper()
-	pins := &sqltable.Pins{Planner: version, Tables: map[string]*sqltable.Definition{}}
+	pins := &sqltable.Pins{Planning: sqltable.Planning{Planner: version}, Tables: map[string]*sqltable.Definition{}}
 	for name, d := range tables {
 		sizes := []int64{0, 10, 1000, 1000, 100_000}
 		d.Rows = sizes[crc32.ChecksumIEEE([]byte(name+statement))%uint32(len(sizes))]

@@ -120,6 +120,7 @@ func keyMembersOf(key []relation.Column) (members []spec.KeyMember) {
 			members = append(members, spec.KeyMember{Name: c.Name, Path: c.Path.String()})
 		}
 		members[len(members)-1].Caseless = c.Caseless
+		members[len(members)-1].Implied = c.Implied
 	}
 	return members
 }

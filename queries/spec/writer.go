@@ -108,8 +108,9 @@ type KeyMember struct {
 	// Path says where the rows have the value. If it is empty, only the key of the record has it, and Name is that of a
 	// hidden member or "key()".
 	Path string `json:"path,omitempty"`
-	// Caseless is relation.Column.Caseless.
+	// Caseless and Implied are those of relation.Column.
 	Caseless bool `json:"caseless,omitempty"`
+	Implied  bool `json:"implied,omitempty"`
 }
 
 // Others are the queries that a spec may read.

@@ -69,6 +69,8 @@ type Options struct {
 	// replaces an Unknown one by the type that its first use implies.
 	Describe   []sqltype.Type
 	Subscribes bool // subscribe() is allowed
+	// UniqueBy names outputs that the caller knows to be unique together. They become the key of the rows.
+	UniqueBy []string
 }
 
 // Query is a SELECT that has been bound and optimized. It is immutable.
@@ -181,7 +183,7 @@ func bindVersion(s *Select, o Options) (q *Query, err error) {
 	defer logical.Recover(&err)
 	q = &Query{Limit: -1, listed: s.node.ValuesLists != nil, isSet: s.isSet, statement: s.node, options: o}
 	b := q.newBinder()
-	r := b.query(s.node, nil)
+	r := b.regrouped(b.query(s.node, nil))
 	if top, is := r.rows.Op.(logical.TopN); is && o.Once && len(top.Order)+len(top.Partition)+len(r.order) == 0 &&
 		top.Offset == 0 {
 		r.rows, q.Limit = r.rows.Inputs[0], top.Limit

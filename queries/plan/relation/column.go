@@ -23,6 +23,9 @@ type Column struct {
 	Value Expr
 	// Caseless is set for a part of a key that has a citext in lower case. After a union, only some rows may have one.
 	Caseless bool
+	// Implied is set for a part of a key that follows from the others, provided that no table has two keys that differ
+	// only in the case of a citext. Only lookups use it, and they check that.
+	Implied bool
 
 	values   values // set by the node that defines the column
 	nullable bool   // it may also be null, whatever values says
@@ -84,7 +87,7 @@ func (c Column) with(v values) Column {
 func (c Column) of(record Column) Column {
 	return Column{
 		ID: record.ID.Field(c.Path), Name: c.Name, Path: c.Path, Member: c.Member, Hidden: c.Hidden, Caseless: c.Caseless,
-		values: fieldValues{record.values, c.Path}, decoded: true,
+		Implied: c.Implied, values: fieldValues{record.values, c.Path}, decoded: true,
 	}
 }
 

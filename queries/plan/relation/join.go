@@ -33,6 +33,8 @@ type Join struct {
 	// On has the left and the right value of each pair that must be equal. The ID of a value is that of the column which
 	// it is known to have.
 	On [][2]Output
+	// Citext has the columns of each side that On compares regardless of case. The ID of an expression is zero.
+	Citext [2][]ColumnID
 	// Unkeyed means that On compares two constants, because a side has at most one row.
 	Unkeyed bool
 	// Filtered means that there is a further Condition on pairs. An empty one has no tree.
@@ -98,6 +100,7 @@ func (j Join) derive(inputs []*Node) Properties {
 		p.Key, p.NullableKey, p.EitherKey = right.Key, right.NullableKey, false
 	default:
 		p.Key, p.NullableKey = slices.Concat(left.Key, right.Key), left.NullableKey || right.NullableKey
+		j.markImplied(p.Key[:len(left.Key)], p.Key[len(left.Key):])
 		p.EitherKey = leftOnce && rightOnce && len(p.Key) == 2 && len(j.On) == 1 && !j.Filtered
 		if j.Type == Full && left.NullableKey && right.NullableKey && j.Present != nil {
 			p.Key = append(p.Key, *j.Present)
@@ -112,6 +115,25 @@ func (j Join) compares(side int, key []Column) bool {
 	return !slices.ContainsFunc(key, func(c Column) bool {
 		return !slices.ContainsFunc(j.On, func(pair [2]Output) bool { return pair[side].ID == c.ID })
 	})
+}
+
+// markImplied sets Column.Implied in the key of a side that has at most one partner for each row of the other side.
+func (j Join) markImplied(left, right []Column) {
+	determines := func(side int, key []Column) bool {
+		return j.compares(side, slices.DeleteFunc(slices.Clone(key), func(c Column) bool {
+			return c.Implied || slices.Contains(j.Citext[side], c.ID) || c.Caseless && j.Citext[side] != nil
+		}))
+	}
+	var implied []Column
+	switch {
+	case determines(1, right) && (j.Type == Inner || j.Type == Left):
+		implied = right
+	case determines(0, left) && (j.Type == Inner || j.Type == Right):
+		implied = left
+	}
+	for i := range implied {
+		implied[i].Implied = true
+	}
 }
 
 // Pairs returns the rows that the Condition of a join reads. They have the right row of a semi or an anti join, too.

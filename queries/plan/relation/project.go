@@ -33,7 +33,7 @@ func (pr Project) derive(inputs []*Node) Properties {
 		case pr.Outputs != nil || !in.Reaches(part) || HasHidden(p.Key, part):
 			part = pr.Hide(part.Name, p.Key)
 		}
-		part.Caseless = in.Key[i].Caseless
+		part.Caseless, part.Implied = in.Key[i].Caseless, in.Key[i].Implied
 		p.Key = append(p.Key, part)
 	}
 	return p

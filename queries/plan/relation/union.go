@@ -77,6 +77,7 @@ func keyOfUnion(inputs []*Node) []Column {
 			c = first[part]
 		}
 		c.Caseless = slices.ContainsFunc(inputs, func(in *Node) bool { return part < len(in.Key) && in.Key[part].Caseless })
+		c.Implied = !slices.ContainsFunc(inputs, func(in *Node) bool { return part < len(in.Key) && !in.Key[part].Implied })
 		key = append(key, c)
 	}
 	return key

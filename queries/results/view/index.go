@@ -96,6 +96,13 @@ func (t *table) dropIndexes(e *edit, drop func(index) bool) {
 
 // index appends the changes that add rows to an index, and remove those that have no encoding.
 func (t *table) index(changes []change, ix index, rows []record) []change {
+	if ix.KeyParts != nil {
+		for _, r := range rows {
+			key := slices.Concat(t.prefix(ix.Space), partsOf(r.group, ix.KeyParts), r.group)
+			changes = append(changes, change{key: key, value: r.encoded})
+		}
+		return changes
+	}
 	texts := make([][]byte, len(rows))
 	for i := range rows {
 		texts[i] = output.Readable(rows[i].row)

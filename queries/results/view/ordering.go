@@ -27,6 +27,8 @@ type ordering struct {
 	Then []sortKey `json:",omitempty"` // for rows with equal values
 	// Alone means that Then is only for rows without a value for the first key.
 	Alone bool `json:",omitempty"`
+	// KeyParts sorts the rows by these parts of their groups. Path is then a placeholder that no row has.
+	KeyParts []int `json:",omitempty"`
 }
 
 const (
@@ -101,7 +103,8 @@ func (o *ordering) equal(other *ordering) bool {
 		return a.Descending == b.Descending && a.Type == b.Type && a.Numeric == b.Numeric && a.Time == b.Time &&
 			slices.Equal(a.Path, b.Path)
 	}
-	return o.Alone == other.Alone && same(o.sortKey, other.sortKey) && slices.EqualFunc(o.Then, other.Then, same)
+	return o.Alone == other.Alone && same(o.sortKey, other.sortKey) && slices.EqualFunc(o.Then, other.Then, same) &&
+		slices.Equal(o.KeyParts, other.KeyParts)
 }
 
 // paths returns the paths of the values of the keys.

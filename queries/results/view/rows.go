@@ -108,6 +108,13 @@ func (rows *Rows) records() iter.Seq[record] {
 	}
 }
 
+func (rows *Rows) isEmpty() bool {
+	for range rows.records() {
+		return false
+	}
+	return true
+}
+
 // latest returns the latest row of a group. It is valid until the cursor moves.
 func (rows *Rows) latest(group []byte) (_ record, found bool) {
 	r, found := rows.table.latest(rows.cursor, group)

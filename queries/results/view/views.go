@@ -118,13 +118,19 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	if err != nil {
 		return nil, err
 	}
+	var row []byte
+	var empty bool
 	groups, err := groupsFor(q.Parsed, keys, nil, windowStart != nil)
-	if err != nil {
+	switch {
+	case err == nil:
+		row, empty, err = v.find(ctx, q, groups, windowStart)
+		if err == nil && row == nil && !q.Semantics().As04() { // release 0.4 groups times by their texts
+			row, err = v.findInOtherNotations(ctx, q, keys, windowStart, len(groups))
+		}
+	case windowStart == nil && isPartialKey(q.Parsed.Identity(), len(keys)):
+		row, empty, err = v.findByPartialKey(ctx, q, keys)
+	default:
 		return nil, err
-	}
-	row, empty, err := v.find(ctx, q, groups, windowStart)
-	if err == nil && row == nil && !q.Semantics().As04() { // release 0.4 groups times by their texts
-		row, err = v.findInOtherNotations(ctx, q, keys, windowStart, len(groups))
 	}
 	switch {
 	case err != nil && !hasNoLog(err):
@@ -179,12 +185,7 @@ func (v *Views) find(
 		if row == nil && window != nil {
 			row, err = l.inWindow(*window, rows).find(ctx, groups)
 		}
-		if empty = row == nil; empty {
-			for range rows.records() {
-				empty = false
-				break
-			}
-		}
+		empty = row == nil && rows.isEmpty()
 		return cmp.Or(rows.Close(), err)
 	})
 	return row, empty, err

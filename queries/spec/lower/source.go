@@ -160,7 +160,7 @@ func (b *binder) keyOfWriter(rows *relation.Node, w *spec.Writer) (key []relatio
 		} else if k.Name == RecordKey {
 			c.Path = expr.KeyPath()
 		}
-		c.ID, c.Caseless = rows.Resolve(c.Path), k.Caseless
+		c.ID, c.Caseless, c.Implied = rows.Resolve(c.Path), k.Caseless, k.Implied
 		key = append(key, c)
 	}
 	return key

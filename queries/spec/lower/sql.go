@@ -35,7 +35,7 @@ func BindTo(tables sqltable.Resolver) Binder {
 		bound := &Statement{Tables: sqltable.CatalogOf(s, tables)}
 		parsed, err := sql.ParseSelect(s.SQL)
 		if err == nil && s.Found() == before {
-			bound.Query, err = sql.Bind(parsed, sql.Options{Catalog: bound.Tables, Planner: bound.Tables.Planner()})
+			bound.Query, err = sql.Bind(parsed, bound.Tables.Options())
 		}
 		if err == nil && bound.Query != nil && len(bound.Columns) == 0 { // such as SELECT * over a topic without records
 			err = sqlstate.Errorf(sqlstate.UndefinedColumn, "the rows of the query would have no columns")
@@ -47,7 +47,7 @@ func BindTo(tables sqltable.Resolver) Binder {
 			return nil
 		}
 		if tables := bound.Tables.WithUnits(); tables != nil {
-			bound.withUnits, err = sql.Bind(parsed, sql.Options{Catalog: tables, Planner: tables.Planner()})
+			bound.withUnits, err = sql.Bind(parsed, tables.Options())
 			bound.Outdated = err != nil || !bound.SamePlan(bound.withUnits)
 		}
 		return bound

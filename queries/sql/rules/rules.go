@@ -43,6 +43,9 @@ func (v Version) GuardsSubqueries() bool { return v >= 3 }
 // join. See logical/comparison.go.
 func (v Version) RanksComparisons() bool { return v >= 3 }
 
+// Textual is the last version without ComparesUserTypes.
+const Textual = 3
+
 // ComparesUserTypes reports whether the enums and the citext of a source are compared as in Postgres. Otherwise they
 // are plain text. See sqltype.UserType.
 func (v Version) ComparesUserTypes() bool { return v >= 4 }

@@ -71,6 +71,9 @@ func retyped(e *Expr, u *sqltype.UserType) *Expr {
 	return relabeled(e, sqltype.Type{Base: sqltype.Text, Array: e.Type.Array, User: u})
 }
 
+// WithUserType returns e with another user type, or with none if u is nil.
+func WithUserType(e *Expr, u *sqltype.UserType) *Expr { return retyped(e, u) }
+
 // shareUserType gives the same user type, or none, to the arguments of a resolved call that are compared or have to be
 // of one type. written has the arguments before their conversion.
 func (s *signature) shareUserType(call *Expr, written []*Expr) {
@@ -123,6 +126,17 @@ func withoutCase(e *Expr) *Expr {
 	f := lowerFunction
 	f.caseless = true
 	return newCall(f, e.Type.Plain(), e)
+}
+
+// Citext returns the citext that an operand of an equality stands for, or nil.
+func (e *Expr) Citext() *Expr {
+	switch {
+	case e.Type.User.IsCitext():
+		return e
+	case e.Op == OpCall && e.fn.caseless:
+		return e.Args[0]
+	}
+	return nil
 }
 
 // userRank is rankOf for a user type that is not an array.

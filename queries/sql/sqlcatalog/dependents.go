@@ -39,7 +39,7 @@ func (c *Catalog) Redeclared(v *catalogue.Query) (pins *sqltable.Pins, changed [
 			present.MatchMembers(c.first(topic))
 		}
 		if changed == nil {
-			pins = &sqltable.Pins{Planner: v.SQL.Planner, Tables: maps.Clone(v.SQL.Tables)}
+			pins = &sqltable.Pins{Planning: v.SQL.Planning, Tables: maps.Clone(v.SQL.Tables)}
 		}
 		present.Rows = stored.Rows
 		pins.Tables[name], changed = present, append(changed, present)

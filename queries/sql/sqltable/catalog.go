@@ -65,7 +65,7 @@ type Resolver interface {
 type Catalog struct {
 	resolver Resolver
 	once     bool
-	planner  int                    // see sql.PlannerVersion
+	planning Planning
 	spec     *spec.Statement        // nil unless the statement is that of a spec
 	given    map[string]*Definition // by the members of "tables"
 
@@ -88,11 +88,16 @@ type entry struct {
 
 // NewCatalog returns the catalog for a statement. once is sql.Options.Once.
 func NewCatalog(r Resolver, once bool) *Catalog {
-	return &Catalog{resolver: r, once: once, planner: plannerOf(r), entries: map[string]*entry{}}
+	return &Catalog{resolver: r, once: once, planning: PlanningOf(r), entries: map[string]*entry{}}
 }
 
 // Planner returns the version of the planner with which the statement has to be bound.
-func (c *Catalog) Planner() rules.Version { return rules.Version(c.planner) }
+func (c *Catalog) Planner() rules.Version { return rules.Version(c.planning.Planner) }
+
+// Options returns the options with which the statement of a continuous query has to be bound.
+func (c *Catalog) Options() sql.Options {
+	return sql.Options{Catalog: c, Planner: c.Planner(), UniqueBy: c.planning.UniqueBy}
+}
 
 // Table implements sql.Catalog.
 func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
@@ -346,7 +351,9 @@ func ErrorOf(err error) error {
 
 // table returns the table as the binder sees it.
 func (d *Definition) table(once bool) *sql.Table {
-	t := &sql.Table{Name: d.Name, Changes: d.Changes, Rows: d.Rows, View: d.Select, Origins: d.Origins}
+	t := &sql.Table{
+		Name: d.Name, Changes: d.Changes, Rows: d.Rows, View: d.Select, Origins: d.Origins,
+	}
 	if d.Kind == Topic && d.Sampled {
 		t.Declaration = d.CreateTableLine()
 	}

@@ -15,13 +15,22 @@ import (
 // Pins has all that the plan of a statement depends on besides its spec. The catalogue stores it with a query. It is
 // immutable.
 type Pins struct {
-	Planner int                    `json:"planner"`          // sql.PlannerVersion
-	Tables  map[string]*Definition `json:"tables,omitempty"` // by Request.Name
+	Planning
+	Tables map[string]*Definition `json:"tables,omitempty"` // by Request.Name
 }
+
+// Planning says how a statement is planned.
+type Planning struct {
+	Planner  int      `json:"planner"`             // sql.PlannerVersion
+	UniqueBy []string `json:"unique_by,omitempty"` // see sql.Options
+}
+
+// Over returns the tables of a resolver for statements that are planned in this way.
+func (p Planning) Over(r Resolver) Resolver { return planned{Resolver: r, Planning: p} }
 
 // Pins returns the tables that have been looked up.
 func (c *Catalog) Pins() *Pins {
-	p := &Pins{Planner: c.planner, Tables: map[string]*Definition{}}
+	p := &Pins{Planning: c.planning, Tables: map[string]*Definition{}}
 	for name, e := range c.entries {
 		stored := *e.found
 		stored.Writer, stored.Described, stored.Origins, stored.Clash = nil, nil, nil, ""
@@ -61,15 +70,15 @@ func (p *Pins) Resolve(r Request) (*Definition, error) {
 	}
 }
 
-// planned is a result of ForPlanner.
+// planned is a result of Planning.Over.
 type planned struct {
 	Resolver
-	version   int
+	Planning
 	fallsBack bool // it is a result of Fallback
 }
 
 // ForPlanner returns the tables of a resolver for statements that get the plans of a sql.PlannerVersion.
-func ForPlanner(r Resolver, version int) Resolver { return planned{Resolver: r, version: version} }
+func ForPlanner(r Resolver, version int) Resolver { return Planning{Planner: version}.Over(r) }
 
 // Fallback returns the tables of a resolver for statements that its version of the planner has refused, see
 // rules.Version.Fallback. It returns nil if there is no version to try, if the resolver is nil, or if it fixes the
@@ -83,30 +92,30 @@ func Fallback(r Resolver) Resolver {
 			return nil
 		}
 	}
-	next := rules.Version(plannerOf(r)).Fallback(true)
+	next := rules.Version(PlanningOf(r).Planner).Fallback(true)
 	if next == 0 {
 		return nil
 	}
-	return planned{Resolver: r, version: int(next), fallsBack: true}
+	return planned{Resolver: r, Planning: Planning{Planner: int(next)}, fallsBack: true}
 }
 
-// plannerOf returns the version of the planner for the statements that name the tables of a resolver.
-func plannerOf(r Resolver) int {
+// PlanningOf returns the planning of the statements that name the tables of a resolver.
+func PlanningOf(r Resolver) Planning {
 	if p, is := r.(*Pins); is && p != nil {
-		return p.Planner
+		return p.Planning
 	}
 	if p, is := r.(planned); is {
-		return p.version
+		return p.Planning
 	}
-	return sql.PlannerVersion
+	return Planning{Planner: sql.PlannerVersion}
 }
 
 // withPlanner returns a resolver with the version of the planner that p has, or that of present if p is nil.
 func (p *Pins) withPlanner(present Resolver, f ResolverFunc) Resolver {
 	if p == nil {
-		return ForPlanner(f, plannerOf(present))
+		return PlanningOf(present).Over(f)
 	}
-	return ForPlanner(f, p.Planner)
+	return p.Over(f)
 }
 
 // ResolverFunc implements Resolver with a function.
@@ -221,7 +230,7 @@ func (p *Pins) WithWriter(w *spec.Writer) *Pins {
 	if p == nil {
 		return nil
 	}
-	next := &Pins{Planner: p.Planner, Tables: maps.Clone(p.Tables)}
+	next := &Pins{Planning: p.Planning, Tables: maps.Clone(p.Tables)}
 	for name, d := range p.Tables {
 		if d.Kind != Query || d.Name != w.Name {
 			continue
@@ -244,7 +253,7 @@ func (p *Pins) WithUserTypes(before, after *spec.Writer) *Pins {
 	if p == nil || !rules.Version(p.Planner).ComparesUserTypes() {
 		return p
 	}
-	next := &Pins{Planner: p.Planner, Tables: maps.Clone(p.Tables)}
+	next := &Pins{Planning: p.Planning, Tables: maps.Clone(p.Tables)}
 	for name, d := range p.Tables {
 		if d.Kind != Query || d.Name != after.Name {
 			continue

@@ -70,6 +70,7 @@ func (s *stager) addJoin(op logical.Join, left, right rows) rows {
 	for _, c := range op.Conditions {
 		if e, ok := logical.EqualityOf(c, right.of.Has); ok {
 			j.On = append(j.On, s.joinKeys(e, left.values))
+			s.noteCitext(&j, e, left.values)
 		} else {
 			others = append(others, left.values.In(c))
 		}
@@ -106,6 +107,16 @@ func (s *stager) joinKeys(e logical.Equality, values logical.Substitution) (pair
 		}
 	}
 	return pair
+}
+
+// noteCitext adds the operands of an equality to j.Citext if they have that type.
+func (s *stager) noteCitext(j *relation.Join, e logical.Equality, values logical.Substitution) {
+	for i, side := range e.Sides {
+		if value := side.Citext(); value != nil {
+			id, _ := s.compile(values.In(value)).Column()
+			j.Citext[i] = append(j.Citext[i], id)
+		}
+	}
 }
 
 // lookUp joins rows to a key-value namespace.
