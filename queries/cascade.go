@@ -234,6 +234,11 @@ func (c *cascade) replan(
 	v, ctx := newest(q), withoutAccess(c.ctx)
 	next := successor(v, c.ids.Next())
 	p, misfit, err := c.future.planAgain(ctx, v, pins, next)
+	if p != nil && q != c.root {
+		if misfit = checkMeaning(v, p); misfit != nil {
+			p = nil
+		}
+	}
 	if misfit != nil && err == nil && c.change.Erase != nil { // it is outdated, and still has to lose the rows
 		p, misfit, err = c.future.planAgain(ctx, v, v.SQL, next)
 	}
@@ -295,7 +300,7 @@ func (c *cascade) checkViews(names []string) error {
 	views, err := c.future.tables.ViewsMentioning(names...)
 	all := withoutAccess(c.ctx)
 	for _, view := range views {
-		misfit := c.future.checkView(all, view)
+		misfit := c.checkFutureView(all, view)
 		if misfit == nil {
 			continue
 		}

@@ -167,6 +167,9 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 		}
 		return fmt.Sprintf("its spec has a problem at %q: %s", problems[0].Pointer, problems[0].Message), nil
 	}
+	if misfit := checkMeaning(v, next); misfit != nil {
+		return reasonOf(misfit), nil
+	}
 	if text := next.LostKey(old); text != "" {
 		return text, nil
 	}

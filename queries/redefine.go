@@ -127,6 +127,10 @@ func (r *redefiner) declare(
 		next = new(*next)
 		next.CanonicalKeys = next.NeedsCanonicalKeys() && r.compiler.version.Has(feature.CanonicalKeys)
 	}
+	if next.Bindings != nil && !r.compiler.version.Has(feature.ViewBindings) {
+		next = new(*next)
+		next.Bindings = nil
+	}
 	if err := r.compiler.version.Get().Require(next.Features()...); err != nil {
 		return present, nil, err
 	}

@@ -40,6 +40,11 @@ func (st *sqlTables) Resolve(ctx context.Context, r sqltable.Request) (*sqltable
 	return st.tables.Resolver(ctx, st.env.presentNames(ctx)).Resolve(r)
 }
 
+// Explicit returns a declaration as it has to be written to create the same object now.
+func (st *sqlTables) Explicit(ctx context.Context, d *sqltable.Definition) *sqltable.Definition {
+	return st.tables.Explicit(ctx, st.env.presentNames(ctx), d)
+}
+
 // AwaitTopic returns when this node knows the ends that the partitions of a topic had before the call.
 func (st *sqlTables) AwaitTopic(ctx context.Context, name string) error {
 	return st.topics.Barrier(ctx, bus.MetaShard, name)

@@ -40,6 +40,7 @@ const (
 	KeepHeaders
 	KeepKey
 	Prefetch
+	ViewBindings
 	RegroupedRows
 
 	count
@@ -83,6 +84,7 @@ var definitions = [count]struct {
 	KeepHeaders:    {V07, `"keep_headers"`},
 	KeepKey:        {V07, `"key": "key()" for sinks`},
 	Prefetch:       {V07, "prefetching of reads"},
+	ViewBindings:   {V07, "stored bindings of plain views"},
 	RegroupedRows:  {V07, "sink keys that rely on citext"},
 }
 

@@ -115,7 +115,7 @@ func (x *export) addTables(ctx context.Context) error {
 	}
 	for _, d := range slices.AppendSeq(declared, maps.Values(implied)) {
 		if x.has(Table, d.Name) {
-			x.add(sqlFolder, d.Name, x.declarationText(d))
+			x.add(sqlFolder, d.Name, x.declarationText(x.queries.Explicit(ctx, d)))
 		}
 	}
 	return cmp.Or(err, other, third)

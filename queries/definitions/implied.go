@@ -109,7 +109,7 @@ func (s *site) impliedTables(ctx context.Context) (map[string]*sqltable.Definiti
 // bind returns the tables that a view names. One that no longer works names what comes before its error.
 func (s *site) bind(ctx context.Context, view *sqltable.Definition) *sqltable.Pins {
 	tables := s.queries.Tables(ctx, true)
-	if parsed, err := sql.ParseSelect(view.Select); err == nil {
+	if parsed, err := sql.ParseSelect(s.queries.Explicit(ctx, view).Select); err == nil {
 		_, _ = sql.Bind(parsed, sql.Options{Catalog: tables, Once: true})
 	}
 	return tables.Pins()

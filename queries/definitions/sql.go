@@ -88,7 +88,7 @@ func (s *statement) show(ctx context.Context, at *site) (text string, err error)
 	}
 	d, err := at.queries.Declaration(ctx, s.name)
 	if d != nil {
-		return at.declarationText(d), nil
+		return at.declarationText(at.queries.Explicit(ctx, d)), nil
 	}
 	if err == nil && at.trial != nil {
 		err = s.compareWithImplied(ctx, at)

@@ -112,8 +112,8 @@ func (l *level) exprs(nodes []*ast.Node) (list []*scalar.Expr) {
 // list is like exprs, and expands t.*.
 func (l *level) list(nodes []*ast.Node) (list []*scalar.Expr) {
 	for _, n := range nodes {
-		if fields, is := l.star(n); is {
-			list = append(list, valuesOf(fields)...)
+		if x, is := l.star(n); is {
+			list = append(list, valuesOf(l.boundRow(x))...)
 		} else {
 			list = append(list, l.expr(n))
 		}

@@ -65,7 +65,7 @@ func (l *level) fromItem(n *ast.Node, lateral names) from {
 		if node.RangeVar.Relname == "" { // only OnConflict.Rows makes such a name
 			return l.conflicts(node.RangeVar)
 		}
-		return l.table(node.RangeVar).as(node.RangeVar.Alias, place(node.RangeVar.Location))
+		return l.aliased(l.table(node.RangeVar), node.RangeVar.Alias, logical.BindsAlias, place(node.RangeVar.Location))
 	case *ast.Node_RangeSubselect:
 		if node.RangeSubselect.Lateral {
 			l.names = lateral
@@ -76,7 +76,8 @@ func (l *level) fromItem(n *ast.Node, lateral names) from {
 		l.names = lateral
 		return l.tableFunction(node.RangeFunction)
 	case *ast.Node_JoinExpr:
-		return l.join(node.JoinExpr, lateral).as(node.JoinExpr.Alias, placeOf(node.JoinExpr.Rarg))
+		j := node.JoinExpr
+		return l.aliased(l.join(j, lateral), j.Alias, logical.BindsJoinAlias, placeOf(j.Rarg))
 	case *ast.Node_RangeTableSample:
 		placeOf(n).unsupported("TABLESAMPLE", "Filter the rows instead, as in WHERE id % 100 = 0.")
 	}
@@ -102,7 +103,7 @@ func (b *binder) projected(r result) result {
 
 // item returns a result whose fields are columns as an item of FROM.
 func (r result) item(name string) from {
-	return from{names{[]*item{{name: name, fields: r.fields}}, r.fields}, r.rows, r.order}
+	return from{names{[]*item{newItem(name, r.fields)}, r.fields}, r.rows, r.order}
 }
 
 // as applies an alias, which may be nil.
@@ -110,7 +111,7 @@ func (f from) as(alias *ast.Alias, at place) from {
 	if alias == nil {
 		return f
 	}
-	it := &item{name: alias.Aliasname, fields: renamed(f.fields, alias.Aliasname, identifiers(alias.Colnames), at)}
+	it := newItem(alias.Aliasname, renamed(f.fields, alias.Aliasname, identifiers(alias.Colnames), at))
 	if len(f.items) == 1 {
 		it.key = f.items[0].key
 		it.records = f.items[0].records
@@ -214,7 +215,10 @@ func (b *binder) view(t *Table, at place) *named {
 	b.views[t] = nil
 	b.viewDepth++
 	nowAt := b.nowAt
+	outer := b.stored
+	b.stored = &viewText{text: t.View, bindings: t.Bindings}
 	r, err := b.bindText(t.View)
+	b.stored = outer
 	if cause := sqlstate.As(err); cause != nil {
 		err = sqlstate.Errorf(cause.Code, "in view %q, %s", t.Name, cause.Message).WithHint("%s", cause.Hint)
 	}

@@ -269,7 +269,7 @@ func (g *groupBy) element(n *ast.Node) (sets [][]int) {
 // key binds an expression of GROUP BY, and returns its index in keys. The name of an input wins over that of an output.
 func (g *groupBy) key(n *ast.Node) int {
 	outputs := g.outputs
-	if matching(g.names.fields, bareName(n)) != nil {
+	if g.groupsByInput(n, outputs) {
 		outputs = nil
 	}
 	e := g.outputOr(n, outputs, "GROUP BY")

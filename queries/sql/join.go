@@ -22,10 +22,10 @@ func (l *level) join(j *ast.JoinExpr, lateral names) from {
 	joined := left.beside(right, at)
 	l.names, l.clause = joined.names, clause{name: "JOIN/ON"}
 	on := l.conditions(j.Quals)
-	if using := commonNames(j, left, right); using != nil {
-		joined.fields, on.plain = merge(t, using, [2][]field{left.fields, right.fields}, at)
+	if common := l.joinColumns(j, left, right); common.using != nil {
+		joined.fields, on.plain = merge(t, common, [2][]field{left.fields, right.fields}, at)
 		if alias := j.JoinUsingAlias; alias != nil {
-			joined.items = append(joined.items, &item{name: alias.Aliasname, fields: joined.fields[:len(using)]})
+			joined.items = append(joined.items, &item{name: alias.Aliasname, fields: joined.fields[:len(common.using)]})
 		}
 	}
 	if t == relation.Right {
@@ -61,12 +61,15 @@ func commonNames(j *ast.JoinExpr, left, right from) []string {
 }
 
 // merge returns the fields and the conditions of a join with USING. Each pair of compared columns is one field.
-func merge(t relation.JoinType, using []string, sides [2][]field, at place) (fields []field, on []*scalar.Expr) {
+func merge(t relation.JoinType, common boundJoin, sides [2][]field, at place) (fields []field, on []*scalar.Expr) {
 	sides = [2][]field{slices.Clone(sides[0]), slices.Clone(sides[1])}
-	for _, name := range using {
+	for k, name := range common.using {
 		var pair []field
 		for i, side := range []string{"left", "right"} {
 			found := matching(sides[i], name)
+			if common.pairs != nil {
+				found = []int{slices.Index(sides[i], common.pairs[2*k+i])}
+			}
 			if found == nil {
 				at.fail(sqlstate.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", name, side)
 			} else if len(found) > 1 {
@@ -77,6 +80,7 @@ func merge(t relation.JoinType, using []string, sides [2][]field, at place) (fie
 		}
 		on = append(on, at.call("=", valuesOf(pair)...))
 		merged, values := pair[0], valuesOf(pair)
+		merged.unmerged = common.needsOn
 		at.unify("JOIN/USING", values)
 		switch {
 		case t == relation.Full:

@@ -30,12 +30,12 @@ func (b *binder) announceColumns(table string) {
 	statement, views, inView := b.statement, b.viewStatements, b.viewDepth > 0
 	c.ExpectColumns(func() Usage {
 		m := mentions{tables: map[string][]string{}}
-		m.walk(reflect.ValueOf(statement))
+		walk(reflect.ValueOf(statement), m.add)
 		if inView {
 			clear(m.tables) // any of them may be the view
 		}
 		for _, view := range views {
-			m.walk(reflect.ValueOf(view))
+			walk(reflect.ValueOf(view), m.add)
 		}
 		u := Usage{Columns: m.namesOf(table, m.columns), InView: inView}
 		if types := m.namesOf(table, m.types); len(types) == 1 {
@@ -53,21 +53,21 @@ type mentions struct {
 	with    []string            // the members of WITH
 }
 
-// walk adds all nodes of a part of a parse tree.
-func (m *mentions) walk(v reflect.Value) {
+// walk visits all nodes of a part of a parse tree, each before its children.
+func walk(v reflect.Value, visit func(node any)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if !v.IsNil() && v.CanInterface() {
-			m.add(v.Interface())
-			m.walk(v.Elem())
+			visit(v.Interface())
+			walk(v.Elem(), visit)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			m.walk(v.Index(i))
+			walk(v.Index(i), visit)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			m.walk(v.Field(i))
+			walk(v.Field(i), visit)
 		}
 	}
 }

@@ -19,7 +19,10 @@ type field struct {
 	value *scalar.Expr
 	// folds means that the name also matches in lower case, as that of a member in JSON does.
 	folds bool
-	at    place // of an output
+	// unmerged marks a column of USING whose join has ON in the explicit text, see boundJoin.needsOn.
+	unmerged bool
+	at       place // of an output
+	item     *item // of an input; for a column of USING, that of the left side
 }
 
 // item is a table, a subquery or a function in FROM.
@@ -29,6 +32,15 @@ type item struct {
 	key          []*scalar.Expr // its primary key; nil if it has none
 	isValue      bool           // it is a function with one column, for which its name can stand
 	records      scannedRecords
+}
+
+// newItem returns an item that owns fields.
+func newItem(name string, fields []field) *item {
+	it := &item{name: name, fields: fields}
+	for i := range fields {
+		fields[i].item, fields[i].unmerged = it, false
+	}
+	return it
 }
 
 // names are the names that some items of FROM define.
@@ -109,10 +121,10 @@ func (l *level) qualified(path []string, at place) ([]field, *level) {
 }
 
 // star returns the fields that * or t.* stands for. ok is false for other nodes.
-func (l *level) star(n *ast.Node) (fields []field, ok bool) {
+func (l *level) star(n *ast.Node) (_ expansion, ok bool) {
 	ref := n.GetColumnRef()
 	if ref == nil || ref.Fields[len(ref.Fields)-1].GetAStar() == nil {
-		return nil, false
+		return expansion{}, false
 	}
 	l.bound.HasStar = true
 	fields, owner, at := l.names.fields, l, place(ref.Location)
@@ -126,11 +138,14 @@ func (l *level) star(n *ast.Node) (fields []field, ok bool) {
 	for i := range fields {
 		fields[i] = owner.read(fields[i], at)
 	}
-	return fields, true
+	return expansion{ref: ref, at: at, owner: owner, fields: fields}, true
 }
 
 // column resolves the name of a column.
 func (l *level) column(ref *ast.ColumnRef) field {
+	if f, ok := l.boundColumn(ref, false); ok {
+		return f
+	}
 	path, at := identifiers(ref.Fields), place(ref.Location)
 	name, fields, owner := path[len(path)-1], l.names.fields, l
 	if len(path) > 1 {
@@ -140,6 +155,7 @@ func (l *level) column(ref *ast.ColumnRef) field {
 	for {
 		l.Spend(len(fields) / 8)
 		if found := matching(fields, name); len(found) == 1 {
+			l.recordColumn(path, fields[found[0]], owner, at)
 			return owner.read(fields[found[0]], at)
 		} else if found != nil {
 			at.refuse(sqlstate.Errorf(sqlstate.AmbiguousColumn, "column reference %q is ambiguous", name).

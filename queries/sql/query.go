@@ -71,6 +71,8 @@ type Options struct {
 	Subscribes bool // subscribe() is allowed
 	// UniqueBy names outputs that the caller knows to be unique together. They become the key of the rows.
 	UniqueBy []string
+
+	stored *viewText // in a binder, that of the view which is being bound
 }
 
 // Query is a SELECT that has been bound and optimized. It is immutable.
@@ -183,6 +185,7 @@ func bindVersion(s *Select, o Options) (q *Query, err error) {
 	defer logical.Recover(&err)
 	q = &Query{Limit: -1, listed: s.node.ValuesLists != nil, isSet: s.isSet, statement: s.node, options: o}
 	b := q.newBinder()
+	o.stored.reset()
 	r := b.regrouped(b.query(s.node, nil))
 	if top, is := r.rows.Op.(logical.TopN); is && o.Once && len(top.Order)+len(top.Partition)+len(r.order) == 0 &&
 		top.Offset == 0 {

@@ -129,7 +129,7 @@ func (l *level) selectList(s *ast.SelectStmt) []field {
 	if isSet && l.Conflicts != nil {
 		l.clause = clause{name: "DO UPDATE", guard: l.conflictGuard(s)}
 	}
-	fields := l.targets(s.TargetList)
+	fields := l.targets(s)
 	if isSet && len(l.sets)+len(l.windows.calls) > 0 { // release 0.5 accepts these, so they cannot be refused
 		l.bound.Warnings = append(l.bound.Warnings, "Postgres refuses window functions and set-returning functions in "+
 			"UPDATE, because the value that a row gets may be arbitrary: compute it in a subquery in FROM")
@@ -137,11 +137,13 @@ func (l *level) selectList(s *ast.SelectStmt) []field {
 	return fields
 }
 
-func (l *level) targets(list []*ast.Node) (fields []field) {
-	for _, n := range list {
+func (l *level) targets(s *ast.SelectStmt) (fields []field) {
+	var stars []expansion
+	for _, n := range s.TargetList {
 		target := n.GetResTarget()
-		if all, is := l.star(target.Val); is {
-			fields = append(fields, all...)
+		if x, is := l.star(target.Val); is {
+			x.start = len(fields)
+			fields, stars = append(fields, x.fields...), append(stars, x)
 		} else if ref := target.Val.GetColumnRef(); ref != nil && target.Name == "" {
 			fields = append(fields, l.column(ref))
 		} else {
@@ -150,7 +152,7 @@ func (l *level) targets(list []*ast.Node) (fields []field) {
 			fields = append(fields, field{name: cmp.Or(target.Name, name, value.Name), value: value, at: place(target.Location)})
 		}
 	}
-	return fields
+	return l.boundOutputs(s, fields, stars)
 }
 
 // bareName returns the name in a reference to a column without its table, and "" for other nodes.
@@ -175,6 +177,11 @@ func (l *level) outputOr(n *ast.Node, outputs []field, clause string) *scalar.Ex
 	}
 	if found == nil {
 		return typed(l.expr(n))
+	}
+	if ref := n.GetColumnRef(); ref != nil {
+		if f, ok := l.boundColumn(ref, true); ok {
+			return typed(f.value)
+		}
 	}
 	first := &outputs[found[0]]
 	if slices.ContainsFunc(found, func(i int) bool { return !outputs[i].value.Equal(first.value) }) {

@@ -58,7 +58,7 @@ type writtenColumns struct{ columns, replaced []*scalar.Expr }
 func (l *level) returning(s *ast.SelectStmt) result {
 	l.names = l.fromList(s.FromClause).names
 	l.clause, l.written = clause{name: "RETURNING", guard: &guard{}}, &writtenColumns{}
-	fields := l.targets(s.TargetList)
+	fields := l.targets(s)
 	startOf(s).limitColumns("RETURNING", len(fields))
 
 	number := l.Column("(row)", sqltype.Of(sqltype.Int8))

@@ -189,6 +189,9 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 	if err = d.Check(); err == nil {
 		d.Columns = d.Columns[:len(c.Columns)] // the others keep their names, even if a topic gets other members
 		d.Select = q.WithFullNames(c.Text, c.TextAt)
+		err = e.resolveNames(ctx, d, replace)
+	}
+	if err == nil {
 		stillBinds := func() error { // its tables may have been changed since
 			_, _, err := e.bindView(ctx, c.Select, path, true)
 			return err
@@ -198,6 +201,22 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 		})
 	}
 	return e.created(err, c.Object, false, c.Options)
+}
+
+// resolveNames sets the bindings of a new view. It warns if the view replaces one in which the same text has another
+// meaning.
+func (e *execution) resolveNames(ctx context.Context, d *sqltable.Definition, replace bool) (err error) {
+	tables := e.queries.Tables(ctx, true)
+	o := sql.Options{Catalog: tables, System: e.systemCatalog(ctx), Once: true, Now: e.now}
+	if d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), o); err != nil || !replace {
+		return tables.Advise(err)
+	}
+	old, err := e.queries.Declaration(ctx, d.Name)
+	if old != nil && sqltext.Same(old.Select, d.Select) && sql.CheckBindings(old.Select, old.Bindings, o) != nil {
+		e.warn(`view "` + d.Name + `" has the same SELECT as before, but now refers to other columns, because its ` +
+			"tables have changed")
+	}
+	return err
 }
 
 // bindView binds a SELECT that is stored, and so has no parameters. named has the objects that it names, directly or

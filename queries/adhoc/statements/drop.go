@@ -165,7 +165,7 @@ func (d *dropping) dependents(ctx context.Context, o object, topic string) (list
 
 // names reports whether a view names an object. A view that no longer works names what comes before its error.
 func (d *dropping) names(ctx context.Context, view *sqltable.Definition, o object) bool {
-	s, err := sql.ParseSelect(view.Select)
+	s, err := sql.ParseSelect(d.queries.Explicit(ctx, view).Select)
 	if err != nil || ctx.Err() != nil {
 		return false
 	}

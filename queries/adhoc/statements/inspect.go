@@ -79,7 +79,7 @@ func (in *inspection) objects() (err error) {
 		}
 	}
 	for _, d := range in.declared {
-		add(d.Name, strings.ToLower(string(objectOf(d).kind)), func() any { return in.statementOfDeclared(d) })
+		add(d.Name, strings.ToLower(string(objectOf(d).kind)), func() any { return in.statementOfDeclared(in.ctx, d) })
 	}
 	for _, q := range in.continuous {
 		add(q.Name, "materialized view", func() any {
@@ -115,7 +115,7 @@ func (in *inspection) dependencies() error {
 func (in *inspection) readsOfDeclared(d *sqltable.Definition) []string {
 	if d.Kind == sqltable.View {
 		tables := in.queries.Tables(in.ctx, true)
-		if q := in.bindStored(d.Select, tables); q != nil {
+		if q := in.bindStored(in.queries.Explicit(in.ctx, d).Select, tables); q != nil {
 			return namedTables(q, tables)
 		}
 	} else if d.Topic != d.Name {

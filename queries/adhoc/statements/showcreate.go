@@ -52,12 +52,12 @@ func (e *execution) statementOf(ctx context.Context, c *sql.ShowCreate) (name, t
 	if d == nil {
 		return "", "", cmp.Or(err, error(sqltable.Unknown(o.name, nil)))
 	}
-	return d.Name, e.statementOfDeclared(d), nil
+	return d.Name, e.statementOfDeclared(ctx, d), nil
 }
 
-func (e *execution) statementOfDeclared(d *sqltable.Definition) string {
+func (e *execution) statementOfDeclared(ctx context.Context, d *sqltable.Definition) string {
 	if d.Kind == sqltable.View {
-		return d.CreateView()
+		return e.queries.Explicit(ctx, d).CreateView()
 	}
 	topic, _ := e.config.Log.Topic(d.Topic)
 	return d.CreateTable(topic.Partitions)

@@ -76,6 +76,7 @@ func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
 	}
 	d := tables.Definition(t)
 	if d.Kind == sqltable.View {
+		d = r.queries.Explicit(r.ctx, d)
 		return pgcatalog.Details{
 			Columns: r.columnsOfView(d, tables), Definition: func() string { return definitionOfView(d) },
 		}

@@ -17,7 +17,8 @@ type Table struct {
 	EventTime string
 	Rows      int64 // an estimate by which joins are ordered; 0 if there is none
 	// View is the SELECT of a view. Columns then only rename its first columns.
-	View string
+	View     string
+	Bindings []Binding // of View
 	// Namespace is set if the rows are looked up in a key-value namespace. The columns are then the key and the value.
 	Namespace string
 	// Constants is set if the rows are known when a statement is planned. It returns some columns of at least the rows

@@ -23,7 +23,7 @@ import (
 // queries, so that it conflicts with a query or another declaration that takes its name at the same time.
 const (
 	declarationPrefix  = "sql-table/"
-	declarationVersion = 2 // 1 is written unless the declaration HasRecordOptions
+	declarationVersion = 3 // with Bindings; otherwise 2 is written if the declaration HasRecordOptions, or else 1
 )
 
 // document is the stored form of a declaration.
@@ -125,6 +125,9 @@ func (c *Catalog) Prepare(
 		return nil, err
 	}
 	if len(bus.EncodeDoc(d)) > maxDeclarationBytes {
+		d.Bindings = nil // the limit is for what the user has written
+	}
+	if len(bus.EncodeDoc(d)) > maxDeclarationBytes {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a declaration has at most %d KiB",
 			maxDeclarationBytes>>10)
 	}
@@ -140,8 +143,10 @@ func (c *Catalog) Put(t *bus.Txn, d *sqltable.Definition, replace bool) error {
 		return err
 	}
 	version := 1
-	if d.HasRecordOptions() {
+	if d.Bindings != nil {
 		version = declarationVersion
+	} else if d.HasRecordOptions() {
+		version = 2
 	}
 	doc := bus.Doc{Key: declarationPrefix + d.Name, Value: bus.EncodeDoc(document{version, *d})}
 	stored, err := c.config.Docs.Doc(bus.MetaShard, doc.Key)

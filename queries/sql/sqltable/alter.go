@@ -24,7 +24,8 @@ func SameDeclaration(a, b *Definition) bool {
 		return x.Name == y.Name && x.Type == y.Type && x.NotNull == y.NotNull && sqltext.Same(x.Generated, y.Generated)
 	}
 	return a.Kind == b.Kind && a.ReadsRecordsLike(b) && a.HasPaceOf(b) && sqltext.Same(a.Select, b.Select) &&
-		slices.EqualFunc(a.Columns, b.Columns, sameColumn)
+		slices.EqualFunc(a.Columns, b.Columns, sameColumn) &&
+		slices.EqualFunc(a.Bindings, b.Bindings, sql.Binding.SameColumns)
 }
 
 // ReadsRecordsLike reports whether two tables make rows of the same records in the same way, apart from their columns
@@ -57,7 +58,7 @@ func (d *Definition) AsGiven() *Definition {
 
 // Column returns the column that SQL means by a name, nil if there is none.
 func (d *Definition) Column(name string) *Column {
-	if found, ok := Match(name, d.names()); ok {
+	if found, ok := Match(name, d.ColumnNames()); ok {
 		return &d.Columns[d.index(found)]
 	}
 	return nil

@@ -352,7 +352,7 @@ func ErrorOf(err error) error {
 // table returns the table as the binder sees it.
 func (d *Definition) table(once bool) *sql.Table {
 	t := &sql.Table{
-		Name: d.Name, Changes: d.Changes, Rows: d.Rows, View: d.Select, Origins: d.Origins,
+		Name: d.Name, Changes: d.Changes, Rows: d.Rows, View: d.Select, Bindings: d.Bindings, Origins: d.Origins,
 	}
 	if d.Kind == Topic && d.Sampled {
 		t.Declaration = d.CreateTableLine()

@@ -67,6 +67,8 @@ type Definition struct {
 	// Sampled means that the names of the columns are those in the newest records, so that other records may have more.
 	Sampled bool   `json:"sampled,omitempty"`
 	Select  string `json:"select,omitempty"` // of a View
+	// Bindings keep the meaning of the names in Select. Views of release 0.6 and earlier have none.
+	Bindings []sql.Binding `json:"bindings,omitempty"`
 	// MadeTopic is the ID of the topic if it was created together with the declaration.
 	MadeTopic uint64 `json:"made_topic,omitempty"`
 	Rows      int64  `json:"rows,omitempty"` // an estimate
@@ -85,6 +87,8 @@ type Definition struct {
 	BesideRounded bool `json:"-"`
 	// Clash is a warning that the name by which the table has been found belongs to both a query and a topic.
 	Clash string `json:"-"`
+	// Broken says why a View does not work, although a new one with its Select would.
+	Broken string `json:"-"`
 	// Extensible means that some columns of a Topic may be Protobuf extensions.
 	Extensible bool `json:"-"`
 	// MessageNotice is a warning that the columns are those of a Protobuf message that only the newest records suggest.
@@ -150,7 +154,8 @@ func (d *Definition) index(column string) int {
 	return slices.IndexFunc(d.Columns, func(c Column) bool { return c.Name == column })
 }
 
-func (d *Definition) names() (names []string) {
+// ColumnNames returns the names of Columns.
+func (d *Definition) ColumnNames() (names []string) {
 	for i := range d.Columns {
 		names = append(names, d.Columns[i].Name)
 	}
@@ -183,7 +188,7 @@ func (d *Definition) TimeColumn() *Column {
 		return nil
 	}
 	for _, name := range [...]string{name, strings.ToLower(name)} { // SQL folds the name of a column, but not an option
-		if found, ok := Match(name, d.names()); ok {
+		if found, ok := Match(name, d.ColumnNames()); ok {
 			return &d.Columns[d.index(found)]
 		}
 	}
@@ -264,7 +269,7 @@ func (d *Definition) Check() error {
 	for i, name := range d.Key {
 		if d.index(name) < 0 {
 			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q named in the key of %q does not exist%s", name, d.Name,
-				codecs.Meant(name, d.names()))
+				codecs.Meant(name, d.ColumnNames()))
 		}
 		if slices.Contains(d.Key[:i], name) {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q appears twice in the key of %q", name, d.Name)
@@ -284,7 +289,7 @@ func (d *Definition) Check() error {
 	name := d.Option("event_time")
 	if name != "" && codecs.FieldName(name) == name && d.TimeColumn() == nil && len(d.Columns) > 0 {
 		return sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q named as the event time of %q does not exist%s", name,
-			d.Name, codecs.Meant(name, d.names()))
+			d.Name, codecs.Meant(name, d.ColumnNames()))
 	}
 	return nil
 }

@@ -132,7 +132,7 @@ func (d *Definition) With(given *Definition) (*Definition, error) {
 
 // matchColumns finds the declared columns among those that the records have, whose names may have capital letters.
 func (d *Definition) matchColumns(records *Definition) {
-	names := records.names()
+	names := records.ColumnNames()
 	for i := range d.Columns {
 		c := &d.Columns[i]
 		if c.Generated != "" {

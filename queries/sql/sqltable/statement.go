@@ -99,7 +99,11 @@ func (c *Column) spelling() string {
 
 // CreateView returns the statement that makes a view.
 func (d *Definition) CreateView() string {
-	return createView(sql.KindView, d.Name, d.names(), nil, d.Select)
+	text := createView(sql.KindView, d.Name, d.ColumnNames(), nil, d.Select)
+	if d.Broken != "" {
+		return "-- This view has to be replaced: " + d.Broken + "\n" + text
+	}
+	return text
 }
 
 // CreateMaterializedView returns the statement that makes a materialized view. options are the other members of its
