@@ -7,12 +7,14 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -124,6 +126,11 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 			"the state of the query does not fit the new spec because of %s: %s computes it anew",
 			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
+	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) { // release 0.6 may drop rows of a batch that it repeats
+		if err := ed.compiler.version.Get().Require(feature.WebhookBatchEdits); err != nil {
+			return fault.New(fault.Conflict, codeIncompatible, "%v", err).With("differences", []string{"/sink"})
+		}
+	}
 	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
@@ -137,5 +144,7 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	}
 	return err
 }
+
+func sameBatch(a, b sink.Sink) bool { return a.Settings["batch"] == b.Settings["batch"] }
 
 const codeIncompatible = "state_incompatible"

@@ -42,6 +42,7 @@ const (
 	Prefetch
 	ViewBindings
 	RegroupedRows
+	WebhookBatchEdits
 
 	count
 )
@@ -86,6 +87,8 @@ var definitions = [count]struct {
 	Prefetch:       {V07, "prefetching of reads"},
 	ViewBindings:   {V07, "stored bindings of plain views"},
 	RegroupedRows:  {V07, "sink keys that rely on citext"},
+
+	WebhookBatchEdits: {V07, `edits of "batch"`},
 }
 
 // String returns the name of the feature in messages.

@@ -28,15 +28,34 @@ func ChangedMembers(a, b []byte) []string {
 	return changedMembers(left.root, right.root, false)
 }
 
-// ChangedButForPace is like ChangedMembers for two parsed queries or stages, but ignores paceMembers in the sources.
+// ChangedButForPace is like ChangedMembers for two parsed queries or stages, but ignores paceMembers in the sources
+// and deliveryMembers in the sink.
 func ChangedButForPace(a, b *Node) []string { return changedMembers(a, b, true) }
 
 // paceMembers only decide how the watermark moves from now on. It never goes back when they change, so the state of a
 // query does not depend on them.
 var paceMembers = []string{"idle_timeout", "idle_advance", "max_ahead"}
 
-// batchMembers only decide when a sink to files ends its next batch. A batch that it has begun does not change.
-var batchMembers = []string{"every", "max_bytes"}
+// deliveryMembers lists, by kind of sink, the members that only affect how the next batches are delivered. The sink
+// keeps its position when they change.
+var deliveryMembers = map[string][]string{
+	"files":   {"every", "max_bytes"},
+	"webhook": {"webhook", "headers", "secret_env", "batch"},
+}
+
+// isDelivery reports whether n is one of deliveryMembers, or a part of one.
+func (n *Node) isDelivery() bool {
+	sink := n.Parent
+	if sink == nil {
+		return false
+	}
+	if sink.Name != "sink" || sink.Parent.Parent != nil {
+		return sink.isDelivery()
+	}
+	return slices.ContainsFunc(sink.given(), func(kind *Node) bool {
+		return slices.Contains(deliveryMembers[kind.Name], n.Name)
+	})
+}
 
 func changedMembers(left, right *Node, anyPace bool) (names []string) {
 	for _, m := range left.Children {
@@ -56,16 +75,14 @@ func changedMembers(left, right *Node, anyPace bool) (names []string) {
 
 type differences struct {
 	pointers []string
-	anyPace  bool // paceMembers and batchMembers may differ
+	anyPace  bool // paceMembers and deliveryMembers may differ
 }
 
 func (d *differences) add(n *Node) {
 	if d.anyPace && n.onlyPace() {
 		return
 	}
-	if d.anyPace && (slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil ||
-		slices.Contains(batchMembers, n.Name) && n.Parent.Name == "sink" && n.Parent.Parent.isSpec() &&
-			n.Parent.Member("files") != nil) {
+	if d.anyPace && (slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil || n.isDelivery()) {
 		return
 	}
 	if len(d.pointers) < maxDifferences {

@@ -40,7 +40,8 @@ func (n *Node) lines() string {
 // IsPace reports whether a member of a source only decides how the watermark moves from now on.
 func IsPace(member string) bool { return slices.Contains(paceMembers, member) }
 
-// DiffersInLimits reports whether two valid specs differ at most in their limits, their idle options and "emit".
+// DiffersInLimits reports whether two valid specs differ at most in their limits, their idle options, "emit"
+// and deliveryMembers.
 func DiffersInLimits(a, b []byte) bool {
 	left, _ := readDocument(a)
 	right, _ := readDocument(b)

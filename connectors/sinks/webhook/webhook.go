@@ -179,6 +179,13 @@ func (t *writer) Open(ctx context.Context) error {
 	case t.Saved.From == t.Saved.End:
 		return nil
 	}
+	if end := t.Saved.From + log.Offset(t.to.Batch); end < t.Saved.End { // an edit has reduced "batch"
+		next := t.Saved
+		next.End = end
+		if err := t.Save(ctx, next, log.Block{}); err != nil {
+			return err
+		}
+	}
 	return t.send(ctx)
 }
 
@@ -218,7 +225,7 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if end == next.From {
 		return sink.ErrShort(t.LogTopic(), end, to)
 	}
-	next.End = end
+	next.End, next.Webhook = end, t.to.Origin()
 	if err := t.Save(ctx, next, log.Block{}); err != nil {
 		return err
 	}

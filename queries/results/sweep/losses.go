@@ -139,7 +139,8 @@ func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (rec
 		}
 	}
 	for _, to := range next.Sinks {
-		again := func(s sink.Sink) bool { return s.Log == to.Log && s.String() == to.String() && s.Address == to.Address }
+		// The address does not count, because a receiver stays the same when the key in its URL changes.
+		again := func(s sink.Sink) bool { return s.Log == to.Log && s.String() == to.String() }
 		appends := !to.Keyed() || to.Topic != "" && !next.Parsed.Rows.HasView() // the key of an event replaces nothing
 		if to.Log == output.Results && appends && saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
 			return records, "its sink appends rows, and would get all of them a second time"
