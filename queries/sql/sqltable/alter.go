@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -94,6 +95,20 @@ func (d *Definition) CheckAlteration(next *Definition, hasRecords bool) error {
 		}
 	}
 	return nil
+}
+
+// StoredColumnsMissingIn returns the names of the stored columns whose record fields other does not read.
+func (d *Definition) StoredColumnsMissingIn(other *Definition) (names []string) {
+	others := other.Stored().Columns
+	for _, c := range d.Stored().Columns {
+		reads := func(o Column) bool {
+			return o.Name == c.Name || o.member() == c.member() || o.Name == strings.ToLower(c.member())
+		}
+		if !slices.ContainsFunc(others, reads) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // keepsKeys reports whether the values of a column have the same record keys with another type.
