@@ -188,7 +188,7 @@ func routeTable(h handlers) []route {
 
 		{"GET", "/definitions", access.Admin, []string{"prefix"}, answers(h.definitions.Export),
 			"Export the definitions of tables, plain views, queries, sources, topics and subjects as files."},
-		{"POST", "/definitions", access.Admin, []string{"prefix", "dry_run", "prune", "allow_loss", "wait_ms"},
+		{"POST", "/definitions", access.Admin, []string{"prefix", "dry_run", "prune", "allow_loss", "from_now", "wait_ms"},
 			answers(h.definitions.Apply).reads(queries.DefinitionFiles{}),
 			"Compare the definitions with files, and make them match."},
 

@@ -39,6 +39,8 @@ type ApplyOptions struct {
 	AllowLoss bool   // changes may delete records, and rebuilds may lose rows
 	// Wait is how long the node waits for rebuilds.
 	Wait time.Duration
+	// FromNow applies a changed query to new records only, if its state fits. It needs release 0.7.
+	FromNow bool
 }
 
 // DefinitionChange is what happens to one object.
@@ -80,6 +82,9 @@ func (c *Client) ApplyDefinitions(
 	r.work, r.Query = definitionTime+o.Wait, url.Values{
 		"prefix": {o.Prefix}, "dry_run": {strconv.FormatBool(o.DryRun)}, "prune": {strconv.FormatBool(o.Prune)},
 		"allow_loss": {strconv.FormatBool(o.AllowLoss)}, "wait_ms": {strconv.FormatInt(o.Wait.Milliseconds(), 10)},
+	}
+	if o.FromNow {
+		r.Query.Set("from_now", "true")
 	}
 	return call[AppliedDefinitions](ctx, c, r)
 }

@@ -28,6 +28,8 @@ type cascade struct {
 	root        *catalogue.Query
 	rootChanged bool
 	rootPlan    *plan.Plan // of the rebuild that the change starts; nil if there is none
+	// rootEditable means that FromNowRequested would avoid that rebuild.
+	rootEditable bool
 
 	repeated bool // the change is already stored, so that only its rebuilds may be missing
 

@@ -31,7 +31,7 @@ func (ed *editor) Edit(
 	if err != nil {
 		return ed.sentAgain(ctx, resendEdit, body, err)
 	}
-	ended, added := false, []string(nil)
+	ended, oldRows := false, spec.Warnings(nil)
 	err = ed.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
@@ -46,7 +46,7 @@ func (ed *editor) Edit(
 			}
 		}
 		e.Text = writtenText(body)
-		ended, added = q.Rebuild != nil, membersThatOldRowsLack(q, catalogue.Parse(e, ed.kinds))
+		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, ed.kinds))
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
@@ -55,11 +55,17 @@ func (ed *editor) Edit(
 	if ended {
 		warnings = append(warnings, "this edit has ended the rebuild of the query")
 	}
-	if added != nil {
-		warnings = append(warnings, fmt.Sprintf(`the rows that were written before this edit stay in the view, and have `+
-			`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(next.Name)))
+	return next.Name, append(warnings, oldRows...), existing, nil
+}
+
+// oldRowsWarning returns a warning if the view keeps rows that lack members of the edited query.
+func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
+	added := membersThatOldRowsLack(old, edited)
+	if added == nil {
+		return nil
 	}
-	return next.Name, warnings, existing, nil
+	return spec.Warnings{fmt.Sprintf(`the rows that were written before this edit stay in the view, and have `+
+		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
 }
 
 // membersThatOldRowsLack returns the members that an edit adds to a view whose rows are not all written again. Only

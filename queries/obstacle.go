@@ -42,11 +42,18 @@ func reasonOf(misfit error) string {
 }
 
 func (c *cascade) losing(q *catalogue.Query, loss string) obstacle {
+	alternative := ""
+	switch {
+	case c.rootEditable:
+		alternative = fmt.Sprintf(" To apply the change to new records only, use %s.", howto.FromNow)
+	case c.change.FromNow == FromNowRequested:
+		alternative = " This change cannot apply from now on."
+	}
 	return obstacle{
 		query: q.Name,
 		err: sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 			"materialized view %q would have to be rebuilt, but %s", q.Name, loss).
-			WithHint("Nothing has been changed. To rebuild it anyway, use %s.", howto.AllowLoss),
+			WithHint("Nothing has been changed.%s To rebuild it anyway, use %s.", alternative, howto.AllowLoss),
 		warning: fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because it would have to be rebuilt "+
 			"and %s; to rebuild it anyway, repeat the statement with %s", q.Name, c.change.Name, loss, howto.AllowLoss),
 	}

@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"slices"
 
-	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/usertext"
 	"leat/log/bus"
@@ -47,6 +45,8 @@ type Redefinition struct {
 	Lenient bool
 	// AllowLoss permits rebuilds that cannot compute all rows again, or that write them to a sink a second time.
 	AllowLoss bool
+	// FromNow says whether Spec may apply to new records only.
+	FromNow FromNow
 }
 
 // Redefined is the result of a Redefinition. Its lists name only queries that the caller may read, each after those
@@ -211,27 +211,11 @@ func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.En
 		return e, err
 	}
 	c.result.Warnings = warnings
-	if q.Rebuild == nil && c.compiler.tables.Outdated(q) == "" && spec.DiffersInLimits(own, text) {
-		if edited, err := c.edit(q, text); fault.KindOf(err) != fault.Conflict {
-			return edited, err
-		}
+	if edited, ok, err := c.editInPlace(q, text, spec.DiffersInLimits(own, text)); ok || err != nil {
+		return edited, err
 	}
 	v, err := c.compiler.versionOf(c.ctx, next, text)
 	v.ID, v.Shard = c.ids.Next(), q.Shard
 	e.Rebuild, c.rootPlan = &v, next
-	return e, err
-}
-
-// edit gives a query a spec with other limits, and keeps its state. The error is Conflict if it has to be rebuilt.
-func (c *cascade) edit(q *catalogue.Query, text []byte) (catalogue.Entry, error) {
-	e := q.Entry
-	if err := c.editor.edit(c.ctx, q, &e, text); err != nil {
-		return e, err
-	}
-	before := len(c.txn.Puts)
-	err := c.editor.readerGuard.editReaders(c.ctx, c.txn, q.WithEntry(e))
-	if err != nil {
-		c.txn.Puts = slices.Clip(c.txn.Puts[:before])
-	}
 	return e, err
 }

@@ -77,13 +77,14 @@ func (h *Definitions) Export(req *transport.Request) (a ExportedDefinitions, _ e
 func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ error) {
 	req.HideBody() // the options of a sink may have a secret
 	var r definitions.Request
-	var errs [5]error
+	var errs [6]error
 	var waitMs int64
 	r.Scope, errs[0] = scopeOf(req)
 	r.DryRun, errs[1] = req.Params.Flag("dry_run")
 	r.Prune, errs[2] = req.Params.Flag("prune")
 	r.AllowLoss, errs[3] = req.Params.Flag("allow_loss")
-	waitMs, errs[4] = req.Params.Integer("wait_ms", 0, maxStatementTime.Milliseconds(), time.Minute.Milliseconds())
+	r.FromNow, errs[4] = req.Params.Flag("from_now")
+	waitMs, errs[5] = req.Params.Integer("wait_ms", 0, maxStatementTime.Milliseconds(), time.Minute.Milliseconds())
 	err := cmp.Or(errs[:]...)
 	if err == nil {
 		r.Files, err = readFiles(req, h.limits.BodyBytes)

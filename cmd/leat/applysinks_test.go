@@ -111,3 +111,35 @@ func TestApplyKeepsPositionOfWebhook(t *testing.T) {
 	d.write("queries/q.json", `{"name": "hot", "source": {"topic": "heat"}, "filter": "v > 90", "sink": {"topic": "out"}}`)
 	d.want(4, "rebuild query hot", "diff", "DIR")
 }
+
+func TestApplyFromNow(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, path := range []string{"queries/q.json", "q.sql"} {
+		r, d := newAlertReceiver(t)
+		view := func(selecting string) string {
+			return fmt.Sprintf("CREATE MATERIALIZED VIEW hot WITH (sink.webhook = '%s', sink.batch = 1) AS %s", r.URL, selecting)
+		}
+		text := r.alert("hot", 90, `", "batch": 1`)
+		if path == "q.sql" {
+			text = view("SELECT v FROM heat WHERE v > 90")
+		}
+		d.write(path, text)
+		d.want(0, "applied 2", "apply", "DIR")
+		d.want(0, "", "sql", "INSERT INTO heat VALUES (85), (91)")
+		r.await("", 91)
+		d.write(path, strings.Replace(text, "> 90", "> 80", 1))
+		d.want(1, "use --from-now", "apply", "DIR")
+		d.edit("--from-now")
+		d.want(0, "", "sql", "INSERT INTO heat VALUES (70), (86)")
+		r.await("", 91, 86)
+
+		d.write(path, "", "q.sql", view("SELECT max(v) AS v FROM heat"))
+		d.want(1, "Nothing has been changed. To rebuild", "apply", "DIR")
+		d.want(1, "cannot apply from now on", "apply", "DIR", "--from-now")
+		d.want(4, "is computed again", "diff", "DIR", "--from-now", "--allow-loss")
+		d.want(0, "", "sql", "CREATE VIEW above AS SELECT v FROM hot")
+		d.write("q.sql", view("SELECT v AS other FROM heat WHERE v > 80"))
+		d.want(1, `would break view "above"`, "apply", "DIR", "--from-now", "--allow-loss")
+	}
+}

@@ -90,6 +90,8 @@ var topicScenes = []adviceScene{
 
 const viewFile = `{"files":[{"path":"v.sql","text":"CREATE VIEW appv AS SELECT 5 AS n"}]}`
 
+const raisedThreshold = "CREATE MATERIALIZED VIEW nowv AS SELECT a, count(*) FROM nows WHERE a > 5 GROUP BY a"
+
 var sqlScenes = []adviceScene{
 	{advice: howto.RunSQL, call: createCall, command: createSpec, body: "SELECT 6 * 7 FROM times", want: "42"},
 	{advice: howto.CopyCSV, setup: "leat sql 'CREATE TABLE t (a int) WITH (partitions = 1)'", call: "POST /sql COPY t FROM 'f'",
@@ -107,6 +109,11 @@ var sqlScenes = []adviceScene{
 		call: "POST /definitions?prefix=app", command: "leat apply DIR --prefix app", body: viewFile, check: "leat sql 'TABLE appv' -o csv", want: "n\n5"},
 	{advice: howto.ApplyFiles, setup: "leat sql 'DROP VIEW appv'", call: "POST /sql CREATE OR REPLACE TABLE t (a int)",
 		command: "leat sql 'CREATE OR REPLACE TABLE t (a int)'", body: viewFile, check: "leat sql 'TABLE appv' -o csv", want: "n\n5"},
+	{advice: howto.FromNow, setup: "leat sql 'CREATE TABLE nows (a int) WITH (partitions = 1); INSERT INTO nows VALUES (3); " +
+		"CREATE MATERIALIZED VIEW nowv AS SELECT a, count(*) FROM nows WHERE a > 1 GROUP BY a; TABLE nowv' && " +
+		"leat topic delete-before nows --partition 0 --offset 1 && echo '" + raisedThreshold + "' >DIR/v.sql",
+		call: "POST /definitions", command: "leat apply DIR", body: `{"files":[{"path":"v.sql","text":"` + raisedThreshold + `"}]}`,
+		check: "leat sql 'SHOW CREATE MATERIALIZED VIEW nowv; TABLE nowv' -o csv", want: "(?s)a > 5.*count\n3,1"},
 	{advice: howto.Prefix, unprovoked: true, call: "GET /definitions", command: "rm -rf out && leat export out -o json", value: "=app", want: "appv"},
 	{advice: howto.Timeout, unprovoked: true, call: "POST /sql", command: runBody, value: "=90000", unit: "ms", body: "SELECT 6 * 7", want: "42"},
 }

@@ -58,6 +58,7 @@ const (
 	Timeout     = "the parameter `timeout_ms`"
 	Force       = "the parameter `force=1`"
 	Prune       = "the parameter `prune=1`"
+	FromNow     = "the parameter `from_now=1`"
 	Prefix      = "the parameter `prefix`"
 	Repartition = "the parameter `repartition=1`"
 	NoTTL       = "`\"ttl_ms\":0`"
@@ -125,6 +126,7 @@ func Table() []Translation {
 		{Timeout, "--timeout", "SET statement_timeout"},
 		{Force, "--force", ""},
 		{Prune, "--prune", ""},
+		{FromNow, "--from-now", ""},
 		{Prefix, "--prefix", ""},
 		{Repartition, "--repartition", ""},
 		{NoTTL, "--ttl 0", ""},

@@ -22,6 +22,8 @@ type Request struct {
 	Prune bool
 	// AllowLoss permits changes that delete records, and rebuilds that lose rows.
 	AllowLoss bool
+	// FromNow applies a changed query to new records only, if its state fits.
+	FromNow bool
 	// Wait is how long the call waits for rebuilds.
 	Wait time.Duration
 }

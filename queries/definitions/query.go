@@ -54,7 +54,9 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefin
 	if _, err = at.queries.Query(ctx, q.name); fault.KindOf(err) == fault.NotFound {
 		_, result.Warnings, _, err = at.queries.Create(ctx, q.body)
 	} else if err == nil {
-		result, err = at.queries.Redefine(ctx, queries.Redefinition{Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss})
+		result, err = at.queries.Redefine(ctx, queries.Redefinition{
+			Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss, FromNow: q.fromNow(),
+		})
 	}
 	if err == nil {
 		result.Warnings = append(result.Warnings, at.queries.AwaitBegin(ctx, q.name)...)
@@ -62,4 +64,11 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefin
 	audience := statements.AudienceOf(at.Guard, at.queries)
 	result.Warnings = audience.Texts(result.Warnings)
 	return result, audience.Error(err)
+}
+
+func (r *run) fromNow() queries.FromNow {
+	if r.FromNow {
+		return queries.FromNowRequested
+	}
+	return queries.FromNowOffered
 }

@@ -103,7 +103,7 @@ func (s *statement) apply(ctx context.Context, at *site) (result queries.Redefin
 	if s.isImplied {
 		return result, nil
 	}
-	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, Timeout: stepTime}
+	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, FromNow: s.fromNow(), Timeout: stepTime}
 	if s.topic == s.name {
 		request.MadeTopic = at.madeTopics[s.topic]
 	}

@@ -4481,6 +4481,7 @@ export interface operations {
                 dry_run?: string;
                 prune?: string;
                 allow_loss?: string;
+                from_now?: string;
                 wait_ms?: number;
             };
             header?: never;

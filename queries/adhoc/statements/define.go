@@ -47,6 +47,7 @@ func (e *execution) define(ctx context.Context, command any) (tag string, _ erro
 // redefine makes a change, and waits until the views that depend on it have switched.
 func (e *execution) redefine(ctx context.Context, change queries.Redefinition) error {
 	change.AllowLoss = e.AllowLoss || e.Settings.AllowsLoss()
+	change.FromNow = e.FromNow
 	change.Lenient = change.Lenient && e.converged == nil
 	result, err := e.queries.Redefine(ctx, change)
 	if err != nil {

@@ -79,6 +79,8 @@ type Request struct {
 	AwaitSources bool
 	// AllowLoss is queries.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
 	AllowLoss bool
+	// FromNow is queries.Redefinition.FromNow.
+	FromNow queries.FromNow
 	// MadeTopic is for Converge: the ID of the topic that the caller has created for the table of a CREATE TABLE.
 	MadeTopic uint64
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
