@@ -50,6 +50,8 @@ type DefinitionChange struct {
 	Name      string `json:"name"`
 	Diff      string `json:"diff,omitempty"`      // the hunks of a unified diff of its definition
 	Unchecked bool   `json:"unchecked,omitempty"` // it is checked only when its source exists
+	// RenamedFrom is the former name of a query that continues under Name.
+	RenamedFrom string `json:"renamed_from,omitempty"`
 }
 
 // AppliedDefinitions describes the changes that files ask for.

@@ -210,7 +210,7 @@ func (c *cascade) readsErased(v *catalogue.Query) bool {
 func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue.Entry, ok bool) {
 	v := newest(q)
 	next := v.Version
-	next.SQL = pins
+	next.SQL = pins.WithNewNames(c.meansQuery)
 	old, errOld := c.catalogue.Compile(c.ctx, v)
 	p, err := c.catalogue.Compile(c.ctx, q.WithVersion(next, v.Role))
 	if errOld != nil || err != nil || !p.ComputesLike(old) {

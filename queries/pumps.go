@@ -55,7 +55,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 	}
 	config := sink.Config{
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
-		DeadLetters: r.query.ID, RunShard: r.query.Shard,
+		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
 		Spaces: u.spaces, Driver: u.env.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
 		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,

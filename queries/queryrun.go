@@ -62,6 +62,11 @@ func (r *queryRun) hasMoved(now []*catalogue.Query) bool {
 	})
 }
 
+// hasOldNames reports whether the query, or one that it reads, has been renamed since the run began.
+func (r *queryRun) hasOldNames(now *catalogue.Query) bool {
+	return r.query.Name != now.Name || !slices.Equal(r.query.Reads.Names(), now.Reads.Names())
+}
+
 // awaitAdmission waits until the crashGuard lets the run start. It returns false if the run is stopped first.
 func (r *queryRun) awaitAdmission() bool {
 	select {

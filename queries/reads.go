@@ -91,6 +91,7 @@ func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Qu
 	slices.Sort(t.Topics)
 	slices.Sort(t.Subjects)
 	w.ID, w.Topics, w.Subjects = v.ID, slices.Compact(t.Topics), slices.Compact(t.Subjects)
+	w.FirstName = v.FirstName
 	return &w, p, nil
 }
 

@@ -211,6 +211,9 @@ func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.En
 		return e, err
 	}
 	c.result.Warnings = warnings
+	if e, ok := c.withNewNames(q, text); ok {
+		return e, nil
+	}
 	if edited, ok, err := c.editInPlace(q, text, spec.DiffersInLimits(own, text)); ok || err != nil {
 		return edited, err
 	}

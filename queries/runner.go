@@ -108,7 +108,7 @@ func (u *runner) task(q *catalogue.Query) supervisor.Task[*queryRun] {
 			r.Go(func(context.Context) { u.publish(r) })
 			return r
 		},
-		Outdated: func(r *queryRun) bool { return r.hasMoved(q.Earlier) },
+		Outdated: func(r *queryRun) bool { return r.hasMoved(q.Earlier) || r.hasOldNames(q) },
 		Update:   func(r *queryRun) { u.update(r, q) },
 		Stopped:  u.guard.unlist,
 	}

@@ -177,6 +177,9 @@ func drawChanges(w io.Writer, changes []client.DefinitionChange) error {
 	var b strings.Builder
 	for _, c := range changes {
 		fmt.Fprintf(&b, "%s %s %s", c.Action, c.Kind, c.Name)
+		if c.RenamedFrom != "" {
+			fmt.Fprintf(&b, " (renamed from %s)", c.RenamedFrom)
+		}
 		if c.Unchecked {
 			b.WriteString(" (checked when its source has been applied)")
 		}

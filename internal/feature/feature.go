@@ -43,6 +43,7 @@ const (
 	ViewBindings
 	RegroupedRows
 	WebhookBatchEdits
+	RenamedQueries
 
 	count
 )
@@ -89,6 +90,7 @@ var definitions = [count]struct {
 	RegroupedRows:  {V07, "sink keys that rely on citext"},
 
 	WebhookBatchEdits: {V07, `edits of "batch"`},
+	RenamedQueries:    {V07, "renaming of queries"},
 }
 
 // String returns the name of the feature in messages.

@@ -22,6 +22,9 @@ type Entry struct {
 	CreatedMs int64  `json:"created_ms"`
 	Claim     *Claim `json:"claim,omitempty"`
 	Paused    bool   `json:"paused,omitempty"`
+	// FirstName is the name with which a renamed query was created; empty if it has never been renamed. Sinks and the
+	// state of readers identify the query by it.
+	FirstName string `json:"first_name,omitempty"`
 	// Resumes is incremented when the query is resumed or edited. That makes the leader start the job again, even if it
 	// did not see the pause.
 	Resumes uint64 `json:"resumes,omitempty"`

@@ -83,6 +83,7 @@ func parseAll(e Entry, revision uint64, changedMs int64, kinds sink.Kinds) *Quer
 func (q *Query) WithVersion(v Version, r Role) *Query {
 	other := Parse(Entry{
 		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, Crashes: q.Crashes, Version: v,
+		FirstName: q.FirstName,
 	}, q.kinds)
 	other.Revision, other.Role = q.Revision, r
 	return other

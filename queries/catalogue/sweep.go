@@ -1,6 +1,7 @@
 package catalogue
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -31,6 +32,18 @@ func (q *Query) KeyedSink() *sink.Sink {
 		return nil
 	}
 	return &q.Sinks[i]
+}
+
+// AppendingSink returns the sink of the results if a row that is written twice appears twice there, and otherwise nil.
+func (q *Query) AppendingSink() *sink.Sink {
+	for i := range q.Sinks {
+		s := &q.Sinks[i]
+		hasEvents := s.Topic != "" && !q.Parsed.Rows.HasView() // the key of an event replaces nothing
+		if s.Log == output.Results && (!s.Keyed() || hasEvents) {
+			return s
+		}
+	}
+	return nil
 }
 
 // Sweeps reports whether the view of a version defines the keys of its sink. It does not if the version begins at the
@@ -79,7 +92,7 @@ func (q *Query) KeyOwner() string {
 	if q.HasHistory() {
 		return ""
 	}
-	return q.Name + "/" + strconv.FormatInt(q.CreatedMs, 10)
+	return cmp.Or(q.FirstName, q.Name) + "/" + strconv.FormatInt(q.CreatedMs, 10)
 }
 
 // KeepForSweep returns those of the ended versions that next has to sweep, and schedules the others for deletion.

@@ -60,6 +60,7 @@ type run struct {
 	later   []string
 	defined []string         // the queries that the files define
 	changed map[identity]int // indexes of result.Changes
+	renames []renaming       // they precede all other steps
 }
 
 // Apply makes the cluster match some files. It changes nothing unless the trial succeeds. It is not atomic, but sending
@@ -73,20 +74,19 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := s.newRun(ctx, request, cluster)
-	steps, awaited, err := s.plan(ctx, r, cluster)
-	if fault.CodeOf(err) == codeInvalid && r.awaitLateSources(ctx) {
-		r = s.newRun(ctx, request, cluster)
-		steps, awaited, err = s.plan(ctx, r, cluster)
+	t, err := s.planWithRenames(ctx, request, cluster)
+	if fault.CodeOf(err) == codeInvalid && t.awaitLateSources(ctx) {
+		t, err = s.planWithRenames(ctx, request, cluster)
 	}
+	r := t.run
 	switch {
 	case fault.CodeOf(err) == codeInvalid:
 		err = r.withSourceLags(err)
 	case err != nil:
 	case r.DryRun:
-		r.result.Rebuilding, _ = cluster.queries.Rebuilding(awaited) // the changes include a rebuild that has failed
+		r.result.Rebuilding, _ = cluster.queries.Rebuilding(t.awaited) // the changes include a rebuild that has failed
 	default:
-		r.result.Rebuilding, err = r.execute(ctx, cluster, steps)
+		r.result.Rebuilding, err = r.execute(ctx, cluster, t.needed)
 	}
 	if err == nil {
 		r.warnOfStoppedTables()
@@ -105,27 +105,35 @@ func (s *Service) newRun(ctx context.Context, request Request, cluster *site) *r
 	return r
 }
 
-// plan returns the steps that have something to do, in an order in which they succeed, and the queries that they await.
-func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, awaited []string, _ error) {
+// plan runs a trial, which finds the steps that have something to do, in an order in which they succeed. After an
+// error, it returns the trial as far as it got.
+func (s *Service) plan(ctx context.Context, r *run, cluster *site) (*trial, error) {
+	t := &trial{run: r}
 	select {
 	case s.turn <- struct{}{}:
 		endTurn := sync.OnceFunc(func() { <-s.turn })
 		defer endTurn()
 		defer time.AfterFunc(turnTime, endTurn).Stop()
 	case <-ctx.Done():
-		return nil, nil, fault.New(fault.Unavailable, "overloaded", "other definitions are being checked; try again")
+		return t, fault.New(fault.Unavailable, "overloaded", "other definitions are being checked; try again")
 	}
 	steps, err := r.readFiles()
 	if err == nil && r.Prune {
 		steps, err = r.withDrops(ctx, cluster, steps)
 	}
 	if err != nil {
-		return nil, nil, err
+		return t, err
 	}
 	r.awaitSources(ctx, cluster, steps)
-	t := &trial{run: r, site: s.newTrial(r.Scope)}
+	t.site = s.newTrial(r.Scope)
 	if t.unsettled, err = cluster.queries.Unsettled(); err == nil {
+		err = t.rename(ctx, cluster)
+	}
+	if err == nil {
 		err = t.try(ctx, ordered(steps))
+	}
+	if err == nil {
+		err = t.checkOldNames(ctx, cluster)
 	}
 	if err == nil {
 		err = t.checkCapacity(ctx)
@@ -133,7 +141,7 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (_ []*step, a
 	if err == nil {
 		t.warnOfMisfits(ctx, steps)
 	}
-	return t.needed, t.awaited, err
+	return t, err
 }
 
 // execute runs the steps on the cluster, and returns the queries that are still being rebuilt when the wait ends. It
@@ -148,7 +156,10 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 		if failure == nil {
 			steps, pending = steps[1:], append(pending, result.Awaited...)
 			if at, changes := r.changed[s.identity()]; changes {
-				made = append(made, Change{Action: r.result.Changes[at].Action, Kind: s.kind, Name: s.name})
+				c := Change{Action: r.result.Changes[at].Action, Kind: s.kind, Name: s.name}
+				if !slices.Contains(made, c) { // a renamed query has two steps
+					made = append(made, c)
+				}
 			}
 			if s.identity().kind == Query && s.file != nil { // it is rebuilt when a query that it reads has switched
 				pending = append(pending, s.name)

@@ -22,7 +22,7 @@ import (
 type step struct {
 	kind Kind
 	name string
-	file *File // nil if it drops the object
+	file *File // nil if it drops or renames the object
 	at   int   // the offset of its definition in the file
 	// text is the definition in the file. The step is skipped if the object shows that very text.
 	text string

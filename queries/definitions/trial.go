@@ -32,6 +32,8 @@ type Change struct {
 	Diff string `json:"diff,omitempty"`
 	// Unchecked means that the definition can be checked only when a source has been created or changed.
 	Unchecked bool `json:"unchecked,omitempty"`
+	// RenamedFrom is the former name of a query that continues under Name.
+	RenamedFrom string `json:"renamed_from,omitempty"`
 }
 
 // trial runs steps on overlays, and notes their changes.
@@ -49,6 +51,9 @@ func (r *run) withDrops(ctx context.Context, cluster *site, steps []*step) ([]*s
 	kept := map[identity]Kind{}
 	for _, s := range steps {
 		kept[s.identity()] = s.kind
+	}
+	for _, n := range r.renames {
+		kept[identity{Query, n.from.Name}] = Query
 	}
 	declared, err := cluster.queries.Declarations(ctx)
 	all, other := cluster.queries.Queries(ctx)

@@ -25,6 +25,8 @@ type Config struct {
 	Sink    Sink
 	Driver  Driver     // of the kind of Sink
 	End     log.Offset // end of the log if it is final; 0 = the log still grows
+	// FirstName identifies the query in its target, and stays the same when the query is renamed; "" = Name.
+	FirstName string
 	// DeadLetters is the ID of the query whose dead-letter log receives the rows that a target refuses; "" = ID.
 	DeadLetters string
 	// RunShard is the shard of that log, which this node leads; 0 = Shard. The two differ only after a rebuild
@@ -64,9 +66,10 @@ type Config struct {
 // no replica.
 func (c *Config) IsElsewhere() bool { return c.RunShard != 0 && c.RunShard != c.Shard }
 
-// withDefaults returns a copy in which End and DeadLetters are not zero.
+// withDefaults returns a copy in which End, DeadLetters and FirstName are not zero.
 func (c Config) withDefaults() Config {
 	c.End, c.DeadLetters = cmp.Or(c.End, math.MaxInt64), cmp.Or(c.DeadLetters, c.ID)
+	c.FirstName = cmp.Or(c.FirstName, c.Name)
 	return c
 }
 

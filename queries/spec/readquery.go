@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -75,7 +76,7 @@ func (g *graph) stageOf(w *Writer, at, reference *Node) *Query {
 	if w.Table {
 		source.Table = &Table{At: reference}
 	}
-	return g.implicitStage(w.Name, source)
+	return g.implicitStage(cmp.Or(w.FirstName, w.Name), source)
 }
 
 // Writer returns the other query that a stage stands for, nil for other stages.

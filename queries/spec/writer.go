@@ -12,6 +12,8 @@ import (
 type Writer struct {
 	Name string `json:"name"`
 	ID   string `json:"id"` // of the version whose results are read
+	// FirstName is set if the writer has been renamed. The IDs of the reader's steps, and so its state, have this name.
+	FirstName string `json:"first_name,omitempty"`
 	// Table means that the rows change. The next three are as in relation.Properties.
 	Table       bool `json:"table,omitempty"`
 	Partitioned bool `json:"partitioned,omitempty"`

@@ -42,7 +42,7 @@ func fileOffset(offset log.Offset) string { return fmt.Sprintf("%012d", offset) 
 
 // fileName returns the path of a file within the place. recordfile.ParseSinkName reads it.
 func (t *writer) fileName(f *fileRows) string {
-	return t.folder + f.folder + t.Name + "-" + t.saved.Run + "-" + fileOffset(f.first) + t.extension()
+	return t.folder + f.folder + t.FirstName + "-" + t.saved.Run + "-" + fileOffset(f.first) + t.extension()
 }
 
 // checkRun is called between batches. It begins a run if one is needed, and brings Others up to date. look says that
@@ -97,7 +97,7 @@ func (t *writer) findOthers(ctx context.Context) (others otherFiles, above log.O
 		if !ok || name.Altered {
 			continue
 		}
-		run, offset, own := name.Run, log.Offset(name.First), name.Query == t.Name
+		run, offset, own := name.Run, log.Offset(name.First), name.Query == t.FirstName
 		if run == t.saved.Run || offset < t.saved.Before[run] {
 			continue
 		}

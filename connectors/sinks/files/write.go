@@ -80,7 +80,8 @@ func (t *writer) Open(ctx context.Context) (err error) {
 		}
 	}
 	// This shows at once, and cheaply, that the store is down.
-	if _, err := t.store.List(ctx, t.folder+t.Name+"-"+t.saved.Run+"-"+fileOffset(t.saved.Base+t.saved.From)); err != nil {
+	prefix := t.folder + t.FirstName + "-" + t.saved.Run + "-" + fileOffset(t.saved.Base+t.saved.From)
+	if _, err := t.store.List(ctx, prefix); err != nil {
 		return errStore(err)
 	}
 	if t.saved.From < t.saved.End {

@@ -39,7 +39,7 @@ type refusedRow struct {
 }
 
 // name returns the name of the sink in the table of positions.
-func (t *tableWriter) name() string { return t.Name + "/" + t.ID + t.Saved.Run }
+func (t *tableWriter) name() string { return t.FirstName + "/" + t.ID + t.Saved.Run }
 
 func (t *tableWriter) Open(ctx context.Context) error {
 	found, err := t.Load()

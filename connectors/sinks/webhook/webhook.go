@@ -296,7 +296,7 @@ func (t *writer) post(ctx context.Context) error {
 		t.body = append(t.body, ']')
 	}
 	refusal, err := t.receivers.post(ctx, t.to, delivery{
-		key: fmt.Sprintf("%s/%s%s/%d", t.Name, t.ID, t.Saved.Run, t.Saved.From), at: t.Clock.Now(), body: t.body,
+		key: fmt.Sprintf("%s/%s%s/%d", t.FirstName, t.ID, t.Saved.Run, t.Saved.From), at: t.Clock.Now(), body: t.body,
 	}, t.Patience)
 	if err != nil || refusal == "" {
 		return err

@@ -4511,6 +4511,7 @@ export interface operations {
                             diff?: string;
                             kind: string;
                             name: string;
+                            renamed_from?: string;
                             unchecked?: boolean;
                         }[];
                         /** @constant */

@@ -11,7 +11,6 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -138,11 +137,10 @@ func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (rec
 			records = cmp.Or(records, l.lostOf(&source, saved.Sources[i]))
 		}
 	}
-	for _, to := range next.Sinks {
+	if to := next.AppendingSink(); to != nil {
 		// The address does not count, because a receiver stays the same when the key in its URL changes.
 		again := func(s sink.Sink) bool { return s.Log == to.Log && s.String() == to.String() }
-		appends := !to.Keyed() || to.Topic != "" && !next.Parsed.Rows.HasView() // the key of an event replaces nothing
-		if to.Log == output.Results && appends && saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
+		if saved.Rows.Out > 0 && slices.ContainsFunc(q.Sinks, again) {
 			return records, "its sink appends rows, and would get all of them a second time"
 		}
 	}

@@ -1,0 +1,164 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/queries"
+	"leat/queries/sql/sqlstate"
+)
+
+// planWithRenames returns the trial to execute. The first trial drops and creates queries whose names have changed. If
+// that would lose or repeat rows, a second one begins by renaming them.
+func (s *Service) planWithRenames(ctx context.Context, request Request, cluster *site) (*trial, error) {
+	first, refused := s.plan(ctx, s.newRun(ctx, request, cluster), cluster)
+	if first.site == nil || isTemporary(ctx, refused) {
+		return first, cmp.Or(refused, ctx.Err())
+	}
+	orphans, created, err := first.candidates(ctx, cluster)
+	if err != nil || orphans == nil || created == nil {
+		return first, cmp.Or(refused, err)
+	}
+	if !request.Prune {
+		return first, cmp.Or(refused, first.checkResends(orphans, created))
+	}
+	r := s.newRun(ctx, request, cluster)
+	r.renames = pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
+		return cluster.queries.IsReproducible(c.Query)
+	}), created)
+	if r.renames == nil {
+		return first, cmp.Or(refused, first.checkResends(orphans, created))
+	}
+	second, err := s.plan(ctx, r, cluster)
+	switch {
+	case err == nil:
+		return second, second.checkResends(orphans, created)
+	case isTemporary(ctx, err):
+		return second, err
+	case refused != nil || !r.AllowLoss && slices.ContainsFunc(r.renames, renaming.resends):
+		return second, r.explainRenames(err)
+	}
+	for _, n := range r.renames {
+		first.warn(fmt.Sprintf("query %q is dropped, and %q is computed from the records that are left, because renaming "+
+			"fails: %v", n.from.Name, n.to.Name, err))
+	}
+	return first, nil
+}
+
+// checkResends warns of new queries that may repeat rows in the sink of a query without a file. It refuses those that
+// would repeat all rows beside that query.
+func (r *run) checkResends(orphans, created []*candidate) error {
+	var problems []Problem
+	for _, to := range created {
+		if slices.ContainsFunc(r.renames, func(n renaming) bool { return n.to == to }) {
+			continue
+		}
+		original := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.isDuplicate() })
+		similar := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.resends() })
+		switch {
+		case original >= 0 && !r.Prune && !r.AllowLoss:
+			problems = append(problems, Problem{
+				SQLState: sqlstate.ObjectNotInPrerequisiteState,
+				Message: fmt.Sprintf("query %q would send the rows of query %q to their sink a second time", to.Name,
+					orphans[original].Name),
+				Hint: fmt.Sprintf("To rename the query, use %s. To run both, use %s.", howto.Prune, howto.AllowLoss),
+			})
+		case similar >= 0:
+			r.warn(fmt.Sprintf("query %q reads its input from the start, so its sink may get rows that query %q has sent",
+				to.Name, orphans[similar].Name))
+		}
+	}
+	return refusal(problems)
+}
+
+// explainRenames adds the inferred renames to a refusal, whose problems name queries that do not exist yet.
+func (r *run) explainRenames(err error) error {
+	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]Problem)
+	if problems == nil {
+		return err
+	}
+	for _, n := range r.renames {
+		problems = append(problems, Problem{
+			Message: fmt.Sprintf("%q counts as the new name of query %q", n.to.Name, n.from.Name),
+			Hint:    "Rename it in a run of its own. If they are different queries, drop the old one first.",
+		})
+	}
+	return refusal(problems)
+}
+
+func (n renaming) show(ctx context.Context, at *site) (string, error) {
+	return at.showQuery(ctx, n.to.Name)
+}
+
+func (n renaming) apply(ctx context.Context, at *site) (queries.Redefined, error) {
+	return queries.Redefined{}, at.queries.Rename(ctx, n.from.Name, n.to.Name)
+}
+
+// rename makes the renames in the trial, and notes the changes of these queries and of the specs that read them.
+func (t *trial) rename(ctx context.Context, cluster *site) error {
+	var affected []string
+	newNames := map[string]string{}
+	for _, n := range t.renames {
+		s := &step{name: n.to.Name, object: n}
+		s.kind, _ = t.site.queryText(ctx, n.to.Query)
+		readers, err := cluster.queries.Readers(n.from.Name)
+		if slices.ContainsFunc(readers, func(name string) bool { return !t.has(Query, name) }) {
+			err = fmt.Errorf("a query whose name does not begin with %q reads query %q", t.Prefix, n.from.Name)
+		}
+		if err == nil {
+			_, err = n.apply(ctx, t.site)
+		}
+		if isTemporary(ctx, err) {
+			return temporary(ctx, err)
+		}
+		if err != nil {
+			return refusal([]Problem{problemOf(s, err)})
+		}
+		t.needed = append(t.needed, s)
+		t.change(s, Alter).RenamedFrom = n.from.Name
+		t.unsettled[n.to.Name] = t.unsettled[n.from.Name]
+		newNames[n.from.Name] = n.to.Name
+		affected = append(append(affected, n.from.Name), readers...)
+	}
+	for _, name := range affected {
+		s := &step{kind: Query, name: cmp.Or(newNames[name], name)}
+		before, err := cluster.showQuery(ctx, name)
+		after, other := t.site.showQuery(ctx, s.name)
+		if err = cmp.Or(err, other); err != nil {
+			return err
+		}
+		if before != after {
+			t.note(s, before, after)
+		}
+	}
+	return nil
+}
+
+// checkOldNames refuses a trial that ends with SQL which still has the old name of a query.
+func (t *trial) checkOldNames(ctx context.Context, cluster *site) error {
+	var problems []Problem
+	for _, n := range t.renames {
+		from, to := n.from.Name, n.to.Name
+		known := slices.Concat(cluster.queries.BrokenViews(ctx, from), cluster.queries.BrokenViews(ctx, to))
+		broken := slices.Concat(t.site.queries.BrokenViews(ctx, from), t.site.queries.BrokenViews(ctx, to))
+		for _, name := range t.site.queries.QueriesNaming(to) {
+			q, err := t.site.queries.Query(ctx, name)
+			if err != nil {
+				return err
+			}
+			for _, old := range cmp.Or(q.Rebuild, q).SQL.OldNames() {
+				broken = append(broken, fmt.Sprintf("query %q still reads %q", name, old))
+			}
+		}
+		for _, text := range broken {
+			if !slices.Contains(known, text) {
+				problems = append(problems, Problem{Message: text, SQLState: sqlstate.DependentObjectsStillExist})
+			}
+		}
+	}
+	return refusal(problems)
+}
