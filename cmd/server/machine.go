@@ -7,6 +7,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine"
+	"leat/queries/source"
 )
 
 // Machine is what a node runs on. The zero value is the real machine; package tests/sim has a simulated one.
@@ -21,6 +22,8 @@ type Machine struct {
 	Clock engine.Clock
 	// Process has the limits and the memory use of the node.
 	Process Process
+	// Databases, if not nil, replaces the kinds of sources that the settings configure.
+	Databases []source.Kind
 }
 
 // Network opens TCP connections.

@@ -4,16 +4,20 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 // definition is a table or a view with the columns k and v, and perhaps x.
 type definition struct {
-	name, kind string // the kind of a view may also be "spec"
+	name, kind string // of SQL, or "spec", "source", or "total" for a running total of the events
 	hasX       bool
 	gone       bool
 	// Of a table.
 	keyed, wide bool
 	options     string
+	// Of the table of the source: the name of its enum column, and the number of labels.
+	enum   string
+	labels int
 	// Of a view. usesX means that it reads the column x of its first input.
 	inputs         [2]*definition
 	form, constant int
@@ -26,6 +30,10 @@ type folder struct {
 	r    *rand.Rand
 	all  []*definition
 	kept int // the first ones are never removed
+
+	source, total *definition
+	database      database
+	alerts        alerts
 }
 
 func newFolder(r *rand.Rand) *folder {
@@ -33,6 +41,10 @@ func newFolder(r *rand.Rand) *folder {
 	for _, name := range []string{"plain", "shop.keyed", "shop.more"} {
 		f.all = append(f.all, &definition{name: name, kind: "TABLE", keyed: name == "shop.keyed", hasX: r.IntN(2) == 0})
 	}
+	f.source = &definition{name: "db.orders", kind: "source", enum: "level", labels: 3}
+	f.total = &definition{name: "total", kind: "total"}
+	f.all = append(f.all, f.total, f.source)
+	f.database.commit(r, f.source)
 	for range 6 {
 		f.add()
 	}
@@ -57,9 +69,31 @@ func (f *folder) connect(at int) {
 	d.form, d.constant, d.usesX = f.r.IntN(4), f.r.IntN(5), f.r.IntN(2) == 0 && d.inputs[0].hasX
 }
 
-// edit changes some definitions, and then those that would no longer fit.
-func (f *folder) edit() {
+// migrate changes the table of the source. Only a disruptive migration removes, renames or retypes columns.
+func (f *folder) migrate(disruptive bool) {
+	d := f.source
+	d.labels += f.r.IntN(2)
+	d.wide = d.wide || disruptive && f.r.IntN(2) == 0
+	d.hasX = d.hasX && !disruptive || f.r.IntN(2) == 0
+	if disruptive && f.r.IntN(2) == 0 {
+		d.enum += "_r"
+	}
+	f.database.commit(f.r, d)
+}
+
+// edit changes some definitions, and then those that would no longer fit. A disruptive edit also renames views, so that
+// reads may fail until it has been applied.
+func (f *folder) edit(disruptive bool) {
+	f.migrate(disruptive)
+	f.alerts.name += min(f.r.IntN(3), 1)
+	f.alerts.key += f.r.IntN(2)
 	for i, d := range f.all {
+		if disruptive && (d == f.total || d.inputs[1] != nil && f.r.IntN(3) == 0) {
+			d.name += "_r"
+		}
+		if d == f.source || d == f.total {
+			continue
+		}
 		switch f.r.IntN(9) {
 		case 0, 1:
 			d.hasX = !d.hasX
@@ -89,6 +123,9 @@ func (d *definition) selecting() string {
 	if d.usesX {
 		v += " + coalesce(a.x, 100)"
 	}
+	if enum := d.inputs[0].enum; enum != "" {
+		v += fmt.Sprintf(" + CASE WHEN a.%s > 'l1' THEN 1000 ELSE 0 END", enum)
+	}
 	if d.hasX {
 		x = ", 7 AS x"
 	}
@@ -108,11 +145,19 @@ type definitionFile struct {
 
 // files returns the definitions in files whose order says nothing about their dependencies.
 func (f *folder) files() (files []definitionFile) {
-	for _, d := range f.all {
+	files = append(f.alerts.files(), definitionFile{"highest.sql",
+		"CREATE MATERIALIZED VIEW highest AS SELECT max(" + f.source.enum + ") AS label FROM db.orders"})
+	for i, d := range f.all {
 		path, text := fmt.Sprintf("%d/%s.sql", f.r.IntN(10), d.name), ""
 		switch {
 		case d.gone:
 			continue
+		case d == f.source:
+			path, text = "sources/db.json", `{"name": "db", "postgres": "crm", "tables": ["orders"]}`
+		case d == f.total:
+			text = "CREATE MATERIALIZED VIEW " + d.name + " AS SELECT id % 4 AS k, sum(v) AS v FROM events GROUP BY 1"
+		case d.kind == "MATERIALIZED VIEW" && (d.form == 1 || d.form == 2): // k is its key
+			text = fmt.Sprintf("CREATE %s %s WITH (sink.kv = 'kv%d', sink.key = 'k') AS %s", d.kind, d.name, i, d.selecting())
 		case d.kind == "spec":
 			path, text = "queries/"+d.name+".json", fmt.Sprintf("{ // a spec\n\"name\": %q, \"sql\": %q}\n", d.name, d.selecting())
 		case d.kind != "TABLE":
@@ -126,4 +171,23 @@ func (f *folder) files() (files []definitionFile) {
 	}
 	return append(files, definitionFile{"schemas.sql", "CREATE SCHEMA mart; CREATE SCHEMA shop"},
 		definitionFile{"topics/plain.json", `{"partitions": 3, "ttl_ms": 0}`})
+}
+
+// variant returns the files with at most one small change, which may or may not affect a definition.
+func (f *folder) variant() []definitionFile {
+	changes := [][2]string{
+		{"CREATE TABLE ", "create table if not exists "}, {"k int,", "k   integer,"}, {"CREATE VIEW", "CREATE OR REPLACE VIEW"},
+		{"CREATE MAT", "-- a note\nCREATE MAT"}, {`"tables": [`, `"tables":  [`}, {"\n", "\r\n"}, {" AS SELECT", "\nAS\n  SELECT"},
+		{"k int,", "k int DEFAULT 1,"}, {"a.v + ", "a.v - "}, {"a.v + ", "a.v +  "}, {"?key=", "?key=0"}, {"// a spec", "// a query"},
+		{`"partitions": 3`, `"partitions": 4`}, {`"ttl_ms": 0`, `"ttl_ms": 0, "max_bytes": 0`}, {`"batch": 1`, `"batch": 2`},
+		{`"name": "page`, `"name": "pager`},
+	}
+	change, files := changes[f.r.IntN(len(changes))], f.files()
+	for _, i := range f.r.Perm(len(files)) {
+		if strings.Contains(files[i].Text, change[0]) {
+			files[i].Text = strings.Replace(files[i].Text, change[0], change[1], 1)
+			break
+		}
+	}
+	return files
 }

@@ -3,23 +3,31 @@ package sim_test
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"leat/cmd/server"
 	"leat/internal/testenv"
+	"leat/queries/source"
 	"leat/tests/sim"
 )
 
-// TestDefinitions edits random definitions in a cluster, every second time while a node is killed. After each edit, the
-// export makes an empty node with the same export, and all views have the rows that the new ones have there.
+// TestDefinitions edits random definitions in a cluster, every second time while a node is killed. Meanwhile a source is
+// migrated, queries are renamed, and input expires. After each edit:
+//
+//   - The files, or the export, give an empty node the same export. With all input, its views have the same rows.
+//   - Each sink that appends has each row once.
+//   - A dry run has no changes exactly if its files would give an empty node the same export.
 func TestDefinitions(t *testing.T) {
 	testenv.Slow(t)
 	sim.Test(t, func(t *testing.T, seed uint64) {
-		c := sim.Start(t, seed, 3)
-		c.Admin.HTTP.Timeout = time.Minute
-		r, definitions, inserts := c.Rand, newFolder(c.Rand), "SELECT 1"
+		r := rand.New(rand.NewPCG(seed, 0))
+		definitions, inserts := newFolder(r), "SELECT 1"
+		c := definitions.start(t, 3)
+		definitions.alerts.serve(c)
 		applyFiles(c, definitions.files(), "")
 		for round := range 4 {
 			awaitSpreadLeaders(c)
@@ -28,10 +36,16 @@ func TestDefinitions(t *testing.T) {
 				inserts += "; " + insert
 				answerOf(c, insert)
 			}
+			if round == 2 {
+				definitions.changeThreshold(c)
+			}
+			events := definitions.alerts.insert()
+			inserts += "; " + events
+			answerOf(c, events)
 			for _, n := range c.Nodes() {
 				n.Disk.SetSyncDelay(5 * time.Millisecond) // so that reads and kills fall between the steps of an edit
 			}
-			definitions.edit()
+			definitions.edit(round%2 == 1)
 			files := definitions.files()
 			if round%2 == 0 {
 				keepReading(c, definitions.all[:definitions.kept])
@@ -48,17 +62,60 @@ func TestDefinitions(t *testing.T) {
 			if changes := applyFiles(c, files, "&prune=1&dry_run=1"); changes != 0 {
 				t.Fatalf("round %d: %d changes are left", round, changes)
 			}
-			definitions.compareWithNew(c, inserts)
+			definitions.alerts.check(c)
+			if r.IntN(2) == 0 {
+				files = exportFiles(c)
+			}
+			definitions.compareWithNew(c, files, inserts)
+			definitions.checkDiff(c, definitions.variant())
+			definitions.alerts.expire(c)
 		}
 	})
 }
 
-func postFiles(c *sim.Cluster, files []definitionFile, parameters string) sim.Response {
+// start starts a cluster that can reach the database. Each cluster has a network of its own.
+func (f *folder) start(t *testing.T, nodes int) *sim.Cluster {
+	c := sim.Start(t, f.r.Uint64(), nodes, func(s *server.Settings) {
+		s.WebhookAllow, s.Machine.Databases = receiverAddress, []source.Kind{&f.database}
+	})
+	c.Admin.HTTP.Timeout = time.Minute
+	return c
+}
+
+// changeThreshold checks that the alerts can only be changed from now on.
+func (f *folder) changeThreshold(c *sim.Cluster) {
+	f.alerts.threshold += 10 - 20*f.r.IntN(2)
+	testenv.Succeeds(c.T, "the new threshold is refused", func() error {
+		if r := sendFiles(c, f.files(), "prune=1"); r.Status != 422 || !strings.Contains(r.String(), "would have to be rebuilt") {
+			return fmt.Errorf("%s", r)
+		}
+		return nil
+	})
+	applyFiles(c, f.files(), "&from_now=1")
+	time.Sleep(time.Second) // an edit does not wait until the job has the new spec
+}
+
+func (f *folder) checkDiff(c *sim.Cluster, files []definitionFile) {
+	other := f.start(c.T, 1)
+	defer other.Nodes()[0].Stop()
+	applyFiles(other, files, "")
+	changes, has, wanted := applyFiles(c, files, "&prune=1&dry_run=1"), exportFiles(c), exportFiles(other)
+	if (changes == 0) != slices.Equal(has, wanted) {
+		c.Fatalf("a dry run finds %d changes between\n%v\nand\n%v", changes, has, wanted)
+	}
+}
+
+func sendFiles(c *sim.Cluster, files []definitionFile, parameters string) sim.Response {
 	body, err := json.Marshal(map[string]any{"files": files})
 	c.Must(err)
-	r := c.Admin.Call("POST", "/definitions?"+parameters, string(body))
+	return c.Admin.Call("POST", "/definitions?"+parameters, string(body))
+}
+
+// postFiles is sendFiles for files that must not be refused.
+func postFiles(c *sim.Cluster, files []definitionFile, parameters string) sim.Response {
+	r := sendFiles(c, files, parameters)
 	if r.Status == 422 {
-		c.Fatalf("%s\nare refused: %s", body, r)
+		c.Fatalf("%s\nare refused: %s", files, r.Body)
 	}
 	return r
 }
@@ -91,7 +148,7 @@ func answerOf(c *sim.Cluster, statement string) (text string) {
 			Rows    json.RawMessage
 			Notices []string
 		}
-		r := c.Admin.Call("POST", "/sql", statement)
+		r := c.Admin.Call("POST", "/sql?await_sources=true", statement)
 		if r.Decode(&result) != nil || strings.Contains(fmt.Sprint(result.Notices), "behind") {
 			return fmt.Errorf("%s", r)
 		}
@@ -116,14 +173,19 @@ func keepReading(c *sim.Cluster, views []*definition) {
 	})
 }
 
-func (f *folder) compareWithNew(c *sim.Cluster, inserts string) {
-	exported, other := exportFiles(c), sim.Start(c.T, c.Rand.Uint64(), 1)
+func (f *folder) compareWithNew(c *sim.Cluster, files []definitionFile, inserts string) {
+	exported, other := exportFiles(c), f.start(c.T, 1)
 	defer other.Nodes()[0].Stop()
-	applyFiles(other, exported, "")
+	applyFiles(other, files, "")
 	if again := exportFiles(other); !slices.Equal(exported, again) {
 		c.Fatalf("the export\n%v\nhas become\n%v", exported, again)
 	}
 	answerOf(other, inserts)
+	for _, at := range []*sim.Cluster{c, other} {
+		if got := answerOf(at, "TABLE highest"); !strings.Contains(got, `"l0"`) {
+			c.Fatalf("the highest label is %s", got)
+		}
+	}
 	for _, d := range f.all {
 		if d.gone {
 			continue

@@ -91,7 +91,7 @@ func (n *Node) Start() {
 	p.logger = newLogger(&p.crashed).With("at", n.ID)
 	settings := n.Settings
 	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, BootID: strconv.Itoa(n.boots), Clock: n.Clock}
-	settings.Machine.Process = resources{}
+	settings.Machine.Process, settings.Machine.Databases = resources{}, n.Settings.Machine.Databases
 	n.process = p
 	go func() {
 		defer close(p.ended)
