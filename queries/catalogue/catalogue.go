@@ -61,10 +61,11 @@ type Catalogue struct {
 	mu    sync.Mutex
 	known map[string]*Query // by the key of the document
 
-	overlaid bool                    // the documents are an overlay, in which an entry may change without the sequence
-	all      atomic.Pointer[listing] // always nil if overlaid
-	readers  atomic.Pointer[readerIndex]
-	turn     chan struct{} // has an element while a call of Change has its turn
+	// base is nil unless the documents are an overlay of its own. Then an entry may change without the sequence.
+	base    *Catalogue
+	all     atomic.Pointer[listing] // always nil in an overlay
+	readers atomic.Pointer[readerIndex]
+	turn    chan struct{} // has an element while a call of Change has its turn
 }
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
@@ -88,7 +89,7 @@ func (c *Catalogue) Over(docs Documents) *Catalogue {
 func (c *Catalogue) Inherit(other *Catalogue) {
 	other.mu.Lock()
 	defer other.mu.Unlock()
-	c.known, c.overlaid = maps.Clone(other.known), true
+	c.known, c.base = maps.Clone(other.known), other
 }
 
 // Sequence returns a number that changes with each change of the catalogue or of a declaration.
@@ -147,7 +148,7 @@ func (c *Catalogue) All() ([]*Query, error) {
 		return slices.Clone(last.queries), nil
 	}
 	list, err := c.readAll()
-	if err == nil && sequence != 0 && !c.overlaid {
+	if err == nil && sequence != 0 && c.base == nil {
 		c.all.Store(&listing{sequence, slices.Clone(list)})
 	}
 	return list, err

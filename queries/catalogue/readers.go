@@ -14,6 +14,7 @@ import (
 // readerIndex has the readers of each query, by its name. It is immutable.
 type readerIndex struct {
 	sequence uint64 // version of the document sequenceKey
+	stored   uint64 // storedSequence
 	of       map[string][]*Query
 }
 
@@ -24,14 +25,15 @@ func (c *Catalogue) Readers(name string) ([]*Query, error) {
 	if err != nil {
 		return nil, err
 	}
-	if known := c.readers.Load(); known != nil && known.sequence == sequence.Version {
+	stored := c.storedSequence()
+	if known := c.readers.Load(); known != nil && known.sequence == sequence.Version && known.stored == stored {
 		return known.of[name], nil
 	}
 	all, err := c.All()
 	if all == nil && err != nil { // an entry that cannot be decoded does not run, so it reads nothing
 		return nil, err
 	}
-	index := &readerIndex{sequence: sequence.Version, of: map[string][]*Query{}}
+	index := &readerIndex{sequence: sequence.Version, stored: stored, of: map[string][]*Query{}}
 	for _, q := range all {
 		for _, writer := range q.WriterNames() {
 			index.of[writer] = append(index.of[writer], q)
@@ -39,6 +41,18 @@ func (c *Catalogue) Readers(name string) ([]*Query, error) {
 	}
 	c.readers.Store(index)
 	return index.of[name], nil
+}
+
+// storedSequence returns the Sequence below all overlays, or 0 if c is not one. An overlay hides that number once it
+// has a change, but still shows the entries that change below it.
+func (c *Catalogue) storedSequence() uint64 {
+	if c.base == nil {
+		return 0
+	}
+	for c.base != nil {
+		c = c.base
+	}
+	return c.Sequence()
 }
 
 // WriterNames returns the names of the queries that the jobs of q read, sorted.
