@@ -9,7 +9,11 @@ import (
 )
 
 // Trial is a manager whose changes stay in overlays. It checks them like any other manager, and runs no queries.
-type Trial struct{ *Manager }
+type Trial struct {
+	*Manager
+	base     *Manager
+	sequence uint64 // of the catalogue of base when the trial began
+}
 
 // trialDocuments implements Documents.
 type trialDocuments struct {
@@ -33,8 +37,12 @@ func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats
 		end()
 		return trial.runner.awaitWriters(ended, reads)
 	}
-	return Trial{trial}
+	return Trial{trial, m, m.catalogue.Sequence()}
 }
+
+// Overtaken reports whether the stored catalogue has changed since the trial began, as when a rebuild has switched. The
+// steps of the trial may then have seen different states.
+func (t Trial) Overtaken() bool { return t.base.catalogue.Sequence() != t.sequence }
 
 // Switch completes the rebuilds of some queries at once, as if they had caught up.
 func (t Trial) Switch(ctx context.Context, names []string) error {

@@ -105,6 +105,19 @@ func (s *Service) newRun(ctx context.Context, request Request, cluster *site) *r
 	return r
 }
 
+// planRepeatedly is like plan, but repeats a refused trial if a concurrent change of the catalogue may be the cause.
+func (s *Service) planRepeatedly(ctx context.Context, request Request, cluster *site, list []renaming) (*trial, error) {
+	const maxTrials = 4
+	for n := 1; ; n++ {
+		r := s.newRun(ctx, request, cluster)
+		r.renames = list
+		t, err := s.plan(ctx, r, cluster)
+		if n == maxTrials || fault.CodeOf(err) != codeInvalid || t.site == nil || !t.site.trial.Overtaken() {
+			return t, err
+		}
+	}
+}
+
 // plan runs a trial, which finds the steps that have something to do, in an order in which they succeed. After an
 // error, it returns the trial as far as it got.
 func (s *Service) plan(ctx context.Context, r *run, cluster *site) (*trial, error) {

@@ -15,7 +15,7 @@ import (
 // planWithRenames returns the trial to execute. The first trial drops and creates queries whose names have changed. If
 // that would lose or repeat rows, a second one begins by renaming them.
 func (s *Service) planWithRenames(ctx context.Context, request Request, cluster *site) (*trial, error) {
-	first, refused := s.plan(ctx, s.newRun(ctx, request, cluster), cluster)
+	first, refused := s.planRepeatedly(ctx, request, cluster, nil)
 	if first.site == nil || isTemporary(ctx, refused) {
 		return first, cmp.Or(refused, ctx.Err())
 	}
@@ -26,23 +26,22 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 	if !request.Prune {
 		return first, cmp.Or(refused, first.checkResends(orphans, created))
 	}
-	r := s.newRun(ctx, request, cluster)
-	r.renames = pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
+	renames := pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
 		return cluster.queries.IsReproducible(c.Query)
 	}), created)
-	if r.renames == nil {
+	if renames == nil {
 		return first, cmp.Or(refused, first.checkResends(orphans, created))
 	}
-	second, err := s.plan(ctx, r, cluster)
+	second, err := s.planRepeatedly(ctx, request, cluster, renames)
 	switch {
 	case err == nil:
 		return second, second.checkResends(orphans, created)
 	case isTemporary(ctx, err):
 		return second, err
-	case refused != nil || !r.AllowLoss && slices.ContainsFunc(r.renames, renaming.resends):
-		return second, r.explainRenames(err)
+	case refused != nil || !request.AllowLoss && slices.ContainsFunc(renames, renaming.resends):
+		return second, second.explainRenames(err)
 	}
-	for _, n := range r.renames {
+	for _, n := range renames {
 		first.warn(fmt.Sprintf("query %q is dropped, and %q is computed from the records that are left, because renaming "+
 			"fails: %v", n.from.Name, n.to.Name, err))
 	}
