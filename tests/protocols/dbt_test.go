@@ -210,6 +210,7 @@ func TestSQLClientDBT(t *testing.T) {
 	p.wantRows(t, totals, `[[Ada "A.", Countess 10.50] [Hopper 7.00]]`)
 
 	checkSeedEdits(t, p)
+	checkSeedsWithSinks(t, p)
 	checkComputedModels(t, p)
 }
 
@@ -272,6 +273,22 @@ func checkSeedEdits(t *testing.T, p *dbtProject) {
 	p.wantPrinted(t, seed, false, "UNCHANGED 4", "have the unique_key a", "is truncated")
 	p.wantRows(t, `TABLE mart.keyed ORDER BY 1`, "[[a 1] [b 5] [d 2]]")
 	p.wantRows(t, `TABLE mart.stream`, "[[2]]")
+}
+
+// checkSeedsWithSinks checks that a seed is append-only exactly if the key of a sink would be refused otherwise.
+func checkSeedsWithSinks(t *testing.T, p *dbtProject) {
+	const sink = "{{ config(materialized='table', options={'sink': {'kv': 'prices', 'key': 'id'}}) }}\n"
+	p.write(t, "models/staged.sql", "{{ config(materialized='view') }} select * from {{ ref('copied') }}")
+	p.write(t, "models/copy.sql", sink+"select * from {{ ref('staged') }} -- no group by id")
+	p.write(t, "models/sums.sql", sink+"select id, sum(n) from {{ ref('summed') }} group by id")
+	p.write(t, "models/missing.sql", sink+`select "Name" as id from {{ ref('keyed') }} k
+		where not exists (select from {{ ref('summed') }} s where s.n = k.n)`)
+	for _, name := range []string{"copied", "summed"} {
+		p.write(t, "seeds/"+name+".csv", "id,n\n1,2\n1,3\n")
+	}
+	p.wantPrinted(t, "build --select copied+ summed+", true, "PASS=6")
+	p.write(t, "seeds/summed.csv", "id,n\n1,2\n")
+	p.wantPrinted(t, "seed --select summed", true, "INSERT 1 (1 changed)")
 }
 
 func checkComputedModels(t *testing.T, p *dbtProject) {

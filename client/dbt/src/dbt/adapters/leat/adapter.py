@@ -9,6 +9,7 @@ import psycopg2
 from dbt.adapters.base import BaseRelation, available
 from dbt.adapters.leat.computed import ComputedModel
 from dbt.adapters.leat.connections import LeatConnectionManager, Rows, logger
+from dbt.adapters.leat.streams import Node, needs_stream
 from dbt.adapters.leat.table import Table, literal
 from dbt.adapters.postgres.impl import PostgresAdapter, PostgresConfig
 from dbt_common.exceptions import CompilationError, DbtDatabaseError
@@ -33,6 +34,10 @@ class LeatAdapter(PostgresAdapter):
         if not isinstance(options, Mapping):
             raise CompilationError(f'The config "options" must be a dictionary, not {options!r}')
         return "with (" + ", ".join(f"{self.quote(name)} = {option(value)}" for name, value in options.items()) + ")"
+
+    @available.parse_none
+    def seed_needs_stream(self, seed: Node, nodes: Mapping[str, Node]) -> bool:
+        return needs_stream(seed, nodes)
 
     @available.parse_none
     def create_seed(

@@ -123,7 +123,7 @@ class Table:
         if present - wanted:
             logger.warning(
                 "{} is append-only, so it is truncated and loaded again, and its dependents see it empty for a moment. "
-                "If an earlier release has created it, run it once with --full-refresh.",
+                "To avoid that, give it a unique_key, and run it once with --full-refresh.",
                 str(self),
             )
             self.session.run(f"truncate {self}")

@@ -35,6 +35,7 @@
   {% for name in leat_unique_key() %}
     {% do key.append(adapter.quote_seed_column(name, quoting)) %}
   {% endfor %}
-  {% set append_only = (config.get('options') or {}).get('table') is false %}
+  {% set as_table = (config.get('options') or {}).get('table') %}
+  {% set append_only = adapter.seed_needs_stream(model, graph.nodes) if as_table is none else not as_table %}
   {% do adapter.create_seed(relation, definitions, file.column_names, key, append_only) %}
 {% endmacro %}
