@@ -2,6 +2,7 @@ package sql
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -75,7 +76,7 @@ type viewText struct {
 // recording collects the bindings of a new view.
 type recording struct {
 	columns          []string
-	fixesSetOperands bool // the operands of UNION, INTERSECT and EXCEPT keep their columns
+	fixesSetOperands bool // the operands of UNION, INTERSECT and EXCEPT keep their columns, but see starLayout
 	positional       map[*ast.SelectStmt]positionalUse
 	isTable          map[*ast.SubLink]bool // the first arguments of functions like tumble()
 	found            map[bindingKey]Binding
@@ -172,12 +173,35 @@ func (r *recording) notePositions(node any) {
 	case *ast.SelectStmt:
 		r.fix(n, highestOrdinal(slices.Concat(n.SortClause, n.GroupClause, n.DistinctClause)))
 		count := r.positional[n].count
-		if r.fixesSetOperands {
+		if r.fixesSetOperands && starLayout(n) == "" {
 			count = allPositions
 		}
 		r.fix(n.Larg, count)
 		r.fix(n.Rarg, count)
 	}
+}
+
+// starLayout describes the table of a SELECT and the positions of its stars. It returns "" unless there is exactly one
+// table, and all operands of a set operation agree. Such operands gain and lose the same columns.
+func starLayout(s *ast.SelectStmt) string {
+	if s.Larg != nil {
+		if layout := starLayout(s.Rarg); layout != "" && layout == starLayout(s.Larg) {
+			return layout
+		}
+		return ""
+	}
+	if len(s.FromClause) != 1 || s.FromClause[0].GetRangeVar() == nil || s.WithClause != nil || s.GroupClause != nil {
+		return ""
+	}
+	var stars []int
+	for i, target := range s.TargetList {
+		path := target.GetResTarget().GetVal().GetColumnRef().GetFields()
+		if len(path) > 0 && path[len(path)-1].GetAStar() != nil {
+			stars = append(stars, i)
+		}
+	}
+	table := s.FromClause[0].GetRangeVar()
+	return fmt.Sprintf("%q.%q %v", table.Schemaname, table.Relname, stars)
 }
 
 // highestOrdinal returns the highest position of an output among elements of ORDER BY, GROUP BY or DISTINCT ON.

@@ -80,6 +80,9 @@ func TestStarFollowsItsTables(t *testing.T) {
 		"(x) AS TABLE o":                "1|3",
 		"AS SELECT *, 5 AS five FROM o": "1|3|5",
 		"AS SELECT * FROM o, c":         "1|3|500|good",
+
+		"AS TABLE o EXCEPT SELECT * FROM o WHERE id > 1":                           "1|3",
+		"AS SELECT *, 5 AS n FROM o UNION ALL SELECT x.*, 6 FROM o x WHERE id > 1": "1|3|5",
 	} {
 		withOrders(t, view, func(n *node) {
 			shown := n.answer("CREATE VIEW v " + view + "; SHOW CREATE VIEW v")
