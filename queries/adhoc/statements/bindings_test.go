@@ -125,3 +125,12 @@ func TestViewOverAReplacedView(t *testing.T) {
 		n.want(outer, "CREATE VIEW")
 	})
 }
+
+func TestViewWithoutRoomForBindingsGetsAWarning(t *testing.T) {
+	t.Parallel()
+	withOrders(t, "comment", func(n *node) {
+		padding, sum := strings.Repeat("x", 254<<10), strings.Repeat("credit + ", 50)
+		n.wantNamed(Request{SQL: "CREATE VIEW v AS SELECT /*" + padding + "*/ " + sum + "id FROM o, c"}, "too large")
+		n.want("TABLE v ORDER BY 1", "25001; 25002")
+	})
+}

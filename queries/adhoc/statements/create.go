@@ -16,6 +16,7 @@ import (
 	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlcatalog"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
@@ -211,8 +212,16 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 func (e *execution) resolveNames(ctx context.Context, d *sqltable.Definition, replace bool) (err error) {
 	tables := e.queries.Tables(ctx, true)
 	o := sql.Options{Catalog: tables, System: e.systemCatalog(ctx), Once: true, Now: e.now}
-	if d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), o); err != nil || !replace {
+	if d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), o); err != nil {
 		return tables.Advise(err)
+	}
+	if d.Bindings != nil && sqlcatalog.IsTooLarge(d) {
+		d.Bindings = nil
+		e.warn(`view "` + d.Name + `" is too large to store what its names refer to, so a new column in its tables may ` +
+			"change its meaning; qualify its column names, and list columns instead of *")
+	}
+	if !replace {
+		return nil
 	}
 	old, err := e.queries.Declaration(ctx, d.Name)
 	if old != nil && sqltext.Same(old.Select, d.Select) && sql.CheckBindings(old.Select, old.Bindings, o) != nil {

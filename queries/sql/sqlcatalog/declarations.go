@@ -111,6 +111,9 @@ func checkName(name string) error {
 		WithHint("A name has 1 to %d of the characters A-Z a-z 0-9 . _ - and does not begin with . or -.", spec.MaxTopicName)
 }
 
+// IsTooLarge reports whether a declaration, including its bindings, exceeds the size that can be stored.
+func IsTooLarge(d *sqltable.Definition) bool { return len(bus.EncodeDoc(d)) > maxDeclarationBytes }
+
 // Prepare checks the declaration of a table or a view, and returns what Put has to store. It creates the topic of a
 // table if that is missing. If the declaration is not stored, that topic remains, and another attempt declares it like
 // any other. With replace, the declaration may take the place of one of its kind. names is as for Resolver.
@@ -124,10 +127,7 @@ func (c *Catalog) Prepare(
 	if err := cmp.Or(checkName(d.Name), checkName(cmp.Or(d.Topic, d.Name)), c.allow(ctx, d), d.Check()); err != nil {
 		return nil, err
 	}
-	if len(bus.EncodeDoc(d)) > maxDeclarationBytes {
-		d.Bindings = nil // the limit is for what the user has written
-	}
-	if len(bus.EncodeDoc(d)) > maxDeclarationBytes {
+	if IsTooLarge(d) {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a declaration has at most %d KiB",
 			maxDeclarationBytes>>10)
 	}
