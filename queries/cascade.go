@@ -45,6 +45,8 @@ type round struct {
 	updates   []update
 	obstacles []obstacle
 	accepted  []string // warnings about the losses that the change allows
+
+	brokenViews []string // the plain views among the obstacles
 }
 
 // update is the next entry of a query.
@@ -122,7 +124,13 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 	if c.repeated && len(names) == 1 { // the forecast has nothing new
 		return nil
 	}
-	return c.checkViews(names)
+	if err := c.checkViews(names); err != nil {
+		return err
+	}
+	if added, err := c.bindOldViews(); !added {
+		return err
+	}
+	return c.walk(affected)
 }
 
 // follow decides what happens to a query, and applies that to the forecast.
@@ -315,6 +323,7 @@ func (c *cascade) checkViews(names []string) error {
 		}
 		if c.compiler.checkView(all, view) == nil {
 			c.obstacles = append(c.obstacles, o)
+			c.brokenViews = append(c.brokenViews, view)
 		}
 	}
 	return err

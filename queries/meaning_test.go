@@ -32,6 +32,13 @@ func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 		}
 		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 1 AS a, 2 AS b"}))
 		s.wantError(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 1 AS a"}), "other columns")
+
+		s.startAgain(func(c *ManagerConfig) { c.Version = querytest.AtVersion(feature.V07) })
+		s.create(sqlSpec("before", "SELECT sum(x) AS x FROM v"))
+		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 7 AS a"}))
+		s.create(sqlSpec("after", "SELECT sum(x) AS x FROM v"))
+		s.wantTable("before", `{"x":7}`)
+		s.wantTable("after", `{"x":7}`)
 	})
 }
 
