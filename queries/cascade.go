@@ -272,7 +272,10 @@ func (c *cascade) noteBroken(q *catalogue.Query, misfit error) error {
 	if err != nil {
 		return err
 	}
-	_, before, err := c.compiler.planAgain(withoutAccess(c.ctx), v, pins, successor(v, v.ID))
+	present, before, err := c.compiler.planAgain(withoutAccess(c.ctx), v, pins, successor(v, v.ID))
+	if present != nil {
+		before = checkMeaning(v, present)
+	}
 	o := c.foreign(q)
 	if c.covers(q) {
 		o = c.broken(fmt.Sprintf("materialized view %q", q.Name), misfit)

@@ -134,3 +134,14 @@ func TestViewWithoutRoomForBindingsGetsAWarning(t *testing.T) {
 		n.want("TABLE v ORDER BY 1", "25001; 25002")
 	})
 }
+
+func TestOutdatedMaterializedViewBlocksNoChange(t *testing.T) {
+	t.Parallel()
+	withOrders(t, "column list", func(n *node) {
+		n.want(`CREATE VIEW w AS SELECT id FROM o;
+			CREATE MATERIALIZED VIEW m (x, y) AS SELECT *, 5 FROM w; SELECT sum(y) FROM m`, "10")
+		for _, change := range []string{"CREATE OR REPLACE VIEW w AS TABLE o", "ALTER TABLE o ADD other int"} {
+			n.wantNamed(Request{SQL: change}, "keeps running with the earlier one")
+		}
+	})
+}
