@@ -46,14 +46,19 @@ type overwrites struct {
 	// sought has the keys that an UPDATE or a DELETE has looked up among the newest rows. They may have been deleted.
 	sought  map[string]bool
 	written map[string]digest
+	// unchecked says why a part of the check is missing; "" if none is.
+	unchecked string
 }
 
 func newOverwrites() overwrites {
-	return overwrites{keySet{keys: map[string]bool{}}, map[string]bool{}, map[string]digest{}}
+	return overwrites{keys: keySet{keys: map[string]bool{}}, sought: map[string]bool{}, written: map[string]digest{}}
 }
 
 // errConflict stands for writer.conflict. It has no SQLSTATE, so that the statement does not run again.
 var errConflict = errors.New("the transaction has to begin again")
+
+// errUnchecked means that a moment is lost, and that the write continues without it.
+var errUnchecked = errors.New("the moment of the transaction is lost")
 
 // checksOverwrites is false for a table that the client cannot have read.
 func (w *writer) checksOverwrites() bool {
@@ -112,7 +117,9 @@ func (w *writer) readChanged(ctx context.Context, q bound, take func([]codecs.Va
 		return w.read(ctx, q, take)
 	}
 	if kept := w.Transaction.current(); kept.IsChosen() {
-		return w.readAt(ctx, kept, q, take)
+		if err := w.readAt(ctx, kept, q, take); !errors.Is(err, errUnchecked) {
+			return err
+		}
 	}
 	for _, t := range q.tables() {
 		if keys, ok := t.NeededKeys(); ok && t.Name == w.table.Name {
@@ -124,15 +131,24 @@ func (w *writer) readChanged(ctx context.Context, q bound, take func([]codecs.Va
 	return w.read(ctx, q, take)
 }
 
-// readAt runs a SELECT at a moment of the transaction. Another attempt cannot bring back a moment that is lost.
+// readAt runs a SELECT at a moment of the transaction. Another attempt cannot bring back a moment that is lost, so the
+// transaction has to begin again. If that would repeat earlier writes, the error is errUnchecked instead.
 func (w *writer) readAt(ctx context.Context, kept *snapshot.Kept, q bound, take func([]codecs.Value) error) error {
 	w.readsAt = kept
 	defer func() { w.readsAt = nil }()
-	_, err := w.rows(ctx, q, take)
-	if hasState(err, sqlstate.SerializationFailure) {
+	taken := false
+	_, err := w.rows(ctx, q, func(row []codecs.Value) error {
+		taken = true
+		return take(row)
+	})
+	switch {
+	case !hasState(err, sqlstate.SerializationFailure):
+		return err
+	case !w.Transaction.wrote || taken:
 		return w.failTransaction(*sqlstate.As(err))
 	}
-	return err
+	w.overwrites.unchecked = sqlstate.As(err).Message
+	return errUnchecked
 }
 
 // digestsAt returns those of the rows with some keys at a moment, or of the newest rows if kept is nil.
@@ -180,6 +196,9 @@ func (w *writer) checkOverwrites(ctx context.Context) error {
 
 func (w *writer) compareAt(ctx context.Context, kept *snapshot.Kept, of keySet, newest map[string]digest) error {
 	expected, err := w.digestsAt(ctx, kept, of)
+	if errors.Is(err, errUnchecked) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -215,6 +234,9 @@ func (w *writer) rememberWritten() {
 	t, written := w.Transaction, w.overwrites.written
 	if len(written) == 0 {
 		return
+	}
+	if why := w.overwrites.unchecked; why != "" {
+		w.warn("the write may have overwritten a concurrent change: " + why)
 	}
 	if len(t.written)+len(written) > maxOwnRows {
 		t.releaseAll()

@@ -97,3 +97,24 @@ func TestTransactionRemembersLimitedRows(t *testing.T) {
 		"INSERT 0 1; the transaction has written more than 100,000 rows…")
 	n.wantOf(Request{SQL: `TABLE t; DELETE FROM t`, Transaction: txn}, "DELETE 1; the write is stored at once…")
 }
+
+func TestWriteAfterTheMomentIsLost(t *testing.T) {
+	t.Parallel()
+	const warned = "UPDATE 1; the write may have overwritten a concurrent change…"
+	for earlier, want := range map[string]string{
+		`SELECT 1`:                             "40001",
+		`INSERT INTO t VALUES (3, 0)`:          warned,
+		`INSERT INTO t VALUES (3, 0); TABLE t`: warned,
+	} {
+		n, txn := start(t, Limits{}), new(Transaction)
+		n.want(`CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0), (2, 0)`, "INSERT 0 2")
+		if _, err := n.Run(t.Context(), Request{SQL: `TABLE t;` + earlier, Transaction: txn}); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.bus.Trim("t", 0, 1); err != nil {
+			t.Fatal(err)
+		}
+		n.wantOf(Request{SQL: `UPDATE t SET v = 1 WHERE k = 2`, Transaction: txn}, want)
+		txn.End()
+	}
+}
