@@ -50,16 +50,15 @@ func (k *Kept) IsChosen() bool {
 	return k.ms != 0
 }
 
-// Release gives up the moment, so that the next statement chooses another one. It reports whether there was one.
-func (k *Kept) Release() bool {
+// Release gives up the moment, so that the next statement chooses another one.
+func (k *Kept) Release() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.ms == 0 {
-		return false
+		return
 	}
 	k.release()
 	k.ms, k.release, k.inputs, k.topics = 0, nil, nil, nil
-	return true
 }
 
 // withEarlier notes the inputs of a statement, and returns them together with those of the earlier ones.
