@@ -29,8 +29,11 @@ type applyRun struct {
 	leftOut []string // warnings about the files that are not sent
 }
 
+// sourceWait is how long the node may wait for sources that are behind before it refuses the files.
+const sourceWait = 30 * time.Second
+
 func newDiff(s *session) *cobra.Command {
-	r := &applyRun{session: s, options: client.ApplyOptions{DryRun: true}}
+	r := &applyRun{session: s, options: client.ApplyOptions{DryRun: true, Wait: sourceWait}}
 	return r.command(r.diff, &cobra.Command{
 		Use:   "diff DIR",
 		Short: "Show what applying a folder of definitions would change",
@@ -95,9 +98,21 @@ func (r *applyRun) diff(ctx context.Context) error {
 	return err
 }
 
+// send applies the files with a short wait, so that the progress of rebuilds can be shown. A refusal may then be due to
+// a source that is behind, so it is tried again with a long one.
+func (r *applyRun) send(ctx context.Context) (client.AppliedDefinitions, error) {
+	options := r.options
+	options.Wait = time.Second
+	applied, err := r.client.ApplyDefinitions(ctx, r.files, options)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == "invalid_definitions" {
+		options.Wait = sourceWait
+		return r.client.ApplyDefinitions(ctx, r.files, options)
+	}
+	return applied, err
+}
+
 func (r *applyRun) apply(ctx context.Context) error {
-	r.options.Wait = time.Second
-	first, err := r.client.ApplyDefinitions(ctx, r.files, r.options)
+	first, err := r.send(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,7 +123,7 @@ func (r *applyRun) apply(ctx context.Context) error {
 	last := first
 	for err == nil && len(last.Rebuilding) > 0 {
 		if err = r.awaitSwitch(ctx, last.Rebuilding); err == nil {
-			last, err = r.client.ApplyDefinitions(ctx, r.files, r.options)
+			last, err = r.send(ctx)
 		}
 	}
 	if err != nil {

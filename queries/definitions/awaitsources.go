@@ -17,7 +17,7 @@ import (
 
 // A pipeline migrates its database and then applies definitions, so the trial has to see all committed migrations. A
 // source that is far behind must not hold up every run. So a run first waits briefly, and waits longer only if its
-// trial fails.
+// trial fails. Request.Wait limits that too, because the client may give up soon after it.
 const (
 	briefSourceWait = 3 * time.Second // clients of release 0.6 give up after 6 seconds
 	longSourceWait  = 30 * time.Second
@@ -133,7 +133,10 @@ func (u *usedSource) catchUp(ctx context.Context, sources Sources) error {
 
 // awaitLateSources follows a failed trial. It reports whether a source has caught up or added a table since.
 func (r *run) awaitLateSources(ctx context.Context) (advanced bool) {
-	ctx, cancel := context.WithTimeout(ctx, longSourceWait)
+	if r.Wait == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(r.Wait, longSourceWait))
 	defer cancel()
 	for _, u := range r.sources {
 		if u.lag != nil && u.catchUp(ctx, r.config.Sources) == nil {

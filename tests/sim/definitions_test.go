@@ -111,10 +111,10 @@ func sendFiles(c *sim.Cluster, files []definitionFile, parameters string) sim.Re
 	return c.Admin.Call("POST", "/definitions?"+parameters, string(body))
 }
 
-// postFiles is sendFiles for files that must not be refused.
+// postFiles is sendFiles for files that must not be refused, unless the wait for their source was too short.
 func postFiles(c *sim.Cluster, files []definitionFile, parameters string) sim.Response {
 	r := sendFiles(c, files, parameters)
-	if r.Status == 422 {
+	if r.Status == 422 && !strings.Contains(string(r.Body), "may lack recent migrations") {
 		c.Fatalf("%s\nare refused: %s", files, r.Body)
 	}
 	return r
