@@ -56,7 +56,10 @@ func TestDiffChecksLimits(t *testing.T) {
 		d.want(1, c.problem, "diff", "DIR")
 		d.write(c.path, "")
 	}
+	d.write("topics/old.json", `{"partitions": 33}`)
+	d.want(1, "quota_exceeded", "apply", "DIR")
 	d.write("topics/old.json", `{"partitions": 32}`)
+	d.want(4, "create topic t0\n", "diff", "DIR")
 	d.want(4, "alter topic old", "diff", "DIR")
 }
 

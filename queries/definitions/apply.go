@@ -208,7 +208,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 func isTemporary(ctx context.Context, err error) bool {
 	f := fault.As(err)
 	return ctx.Err() != nil || f != nil && (fault.Retryable(f) || f.Kind == fault.Timeout || f.Kind == fault.DiskFull) &&
-		f.Code != "database_error" && f.Code != "quota_exceeded"
+		f.Code != "database_error"
 }
 
 // errPartial returns the error for a step that has failed on the cluster, after some changes have been made.

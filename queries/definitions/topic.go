@@ -185,7 +185,7 @@ func (t *trial) checkCapacity(ctx context.Context) error {
 		return nil
 	}
 	err := t.config.Topics.CheckPartitions(ctx, more)
-	if fault.KindOf(err) == fault.Exhausted {
+	if fault.KindOf(err) == fault.Exhausted && t.DryRun { // a real run answers as the creation of a topic does
 		return refusal([]Problem{{Message: err.Error(), Hint: "Use fewer partitions, or delete topics first."}})
 	}
 	return err
