@@ -76,6 +76,7 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	}
 	t, err := s.planWithRenames(ctx, request, cluster)
 	if fault.CodeOf(err) == codeInvalid && t.awaitLateSources(ctx) {
+		cluster.awaitedSources = nil
 		t, err = s.planWithRenames(ctx, request, cluster)
 	}
 	r := t.run

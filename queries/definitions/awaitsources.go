@@ -19,7 +19,7 @@ import (
 // source that is far behind must not hold up every run. So a run first waits briefly, and waits longer only if its
 // trial fails. Request.Wait limits that too, because the client may give up soon after it.
 const (
-	briefSourceWait = 3 * time.Second // clients of release 0.6 give up after 6 seconds
+	briefSourceWait = 3 * time.Second // package client of release 0.6 gives up after 6 seconds
 	longSourceWait  = 30 * time.Second
 	sourcePoll      = 50 * time.Millisecond
 )
@@ -36,31 +36,40 @@ func (u *usedSource) lagWarning() string {
 	return fmt.Sprintf("%v, so its tables may lack recent migrations", u.lag)
 }
 
-// awaitSources sets r.sources, and waits briefly until these have caught up with their databases.
+// awaitSources sets r.sources, and warns of those that are behind.
 func (r *run) awaitSources(ctx context.Context, cluster *site, steps []*step) {
-	all, _ := cluster.sources.List() // the step that needs an unreadable source reports it
-	if len(all) == 0 {
-		return
+	if cluster.awaitedSources == nil {
+		cluster.awaitedSources = cluster.awaitBriefly(ctx, steps)
 	}
-	steps = cluster.withNamedViews(ctx, steps)
-	ctx, cancel := context.WithTimeout(ctx, briefSourceWait)
-	defer cancel()
-	var waits sync.WaitGroup
-	for i := range all {
-		u := cluster.useOf(&all[i], steps)
-		if u.topics != nil {
-			waits.Go(func() { u.lag = u.catchUp(ctx, cluster.sources) })
-		}
-		if u.topics != nil || u.unknown != nil {
-			r.sources = append(r.sources, u)
-		}
-	}
-	waits.Wait()
+	r.sources = cluster.awaitedSources
 	for _, u := range r.sources {
 		if u.lag != nil {
 			r.warn(u.lagWarning())
 		}
 	}
+}
+
+// awaitBriefly returns the sources that steps use, once they have caught up or after briefSourceWait.
+func (s *site) awaitBriefly(ctx context.Context, steps []*step) (used []*usedSource) {
+	all, _ := s.sources.List() // the step that needs an unreadable source reports it
+	if len(all) == 0 {
+		return nil
+	}
+	steps = s.withNamedViews(ctx, steps)
+	ctx, cancel := context.WithTimeout(ctx, briefSourceWait)
+	defer cancel()
+	var waits sync.WaitGroup
+	for i := range all {
+		u := s.useOf(&all[i], steps)
+		if u.topics != nil {
+			waits.Go(func() { u.lag = u.catchUp(ctx, s.sources) })
+		}
+		if u.topics != nil || u.unknown != nil {
+			used = append(used, u)
+		}
+	}
+	waits.Wait()
+	return used
 }
 
 // withNamedViews returns steps, and a step without an object for each stored plain view that they read.

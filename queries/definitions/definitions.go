@@ -137,6 +137,8 @@ type site struct {
 	sources    Sources
 	trial      *queries.Trial    // nil for the cluster
 	madeTopics map[string]uint64 // the IDs of the topics that steps have created
+	// awaitedSources lets the trials of one request share their brief wait. It is nil before that.
+	awaitedSources []*usedSource
 }
 
 // cluster returns the site of the cluster, and a context with the rights of the client.
