@@ -237,11 +237,11 @@ func (e *execution) command(ctx context.Context, command any) (tag string, err e
 	case *sql.Truncate:
 		return "TRUNCATE TABLE", e.truncate(ctx, c)
 	case *sql.Insert:
-		return e.write(ctx, "INSERT 0", c.Object, func(w *writer) error { return w.insert(ctx, c) })
+		return e.writeReturning(ctx, "INSERT 0", c.Object, c.Returning, func(w *writer) error { return w.insert(ctx, c) })
 	case *sql.Update:
-		return e.write(ctx, "UPDATE", c.Object, func(w *writer) error { return w.update(ctx, c) })
+		return e.writeReturning(ctx, "UPDATE", c.Object, c.Returning, func(w *writer) error { return w.update(ctx, c) })
 	case *sql.Delete:
-		return e.write(ctx, "DELETE", c.Object, func(w *writer) error { return w.delete(ctx, c) })
+		return e.writeReturning(ctx, "DELETE", c.Object, c.Returning, func(w *writer) error { return w.delete(ctx, c) })
 	case *sql.CopyFrom:
 		return e.write(ctx, "COPY", c.Object, func(w *writer) error { return w.copyFrom(ctx, c) })
 	}

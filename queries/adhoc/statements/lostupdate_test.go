@@ -48,6 +48,32 @@ func TestWritesKeepConcurrentChanges(t *testing.T) {
 	})
 }
 
+func TestReturningCountsAsARead(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (k int PRIMARY KEY, v int)`, "CREATE TABLE")
+	for _, read := range []string{
+		`UPDATE t SET v = v + 1 RETURNING v`, `INSERT INTO t VALUES (1, 1) RETURNING v`, `DELETE FROM t RETURNING v`,
+		`INSERT INTO t VALUES (2, 0) RETURNING (SELECT v FROM t WHERE k = 1)`,
+	} {
+		for _, concurrent := range []bool{false, true} {
+			txn := new(Transaction)
+			n.want(`INSERT INTO t VALUES (1, 0)`, "INSERT 0 1")
+			if _, err := n.Run(t.Context(), Request{SQL: read, Transaction: txn}); err != nil {
+				t.Fatal(err)
+			}
+			if concurrent {
+				n.want(`INSERT INTO t VALUES (1, 50)`, "INSERT 0 1")
+			}
+			_, err := n.Run(t.Context(), Request{SQL: `INSERT INTO t VALUES (1, 2)`, Transaction: txn})
+			if concurrent && !hasState(err, sqlstate.SerializationFailure) || !concurrent && err != nil {
+				t.Errorf("%s, concurrent change %t: got %v", read, concurrent, err)
+			}
+			txn.End()
+		}
+	}
+}
+
 func TestOwnWritesAreNoConflict(t *testing.T) {
 	t.Parallel()
 	n, txn := start(t, Limits{}), new(Transaction)

@@ -26,6 +26,19 @@ type returning struct {
 	rows     [][]codecs.Value
 }
 
+// writeReturning is write for a statement that may have a RETURNING clause. The client can write the returned values
+// back, so the clause chooses the first moment of a transaction, as a SELECT does.
+func (e *execution) writeReturning(
+	ctx context.Context, verb string, name sql.Object, clause *sql.Select, collect func(*writer) error,
+) (tag string, _ error) {
+	if clause != nil && e.Transaction != nil && !e.Transaction.first.IsChosen() {
+		if err := e.chooseMoment(ctx); err != nil {
+			return "", err
+		}
+	}
+	return e.write(ctx, verb, name, collect)
+}
+
 func (e *execution) bindReturning(ctx context.Context, clause *sql.Select, rows [][]codecs.Value) (bound, error) {
 	if err := e.Guard.Check(Read, ""); err != nil {
 		return bound{}, err
