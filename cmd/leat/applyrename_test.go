@@ -39,6 +39,10 @@ func TestApplyRenamesAlert(t *testing.T) {
 	d.want(0, "", "sql", "INSERT INTO heat VALUES (93)")
 	r.await("", 91, 92, 93)
 	d.want(0, "no changes", "diff", "DIR", "--prune")
+
+	d.write("queries/q.json", r.alert("d", 80, newKey))
+	d.write("queries/reused.json", r.alert("c", 70, oldKey))
+	d.want(1, `query "d" would send the rows of query "c"`, "apply", "DIR", "--prune", "--from-now")
 }
 
 // TestApplyRenamesQueryWithReaders deletes the input, so that only queries that keep their state have the right rows.
@@ -127,4 +131,35 @@ func TestRenamedQueriesContinueTheirSinks(t *testing.T) {
 	if got := database.Query(t, "select count(*) from leat_sinks"); got != "1" {
 		t.Errorf("the sink has %s positions", got)
 	}
+}
+
+// writeCopies defines a query for each name. The i-th one appends the table heat to the table sent<i>.
+func writeCopies(d deployment, names ...string) {
+	text := heatTable
+	for i, name := range names {
+		text += fmt.Sprintf(`CREATE TABLE sent%d (v int);
+			CREATE MATERIALIZED VIEW %s WITH (sink.topic = 'sent%[1]d') AS SELECT v FROM heat;`, i, name)
+	}
+	d.write("copies.sql", text)
+}
+
+func TestReusedNameDoesNotRepeatRows(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	writeCopies(d, "a", "b")
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (1)")
+	const sent = "SELECT string_agg(v::text, '' ORDER BY v) FROM (TABLE sent0 UNION ALL TABLE sent1) s"
+	d.await(sent, "\n11\n")
+	for _, names := range [][]string{{"b", "a"}, {"b", "c"}, {"c", "b", "a"}, {"b"}} {
+		writeCopies(d, names...)
+		d.want(1, `would send the rows of query "a" to their sink a second time`, "diff", "DIR", "--prune")
+		d.want(4, `rows that query "a" has sent`, "diff", "DIR", "--prune", "--allow-loss")
+	}
+	for _, names := range [][]string{{"c", "b"}, {"c", "a"}, {"b", "a"}} {
+		writeCopies(d, names...)
+		d.want(0, "renamed from", "apply", "DIR", "--prune")
+	}
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (2)")
+	d.await(sent, "\n1122\n")
 }

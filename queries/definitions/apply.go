@@ -150,6 +150,9 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (*trial, erro
 		err = t.checkOldNames(ctx, cluster)
 	}
 	if err == nil {
+		err = t.checkHandovers(ctx, cluster)
+	}
+	if err == nil {
 		err = t.checkCapacity(ctx)
 	}
 	if err == nil {

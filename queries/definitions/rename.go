@@ -60,15 +60,10 @@ func (r *run) checkResends(orphans, created []*candidate) error {
 		similar := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.resends() })
 		switch {
 		case original >= 0 && !r.Prune && !r.AllowLoss:
-			problems = append(problems, Problem{
-				SQLState: sqlstate.ObjectNotInPrerequisiteState,
-				Message: fmt.Sprintf("query %q would send the rows of query %q to their sink a second time", to.Name,
-					orphans[original].Name),
-				Hint: fmt.Sprintf("To rename the query, use %s. To run both, use %s.", howto.Prune, howto.AllowLoss),
-			})
+			hint := fmt.Sprintf("To rename the query, use %s. To run both, use %s.", howto.Prune, howto.AllowLoss)
+			problems = append(problems, renaming{orphans[original], to}.duplicateProblem(hint))
 		case similar >= 0:
-			r.warn(fmt.Sprintf("query %q reads its input from the start, so its sink may get rows that query %q has sent",
-				to.Name, orphans[similar].Name))
+			r.warn(renaming{orphans[similar], to}.resendWarning())
 		}
 	}
 	return refusal(problems)

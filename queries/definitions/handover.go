@@ -1,0 +1,82 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/howto"
+	"leat/queries/sql/sqlstate"
+)
+
+// checkHandovers finds appending sinks that pass from one query to another while a name is reused, as when two queries
+// swap their names. That is no rename, so the sink would start over. Identical rows are refused, others get a warning.
+func (t *trial) checkHandovers(ctx context.Context, cluster *site) error {
+	leaving, arriving, err := t.sinkChanges(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	var problems []Problem
+	for _, to := range arriving {
+		for _, from := range leaving {
+			switch n := (renaming{from, to}); {
+			case !n.resendsToAddress():
+			case t.actionOf(to.Name) == Alter: // it continues at its position
+			case t.actionOf(from.Name) == Drop && t.actionOf(to.Name) == Create: // see planWithRenames
+			case n.computesSame() && !t.AllowLoss:
+				problems = append(problems, n.duplicateProblem(fmt.Sprintf("To rename a query, use %s and a free name, and "+
+					"reuse its old name in a later run. To send the rows again, use %s.", howto.Prune, howto.AllowLoss)))
+			default:
+				t.warn(n.resendWarning())
+			}
+		}
+	}
+	return refusal(problems)
+}
+
+// sinkChanges returns the queries of the cluster that give up an appending sink, and those of the trial that gain one.
+func (t *trial) sinkChanges(ctx context.Context, cluster *site) (leaving, arriving []*candidate, _ error) {
+	before, err := t.appenders(ctx, cluster)
+	after, other := t.appenders(ctx, t.site)
+	without := func(list, others []*candidate) []*candidate {
+		return slices.DeleteFunc(slices.Clone(list), func(a *candidate) bool {
+			return slices.ContainsFunc(others, func(b *candidate) bool {
+				x, y := a.AppendingSink(), b.AppendingSink()
+				return a.Name == b.Name && x.String() == y.String() && x.Address == y.Address
+			})
+		})
+	}
+	return without(before, after), without(after, before), cmp.Or(err, other)
+}
+
+// appenders returns the queries of a site that have an appending sink, and that the run changes.
+func (t *trial) appenders(ctx context.Context, at *site) (list []*candidate, _ error) {
+	all, err := at.queries.Queries(ctx)
+	for _, q := range all {
+		if v := cmp.Or(q.Rebuild, q); t.actionOf(q.Name) != "" && canBeRenamed(v) && v.AppendingSink() != nil {
+			list = append(list, newCandidate(v))
+		}
+	}
+	return list, err
+}
+
+// actionOf returns what the run does to a query, or "".
+func (r *run) actionOf(query string) Action {
+	if at, changes := r.changed[identity{Query, query}]; changes {
+		return r.result.Changes[at].Action
+	}
+	return ""
+}
+
+func (n renaming) duplicateProblem(hint string) Problem {
+	return Problem{
+		SQLState: sqlstate.ObjectNotInPrerequisiteState, Hint: hint,
+		Message: fmt.Sprintf("query %q would send the rows of query %q to their sink a second time", n.to.Name, n.from.Name),
+	}
+}
+
+func (n renaming) resendWarning() string {
+	return fmt.Sprintf("query %q reads its input from the start, so its sink may get rows that query %q has sent",
+		n.to.Name, n.from.Name)
+}
