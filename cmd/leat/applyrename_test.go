@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"leat/internal/testenv"
@@ -162,4 +163,24 @@ func TestReusedNameDoesNotRepeatRows(t *testing.T) {
 	}
 	d.want(0, "", "sql", "INSERT INTO heat VALUES (2)")
 	d.await(sent, "\n1122\n")
+}
+
+func TestConcurrentRunsRenameAndPrune(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	writeCopies(d, "first")
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (1)")
+	for round := range 8 {
+		d.want(0, "", "sql", "CREATE VIEW extra AS SELECT 1")
+		writeCopies(d, fmt.Sprint("q", round))
+		var runs sync.WaitGroup
+		for range 3 {
+			runs.Go(func() { d.want(0, "", "apply", "DIR", "--prune") })
+		}
+		runs.Wait()
+		d.want(0, "no changes", "diff", "DIR", "--prune")
+	}
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (2)")
+	d.await("SELECT string_agg(v::text, '' ORDER BY v) FROM sent0", "\n12\n")
 }

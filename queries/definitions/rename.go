@@ -88,8 +88,15 @@ func (n renaming) show(ctx context.Context, at *site) (string, error) {
 	return at.showQuery(ctx, n.to.Name)
 }
 
+// apply also succeeds if a concurrent run has made the same rename.
 func (n renaming) apply(ctx context.Context, at *site) (queries.Redefined, error) {
-	return queries.Redefined{}, at.queries.Rename(ctx, n.from.Name, n.to.Name)
+	err := at.queries.Rename(ctx, n.from.Name, n.to.Name)
+	if err != nil {
+		if q, missing := at.queries.Query(ctx, n.to.Name); missing == nil && cmp.Or(q.Rebuild, q).ID == n.from.ID {
+			err = nil
+		}
+	}
+	return queries.Redefined{}, err
 }
 
 // rename makes the renames in the trial, and notes the changes of these queries and of the specs that read them.
@@ -125,7 +132,7 @@ func (t *trial) rename(ctx context.Context, cluster *site) error {
 		if err = cmp.Or(err, other); err != nil {
 			return err
 		}
-		if before != after {
+		if before != after && before != "" { // a concurrent run may have renamed it
 			t.note(s, before, after)
 		}
 	}

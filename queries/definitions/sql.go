@@ -67,7 +67,10 @@ func (in *reader) readSQL(f *File) error {
 
 // dropStep returns the step that drops a view or a query.
 func (r *run) dropStep(kind Kind, name string) *step {
-	drop := &sql.Drop{Kind: sql.KindMaterializedView, Objects: []sql.Object{{Name: sql.Name{Table: name}}}}
+	drop := &sql.Drop{
+		Kind: sql.KindMaterializedView, Objects: []sql.Object{{Name: sql.Name{Table: name}}},
+		IfExists: true, // a concurrent run may drop it first
+	}
 	if kind == View {
 		drop.Kind = sql.KindView
 	}
