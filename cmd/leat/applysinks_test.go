@@ -143,3 +143,18 @@ func TestApplyFromNow(t *testing.T) {
 		d.want(1, `would break view "above"`, "apply", "DIR", "--from-now", "--allow-loss")
 	}
 }
+
+func TestApplyNamesLostAndRepeatedRows(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	const view = "CREATE MATERIALIZED VIEW total WITH (sink.topic = 'sent') AS SELECT sum(v) AS v FROM heat"
+	d.write("a.sql", heatTable+"CREATE TABLE sent (v int);"+view)
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (1), (2)")
+	d.await("SELECT max(v) FROM sent", "\n3\n")
+	d.want(0, "", "topic", "delete-before", "heat", "--partition", "0", "--offset", "1")
+	d.write("a.sql", view+" WHERE v > 0")
+	const both = "have expired or been deleted, and its sink appends rows"
+	d.want(1, both, "apply", "DIR")
+	d.want(0, both, "apply", "DIR", "--allow-loss")
+}

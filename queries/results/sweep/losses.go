@@ -110,7 +110,11 @@ func (l Losses) sweptKeys(q, next *catalogue.Query) (warnings spec.Warnings) {
 // version has read and next cannot read, or the guarantee that a sink gets each row once. The records of the topic
 // erased do not count, because the caller deletes them on purpose. What it cannot read counts as a loss.
 func (l Losses) Of(q, next *catalogue.Query, erased string) string {
-	return cmp.Or(l.of(q, next, erased, nil))
+	records, repeats := l.of(q, next, erased, nil)
+	if records != "" && repeats != "" {
+		return records + ", and " + repeats
+	}
+	return cmp.Or(records, repeats)
 }
 
 // of returns the two kinds of losses of Of. The queries in rerun write their results again, so those are complete.
