@@ -13,5 +13,5 @@ func TestExportOfAViewWhoseTableHasGainedAColumn(t *testing.T) {
 	empty.want(0, "applied", "apply", "DIR")
 	empty.want(0, "id,allowed\n1,500\n", "sql", "-o", "csv", "INSERT INTO t VALUES (1, 3); TABLE v")
 	d.write("sql/v.sql", view)
-	d.want(4, "now refers to other columns", "diff", "DIR")
+	d.want(4, `warning: view "v" has the same SELECT as before, but now refers to other columns`, "diff", "DIR")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -242,7 +243,11 @@ func (r *run) warn(text string) {
 }
 
 func (r *run) warnOf(s *step, warnings []string) {
+	subject := fmt.Sprintf("%s %q", s.kind, s.name)
 	for _, text := range warnings {
-		r.warn(fmt.Sprintf("%s %q: %s", s.kind, s.name, text))
+		if !strings.HasPrefix(text, subject) {
+			text = subject + ": " + text
+		}
+		r.warn(text)
 	}
 }
