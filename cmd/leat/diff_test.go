@@ -131,3 +131,15 @@ func TestApplySchemaFiles(t *testing.T) {
 	d.want(0, "", "export", "DIR/.out")
 	newDeployment(t).want(0, "applied", "apply", d.dir+"/.out")
 }
+
+func TestDiffIsEmptyAfterAnUnchangedEdit(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.environment["EDITOR"] = "true"
+	d.write("a.sql", heatTable+"CREATE MATERIALIZED VIEW hot AS SELECT v FROM heat WHERE v > 90")
+	d.want(0, "applied", "apply", "DIR")
+	for _, flag := range []string{"--rebuild=false", "--rebuild"} {
+		d.want(0, "", "query", "edit", "hot", flag)
+		d.want(0, "no changes", "diff", "DIR")
+	}
+}

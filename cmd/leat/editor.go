@@ -62,6 +62,26 @@ func (s *session) editSpec(ctx context.Context, name string, text []byte, send f
 	return os.Remove(file)
 }
 
+// editQuerySpec is editSpec for the text that the author of a query has written, or else for its stored spec. The
+// server would keep added indentation as the query's text, so an unchanged spec is sent as it is stored.
+func (s *session) editQuerySpec(
+	ctx context.Context, name, written string, stored []byte, send func([]byte, error) error,
+) error {
+	if text := strings.TrimSpace(written); text != "" {
+		return s.editSpec(ctx, name, []byte(text), send)
+	}
+	shown, err := readableSpec(stored)
+	if err != nil {
+		return err
+	}
+	return s.editSpec(ctx, name, shown, func(edited []byte, err error) error {
+		if bytes.Equal(bytes.TrimSpace(edited), shown) {
+			edited = stored
+		}
+		return send(edited, err)
+	})
+}
+
 // readableSpec indents a stored spec, and undoes the escapes for HTML that it has in the place of <, > and &.
 func readableSpec(spec []byte) ([]byte, error) {
 	var text bytes.Buffer

@@ -451,11 +451,11 @@ it then starts only with --allow-loss.`,
 			if file != "" {
 				return send(s.readSpec(file))
 			}
-			text, err := specText(cmd.Context(), c, args[0])
+			status, err := c.Queries().Get(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			return s.editSpec(cmd.Context(), args[0], text, send)
+			return s.editQuerySpec(cmd.Context(), args[0], status.Text, status.Spec, send)
 		}),
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
@@ -480,16 +480,4 @@ func (s *session) sendSpec(ctx context.Context, q client.Queries, name string, s
 		s.warn(done.Warnings...)
 		return line("query %s %s", name, outcome)(w)
 	})
-}
-
-// specText returns the spec of a query as its author wrote it, or else indented.
-func specText(ctx context.Context, c *client.Client, name string) ([]byte, error) {
-	status, err := c.Queries().Get(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	if text := strings.TrimSpace(status.Text); text != "" {
-		return []byte(text), nil
-	}
-	return readableSpec(status.Spec)
 }
