@@ -53,9 +53,11 @@ func (b *building) emitsKeysOnce() bool {
 }
 
 // replacesOnce reports whether a plan that runs once passes the groups of the current stage on as a table, although a
-// group may begin again. Its later row then has to withdraw the earlier one if it fails "having".
+// group may begin again. Its later row then has to withdraw the earlier one if it fails "having". Groups that go
+// straight to the results are not replaced: each gets its final row.
 func (b *building) replacesOnce() bool {
-	return b.plan.once && !b.emitsKeysOnce() && b.stage.rows.IsTable() && b.stage != b.plan.last()
+	passedOn := !b.stage.Final || b.stage.ranked != nil
+	return b.plan.once && !b.emitsKeysOnce() && b.stage.rows.IsTable() && passedOn
 }
 
 // fitsOneWindow reports whether running groups can be computed as those of a window that has all rows. That is faster,

@@ -4,12 +4,23 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"testing"
 
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 )
+
+// TestRunWithTTLAndChanges runs graphs once whose last stage has "ttl", "having" and "emit": "changes".
+func TestRunWithTTLAndChanges(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{568689164, 568689535} {
+		if err := checkGraph(t.Context(), GenerateGraph(seed), &graphTally{}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
 
 // beforeGrowth has the topics of a run without the records that caseRun.grow has appended behind their ends.
 type beforeGrowth struct{ *caseRun }
@@ -26,6 +37,13 @@ func (b beforeGrowth) Partition(topic string, number int32) (bus.Partition, erro
 // checkOnce runs a bounded graph again: as a single SELECT would if it is over tables, and as POST /queries/run would if
 // it has no late rows. counts are those of the continuous query.
 func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome, counts Counts) (err error) {
+	if root := *g.Root; root.Changes && root.Running && root.Window != endless && root.Ranking == nil {
+		// A run writes the final row of each group that ends, where a view has only the latest of each key.
+		root.Changes = false
+		final := *g
+		final.Root, final.outcomes = &root, nil
+		want = final.lastOutcome()
+	}
 	if g.UntilEnd && e.plan.Tables {
 		err = e.checkFinalRows(ctx, e.plan.Once(), g, want)
 	}
