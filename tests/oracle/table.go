@@ -206,6 +206,9 @@ func (g *generator) change(c *TableCase, now int64, keys int) Change {
 		change.Value = nil
 	case g.chance(g.broken):
 		change.Value = g.damage(change.Value)
+		if string(change.Value) == "null" { // a deletion, not a dead letter
+			change.Value, change.Sent = nil, change.Value
+		}
 	}
 	if c.Debezium && c.ByField {
 		change.Was = name

@@ -55,6 +55,7 @@ func TestRareTables(t *testing.T) {
 		30238, 52834, // a join replaces the rows of an array one by one, after a key that they look up has got a value
 		71977, 99010, // collect has decimals that are no floats
 		2024, 2177, // the select fails for the first row of a group, so there is nothing to withdraw later
+		408437834, // a damaged record is the JSON value null
 	} {
 		if _, err := checkTable(t.Context(), GenerateTable(seed), &keyedTally{}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
