@@ -152,9 +152,9 @@ func (s *Scope) Confirm(ctx context.Context, n Node, shard uint64) error {
 	return nil
 }
 
-// lookupShards is the number of shards that a lookup by key needs, with the metadata. Between near nodes, a scope asks
-// all shards only once it has needed more.
-const lookupShards = 2
+// lookupShards is the number of shards that a lookup in a view needs: the metadata, the view and its input. Between
+// near nodes, a scope asks all shards only once it has needed more.
+const lookupShards = 3
 
 // startExpected starts the confirmations of the expected shards but one. The caller holds s.mu.
 func (s *Scope) startExpected(n Node, except uint64) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// fakeNode has the shards 1 to 4. A confirmation takes a second, and that of the shard down fails after ten.
+// fakeNode has the shards 1 to 5. A confirmation takes a second, and that of the shard down fails after ten.
 type fakeNode struct {
 	revision, down uint64
 	near           bool
@@ -16,7 +16,7 @@ type fakeNode struct {
 
 var errDown = errors.New("down")
 
-func (n fakeNode) Available() []uint64    { return []uint64{1, 2, 3, 4} }
+func (n fakeNode) Available() []uint64    { return []uint64{1, 2, 3, 4, 5} }
 func (n fakeNode) Near() bool             { return n.near }
 func (n fakeNode) Revision(uint64) uint64 { return n.revision }
 
@@ -65,8 +65,8 @@ func TestScope(t *testing.T) {
 		check("after a restart", 1, nil, 2)
 		check("the others after a restart", 0, nil, 1, 3, 4)
 		n.near, ctx = true, With(t.Context(), All)
-		check("a lookup between near nodes", 2, nil, 1, 2)
-		check("further shards between near nodes", 1, nil, 3, 4)
+		check("a lookup between near nodes", 3, nil, 1, 2, 3)
+		check("further shards between near nodes", 1, nil, 4, 5)
 		if FromContext(Without(ctx)) != nil {
 			t.Error("Without has kept the scope")
 		}
