@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/log"
 )
 

@@ -3,7 +3,7 @@ package kafka
 import (
 	"errors"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/log/bus"
 )
 

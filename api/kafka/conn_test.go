@@ -14,7 +14,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/internal/testenv"
 	"leat/log"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/internal/fault"
 	"leat/log/bus"
 )

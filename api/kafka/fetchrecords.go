@@ -3,7 +3,7 @@ package kafka
 import (
 	"slices"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/log"
 	"leat/log/bus"
 )

@@ -6,7 +6,7 @@ import (
 	"math"
 	"sync"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/log/bus"
 )
 

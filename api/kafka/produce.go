@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"

@@ -17,8 +17,8 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
-	"leat/api/kafka/recordbatch"
 	"leat/cluster"
+	"leat/codecs/recordbatch"
 	"leat/internal/testenv"
 	"leat/log"
 )

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"leat/api/kafka"
-	"leat/api/kafka/recordbatch"
 	"leat/api/postgres"
 	"leat/api/transport"
 	"leat/cluster"
 	"leat/cluster/backup"
 	"leat/cluster/membership"
+	"leat/codecs/recordbatch"
 	"leat/internal/memory"
 	"leat/log"
 	"leat/queries"

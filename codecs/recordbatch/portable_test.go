@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"leat/api/kafka/recordbatch"
+	"leat/codecs/recordbatch"
 	"leat/log"
 )
 

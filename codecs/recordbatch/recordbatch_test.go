@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/kafka/recordbatch"
 	"leat/codecs/compression"
+	"leat/codecs/recordbatch"
 	"leat/internal/testenv"
 	"leat/log"
 )
