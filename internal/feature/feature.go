@@ -44,6 +44,7 @@ const (
 	RegroupedRows
 	WebhookBatchEdits
 	RenamedQueries
+	KafkaConnectors
 
 	count
 )
@@ -91,6 +92,7 @@ var definitions = [count]struct {
 
 	WebhookBatchEdits: {V07, `edits of "batch"`},
 	RenamedQueries:    {V07, "renaming of queries"},
+	KafkaConnectors:   {V07, "sources or sinks for Kafka"},
 }
 
 // String returns the name of the feature in messages.

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+const kafkaClients = " connectors/kafkaconn connectors/sinks/kafka connectors/sources/kafka tests/kafkatest"
+
 // doors has the only packages that may import a dependency, separated by spaces, by the prefix of its path.
 var doors = map[string]string{
 	"github.com/gogo/protobuf":          "(tests)",
@@ -13,11 +15,11 @@ var doors = map[string]string{
 	"github.com/klauspost/compress":     "codecs/compression",
 	"golang.org/x/text":                 "internal/usertext",
 	"github.com/twmb/avro":              "(tests)",
-	"github.com/twmb/franz-go/pkg/kmsg": "api/kafka codecs/recordbatch tests/bench tests/torture tests/sim",
-	"github.com/twmb/franz-go/pkg/kerr": "api/kafka tests/bench tests/torture tests/sim",
+	"github.com/twmb/franz-go/pkg/kmsg": "api/kafka codecs/recordbatch tests/bench tests/torture tests/sim" + kafkaClients,
+	"github.com/twmb/franz-go/pkg/kerr": "api/kafka tests/bench tests/torture tests/sim" + kafkaClients,
 	"github.com/twmb/franz-go/pkg/kbin": "api/kafka codecs/recordbatch",
-	"github.com/twmb/franz-go/pkg/kgo":  "(tests) tests/bench tests/sim",
-	"github.com/twmb/franz-go/pkg/sr":   "(tests)",
+	"github.com/twmb/franz-go/pkg/kgo":  "(tests) tests/bench tests/sim" + kafkaClients,
+	"github.com/twmb/franz-go/pkg/sr":   "(tests) connectors/kafkaconn tests/kafkatest",
 	"github.com/pierrec/lz4":            "codecs/compression",
 	"github.com/go-json-experiment":     "(tests)",
 	"github.com/bufbuild/protocompile":  "codecs/protocodec",
