@@ -5,6 +5,7 @@ package connectors
 import (
 	"cmp"
 
+	"leat/connectors/kafkaconn"
 	"leat/connectors/sinks/files"
 	"leat/connectors/sinks/postgres"
 	"leat/connectors/sinks/webhook"
@@ -20,6 +21,7 @@ type Outside struct {
 	Webhooks *webhook.Receivers
 	Postgres *postgres.Databases // for sinks and sources
 	Files    *files.Places
+	Kafka    *kafkaconn.Connections // for sinks and sources
 }
 
 // SinkKinds returns all kinds of sinks, with drivers that reach these systems. Messages and completion list the kinds

@@ -143,6 +143,13 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 		"default size limit for each of a query's results, late rows and dead letters; 0 for none")
 	flags.StringVar(&c.CORSOrigin, "cors-origin", "",
 		"origins of web pages that may call this node, like https://app.example.com,…; * for all")
+	connectorFlags(flags, c)
+	zoneFlag(flags, &c.Zoneinfo)
+	describeNodeFlags(flags)
+}
+
+// connectorFlags adds the flags that name the systems that sources and sinks may use.
+func connectorFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.StringVar(&c.WebhookAllow, "webhook-allow", "",
 		"hosts that queries may send rows to, as HOST[:PORT],…; a private or loopback address must be listed "+
 			"explicitly")
@@ -152,8 +159,10 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 		"places that queries may write files to, as NAME=FOLDER or NAME=s3://BUCKET/PREFIX,…")
 	flags.StringVar(&c.Postgres, "postgres", "",
 		"databases that sources may follow and queries may write to, as NAME=postgres://USER@HOST/DATABASE,…")
-	zoneFlag(flags, &c.Zoneinfo)
-	describeNodeFlags(flags)
+	flags.StringVar(&c.KafkaClusters, "kafka", "",
+		"Kafka clusters that sources may read and queries may write to, as NAME=kafka://HOST:PORT,…")
+	flags.StringVar(&c.KafkaRegistries, "kafka-registry", "",
+		"schema registries of the clusters in --kafka, as NAME=https://HOST:PORT,…")
 }
 
 // replicaFlags adds the flags that say how the replicas of shards are kept.
@@ -171,12 +180,12 @@ func replicaFlags(flags *pflag.FlagSet, c *server.Settings) {
 // describeNodeFlags says which flags of a node are lists, and which variables set them.
 func describeNodeFlags(flags *pflag.FlagSet) {
 	commaList(flags, "nodes", "join")
-	addsUp(flags, ",", "cors-origin", "webhook-allow", "webhook-env", "postgres", "files")
+	addsUp(flags, ",", "cors-origin", "webhook-allow", "webhook-env", "postgres", "files", "kafka", "kafka-registry")
 	for _, name := range []string{"webhook-allow", "host", "port", "url", "data-dir", "dev", "auto-create", "open-metrics",
 		"log-level", "max-body-bytes", "max-record-bytes", "max-partitions", "max-state-bytes", "results-ttl",
 		"results-max-bytes", "cors-origin", "webhook-env", "postgres", "files", "join", "proxy-writes", "kafka-port",
 		"kafka-address", "sql-port", "replicas", "replace-after", "compare-every", "insecure-raft", "tls-cert", "tls-key",
-		"catch-up-bytes", "copy-rate", "commit-rate", "kafka-session-timeout", "pprof"} {
+		"catch-up-bytes", "copy-rate", "commit-rate", "kafka-session-timeout", "pprof", "kafka", "kafka-registry"} {
 		configurable(flags, name, "LEAT_"+strings.ToUpper(configKey(name)))
 	}
 	configurable(flags, "node-id", "LEAT_NODE_ID", "RF_HA_NODE_ID")

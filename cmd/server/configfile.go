@@ -43,7 +43,7 @@ type setting struct {
 func separators() map[string]string {
 	return map[string]string{
 		TokensKey: ":", "nodes": ",", "cors_origin": ",", "webhook_allow": ",", "webhook_env": ",", "postgres": ",",
-		"files":  ",",
+		"files": ",", "kafka": ",", "kafka_registry": ",",
 		"server": ",", "join": ",",
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // Machine is what a node runs on. The zero value is the real machine; package tests/sim has a simulated one.
 type Machine struct {
-	// Network carries the connections of clients, of other nodes and to webhooks.
+	// Network carries the connections of clients, of other nodes, and to webhooks and Kafka.
 	Network Network
 	// FS has the data directory.
 	FS log.FS

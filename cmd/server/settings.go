@@ -18,6 +18,7 @@ import (
 	"leat/api/node"
 	"leat/codecs"
 	"leat/connectors"
+	"leat/connectors/kafkaconn"
 	"leat/connectors/sinks/files"
 	"leat/connectors/sinks/postgres"
 	"leat/connectors/sinks/webhook"
@@ -63,7 +64,10 @@ type Settings struct {
 	// Files is the list of folders and buckets to which queries may write files.
 	Files string
 	// Postgres is the list of connections to Postgres that queries may name.
-	Postgres   string
+	Postgres string
+	// KafkaClusters and KafkaRegistries are the lists of connections to Kafka, and of their schema registries.
+	KafkaClusters, KafkaRegistries string
+
 	outside    connectors.Outside
 	tokens     access.Tokens
 	CORSOrigin string // origins of web pages that may call the node, as configured
@@ -173,8 +177,13 @@ func (c *Settings) readOutside(getenv func(string) string) (err error) {
 	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
 		return wrongSetting("--webhook-allow: %v", err)
 	}
+	var dial kafkaconn.Dialer
 	if c.Machine.Network != nil {
+		dial = c.Machine.Network.DialContext
 		c.outside.Webhooks.SetDialer(c.Machine.Network.DialContext)
+	}
+	if c.outside.Kafka, err = kafkaconn.Parse(c.KafkaClusters, c.KafkaRegistries, dial); err != nil {
+		return wrongSetting("%v", err)
 	}
 	if c.outside.Files, err = files.ParsePlaces(c.Files, getenv); err != nil {
 		return wrongSetting("--files: %v", err)

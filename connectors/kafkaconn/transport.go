@@ -1,0 +1,112 @@
+package kafkaconn
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"leat/internal/usertext"
+)
+
+// Dialer opens a TCP connection.
+type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+// dialTimeout includes the TLS handshake.
+const dialTimeout = 10 * time.Second
+
+// transport opens connections to brokers or to a registry.
+type transport struct {
+	dial          Dialer
+	useTLS        bool
+	ca, cert, key string // files, each optional
+}
+
+func (a *address) hasTLSFiles() bool { return a.options["ca"]+a.options["cert"]+a.options["key"] != "" }
+
+func newTransport(a *address, useTLS bool, dial Dialer) (transport, error) {
+	t := transport{dial: dial, useTLS: useTLS, ca: a.options["ca"], cert: a.options["cert"], key: a.options["key"]}
+	switch {
+	case a.hasTLSFiles() && !useTLS:
+		return t, errors.New("the options ca, cert and key need TLS")
+	case (t.cert == "") != (t.key == ""):
+		return t, errors.New("the options cert and key need each other; they may name the same file")
+	}
+	_, err := t.loadTLS()
+	return t, err
+}
+
+// dialContext reads the TLS files for each connection, so renewed certificates need no restart.
+func (t transport) dialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := t.dial(ctx, network, address)
+	if err != nil || !t.useTLS {
+		return conn, err
+	}
+	config, err := t.loadTLS()
+	if err == nil {
+		config.ServerName, _, err = net.SplitHostPort(address)
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	secured := tls.Client(conn, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("%w: %w", errHandshake, err)
+	}
+	return secured, nil
+}
+
+var errHandshake = errors.New("the TLS handshake failed")
+
+func (t transport) loadTLS() (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if t.ca != "" {
+		text, err := readPEM("ca", t.ca)
+		if err != nil {
+			return nil, err
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("ca: %s has no certificate", t.ca)
+		}
+	}
+	if t.cert == "" {
+		return config, nil
+	}
+	cert, err := readPEM("cert", t.cert)
+	if err != nil {
+		return nil, err
+	}
+	key, err := readPEM("key", t.key)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	switch {
+	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
+		return nil, fmt.Errorf(`key: %s is encrypted; decrypt it with "openssl pkey"`, t.key)
+	case err != nil:
+		return nil, fmt.Errorf("cert and key: %w", err)
+	}
+	config.Certificates = []tls.Certificate{pair}
+	return config, nil
+}
+
+func readPEM(option, file string) ([]byte, error) {
+	text, err := usertext.ReadPEM(file)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", option, err)
+	case !bytes.Contains(text, []byte("-----BEGIN ")):
+		return nil, fmt.Errorf("%s: %s is not a PEM file; a Java keystore has to be converted", option, file)
+	}
+	return text, nil
+}
