@@ -32,7 +32,7 @@ func (s *session) prepareWithImports(
 		if ctx.Err() != nil {
 			return nil, nil, fault.New(fault.Unavailable, codeOverloaded, "There is no time to compile all imports")
 		}
-		imported := Draft{Type: d.Type, Text: i.Text, References: references(i.Needs), Reads: d.Reads}
+		imported := Draft{Type: d.Type, Text: i.Text, References: references(i.Needs), Reads: d.Reads, Copied: d.Copied}
 		number, more, err := s.addImport(ctx, r, subject, i.Name, imported)
 		if f := fault.As(err); f != nil {
 			err = fault.New(f.Kind, f.Code, "The import %q: %s", fault.Clip(i.Name, 80), f.Message)
@@ -81,7 +81,7 @@ func (s *session) addImport(
 		return 0, nil, err
 	}
 	level, err := levels.effective(s, importer)
-	if err == nil && len(main.live(false)) > 0 { // a deleted subject starts afresh, and so do its imports
+	if err == nil && !d.Copied && len(main.live(false)) > 0 { // a deleted subject starts afresh, and so do its imports
 		reasons, err = s.compare(ctx, r, prepared, level, record.live(false))
 	}
 	if err != nil {

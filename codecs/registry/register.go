@@ -71,7 +71,7 @@ func (s *session) register(ctx context.Context, r *Registry, subject string, d *
 	case mode != Import && d.Version != 0 && d.Version != record.next():
 		return Version{}, errInvalidSchema("Version %d is not one more than the version before it, %d", d.Version,
 			record.next()-1)
-	case mode != Import:
+	case mode != Import && !d.Copied:
 		if err := checkFlaw(d, alike); err != nil {
 			return Version{}, err
 		}
@@ -84,7 +84,7 @@ func (s *session) register(ctx context.Context, r *Registry, subject string, d *
 
 // checkFlaw returns an error if a draft has a flaw, unless it is registered already, under any subject.
 func checkFlaw(d *draft, registered alike) error {
-	if len(registered.all()) > 0 {
+	if d.Copied || len(registered.all()) > 0 {
 		return nil
 	}
 	if err := d.parsed.flaw(); err != nil {

@@ -110,6 +110,8 @@ type Draft struct {
 	// ID and Version are the requested schema ID and version number; 0 = chosen by the registry. An ID can only be
 	// requested for subjects in the mode IMPORT.
 	ID, Version int
+	// Copied means that another registry has accepted the draft. It is checked neither for compatibility nor for flaws.
+	Copied bool
 	// Reads reports whether the sender of the draft may read a subject; nil = all subjects.
 	Reads func(subject string) bool
 }
