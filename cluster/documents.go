@@ -273,7 +273,7 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		c.Reassign = d.resolveReassign(t.Reassign)
 		size += 32 + 20*len(c.Reassign.Partitions)
 	}
-	return c, size, nil
+	return c, size, d.checkMirrored(&c)
 }
 
 func (d *Documents) resolveExpectations(t *bus.Txn) (all []proposal.Expectation, _ error) {

@@ -38,8 +38,7 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 	}
 	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	if existed && !topic.Owned {
-		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists",
-			"Topic %q exists and does not belong to the source. Delete it, or choose another name with \"as\"", name)
+		return bus.Topic{}, errNotOfSource(name)
 	}
 	// If this is interrupted, alignCompaction completes it.
 	if created := t.shards.topic(name); err == nil && !existed && created != nil {
@@ -48,10 +47,10 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 	return topic, err
 }
 
-// DeleteOwned deletes a topic of a source. It does nothing if no owned topic has the name.
+// DeleteOwned deletes a topic of a source. It does nothing if no owned or mirrored topic has the name.
 func (t *Topics) DeleteOwned(ctx context.Context, name string) error {
 	err := t.delete(ctx, name, func(topic *state.Topic) error {
-		if !topic.Owned {
+		if topic.Source() == "" {
 			return errUnknownTopic(name)
 		}
 		return nil
@@ -103,7 +102,7 @@ func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 		return nil
 	}
 	topics := d.shards.meta().store.SourceTopics(source)
-	if len(topics) == 0 {
+	if len(topics) == 0 || topics[0].Mirrored { // mirrored partitions move one by one
 		return nil
 	}
 	oldest := slices.MinFunc(topics, func(a, b *state.Topic) int { return cmp.Compare(a.ID, b.ID) })
@@ -131,10 +130,11 @@ func (t *Topics) dropStraySources(ctx context.Context, s *shard) (err error) {
 }
 
 // hasLeft reports whether a shard has no use for the documents of a source. A source only moves to newer shards, and
-// its old partitions stay fenced until all nodes know of the move.
+// its old partitions stay fenced until all nodes know of the move. A source of mirrored topics uses all shards.
 func (t *Topics) hasLeft(s *shard, source string) bool {
 	return !slices.ContainsFunc(t.shards.meta().store.SourceTopics(source), func(topic *state.Topic) bool {
-		return topic.Shards[0] <= s.id || s.store.Moves().State(state.PartitionID{Topic: topic.ID}) == state.Fenced
+		return topic.Mirrored || topic.Shards[0] <= s.id ||
+			s.store.Moves().State(state.PartitionID{Topic: topic.ID}) == state.Fenced
 	})
 }
 

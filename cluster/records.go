@@ -34,6 +34,9 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if topic == nil {
 		return bus.Appended{}, errUnknownTopic(a.Topic)
 	}
+	if topic.Mirrored {
+		return bus.Appended{}, bus.OwnedError(a.Topic, bus.NoMirrorWriters)
+	}
 	if topic.Owned {
 		return bus.Appended{}, bus.OwnedError(a.Topic, bus.NoWriters)
 	}

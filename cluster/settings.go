@@ -31,7 +31,8 @@ func (s *Storage) ChangeSettings(
 		if err != nil {
 			return err
 		}
-		if err := s.tryChange(ctx, t, retentionKey(t, partition), change); !bus.IsFenced(err) {
+		err = s.tryChange(ctx, t, retentionKey(t, partition), keepingMirrorRetention(t, change))
+		if !bus.IsFenced(err) {
 			return err
 		}
 	}

@@ -84,7 +84,7 @@ func (t *Topics) TopicByID(id uint64) (bus.Topic, bool) {
 func busTopic(t *state.Topic) bus.Topic {
 	return bus.Topic{
 		ID: t.ID, Name: t.Name, Partitions: int32(len(t.Shards)), Internal: t.Internal, CreatedMs: t.CreatedMs,
-		KeyHash: bus.KeyHash(t.KeyHash), Owned: t.Owned, Packs: t.Packs,
+		KeyHash: bus.KeyHash(t.KeyHash), Owned: t.Owned, Mirrored: t.Mirrored, Packs: t.Packs,
 	}
 }
 
@@ -159,6 +159,21 @@ func (t *Topics) placement(name string, partitions int32) []uint64 {
 // GrowTopic raises the partition count of a topic to partitions. If the topic has more already, the error is Conflict
 // "topic_exists".
 func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error) {
+	return t.grow(ctx, name, partitions, func(topic *state.Topic) error {
+		switch {
+		case topic.Owned && partitions > 1:
+			return bus.OwnedError(name, bus.OnePartition)
+		case topic.Mirrored && int(partitions) > len(topic.Shards):
+			return bus.OwnedError(name, bus.MirrorPartitions)
+		}
+		return nil
+	})
+}
+
+// grow adds partitions to a topic unless check returns an error for it.
+func (t *Topics) grow(
+	ctx context.Context, name string, partitions int32, check func(*state.Topic) error,
+) (bus.Topic, error) {
 	fail := func(err error) (bus.Topic, error) {
 		return bus.Topic{}, fmt.Errorf("add partitions to topic %q: %w", name, err)
 	}
@@ -170,8 +185,8 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	if err != nil {
 		return bus.Topic{}, err
 	}
-	if topic.Owned && partitions > 1 {
-		return bus.Topic{}, bus.OwnedError(name, bus.OnePartition)
+	if err := check(topic); err != nil {
+		return bus.Topic{}, err
 	}
 	if err := t.CheckPartitions(ctx, max(int(partitions)-len(topic.Shards), 0)); err != nil {
 		return bus.Topic{}, err
@@ -315,6 +330,9 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 // owns it, the error is Conflict "owned_topic".
 func (t *Topics) DeleteTopic(ctx context.Context, name string) error {
 	return t.delete(ctx, name, func(topic *state.Topic) error {
+		if topic.Mirrored {
+			return bus.OwnedError(name, bus.NoMirrorDeletion)
+		}
 		if topic.Owned {
 			return bus.OwnedError(name, bus.NoDeletion)
 		}
@@ -328,6 +346,8 @@ func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
 	switch {
 	case !found:
 		return fault.New(fault.NotFound, "unknown_topic", "There is no topic with the ID %d", id)
+	case topic.Mirrored:
+		return bus.OwnedError(topic.Name, bus.NoMirrorDeletion)
 	case topic.Owned:
 		return bus.OwnedError(topic.Name, bus.NoDeletion)
 	}

@@ -212,6 +212,8 @@ func (r *call) createPartitions(q *kmsg.CreatePartitionsRequest) (*kmsg.CreatePa
 			if asked.Count <= t.Partitions || int(asked.Count) > r.server.limits.Partitions {
 				err = refuse(kerr.InvalidPartitions.Code, "Topic %q has %d partitions and can get up to %d",
 					t.Name, t.Partitions, r.server.limits.Partitions)
+			} else if t.Mirrored {
+				err = bus.OwnedError(t.Name, bus.MirrorPartitions)
 			} else if t.Owned {
 				err = bus.OwnedError(t.Name, bus.OnePartition)
 			}

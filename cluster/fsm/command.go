@@ -2,12 +2,14 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // append appends a block to a partition. The result has the base offset, whether the block is a duplicate, and the
@@ -90,6 +92,7 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 			return code, nil, err
 		}
 	}
+	mirrors := len(c.Puts) > 0 && strings.HasPrefix(c.Puts[0].Key, bus.MirrorPrefix)
 	for i := range c.Appends {
 		if code := a.store.writable(c.Appends[i].Partition); code != proposal.OK {
 			return code, nil, nil
@@ -97,7 +100,8 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 		if !a.isReadable(&c.Appends[i]) {
 			return proposal.Unreadable, nil, nil
 		}
-		if a.lacksKeys(&c.Appends[i]) {
+		// The original of a mirrored topic may have records without keys from before it was compacted.
+		if !mirrors && a.lacksKeys(&c.Appends[i]) {
 			return proposal.Keyless, nil, nil
 		}
 	}
@@ -197,7 +201,7 @@ func (a *applier) createTopic(t state.Topic) (proposal.Code, []byte) {
 	if have == nil {
 		t.ID, t.CreatedMs = s.LastTopic()+1, s.LogTimeMs()
 		if t.Owned { // the source may have moved since the command was proposed
-			if others := s.SourceTopics(t.Source()); len(others) > 0 {
+			if others := s.SourceTopics(t.Source()); len(others) > 0 && others[0].Owned {
 				t.Shards = others[0].Shards
 			}
 		}

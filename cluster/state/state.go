@@ -37,19 +37,23 @@ type Topic struct {
 	Shards    []uint64 // the shard of each partition; its length is the number of partitions
 	KeyHash   uint8    // a bus.KeyHash; 0 if the topic is internal or owned
 	Owned     bool     // by a source, see bus.Topic.Source
+	Mirrored  bool     // see bus.Topic.Mirrored
 	Packs     bool     // see bus.Topic.Packs; false if the topic is internal or owned
 }
 
 const (
-	kindOwned = 0x80 // the Kind of a topic that a source owns
-	kindPacks = 0x40 // the bit of Kind for Packs
+	kindOwned    = 0x80 // the Kind of a topic that a source owns
+	kindPacks    = 0x40 // the bit of Kind for Packs
+	kindMirrored = 0x20 // the bit of Kind for Mirrored
 )
 
-// Source returns the name of the source that owns the topic, or "" if there is none.
-func (t *Topic) Source() string { return (&bus.Topic{Name: t.Name, Owned: t.Owned}).Source() }
+// Source returns the name of the source that owns or mirrors the topic, or "" if there is none.
+func (t *Topic) Source() string {
+	return (&bus.Topic{Name: t.Name, Owned: t.Owned, Mirrored: t.Mirrored}).Source()
+}
 
-// Kind encodes Internal, Owned, KeyHash and Packs in a byte. It is 0 or 1, as in older versions, for a topic without
-// the last three.
+// Kind encodes Internal, Owned, Mirrored, KeyHash and Packs in a byte. It is 0 or 1, as in older versions, for a topic
+// without the last four.
 func (t *Topic) Kind() (kind byte) {
 	switch {
 	case t.Owned:
@@ -58,6 +62,9 @@ func (t *Topic) Kind() (kind byte) {
 		return 1
 	case t.KeyHash > 0:
 		kind = 1 + t.KeyHash
+	}
+	if t.Mirrored {
+		kind |= kindMirrored
 	}
 	if t.Packs {
 		kind |= kindPacks
@@ -68,6 +75,7 @@ func (t *Topic) Kind() (kind byte) {
 // SetKind is the reverse of Kind.
 func (t *Topic) SetKind(kind byte) {
 	if t.Owned = kind == kindOwned; !t.Owned {
+		t.Mirrored, kind = kind&kindMirrored != 0, kind&^kindMirrored
 		t.Packs, kind = kind&kindPacks != 0, kind&^kindPacks
 		t.Internal, t.KeyHash = kind == 1, max(kind, 1)-1
 	}
@@ -162,14 +170,14 @@ func (s *State) TopicByID(id uint64) *Topic { return s.topicsByID[id] }
 // Topics returns all topics, including internal ones, sorted by name.
 func (s *State) Topics() []*Topic { return s.topics.Values() }
 
-// SourceTopics returns the topics that a source owns, sorted by name.
+// SourceTopics returns the topics that a source owns or mirrors, sorted by name.
 func (s *State) SourceTopics(source string) (owned []*Topic) {
 	prefix := bus.SourceTopic(source, "")
 	s.topics.Ascend(prefix, func(name string, t *Topic) bool {
 		if !strings.HasPrefix(name, prefix) {
 			return false
 		}
-		if t.Owned {
+		if t.Owned || t.Mirrored {
 			owned = append(owned, t)
 		}
 		return true

@@ -28,7 +28,8 @@ type Topic struct {
 	Name       string
 	Partitions int32
 	Internal   bool  // owned by a query; never listed, never reached over HTTP
-	Owned      bool  // written only by a source, see Source
+	Owned      bool  // has a table of a source, see Source
+	Mirrored   bool  // copied by a source from another system, see MirrorKey; never Owned
 	CreatedMs  int64 // log time
 	KeyHash    KeyHash
 	// Packs is true if all nodes supported packed batches when the topic was created. The consumers of other topics

@@ -16,9 +16,9 @@ const SourceDocs = "source-state/"
 // SourceTopic returns the name of the topic for a table. The name of a source has no dot.
 func SourceTopic(source, table string) string { return source + "." + table }
 
-// Source returns the name of the source that owns the topic, or "" if there is none.
+// Source returns the name of the source that owns or mirrors the topic, or "" if there is none.
 func (t *Topic) Source() string {
-	if !t.Owned {
+	if !t.Owned && !t.Mirrored {
 		return ""
 	}
 	source, _, _ := strings.Cut(t.Name, ".")

@@ -37,6 +37,8 @@ type Status struct {
 	DropSQL string `json:"drop_sql,omitempty"`
 	// Database is absent before the first measurement.
 	Database *Measurement `json:"database,omitempty"`
+	// MeasuredMs is when TableStatus.Lag was last measured. It is absent if the source has no such lag.
+	MeasuredMs int64 `json:"measured_ms,omitempty"`
 }
 
 // Measurement is the last Health of a source.
@@ -67,4 +69,6 @@ type TableStatus struct {
 	Renamed   string         `json:"renamed_to,omitempty"`
 	// Discovered means that the spec does not list the table, but has its schema.
 	Discovered bool `json:"discovered,omitempty"`
+	// Lag is the number of offsets that a mirrored topic is behind its original. It is absent while that is unknown.
+	Lag *int64 `json:"lag,omitempty"`
 }

@@ -22,7 +22,7 @@ func (b *Bus) Restored() (*Bus, error) {
 		if _, err := r.create(name, t.Partitions, t.shard, t.Internal); err != nil {
 			return nil, err
 		}
-		r.topics[name].Owned = t.Owned
+		r.topics[name].Owned, r.topics[name].Mirrored = t.Owned, t.Mirrored
 		for p, part := range t.parts {
 			if err := r.appendAll(part, name, int32(p)); err != nil {
 				return nil, err

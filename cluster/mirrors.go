@@ -1,0 +1,118 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"leat/cluster/proposal"
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/log/bus"
+)
+
+// CreateMirror creates a mirrored topic for a source, see bus.SourceTopic. If the source has the topic already, it
+// stays as it is. The error is Conflict "topic_exists" if another kind of topic has the name.
+func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32, policy bus.Retention) error {
+	if have := t.shards.topic(name); have != nil && have.Mirrored {
+		return t.openPartitions(ctx, have)
+	}
+	if err := t.shards.peers.version.require(ctx, feature.KafkaConnectors); err != nil {
+		return err
+	}
+	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
+		return err
+	}
+	c := proposal.CreateWithDocs{
+		Topic: t.newTopic(name, partitions, bus.Murmur2), Prefix: retentionPrefix,
+		Docs: settingsDocs(bus.TopicSettings{Retention: policy}),
+	}
+	c.Topic.Mirrored = true
+	_, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
+	switch created := t.shards.topic(name); {
+	case created == nil || err != nil && !existed:
+		return err
+	case !created.Mirrored:
+		return errNotOfSource(name)
+	case existed:
+		return nil
+	default:
+		return t.storage.compactNew(ctx, created, 0)
+	}
+}
+
+// GrowMirror is GrowTopic for a mirrored topic.
+func (t *Topics) GrowMirror(ctx context.Context, name string, partitions int32) error {
+	_, err := t.grow(ctx, name, partitions, requireMirror)
+	return err
+}
+
+// SetMirrorRetention replaces the retention policy of a mirrored topic.
+func (t *Topics) SetMirrorRetention(ctx context.Context, name string, policy bus.Retention) error {
+	topic, err := t.shards.latestTopic(ctx, name)
+	if err == nil {
+		err = requireMirror(topic)
+	}
+	if err != nil {
+		return err
+	}
+	return t.storage.tryChange(ctx, topic, retentionKey(topic, bus.AnyPartition), func(s *bus.TopicSettings) error {
+		s.Retention = policy
+		return nil
+	})
+}
+
+func requireMirror(topic *state.Topic) error {
+	if !topic.Mirrored {
+		return errNotOfSource(topic.Name)
+	}
+	return nil
+}
+
+func errNotOfSource(name string) error {
+	return fault.New(fault.Conflict, "topic_exists",
+		"Topic %q exists and does not belong to the source. Delete it, or choose another name with \"as\"", name)
+}
+
+// keepingMirrorRetention wraps a user's change of settings, so that it fails if it changes the retention of a mirrored
+// topic. topic may be nil.
+func keepingMirrorRetention(topic *state.Topic, change func(*bus.TopicSettings) error) func(*bus.TopicSettings) error {
+	return func(s *bus.TopicSettings) error {
+		before := s.Retention
+		err := change(s)
+		if err == nil && topic != nil && topic.Mirrored && s.Retention != before {
+			return bus.OwnedError(topic.Name, bus.MirrorRetention)
+		}
+		return err
+	}
+}
+
+// checkMirrored returns an error if a command appends to a mirrored partition without the fence of its source or
+// without its position. The key of the position has the ID of the topic, so a stale writer cannot append to a later
+// topic of the same name.
+func (d *Documents) checkMirrored(c *proposal.Txn) error {
+	appends := c.Appends
+	if c.Copy != nil {
+		appends = slices.Concat(appends, c.Copy.Appends)
+	}
+	var written map[string]bool
+	for i := range appends {
+		id := appends[i].Partition
+		topic := d.shards.meta().store.TopicByID(id.Topic)
+		if topic == nil || !topic.Mirrored {
+			continue
+		}
+		if written == nil {
+			written = make(map[string]bool, len(c.Puts))
+			for _, put := range c.Puts {
+				written[put.Key] = true
+			}
+		}
+		fenced := c.Fence != nil && strings.HasPrefix(c.Fence.Key, bus.SourcePrefix(topic.Source()))
+		if !fenced || !written[bus.MirrorKey(id.Topic, id.Partition)] {
+			return bus.OwnedError(topic.Name, bus.NoMirrorWriters)
+		}
+	}
+	return nil
+}
