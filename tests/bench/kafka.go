@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"leat/tests/kafkatest"
 )
 
 // kafkaLoads is a process with Kafka's own client, see testdata/kafka/Load.java.
@@ -41,8 +43,8 @@ func (l kafkaLoad) String() string {
 // kafkaBench compares a node with Apache Kafka by the same clients.
 type kafkaBench struct {
 	*bench
-	jars    string    // folder with Kafka's
-	brokers [2]broker // the node and Apache Kafka
+	classPath string    // of Kafka
+	brokers   [2]broker // the node and Apache Kafka
 }
 
 // broker is a server of Kafka's protocol.
@@ -59,10 +61,11 @@ func (b *bench) withKafka(measure func(*kafkaBench) error) func() error {
 		own := *b
 		own.data = filepath.Join(b.data, "brokers")
 		defer os.RemoveAll(own.data)
-		jars, err := own.kafkaJars()
-		if jars == "" {
+		kafka, err := own.prepareKafka("")
+		if kafka == nil {
 			return err
 		}
+		defer kafka.Kill()
 		began := time.Now()
 		leat, port, err := own.startWithKafkaPort("leat")
 		if err != nil {
@@ -70,19 +73,13 @@ func (b *bench) withKafka(measure func(*kafkaBench) error) func() error {
 		}
 		defer leat.kill()
 		ours := broker{"leat", "127.0.0.1:" + strconv.Itoa(port), leat, time.Since(began), own.data + "/leat/shards"}
-		config, port, err := own.configureKafka(jars)
-		if err != nil {
-			return err
-		}
 		began = time.Now()
-		kafka, err := startAt(b.ctx, port, "java", "-Xmx1G", "-Xms1G", "-cp", filepath.Join(jars, "*"), "kafka.Kafka",
-			config) // with the memory that Kafka's own script gives it
-		if err != nil {
+		if err := kafka.Start(b.ctx); err != nil {
 			return err
 		}
-		defer kafka.kill()
-		theirs := broker{"kafka", kafka.address, kafka, time.Since(began), own.data + "/kafka"}
-		return measure(&kafkaBench{&own, jars, [2]broker{ours, theirs}})
+		only := kafka.Brokers[0]
+		theirs := broker{"kafka", only.Address(kafkatest.Plaintext), &server{cmd: only.Cmd}, time.Since(began), only.DataDir}
+		return measure(&kafkaBench{&own, kafka.ClassPath, [2]broker{ours, theirs}})
 	}
 }
 
@@ -92,7 +89,7 @@ func (k *kafkaBench) producers() error {
 	if err := errors.Join(franz.producing(1), franz.producing(4)); err != nil {
 		return err
 	}
-	if err := k.sendByKafka(k.jars, leat.address, kafka.address); err != nil {
+	if err := k.sendByKafka(k.classPath, leat.address, kafka.address); err != nil {
 		return err
 	}
 	own, err1 := leat.process.residentBytes()
@@ -106,8 +103,8 @@ func (k *kafkaBench) producers() error {
 }
 
 // sendByKafka measures Kafka's client with a node and a broker.
-func (b *bench) sendByKafka(jars, leat, kafka string) error {
-	loads, err := b.startKafkaLoads(jars)
+func (b *bench) sendByKafka(classPath, leat, kafka string) error {
+	loads, err := b.startKafkaLoads(classPath)
 	if err != nil {
 		return err
 	}
@@ -130,62 +127,30 @@ func (b *bench) sendByKafka(jars, leat, kafka string) error {
 	return nil
 }
 
-// kafkaJars downloads Apache Kafka and returns the folder of its jars. It returns "" if that fails.
-func (b *bench) kafkaJars() (string, error) {
-	source, err := b.testdata("kafka")
+// prepareKafka formats a broker of Apache Kafka. If Java, Maven or the download is missing, it says so and returns nil.
+func (s *settings) prepareKafka(properties string) (*kafkatest.Cluster, error) {
+	config := kafkatest.Config{Measured: true, Settings: properties}
+	port, err := freePorts(config.Ports())
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	jars := filepath.Join(b.data, "kafka-jars")
-	maven := exec.CommandContext(b.ctx, "mvn", "-q", "-B", "-f", source, "dependency:copy-dependencies",
-		"-DoutputDirectory="+jars)
-	if maven.Run() != nil {
-		return "", b.ctx.Err()
+	kafka, err := kafkatest.Prepare(s.ctx, config, filepath.Join(s.data, "kafka"), port)
+	if errors.Is(err, kafkatest.ErrDownload) {
+		fmt.Fprintln(os.Stderr, "Apache Kafka is missing:", err)
+		return nil, s.ctx.Err()
 	}
-	return jars, nil
-}
-
-// configureKafka prepares the directory of a broker, and returns its configuration and its port.
-func (b *bench) configureKafka(jars string) (config string, port int, err error) {
-	if port, err = freePort(); err != nil {
-		return "", 0, err
-	}
-	controller, err := freePort()
-	if err != nil {
-		return "", 0, err
-	}
-	config = filepath.Join(b.data, "kafka.properties")
-	text := fmt.Sprintf(`process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@127.0.0.1:%[2]d
-controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://127.0.0.1:%[1]d,CONTROLLER://127.0.0.1:%[2]d
-log.dirs=%[3]s
-offsets.topic.replication.factor=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-`, port, controller, filepath.Join(b.data, "kafka"))
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		return "", 0, fmt.Errorf("configure Kafka: %w", err)
-	}
-	const id = "bGVhdC1iZW5jaC1rYWZrYQ" // of the cluster, 16 bytes in base64
-	format := exec.CommandContext(b.ctx, "java", "-cp", filepath.Join(jars, "*"), "kafka.tools.StorageTool", "format",
-		"-t", id, "-c", config)
-	if out, err := format.CombinedOutput(); err != nil {
-		return "", 0, fmt.Errorf("format Kafka's directory: %w: %s", err, clip(out))
-	}
-	return config, port, nil
+	return kafka, err
 }
 
 // startKafkaLoads starts a process with Kafka's client.
-func (b *bench) startKafkaLoads(jars string) (*kafkaLoads, error) {
+func (b *bench) startKafkaLoads(classPath string) (*kafkaLoads, error) {
 	source, err := b.testdata("kafka")
 	if err != nil {
 		return nil, err
 	}
 	l := &kafkaLoads{settings: &b.settings, warm: make(map[bool]bool)}
-	l.cmd = exec.CommandContext(b.ctx, "java", "-Xmx1G", "-cp", filepath.Join(jars, "*"),
-		filepath.Join(source, "Load.java"))
+	l.cmd = exec.CommandContext(b.ctx, "java", "-Xmx1G", "-cp", classPath,
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=off", filepath.Join(source, "Load.java"))
 	l.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	l.cmd.Stderr = os.Stderr
 	if l.ask, err = l.cmd.StdinPipe(); err != nil {

@@ -190,6 +190,21 @@ func freePort() (int, error) {
 	return l.Addr().(*net.TCPAddr).Port, l.Close()
 }
 
+// freePorts returns the first of n successive free ports. They are below those that Linux gives to clients.
+func freePorts(n int) (first int, err error) {
+	const lowest, highest = 24_000, 28_000
+	first = lowest + os.Getpid()%1000 // keeps concurrent runs apart
+	for port := first; port < highest; port++ {
+		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		if err != nil || l.Close() != nil {
+			first = port + 1
+		} else if port == first+n-1 {
+			return first, nil
+		}
+	}
+	return 0, fmt.Errorf("there are no %d successive free ports", n)
+}
+
 // kill sends SIGKILL to the process and waits for it.
 func (s *server) kill() {
 	_ = s.cmd.Process.Kill()

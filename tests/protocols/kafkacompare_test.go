@@ -33,8 +33,8 @@ func scenarios() []scenario {
 // The intended differences are the list "Differences from Kafka" in docs/kafka.md. An answer may differ only if its
 // scenario quotes an item of that list, and each item has to be shown by an answer that does differ.
 func TestKafkaClientComparison(t *testing.T) {
-	c := newKafkaClients(t, "kafka", maven("broker"))
-	kafka, listed := c.apacheKafka(t), listedDifferences(t)
+	c := newKafkaClients(t, "kafka")
+	kafka, listed := apacheKafka(t), listedDifferences(t)
 	versions := commonVersions(t, kafka, c.address())
 	run := strconv.FormatUint(uint64(os.Getpid()), 36) // keeps names apart in a broker that outlives the test
 	all := scenarios()

@@ -39,8 +39,8 @@ plugin.discovery=service_load
 // TestKafkaClientMirrorMaker moves topics from Apache Kafka to Leat with MirrorMaker 2. They arrive with their
 // partitions, settings, records and committed offsets, and later changes follow.
 func TestKafkaClientMirrorMaker(t *testing.T) {
-	c := newKafkaClients(t, "kafka", maven("broker"), maven("mirror"))
-	old, copied := converse(t, c.apacheKafka(t)), converse(t, c.address())
+	c := newKafkaClients(t, "kafka", maven("mirror"))
+	old, copied := converse(t, apacheKafka(t)), converse(t, c.address())
 	old.versions = commonVersions(t, old.address, copied.address)
 	old.prefix = fmt.Sprint("shop", os.Getpid(), ".") // keeps names apart in a broker that outlives the test
 	settings := map[string]map[string]string{
