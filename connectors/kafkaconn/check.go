@@ -85,15 +85,16 @@ func (c *Connection) probeSeeds(ctx context.Context) (*kmsg.MetadataResponse, er
 
 var errOtherCluster = errors.New("a broker of another cluster answers there")
 
-// probeBrokers returns an error for each broker that does not work at its advertised address.
-func (c *Connection) probeBrokers(ctx context.Context, brokers []kmsg.MetadataResponseBroker, clusterID string) []error {
+// probeBrokers returns an error for each broker that does not work at its advertised address, or has another cluster
+// ID than cluster there.
+func (c *Connection) probeBrokers(ctx context.Context, brokers []kmsg.MetadataResponseBroker, cluster string) []error {
 	failures := make([]error, len(brokers))
 	var probes sync.WaitGroup
 	for i, broker := range brokers {
 		probes.Go(func() {
 			address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
 			metadata, err := c.probe(ctx, address)
-			if err == nil && orEmpty(metadata.ClusterID) != clusterID {
+			if err == nil && orEmpty(metadata.ClusterID) != cluster {
 				err = errOtherCluster
 			}
 			if err != nil {

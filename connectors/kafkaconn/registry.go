@@ -203,5 +203,6 @@ func (r *Registry) Check(ctx context.Context, subject string, number int, d regi
 	case err != nil || result.Is:
 		return err == nil, nil, err
 	}
-	return false, []string{cmp.Or(r.client.quote(strings.Join(result.Messages, ", ")), "the registry gives no reason")}, nil
+	reason := r.client.quote(strings.Join(result.Messages, ", "))
+	return false, []string{cmp.Or(reason, "the registry gives no reason")}, nil
 }

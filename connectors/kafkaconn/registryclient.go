@@ -79,14 +79,16 @@ func newRegistryClient(a *address, dial Dialer) (*registryClient, error) {
 }
 
 // boundedResponses limits bodies, which package sr reads into memory.
-type boundedResponses struct{ inner http.RoundTripper }
+type boundedResponses struct{ inner *http.Transport }
 
 func (b boundedResponses) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := b.inner.RoundTrip(request)
-	if err == nil {
-		response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
+	if err != nil {
+		b.inner.CloseIdleConnections() // cancels a dial that would outlive the request
+		return nil, err
 	}
-	return response, err
+	response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
+	return response, nil
 }
 
 // do tries the hosts in turn until one is available. All requests to a registry are idempotent.

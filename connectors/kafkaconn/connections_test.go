@@ -1,0 +1,129 @@
+package kafkaconn
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const secret = "s3cret"
+
+// wantError checks that err has a text, and no password.
+func wantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
+		t.Errorf("got the error %v, want one with %q and without the password", err, want)
+	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func TestParseList(t *testing.T) {
+	all := must(Parse(" b=kafka://u:p@b1:9093, b2,[::1]/?sasl=SCRAM-SHA-512&tls=true, a=kafka://b3", "b=https://r1,r2:1/sr/", nil))
+	a, b := must(all.Get("a")), must(all.Get("b"))
+	if !slices.Equal(b.seeds, []string{"b1:9093", "b2:9092", "[::1]:9092"}) || !b.transport.useTLS ||
+		b.mechanismName() != "SCRAM-SHA-512" || b.Registry().client.hosts[1].url != "https://r2:1/sr" {
+		t.Errorf("b is %+v", b)
+	}
+	if a.Registry() != nil || a.transport.useTLS || a.mechanism != nil {
+		t.Errorf("a is %+v", a)
+	}
+	_, err := all.Get("c")
+	wantError(t, err, "--kafka has a, b")
+	_, err = (*Connections)(nil).Get("c")
+	wantError(t, err, "name it in --kafka")
+}
+
+func TestPasswordsNeedNoEscaping(t *testing.T) {
+	for written, want := range map[string]string{"a/b+c==": "a/b+c==", "a@b:c?d#e,f": "a@b:c?d#e,f", "%25%40": "%@"} {
+		c := must(must(Parse("a=kafka://u:"+written+"@b1?sasl=plain", "", nil)).Get("a"))
+		_, login, err := c.mechanism.Authenticate(t.Context(), "")
+		if string(login) != "\x00u\x00"+want || !slices.Equal(c.seeds, []string{"b1:9092"}) {
+			t.Errorf("%s: login %q at %v, %v", written, login, c.seeds, err)
+		}
+	}
+}
+
+func TestInvalidAddresses(t *testing.T) {
+	for list, want := range map[string]string{
+		"kafka://u:s3cret@b":                       "--kafka: it has to be like prod=",
+		"a=SASL_SSL://u:s3cret@b":                  "a: it has to be like",
+		"a=kafka://b,kafka://u:s3cret@c":           "it has to be like",
+		"a=kafka://b,a=kafka://c":                  "used twice",
+		"a=kafka://u:s3cret":                       "host 1 is not",
+		"a=kafka://b,c:70000":                      "host 2 is not",
+		"a=kafka://":                               "host 1 is not",
+		"a=kafka://b/orders":                       "has a path",
+		"a=kafka://u:s3cret@b":                     "needs the option sasl",
+		"a=kafka://u:s3cret%@b?sasl=plain":         "%25",
+		"a=kafka://b?sasl=plain":                   "needs USER:PASSWORD@",
+		"a=kafka://u@b?sasl=plain&password=s3cret": "before the hosts",
+		"a=kafka://b?sasl=s3cret":                  "has to be plain,",
+		"a=kafka://b?sasl=AWS_MSK_IAM":             "aws-msk-iam is not supported",
+		"a=kafka://b?ssl=1":                        `unknown option "ssl"`,
+		"a=kafka://b?tls":                          "exactly one value",
+		"a=kafka://b?tls=1&tls=0":                  "exactly one value",
+		"a=kafka://b?tls=s3cret":                   "1 or 0",
+		"a=kafka://b?tls=0&ca=x":                   "need TLS",
+		"a=kafka://b?cert=x":                       "need each other",
+		"a=kafka://b?ca=missing.pem":               "ca: open missing.pem",
+		"a=kafka://b?ca=acl.go":                    "not a PEM file",
+		"a=kafka://u:s3cret@b?ca=me@home.pem":      "%40",
+	} {
+		_, err := Parse(list, "", nil)
+		wantError(t, err, want)
+	}
+	for list, want := range map[string]string{
+		"b=https://u:s3cret@r":     "--kafka-registry: b: --kafka has no connection",
+		"a=http://u:s3cret@r?ca=x": "need TLS",
+		"https://u:s3cret@r":       "it has to be like prod=https",
+	} {
+		_, err := Parse("a=kafka://b", list, nil)
+		wantError(t, err, want)
+	}
+}
+
+func TestMissingACLs(t *testing.T) {
+	c := must(must(Parse("a=kafka://leat:s3cret@b?sasl=plain", "", nil)).Get("a"))
+	const read, configs = kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs
+	topic := kmsg.NewMetadataResponseTopic()
+	topic.Topic = new("orders")
+	if err := c.CheckTopicACLs(&topic, read); err != nil {
+		t.Errorf("without a report: %v", err)
+	}
+	topic.AuthorizedOperations = 1<<kmsg.ACLOperationDescribe | 1<<read
+	wantError(t, c.CheckTopicACLs(&topic, read, configs), `"leat" lacks the ACL DescribeConfigs on the topic "orders"`)
+	topic.ErrorCode = kerr.TopicAuthorizationFailed.Code
+	wantError(t, c.CheckTopicACLs(&topic, read), "lacks the ACL Read on")
+	err := c.ExplainACL(kerr.TransactionalIDAuthorizationFailed, "Write", "leat-1")
+	wantError(t, err, `Write on the transactional ID "leat-1"`)
+	if !Denied(err) || c.Explain(err) != err || c.ExplainACL(nil, "Read", "t") != nil {
+		t.Error("an explanation hides its cause, or is repeated")
+	}
+}
+
+func TestDecompressorHasALimit(t *testing.T) {
+	records := bytes.Repeat([]byte("record"), 50_000)
+	for _, codec := range []kgo.CompressionCodec{
+		kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	} {
+		packed, kind := must(kgo.DefaultCompressor(codec)).Compress(new(bytes.Buffer), records)
+		if got, err := (Decompressor{len(records)}).Decompress(packed, kind); !bytes.Equal(got, records) {
+			t.Errorf("codec %d at the limit: %v", kind, err)
+		}
+		if _, err := (Decompressor{len(records) - 1}).Decompress(packed, kind); !errors.Is(err, kgo.ErrMaxDecompress) {
+			t.Errorf("codec %d over the limit: %v", kind, err)
+		}
+	}
+}
