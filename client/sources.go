@@ -7,7 +7,8 @@ import (
 	"net/url"
 )
 
-// Sources are the sources of a cluster. A source copies tables of a database to topics, and follows their changes.
+// Sources are the sources of a cluster. A source copies tables of a database, or topics of Kafka, to topics, and
+// follows their changes.
 type Sources struct{ client *Client }
 
 // Sources returns the sources of the cluster.
@@ -79,11 +80,23 @@ type Source struct {
 	Waiting    string          `json:"waiting"` // what a starting source waits for
 	Warnings   []string        `json:"warnings"`
 	Tables     []SourceTable   `json:"tables"`
-	DropSQL    string          `json:"drop_sql"` // in state deleting: releases the slot by hand
-	Database   *SourceDatabase `json:"database"` // nil before the first measurement
+	DropSQL    string          `json:"drop_sql"`    // in state deleting: releases the slot by hand
+	Database   *SourceDatabase `json:"database"`    // nil before the first measurement, and for Kafka
+	MeasuredMs int64           `json:"measured_ms"` // when SourceTable.Lag was measured; 0 if never
 }
 
-// SourceTable is the status of a table of a source.
+// LagOffsets returns the sum of SourceTable.Lag. known is false if no topic has one.
+func (s *Source) LagOffsets() (lag int64, known bool) {
+	for i := range s.Tables {
+		if t := &s.Tables[i]; t.Lag != nil {
+			lag += *t.Lag
+			known = true
+		}
+	}
+	return lag, known
+}
+
+// SourceTable is the status of a table of a source, or of a topic that it copies from Kafka.
 type SourceTable struct {
 	Name      string   `json:"name"`
 	Topic     string   `json:"topic"`
@@ -101,6 +114,7 @@ type SourceTable struct {
 	} `json:"columns"`
 	RenamedTo  string `json:"renamed_to"` // the name that the table has now, if that is not Name
 	Discovered bool   `json:"discovered"` // the spec does not list it, but has its schema
+	Lag        *int64 `json:"lag"`        // offsets behind Kafka; nil if unknown, and for a database
 }
 
 // SourceDatabase is what the database has last said about a source.
@@ -147,6 +161,14 @@ func (s Sources) Resume(ctx context.Context, name string) (ChangedSource, error)
 	return s.act(ctx, name, "resume", nil)
 }
 
+// ResumeWithLoss is like Resume, and also continues the stopped topics of a source for Kafka at the next available
+// record. The warnings name these topics.
+func (s Sources) ResumeWithLoss(ctx context.Context, name string) (ChangedSource, error) {
+	return call[ChangedSource](ctx, s.client, Request{
+		Method: http.MethodPost, Path: Path("sources", name, "resume"), Query: url.Values{"allow_loss": {"1"}},
+	})
+}
+
 // Copy has tables copied again, or all tables of the source if none is named.
 func (s Sources) Copy(ctx context.Context, name string, tables ...string) (ChangedSource, error) {
 	var body []byte
@@ -183,7 +205,7 @@ func (s Sources) Delete(ctx context.Context, name string, o DeleteSourceOptions)
 	})
 }
 
-// Connections are the connections of a node to databases.
+// Connections are the connections of a node to databases and Kafka clusters.
 type Connections struct {
 	Answer
 	Connections []struct {
@@ -210,4 +232,9 @@ type DatabaseTables struct {
 // Tables lists the tables in the database of a connection.
 func (s Sources) Tables(ctx context.Context, connection string) (DatabaseTables, error) {
 	return get[DatabaseTables](ctx, s.client, Path("connections", connection, "tables"), nil)
+}
+
+// KafkaTopics lists the topics of a connection to Kafka, even if a database has a connection of the same name.
+func (s Sources) KafkaTopics(ctx context.Context, connection string) (DatabaseTables, error) {
+	return get[DatabaseTables](ctx, s.client, Path("connections", connection, "tables"), url.Values{"kind": {"kafka"}})
 }
