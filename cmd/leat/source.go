@@ -20,13 +20,13 @@ func newSource(s *session) *cobra.Command {
 		newSourceShow(s), newSourceEdit(s), newSourcePause(s), newSourceResume(s), newSourceCopy(s), newSourceDelete(s),
 	}
 	s.clientFlags(commands...)
-	return commandGroup("source", "Follow tables of Postgres", commands...)
+	return commandGroup("source", "Follow tables of Postgres and topics of Kafka", commands...)
 }
 
 func newSourceConnections(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "connections",
-		Short:   "List the connections that the node has in --postgres",
+		Short:   "List the connections that the node has in --postgres and --kafka",
 		Example: "  leat source connections",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			list, err := c.Sources().Connections(cmd.Context())
@@ -40,19 +40,31 @@ func newSourceConnections(s *session) *cobra.Command {
 }
 
 func newSourceTables(s *session) *cobra.Command {
-	return &cobra.Command{
+	var kind string
+	c := &cobra.Command{
 		Use:     "tables CONNECTION",
-		Short:   "List the tables of a database, and say which cannot be followed",
+		Short:   "List the tables or topics of a connection, and say which cannot be followed",
 		Example: "  leat source tables shop",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			list, err := c.Sources().Tables(cmd.Context(), args[0])
+			kind, err := connectionKind(cmd.Context(), c, args[0], kind)
+			if err != nil {
+				return err
+			}
+			browse := c.Sources().Tables
 			g := &output.Table{Header: []string{"TABLE", "ESTIMATED ROWS", "PROBLEM"}}
+			if kind == kafkaKind {
+				browse = c.Sources().KafkaTopics
+				g.Header = []string{"TOPIC", "ESTIMATED RECORDS", "PROBLEM"}
+			}
+			list, err := browse(cmd.Context(), args[0])
 			for _, t := range list.Tables {
 				g.Add(t.Name, t.Rows, t.Problem)
 			}
 			return s.answer(list.JSON(), err, g.Write)
 		}),
 	}
+	kindFlag(c, &kind)
+	return c
 }
 
 func newSourceList(s *session) *cobra.Command {
@@ -76,6 +88,9 @@ func drawSources(w, warnings io.Writer, list []client.Source) error {
 		lag, retained := "-", "-"
 		if d := source.Database; d != nil && !d.Stale {
 			lag, retained = usertext.Thousands(d.LagMs)+" ms", usertext.Size(d.RetainedBytes)
+		}
+		if offsets, known := source.LagOffsets(); known && source.State != "retrying" {
+			lag = usertext.Thousands(offsets) + " offsets"
 		}
 		g.Add(source.Name, source.State, source.Connection, len(source.Tables), lag, retained)
 	}
@@ -128,24 +143,30 @@ func drawSource(w io.Writer, source *client.Source) error {
 	if len(source.Tables) == 0 {
 		return nil
 	}
+	draw := drawSourceTables
+	if source.Kind == kafkaKind {
+		draw = drawKafkaTopics
+	}
+	err := draw(w, source)
+	for _, t := range source.Tables {
+		if err == nil && t.Reason != "" && t.State != "stopped" { // a stopped table has a warning
+			_, err = fmt.Fprintf(w, "%s: %s\n", t.Name, howto.Commands(t.Reason))
+		}
+	}
+	return err
+}
+
+func drawSourceTables(w io.Writer, source *client.Source) error {
 	fmt.Fprintln(w)
 	g := &output.Table{Header: []string{"TABLE", "TOPIC", "STATE", "COPIED", "RECORDS"}}
-	var reasons []string
 	for _, t := range source.Tables {
 		state := t.State
 		if state == "copying" && t.Estimated > 0 {
 			state += fmt.Sprintf(" (%d%%)", min(99, 100*t.Copied/t.Estimated))
 		}
 		g.Add(t.Name, t.Topic, state, t.Copied, t.Records)
-		if t.Reason != "" && t.State != "stopped" {
-			reasons = append(reasons, t.Name+": "+howto.Commands(t.Reason)+"\n") // a stopped table has a warning
-		}
 	}
-	if err := g.Write(w); err != nil {
-		return err
-	}
-	_, err := io.WriteString(w, strings.Join(reasons, ""))
-	return err
+	return g.Write(w)
 }
 
 // dropSQL returns the lines that show the member drop_sql, or "" if it is empty.
@@ -175,7 +196,7 @@ func (s *session) changedSource(done client.ChangedSource, err error, format str
 func newSourcePause(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "pause NAME",
-		Short:   "Stop a source until it is resumed; its database retains WAL in the meantime",
+		Short:   "Stop a source until it is resumed; Postgres retains WAL in the meantime",
 		Example: "  leat source pause shop",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			done, err := c.Sources().Pause(cmd.Context(), args[0])
@@ -185,15 +206,22 @@ func newSourcePause(s *session) *cobra.Command {
 }
 
 func newSourceResume(s *session) *cobra.Command {
-	return &cobra.Command{
+	var allowLoss bool
+	c := &cobra.Command{
 		Use:     "resume NAME",
 		Short:   "Continue a paused source where it stopped",
 		Example: "  leat source resume shop",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			done, err := c.Sources().Resume(cmd.Context(), args[0])
+			resume := c.Sources().Resume
+			if allowLoss {
+				resume = c.Sources().ResumeWithLoss
+			}
+			done, err := resume(cmd.Context(), args[0])
 			return s.changedSource(done, err, "source %s is resumed", args[0])
 		}),
 	}
+	c.Flags().BoolVar(&allowLoss, "allow-loss", false, "continue stopped topics of Kafka at the next available record")
+	return c
 }
 
 func newSourceCopy(s *session) *cobra.Command {
@@ -215,7 +243,7 @@ func newSourceDelete(s *session) *cobra.Command {
 		Short: "Delete a source and its topics, and drop its slot",
 		Long: `Delete a source and its topics, and drop its replication slot in Postgres. If the database is
 unreachable, the node keeps trying in the background. --keep-slot stops that, and prints the SQL to
-drop the slot yourself.`,
+drop the slot yourself. Nothing is deleted in Kafka.`,
 		Example: "  leat source delete shop",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			done, err := c.Sources().Delete(cmd.Context(), args[0], options)

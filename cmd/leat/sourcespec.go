@@ -18,24 +18,25 @@ import (
 func (s *session) sourceSpecCommand(c *cobra.Command,
 	send func(sources client.Sources, ctx context.Context, spec []byte) (client.AcceptedSource, error),
 	outcome func(name string) string) *cobra.Command {
-	var file, connection, publication string
+	var file, connection, publication, kind string
 	var tables sourceFlags
 	tables.declare(c)
+	kindFlag(c, &kind)
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the spec, - for the standard input")
-	c.Flags().StringVar(&connection, "connection", "", "name of the database in --postgres of the nodes (default: NAME)")
+	c.Flags().StringVar(&connection, "connection", "", "name in --postgres or --kafka of the nodes (default: NAME)")
 	c.Flags().StringVar(&publication, "publication", "", "an existing publication to use")
 	once(c.Flags(), "file", "connection", "publication")
 	c.RunE = s.asking(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 		var spec []byte
 		switch {
-		case file != "" && len(args) == 0 && connection == "" && publication == "" && !tables.given():
+		case file != "" && len(args) == 0 && connection == "" && publication == "" && kind == "" && !tables.given():
 			spec, err = s.readSpec(file)
 		case file == "" && (len(args) > 1 || len(args) == 1 && len(tables.schemas) > 0):
 			plain := client.SourceSpec{Name: args[0], Postgres: cmp.Or(connection, args[0]), Publication: publication}
 			for _, name := range args[1:] {
 				plain.Tables = append(plain.Tables, client.SourceTableSpec{Table: name})
 			}
-			spec, err = tables.apply(plain, nil)
+			spec, err = tables.created(cmd.Context(), c, plain, kind)
 		default:
 			err = usage("%q takes either a name and tables or --schema, or only -f SPEC.json; see %q",
 				cmd.CommandPath(), cmd.CommandPath()+" --help")
@@ -65,9 +66,11 @@ func (s *session) acceptedSource(done client.AcceptedSource, err error, outcome 
 func newSourceCreate(s *session) *cobra.Command {
 	return s.sourceSpecCommand(&cobra.Command{
 		Use:   "create [NAME] [TABLE...] [-f SPEC.json]",
-		Short: "Copy tables to topics and follow their changes",
+		Short: "Copy tables of Postgres or topics of Kafka, and follow their changes",
 		Long: `Copy Postgres tables to topics, and follow their changes. For example, a source named shop copies
-the table orders to the topic shop.orders. It is safe to repeat the command.`,
+the table orders to the topic shop.orders. It is safe to repeat the command.
+
+If the connection is in --kafka, the arguments after NAME are topics of that cluster.`,
 		Example: "  leat source create shop orders customers\n  leat source create -f shop.json",
 	}, client.Sources.Create, func(name string) string { return "source " + name + " writes to" })
 }
@@ -75,7 +78,7 @@ the table orders to the topic shop.orders. It is safe to repeat the command.`,
 func newSourceValidate(s *session) *cobra.Command {
 	return s.sourceSpecCommand(&cobra.Command{
 		Use:     "validate [NAME] [TABLE...] [-f SPEC.json]",
-		Short:   "Check that a database is ready for a source, and print the SQL that fixes any problems",
+		Short:   "Check that a database or Kafka is ready for a source, and print how to fix any problems",
 		Example: "  leat source validate shop orders customers\n  leat source validate -f shop.json",
 	}, client.Sources.Validate, func(string) string { return "the spec is good; its topics are" })
 }
@@ -121,8 +124,8 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the spec, - for the standard input")
 	once(c.Flags(), "file")
-	c.Flags().StringArrayVar(&tables.add, "add", nil, "table to add; can be repeated")
-	c.Flags().StringArrayVar(&tables.remove, "remove", nil, "table to remove; can be repeated")
+	c.Flags().StringArrayVar(&tables.add, "add", nil, "table or Kafka topic to add; can be repeated")
+	c.Flags().StringArrayVar(&tables.remove, "remove", nil, "table or Kafka topic to remove; can be repeated")
 	tables.declare(c)
 	c.Flags().BoolVar(&force, "force", false, "delete the topics of removed tables even if queries read them")
 	return c

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -11,12 +12,13 @@ import (
 	"leat/client"
 )
 
-// sourceFlags are the flags that choose the tables of a source and their columns.
+// sourceFlags are the flags that choose the tables of a source and their columns, or its topics in Kafka.
 type sourceFlags struct {
 	add, remove      []string
 	schemas, except  []string
 	columns, exclude []string // each is TABLE=COLUMN,...
 	insertOnly       []string
+	start            string
 }
 
 // declare adds the flags other than --add and --remove to a command.
@@ -27,14 +29,57 @@ func (f *sourceFlags) declare(c *cobra.Command) {
 	flag(&f.columns, "columns", "TABLE=COLUMN,... follows only these columns; once for each table")
 	flag(&f.exclude, "exclude", "TABLE=COLUMN,... leaves out these columns; once for each table")
 	flag(&f.insertOnly, "insert-only", "table whose rows are never updated or deleted; can be repeated")
+	c.Flags().StringVar(&f.start, "start", "", "where new topics of Kafka begin: earliest (default), latest or a time")
 }
 
 func (f *sourceFlags) given() bool {
-	return len(slices.Concat(f.add, f.remove, f.schemas, f.except, f.columns, f.exclude, f.insertOnly)) > 0
+	return len(f.add)+len(f.remove) > 0 || f.start != "" || f.needPostgres()
+}
+
+func (f *sourceFlags) needPostgres() bool {
+	return len(slices.Concat(f.schemas, f.except, f.columns, f.exclude, f.insertOnly)) > 0
+}
+
+func errStartNeedsKafka(connection string) error {
+	return usage("--start is for topics of Kafka, and %s is not a connection to Kafka", connection)
+}
+
+// created returns the spec of a new source. plain has the arguments, as if its connection led to Postgres. kind is the
+// value of --kind.
+func (f *sourceFlags) created(ctx context.Context, c *client.Client, plain client.SourceSpec,
+	kind string) ([]byte, error) {
+	spec, err := f.apply(plain, nil) // mistakes in the flags need no server
+	if err == nil {
+		kind, err = connectionKind(ctx, c, plain.Postgres, kind)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case kind == postgresKind && f.start != "":
+		return nil, errStartNeedsKafka(plain.Postgres)
+	case kind == postgresKind:
+		return spec, nil
+	case plain.Publication != "":
+		return nil, usage("%s is a connection to Kafka, and --publication is for Postgres", plain.Postgres)
+	}
+	for _, t := range plain.Tables {
+		f.add = append(f.add, t.Table)
+	}
+	return f.applyToKafka(client.KafkaSourceSpec{Name: plain.Name, Kafka: plain.Postgres})
 }
 
 // edited returns the spec of a source with the changes that the flags ask for.
 func (f *sourceFlags) edited(source *client.Source) ([]byte, error) {
+	if source.Kind == kafkaKind {
+		var spec client.KafkaSourceSpec
+		if err := json.Unmarshal(source.Spec, &spec); err != nil {
+			return nil, fmt.Errorf("read the spec: %w", err)
+		}
+		return f.applyToKafka(spec)
+	}
+	if f.start != "" {
+		return nil, errStartNeedsKafka(source.Connection)
+	}
 	var spec client.SourceSpec
 	if err := json.Unmarshal(source.Spec, &spec); err != nil {
 		return nil, fmt.Errorf("read the spec: %w", err)

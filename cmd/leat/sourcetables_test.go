@@ -2,10 +2,13 @@ package main
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"leat/client"
+	"leat/tests/nodetest"
 )
 
 func TestFlagsChangeTheTablesOfASource(t *testing.T) {
@@ -15,6 +18,8 @@ func TestFlagsChangeTheTablesOfASource(t *testing.T) {
 	}
 	listed := client.Source{Spec: []byte(head + `"tables":[` + users + `,"orders"]}`), Tables: tables}
 	schema := client.Source{Spec: []byte(head + `"schemas":["public"],"tables":[` + users + `]}`), Tables: tables}
+	const pay = `{"topic":"pay.v1","as":"pay","start":{"timestamp":5},"ttl_ms":-1,"max_bytes":9,"registry":false}`
+	kafka := client.Source{Kind: "kafka", Spec: []byte(`{"name":"s","kafka":"prod","topics":["a",` + pay + `]}`)}
 	for _, c := range []struct {
 		source *client.Source
 		flags  sourceFlags
@@ -31,9 +36,38 @@ func TestFlagsChangeTheTablesOfASource(t *testing.T) {
 			`"schemas":["public"],"except":["public.users","public.orders","public.sold"]}`},
 		{&schema, sourceFlags{columns: []string{"orders=id", "new=id"}},
 			`{"table":"public.sold","as":"orders","columns":["id"]},{"table":"new","columns":["id"]}]}`},
+		{&listed, sourceFlags{add: []string{"a"}, start: "latest"}, "--start is for topics of Kafka"},
+		{&kafka, sourceFlags{add: []string{"b", "b", "pay.v1"}, remove: []string{"s.a"}}, `"topics":[` + pay + `,"b"]}`},
+		{&kafka, sourceFlags{add: []string{"b"}, remove: []string{"pay"}, start: "2026-01-01T00:00:00Z"},
+			`["a",{"topic":"b","start":{"timestamp":1767225600000}}]`},
+		{&kafka, sourceFlags{add: []string{"b"}, start: "soon"}, "--start has to be"},
+		{&kafka, sourceFlags{start: "latest"}, "for the topics in --add"},
+		{&kafka, sourceFlags{exclude: []string{"a=b"}}, "are for Postgres"},
+		{&kafka, sourceFlags{remove: []string{"b"}}, `source s has no topic "b"`},
 	} {
 		if spec, err := c.flags.edited(c.source); !strings.Contains(fmt.Sprint(string(spec), err), c.want) {
 			t.Errorf("%+v gives %s, %v; want %s", c.flags, spec, err, c.want)
+		}
+	}
+}
+
+func TestKindOfAConnection(t *testing.T) {
+	const kafka, postgres = `{"name":"a","kind":"kafka"},{"name":"both","kind":"kafka"}`, `{"name":"both","kind":"postgres"}`
+	for _, c := range []struct{ connections, name, flag, want string }{
+		{kafka + "," + postgres, "a", "", "kafka"},
+		{kafka + "," + postgres, "both", "", "postgres"},
+		{kafka + "," + postgres, "both", "kafka", "kafka"},
+		{kafka, "typo", "", "kafka"},
+		{"", "typo", "", "postgres"},
+		{kafka, "a", "mysql", ""},
+	} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"ok":true,"connections":[%s]}`, c.connections)
+		}))
+		got, err := connectionKind(t.Context(), nodetest.Dial(t, node.URL).Client, c.name, c.flag)
+		node.Close()
+		if got != c.want || (err == nil) != (c.want != "") {
+			t.Errorf("%+v gives %q, %v", c, got, err)
 		}
 	}
 }

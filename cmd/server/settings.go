@@ -194,6 +194,9 @@ func (c *Settings) readOutside(getenv func(string) string) (err error) {
 	return nil
 }
 
+// KafkaConnections returns the connections that Check has parsed, or nil.
+func (c *Settings) KafkaConnections() *kafkaconn.Connections { return c.outside.Kafka }
+
 // unusedForS3 returns warnings about the settings of the AWS tools that have no effect, if the node uses S3.
 func (c *Settings) unusedForS3(getenv func(string) string) []string {
 	if !strings.Contains(c.Files, "s3://") && !objectstore.IsURL(c.Backups.To) && !objectstore.IsURL(c.Restore) {

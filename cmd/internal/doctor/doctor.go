@@ -89,6 +89,7 @@ func (d *Doctor) Examine(ctx context.Context) []Finding {
 	}
 	found = append(found, d.checkClock(), d.checkServer(ctx))
 	found = append(found, d.checkResults(ctx)...)
+	found = append(found, d.checkKafka(ctx)...)
 	found = append(found, d.checkSources(ctx)...)
 	found = append(found, d.checkTransactions(ctx)...)
 	found = append(found, d.checkQueries(ctx)...)

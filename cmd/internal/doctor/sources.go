@@ -29,30 +29,11 @@ func (d *Doctor) checkSources(ctx context.Context) (found []Finding) {
 
 // findingsOfSource returns a line that describes a source, and then its troubles.
 func findingsOfSource(s *client.Source) []Finding {
-	summary := healthy("sources", "source %q is %s%s", s.Name, s.State, sourceFigures(s))
-	warnings := s.Warnings // each of them names its own remedy
-	if s.Waiting != "" {
-		warnings = append([]string{s.Waiting}, warnings...)
+	summarize := summarizePostgresSource
+	if s.Kind == "kafka" {
+		summarize = summarizeKafkaSource
 	}
-	if s.Error != "" {
-		summary.Message += ": " + oneLine(s.Error)
-	}
-	switch s.State {
-	case "retrying":
-		summary.Fix = fmt.Sprintf(`remove the cause, and the source continues by itself. Until then the database retains `+
-			`its WAL; "leat source delete %s" releases it and deletes the topics`, s.Name)
-	case "paused":
-		summary.Fix = fmt.Sprintf(`"leat source resume %s" continues it; "leat source delete %[1]s" releases its WAL and `+
-			`deletes the topics`, s.Name)
-		summary.Message += ", and the database retains its WAL, which can fill its disk"
-		warnings = slices.DeleteFunc(slices.Clone(warnings), func(w string) bool { // it says the same
-			return strings.HasPrefix(w, fmt.Sprintf("while source %q is paused,", s.Name))
-		})
-	case "deleting":
-		summary.Fix = fmt.Sprintf(`the deletion ends by itself once the database can be reached. To give up, run `+
-			`"leat source delete %s --keep-slot", and this in the database if it still exists: %s`, s.Name, s.DropSQL)
-		warnings = nil // they say the same
-	}
+	summary, warnings := summarize(s)
 	if summary.Fix != "" {
 		summary.Status = statusWarn
 	}
@@ -67,6 +48,51 @@ func findingsOfSource(s *client.Source) []Finding {
 	return found
 }
 
+// summarizePostgresSource returns a line that describes a source for Postgres, and its other warnings.
+func summarizePostgresSource(s *client.Source) (summary Finding, warnings []string) {
+	summary = healthy("sources", "source %q is %s%s%s", s.Name, s.State, sourceFigures(s), errorSuffix(s))
+	warnings = sourceWarnings(s)
+	switch s.State {
+	case "retrying":
+		summary.Fix = fmt.Sprintf(`remove the cause, and the source continues by itself. Until then the database retains `+
+			`its WAL; "leat source delete %s" releases it and deletes the topics`, s.Name)
+	case "paused":
+		summary.Fix = fmt.Sprintf(`"leat source resume %s" continues it; "leat source delete %[1]s" releases its WAL and `+
+			`deletes the topics`, s.Name)
+		summary.Message += ", and the database retains its WAL, which can fill its disk"
+	case "deleting":
+		summary.Fix = fmt.Sprintf(`the deletion ends by itself once the database can be reached. To give up, run `+
+			`"leat source delete %s --keep-slot", and this in the database if it still exists: %s`, s.Name, s.DropSQL)
+		warnings = nil // they say the same
+	}
+	return summary, warnings
+}
+
+// sourceWarnings returns what a source waits for and its warnings, each of which names its own remedy. It omits the
+// warning about a pause, which the summary has.
+func sourceWarnings(s *client.Source) []string {
+	return slices.DeleteFunc(append([]string{s.Waiting}, s.Warnings...), func(w string) bool {
+		return w == "" || strings.HasPrefix(w, fmt.Sprintf("while source %q is paused,", s.Name))
+	})
+}
+
+func errorSuffix(s *client.Source) string {
+	if s.Error == "" {
+		return ""
+	}
+	return ": " + oneLine(s.Error)
+}
+
+func countFollowing(s *client.Source) int {
+	following := 0
+	for i := range s.Tables {
+		if s.Tables[i].State == "following" {
+			following++
+		}
+	}
+	return following
+}
+
 // oneLine joins the lines of a message. The error of a connection has one for each attempt.
 func oneLine(text string) string { return strings.ReplaceAll(text, "\n\t", " ") }
 
@@ -75,13 +101,7 @@ func sourceFigures(s *client.Source) string {
 	if len(s.Tables) == 0 {
 		return ""
 	}
-	following := 0
-	for i := range s.Tables {
-		if s.Tables[i].State == "following" {
-			following++
-		}
-	}
-	text := fmt.Sprintf("tables followed: %d of %d", following, len(s.Tables))
+	text := fmt.Sprintf("tables followed: %d of %d", countFollowing(s), len(s.Tables))
 	if d := s.Database; d != nil && d.Slot != "" {
 		text += fmt.Sprintf("; %v and %s behind; %s of WAL retained", (time.Duration(d.LagMs) * time.Millisecond).
 			Round(time.Second), usertext.Size(d.LagBytes), usertext.Size(d.RetainedBytes))

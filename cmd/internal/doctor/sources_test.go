@@ -12,6 +12,7 @@ func TestDoctorOfSources(t *testing.T) {
 	t.Parallel()
 	const measured = `"tables":[{"state":"following"},{"state":"copying"}],"database":{"slot":"s","lag_ms":3000,` +
 		`"lag_bytes":2000,"retained_bytes":9000`
+	const kafka = `"kind":"kafka","tables":[{"state":"following","lag":1000},{"name":"pay","lag":5,`
 	for _, c := range []struct {
 		source               string
 		findings             int
@@ -28,6 +29,11 @@ func TestDoctorOfSources(t *testing.T) {
 		{`"state":"paused","warnings":["slot lost","while source \"shop\" is paused, WAL"]`, 2, statusWarn, "lost", ""},
 		{`"state":"following","warnings":["much WAL"]`, 2, statusWarn, "much WAL", ""},
 		{`"state":"following","warnings":["w"` + strings.Repeat(`,"w"`, 99) + `]`, 7, statusWarn, "95 more", "show shop"},
+		{kafka + `"state":"following"}],"state":"following"`, 1, StatusOK, "2 of 2; lag in offsets: 1,005)", ""},
+		{kafka + `"state":"following"}],"state":"paused"`, 1, statusWarn, "1,005 at 1970-", "expire in Kafka"},
+		{kafka + `"state":"waiting","reason":"down"}],"state":"retrying","error":"down"`, 1, statusWarn, "): down", "Kafka"},
+		{kafka + `"state":"waiting","reason":"no registry"}]`, 2, statusWarn, `"pay" is waiting: no registry`, ""},
+		{kafka + `"state":"stopped","reason":"expired"}],"warnings":["pay: expired"]`, 2, statusWarn, "pay: expired", ""},
 		{`"state":"deleting","error":"refused","warnings":["w"],"drop_sql":"SELECT 1;"`, 1, statusWarn, "refused",
 			`delete shop --keep-slot", and this in the database if it still exists: SELECT 1;`},
 	} {
