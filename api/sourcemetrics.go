@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strings"
 
 	"leat/log/bus"
@@ -15,6 +16,7 @@ func sourceMetrics() []metric {
 	name, state, table := []string{"source"}, []string{"source", "state"}, []string{"source", "table"}
 	return []metric{
 		{"leat_source_lag_bytes", "gauge", name, "WAL that the source has yet to read."},
+		{"leat_source_lag_offsets", "gauge", table, "Offsets that the copy of a topic is behind Kafka."},
 		{"leat_source_lag_seconds", "gauge", name, "How far its tables are behind the database."},
 		{"leat_source_measurement_age_seconds", "gauge", name,
 			"Time since lag and WAL were last measured, or since the source was created."},
@@ -57,6 +59,9 @@ func (c *collector) collectSource(out samples, s *source.Status) {
 		label := strings.TrimPrefix(t.Topic, bus.SourceTopic(s.Name, ""))
 		tables[t.State]++
 		gauge("leat_source_rows_copied", float64(t.Copied), label)
+		if t.Lag != nil {
+			gauge("leat_source_lag_offsets", float64(*t.Lag), label)
+		}
 		if t.Estimated > 0 {
 			gauge("leat_source_rows_estimated", float64(t.Estimated), label)
 		}
@@ -71,7 +76,7 @@ func (c *collector) collectSource(out samples, s *source.Status) {
 	if s.State == source.Deleting {
 		return // it is no longer measured
 	}
-	measuredMs := s.CreatedMs
+	measuredMs := cmp.Or(s.MeasuredMs, s.CreatedMs)
 	if d := s.Database; d != nil {
 		measuredMs = d.MeasuredMs
 		gauge("leat_source_lag_bytes", float64(d.LagBytes))

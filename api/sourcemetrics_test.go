@@ -18,7 +18,8 @@ type listedSources struct {
 
 func (l listedSources) List() ([]source.Status, error) { return l.list, nil }
 
-// withSources gives a server a source with every figure, one that has never reached its database, and a deleted one.
+// withSources gives a server a source with every figure, one that has never reached its database, a deleted one,
+// and one for Kafka.
 func withSources(c *Config) {
 	c.Sources = listedSources{list: []source.Status{
 		{
@@ -34,6 +35,10 @@ func withSources(c *Config) {
 		},
 		{Name: "new", State: source.Retrying, CreatedMs: fakeNowMs - 8000},
 		{Name: "old", State: source.Deleting},
+		{
+			Name: "prod", State: source.Following, MeasuredMs: fakeNowMs - 3000,
+			Tables: []source.TableStatus{{Name: "pay.v1", Topic: "prod.pay", State: store.Following, Lag: new(int64(12))}},
+		},
 	}}
 }
 
@@ -54,6 +59,7 @@ func TestSourceMetrics(t *testing.T) {
 		"rows_copied shop orders": 3, "rows_estimated shop orders": 9, "records_total shop orders": 4,
 		"lag_bytes shop": 5, "lag_seconds shop": 1.5, "wal_retained_bytes shop": 6, "wal_left_bytes shop": 7,
 		"measurement_age_seconds shop": 2, "measurement_age_seconds new": 8,
+		"state prod following": 1, "tables prod following": 1, "lag_offsets prod pay": 12, "measurement_age_seconds prod": 3,
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)

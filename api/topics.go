@@ -117,7 +117,8 @@ type listedTopic struct {
 	Topic      string `json:"topic"`
 	Partitions int32  `json:"partitions"`
 	CreatedMs  int64  `json:"created_ms"`
-	Source     string `json:"source,omitempty"` // that owns the topic
+	Source     string `json:"source,omitempty"`   // that owns the topic
+	Mirrored   bool   `json:"mirrored,omitempty"` // the source copies it from Kafka
 }
 
 type topicsAnswer struct {
@@ -131,7 +132,7 @@ func (h *topicHandler) list(req *transport.Request) (topicsAnswer, error) {
 	a := topicsAnswer{Topics: []listedTopic{}}
 	for _, t := range h.node.ListTopics() {
 		if !t.Internal && req.Grants.Allow(access.Admin|access.Produce|access.Consume, t.Name) {
-			a.Topics = append(a.Topics, listedTopic{t.Name, t.Partitions, t.CreatedMs, t.Source()})
+			a.Topics = append(a.Topics, listedTopic{t.Name, t.Partitions, t.CreatedMs, t.Source(), t.Mirrored})
 		}
 	}
 	return a, nil
@@ -182,7 +183,7 @@ func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err e
 		return a, err
 	}
 	a = describedTopic{
-		listedTopic: listedTopic{t.Name, t.Partitions, t.CreatedMs, t.Source()}, KeyHash: t.KeyHash.String(),
+		listedTopic: listedTopic{t.Name, t.Partitions, t.CreatedMs, t.Source(), t.Mirrored}, KeyHash: t.KeyHash.String(),
 		Cleanup: cmp.Or(policy.Cleanup, bus.CleanupDelete), TTLMs: policy.TTLMs, MaxBytes: policy.MaxBytes,
 		Detail: []describedPartition{},
 	}
