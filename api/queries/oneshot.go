@@ -73,6 +73,7 @@ func (h *Once) readRange(req *transport.Request, s *oneshot.Source,
 	if err != nil {
 		return r, err
 	}
+	s.Mirrored = t.Mirrored
 	r = oneshot.Range{From: s.Offset, End: p.Next}
 	if r.From < 0 {
 		r.From = p.First

@@ -20,6 +20,7 @@ type VersionsConfig struct {
 	Early             []codecs.Path
 	HasEventTime      bool // the event time is not the append time
 	OfAppendTime      bool // it is computed from the append time alone, so that is the right time for a deletion too
+	OfTimestamp       bool // it is the timestamp of the record, which a deletion has too
 	Partitions, First int  // as in Config
 }
 
@@ -239,7 +240,7 @@ func (v *Versions) timeOf(s *versions, b *dataflow.Batch, row int, kind kind) da
 	if !v.HasEventTime {
 		return b.Times[row]
 	}
-	if v.Op >= 0 && kind != tombstoneRecord {
+	if v.Op >= 0 && kind != tombstoneRecord && !v.OfTimestamp {
 		if ms := s.reader.madeAt(b.Values[row]); ms > 0 && ms < dataflow.MaxEventTime {
 			return dataflow.Time(ms)
 		}

@@ -29,6 +29,11 @@ var attributes = []attribute{
 	{name: "produce_time", step: codecs.Step{Index: -21, IsIndex: true}, of: dataflow.ProduceTime, values: InstantType()},
 }
 
+// ProduceTimePath returns the path of produce_time() within a record.
+func ProduceTimePath() codecs.Path {
+	return codecs.NewPath(attributeFor(func(a attribute) bool { return a.of == dataflow.ProduceTime }).step)
+}
+
 type attribute struct {
 	name   string
 	step   codecs.Step // first step of its path within a record

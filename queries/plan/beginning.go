@@ -30,7 +30,7 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 			if err != nil {
 				continue
 			}
-			kept := sample.Kept{Reader: records, Topic: s.Topic, At: at}
+			kept := sample.Kept{Reader: records, Topic: s.Topic, At: at, Mirrored: topic.Mirrored}
 			deleted = deleted || at.First > 0 && (s.Table || !kept.Span(ttl))
 			skipped = skipped || kept.BeginBefore(s.Start)
 		}

@@ -87,6 +87,7 @@ func (c *catalog) findTopic(s *topicSource) {
 		return
 	}
 	s.topic = topic
+	s.byTimestamp = topic.Mirrored && s.spec.EventTime == nil && !s.Static && !s.spec.Timeless
 	if s.Start.Kind != spec.StartOffset {
 		return
 	}

@@ -65,6 +65,8 @@ func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
 	}
 	query := p.Subject()
 	switch {
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.topic.Mirrored }): // it cannot have "max_delay"
+		return setIdleAdvance(query, sources)
 	case !sampled:
 		return "for live records, " + setMaxDelay(query, sources, shortDelayMs) + "; for older ones, " + query.RunOnce()
 	case longest <= shortDelayMs/2:
@@ -120,6 +122,19 @@ func setIdleTimeout(query advice.Subject, sources []*Source) string {
 		return "run " + query.Alter([]advice.Option{option}, topicsOf(sources)...)
 	}
 	return addToEach(query, sources, option) + " with " + query.Edit()
+}
+
+// setIdleAdvance advises to let event time go on while sources have no records.
+func setIdleAdvance(query advice.Subject, sources []*Source) string {
+	topics := topicsOf(sources)
+	if query.IsSQL {
+		return "run " + query.Alter(advice.IdleOptions(), topics...)
+	}
+	where := query.Source(topics...)
+	if len(sources) > 1 {
+		where += " for each topic"
+	}
+	return fmt.Sprintf("add %s to %s with %s", query.Spell(advice.IdleOptions()...), where, query.Edit())
 }
 
 // setMaxDelay advises to give sources a "max_delay" of at least ms, in place of the settings that it replaces.

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/sink"
 )
@@ -68,6 +69,8 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 		}
 		if t := from.rows.Op.(relation.Source).EventTime; t.Expr.Tree != nil {
 			from.eventTime, _ = from.columns.operand(t, &from.computed)
+		} else if from.from != nil && from.from.byTimestamp && from.table == nil {
+			from.eventTime = from.field(expr.ProduceTimePath())
 		}
 	}
 	s.columns = s.sources[0].columns

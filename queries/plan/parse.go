@@ -16,7 +16,8 @@ func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 }
 
 // Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables,
-// SQLTables, Limited and Semantics. The query is nil only if the text is SQL or not a JSON object.
+// SQLTables, Limited, Semantics and, if it is set, Topics. The query is nil only if the text is SQL or not a JSON
+// object.
 func (n Names) Parse(text []byte) (*Query, spec.Problems) { return n.ParseDraft(spec.Text(text)) }
 
 // ParseDraft is like Parse, for a query that may have no text.
@@ -30,6 +31,12 @@ func (n Names) ParseDraft(draft spec.Draft) (*Query, spec.Problems) {
 
 func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems) {
 	env := spec.Environment{Zones: n.Zones, Others: n.Others, Tables: n.Tables, Limited: n.Limited}
+	if n.Topics != nil && !n.Existing {
+		env.IsMirror = func(name string) bool {
+			topic, _ := n.Topics.Topic(name)
+			return topic.Mirrored
+		}
+	}
 	return lower.Parse(draft, env, bind, n.As04())
 }
 

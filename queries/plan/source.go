@@ -64,6 +64,7 @@ type Source struct {
 	sinkDigits   int                  // the least precision with which a sink stores a decimal; 0 if none has a limit
 	readerDigits func() int           // the same for the sinks of the queries that read the results; may be nil
 	appended     bool                 // it is a stream whose event times are the append times of its topic
+	byTimestamp  bool                 // its event times are Kafka's timestamps by default
 	replaced     []string             // see spec.ReplacedByMaxDelay
 	message      string               // its member "message"
 	unpacksAny   bool                 // see codecs.FormatSpec
@@ -127,7 +128,7 @@ func (s *Source) node(id string) planNode {
 	n := planNode{
 		ID: id, Kind: "source", Text: "topic " + s.Topic, Inputs: []string{},
 		Detail: map[string]any{
-			"topic": s.Topic, "start": s.Start.String(), "bounded": s.UntilEnd,
+			"topic": s.Topic, "start": s.startText(), "bounded": s.UntilEnd,
 			"event_time": nil, "max_out_of_orderness_ms": s.MaxOutOfOrderness,
 			"fields": s.pathTexts(),
 		},
@@ -155,6 +156,13 @@ func (s *Source) node(id string) planNode {
 		n.Detail["time_zone"] = s.Instants.Zone.String()
 	}
 	return n
+}
+
+func (s *Source) startText() string {
+	if s.topic.Mirrored && s.Start.Kind == spec.StartTimestamp {
+		return "timestamp " + spec.InstantText(s.Start.Timestamp)
+	}
+	return s.Start.String()
 }
 
 func (s *Source) untilText() string {

@@ -268,7 +268,7 @@ func (s *source) text(p *stage) []string {
 	if from.Writer != nil {
 		return from.resultLines()
 	}
-	lines := []string{"read topic " + from.Topic + " from " + from.Start.String() + from.untilText()}
+	lines := []string{"read topic " + from.Topic + " from " + from.startText() + from.untilText()}
 	if s.from == nil {
 		lines[0] = "read " + s.stageNames()
 	}

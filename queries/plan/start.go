@@ -8,7 +8,7 @@ import (
 	"leat/queries/spec"
 )
 
-// TimeIndex finds records by their append time. Errors are faults.
+// TimeIndex finds records by their append time, or in a mirror by Kafka's timestamp. Errors are faults.
 type TimeIndex interface {
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 }

@@ -76,6 +76,9 @@ func (p *Plan) sideTimes(ctx context.Context, of *source, records func(string) [
 
 // maySkip reports whether a record may be before the "start" of the source.
 func (s *Source) maySkip(r log.Record) bool {
+	if s.topic.Mirrored {
+		r.TimeMs = r.TimestampMs()
+	}
 	return s.Start.Kind != spec.StartEarliest && (s.Start.Kind != spec.StartTimestamp || r.TimeMs < s.Start.Timestamp)
 }
 
@@ -85,7 +88,7 @@ func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Rec
 	b := &dataflow.Batch{Rows: len(records)}
 	for _, r := range records {
 		b.Values, b.RecordKeys = append(b.Values, r.Value), append(b.RecordKeys, r.Key)
-		b.Headers = append(b.Headers, r.Headers)
+		b.Headers = append(b.Headers, r.AllHeaders())
 		b.Offsets, b.Times = append(b.Offsets, r.Offset), append(b.Times, dataflow.Time(r.TimeMs))
 	}
 	if s.Writer != nil {

@@ -59,12 +59,18 @@ func (s *Source) areAppendTimes(columns []int) bool {
 	})
 }
 
+// hasKafkaTimes reports whether the source reads a mirror, and has the timestamps of its records as event times.
+func (s *Source) hasKafkaTimes() bool {
+	return s.byTimestamp || s.sqlTable != nil && s.sqlTable.HasKafkaTimes()
+}
+
 // buildVersions adds the operator that reads the records of the table in a stream's join.
 func (s *source) buildVersions(b *building, first int) {
 	from, keys := &b.stage.Sources[s.number], s.layout.all(b.stage.join.keysOf(s.number))
 	c := tables.VersionsConfig{
 		Records: b.stage.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),
-		HasEventTime: from.EventTime >= 0, Partitions: b.lanes[s.number].Count, First: first,
+		HasEventTime: from.EventTime >= 0, OfTimestamp: from.hasKafkaTimes(),
+		Partitions: b.lanes[s.number].Count, First: first,
 	}
 	early := append(slices.Clone(keys), from.EventTime)
 	for _, computed := range s.computed {

@@ -34,6 +34,8 @@ type Environment struct {
 	SQL    func(*Statement) // binds the member "sql"; needed only for queries that have it
 	// Limited means that the run ends and has a limit on its state, so the spec needs neither a limit nor a name.
 	Limited bool
+	// IsMirror reports whether a Kafka source writes a topic. It may be nil.
+	IsMirror func(topic string) bool
 }
 
 // Describer tells the parser about the rows of the stages that it has parsed, where these decide which members a

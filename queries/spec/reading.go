@@ -101,7 +101,7 @@ func (p *parser) sourceOf(r *Reading, options, written *Node) Source {
 		s.readStage(p.stage(written, r.Stage))
 		return p.rolling(s)
 	}
-	s.Topic = r.Topic
+	s.Topic, s.Timeless = r.Topic, r.Timeless
 	p.topicMembers(options, &s)
 	if r.EventTime != "" && r.needsTimes() {
 		s.EventTime = new(memberField(r.EventTime, cmp.Or(options.Member("event_time"), written)))

@@ -85,7 +85,7 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 	if s.IdleAdvance = p.Flag(advance); s.IdleAdvance && n.Member("idle_timeout") == nil {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
 	}
-	s.MaxDelay = p.maxDelay(n)
+	s.MaxDelay = p.maxDelay(n, s.Topic)
 	p.formatOf(n, s)
 	s.Envelope = p.envelope(n)
 	p.describeTopic(s)
@@ -98,9 +98,15 @@ func ReplacedByMaxDelay(source *Node) []string {
 }
 
 // maxDelay reads the member "max_delay" of a source.
-func (p *parser) maxDelay(source *Node) (ms int64) {
+func (p *parser) maxDelay(source *Node, topic string) (ms int64) {
 	m := source.Member("max_delay")
 	if m == nil {
+		return 0
+	}
+	if p.env.IsMirror != nil && p.env.IsMirror(topic) {
+		p.Invalid(m, `"max_delay" cannot be used with topic %q, which is copied from Kafka: a backlog or an outage would `+
+			`make its rows late. Set "max_out_of_orderness" to that time instead, and add "idle_timeout" and "idle_advance" `+
+			`to close windows while no records come`, topic)
 		return 0
 	}
 	if source.Member("event_time") == nil {

@@ -83,7 +83,8 @@ type Source struct {
 	UntilEnd          bool
 	Filter            *Filter            // of records, before anything else; nil = every one
 	Steps             map[string]any     // by member: what Step.Read has returned
-	EventTime         *Field             // nil = append time
+	EventTime         *Field             // nil = the append time, or Kafka's timestamp in a mirror
+	Timeless          bool               // see Reading
 	Instants          codecs.Instants    // how event times are written
 	MaxDelay          int64              // ms from an event to its append time; 0 = event times move the watermark
 	MaxAhead          int64              // ms; 0 = any distance

@@ -312,8 +312,8 @@ func (l *level) function(f *ast.FuncCall) *scalar.Expr {
 		return l.now(at)
 	case name == "age" && len(f.Args) == 1:
 		return at.call(name, at.check(scalar.Cast(l.now(at), sqltype.Of(sqltype.Date))), l.expr(f.Args[0]))
-	case name == "record_type":
-		return l.recordType(f)
+	case name == RecordType, name == RecordTime:
+		return l.recordFunction(name, f)
 	case name == "current_setting":
 		return l.currentSetting(f)
 	case name == "set_config":

@@ -190,12 +190,8 @@ func (l *level) table(v *ast.RangeVar) from {
 		alias := cmp.Or(v.Alias.GetAliasname(), name.Table)
 		r.rows = l.New(logical.Scan{Use: Use{Table: t}, Alias: alias, Columns: valuesOf(r.fields), At: int(at)})
 	}
-	records := scannedRecords{table: t}
-	if t.HasRecordType {
-		last := len(r.fields) - 1
-		records.recordType = r.fields[last]
-		r.fields = r.fields[:last]
-	}
+	records := scannedRecords{table: t, fields: r.fields}
+	r.fields = slices.Clip(r.fields[:len(r.fields)-t.Hidden])
 	f := r.item(name.Table)
 	f.items[0].records = records
 	f.items[0].schema = cmp.Or(name.Schema, "public")

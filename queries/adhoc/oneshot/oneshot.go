@@ -30,6 +30,7 @@ type Source struct {
 	Group     string     // "" = none
 	Offset    log.Offset // -1 = not given: after the group's commit, else the first
 	Limit     int        // records to read at most
+	Mirrored  bool       // see bus.Topic; the timestamps of the records then take the place of their append times
 
 	eventTime int             // column, -1 = append time
 	instants  codecs.Instants // format of event times
@@ -117,6 +118,9 @@ func (s *scan) run(
 				if record.Offset >= r.End {
 					next = r.End
 					break
+				}
+				if s.source.Mirrored {
+					record.TimeMs = record.TimestampMs()
 				}
 				s.batch.Values = append(s.batch.Values, record.Value)
 				s.batch.Offsets = append(s.batch.Offsets, record.Offset)

@@ -238,7 +238,7 @@ func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) 
 	scan := &scan{source: &q.Source, account: workload.NewAccount(ctx)}
 	var rows rowTaker = rowsTo(a.add)
 	if q.distinct != nil {
-		rows = newDistinctRows(*q.distinct, q.Source.eventTime < 0, rows)
+		rows = newDistinctRows(*q.distinct, q.Source.eventTime < 0 && !q.Source.Mirrored, rows)
 	}
 	a.out.Next, a.out.Consumed, err = scan.run(ctx, reader, r, limits.Records, func() (bool, error) {
 		return a.take(scan, rows)

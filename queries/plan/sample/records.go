@@ -159,13 +159,23 @@ type Kept struct {
 	output.Reader
 	Topic string
 	At    bus.Partition
+	// Mirrored means that Kafka's timestamps take the place of the append times.
+	Mirrored bool
+}
+
+func (k Kept) timeAt(offset log.Offset) (ms int64, ok bool) {
+	r, ok := output.RecordAt(k, k.Topic, k.At.Partition, offset)
+	if k.Mirrored {
+		return r.TimestampMs(), ok
+	}
+	return r.TimeMs, ok
 }
 
 // Span reports whether they were appended over at least so many ms.
 func (k Kept) Span(ms int64) bool {
-	first, ok := output.TimeAt(k, k.Topic, k.At.Partition, k.At.First)
+	first, ok := k.timeAt(k.At.First)
 	from, err := output.StartOfLast(k, k.Topic, k.At, k.At.Next, 1)
-	last, _ := output.TimeAt(k, k.Topic, k.At.Partition, from)
+	last, _ := k.timeAt(from)
 	return err == nil && ok && last-first >= ms
 }
 
@@ -177,7 +187,7 @@ func (k Kept) BeginBefore(start spec.Start) bool {
 	case spec.StartOffset:
 		return start.Offsets[k.At.Partition] > k.At.First
 	case spec.StartTimestamp:
-		first, ok := output.TimeAt(k, k.Topic, k.At.Partition, k.At.First)
+		first, ok := k.timeAt(k.At.First)
 		return ok && first < start.Timestamp
 	}
 	return false

@@ -108,13 +108,19 @@ type Reader interface {
 
 // TimeAt returns the append time of the first record of a partition from an offset on.
 func TimeAt(topics Reader, topic string, p int32, offset log.Offset) (ms int64, ok bool) {
+	r, ok := RecordAt(topics, topic, p, offset)
+	return r.TimeMs, ok
+}
+
+// RecordAt returns the first record of a partition from an offset on, if there is one and it can be read.
+func RecordAt(topics Reader, topic string, p int32, offset log.Offset) (log.Record, bool) {
 	frames, err := topics.Read(topic, p, offset, 1, nil)
 	if err != nil {
-		return 0, false
+		return log.Record{}, false
 	}
 	cursor := frames.Records(offset)
 	r, ok := cursor.Next()
-	return r.TimeMs, ok
+	return r, ok
 }
 
 // Scan calls take with the values and keys of the records in a range of offsets, several at a time; first is the offset

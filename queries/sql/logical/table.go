@@ -25,8 +25,10 @@ type Table struct {
 	// that are needed, see Equalities.
 	Constants func(columns []int, needed map[int][]codecs.Value) ([][]codecs.Value, error)
 	Empty     bool // Constants never returns a row
-	// HasRecordType means that the last column is the value of record_type(), which * leaves out.
-	HasRecordType bool
+	// RecordColumns has the indexes of the columns with the values of record_type() and record_time(), by function.
+	RecordColumns map[string]int
+	// Hidden is the number of last columns that only these functions read. * leaves them out.
+	Hidden int
 	// Declaration is set if the columns are inferred. It is the statement that would declare them.
 	Declaration string
 	// Origins has the columns that Postgres would not treat as plain text, by their names.

@@ -28,6 +28,7 @@ func (l *lookup) topic(t bus.Topic, r sqltable.Request) (*sqltable.Definition, e
 		return nil, err
 	}
 	d := &sqltable.Definition{Name: t.Name, Kind: sqltable.Topic, Topic: t.Name, Changes: compacted, Rows: l.rows(t)}
+	d.Mirrored = t.Mirrored
 	return d, l.names.DescribeTopic(l.ctx, d, r, func() [][]byte { return l.newest(t.Name) })
 }
 
@@ -63,7 +64,7 @@ func (l *lookup) declared(d *sqltable.Definition) (*sqltable.Definition, error) 
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "the topic %q of table %q has been deleted", d.Topic, d.Name).
 			WithHint("Create the topic again, or DROP TABLE.")
 	}
-	d.Rows = l.rows(t)
+	d.Rows, d.Mirrored = l.rows(t), t.Mirrored
 	if d.Writable() == nil && !d.HasLines() {
 		d.MatchMembers(l.first(t))
 	}

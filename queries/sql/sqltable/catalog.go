@@ -301,8 +301,9 @@ func (c *Catalog) Readings(uses []sql.Use) (list []spec.Reading) {
 		e := c.entryOf(u.Table)
 		r := e.whole.Reading(u.Versioned)
 		r.SQLName, r.Given, r.Timeless = e.name, e.given, timeless
-		if c.once && !timeless && r.Options["event_time"] != nil && r.Options["max_out_of_orderness"] == nil {
-			r.Options = maps.Clone(r.Options) // the input ends, so the join can wait for all of it
+		hasTimes := r.Options["event_time"] != nil || e.whole.Mirrored
+		if c.once && !timeless && hasTimes && r.Options["max_out_of_orderness"] == nil {
+			r.Options = e.whole.clone().sourceOptions() // the input ends, so the join can wait for all of it
 			delete(r.Options, "max_delay")
 			r.Options["max_out_of_orderness"] = codecs.AppendJSONString(nil, codecs.FormatDuration(codecs.MaxDurationMs))
 		}
@@ -383,6 +384,7 @@ func (d *Definition) table(once bool) *sql.Table {
 		}
 		t.Columns = append(t.Columns, column)
 	}
+	d.setRecordColumns(t)
 	return t
 }
 

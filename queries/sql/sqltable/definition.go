@@ -56,6 +56,8 @@ type Definition struct {
 	CanonicalKeys bool `json:"canonical_keys,omitempty"`
 	// Changes means that rows are replaced and deleted. In a topic without Key, the keys of the records tell them apart.
 	Changes bool `json:"changes,omitempty"`
+	// Mirrored is that of bus.Topic. The default event time is then record_time().
+	Mirrored bool `json:"mirrored,omitempty"`
 	// Options are members of the source of a spec.
 	Options map[string]json.RawMessage `json:"options,omitempty"`
 	// EventTime is the column with the event time of a Query or a Stage. That of a topic is an option.
@@ -109,6 +111,8 @@ type Column struct {
 	Inferred bool `json:"inferred,omitempty"`
 	// Cells is the type that the column has in the plan of a Stage.
 	Cells codecs.StoredType `json:"cells,omitempty"`
+
+	function string // for which Catalog.AddRecordColumn has added it; "" for other columns
 }
 
 func (c *Column) member() string { return cmp.Or(c.Member, c.Name) }
@@ -185,7 +189,7 @@ func (d *Definition) Option(name string) (text string) {
 func (d *Definition) TimeColumn() *Column {
 	name := cmp.Or(d.EventTime, d.Option("event_time"))
 	if name == "" {
-		return nil
+		return d.defaultTimeColumn()
 	}
 	for _, name := range [...]string{name, strings.ToLower(name)} { // SQL folds the name of a column, but not an option
 		if found, ok := Match(name, d.ColumnNames()); ok {

@@ -51,13 +51,15 @@ func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
 }
 
 // HasAppendTimes reports whether the event time column is record_append_time(), unchanged.
-func (d *Definition) HasAppendTimes() bool {
-	c := d.TimeColumn()
+func (d *Definition) HasAppendTimes() bool { return d.TimeColumn().isTimeOf(dataflow.AppendTime) }
+
+// isTimeOf reports whether a column has a time of the record, unchanged. c may be nil.
+func (c *Column) isTimeOf(part dataflow.Meta) bool {
 	if c == nil || c.Generated == "" || c.Type.Base != sqltype.TimestampTZ || c.Type.Sized && c.Type.Size < 3 {
 		return false
 	}
 	text, calls := withoutRecordCalls(c.Generated)
-	return len(calls) == 1 && !calls[0].isType && calls[0].part.Of == dataflow.AppendTime &&
+	return len(calls) == 1 && !calls[0].isType && calls[0].part.Of == part &&
 		strings.Trim(text, "() \t\r\n") == strconv.Quote(calls[0].Name)
 }
 
