@@ -15,6 +15,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/results/retention"
@@ -75,6 +76,8 @@ type ManagerConfig struct {
 	Health Health
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
+	// MirrorSources is nil if there are no Kafka sources. It needs SourceProgress.
+	MirrorSources MirrorSources
 	// ZoneBytes is snapshot.Config.ZoneBytes, which tests make small.
 	ZoneBytes int32
 	// Options apply to all jobs. They may be zero.
@@ -149,7 +152,8 @@ type Manager struct {
 	compiler  *compiler
 	tables    *sqlcatalog.Catalog
 	snapshots *snapshot.Reader
-	budget    *engine.Budget // nil if there is no common limit
+	mirrors   *mirrors.Reader // nil without MirrorSources
+	budget    *engine.Budget  // nil if there is no common limit
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -159,6 +163,7 @@ func NewManager(c ManagerConfig) *Manager {
 	}
 	c.Options.Logger = c.Logger
 	m := &Manager{config: c}
+	m.wireMirrors()
 	m.wireRunning()
 	m.wireReading()
 	m.wireChanging()

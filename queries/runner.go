@@ -19,6 +19,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/engine/turns"
+	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -33,6 +34,7 @@ type runnerEnv struct {
 	watch     func(ctx context.Context, v *catalogue.Query) // waker.watch
 	viewGrows func(id string) bool                          // view.Views.Grows
 	moments   *moments.Finder
+	mirrors   *mirrors.Reader // may be nil
 }
 
 // runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it. It
@@ -46,12 +48,13 @@ type runner struct {
 	version   feature.Source
 
 	// These are the fields of ManagerConfig with the same names.
-	spaces   sink.Namespaces
-	values   Values
-	owner    string
-	results  bus.Retention
-	options  engine.Options
-	holdCopy func(id string) engine.Copy
+	spaces        sink.Namespaces
+	values        Values
+	owner         string
+	results       bus.Retention
+	options       engine.Options
+	holdCopy      func(id string) engine.Copy
+	mirrorSources MirrorSources
 
 	budget  *engine.Budget // nil if there is no common limit
 	buffers buffers
@@ -69,8 +72,8 @@ func newRunner(c *ManagerConfig, env runnerEnv, budget *engine.Budget, queries *
 		env: env, node: c.node(), topics: c.Topics, docs: c.Docs, catalogue: queries, version: c.Version,
 		spaces: c.Spaces, values: c.Values, owner: c.Owner, results: c.Results, options: c.Options, holdCopy: c.HoldCopy,
 		budget: budget, buffers: newBuffers(c), guard: newCrashGuard(c, queries),
-		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
-		runs:    supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
+		writers: writers.New(c.Topics, c.Docs, c.Spaces, queries, env.mirrors), mirrorSources: c.MirrorSources,
+		runs: supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
 		tablesChanged: make(chan struct{}, 1), turns: turns.NewAllowance(c.CommitRate),
 	}
 }
@@ -217,6 +220,11 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		return err
 	}
 	r.monitor.Warn(notice04(r.Context(), u.catalogue, p))
+	if saved.Generation == 0 {
+		if err := u.awaitMirrors(r, p); err != nil {
+			return err
+		}
+	}
 	topics, writers, err := u.openSources(r, p, saved.Generation == 0)
 	if err != nil {
 		return err
@@ -240,7 +248,7 @@ func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
-		Options: u.options, Version: u.version,
+		Options: u.options, Version: u.version, Mirrors: u.env.mirrors,
 		Budget: u.budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.env.moments,
 	}
 	if u.holdCopy != nil {

@@ -26,7 +26,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 	return snapshot.NewReader(snapshot.Config{
 		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
 		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.staleOf}, Moments: m.runner.env.moments,
-		Clock: c.Clock, Options: c.Options,
+		Clock: c.Clock, Options: c.Options, Mirrors: m.mirrors,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
 		Memory: c.Memory.Pool(memory.Caches), ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
 		Values: func(ctx context.Context) engine.Values { return valuesUntil(ctx, c.Values) },

@@ -20,7 +20,11 @@ func (m *Manager) SourceTopics(of *spec.Writer) (topics []bus.Topic, _ error) {
 // leaves out paused queries, and those that cannot be examined.
 func (m *Manager) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 	var readers []*catalogue.Query
-	_ = m.eachSourceTopic(of, func(q *catalogue.Query, _ bus.Topic) { readers = append(readers, q) })
+	_ = m.eachSourceTopic(of, func(q *catalogue.Query, topic bus.Topic) {
+		if topic.Owned {
+			readers = append(readers, q)
+		}
+	})
 	return slices.ContainsFunc(slices.Compact(readers), func(q *catalogue.Query) bool {
 		p, err := m.catalogue.Compile(ctx, q)
 		if err != nil || q.Paused {
@@ -39,7 +43,7 @@ func (m *Manager) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, b
 			return err
 		}
 		for _, input := range q.Parsed.Topics() {
-			if topic, _ := m.config.Topics.Topic(input.Topic); topic.Owned {
+			if topic, _ := m.config.Topics.Topic(input.Topic); topic.Source() != "" {
 				take(q, topic)
 			} else if input.Writer != nil && !slices.Contains(names, input.Writer.Name) {
 				names = append(names, input.Writer.Name)

@@ -11,8 +11,10 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors"
 	"leat/queries/monitor"
 	"leat/queries/plan"
+	"leat/queries/results/output"
 	"leat/queries/source"
 	"leat/queries/source/store"
 	"leat/queries/spec"
@@ -24,6 +26,7 @@ import (
 //   - An input of which the query has applied everything is as old as the cut of its source, or as the result of the
 //     query that writes it. Checkpoint.WholeMs cannot tell that, because an idle query commits no epochs.
 //   - A table that is being copied or has stopped is as old as the last cut that had it.
+//   - The topic of a Kafka source is as old as the oldest confirmation of its partitions.
 //   - An input with changes that the query has not applied is as old as the first of them.
 //   - A topic in which a transaction has been open for a long time is as old as that transaction.
 //
@@ -75,6 +78,7 @@ type ageReader struct {
 	catalogue      *catalogue.Catalogue
 	sourceProgress func(name string) (source.Progress, error) // nil if no result is reported as stale
 	health         Health                                     // may be nil
+	mirrors        *mirrors.Reader
 	views          viewAges
 }
 
@@ -97,7 +101,7 @@ func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
 	return ar.sourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
 		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
 			topic, _ := ar.topics.Topic(s.Topic)
-			return topic.Owned
+			return topic.Source() != ""
 		}))
 }
 
@@ -190,13 +194,17 @@ func (in *input) applied() log.Offset {
 // addInput adds the age of an input, and the cause if that is stale. It returns the time of the first change of the
 // input that the query has not applied, or 0 if there is none.
 func (g *ages) addInput(a *age, in *input) (unappliedMs int64, err error) {
+	topic, exists := g.topics.Topic(in.Topic)
+	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
+		a.follows = true
+		return g.addMirror(a, in, topic)
+	}
 	if len(in.read.Partitions) != 1 || in.read.Partitions[0].Finished() {
 		return 0, nil
 	}
 	if in.Writer != nil {
 		return g.addWriter(a, in)
 	}
-	topic, exists := g.topics.Topic(in.Topic)
 	if exists && topic.ID == in.read.TopicID {
 		if !topic.Owned {
 			return 0, nil
@@ -281,6 +289,26 @@ func (g *ages) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, 
 		return min(first.TimeMs, leftMs), nil
 	}
 	return first.TimeMs, nil
+}
+
+// addMirror is addInput for the topic of a Kafka source.
+func (g *ages) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+	p, err := g.source(topic.Source())
+	if err != nil {
+		return 0, err
+	}
+	copied, err := g.mirrors.Age(topic)
+	if err != nil {
+		return 0, err
+	}
+	a.addCause(monitor.MirrorCause(g.topics, topic, p, copied, g.now), "")
+	a.asOfMs = min(a.asOfMs, copied.AsOfMs)
+	for number, read := range in.read.Partitions {
+		if ms, ok := output.TimeAt(g.topics, in.Topic, int32(number), read.Offset); ok {
+			unappliedMs = min(cmp.Or(unappliedMs, ms), ms)
+		}
+	}
+	return unappliedMs, nil
 }
 
 // addWriter is addInput for the results of another query.

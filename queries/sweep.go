@@ -22,7 +22,7 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 	if v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
 			Node: u.node, Catalogue: u.catalogue, Topics: u.topics, Docs: u.docs, Query: r.query,
-			Settled: r.monitor.Settled,
+			Settled: r.monitor.Settled, Mirrors: u.env.mirrors,
 			HighestBefore: func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error) {
 				return engine.HighestBefore(ctx, u.topics, valuesUntil(r.Context(), u.values), p, partition, from)
 			},

@@ -36,7 +36,9 @@ func (m *Manager) wireRunning() {
 		return m.previewer.Preview(ctx, body, records, limit) // the previewer is created after the runner
 	}
 	finder := &moments.Finder{Log: c.Moments, Topics: c.Topics, Docs: c.Docs, Wake: m.waker.wake}
-	env := runnerEnv{driver: c.driver, preview: preview, watch: m.waker.watch, viewGrows: m.Grows, moments: finder}
+	env := runnerEnv{
+		driver: c.driver, preview: preview, watch: m.waker.watch, viewGrows: m.Grows, moments: finder, mirrors: m.mirrors,
+	}
 	m.runner = newRunner(c, env, m.budget, m.catalogue)
 	m.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, version: c.Version, formats: c.Formats,
@@ -55,7 +57,7 @@ func (m *Manager) wireReading() {
 	m.directory = &directory{catalogue: m.catalogue}
 	m.ageReader = &ageReader{
 		node: node, topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, sourceProgress: c.SourceProgress,
-		health: c.Health,
+		health: c.Health, mirrors: m.mirrors,
 	}
 	m.statusReader = &statusReader{
 		env: statusEnv{

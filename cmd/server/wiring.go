@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"leat/codecs/inline"
 	"leat/codecs/registry"
 	"leat/internal/memory"
+	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/browse"
 	"leat/queries/adhoc/oneshot"
@@ -81,6 +83,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
 		Health:         queryHealth{own.Admin, own.Topics},
+		MirrorSources:  mirrorSources{own.Topics, e},
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())
@@ -117,6 +120,16 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		e.kafka = e.newKafka(&c, logger)
 	}
 	return nil
+}
+
+// mirrorSources implements queries.MirrorSources.
+type mirrorSources struct {
+	*cluster.Topics
+	node *runningNode // its manager of sources is created after that of queries
+}
+
+func (m mirrorSources) Await(ctx context.Context, name string, topics []bus.Topic) error {
+	return m.node.sources.Await(ctx, name, topics)
 }
 
 // statementLog combines the services through which statements write.

@@ -10,6 +10,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/mirrors"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -79,6 +80,7 @@ type timeSourceEnv struct {
 	topics   Topics
 	docs     Documents
 	clock    Clock
+	mirrors  *mirrors.Reader
 	writers  Writers                       // nil if there are none
 	cutClock func(*plan.Source) (ms int64) // see cuts.clockOf
 }
@@ -93,6 +95,10 @@ func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 		case topic.Owned:
 			list = append(list, &sourceTime{
 				topics: e.topics, docs: e.docs, clock: e.clock, topic: topic, cutClock: cutClock,
+			})
+		case topic.Mirrored:
+			list = append(list, &mirrorTime{
+				topics: e.topics, mirrors: e.mirrors, clock: e.clock, topic: s.Topic, bounded: s.UntilEnd,
 			})
 		case s.Writer == nil || e.writers == nil:
 			list = append(list, &own)

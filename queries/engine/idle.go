@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/mirrors"
 )
 
 // With "idle_timeout", a partition does not hold back the watermark if it has been read to its end and its own log time
@@ -21,7 +22,7 @@ import (
 // became idle. Only silence moves the watermark beyond that.
 //
 // So results depend only on the logs and the markers. Without "idle_timeout", no marker makes a row late; see
-// logtime.go and upstream.go.
+// logtime.go and upstream.go. idlemirrors.go has further rules for the topics of Kafka sources.
 
 // neverQuiet is an offset that no reader can reach.
 const neverQuiet log.Offset = -1
@@ -35,8 +36,10 @@ const (
 // idleDetector finds idle partitions.
 type idleDetector struct {
 	*sources
-	topics Topics
-	clock  Clock
+	topics   Topics
+	clock    Clock
+	mirrors  *mirrors.Reader
+	openedMs int64 // when the readers were made
 	// stateful is true if the operators keep state. Without state, no row waits for a watermark.
 	stateful  bool
 	nextCheck time.Time
@@ -117,6 +120,7 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 		if !end {
 			r.quietAt = neverQuiet
 		}
+		d.reconfirm(r)
 		if idle[i] = r.quietAt == r.next; !idle[i] {
 			w, active = min(w, d.times[i].Watermark(i)), true
 		}
@@ -131,8 +135,9 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 	}
 	d.allIdle = !active
 	var markers []*checkpoint.IdleMarker
+	asOfMs := d.asOfMs()
 	for i, r := range d.readers {
-		if idle[i] && d.times[i].Watermark(i) < w {
+		if w := r.confirmed.limit(w, asOfMs); idle[i] && d.times[i].Watermark(i) < w {
 			if markers == nil {
 				markers = make([]*checkpoint.IdleMarker, len(d.readers))
 			}
@@ -144,6 +149,9 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 
 // timer fires when the next check is due while there is nothing to read; nil if there is none.
 func (d *idleDetector) timer() <-chan time.Time {
+	if wait, ok := d.untilGateCheck(); ok {
+		return d.clock.After(wait)
+	}
 	for _, r := range d.readers {
 		if d.mayIdle(r) && r.quietAt != r.next {
 			return d.clock.After(max(0, d.nextCheck.Sub(d.clock.Now())))

@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/feeds"
+	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -30,6 +31,8 @@ type Config struct {
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
 	Writers Writers
+	// Mirrors has the confirmations for the topics of Kafka sources; nil = there are none.
+	Mirrors *mirrors.Reader
 	// Moments finds the cuts of the inputs. If it is nil or has no moments, only the tables of sources have cuts.
 	Moments *moments.Finder
 	// Read is closed once another query reads the results; nil = none will.
@@ -81,6 +84,7 @@ type Job struct {
 	numbers   []int // Config.StateNumbers
 	topics    Topics
 	writers   Writers
+	mirrors   *mirrors.Reader
 	clock     Clock
 	feeds     *feeds.Cache
 	admission *admission.Controller

@@ -95,6 +95,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random}
 	j.idle = idleDetector{
 		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
+		mirrors: j.mirrors, openedMs: j.clock.Now().UnixMilli(),
 		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
 	}
 	j.upstream = j.following.newUpstream(j.flow.sources, &j.store.saved)
@@ -155,7 +156,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 	}
 	if !hasFixedTime(j.plan, j.transient) {
 		of := timeSourceEnv{
-			topics: j.topics, docs: j.store.docs, clock: j.clock, writers: j.writers,
+			topics: j.topics, docs: j.store.docs, clock: j.clock, writers: j.writers, mirrors: j.mirrors,
 			cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
 		}
 		env.sources = of.open(j.plan.Sources)

@@ -42,6 +42,9 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if interrupted, err := j.workspace.beforeStep(ctx); interrupted {
 		return err
 	}
+	if j.growth.found() { // the job may have waited since its last check, and these rows would move the watermark
+		return nil
+	}
 	before := j.epoch.rows.In
 	if err := j.process(ctx, sources); err != nil {
 		return err

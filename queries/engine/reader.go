@@ -63,6 +63,9 @@ type partitionReader struct {
 	promise *promise               // of the query that writes the topic, nil for none
 	guided  bool                   // see PartitionProgress
 
+	confirmed  confirmedIdle
+	appendedMs int64 // append time of the last record that this job has processed
+
 	// For the scheduler.
 	ready    bool // there are rows to read
 	heldBack bool // but they have to wait: see scheduler.findReady
@@ -217,7 +220,7 @@ func (r *partitionReader) advance(b *recordBatch) {
 	if n := len(b.offsets); n > 0 {
 		next := b.offsets[n-1] + 1
 		r.next, r.gap = next, r.gap || next-r.next > log.Offset(n)
-		r.recordBytes = int64(b.bytes / n)
+		r.recordBytes, r.appendedMs = int64(b.bytes/n), int64(b.times[n-1])
 	}
 	if r.ahead != nil {
 		r.pass(len(b.offsets))

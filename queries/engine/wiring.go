@@ -16,7 +16,7 @@ import (
 func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
-		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission,
+		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission, mirrors: c.Mirrors,
 		finder:  cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{

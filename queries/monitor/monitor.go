@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
@@ -48,6 +49,7 @@ type Monitor struct {
 	lullSince  time.Time
 	cutSince   time.Time
 	writer     string                 // the query that has to catch up before the job starts; "" = none
+	mirror     bus.Topic              // see AwaitsMirror
 	rested     bool                   // a job has had nothing to read
 	failed     bool                   // no job has been started since err
 	ended      bool                   // the job has completed or failed
@@ -207,6 +209,8 @@ func (m *Monitor) Report() (r Report) {
 		r.Waits = []Wait{slow}
 	case m.err != nil:
 		r.Error, r.Waits = errorText(m.err), []Wait{ErrorWait(m.err)}
+	case isSlow && m.mirror.Name != "":
+		r.Waits = []Wait{mirrorWait(m.mirror)}
 	case isSlow && m.writer != "":
 		r.Waits = []Wait{writerWait(m.writer)}
 	case isSlow:

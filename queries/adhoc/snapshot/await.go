@@ -77,6 +77,9 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 			err = w.awaitTable(ctx, t.Writer, began)
 		default:
 			topic, _ := r.config.Topics.Topic(t.Topic)
+			if topic.Mirrored {
+				w.awaitMirror(ctx, topic)
+			}
 			if !p.Past {
 				err = w.awaitTopic(ctx, topic)
 			}
@@ -132,6 +135,11 @@ func (w *waiting) noticeSource(topic bus.Topic) {
 	if err != nil {
 		cause = monitor.UnreadableCause(err)
 	}
+	w.noticeTable(topic, cause)
+}
+
+// noticeTable does nothing for the zero Wait.
+func (w *waiting) noticeTable(topic bus.Topic, cause monitor.Wait) {
 	if cause.Reason != "" {
 		w.notices.add("table %q is stale: %s; %s", topic.Name, cause.Message, cause.Advice)
 	}

@@ -19,6 +19,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -55,6 +56,8 @@ type Config struct {
 	Values func(ctx context.Context) engine.Values
 	// Outdated is sqlcatalog.Catalog.Outdated. It may be nil.
 	Outdated func(q *catalogue.Query) string
+	// Mirrors is nil if there are no Kafka sources.
+	Mirrors *mirrors.Reader
 	// SourceProgress is source.Manager.Progress. It may be nil.
 	SourceProgress func(name string) (source.Progress, error)
 }

@@ -190,7 +190,7 @@ func (e *execution) otherSources(ctx context.Context) (names []string) {
 	var topics []bus.Topic
 	for name, kind := range e.queries.TableKinds(ctx) {
 		switch kind {
-		case sqltable.Source:
+		case sqltable.Source, sqltable.Topic, sqltable.Declared:
 			topic, _ := e.config.Log.Topic(name)
 			topics = append(topics, topic)
 		case sqltable.Query:
@@ -200,7 +200,7 @@ func (e *execution) otherSources(ctx context.Context) (names []string) {
 	}
 	awaited := map[string]bool{}
 	for _, topic := range topics {
-		if topic.Owned {
+		if topic.Source() != "" {
 			awaited[topic.Source()] = awaited[topic.Source()] || slices.Contains(e.current, topic.ID)
 		}
 	}
@@ -213,7 +213,7 @@ func (e *execution) sourcesToAwait(tables []snapshot.Table) (bySource map[string
 	bySource = map[string][]bus.Topic{}
 	add := func(topics ...bus.Topic) {
 		for _, topic := range topics {
-			if topic.Owned && !slices.Contains(e.current, topic.ID) {
+			if topic.Source() != "" && !slices.Contains(e.current, topic.ID) {
 				bySource[topic.Source()] = append(bySource[topic.Source()], topic)
 			}
 		}

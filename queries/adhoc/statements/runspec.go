@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/source"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -86,6 +88,9 @@ func (r *specRun) execute(ctx context.Context) error {
 		return err
 	}
 	tables := snapshot.TablesOf(compiled)
+	if err := r.awaitMirrors(ctx, tables, &notices); err != nil {
+		return err
+	}
 	moment, err := r.await(ctx, tables, &notices)
 	if err != nil {
 		return err
@@ -111,6 +116,33 @@ func (r *specRun) execute(ctx context.Context) error {
 			fmt.Sprintf("rows that could not be processed were left out as dead letters (%s in all)", usertext.Thousands(dead)))
 	}
 	r.summary.Warnings = r.audience().Texts(notices)
+	return nil
+}
+
+// awaitMirrors waits until the topics of Kafka sources have the records of their brokers, for at most half of the
+// timeout. It adds a notice for each source that it gives up on.
+func (r *specRun) awaitMirrors(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
+	if r.config.Sources == nil {
+		return nil
+	}
+	bySource, err := r.sourcesToAwait(tables)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout/2)
+	defer cancel()
+	for _, name := range slices.Sorted(maps.Keys(bySource)) {
+		if !bySource[name][0].Mirrored {
+			continue
+		}
+		err := r.config.Sources.Await(ctx, name, bySource[name])
+		if why, ok := errors.AsType[source.NotCurrentError](err); ok {
+			*notices = append(*notices, fmt.Sprintf("the rows may lack records that Kafka has, because %s; %s says more",
+				why, howto.ShowSource.For(name)))
+		} else if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -63,7 +64,7 @@ func (r currentRun) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok
 	return at.End, !r.failed(err) && at.Whole && len(at.PendingColumns) == 0
 }
 
-// writerPatience is the time within which a job gets the idle markers of a topic that another query writes.
+// writerPatience is the time within which a job gets the idle markers of a topic that a query or a source writes.
 const writerPatience = 10 * time.Second
 
 // logTimePatience is the same for a source that may follow the log time.
@@ -81,8 +82,14 @@ func (r currentRun) markerPatience(saved *checkpoint.Checkpoint) (patience time.
 		writes := func(other *catalogue.Query) bool {
 			return slices.ContainsFunc(other.Sinks, func(to sink.Sink) bool { return to.Topic == source.Topic })
 		}
-		if source.IdleTimeout > 0 {
-			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
+		timeout := time.Duration(source.IdleTimeout) * time.Millisecond
+		if _, mirrored := r.Mirrors.Confirmed(source.Topic, 0); mirrored && timeout > 0 {
+			if r.Mirrors.Recovering(source.Topic, source.IdleTimeout) {
+				return math.MaxInt64
+			}
+			patience = max(patience, timeout+writerPatience)
+		} else if timeout > 0 {
+			patience = max(patience, timeout+time.Second)
 		} else if source.Writer != nil || slices.ContainsFunc(list, writes) {
 			patience = max(patience, writerPatience)
 		} else if source.EventTime == nil || source.MaxDelay > 0 || source.SQLName != "" {

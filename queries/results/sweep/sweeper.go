@@ -14,6 +14,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
@@ -34,6 +35,7 @@ type Sweeper struct {
 	Catalogue *catalogue.Catalogue
 	Topics    Topics
 	Docs      checkpoint.Documents
+	Mirrors   *mirrors.Reader  // may be nil
 	Query     *catalogue.Query // the version, as it was when its run started
 	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
 	Settled func(epoch uint64) bool

@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/mirrors"
 	"leat/queries/plan"
 	"leat/queries/results"
 	"leat/queries/results/output"
@@ -28,6 +29,7 @@ type writer struct {
 	plan  *plan.Plan
 	order plan.Upstream
 	relay relay
+	gates map[int32]mirrors.Gate // by idle partition of its source
 	buf   []byte
 }
 
@@ -88,6 +90,9 @@ func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Tim
 		if to := from % int(progress.Partitions); to < partitions {
 			bound := max(w.relay.bound(from), promised[from])
 			if bound < bounds[to] {
+				bound = max(bound, w.idleBound(ctx, int32(from), &saved, seen))
+			}
+			if bound < bounds[to] {
 				bounds[to] = min(bounds[to], max(bound, w.after(ctx, int32(from), &read[from])))
 			}
 		}
@@ -122,12 +127,6 @@ func (w *writer) after(ctx context.Context, from int32, at *checkpoint.Partition
 	}
 	if source.MaxDelay > 0 {
 		return at.Watermark(source.WatermarkDelay())
-	}
-	if source.IdleTimeout > 0 { // a writer without state has no idle markers of its own
-		left, end, err := w.index.topics.Quiet(ctx, source.Topic, from, source.IdleTimeout)
-		if err == nil && left <= 0 && end == at.Offset {
-			return dataflow.MaxTime
-		}
 	}
 	if at.Offset == 0 || w.relay.unordered() {
 		return dataflow.MinTime

@@ -14,6 +14,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/mirrors"
 	"leat/queries/plan"
 	"leat/queries/results"
 	"leat/queries/results/output"
@@ -51,15 +52,18 @@ type Index struct {
 	docs      Documents
 	spaces    sink.Namespaces
 	catalogue *catalogue.Catalogue
+	mirrors   *mirrors.Reader
 
 	mu      sync.Mutex
 	changed <-chan struct{} // closed when byTopic may be out of date; nil before it is built
 	byTopic map[string][]catalogue.Sink
 }
 
-// New returns an index of the queries in a catalogue.
-func New(topics Topics, docs Documents, spaces sink.Namespaces, queries *catalogue.Catalogue) *Index {
-	return &Index{topics: topics, docs: docs, spaces: spaces, catalogue: queries}
+// New returns an index of the queries in a catalogue. mirrored may be nil.
+func New(
+	topics Topics, docs Documents, spaces sink.Namespaces, queries *catalogue.Catalogue, mirrored *mirrors.Reader,
+) *Index {
+	return &Index{topics: topics, docs: docs, spaces: spaces, catalogue: queries, mirrors: mirrored}
 }
 
 // SinksTo returns the sinks that write a topic. The caller must not change the list.
@@ -226,5 +230,5 @@ func (x *Index) writerOf(
 	case err != nil: // it cannot run
 		return nil, nil
 	}
-	return &writer{Sink: s, index: x, plan: p, order: relate(p, &s.To)}, nil
+	return &writer{Sink: s, index: x, plan: p, order: relate(p, &s.To), gates: map[int32]mirrors.Gate{}}, nil
 }

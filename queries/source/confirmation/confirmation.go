@@ -1,13 +1,13 @@
 // Package confirmation records when a broker has confirmed that a mirrored partition lacks none of its records. A
 // mirror gets no records during an outage either, so only these confirmations tell queries that a partition is idle.
 //
-// The documents are in the shard of the source, and their keys begin with bus.SourcePrefix:
+// Each shard has documents for its own partitions. Their keys begin with bus.SourcePrefix:
 //
 //	confirmed/ID  the partitions of the topic with that ID; it does not change while they are all silent
 //	heartbeat     by topic, the time up to which its silent partitions are confirmed
 //
 // Each document is a statement about the past, so an outdated or missing one delays queries but never misleads them.
-// Times are in ms, by the clock of the node that runs the source.
+// Times are in ms, by the clock of the node that copies the partition.
 package confirmation
 
 import (
@@ -27,6 +27,8 @@ type Partition struct {
 	SinceMs int64 `json:"since_ms,omitempty"`
 	// EarlierMs is the total length of the earlier series with the same End.
 	EarlierMs int64 `json:"earlier_ms,omitempty"`
+	// CurrentMs is when the unbroken series of confirmations of any End began. It is 0 after an interruption.
+	CurrentMs int64 `json:"current_ms,omitempty"`
 }
 
 // recoveryMs is how long producers get after an interruption to send what they have buffered.
@@ -48,7 +50,18 @@ func (p Partition) seriesMs() int64 {
 	return p.AtMs - p.SinceMs
 }
 
-func (p *Partition) interrupt() { p.EarlierMs, p.SinceMs = p.SilentMs(), 0 }
+// IsSettled reports whether the partition is being confirmed, and has been for longer than an interruption can delay an
+// idle timeout.
+func (p Partition) IsSettled(nowMs, timeoutMs int64) bool {
+	return p.CurrentMs != 0 && nowMs-p.AtMs <= maxGapMs && p.AtMs-p.CurrentMs >= min(timeoutMs, recoveryMs)+2*maxGapMs
+}
+
+func (p *Partition) endSilence() { p.EarlierMs, p.SinceMs = p.SilentMs(), 0 }
+
+func (p *Partition) interrupt() {
+	p.endSilence()
+	p.CurrentMs = 0
+}
 
 // Topic has the confirmations of a topic by partition. It may lack the last partitions.
 type Topic []Partition
@@ -75,7 +88,7 @@ type DocReader interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 }
 
-// Load returns the confirmations of a topic. shard is that of its source. It works on any node.
+// Load returns the confirmations of the partitions that a topic has in a shard. It works on any node.
 func Load(docs DocReader, shard uint64, source string, topic uint64) (Topic, error) {
 	// The heartbeat comes first: a later one would not cover a partition that has got records in between.
 	beat, _, err := load[heartbeat](docs, shard, heartbeatKey(source))

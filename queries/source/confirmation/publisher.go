@@ -1,6 +1,7 @@
 package confirmation
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -57,7 +58,7 @@ type Publisher struct {
 	busy      int    // remaining writes with busyPause
 }
 
-// NewPublisher returns the publisher for a source whose documents are in a shard.
+// NewPublisher returns the publisher for the partitions that a source has in a shard.
 func NewPublisher(docs Documents, node supervisor.Node, shard uint64, source string) *Publisher {
 	return &Publisher{docs: docs, node: node, shard: shard, source: source, topics: map[uint64]Topic{}}
 }
@@ -71,13 +72,15 @@ func (p *Publisher) Confirm(topic uint64, partition int32, f Fetch) {
 	}
 	at, ms := &p.topics[topic][partition], f.Sent.UnixMilli()
 	grown := at.AtMs == 0 || f.End != at.End
-	switch {
-	case grown:
-		*at = Partition{End: f.End}
-	case f.Open || ms < at.AtMs || ms-at.AtMs > maxGapMs:
+	if ms < at.AtMs || ms-at.AtMs > maxGapMs {
 		at.interrupt()
 	}
-	at.AtMs = ms
+	if grown {
+		*at = Partition{End: f.End, CurrentMs: at.CurrentMs}
+	} else if f.Open {
+		at.endSilence()
+	}
+	at.AtMs, at.CurrentMs = ms, cmp.Or(at.CurrentMs, ms)
 	if at.SinceMs == 0 && !f.Open && !grown { // the records of a long poll can be younger than its request
 		at.SinceMs = ms
 	}

@@ -1,0 +1,129 @@
+package queries
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/mirrors"
+	"leat/queries/plan"
+	"leat/queries/source"
+	"leat/queries/spec"
+)
+
+// MirrorSources is what queries need to read the topics of Kafka sources.
+type MirrorSources interface {
+	Locate(topic string, p int32) (bus.Location, bool)
+	// Await is source.Manager.Await.
+	Await(ctx context.Context, name string, topics []bus.Topic) error
+	// OffsetAtTimestamp finds a record by the timestamp of its producer. If ctx ends, the next call continues the search.
+	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
+}
+
+// timestampSearchTime limits one search for a timestamp.
+const timestampSearchTime = 5 * time.Second
+
+// mirrorTopics is a log in which the times of mirrors are those of their brokers.
+type mirrorTopics struct {
+	Topics
+	mirrors *mirrors.Reader
+	sources MirrorSources
+}
+
+// wireMirrors replaces the Topics of the configuration, so it precedes the other parts.
+func (m *Manager) wireMirrors() {
+	c := &m.config
+	if c.MirrorSources == nil {
+		return
+	}
+	m.mirrors = mirrors.NewReader(mirrors.Config{
+		Topics: c.Topics, Docs: c.Docs, Now: c.Clock.Now, Origins: m.mirrorsBehind, Locate: c.MirrorSources.Locate,
+	})
+	c.Topics = mirrorTopics{c.Topics, m.mirrors, c.MirrorSources}
+}
+
+// Quiet implements engine.Topics.
+func (t mirrorTopics) Quiet(ctx context.Context, topic string, p int32, spanMs int64) (int64, log.Offset, error) {
+	return t.mirrors.Quiet(ctx, topic, p, spanMs)
+}
+
+// OffsetAtTime implements engine.Topics. In a mirror, it compares Kafka's timestamps.
+func (t mirrorTopics) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
+	if topic, _ := t.Topic(name); !topic.Mirrored {
+		return t.Topics.OffsetAtTime(name, p, ms)
+	}
+	before, err := t.Partition(name, p)
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timestampSearchTime)
+	defer cancel()
+	found, err := t.sources.OffsetAtTimestamp(ctx, name, p, max(0, ms))
+	if found.Offset < 0 {
+		return before.Next, err
+	}
+	return found.Offset, err
+}
+
+// mirrorsBehind implements mirrors.Config.Origins.
+func (m *Manager) mirrorsBehind(name string) (found []bus.Topic, _ error) {
+	for names, i := []string{name}, 0; i < len(names); i++ {
+		if topic, _ := m.config.Topics.Topic(names[i]); topic.Mirrored {
+			found = append(found, topic)
+			continue
+		}
+		sinks, err := m.runner.writers.SinksTo(names[i])
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range sinks {
+			if s.Version.Unreadable == nil {
+				names = appendFollowed(names, s.Version.Parsed)
+			}
+		}
+	}
+	return found, nil
+}
+
+// appendFollowed appends the missing ones of the topics that a query keeps reading, also through other queries.
+func appendFollowed(names []string, q *plan.Query) []string {
+	for _, input := range q.Topics() {
+		read := []string{input.Topic}
+		if input.Writer != nil {
+			read = input.Writer.Topics
+		}
+		for _, name := range read {
+			if !input.UntilEnd && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// awaitMirrors precedes the first checkpoint of a query. It waits until the mirrors in which the query has to find a
+// start or an end have all records of their brokers.
+func (u *runner) awaitMirrors(r *queryRun, p *plan.Plan) error {
+	defer r.monitor.AwaitsMirror(bus.Topic{})
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		topic, _ := u.topics.Topic(s.Topic)
+		needsEnd := s.UntilEnd || s.Start.Kind == spec.StartLatest || s.Start.Kind == spec.StartTimestamp
+		if !topic.Mirrored || !needsEnd {
+			continue
+		}
+		r.monitor.AwaitsMirror(topic)
+		err := u.mirrorSources.Await(r.Context(), topic.Source(), []bus.Topic{topic})
+		if why, ok := errors.AsType[source.NotCurrentError](err); ok {
+			return fault.New(fault.Unavailable, "not_ready", "the query waits for the end of topic %q in Kafka, but %s",
+				topic.Name, why)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
