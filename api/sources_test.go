@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"leat/api/transport"
+	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/cdc/cdctest"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
-	"leat/queries/source/sourcetest"
 )
 
 // noSources returns a manager that has no sources and knows no kind of them.
@@ -29,10 +30,10 @@ func (sourceClock) Now() time.Time                         { return time.Now() }
 func (sourceClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
 // runSources returns a running manager whose sources have a kind. A query reads the topic shop.customers.
-func runSources(t *testing.T, kind source.Kind) *source.Manager {
+func runSources(t *testing.T, kind cdc.Database) *source.Manager {
 	b, group := fakebus.New(), supervisor.NewGroup(t.Context())
 	m := source.NewManager(source.Config{
-		Node: supervisor.Node{Clock: sourceClock{}}, Topics: b, Docs: b, Kinds: []source.Kind{kind},
+		Node: supervisor.Node{Clock: sourceClock{}}, Topics: b, Docs: b, Kinds: []source.Kind{cdc.NewKind(kind)},
 		Stores: localstore.NewFolder(localstore.Config{Dir: t.TempDir()}),
 		Readers: func(topics []string) (names []string, _ error) {
 			if strings.Contains(strings.Join(topics, " "), "shop.customers") {
@@ -66,7 +67,7 @@ func (s *testServer) sourceCalls(headers []string, calls ...sourceCall) {
 func TestSourceRoutes(t *testing.T) {
 	t.Parallel()
 	const spec = `{"name":"shop","postgres":"shop","tables":["orders","customers"]}`
-	kind := &sourcetest.Kind{}
+	kind := &cdctest.Kind{}
 	s := serve(t, func(c *Config) { c.Sources = runSources(t, kind) })
 	s.sourceCalls([]string{"Content-Type: application/x-www-form-urlencoded"}, []sourceCall{ // as curl -d sends it
 		{"GET /sources", "", 200, `"sources":[]`},
@@ -99,7 +100,7 @@ func TestSourceRoutes(t *testing.T) {
 		{"PUT /sources/shop", `{"postgres":"shop","tables":["orders"]}`, 409, "source_has_readers"},
 		{"PUT /sources/shop?force=1", `{"postgres":"shop","tables":["orders"]}`, 200, `"topics":["shop.orders"]`},
 	}...)
-	kind.Intercept(func(context.Context, string, source.Source) error { return errors.New("it is down") })
+	kind.Intercept(func(context.Context, string, cdc.Source) error { return errors.New("it is down") })
 	s.sourceCalls(nil, []sourceCall{
 		{"GET /connections/shop/tables", "", 503, "it is down"},
 		{"DELETE /sources/shop", "", 202, `"drop_sql":"drop slot_`},
@@ -113,7 +114,7 @@ func TestSourceRoutes(t *testing.T) {
 func TestTokensForSources(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(c *Config) {
-		c.Sources = runSources(t, &sourcetest.Kind{})
+		c.Sources = runSources(t, &cdctest.Kind{})
 		c.Tokens = tokens(t, "r00t@admin:sh0p@admin=shop.:rd@consume=shop:0ne@consume=shop.orders:wr@produce")
 	})
 	as := func(token string) []string { return []string{"Authorization: Bearer " + token} }
@@ -138,7 +139,7 @@ func TestPasswordInASpecIsNeitherAnsweredNorLogged(t *testing.T) {
 	t.Parallel()
 	var logged lockedBuffer
 	s := serve(t, func(c *Config) {
-		c.Sources, c.Logger = runSources(t, &sourcetest.Kind{}), slog.New(slog.NewJSONHandler(&logged, nil))
+		c.Sources, c.Logger = runSources(t, &cdctest.Kind{}), slog.New(slog.NewJSONHandler(&logged, nil))
 	})
 	for _, members := range []string{
 		`"postgres":"postgres://u:s3cret@h/d"`, `"postgres":"u:s3cret@h"`, `"postgres":"host=h password=s3cret"`,
@@ -181,7 +182,7 @@ func TestSourcePageMentionsAllRoutes(t *testing.T) {
 // TestForeignReadersOfASource: the query "totals" also reads a topic outside the prefix of the token.
 func TestForeignReadersOfASource(t *testing.T) {
 	t.Parallel()
-	s := withTopic(t, func(c *Config) { c.Sources = runSources(t, &sourcetest.Kind{}) })
+	s := withTopic(t, func(c *Config) { c.Sources = runSources(t, &cdctest.Kind{}) })
 	s.want(201, "", "POST", "/queries", `{"name":"totals","source":{"topic":"t"}}`)
 	s.want(201, "", "POST", "/sources", `{"name":"shop","postgres":"shop","tables":["orders","customers"]}`)
 	if err := s.server.SetTokens(tokens(t, "root:owner@admin=shop.")); err != nil {

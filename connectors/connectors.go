@@ -9,6 +9,7 @@ import (
 	"leat/connectors/sinks/files"
 	"leat/connectors/sinks/postgres"
 	"leat/connectors/sinks/webhook"
+	"leat/connectors/sources/cdc"
 	pgsource "leat/connectors/sources/postgres"
 	"leat/queries/sink"
 	"leat/queries/sink/kv"
@@ -39,7 +40,7 @@ func (o Outside) SinkKinds() sink.Kinds {
 // SourceKinds returns all kinds of sources, which read these systems. A kind has state, so a node calls this once.
 func (o Outside) SourceKinds() []source.Kind {
 	return []source.Kind{
-		pgsource.New(pgsource.Config{Connect: o.Postgres.Config, Names: o.Postgres.Names()}),
+		cdc.NewKind(pgsource.New(pgsource.Config{Connect: o.Postgres.Config, Names: o.Postgres.Names()})),
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package sources answers the requests for sources, which follow the tables of a database, and for the connections to
-// these databases.
+// Package sources answers the requests for sources, which follow the tables of a database or the topics of a Kafka,
+// and for the connections to these systems.
 package sources
 
 import (
@@ -23,11 +23,11 @@ type Service interface {
 	Get(name string) (source.Status, error)
 	List() ([]source.Status, error)
 	Pause(ctx context.Context, name string) (warning string, err error)
-	Resume(ctx context.Context, name string) error
+	Resume(ctx context.Context, name string, allowLoss bool) (warnings []string, err error)
 	Copy(ctx context.Context, name string, tables []string) (topics, warnings []string, err error)
 	Delete(ctx context.Context, name string, o source.DeleteOptions) (source.Deleted, error)
 	Connections() []source.Connection
-	Browse(ctx context.Context, connection string) ([]source.Offer, error)
+	Browse(ctx context.Context, kind, connection string) ([]source.Offer, error)
 }
 
 // Readers are the scopes that may see the status of a source.
@@ -196,8 +196,13 @@ func (h *Handler) Resume(req *transport.Request) (a Changed, err error) {
 	if a.Name, err = sourceName(req, access.Admin); err != nil {
 		return a, err
 	}
-	a.Warnings = []string{}
-	return a, h.sources.Resume(req.Deadline(), a.Name)
+	allowLoss, err := req.Params.Flag("allow_loss")
+	if err != nil {
+		return a, err
+	}
+	a.Warnings, err = h.sources.Resume(req.Timeout(databaseTime), a.Name, allowLoss)
+	a.Warnings = transport.NotNil(a.Warnings)
+	return a, err
 }
 
 // Copying answers a request for a copy.
@@ -237,7 +242,7 @@ func (h *Handler) Delete(req *transport.Request) (err error) {
 	if o.Force, err = req.Params.Flag("force"); err != nil {
 		return err
 	}
-	if o.KeepSlot, err = req.Params.Flag("keep_slot"); err != nil {
+	if o.Abandon, err = req.Params.Flag("keep_slot"); err != nil {
 		return err
 	}
 	if a.Deleted, err = h.sources.Delete(req.Timeout(databaseTime), a.Name, o); err != nil {
@@ -278,7 +283,8 @@ func (h *Handler) Tables(req *transport.Request) (a ListedTables, err error) {
 	if err := covers(req, access.Admin, name); err != nil {
 		return a, err
 	}
-	a.Tables, err = h.sources.Browse(req.Timeout(databaseTime), name)
+	kind, _ := req.Params.Get("kind")
+	a.Tables, err = h.sources.Browse(req.Timeout(databaseTime), kind, name)
 	a.Tables = transport.NotNil(a.Tables)
 	return a, err
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/cdc"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
@@ -73,7 +74,7 @@ func TestDeletionWaitsForTheDatabase(t *testing.T) {
 			_, err = n.Create(r.Context(), n.spec(`"orders"`))
 			r.refused(err, "source_deleting", "keep_slot=1")
 			if giveUp {
-				if d, err = n.Delete(r.Context(), "shop", source.DeleteOptions{KeepSlot: true}); err != nil || !d.Deleted || d.DropSQL != sql {
+				if d, err = n.Delete(r.Context(), "shop", source.DeleteOptions{Abandon: true}); err != nil || !d.Deleted || d.DropSQL != sql {
 					r.Fatalf("giving up gives %+v, %v", d, err)
 				}
 			}
@@ -94,7 +95,7 @@ func TestLateRunLeavesNoSlot(t *testing.T) {
 		first := r.start(leads(bus.MetaShard))
 		for _, crashes := range []bool{false, true} {
 			held := make(chan struct{})
-			r.kind.Intercept(func(_ context.Context, method string, _ source.Source) error {
+			r.kind.Intercept(func(_ context.Context, method string, _ cdc.Source) error {
 				if method == "Run" {
 					<-held
 				}

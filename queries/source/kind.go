@@ -1,100 +1,174 @@
-// Package source manages sources, which copy the tables of a database to topics and then follow their changes. It
-// stores their specs, runs each on the leader of its shard, and reports their status. What is particular to a kind of
-// database is behind the interface Kind.
+// Package source manages sources, which copy the tables or topics of another system to topics and then follow their
+// changes. It stores their specs, runs their tasks on the leaders of shards, and reports their status. What is
+// particular to a system is behind Kind.
 package source
 
 import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
 
+	"leat/log/bus"
 	"leat/queries/source/store"
 )
 
-// Source is a stored source, as its Kind sees it.
-type Source struct {
-	Name string
-	// Token is 16 random lowercase letters and digits, chosen when the source is created. It makes the names of the
-	// source's objects in the database unique, also among clusters. It is "" for a source that is only being checked.
-	Token string
-	// Restored identifies the restore from a backup that the cluster last came from, 0 if there was none. A cluster
-	// that was restored may run beside the one that the backup was taken of, so it has objects of its own in the
-	// database.
-	Restored   uint64
-	Connection string // its name in the settings of the nodes
-	// Options are the members of the spec that Kind.Options lists.
-	Options map[string]string
-	// Schemas and Except are the members of the spec. Tables includes the tables that have been discovered in them.
-	Schemas, Except []string
-	Tables          []Table
-	// Withheld has the results of earlier calls of Discover, the latest first. Only Discover uses it.
-	Withheld []Withheld
+// Kind describes the sources for one kind of system.
+type Kind struct {
+	// Name is the member of a spec that selects the kind and names the connection. The flag with the connections has
+	// the same name.
+	Name         string
+	Address      string   // the form of a connection's address, for messages
+	Members      []string // the further members of a spec
+	NewSelection func() Selection
+	// NewDriver is called once by each Manager. If the driver is an io.Closer, Manager.Run closes it when it ends.
+	NewDriver func(*Host) Driver
 }
 
-// Table is a table of a source.
-type Table struct {
-	// Name is as the user wrote it for Check, and as Check has resolved it for the other methods.
-	Name  string
-	Topic string // "" for Check
-	// Request grows whenever the user asks for another copy. See store.Table.Request.
-	// It also grows when one of the members below changes.
-	Request uint64
-	// Columns are the only columns to follow, and Exclude are those to leave out, as the user wrote them. At most one
-	// of the two is not nil. Both are shared and must not be changed.
-	Columns, Exclude []string
-	// InsertOnly means that the user has declared that rows are never updated or deleted.
-	InsertOnly bool
-	// Detail is store.Table.Detail for Check, if the source follows the table already. It is nil for the other methods.
-	Detail json.RawMessage
+func findKind(kinds []Kind, name string) (Kind, bool) {
+	if i := slices.IndexFunc(kinds, func(k Kind) bool { return k.Name == name }); i >= 0 {
+		return kinds[i], true
+	}
+	return Kind{}, false
 }
 
-// Kind reads the databases of one kind. Its methods are safe for concurrent use. No error, problem or log entry of
-// them has a password.
-type Kind interface {
-	// Name returns the member of a spec that selects the kind and names the connection.
-	Name() string
-	// Options returns the names of the further members of a spec. Their values are strings. If one changes, Run copies
-	// all tables again.
-	Options() []string
+// Selection has the members of a spec that say what to copy. It is stored as a JSON object, which must not be empty.
+// It is immutable once it has been parsed.
+type Selection interface {
+	// ParseMember reads one of Kind.Members, and Finish reports those that are missing.
+	ParseMember(p *Parser, m Member, pointer string)
+	Finish(p *Parser)
+	// AppendWritten appends the members as a user would write them, each after a comma.
+	AppendWritten(out []byte) []byte
+	// Same reports whether two selections differ at most in the order of their elements.
+	Same(other Selection) bool
+}
+
+// Driver does the work of the sources of one kind. Its methods are safe for concurrent use. No error, problem or log
+// entry of them has a password. It may also implement Dropper, Releaser, Resumer, Recopier and Discoverer.
+type Driver interface {
+	Creator
+	Copier
+	Observer
+}
+
+// Creator is the part of a Driver that creates and edits sources.
+type Creator interface {
 	// Connections returns the names of the connections that this node has, sorted.
 	Connections() []string
-	// Browse lists the tables of a database, sorted by name.
+	// Browse lists what a connection offers, sorted by name.
 	Browse(ctx context.Context, connection string) ([]Offer, error)
-	// Check finds everything that stands in the way of following the tables. It leaves the database unchanged. A
-	// database that cannot be reached is a Problem, not an error.
-	Check(ctx context.Context, s Source) (Findings, error)
-	// Discover finds the tables of the source, which have a stored description each (it may be empty), and the further
-	// tables of its schemas. It leaves the database unchanged.
-	Discover(ctx context.Context, s Source, stored []store.Table) (Discovery, error)
-	// Covers reports whether Source.Schemas and Source.Except include a table, named as Check resolves it.
-	Covers(s Source, table string) bool
-	// Run copies and follows the tables until ctx ends or an error occurs. It first prepares the database if necessary.
-	// The caller opens a new store.Writer and calls it again after an error.
+	// Check completes the draft of an entry, which has no tables yet, and changes nothing. old is the current entry, or
+	// nil. Unless all is set, it may leave out the tables that old has too.
+	Check(ctx context.Context, draft, old *Entry, all bool) (Checked, error)
+	// Provide creates the missing topics of a stored entry. If its error IsLasting, the change is undone. After other
+	// errors and after a crash, Copier.Run has to complete the work.
+	Provide(ctx context.Context, e *Entry, tables map[string]store.Table) error
+}
+
+// Checked is the result of Creator.Check.
+type Checked struct {
+	Entry    *Entry
+	Problems []Problem
+	// See Accepted for these.
+	Notes  []Problem
+	Tables map[string]store.Table
+}
+
+// Copier is the part of a Driver that runs sources.
+type Copier interface {
+	// Run runs a source that has tables, on the leader of its shard, until ctx ends. It is called again after an error.
+	// It returns nil only for a paused source.
 	Run(ctx context.Context, r Run) error
-	// Measure asks the database how the source is doing, whether it runs or not. position is that of store.LoadPosition.
-	Measure(ctx context.Context, s Source, position json.RawMessage) (Health, error)
-	// Present returns a point after all transactions that the database had committed before the call, and sees to it
-	// that Run soon stores a cut which has it. reached is the Position of a stored cut. s has only Name, Token and
-	// Connection. Any node may call it, for many statements at once.
-	Present(ctx context.Context, s Source, reached uint64) (Point, error)
-	// Drop removes what Run has created in the database. It is idempotent, and ends a Run that still has a connection.
-	Drop(ctx context.Context, s Source) error
-	// DropSQL returns statements with which an administrator can do the same as Drop.
-	DropSQL(s Source) string
+	// Tasks returns the further tasks of a source. It is called several times a second, and must not block.
+	Tasks(e *Entry, shard uint64) []Task
+	// Paused is called after a source has been paused, and returns a warning for the user.
+	Paused(ctx context.Context, e *Entry) (warning string)
+	// Sweep deletes data that no source uses. Every node calls it periodically. The Manager deletes topics, and the
+	// documents with the bus.SourcePrefix of a deleted source.
+	Sweep(ctx context.Context) error
 }
 
-// Run has what Kind.Run needs.
+// Run has what Copier.Run needs.
 type Run struct {
-	Source
-	// Writer has the tables in the order of Source.Tables.
-	Writer         *store.Writer
-	MaxRecordBytes int // limit for the key and the row together
-	Logger         *slog.Logger
-	// Report says what the run waits for and what helps, or "" once it is reading changes. It does not block.
-	Report func(waiting string)
+	Entry  *Entry
+	Shard  uint64
+	Logger *slog.Logger
+	// Report does not block. The source is Starting until the first call.
+	Report func(Condition)
 }
 
-// Offer is a table that a database has.
+// Condition says how a run is doing. The zero value means that it reads.
+type Condition struct {
+	Waiting string // what it waits for, and what helps
+	Error   string // of an attempt that the run repeats by itself
+	Warning string
+}
+
+// Task is work that runs on the leader of a shard until its context ends. It restarts when Revision changes.
+type Task struct {
+	ID              string
+	Shard, Revision uint64
+	Run             func(context.Context)
+}
+
+// Observer is the part of a Driver that tells how far sources are.
+type Observer interface {
+	// Measure asks the other system how a source is doing, whether it runs or not.
+	Measure(ctx context.Context, e *Entry, shard uint64) (Measured, error)
+	// Describe adds the tables and its own warnings to a status, on any node and without asking the other system.
+	Describe(e *Entry, seen Observed, s *Status)
+	// Await implements Manager.Await for a source that is running.
+	Await(ctx context.Context, e *Entry, topics []bus.Topic) error
+}
+
+// Measured is the result of Observer.Measure.
+type Measured struct {
+	Database *Measurement `json:"database,omitempty"`
+	Warnings []string     `json:"warnings,omitempty"`
+	// ClockOffsetMs is how far the node's clock is ahead of the one in the cuts. Release 0.4 does not write it.
+	ClockOffsetMs *int64          `json:"clock_offset_ms,omitempty"`
+	Detail        json.RawMessage `json:"detail,omitempty"` // belongs to the driver
+}
+
+// Observed has what Observer.Describe needs.
+type Observed struct {
+	Docs         store.DocReader // the documents of the source in its shard; nil if they cannot be read
+	Detail       json.RawMessage // of the last successful measurement
+	MeasureError string          // of the last measurement
+}
+
+// Dropper is a Driver whose runs create something in the other system. They call Host.NoteRun before.
+type Dropper interface {
+	// Drop removes that. It is idempotent, and ends a run that still has a connection.
+	Drop(ctx context.Context, e *Entry) error
+	// Remains says what is left while a source is being deleted, and how an administrator can remove it.
+	Remains(e *Entry) (warning, dropSQL string)
+}
+
+// Releaser is a Driver that keeps more in the cluster for a table than its topic and documents.
+type Releaser interface {
+	// Release deletes that for the tables of old that next does not own. next may be nil. It is idempotent.
+	Release(ctx context.Context, old, next *Entry) error
+}
+
+// Resumer is a Driver whose stopped tables continue when their source is resumed.
+type Resumer interface {
+	// Resume changes the Detail of these tables in e, which is a copy. With allowLoss they may skip records.
+	Resume(ctx context.Context, e *Entry, allowLoss bool) (changed bool, warnings []string, err error)
+}
+
+// Recopier is a Driver that implements Manager.Copy.
+type Recopier interface {
+	Copy(ctx context.Context, name string, tables []string) (topics, warnings []string, err error)
+}
+
+// Discoverer is a Driver that adds tables to its sources by itself, and so implements Manager.AwaitTable.
+type Discoverer interface {
+	AwaitTable(ctx context.Context, e *Entry, topic string) error
+}
+
+// Offer is a table or a topic that a connection has.
 type Offer struct {
 	Name string `json:"name"` // as a spec has to write it
 	Rows int64  `json:"rows"` // an estimate, 0 if there is none
@@ -102,46 +176,13 @@ type Offer struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Findings are the result of Kind.Check.
-type Findings struct {
-	Problems []Problem
-	// Notes are advice that needs no action now, such as what a later migration has to observe. Only
-	// Manager.Validate reports them.
-	Notes []Problem
-	// Tables has an element for each of Source.Tables. It is the zero value if the table was not found.
-	Tables []Found
-}
-
-// Found is a table that Check has found.
-type Found struct {
-	store.Table // with Name, Columns, Enums, Key and Estimated
-	// Short is its name without quotes, and without the default schema: orders, or sales.orders.
-	Short string
-}
-
 // Problem is something that has to be changed before a source can run, or that should be changed.
 type Problem struct {
-	Table   string `json:"table,omitempty"`   // absent if it concerns the whole database
-	Pointer string `json:"pointer,omitempty"` // to the member of the spec; the Manager sets it
+	Table   string `json:"table,omitempty"`   // absent if it concerns the whole connection
+	Pointer string `json:"pointer,omitempty"` // to the member of the spec
 	Message string `json:"message"`
 	// SQL solves the problem. Message says who has to run it, and what else has to be done.
 	SQL string `json:"sql,omitempty"`
 	// Warning means that the source can run nevertheless.
 	Warning bool `json:"warning,omitempty"`
-}
-
-// Health is what the database says about a source.
-type Health struct {
-	// Slot names what holds the changes in the database; absent if it does not exist.
-	Slot string `json:"slot,omitempty"`
-	// LagBytes is the size of the database's log after the stored position.
-	LagBytes int64 `json:"lag_bytes"`
-	// RetainedBytes is the size of the log that the database keeps because of this source.
-	RetainedBytes int64 `json:"retained_bytes"`
-	// LeftBytes is how much more the database may write before it gives up the slot; absent if there is no limit.
-	LeftBytes *int64 `json:"left_bytes,omitempty"`
-	// ClockMs is the time of the database at the measurement.
-	ClockMs int64 `json:"-"`
-	// Warnings name dangers for the database or the slot, each with a remedy.
-	Warnings []string `json:"-"`
 }

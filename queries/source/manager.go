@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
 
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/internal/memory"
-	"leat/internal/suggest"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
@@ -60,15 +58,7 @@ type Config struct {
 
 // Manager creates, changes and describes sources. While Run runs, it also runs those whose shard this node leads. It is
 // safe for concurrent use.
-type Manager struct {
-	config    Config
-	node      supervisor.Node
-	catalogue *catalogue
-	tasks     *supervisor.Supervisor[bool] // the value is true
-
-	mu  sync.Mutex
-	ran map[string]*entry // the sources that have run on this node, by token; see dropAfterRuns
-}
+type Manager struct{ *Host }
 
 // NewManager returns a manager. Nothing runs before Run is called.
 func NewManager(c Config) *Manager {
@@ -76,10 +66,14 @@ func NewManager(c Config) *Manager {
 		c.Node.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.MeasureEvery = cmp.Or(c.MeasureEvery, 3*time.Second)
-	return &Manager{
-		config: c, node: c.Node, catalogue: &catalogue{topics: c.Topics, docs: c.Docs},
-		tasks: supervisor.New[bool](c.Node), ran: map[string]*entry{},
+	h := &Host{
+		Config: c, Catalogue: &Catalogue{topics: c.Topics, docs: c.Docs, kinds: c.Kinds}, drivers: map[string]Driver{},
+		tasks: supervisor.New[bool](c.Node), ran: map[string]*Entry{},
 	}
+	for _, kind := range c.Kinds {
+		h.drivers[kind.Name] = kind.NewDriver(h)
+	}
+	return &Manager{h}
 }
 
 // locateEvery is the interval at which a node checks whether a source has moved to another shard. No document of the
@@ -89,25 +83,26 @@ const locateEvery = 250 * time.Millisecond
 // Run runs sources and completes their deletion, until ctx ends. All runs have ended when it returns. It may be called
 // once.
 func (m *Manager) Run(ctx context.Context) error {
+	defer m.closeDrivers()
 	background := supervisor.NewGroup(ctx)
 	defer background.Close()
 	background.Go(m.runStrays)
 	defer m.tasks.Apply(ctx, nil)
 	for failing := false; ctx.Err() == nil; {
 		// Get the channels first, so that a change during the round is not missed.
-		edited, led := m.config.Docs.DocsChanged(bus.MetaShard), m.node.LeadersChanged()
+		edited, led := m.Docs.DocsChanged(bus.MetaShard), m.Node.LeadersChanged()
 		tasks, err := m.listTasks()
 		if err == nil || tasks != nil {
 			m.tasks.Apply(ctx, tasks)
 		}
 		var again <-chan time.Time
 		if err != nil || len(tasks) > 0 {
-			again = m.node.Clock.After(locateEvery)
+			again = m.Node.Clock.After(locateEvery)
 		}
 		if err != nil {
 			edited = nil // the channel of an unreadable catalogue may always be closed
 			if !failing && ctx.Err() == nil {
-				m.node.Logger.Error("sources: the catalogue could not be followed", "err", err)
+				m.Node.Logger.Error("sources: the catalogue could not be followed", "err", err)
 			}
 		}
 		failing = err != nil
@@ -121,6 +116,14 @@ func (m *Manager) Run(ctx context.Context) error {
 	return nil
 }
 
+func (m *Manager) closeDrivers() {
+	for _, driver := range m.drivers {
+		if closer, ok := driver.(io.Closer); ok {
+			_ = closer.Close() // the node is stopping
+		}
+	}
+}
+
 // listTasks returns what has to run in the cluster. If an entry cannot be read, it returns the rest and an error.
 func (m *Manager) listTasks() (tasks []supervisor.Task[bool], err error) {
 	add := func(id string, shard, revision uint64, work func(context.Context)) {
@@ -128,67 +131,34 @@ func (m *Manager) listTasks() (tasks []supervisor.Task[bool], err error) {
 			ID: id, Shard: shard, Revision: revision, Start: func(g *supervisor.Group) bool { return g.Go(work) },
 		})
 	}
-	entries, err := m.catalogue.all()
+	entries, err := m.Catalogue.all()
 	for _, e := range entries {
-		if e.live() {
-			shard := m.catalogue.shardOf(e)
-			run := func(ctx context.Context) { m.newRunner(e, shard).run(ctx) }
-			if len(e.Tables) == 0 {
-				run = func(ctx context.Context) { m.runWithoutTables(ctx, e) }
+		if e.Live() {
+			shard := m.Catalogue.ShardOf(e)
+			if len(e.Tables) > 0 {
+				add(e.Spec.Name, shard, e.Revision, func(ctx context.Context) { m.newRunner(e, shard).run(ctx) })
 			}
-			add(e.Spec.Name, shard, e.revision, run)
-			if e.Spec.Schemas != nil && !e.Paused {
-				add(discoveryPrefix+e.Token, shard, 0, (&discoverer{Manager: m, name: e.Spec.Name, token: e.Token}).run)
+			if driver := m.drivers[e.Spec.Kind]; driver != nil {
+				for _, t := range driver.Tasks(e, shard) {
+					add(t.ID, t.Shard, t.Revision, t.Run)
+				}
 			}
 			continue
 		}
 		var revision uint64 // the task writes its errors to the entry, which must not restart it
-		if e.Deletion.KeepSlot {
+		if e.Deletion.Abandon {
 			revision = 1
 		}
 		add(entryPrefix+e.Token, bus.MetaShard, revision, func(ctx context.Context) { m.completeDeletion(ctx, e) })
 	}
-	deleted, failed := m.config.Docs.Docs(bus.MetaShard, deletedPrefix)
+	deleted, failed := m.Docs.Docs(bus.MetaShard, deletedPrefix)
 	for _, doc := range deleted {
 		add(doc.Key, bus.MetaShard, doc.Version, func(ctx context.Context) { m.dropAgain(ctx, doc) })
 	}
 	return tasks, errors.Join(err, failed)
 }
 
-// kind returns the kind with a name, or nil if this release has none.
-func (m *Manager) kind(name string) Kind {
-	if i := slices.IndexFunc(m.config.Kinds, func(k Kind) bool { return k.Name() == name }); i >= 0 {
-		return m.config.Kinds[i]
-	}
-	return nil
-}
-
-// connected returns the kind of a spec, or an error if this node lacks its connection.
-func (m *Manager) connected(s *Spec) (Kind, error) {
-	kind := m.kind(s.Kind)
-	if kind == nil {
-		return nil, fault.New(fault.Unprocessable, "unsupported", "this release has no sources of the kind %q", s.Kind)
-	}
-	if names := kind.Connections(); !slices.Contains(names, s.Connection) {
-		near, start := suggest.DidYouMean(s.Connection, names), "; start"
-		if near != "" {
-			start = " Otherwise start"
-		}
-		return nil, fault.New(fault.NotFound, "unknown_connection", "%s has no connection %q%s every node with --%s "+
-			"%[2]s=%[4]s://USER@HOST/DATABASE", m.nodeName(), s.Connection, near+start, s.Kind)
-	}
-	return kind, nil
-}
-
-// nodeName returns the words for this node in messages, which other nodes show too.
-func (m *Manager) nodeName() string {
-	if m.config.NodeName == "" {
-		return "the node"
-	}
-	return "node " + m.config.NodeName
-}
-
-// Connection is a connection to a database in the settings of this node.
+// Connection is a connection to another system in the settings of this node.
 type Connection struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"` // the member of a spec that names it
@@ -196,30 +166,31 @@ type Connection struct {
 
 // Connections returns the connections of this node.
 func (m *Manager) Connections() (list []Connection) {
-	for _, kind := range m.config.Kinds {
-		for _, name := range kind.Connections() {
-			list = append(list, Connection{Name: name, Kind: kind.Name()})
+	for _, kind := range m.Kinds {
+		for _, name := range m.drivers[kind.Name].Connections() {
+			list = append(list, Connection{Name: name, Kind: kind.Name})
 		}
 	}
 	return list
 }
 
-// Browse lists the tables of a database. The error is NotFound "unknown_connection", or Unavailable "database_error".
-func (m *Manager) Browse(ctx context.Context, connection string) ([]Offer, error) {
+// Browse lists the tables or topics of a connection. If kind is "", the first kind with that connection is used.
+// The error is NotFound "unknown_connection", or Unavailable "database_error".
+func (m *Manager) Browse(ctx context.Context, kind, connection string) ([]Offer, error) {
 	for _, c := range m.Connections() {
-		if c.Name == connection {
-			offers, err := m.kind(c.Kind).Browse(ctx, connection)
-			return offers, databaseError(connection, err)
+		if c.Name == connection && (kind == "" || kind == c.Kind) {
+			offers, err := m.drivers[c.Kind].Browse(ctx, connection)
+			return offers, ConnectionError(connection, err)
 		}
 	}
 	return nil, fault.New(fault.NotFound, "unknown_connection",
 		"%s has no connection %q: %s lists them", m.nodeName(), fault.Clip(connection, 80), howto.ListConnections)
 }
 
-// databaseError classifies an error of a Kind, so that a client sees its text. It returns nil for nil.
-func databaseError(connection string, err error) error {
+// ConnectionError classifies an error of another system, so that a client sees its text. It returns nil for nil.
+func ConnectionError(connection string, err error) error {
 	if err == nil || fault.As(err) != nil {
 		return err
 	}
-	return fault.New(fault.Unavailable, "database_error", "connection %q: %s", connection, oneLine(err))
+	return fault.New(fault.Unavailable, "database_error", "connection %q: %s", connection, OneLine(err))
 }

@@ -2,6 +2,7 @@ package source_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
@@ -64,7 +66,7 @@ func TestCreate(t *testing.T) {
 
 func TestConcurrentCreatesMakeOneSource(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.kind.Intercept(func(_ context.Context, method string, _ source.Source) error {
+		r.kind.Intercept(func(_ context.Context, method string, _ cdc.Source) error {
 			if method == "Check" {
 				time.Sleep(time.Millisecond) // all calls have found no source by then
 			}
@@ -192,16 +194,16 @@ func TestPutChangesAnOption(t *testing.T) {
 	simulate(t, func(r *rig) {
 		n := r.start()
 		n.follow(`"orders"`)
-		named := n.spec(`"orders"`)
-		named.Options = map[string]string{"publication": "mine"}
-		_, err := n.Create(r.Context(), named)
+		named, err := n.Parse([]byte(`{"postgres":"shop","publication":"mine","tables":["orders"]}`), "shop")
+		r.must(err)
+		_, err = n.Create(r.Context(), named)
 		r.refused(err, "source_exists", "PUT")
 		r.fail(errDown, "Check") // the option concerns the tables that are followed already
 		_, err = n.Put(r.Context(), named, false)
 		r.refused(err, "database_error", "shop")
 
 		var running atomic.Value
-		r.kind.Intercept(func(_ context.Context, method string, s source.Source) error {
+		r.kind.Intercept(func(_ context.Context, method string, s cdc.Source) error {
 			if method == "Run" {
 				running.Store(s.Options["publication"])
 			}
@@ -212,7 +214,9 @@ func TestPutChangesAnOption(t *testing.T) {
 			r.must(err)
 			n.becomes(source.Following, time.Second)
 			last := accepted.Warnings[len(accepted.Warnings)-1]
-			if running.Load() != s.Options["publication"] || !strings.Contains(last.Message, "copied again") {
+			var written struct{ Publication string }
+			r.must(json.Unmarshal(s.Written(), &written))
+			if running.Load() != written.Publication || !strings.Contains(last.Message, "copied again") {
 				r.Errorf("the source runs with %q after %+v", running.Load(), accepted)
 			}
 		}
@@ -224,7 +228,7 @@ func TestRemediesOfARefusedPutCoverAllTables(t *testing.T) {
 		n := r.start()
 		n.follow(`"orders"`)
 		var checked atomic.Int64
-		r.kind.Intercept(func(_ context.Context, method string, s source.Source) error {
+		r.kind.Intercept(func(_ context.Context, method string, s cdc.Source) error {
 			if method == "Check" {
 				checked.Store(int64(len(s.Tables)))
 			}
@@ -275,14 +279,14 @@ func TestPauseAndCopy(t *testing.T) {
 		if !warns(s, "WAL") || s.Database.Stale || s.Tables[1].State != store.Waiting || !slices.Equal(records(s), []int64{1, 1}) {
 			r.Errorf("the status is %+v with %+v", s, s.Database)
 		}
-		r.must(n.Resume(r.Context(), "shop"))
+		r.must(n.resume("shop"))
 		n.becomes(source.Following, time.Second)
 		_, _, err = n.Copy(r.Context(), "shop", nil)
 		r.must(err)
 		if got := records(n.becomes(source.Following, time.Second)); !slices.Equal(got, []int64{2, 3}) {
 			r.Errorf("the tables have been copied %v times", got)
 		}
-		r.refused(n.Resume(r.Context(), "other"), "unknown_source", "other")
+		r.refused(n.resume("other"), "unknown_source", "other")
 	})
 }
 
@@ -304,7 +308,7 @@ func TestFailuresAreRetriedAndShownOnEveryNode(t *testing.T) {
 		if s = other.becomes(source.Retrying, 6*time.Second); s.Error != "no host answers: a is down; b is down" || s.Warnings != nil {
 			r.Errorf("if both fail, the status is %+v", s)
 		}
-		r.kind.Intercept(func(context.Context, string, source.Source) error { panic("a defect") })
+		r.kind.Intercept(func(context.Context, string, cdc.Source) error { panic("a defect") })
 		if s = other.becomes(source.Retrying, 6*time.Second); !strings.Contains(s.Error, "a defect") || !s.Database.Stale || !warns(s, "cannot be asked") {
 			r.Errorf("after panics the status is %+v with %+v", s, s.Database)
 		}
@@ -320,14 +324,14 @@ func TestFailuresAreRetriedAndShownOnEveryNode(t *testing.T) {
 }
 
 // unconnected is a kind on a node that has no connections.
-type unconnected struct{ source.Kind }
+type unconnected struct{ cdc.Database }
 
 func (unconnected) Connections() []string { return nil }
 
 func TestNodeWithoutTheConnectionSaysSo(t *testing.T) {
 	simulate(t, func(r *rig) {
 		n := r.start(leads())
-		r.start(func(c *source.Config) { c.NodeName, c.Kinds = "b", []source.Kind{unconnected{r.kind}} })
+		r.start(func(c *source.Config) { c.NodeName, c.Kinds = "b", []source.Kind{cdc.NewKind(unconnected{r.kind})} })
 		_, err := n.Create(r.Context(), n.spec(`"orders"`))
 		r.must(err)
 		want := `node b has no connection "shop"; start every node with --postgres shop=postgres://USER@HOST/DATABASE`
@@ -369,7 +373,7 @@ func TestEveryCallKnowsOfARestore(t *testing.T) {
 	simulate(t, func(r *rig) {
 		mark, err := r.bus.Transact(r.Context(), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{{Key: bus.RestoredKey}}})
 		r.must(err)
-		r.kind.Intercept(func(_ context.Context, method string, s source.Source) error {
+		r.kind.Intercept(func(_ context.Context, method string, s cdc.Source) error {
 			if s.Restored != mark.Versions[0] {
 				r.Errorf("%s gets the restore %d", method, s.Restored)
 			}

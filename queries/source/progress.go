@@ -27,8 +27,8 @@ func (p *Progress) LocalMs(databaseMs int64) int64 {
 
 // Progress returns the progress of a source. Unlike Get, it does not read the documents of the tables. The error is
 // NotFound "unknown_source" if there is no such source.
-func (m *Manager) Progress(name string) (p Progress, err error) {
-	e, err := m.catalogue.find(name)
+func (h *Host) Progress(name string) (p Progress, err error) {
+	e, err := h.Catalogue.Find(name)
 	switch {
 	case err != nil:
 		return p, err
@@ -37,17 +37,17 @@ func (m *Manager) Progress(name string) (p Progress, err error) {
 	case e.Deletion != nil:
 		return Progress{State: Deleting}, nil
 	}
-	s := Status{State: Following, Shard: m.catalogue.shardOf(e)}
-	r, err := loadReport(m.config.Docs, s.Shard, e)
+	s := Status{State: Following, Shard: h.Catalogue.ShardOf(e)}
+	r, err := loadReport(h.Docs, s.Shard, e)
 	if err != nil {
 		return p, err
 	}
-	m.addReport(&s, e, r)
+	h.addReport(&s, e, r)
 	if e.Paused {
 		s.State = Paused
 	}
 	p = Progress{State: s.State, Error: s.Error, Waiting: s.Waiting, Shard: s.Shard}
-	doc, err := m.config.Docs.Doc(s.Shard, bus.CutKey(name))
+	doc, err := h.Docs.Doc(s.Shard, bus.CutKey(name))
 	if err != nil || doc.Version == 0 {
 		return p, err
 	}

@@ -30,7 +30,7 @@ func TestProgress(t *testing.T) {
 		r.must(err)
 		want(source.Paused)
 		r.fail(errDown, "Run")
-		r.must(n.Resume(r.Context(), "shop"))
+		r.must(n.resume("shop"))
 		if p := want(source.Retrying); p.Error != errDown.Error() {
 			r.Errorf("the error is %q", p.Error)
 		}

@@ -11,13 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/cdc/cdctest"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
-	"leat/queries/source/sourcetest"
 	"leat/queries/source/store"
 )
 
@@ -25,7 +26,7 @@ import (
 type rig struct {
 	*testing.T
 	bus  *fakebus.Bus
-	kind *sourcetest.Kind
+	kind *cdctest.Kind
 
 	mu     sync.Mutex
 	logged strings.Builder
@@ -45,7 +46,7 @@ func (r *rig) log() string {
 
 func simulate(t *testing.T, test func(r *rig)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { test(&rig{T: t, bus: fakebus.New(), kind: &sourcetest.Kind{}}) })
+	synctest.Test(t, func(t *testing.T) { test(&rig{T: t, bus: fakebus.New(), kind: &cdctest.Kind{}}) })
 }
 
 type clock struct{}
@@ -76,7 +77,7 @@ type node struct {
 func (r *rig) start(options ...func(*source.Config)) *node {
 	c := source.Config{
 		Node:   supervisor.Node{Clock: clock{}, Logger: slog.New(slog.NewTextHandler(r, nil))},
-		Topics: r.bus, Docs: r.bus, Kinds: []source.Kind{r.kind},
+		Topics: r.bus, Docs: r.bus, Kinds: []source.Kind{cdc.NewKind(r.kind)},
 		Stores: localstore.NewFolder(localstore.Config{Dir: r.TempDir()}),
 	}
 	for _, option := range options {
@@ -103,6 +104,11 @@ func (n *node) follow(tables string) {
 	_, err := n.Put(n.r.Context(), n.spec(tables), false)
 	n.r.must(err)
 	n.becomes(source.Following, time.Second)
+}
+
+func (n *node) resume(name string) error {
+	_, err := n.Resume(n.r.Context(), name, false)
+	return err
 }
 
 // becomes lets time pass, and returns the status of shop, which has to be in a state then.
@@ -174,7 +180,7 @@ func (r *rig) table(name string) store.Table {
 // fail makes these methods of the kind return err, which may be nil, and counts their calls.
 func (r *rig) fail(err error, methods ...string) *atomic.Int32 {
 	var calls atomic.Int32
-	r.kind.Intercept(func(_ context.Context, method string, _ source.Source) error {
+	r.kind.Intercept(func(_ context.Context, method string, _ cdc.Source) error {
 		if !slices.Contains(methods, method) {
 			return nil
 		}

@@ -1,8 +1,8 @@
 package source
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -23,19 +23,16 @@ type report struct {
 	Reading    bool   `json:"reading,omitempty"` // the run has reported that it waits for nothing
 	Waiting    string `json:"waiting,omitempty"`
 	Error      string `json:"error,omitempty"`
+	RunWarning string `json:"run_warning,omitempty"`
 
-	Database     *Measurement `json:"database,omitempty"`
-	Warnings     []string     `json:"warnings,omitempty"` // of Database
-	MeasureError string       `json:"measure_error,omitempty"`
-	// ClockOffsetMs is how far the node's clock was ahead of the database's at the last measurement. Release 0.4 does
-	// not write it.
-	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"`
+	Measured
+	MeasureError string `json:"measure_error,omitempty"`
 }
 
 func reportKey(source string) string { return bus.SourcePrefix(source) + "report" }
 
 // loadReport returns the last report of a source, or the zero value if there is none.
-func loadReport(docs store.DocReader, shard uint64, e *entry) (report, error) {
+func loadReport(docs store.DocReader, shard uint64, e *Entry) (report, error) {
 	doc, err := docs.Doc(shard, reportKey(e.Spec.Name))
 	if err != nil || doc.Version == 0 {
 		return report{}, err
@@ -47,8 +44,8 @@ func loadReport(docs store.DocReader, shard uint64, e *entry) (report, error) {
 	return r, nil
 }
 
-// oneLine returns the text of an error for a status. A driver may give each address that it has tried a line.
-func oneLine(err error) string {
+// OneLine returns the text of an error for a status. A driver may give each address that it has tried a line.
+func OneLine(err error) string {
 	return strings.NewReplacer(":\n\t", ": ", "\n\t", "; ", "\n", "; ").Replace(err.Error())
 }
 
@@ -59,21 +56,21 @@ const measureTime = 10 * time.Second
 // measures it, and reports.
 type runner struct {
 	*Manager
-	entry  *entry
+	entry  *Entry
 	shard  uint64
 	logger *slog.Logger
 
 	changed chan struct{} // signals that the report has to be written
-	reached chan struct{} // signals that the run has begun to read, so that its slot can be measured
+	reached chan struct{} // signals that the run has begun to read, so that it can be measured
 
 	mu     sync.Mutex
 	report report
 	since  time.Time // when the current attempt began to read; zero if it has not
 }
 
-func (m *Manager) newRunner(e *entry, shard uint64) *runner {
+func (m *Manager) newRunner(e *Entry, shard uint64) *runner {
 	return &runner{
-		Manager: m, entry: e, shard: shard, logger: m.node.Logger.With("source", e.Spec.Name),
+		Manager: m, entry: e, shard: shard, logger: m.Node.Logger.With("source", e.Spec.Name),
 		changed: make(chan struct{}, 1), reached: make(chan struct{}, 1),
 	}
 }
@@ -87,23 +84,22 @@ func signal(c chan<- struct{}) {
 
 // run returns when ctx has ended.
 func (r *runner) run(ctx context.Context) {
-	last, _ := loadReport(r.config.Docs, r.shard, r.entry) // the next measurement replaces one that cannot be read
+	last, _ := loadReport(r.Docs, r.shard, r.entry) // the next measurement replaces one that cannot be read
 	r.update(func(now *report) {
-		*now = report{Token: r.entry.Token, Revision: r.entry.revision, Database: last.Database, Warnings: last.Warnings}
-		now.ClockOffsetMs = last.ClockOffsetMs
+		*now = report{Token: r.entry.Token, Revision: r.entry.Revision, Measured: last.Measured}
 	})
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { r.publish(ctx) })
 	running.Go(func() { r.measureRepeatedly(ctx) })
 	var logged string
-	_ = r.node.Retry(ctx, supervisor.Attempts{ // it fails only when ctx ends
+	_ = r.Node.Retry(ctx, supervisor.Attempts{ // it fails only when ctx ends
 		Name: fmt.Sprintf("source %q", r.entry.Spec.Name),
 		Try: func() (progressed bool, err error) {
 			err = r.attempt(ctx)
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if progressed = !r.since.IsZero() && r.node.Clock.Now().Sub(r.since) > supervisor.MaxBackoff; progressed {
+			if progressed = !r.since.IsZero() && r.Node.Clock.Now().Sub(r.since) > supervisor.MaxBackoff; progressed {
 				logged = ""
 			}
 			return progressed, err
@@ -115,7 +111,7 @@ func (r *runner) run(ctx context.Context) {
 			r.update(func(now *report) {
 				now.Reading, now.Waiting, r.since = false, "", (time.Time{})
 				if show {
-					now.Error = oneLine(err)
+					now.Error = OneLine(err)
 				}
 			})
 			if show && err.Error() != logged {
@@ -140,70 +136,28 @@ func (r *runner) update(change func(*report)) {
 
 // attempt runs the source until an error occurs. It returns nil only for a paused source.
 func (r *runner) attempt(ctx context.Context) error {
-	e := r.entry
-	if err := r.awaitTopics(ctx, e); err != nil || e.Paused {
-		return err
+	driver := r.drivers[r.entry.Spec.Kind]
+	if driver == nil {
+		return r.CheckConnection(&r.entry.Spec)
 	}
-	kind, err := r.connected(&e.Spec)
-	if err != nil {
-		return err
-	}
-	if err := r.checkCurrent(ctx, e); err != nil {
-		return err
-	}
-	w, err := store.Open(ctx, store.Config{
-		Source: e.Spec.Name, Shard: r.shard, Tables: e.topics(), Topics: r.config.Topics, Docs: r.config.Docs,
-		Folder: r.config.Stores, Memory: r.config.Memory, Logger: r.logger,
-	})
-	if err != nil {
-		return err
-	}
-	defer w.Close()
-	// The run of any later revision opens its Writer after this point, and so fences this one.
-	if err := r.checkCurrent(ctx, e); err != nil {
-		return err
-	}
-	s, err := r.catalogue.source(ctx, e)
-	if err != nil {
-		return err
-	}
-	r.noteRun(e)
-	err = kind.Run(w.Context(), Run{
-		Source: s, Writer: w, MaxRecordBytes: r.config.MaxRecordBytes, Logger: r.logger, Report: r.setWaiting,
-	})
-	if cause := context.Cause(w.Context()); cause != nil {
-		return cause
-	}
-	if err == nil {
-		return errors.New("the database has ended the stream of changes")
-	}
-	return err
+	return driver.Run(ctx, Run{Entry: r.entry, Shard: r.shard, Logger: r.logger, Report: r.setCondition})
 }
 
-// checkCurrent returns the error Conflict "fenced" if an entry has been replaced or deleted.
-func (m *Manager) checkCurrent(ctx context.Context, e *entry) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTime)
-	defer cancel()
-	now, err := m.catalogue.latest(ctx, e.Spec.Name)
-	if err == nil && (now == nil || now.revision != e.revision) {
-		return errChanged(e.Spec.Name)
-	}
-	return err
-}
-
-// setWaiting implements Run.Report.
-func (r *runner) setWaiting(waiting string) {
+// setCondition implements Run.Report.
+func (r *runner) setCondition(c Condition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	reading := waiting == ""
-	if r.report.Reading == reading && r.report.Waiting == waiting {
+	reading := c.Waiting == "" && c.Error == ""
+	failure := cmp.Or(c.Error, r.report.Error) // an error is shown until the run reads again
+	if r.report.Reading == reading && r.report.Waiting == c.Waiting && r.report.Error == failure &&
+		r.report.RunWarning == c.Warning {
 		return
 	}
-	r.report.Reading, r.report.Waiting = reading, waiting
+	r.report.Reading, r.report.Waiting, r.report.Error, r.report.RunWarning = reading, c.Waiting, failure, c.Warning
 	if reading {
 		r.report.Error = ""
 		if r.since.IsZero() {
-			r.since = r.node.Clock.Now()
+			r.since = r.Node.Clock.Now()
 		}
 		signal(r.reached)
 	}
@@ -221,14 +175,14 @@ func (r *runner) publish(ctx context.Context) {
 		r.mu.Lock()
 		now := r.report
 		r.mu.Unlock()
-		now.ReportedMs = r.node.Clock.Now().UnixMilli()
-		writing, cancel := context.WithTimeout(ctx, stepTime)
-		_, err := r.config.Docs.Transact(writing, bus.Txn{
+		now.ReportedMs = r.Node.Clock.Now().UnixMilli()
+		writing, cancel := context.WithTimeout(ctx, StepTime)
+		_, err := r.Docs.Transact(writing, bus.Txn{
 			Shard: r.shard, Puts: []bus.Doc{{Key: reportKey(r.entry.Spec.Name), Value: bus.EncodeDoc(now)}},
 			Frees: true, // it replaces the last one, and has to be able to say that the disk is full
 		})
 		cancel()
-		if err != nil && r.node.Sleep(ctx, 5*supervisor.FirstBackoff) {
+		if err != nil && r.Node.Sleep(ctx, 5*supervisor.FirstBackoff) {
 			signal(r.changed)
 		}
 	}
@@ -242,45 +196,26 @@ func (r *runner) measureRepeatedly(ctx context.Context) {
 		}
 		r.update(func(now *report) {
 			if err != nil {
-				now.MeasureError = oneLine(err)
+				now.MeasureError = OneLine(err)
 				return
 			}
-			now.Database, now.Warnings, now.MeasureError = &measured, measured.Warnings, ""
-			now.ClockOffsetMs = new(measured.MeasuredMs - measured.ClockMs)
+			now.Measured, now.MeasureError = measured, ""
 		})
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.reached:
-		case <-r.node.Clock.After(r.config.MeasureEvery):
+		case <-r.Node.Clock.After(r.MeasureEvery):
 		}
 	}
 }
 
-func (r *runner) measure(ctx context.Context) (m Measurement, err error) {
-	name := r.entry.Spec.Name
-	defer r.node.Recover(fmt.Sprintf("measurement of source %q", name), &err)
-	kind, err := r.connected(&r.entry.Spec)
-	if err != nil {
-		return m, err
-	}
-	position, err := store.LoadPosition(r.config.Docs, r.shard, name)
-	if err != nil {
-		return m, err
+func (r *runner) measure(ctx context.Context) (_ Measured, err error) {
+	defer r.Node.Recover(fmt.Sprintf("measurement of source %q", r.entry.Spec.Name), &err)
+	if err := r.CheckConnection(&r.entry.Spec); err != nil {
+		return Measured{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
-	s, err := r.catalogue.source(ctx, r.entry)
-	if err != nil {
-		return m, err
-	}
-	if m.Health, err = kind.Measure(ctx, s, position); err != nil {
-		return m, err
-	}
-	cut, err := store.LoadCut(r.config.Docs, r.shard, name)
-	if m.LagBytes > 0 && cut.ClockMs != 0 {
-		m.LagMs = max(0, m.ClockMs-cut.ClockMs)
-	}
-	m.MeasuredMs = r.node.Clock.Now().UnixMilli()
-	return m, err
+	return r.drivers[r.entry.Spec.Kind].Measure(ctx, r.entry, r.shard)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -107,7 +108,7 @@ func TestOptionsOfATableReachTheKindAndCauseACopy(t *testing.T) {
 	simulate(t, func(r *rig) {
 		n, got := r.start(), make(chan string, 16)
 		n.follow(`"orders","customers"`)
-		r.kind.Intercept(func(_ context.Context, method string, s source.Source) error {
+		r.kind.Intercept(func(_ context.Context, method string, s cdc.Source) error {
 			t := s.Tables[0]
 			if method == "Check" || method == "Run" {
 				got <- fmt.Sprint(method, t.Exclude, t.InsertOnly)
@@ -242,7 +243,7 @@ func TestWithheldTablesAreRemembered(t *testing.T) {
 					case "pause":
 						_, err = n.Pause(r.Context(), "shop")
 					case "resume":
-						err = n.Resume(r.Context(), "shop")
+						err = n.resume("shop")
 					}
 					r.must(err)
 					pass(10 * time.Millisecond)

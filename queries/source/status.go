@@ -2,6 +2,7 @@ package source
 
 import (
 	"encoding/json"
+	"strings"
 
 	"leat/queries/source/store"
 )
@@ -10,12 +11,12 @@ import (
 type State string
 
 const (
-	Starting  State = "starting"  // it has not reached the database yet, or waits there, see Status.Waiting
+	Starting  State = "starting"  // it has not reached the other system yet, or waits there, see Status.Waiting
 	Copying   State = "copying"   // at least one table is being copied
 	Following State = "following" // no table is being copied
 	Retrying  State = "retrying"  // it has failed and starts again by itself, see Status.Error
 	Paused    State = "paused"
-	Deleting  State = "deleting" // its topics are gone, but the database has yet to release its slot
+	Deleting  State = "deleting" // its topics are gone, but Dropper.Drop has yet to succeed
 )
 
 // Status describes a source. Any node can report it.
@@ -29,11 +30,11 @@ type Status struct {
 
 	State   State  `json:"state"`
 	Error   string `json:"error,omitempty"`   // of the last attempt, until a later one succeeds
-	Waiting string `json:"waiting,omitempty"` // see Run.Report
+	Waiting string `json:"waiting,omitempty"` // see Condition
 	// Warnings include those of Health, and one for each table that has stopped.
 	Warnings []string      `json:"warnings,omitempty"`
 	Tables   []TableStatus `json:"tables"`
-	// DropSQL is set in state Deleting. With it an administrator can release the slot.
+	// DropSQL is set in state Deleting, see Dropper.Remains.
 	DropSQL string `json:"drop_sql,omitempty"`
 	// Database is absent before the first measurement.
 	Database *Measurement `json:"database,omitempty"`
@@ -71,4 +72,28 @@ type TableStatus struct {
 	Discovered bool `json:"discovered,omitempty"`
 	// Lag is the number of offsets that a mirrored topic is behind its original. It is absent while that is unknown.
 	Lag *int64 `json:"lag,omitempty"`
+	// OwnsSubjects means that the source registers the schemas of the topic, see IsSubjectOf.
+	OwnsSubjects bool `json:"-"`
+}
+
+// Health is what the database says about a source.
+type Health struct {
+	// Slot names what holds the changes in the database; absent if it does not exist.
+	Slot string `json:"slot,omitempty"`
+	// LagBytes is the size of the database's log after the stored position.
+	LagBytes int64 `json:"lag_bytes"`
+	// RetainedBytes is the size of the log that the database keeps because of this source.
+	RetainedBytes int64 `json:"retained_bytes"`
+	// LeftBytes is how much more the database may write before it gives up the slot; absent if there is no limit.
+	LeftBytes *int64 `json:"left_bytes,omitempty"`
+	// ClockMs is the time of the database at the measurement.
+	ClockMs int64 `json:"-"`
+	// Warnings name dangers for the database or the slot, each with a remedy.
+	Warnings []string `json:"-"`
+}
+
+// IsSubjectOf reports whether a subject has the schemas of the keys or values of a topic, or their imports.
+func IsSubjectOf(topic, subject string) bool {
+	main, _, _ := strings.Cut(subject, "/")
+	return main == topic+"-key" || main == topic+"-value"
 }

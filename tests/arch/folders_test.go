@@ -38,7 +38,8 @@ var bans = []ban{
 		reason: "they declare the interfaces that they need, and the node's wiring supplies them",
 	},
 	{
-		in: "connectors", imports: "queries", except: "queries/sink queries/source queries/spec queries/results/output",
+		in: "connectors", imports: "queries",
+		except: "queries/engine/supervisor queries/sink queries/source queries/spec queries/results/output",
 		reason: "a connector implements the interfaces of sinks or sources, and does not depend on how queries run",
 	},
 	{

@@ -9,14 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/cdc/cdctest"
 	"leat/queries/source"
-	"leat/queries/source/sourcetest"
 	"leat/queries/source/store"
 )
 
 // database stands in for Postgres, which cannot run in virtual time. Its sources lag by up to replicationLag.
 type database struct {
-	sourcetest.Kind
+	cdctest.Kind
 	state atomic.Pointer[databaseState]
 }
 
@@ -58,19 +59,19 @@ func (db *database) commit(r *rand.Rand, d *definition) {
 	db.state.Store(next)
 }
 
-func (db *database) Check(context.Context, source.Source) (source.Findings, error) {
-	return source.Findings{Tables: []source.Found{{Table: db.state.Load().table, Short: "orders"}}}, nil
+func (db *database) Check(context.Context, cdc.Source) (cdc.Findings, error) {
+	return cdc.Findings{Tables: []cdc.Found{{Table: db.state.Load().table, Short: "orders"}}}, nil
 }
 
-func (db *database) Present(context.Context, source.Source, uint64) (source.Point, error) {
-	return source.Point{Position: db.state.Load().position, ClockMs: time.Now().UnixMilli()}, nil
+func (db *database) Present(context.Context, cdc.Source, uint64) (cdc.Point, error) {
+	return cdc.Point{Position: db.state.Load().position, ClockMs: time.Now().UnixMilli()}, nil
 }
 
-func (db *database) Measure(context.Context, source.Source, json.RawMessage) (source.Health, error) {
+func (db *database) Measure(context.Context, cdc.Source, json.RawMessage) (source.Health, error) {
 	return source.Health{Slot: "slot", ClockMs: time.Now().UnixMilli()}, nil
 }
 
-func (db *database) Run(ctx context.Context, r source.Run) error {
+func (db *database) Run(ctx context.Context, r cdc.Run) error {
 	r.Report("")
 	var stored *databaseState
 	for {

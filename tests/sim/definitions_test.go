@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/cmd/server"
+	"leat/connectors/sources/cdc"
 	"leat/internal/testenv"
 	"leat/queries/source"
 	"leat/tests/sim"
@@ -76,7 +77,7 @@ func TestDefinitions(t *testing.T) {
 // start starts a cluster that can reach the database. Each cluster has a network of its own.
 func (f *folder) start(t *testing.T, nodes int) *sim.Cluster {
 	c := sim.Start(t, f.r.Uint64(), nodes, func(s *server.Settings) {
-		s.WebhookAllow, s.Machine.Databases = receiverAddress, []source.Kind{&f.database}
+		s.WebhookAllow, s.Machine.Databases = receiverAddress, []source.Kind{cdc.NewKind(&f.database)}
 	})
 	c.Admin.HTTP.Timeout = time.Minute
 	return c

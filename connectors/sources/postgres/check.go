@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/internal/fault"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
-// Browse implements source.Kind.
+// Browse implements cdc.Database.
 func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, error) {
 	config, ok := k.config.Connect(connection)
 	if !ok {
@@ -21,8 +22,8 @@ func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, e
 	return introspect.Browse(ctx, &config.Config)
 }
 
-// Check implements source.Kind.
-func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, error) {
+// Check implements cdc.Database.
+func (k *Kind) Check(ctx context.Context, s cdc.Source) (cdc.Findings, error) {
 	r := k.request(s)
 	for i, t := range s.Tables {
 		// Removing a table and adding it again has to work even if its stored state cannot be read.
@@ -32,14 +33,14 @@ func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, err
 	return introspect.Check(ctx, r)
 }
 
-// Discover implements source.Kind.
-func (k *Kind) Discover(ctx context.Context, s source.Source, stored []store.Table) (source.Discovery, error) {
+// Discover implements cdc.Database.
+func (k *Kind) Discover(ctx context.Context, s cdc.Source, stored []store.Table) (cdc.Discovery, error) {
 	r := k.request(s)
 	for i, t := range stored {
 		if selection := &r.Selections[i]; !selection.IsAll() || r.Named {
 			was, err := storedShape(t.Detail)
 			if err != nil {
-				return source.Discovery{}, fmt.Errorf("read the stored state of %s: %w", t.Name, err)
+				return cdc.Discovery{}, fmt.Errorf("read the stored state of %s: %w", t.Name, err)
 			}
 			selection.Table, selection.Omitted, selection.Restriction = was.OID, was.Omitted, was.Restriction
 		}
@@ -56,10 +57,10 @@ func storedShape(text json.RawMessage) (_ shape, err error) {
 	return d.Shape, err
 }
 
-// Covers implements source.Kind.
-func (*Kind) Covers(s source.Source, table string) bool { return introspect.Covers(s, table) }
+// Covers implements cdc.Database.
+func (*Kind) Covers(s cdc.Source, table string) bool { return introspect.Covers(s, table) }
 
-func (k *Kind) request(s source.Source) introspect.Request {
+func (k *Kind) request(s cdc.Source) introspect.Request {
 	r := introspect.Request{
 		Source: s.Name, Connection: s.Connection, Connections: k.config.Names,
 		Slot: slotName(s), Publication: publicationName(s), Named: s.Options[publicationOption] != "",

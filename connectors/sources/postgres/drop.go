@@ -3,11 +3,11 @@ package postgres
 import (
 	"context"
 
-	"leat/queries/source"
+	"leat/connectors/sources/cdc"
 )
 
-// Drop implements source.Kind. It leaves a publication that the user has named.
-func (k *Kind) Drop(ctx context.Context, s source.Source) error {
+// Drop implements cdc.Database. It leaves a publication that the user has named.
+func (k *Kind) Drop(ctx context.Context, s cdc.Source) error {
 	c, err := k.openControl(ctx, s.Connection)
 	if err != nil {
 		return err
@@ -19,8 +19,8 @@ func (k *Kind) Drop(ctx context.Context, s source.Source) error {
 	return c.dropPublications(ctx, ownPublicationsSQL(slotName(s), s.Options[publicationOption]))
 }
 
-// DropSQL implements source.Kind.
-func (*Kind) DropSQL(s source.Source) string {
+// DropSQL implements cdc.Database.
+func (*Kind) DropSQL(s cdc.Source) string {
 	return dropSQL(slotName(s), s.Options[publicationOption])
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/usertext"
 	"leat/queries/source"
 )
@@ -16,8 +17,8 @@ SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_f
 	s.slot_name, s.active, s.restart_lsn, s.safe_wal_size, s.wal_status, ` + invalidSQL + `
 FROM (SELECT) one LEFT JOIN pg_replication_slots s ON starts_with(s.slot_name, $1) ORDER BY s.slot_name`
 
-// Measure implements source.Kind.
-func (k *Kind) Measure(ctx context.Context, s source.Source, stored json.RawMessage) (h source.Health, err error) {
+// Measure implements cdc.Database.
+func (k *Kind) Measure(ctx context.Context, s cdc.Source, stored json.RawMessage) (h source.Health, err error) {
 	p, err := decodePosition(stored)
 	if err != nil {
 		return h, err

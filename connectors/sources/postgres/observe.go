@@ -11,9 +11,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/internal/howto"
-	"leat/queries/source"
 )
 
 // catalog reads the definitions of the tables of a run, and keeps the source's own publication in step with them. It is
@@ -38,7 +38,7 @@ type catalog struct {
 	former  []member // as repairPublication has last read them
 }
 
-func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
+func newCatalog(c *control, s cdc.Source, logger *slog.Logger) *catalog {
 	named := s.Options[publicationOption]
 	return &catalog{
 		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slotName(s), named),
@@ -46,7 +46,7 @@ func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
 	}
 }
 
-func publicationName(s source.Source) string {
+func publicationName(s cdc.Source) string {
 	return cmp.Or(s.Options[publicationOption], slotName(s))
 }
 
@@ -62,8 +62,8 @@ type observation struct {
 type observed struct {
 	introspect.Relation
 	table    *table
-	trace    source.Trace // as of this observation
-	serial   uint64       // greater in a later observation
+	trace    cdc.Trace // as of this observation
+	serial   uint64    // greater in a later observation
 	snapshot snapshot
 	horizon  uint64 // all transactions with a lower ID had ended
 	// labels has a word for each value of the enums in its columns, and for each composite type, sorted. Release 0.4

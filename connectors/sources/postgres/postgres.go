@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"leat/queries/source"
+	"leat/connectors/sources/cdc"
 )
 
 // Config has what a Kind needs.
@@ -42,7 +42,7 @@ type Kind struct {
 	askers  sync.Map // an *asker for the token and the connection of each source
 }
 
-var _ source.Kind = (*Kind)(nil)
+var _ cdc.Database = (*Kind)(nil)
 
 // New returns the Kind. It does not connect.
 func New(c Config) *Kind {
@@ -52,11 +52,11 @@ func New(c Config) *Kind {
 	return &Kind{config: c}
 }
 
-// Name implements source.Kind.
+// Name implements cdc.Database.
 func (*Kind) Name() string { return "postgres" }
 
-// Options implements source.Kind.
+// Options implements cdc.Database.
 func (*Kind) Options() []string { return []string{publicationOption} }
 
-// Connections implements source.Kind.
+// Connections implements cdc.Database.
 func (k *Kind) Connections() []string { return k.config.Names }

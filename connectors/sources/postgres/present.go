@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"leat/queries/source"
+	"leat/connectors/sources/cdc"
 )
 
 // presentSQL returns a position that the stream reaches with its next transaction, and then the time.
@@ -33,12 +33,12 @@ type asker struct {
 	conn     *pgconn.PgConn // nil if there is none
 	idle     *time.Timer    // closes conn
 	answered uint64         // the number of the question that answer and err belong to
-	answer   source.Point
+	answer   cdc.Point
 	err      error
 }
 
-// Present implements source.Kind.
-func (k *Kind) Present(ctx context.Context, s source.Source, reached uint64) (source.Point, error) {
+// Present implements cdc.Database.
+func (k *Kind) Present(ctx context.Context, s cdc.Source, reached uint64) (cdc.Point, error) {
 	found, _ := k.askers.LoadOrStore([2]string{s.Token, s.Connection}, &asker{turn: make(chan struct{}, 1)})
 	a := found.(*asker)
 	earlier := a.asked.Load()
@@ -46,7 +46,7 @@ func (k *Kind) Present(ctx context.Context, s source.Source, reached uint64) (so
 	case a.turn <- struct{}{}:
 		defer func() { <-a.turn }()
 	case <-ctx.Done():
-		return source.Point{}, context.Cause(ctx)
+		return cdc.Point{}, context.Cause(ctx)
 	}
 	if a.answered > earlier {
 		return a.answer, a.err
@@ -63,7 +63,7 @@ func (k *Kind) Present(ctx context.Context, s source.Source, reached uint64) (so
 }
 
 // ask runs presentSQL. After an error the asker has no connection.
-func (a *asker) ask(ctx context.Context, k *Kind, s source.Source, reached lsn) (p source.Point, err error) {
+func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p cdc.Point, err error) {
 	if a.conn == nil {
 		if a.conn, err = k.connect(ctx, s.Connection, nil); err != nil {
 			return p, err
@@ -81,7 +81,7 @@ func (a *asker) ask(ctx context.Context, k *Kind, s source.Source, reached lsn) 
 	}
 	a.idle.Reset(askerIdleTime)
 	position, clock := string(results[1].Rows[0][0]), string(results[3].Rows[0][0])
-	return source.Point{Position: uint64(parseLSN(position)), ClockMs: number(clock)}, nil
+	return cdc.Point{Position: uint64(parseLSN(position)), ClockMs: number(clock)}, nil
 }
 
 func (a *asker) rest() {

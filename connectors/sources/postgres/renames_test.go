@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/testenv"
-	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -112,7 +112,7 @@ func testDiscover(t *testing.T, server *testenv.Postgres) {
 		CREATE PUBLICATION @ FOR TABLE orders, users; RESET ROLE`, "@", s.schema))
 	s.address += "&user=" + s.schema
 	s.source.Schemas, s.source.Except = []string{strings.ToUpper(s.schema), "absent"}, []string{s.schema + ".t*_*", "Mixed"}
-	s.source.Tables = []source.Table{{Name: s.schema + ".users", Exclude: []string{"pin"}}, {Name: s.schema + ".gone"}}
+	s.source.Tables = []cdc.Table{{Name: s.schema + ".users", Exclude: []string{"pin"}}, {Name: s.schema + ".gone"}}
 	// After a restore, the OID of a table may be that of another one.
 	stored := []store.Table{{}, {Name: s.schema + ".gone", ID: s.sql("SELECT 'orders'::regclass::oid") + ":3"}}
 	discover := func(tables string, problems ...string) {
@@ -127,7 +127,7 @@ func testDiscover(t *testing.T, server *testenv.Postgres) {
 		for i := 0; fits && i < len(problems); i++ {
 			fits = found.Problems[i].Warning && strings.Contains(fmt.Sprint(found.Problems[i]), problems[i])
 		}
-		if !fits || found.Places[0].ID == "" || found.Places[1] != (source.Place{}) {
+		if !fits || found.Places[0].ID == "" || found.Places[1] != (cdc.Place{}) {
 			t.Fatalf("%v\n%+v\n%+v", names, found.Problems, found.Places)
 		}
 	}
@@ -145,9 +145,9 @@ func testLookalikes(t *testing.T, server *testenv.Postgres) {
 		backup = "CREATE TABLE backup (LIKE users INCLUDING ALL);"
 		other  = "CREATE TABLE other (id int PRIMARY KEY, name text, city text);"
 	)
-	excluded, chosen := source.Table{Exclude: []string{"password"}}, source.Table{Columns: []string{"id", "name"}}
+	excluded, chosen := cdc.Table{Exclude: []string{"password"}}, cdc.Table{Columns: []string{"id", "name"}}
 	for name, c := range map[string]struct {
-		table         source.Table
+		table         cdc.Table
 		followed, sql string // followed is run before the pause
 	}{
 		"renamed":             {table: excluded, sql: rename + backup},

@@ -7,15 +7,15 @@ import (
 	"sync"
 	"time"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/fault"
-	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
 // run is one call of Kind.Run. Its goroutine uses the Writer and owns all fields that change. Other goroutines receive
 // the stream, confirm positions, watch the database and read chunks, and they pass their results through channels.
 type run struct {
-	source.Run
+	cdc.Run
 	kind    *Kind
 	config  Config
 	ctx     context.Context // ends with the first error, which is its cause
@@ -63,8 +63,8 @@ type sample struct {
 // errReconnect ends a run that has stored a position from which it needs a new stream.
 var errReconnect = errors.New("the stream has to be started again")
 
-// Run implements source.Kind.
-func (k *Kind) Run(ctx context.Context, given source.Run) error {
+// Run implements cdc.Database.
+func (k *Kind) Run(ctx context.Context, given cdc.Run) error {
 	partitions := partitionSets{}
 	for {
 		if err := k.run(ctx, given, partitions); !errors.Is(err, errReconnect) {
@@ -85,7 +85,7 @@ func (r *run) reconnect() error {
 }
 
 // run is Run on one set of connections.
-func (k *Kind) run(ctx context.Context, given source.Run, partitions partitionSets) (err error) {
+func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets) (err error) {
 	r := &run{
 		Run: given, kind: k, config: k.config, slot: slotName(given.Source), relations: map[uint32]*relation{}, epoch: 1,
 		partitionCache: partitionCache{right: partitions},

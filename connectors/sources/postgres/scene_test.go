@@ -21,12 +21,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/localstore"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -50,7 +50,7 @@ type scene struct {
 	gate    gate
 	config  Config
 	kind    *Kind // of the last run
-	source  source.Source
+	source  cdc.Source
 	most    int // Run.MaxRecordBytes
 
 	cancel func()
@@ -65,7 +65,7 @@ func newScene(t *testing.T, server *testenv.Postgres, setup string, tables ...st
 	token := strings.ToLower(rand.Text())[:16]
 	s := &scene{
 		T: t, server: server, address: server.Address, schema: "s" + token, bus: fakebus.New(), most: 1 << 20,
-		source: source.Source{Name: "shop", Token: token, Connection: "db"},
+		source: cdc.Source{Name: "shop", Token: token, Connection: "db"},
 	}
 	s.config = Config{
 		Tick: 20 * time.Millisecond, Poll: 100 * time.Millisecond,
@@ -128,7 +128,7 @@ func (s *scene) sql(sql string) string {
 func (s *scene) add(table string) {
 	_, err := s.bus.CreateOwned(s.Context(), "shop."+table, fakebus.DataShard)
 	s.check(err)
-	s.source.Tables = append(s.source.Tables, source.Table{Name: s.schema + "." + table, Topic: "shop." + table})
+	s.source.Tables = append(s.source.Tables, cdc.Table{Name: s.schema + "." + table, Topic: "shop." + table})
 }
 
 func (s *scene) start() {
@@ -145,7 +145,7 @@ func (s *scene) start() {
 	s.cancel = cancel
 	w, err := store.Open(ctx, c)
 	s.check(err)
-	r := source.Run{Source: s.source, Writer: w, MaxRecordBytes: s.most, Logger: c.Logger, Report: func(waiting string) {
+	r := cdc.Run{Source: s.source, Writer: w, MaxRecordBytes: s.most, Logger: c.Logger, Report: func(waiting string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.waiting = waiting
@@ -309,7 +309,7 @@ func (s *scene) awaitRows(name, query string) {
 	s.catchUp()
 	s.await(func() string {
 		cut, t := s.cutOf(name), s.table(name)
-		if i := slices.IndexFunc(s.source.Tables, func(t source.Table) bool { return t.Topic == "shop."+name }); !cut.Whole ||
+		if i := slices.IndexFunc(s.source.Tables, func(t cdc.Table) bool { return t.Topic == "shop."+name }); !cut.Whole ||
 			len(cut.PendingColumns) > 0 || t.State != store.Following || t.Request != s.source.Tables[i].Request {
 			return fmt.Sprintf("%s is %s (%s)", name, t.State, t.Reason)
 		}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
-	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
 // baseName begins the names of the slots of a source, in the cluster that created it and in those restored from it.
-func baseName(s source.Source) string {
+func baseName(s cdc.Source) string {
 	const most = 24 // bytes of the source's name; a name in Postgres has at most 63
 	name := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
@@ -29,7 +29,7 @@ func baseName(s source.Source) string {
 
 // slotName returns the name of the slot of a source, and of its first publication. A restored cluster has
 // other names than the original one, which may still be running or only be paused.
-func slotName(s source.Source) string {
+func slotName(s cdc.Source) string {
 	if s.Restored == 0 {
 		return baseName(s)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/usertext"
-	"leat/queries/source"
 )
 
 // After a switchover, the old primary usually continues as a standby, and keeps the slot of the source. Nobody reads
@@ -43,7 +43,7 @@ func (r *run) noteSwitchover(now *origin) {
 
 // switchoverWarnings warns about the slots that a switchover has left on the servers in the address of the connection.
 // If the old primary may be another server, it only reminds of the slot for some time.
-func (k *Kind) switchoverWarnings(ctx context.Context, s source.Source, last switchover) (warnings []string) {
+func (k *Kind) switchoverWarnings(ctx context.Context, s cdc.Source, last switchover) (warnings []string) {
 	if last.TimeMs == 0 {
 		return nil
 	}

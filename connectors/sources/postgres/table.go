@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -18,8 +18,8 @@ import (
 // In the states Copying and Following, every change is stored, and one that cannot be ends that state. In the state
 // Waiting, changes are stored as far as possible for the sake of consumers, and the copy corrects what is missing.
 type table struct {
-	source.Table // it does not change, so other goroutines may read it
-	writer       *store.TableWriter
+	cdc.Table // it does not change, so other goroutines may read it
+	writer    *store.TableWriter
 
 	state  store.State
 	detail detail
@@ -117,7 +117,7 @@ const (
 	membershipChanged = "the publication has been altered, or has not had the table for some time"
 )
 
-func loadTable(spec source.Table, w *store.TableWriter) (*table, error) {
+func loadTable(spec cdc.Table, w *store.TableWriter) (*table, error) {
 	stored := w.Table()
 	t := &table{Table: spec, writer: w, state: stored.State}
 	if stored.Detail != nil {

@@ -14,7 +14,7 @@ import (
 	"leat/queries/source"
 )
 
-// Browse implements source.Kind.Browse. It omits partitions, which are followed through their roots.
+// Browse implements cdc.Database.Browse. It omits partitions, which are followed through their roots.
 func Browse(ctx context.Context, config *pgconn.Config) ([]source.Offer, error) {
 	offers := []source.Offer{}
 	err := inspect(ctx, config, func(conn *pgconn.PgConn) error {

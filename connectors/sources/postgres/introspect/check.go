@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/suggest"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -33,10 +34,10 @@ type Request struct {
 // connectTimeout limits each attempt to connect, unless the address has its own limit.
 const connectTimeout = 10 * time.Second
 
-// Check implements source.Kind.Check. It lists the problems in the order in which their SQL has to be run: those of the
+// Check implements cdc.Database. It lists the problems in the order in which their SQL has to be run: those of the
 // server, those of each table, and those of the publication.
-func Check(ctx context.Context, r Request) (source.Findings, error) {
-	p, f := &problems{}, source.Findings{Tables: make([]source.Found, len(r.Tables))}
+func Check(ctx context.Context, r Request) (cdc.Findings, error) {
+	p, f := &problems{}, cdc.Findings{Tables: make([]cdc.Found, len(r.Tables))}
 	if r.Config == nil {
 		p.add("", "%s", UnknownConnection(r.Connection, r.Connections))
 	} else if err := inspect(ctx, r.Config, func(conn *pgconn.PgConn) error {
@@ -58,7 +59,7 @@ func UnknownConnection(name string, known []string) string {
 		"%s=postgres://USER@HOST/DATABASE", name, hint, name)
 }
 
-func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, f *source.Findings) error {
+func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, f *cdc.Findings) error {
 	if err := checkServer(ctx, conn, r, p); err != nil || MajorVersion(conn) < oldestVersion {
 		return err
 	}
@@ -123,7 +124,7 @@ func areSolvable(list []source.Problem) bool {
 	return true
 }
 
-func foundOf(r Relation) source.Found {
+func foundOf(r Relation) cdc.Found {
 	t := store.Table{Name: r.Name, Estimated: r.Rows}
 	for _, c := range r.Columns {
 		t.Columns = append(t.Columns, c.Column)
@@ -137,7 +138,7 @@ func foundOf(r Relation) source.Found {
 	for _, i := range r.Key {
 		t.Key = append(t.Key, r.Columns[i].Name)
 	}
-	return source.Found{Table: t, Short: r.Short}
+	return cdc.Found{Table: t, Short: r.Short}
 }
 
 // beginSQL begins a transaction that does not depend on the defaults of the server, the database and the role. One that

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors/sources/cdc"
 	"leat/queries/source"
 )
 
@@ -20,7 +21,7 @@ func (d *database) request(tables ...string) Request {
 }
 
 // expect checks a request. Each of want is a part of a message, and begins with ! if that is only a warning.
-func (d *database) expect(r Request, want ...string) source.Findings {
+func (d *database) expect(r Request, want ...string) cdc.Findings {
 	d.Helper()
 	found, err := Check(d.Context(), r)
 	if err != nil {
@@ -36,12 +37,12 @@ func (d *database) expect(r Request, want ...string) source.Findings {
 }
 
 // refuses reports whether a problem is more than a warning.
-func refuses(found source.Findings) bool {
+func refuses(found cdc.Findings) bool {
 	return slices.ContainsFunc(found.Problems, func(p source.Problem) bool { return !p.Warning })
 }
 
 // solve runs the SQL of all problems.
-func (d *database) solve(found source.Findings) {
+func (d *database) solve(found cdc.Findings) {
 	d.Helper()
 	for _, p := range found.Problems {
 		d.run(p.SQL)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"leat/queries/source"
+	"leat/connectors/sources/cdc"
 )
 
 // tablesSQL is a common table expression with the ordinary and partitioned tables.
@@ -32,7 +32,7 @@ SELECT coalesce(json_agg(json_build_object(
 
 // Locate returns a Place for each trace, in one round trip. The names in the traces have their schemas. conn is as
 // for Describe.
-func Locate(ctx context.Context, conn *pgconn.PgConn, traces []source.Trace) ([]source.Place, error) {
+func Locate(ctx context.Context, conn *pgconn.PgConn, traces []cdc.Trace) ([]cdc.Place, error) {
 	type sought struct {
 		Name    tableName `json:"name"`
 		OID     uint64    `json:"oid"`
@@ -44,12 +44,12 @@ func Locate(ctx context.Context, conn *pgconn.PgConn, traces []source.Trace) ([]
 		oid, _ := strconv.ParseUint(text, 10, 32) // no table has the OID 0
 		wanted[i] = sought{parseName(t.Name), oid, parseName(t.Renamed)}
 	}
-	var found []struct{ Named, Same, Renamed source.Place }
+	var found []struct{ Named, Same, Renamed cdc.Place }
 	if err := queryJSON(ctx, conn, &found, locateSQL, jsonText(wanted)); err != nil {
 		return nil, fmt.Errorf("look for the tables: %w", err)
 	}
-	places, taken := make([]source.Place, len(traces)), map[string]bool{}
-	assign := func(i int, p source.Place) {
+	places, taken := make([]cdc.Place, len(traces)), map[string]bool{}
+	assign := func(i int, p cdc.Place) {
 		if places[i].ID == "" && p.ID != "" && !taken[p.ID] {
 			places[i], taken[p.ID] = p, true
 		}
@@ -57,7 +57,7 @@ func Locate(ctx context.Context, conn *pgconn.PgConn, traces []source.Trace) ([]
 	for i := range found {
 		f := &found[i]
 		if f.Same.ID != traces[i].ID {
-			f.Same = source.Place{}
+			f.Same = cdc.Place{}
 		}
 		f.Named.Name = traces[i].Name // another version of Postgres may quote other words
 		assign(i, f.Named)

@@ -3,7 +3,7 @@ package introspect
 import (
 	"slices"
 
-	"leat/queries/source"
+	"leat/connectors/sources/cdc"
 	"leat/queries/source/store"
 )
 
@@ -21,7 +21,7 @@ type original struct {
 // originals describes the tables of a source that have the indexes in partial. Those that exist are in s.Wanted, in the
 // same order and beginning at first.
 func (s *snapshot) originals(
-	selections []Selection, stored []store.Table, places []source.Place, partial []int, first int,
+	selections []Selection, stored []store.Table, places []cdc.Place, partial []int, first int,
 ) (all []original) {
 	present := s.Wanted[first:]
 	for _, i := range partial {

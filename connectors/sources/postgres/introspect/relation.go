@@ -12,7 +12,7 @@ import (
 type Relation struct {
 	OID    uint32 // 0 if there is no table with the name
 	Name   string // with its schema, quoted where SQL needs that
-	Short  string // see source.Found
+	Short  string // see cdc.Found
 	Rows   int64  // an estimate, 0 if there is none
 	Parted bool   // it is a partitioned table
 	// Columns are those that the stream has and the spec selects, in the order of the stream. Before version 18 it has no

@@ -9,13 +9,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/cdc"
 	"leat/internal/fault"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
-// Covers implements source.Kind.Covers.
-func Covers(s source.Source, table string) bool {
+// Covers implements cdc.Database.Covers.
+func Covers(s cdc.Source, table string) bool {
 	name := parseName(table)
 	return slices.ContainsFunc(s.Schemas, func(schema string) bool { return schemaName(schema) == name.Schema }) &&
 		!slices.ContainsFunc(s.Except, name.matches)
@@ -68,13 +69,13 @@ SELECT json_build_object(
       AND objsubid = 0 AND strpos(description, 'Created by Leat') > 0)
     AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = t.oid AND classid = 'pg_class'::regclass AND deptype = 'e')))`
 
-// Discover implements source.Kind.Discover. r.Selections has an element for each table of the source.
+// Discover implements cdc.Database.Discover. r.Selections has an element for each table of the source.
 func Discover(
-	ctx context.Context, r Request, s source.Source, stored []store.Table,
-) (found source.Discovery, err error) {
-	traces := make([]source.Trace, len(stored))
+	ctx context.Context, r Request, s cdc.Source, stored []store.Table,
+) (found cdc.Discovery, err error) {
+	traces := make([]cdc.Trace, len(stored))
 	for i, t := range stored {
-		traces[i] = source.TraceOf(s.Tables[i].Name, t)
+		traces[i] = cdc.TraceOf(s.Tables[i].Name, t)
 	}
 	if r.Config == nil {
 		return found, errors.New(UnknownConnection(r.Connection, r.Connections))
@@ -122,7 +123,7 @@ func Discover(
 
 // listSchemas returns the tables in the schemas of a source, and the schemas that do not exist. It omits partitions
 // if none can be withheld.
-func listSchemas(ctx context.Context, conn *pgconn.PgConn, s source.Source) ([]schemaTable, []string, error) {
+func listSchemas(ctx context.Context, conn *pgconn.PgConn, s cdc.Source) ([]schemaTable, []string, error) {
 	names, partitions := make([]string, len(s.Schemas)), len(s.Except)+len(s.Withheld) > 0
 	for i, schema := range s.Schemas {
 		names[i] = schemaName(schema)
@@ -141,7 +142,7 @@ func listSchemas(ctx context.Context, conn *pgconn.PgConn, s source.Source) ([]s
 // examine adds each of some tables to found.Tables, or else its problem to found.Problems.
 func examine(
 	ctx context.Context, conn *pgconn.PgConn, r Request, stored []store.Table, w *withholding, names []string,
-	found *source.Discovery,
+	found *cdc.Discovery,
 ) error {
 	all := slices.Clone(names)
 	var partial []int // the source's tables that leave out columns
@@ -168,18 +169,18 @@ func examine(
 		return err
 	}
 	originals := s.originals(r.Selections, stored, found.Places, partial, len(names))
-	isCopy := func(c *class) (source.Withheld, bool) {
+	isCopy := func(c *class) (cdc.Withheld, bool) {
 		for _, o := range originals {
 			if column := c.copiedSecret(o); column != "" {
-				return source.Withheld{Original: o.name, Column: column}, true
+				return cdc.Withheld{Original: o.name, Column: column}, true
 			}
 		}
 		for _, except := range namesakes[c.Name] {
 			if c.hasMostColumns(s.classes[s.Wanted[wanted[except]].OID]) {
-				return source.Withheld{Except: except}, true
+				return cdc.Withheld{Except: except}, true
 			}
 		}
-		return source.Withheld{}, false
+		return cdc.Withheld{}, false
 	}
 	var tables []*class
 	for _, relation := range s.relations(all)[:len(names)] {
@@ -222,9 +223,9 @@ func (s *snapshot) checkPublishable(p *problems, c *class, named bool) {
 }
 
 // checkFollowedPartitions adds a problem if the source follows a partition of a table by itself.
-func checkFollowedPartitions(p *problems, c *class, followed []source.Place) {
+func checkFollowedPartitions(p *problems, c *class, followed []cdc.Place) {
 	for _, partition := range c.partitions() {
-		if slices.ContainsFunc(followed, func(f source.Place) bool { return f.Partition && f.Name == partition.Name }) {
+		if slices.ContainsFunc(followed, func(f cdc.Place) bool { return f.Partition && f.Name == partition.Name }) {
 			p.add("", "the source follows its partition %s, and Postgres publishes a change under only one name: remove "+
 				"the partition from the source", partition.Name)
 			return

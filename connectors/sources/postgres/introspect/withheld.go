@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/connectors/sources/cdc"
 	"leat/queries/source"
 )
 
@@ -14,26 +15,26 @@ const maxAbsent = 1000
 
 // schemaTable is a table or a partition in the schemas of a source.
 type schemaTable struct {
-	source.Place
-	Root source.Place // of a partition
+	cdc.Place
+	Root cdc.Place // of a partition
 }
 
-// withholding decides which tables discovery leaves out because of their data; see source.Withheld.
+// withholding decides which tables discovery leaves out because of their data; see cdc.Withheld.
 type withholding struct {
 	except   []string
 	followed map[string]bool   // IDs and names
 	ids      map[string]string // of the tables of the schemas, by their names
 
-	earlier map[string]source.Withheld // by ID, and also by name if no table has the ID
-	absent  []source.Withheld
-	present []source.Withheld
+	earlier map[string]cdc.Withheld // by ID, and also by name if no table has the ID
+	absent  []cdc.Withheld
+	present []cdc.Withheld
 	// excepted has a present table for each value of Withheld.Except.
 	excepted map[string]string
 }
 
-func newWithholding(s source.Source, tables []schemaTable, followed map[string]bool) *withholding {
+func newWithholding(s cdc.Source, tables []schemaTable, followed map[string]bool) *withholding {
 	w := &withholding{
-		except: s.Except, followed: followed, ids: map[string]string{}, earlier: map[string]source.Withheld{},
+		except: s.Except, followed: followed, ids: map[string]string{}, earlier: map[string]cdc.Withheld{},
 		excepted: map[string]string{},
 	}
 	exists := map[string]bool{}
@@ -62,7 +63,7 @@ func (w *withholding) excepts(table string) bool {
 }
 
 // reasonOf returns why a table is withheld by itself. ok is false if it is not.
-func (w *withholding) reasonOf(t source.Place) (reason source.Withheld, ok bool) {
+func (w *withholding) reasonOf(t cdc.Place) (reason cdc.Withheld, ok bool) {
 	if t.ID == "" || w.followed[t.ID] || w.followed[t.Name] {
 		return reason, false
 	}
@@ -70,13 +71,13 @@ func (w *withholding) reasonOf(t source.Place) (reason source.Withheld, ok bool)
 		reason, ok = w.earlier[t.Name]
 	}
 	if reason.Original == "" && w.excepts(t.Name) {
-		return source.Withheld{Except: t.Name}, true
+		return cdc.Withheld{Except: t.Name}, true
 	}
 	return reason, ok
 }
 
 // decide withholds a table if "except" matches it or its root, or if one of them has been withheld before.
-func (w *withholding) decide(t schemaTable) (_ source.Withheld, withheld bool) {
+func (w *withholding) decide(t schemaTable) (_ cdc.Withheld, withheld bool) {
 	reason, ok := w.reasonOf(t.Place)
 	if !ok && !w.followed[t.ID] {
 		reason, ok = w.reasonOf(t.Root)
@@ -90,7 +91,7 @@ func (w *withholding) decide(t schemaTable) (_ source.Withheld, withheld bool) {
 	return w.add(t.Name, reason), true
 }
 
-func (w *withholding) add(name string, reason source.Withheld) source.Withheld {
+func (w *withholding) add(name string, reason cdc.Withheld) cdc.Withheld {
 	reason.ID, reason.Name = w.ids[name], name
 	w.present = append(w.present, reason)
 	return reason
@@ -123,7 +124,7 @@ func (c *class) hasMostColumns(of *class) bool {
 }
 
 // withheldWarning says why a table that "except" does not match is not followed.
-func withheldWarning(t source.Withheld) source.Problem {
+func withheldWarning(t cdc.Withheld) source.Problem {
 	message := fmt.Sprintf(`%s is a copy, a former partition or the new name of %s, which "except" leaves out: list it `+
 		`in "tables" to follow it`, t.Name, t.Except)
 	if t.Except == "" {

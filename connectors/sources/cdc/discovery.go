@@ -1,4 +1,4 @@
-package source
+package cdc
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
+	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -42,8 +43,8 @@ type discoveryReport struct {
 	Withheld []Withheld       `json:"withheld,omitempty"`
 }
 
-func (m *Manager) loadDiscoveryReport(token string) (discoveryReport, error) {
-	doc, err := m.config.Docs.Doc(bus.MetaShard, discoveryPrefix+token)
+func (d *driver) loadDiscoveryReport(token string) (discoveryReport, error) {
+	doc, err := d.host.Docs.Doc(bus.MetaShard, source.DiscoveryKey(token))
 	if err != nil || doc.Version == 0 {
 		return discoveryReport{}, err
 	}
@@ -52,8 +53,8 @@ func (m *Manager) loadDiscoveryReport(token string) (discoveryReport, error) {
 
 // withLastDiscovery returns a copy of an entry that also withholds the tables in the last report, and that report. A
 // report that cannot be decoded counts as empty, so that the next round replaces it.
-func (m *Manager) withLastDiscovery(e *entry) (*entry, discoveryReport, error) {
-	last, err := m.loadDiscoveryReport(e.Token)
+func (d *driver) withLastDiscovery(e *entry) (*entry, discoveryReport, error) {
+	last, err := d.loadDiscoveryReport(e.Token)
 	if err != nil && fault.KindOf(err) != fault.Corrupt {
 		return nil, last, err
 	}
@@ -65,7 +66,7 @@ func (m *Manager) withLastDiscovery(e *entry) (*entry, discoveryReport, error) {
 // discoverer adds the new tables of the schemas to a source, and removes those that have been dropped. It runs on the
 // leader of the source's shard. It is a task of its own, because each of its changes restarts the runner.
 type discoverer struct {
-	*Manager
+	*driver
 	name, token string
 
 	waiting   map[string]bool   // the names of the tables that the last round would have added
@@ -82,41 +83,45 @@ func (s *discoverer) run(ctx context.Context) {
 			soon, err = true, nil
 		}
 		if err != nil && !failing && ctx.Err() == nil {
-			s.node.Logger.Warn("sources: the search for new tables has failed", "source", s.name, "err", err)
+			s.host.Node.Logger.Warn("sources: the search for new tables has failed", "source", s.name, "err", err)
 		}
 		failing = err != nil
 		if soon {
-			s.node.Sleep(ctx, min(settleTime, s.config.MeasureEvery))
+			s.host.Node.Sleep(ctx, min(settleTime, s.host.MeasureEvery))
 		} else {
-			s.node.Sleep(ctx, s.config.MeasureEvery)
+			s.host.Node.Sleep(ctx, s.host.MeasureEvery)
 		}
 	}
 }
 
 // round looks for tables once and acts on the result. soon means that new tables wait for the next round.
 func (s *discoverer) round(ctx context.Context) (soon bool, err error) {
-	defer s.node.Recover(fmt.Sprintf("discovery of source %q", s.name), &err)
-	ctx, cancel := context.WithTimeout(ctx, 3*stepTime)
+	defer s.host.Node.Recover(fmt.Sprintf("discovery of source %q", s.name), &err)
+	ctx, cancel := context.WithTimeout(ctx, 3*source.StepTime)
 	defer cancel()
-	e, err := s.catalogue.latest(ctx, s.name)
-	if err != nil || !e.live() || e.Token != s.token || e.Spec.Schemas == nil {
+	stored, err := s.host.Catalogue.Latest(ctx, s.name)
+	if err != nil || !stored.Live() || stored.Token != s.token {
 		return false, err
+	}
+	e := entryOf(stored)
+	if e.Spec.Schemas == nil {
+		return false, nil
 	}
 	known, last, err := s.withLastDiscovery(e)
 	if err != nil {
 		return false, err
 	}
-	asking, stop := context.WithTimeout(ctx, stepTime)
+	asking, stop := context.WithTimeout(ctx, source.StepTime)
 	found, err := s.askDatabase(asking, known, len(e.Tables))
 	stop()
 	if err != nil {
 		now := last
-		now.Error = oneLine(err)
+		now.Error = source.OneLine(err)
 		_ = s.publish(ctx, e, last, now) // the next round tries again
 		return false, err
 	}
 	now, next := discoveryReport{DeleteMs: map[string]int64{}, Withheld: found.Withheld}, *e
-	next.Shard = s.catalogue.shardOf(e)
+	next.Shard = s.host.Catalogue.ShardOf(&e.Entry)
 	if next.Tables, err = s.remaining(e, found.Places, last, &now); err != nil {
 		return false, err
 	}
@@ -124,18 +129,19 @@ func (s *discoverer) round(ctx context.Context) (soon bool, err error) {
 	if err := s.publish(ctx, e, last, now); err != nil {
 		return false, err
 	}
-	if !slices.Equal(next.Tables, e.Tables) {
-		e, err = s.catalogue.alter(ctx, s.name, func(latest *entry) (bool, error) {
-			if latest.revision != next.revision {
-				return false, errChanged(s.name)
+	if len(added) > 0 || len(next.Tables) != len(e.Tables) {
+		stored, err = s.host.Catalogue.Alter(ctx, s.name, func(latest *source.Entry) (bool, error) {
+			if latest.Revision != next.Revision {
+				return false, source.ChangedError(s.name)
 			}
-			*latest = next
+			*latest = *next.stored()
 			return true, nil
 		})
 		if err != nil {
 			return false, err
 		}
-		s.node.Logger.Info("sources: the tables of the schemas have changed", "source", s.name, "tables", len(e.Tables))
+		e = entryOf(stored)
+		s.host.Node.Logger.Info("sources: the tables of the schemas have changed", "source", s.name, "tables", len(e.Tables))
 	}
 	return soon, s.complete(ctx, e, added)
 }
@@ -144,9 +150,9 @@ func (s *discoverer) round(ctx context.Context) (soon bool, err error) {
 // that are gone.
 func (s *discoverer) remaining(
 	e *entry, places []Place, last discoveryReport, now *discoveryReport,
-) ([]tableEntry, error) {
-	var tables []tableEntry
-	ids, clock := map[string]string{}, s.node.Clock.Now()
+) ([]source.TableEntry, error) {
+	var tables []source.TableEntry
+	ids, clock := map[string]string{}, s.host.Node.Clock.Now()
 	for i, t := range e.Tables {
 		ids[t.Topic] = places[i].ID
 		if !e.discovered(i) || places[i].Name != "" && !places[i].Partition {
@@ -161,7 +167,7 @@ func (s *discoverer) remaining(
 			}
 			due = clock.Add(grace).UnixMilli()
 		}
-		switch err := s.checkUnread([]string{t.Topic}); {
+		switch err := s.host.CheckUnread([]string{t.Topic}); {
 		case err == nil && known && clock.UnixMilli() >= due:
 			continue
 		case err == nil:
@@ -186,7 +192,7 @@ func (s *discoverer) addNew(next, old *entry, found Discovery, now *discoveryRep
 	for _, schema := range found.Absent {
 		warnings = append(warnings, absentSchema(schema))
 	}
-	if len(admitted) > 0 && s.refusal != nil && s.node.Clock.Now().Sub(s.refusedAt) < refusedTime {
+	if len(admitted) > 0 && s.refusal != nil && s.host.Node.Clock.Now().Sub(s.refusedAt) < refusedTime {
 		warnings = append(warnings, fmt.Sprintf("table %s and %d more are not followed, because a topic could not be "+
 			"created; the source tries again every %v: %v", admitted[0].Name, len(admitted)-1, refusedTime, s.refusal))
 		admitted = nil
@@ -207,7 +213,7 @@ func (s *discoverer) addNew(next, old *entry, found Discovery, now *discoveryRep
 		waiting[f.Name] = true
 		if s.waiting[f.Name] && len(added) < maxAdded {
 			t := next.newTable(TableSpec{}, f, old)
-			t.FoundMs = s.node.Clock.Now().UnixMilli()
+			t.FoundMs = s.host.Node.Clock.Now().UnixMilli()
 			next.Tables, added[t.Topic] = append(next.Tables, t), f.Table
 		}
 	}
@@ -221,9 +227,9 @@ func (s *discoverer) publish(ctx context.Context, e *entry, last, now discoveryR
 	if bytes.Equal(text, bus.EncodeDoc(last)) {
 		return nil
 	}
-	_, err := s.config.Docs.Transact(ctx, bus.Txn{
-		Shard: bus.MetaShard, Fence: &bus.Fence{Key: entryPrefix + s.name, Version: e.revision},
-		Puts: []bus.Doc{{Key: discoveryPrefix + s.token, Value: text}}, Frees: true,
+	_, err := s.host.Docs.Transact(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: source.EntryKey(s.name), Version: e.Revision},
+		Puts: []bus.Doc{{Key: source.DiscoveryKey(s.token), Value: text}}, Frees: true,
 	})
 	return err
 }
@@ -231,61 +237,66 @@ func (s *discoverer) publish(ctx context.Context, e *entry, last, now discoveryR
 // complete creates the topics that the discovered tables lack. If the log refuses that, it removes these tables again,
 // because the run would wait for them.
 func (s *discoverer) complete(ctx context.Context, e *entry, added descriptions) error {
-	lacks := func(t tableEntry) bool { return !s.described(t.Topic) }
+	lacks := func(t source.TableEntry) bool { return !s.described(t.Topic) }
 	if !slices.ContainsFunc(e.Tables[len(e.Spec.Tables):], lacks) {
 		return nil
 	}
 	if len(added) == 0 { // the call that has stored the entry may still be at work, and only it knows the columns
-		if err := s.awaitTopics(ctx, e); !isLasting(err) || bus.IsFenced(err) {
+		if err := s.awaitTopics(ctx, e); !source.IsLasting(err) || bus.IsFenced(err) {
 			return err
 		}
 	}
 	cause := s.provide(ctx, e, added)
-	if !isLasting(cause) {
+	if !source.IsLasting(cause) {
 		return cause
 	}
-	s.refusal, s.refusedAt = cause, s.node.Clock.Now()
-	_, err := s.catalogue.alter(ctx, s.name, func(now *entry) (bool, error) {
-		listed := len(now.Spec.Tables)
+	s.refusal, s.refusedAt = cause, s.host.Node.Clock.Now()
+	_, err := s.host.Catalogue.Alter(ctx, s.name, func(now *source.Entry) (bool, error) {
+		if now.Revision != e.Revision {
+			return false, nil
+		}
+		listed := len(e.Spec.Tables)
 		now.Tables = now.Tables[:listed+len(slices.DeleteFunc(now.Tables[listed:], lacks))]
-		return now.revision == e.revision, nil
+		return true, nil
 	})
 	return err
 }
 
 // describeGone changes the status of a discovered table that has stopped because it is gone. Dropping such a table is
 // an ordinary migration, and needs attention only if queries read it.
-func (r *discoveryReport) describeGone(t *TableStatus) {
+func (r *discoveryReport) describeGone(t *source.TableStatus) {
 	switch _, gone := r.DeleteMs[t.Topic]; {
 	case !gone || !t.Discovered || t.State != store.Stopped:
 	case slices.Contains(r.Read, t.Topic):
 		t.Reason = "it is gone from its schema, but queries read its topic: create it again, or edit or delete these queries"
 	default:
-		t.State, t.Reason = Gone, ""
+		t.State, t.Reason = source.Gone, ""
 	}
 }
 
 // addTo adds the error and the warnings of a report to the status of its source.
-func (r *discoveryReport) addTo(s *Status, e *entry) {
+func (r *discoveryReport) addTo(s *source.Status, e *entry) {
 	switch {
 	case r.Error != "" && len(e.Tables) == 0:
-		s.State, s.Error = Retrying, r.Error
+		s.State, s.Error = source.Retrying, r.Error
 	case r.Error != "" && s.Error == "":
-		s.warn("the database cannot be asked for new tables: %s", r.Error)
+		s.Warn("the database cannot be asked for new tables: %s", r.Error)
 	}
 	s.Warnings = append(s.Warnings, r.Warnings...)
 }
 
 // runWithoutTables is the task of a source whose schemas have no table that it can follow. It releases the slot, which
 // nothing reads. The first table gets a new one.
-func (m *Manager) runWithoutTables(ctx context.Context, e *entry) {
-	_ = m.node.Retry(ctx, supervisor.Attempts{ // it fails only when ctx ends
+func (d *driver) runWithoutTables(ctx context.Context, e *source.Entry) {
+	_ = d.host.Node.Retry(ctx, supervisor.Attempts{ // it fails only when ctx ends
 		Name: fmt.Sprintf("source %q", e.Spec.Name),
 		Try: func() (bool, error) {
-			if err := m.checkCurrent(ctx, e); err != nil {
+			if err := d.host.CheckCurrent(ctx, e); err != nil {
 				return false, err
 			}
-			return false, m.drop(ctx, e)
+			ctx, cancel := context.WithTimeout(ctx, source.StepTime)
+			defer cancel()
+			return false, d.Drop(ctx, e)
 		},
 		Failed: func(_ error, backoff time.Duration) time.Duration { return backoff }, // discovery reports it
 	})

@@ -1,4 +1,4 @@
-package sourcetest
+package cdctest
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/connectors/sources/cdc"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
@@ -34,8 +35,8 @@ func (k *Kind) Rename(from, to string) {
 }
 
 // describe returns what Check says about a table if it exists.
-func describe(name string) source.Found {
-	found := source.Found{Short: strings.TrimPrefix(name, "public.")}
+func describe(name string) cdc.Found {
+	found := cdc.Found{Short: strings.TrimPrefix(name, "public.")}
 	found.Name, found.Key, found.Columns = found.Short, []string{"id"}, []store.Column{{Name: "id", Type: store.Int}}
 	if !strings.Contains(found.Name, ".") {
 		found.Name = "public." + found.Name
@@ -43,10 +44,10 @@ func describe(name string) source.Found {
 	return found
 }
 
-func (k *Kind) place(t source.Trace) (p source.Place) {
+func (k *Kind) place(t cdc.Trace) (p cdc.Place) {
 	for name, id := range k.tables() {
 		if id == t.ID {
-			p = source.Place{Name: describe(name).Name, ID: id, Moved: describe(name).Name}
+			p = cdc.Place{Name: describe(name).Name, ID: id, Moved: describe(name).Name}
 		}
 	}
 	if id := k.tables()[describe(t.Name).Short]; id != "" {
@@ -58,7 +59,7 @@ func (k *Kind) place(t source.Trace) (p source.Place) {
 // noteName stores where a table is at the beginning of a run.
 func (k *Kind) noteName(name string, w *store.TableWriter) {
 	t := w.Table()
-	p := k.place(source.TraceOf(name, t))
+	p := k.place(cdc.TraceOf(name, t))
 	t.Name, t.ID, t.Renamed = name, p.ID, p.Name
 	if p.Name == name {
 		t.Renamed = ""
@@ -66,17 +67,17 @@ func (k *Kind) noteName(name string, w *store.TableWriter) {
 	w.Describe(t)
 }
 
-// Discover implements source.Kind. It begins to withhold the table secret if Except has it, and the table backup if the
-// first table excludes a column.
+// Discover implements cdc.Database. It begins to withhold the table secret if Except has it, and the table backup if
+// the first table excludes a column.
 func (k *Kind) Discover(
-	ctx context.Context, s source.Source, stored []store.Table,
-) (found source.Discovery, err error) {
+	ctx context.Context, s cdc.Source, stored []store.Table,
+) (found cdc.Discovery, err error) {
 	named := map[string]bool{}
 	for _, t := range s.Tables {
 		named[t.Name] = true
 	}
 	for i := range stored {
-		t := source.TraceOf(s.Tables[i].Name, stored[i])
+		t := cdc.TraceOf(s.Tables[i].Name, stored[i])
 		p := k.place(t)
 		if p.Name != t.Name && named[p.Name] {
 			p.Name, p.ID = "", ""
@@ -88,10 +89,10 @@ func (k *Kind) Discover(
 		t := describe(name)
 		found.Absent = slices.DeleteFunc(found.Absent, func(s string) bool { return strings.HasPrefix(t.Name, s+".") })
 		switch id := k.tables()[name]; {
-		case slices.ContainsFunc(found.Places, func(p source.Place) bool { return p.Name == t.Name }):
-		case slices.ContainsFunc(s.Withheld, func(w source.Withheld) bool { return w.ID == id }),
+		case slices.ContainsFunc(found.Places, func(p cdc.Place) bool { return p.Name == t.Name }):
+		case slices.ContainsFunc(s.Withheld, func(w cdc.Withheld) bool { return w.ID == id }),
 			name == "secret" && slices.Contains(s.Except, name), name == "backup" && len(s.Tables[0].Exclude) > 0:
-			found.Withheld = append(found.Withheld, source.Withheld{ID: id, Name: t.Name})
+			found.Withheld = append(found.Withheld, cdc.Withheld{ID: id, Name: t.Name})
 		case !k.Covers(s, t.Name):
 		case name == "keyless":
 			found.Problems = append(found.Problems,
@@ -103,8 +104,8 @@ func (k *Kind) Discover(
 	return found, k.begin(ctx, "Discover", s)
 }
 
-// Covers implements source.Kind. The elements of Except are whole names.
-func (*Kind) Covers(s source.Source, table string) bool {
+// Covers implements cdc.Database. The elements of Except are whole names.
+func (*Kind) Covers(s cdc.Source, table string) bool {
 	schema, name, _ := strings.Cut(table, ".")
 	return slices.Contains(s.Schemas, schema) && !slices.Contains(s.Except, name) && !slices.Contains(s.Except, table)
 }

@@ -1,4 +1,4 @@
-package source
+package cdc
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/howto"
 	"leat/log/bus"
+	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -15,13 +16,13 @@ import (
 // has the name if an online migration later gives it to another table. An edit can give the topic to the new name.
 
 // storedTables returns what the runs of a source have stored about its tables, or the zero value for a new table.
-func (m *Manager) storedTables(tables []tableEntry) ([]store.Table, error) {
+func (d *driver) storedTables(tables []source.TableEntry) ([]store.Table, error) {
 	stored := make([]store.Table, len(tables))
 	for i, t := range tables {
-		topic, exists := m.config.Topics.Topic(t.Topic)
-		if at, located := m.config.Topics.Locate(t.Topic, 0); exists && located && topic.Owned {
+		topic, exists := d.host.Topics.Topic(t.Topic)
+		if at, located := d.host.Topics.Locate(t.Topic, 0); exists && located && topic.Owned {
 			var err error
-			if stored[i], _, err = store.LoadTable(m.config.Docs, at.Shard, topic); err != nil {
+			if stored[i], _, err = store.LoadTable(d.host.Docs, at.Shard, topic); err != nil {
 				return nil, err
 			}
 		}
@@ -29,34 +30,33 @@ func (m *Manager) storedTables(tables []tableEntry) ([]store.Table, error) {
 	return stored, nil
 }
 
-// askDatabase calls Kind.Discover for some of the tables of a source, which have to be the first ones.
-func (m *Manager) askDatabase(ctx context.Context, e *entry, tables int) (Discovery, error) {
-	kind, err := m.connected(&e.Spec)
+// askDatabase calls Database.Discover for some of the tables of a source, which have to be the first ones.
+func (d *driver) askDatabase(ctx context.Context, e *entry, tables int) (Discovery, error) {
+	if err := d.host.CheckConnection(&e.Spec.Spec); err != nil {
+		return Discovery{}, err
+	}
+	s, err := d.source(ctx, e)
 	if err != nil {
 		return Discovery{}, err
 	}
-	s, err := m.catalogue.source(ctx, e)
-	if err != nil {
-		return Discovery{}, err
-	}
-	stored, err := m.storedTables(e.Tables[:tables])
+	stored, err := d.storedTables(e.Tables[:tables])
 	if err != nil {
 		return Discovery{}, err
 	}
 	s.Tables = s.Tables[:tables]
-	found, err := kind.Discover(ctx, s, stored)
-	return found, databaseError(e.Spec.Connection, err)
+	found, err := d.db.Discover(ctx, s, stored)
+	return found, source.ConnectionError(e.Spec.Connection, err)
 }
 
 // locate sets c.places, and gives c.next the tables that the old spec withholds, so that the edit does not release
-// them. If the database cannot be asked, it leaves it to Kind.Check to explain why.
-func (m *Manager) locate(ctx context.Context, c *checked, old *entry) error {
-	known, _, err := m.withLastDiscovery(old)
+// them. If the database cannot be asked, it leaves it to Database.Check to explain why.
+func (d *driver) locate(ctx context.Context, c *checked, old *entry) error {
+	known, _, err := d.withLastDiscovery(old)
 	if err != nil {
 		return err
 	}
 	c.next.Withheld = known.Withheld
-	if found, err := m.askDatabase(ctx, known, len(old.Tables)); err == nil {
+	if found, err := d.askDatabase(ctx, known, len(old.Tables)); err == nil {
 		c.places, c.next.Withheld = make(map[string]Place, len(old.Tables)), found.Withheld
 		for i, t := range old.Tables {
 			c.places[t.Topic] = found.Places[i]
@@ -67,7 +67,7 @@ func (m *Manager) locate(ctx context.Context, c *checked, old *entry) error {
 
 // currentName returns the name that a table of the old entry has in the database now. It is t.Name if the table is
 // gone.
-func (c *checked) currentName(t tableEntry) string {
+func (c *checked) currentName(t source.TableEntry) string {
 	if name := c.places[t.Topic].Name; name != "" {
 		return name
 	}
@@ -76,10 +76,10 @@ func (c *checked) currentName(t tableEntry) string {
 
 // mayTakeOver reports whether a table may get the topic of a table of the old entry that has another name. The refusal
 // protects a table that still exists under its name from being replaced by mistake.
-func (c *checked) mayTakeOver(t, former tableEntry) bool {
+func (c *checked) mayTakeOver(t, former source.TableEntry) bool {
 	place, located := c.places[former.Topic]
 	return located && (place.Name != former.Name || place.Moved == t.Name) ||
-		slices.ContainsFunc(c.next.Tables, func(other tableEntry) bool { return other.Name == former.Name })
+		slices.ContainsFunc(c.next.Tables, func(other source.TableEntry) bool { return other.Name == former.Name })
 }
 
 // renamedWarning returns the warning for the table with an index, which has another name now.

@@ -1,5 +1,5 @@
-// Package sourcetest has a kind of source without a database, for tests.
-package sourcetest
+// Package cdctest has a kind of source without a database, for tests.
+package cdctest
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"leat/connectors/sources/cdc"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
@@ -22,20 +23,20 @@ type Kind struct {
 	mu     sync.Mutex
 	slots  map[string]bool   // by token
 	ids    map[string]string // of the tables, by their short names; nil until it is needed
-	before func(ctx context.Context, method string, s source.Source) error
+	before func(ctx context.Context, method string, s cdc.Source) error
 }
 
-var _ source.Kind = (*Kind)(nil)
+var _ cdc.Database = (*Kind)(nil)
 
 // Intercept sets a function that is called at the beginning of Browse, Check, Discover, Run, Measure, Present and
 // Drop. If it returns an error, so does the method. It may be nil.
-func (k *Kind) Intercept(before func(ctx context.Context, method string, s source.Source) error) {
+func (k *Kind) Intercept(before func(ctx context.Context, method string, s cdc.Source) error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.before = before
 }
 
-func (k *Kind) begin(ctx context.Context, method string, s source.Source) error {
+func (k *Kind) begin(ctx context.Context, method string, s cdc.Source) error {
 	k.mu.Lock()
 	before := k.before
 	k.mu.Unlock()
@@ -52,31 +53,31 @@ func (k *Kind) Slots() []string {
 	return slices.Sorted(maps.Keys(k.slots))
 }
 
-// Name implements source.Kind.
+// Name implements cdc.Database.
 func (*Kind) Name() string { return "postgres" }
 
-// Options implements source.Kind.
+// Options implements cdc.Database.
 func (*Kind) Options() []string { return []string{"publication"} }
 
-// Connections implements source.Kind.
+// Connections implements cdc.Database.
 func (*Kind) Connections() []string { return []string{"crm", "shop"} }
 
-// Browse implements source.Kind.
+// Browse implements cdc.Database.
 func (k *Kind) Browse(ctx context.Context, connection string) (offers []source.Offer, err error) {
 	for _, name := range slices.Sorted(maps.Keys(k.tables())) {
 		offers = append(offers, source.Offer{Name: name, Rows: 1})
 	}
-	return offers, k.begin(ctx, "Browse", source.Source{Connection: connection})
+	return offers, k.begin(ctx, "Browse", cdc.Source{Connection: connection})
 }
 
-// Check implements source.Kind.
-func (k *Kind) Check(ctx context.Context, s source.Source) (f source.Findings, err error) {
+// Check implements cdc.Database.
+func (k *Kind) Check(ctx context.Context, s cdc.Source) (f cdc.Findings, err error) {
 	f.Problems = []source.Problem{{Message: "the slot has no limit", SQL: "set a limit;", Warning: true}}
 	f.Notes = []source.Problem{{Message: "pause before dropdb", Warning: true}}
 	for _, t := range s.Tables {
 		found := describe(t.Name)
 		if k.tables()[found.Short] == "" {
-			found, f.Problems = source.Found{}, append(f.Problems, source.Problem{Table: t.Name, Message: "no such table"})
+			found, f.Problems = cdc.Found{}, append(f.Problems, source.Problem{Table: t.Name, Message: "no such table"})
 		} else if found.Short == "keyless" {
 			f.Problems = append(f.Problems, source.Problem{Table: found.Name, Message: "no key", SQL: "add a key;"})
 		}
@@ -85,8 +86,8 @@ func (k *Kind) Check(ctx context.Context, s source.Source) (f source.Findings, e
 	return f, k.begin(ctx, "Check", s)
 }
 
-// Run implements source.Kind. It creates the slot even if ctx has ended, like a statement that is already on its way.
-func (k *Kind) Run(ctx context.Context, r source.Run) error {
+// Run implements cdc.Database. It creates the slot even if ctx has ended, like a statement that is already on its way.
+func (k *Kind) Run(ctx context.Context, r cdc.Run) error {
 	if err := k.begin(ctx, "Run", r.Source); err != nil {
 		return err
 	}
@@ -118,19 +119,19 @@ func (k *Kind) Run(ctx context.Context, r source.Run) error {
 	return ctx.Err()
 }
 
-// Measure implements source.Kind.
-func (k *Kind) Measure(ctx context.Context, s source.Source, _ json.RawMessage) (source.Health, error) {
+// Measure implements cdc.Database.
+func (k *Kind) Measure(ctx context.Context, s cdc.Source, _ json.RawMessage) (source.Health, error) {
 	h := source.Health{Slot: "slot_" + s.Token, LagBytes: 10, RetainedBytes: 20, ClockMs: 1250}
 	return h, k.begin(ctx, "Measure", s)
 }
 
-// Present implements source.Kind. The cuts of Run have its point.
-func (k *Kind) Present(ctx context.Context, s source.Source, _ uint64) (source.Point, error) {
-	return source.Point{Position: 1, ClockMs: 999}, k.begin(ctx, "Present", s)
+// Present implements cdc.Database. The cuts of Run have its point.
+func (k *Kind) Present(ctx context.Context, s cdc.Source, _ uint64) (cdc.Point, error) {
+	return cdc.Point{Position: 1, ClockMs: 999}, k.begin(ctx, "Present", s)
 }
 
-// Drop implements source.Kind.
-func (k *Kind) Drop(ctx context.Context, s source.Source) error {
+// Drop implements cdc.Database.
+func (k *Kind) Drop(ctx context.Context, s cdc.Source) error {
 	if err := k.begin(ctx, "Drop", s); err != nil {
 		return err
 	}
@@ -140,5 +141,5 @@ func (k *Kind) Drop(ctx context.Context, s source.Source) error {
 	return nil
 }
 
-// DropSQL implements source.Kind.
-func (*Kind) DropSQL(s source.Source) string { return "drop slot_" + s.Token + ";" }
+// DropSQL implements cdc.Database.
+func (*Kind) DropSQL(s cdc.Source) string { return "drop slot_" + s.Token + ";" }

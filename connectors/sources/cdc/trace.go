@@ -1,6 +1,9 @@
-package source
+package cdc
 
-import "leat/queries/source/store"
+import (
+	"leat/queries/source"
+	"leat/queries/source/store"
+)
 
 // Trace has what is needed to find a table of a source, even if it has been renamed.
 type Trace struct {
@@ -41,7 +44,7 @@ type Withheld struct {
 	Column   string `json:"column,omitempty"`
 }
 
-// Discovery is the result of Kind.Discover.
+// Discovery is the result of Database.Discover.
 type Discovery struct {
 	Places []Place // one for each trace
 	// Tables are the further tables of the schemas that can be followed, sorted by name.
@@ -50,7 +53,7 @@ type Discovery struct {
 	Unexamined []string
 	// Problems has a warning for each further table that cannot be followed. A problem that is not a warning concerns
 	// all of Tables.
-	Problems []Problem
+	Problems []source.Problem
 	Absent   []string // the elements of Source.Schemas that the database does not have
 	// Withheld replaces Source.Withheld. It has no table that the source follows.
 	Withheld []Withheld

@@ -1,4 +1,4 @@
-package source
+package cdc
 
 import (
 	"testing"
