@@ -9,7 +9,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
 	"leat/queries/sink"
-	"leat/queries/sink/topic"
+	"leat/queries/sink/records"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )
@@ -76,7 +76,7 @@ func (s *stage) layOutKept(sinks []sink.Sink) {
 		if to.KeepsHeaders {
 			keep(operators.KeptHeadersHeader, expr.AllHeadersPath())
 		} else if to.KeptKey == sink.KeyInHeader {
-			keep(operators.KeptKeySchemaHeader, expr.HeaderPath(topic.KeySchemaHeader))
+			keep(operators.KeptKeySchemaHeader, expr.HeaderPath(records.KeySchemaHeader))
 		}
 	}
 }

@@ -123,6 +123,12 @@ type Namespaces interface {
 	Room(shard uint64) error
 }
 
+// Formats finds the formats of records. Errors are faults.
+type Formats interface {
+	// Sink returns the format for writing rows of a type. The type is ignored for a pinned format.
+	Sink(ctx context.Context, q codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error)
+}
+
 // Query tells a writer about the version of the query whose rows it writes. Errors are faults.
 type Query interface {
 	// Base returns the number of rows in the logs of earlier versions.

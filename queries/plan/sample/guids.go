@@ -4,16 +4,16 @@ import (
 	"fmt"
 
 	"leat/log"
-	"leat/queries/sink/topic"
+	"leat/queries/sink/records"
 	"leat/queries/spec"
 )
 
 // NoticeGUIDs warns if one of the records has the header in which Confluent's clients can name a schema. Its value is
 // the byte 1, a GUID of 16 bytes, and for Protobuf a message index.
-func NoticeGUIDs(name string, records []log.Record) spec.Warnings {
-	for i := range records {
-		for _, header := range []string{topic.ValueSchemaHeader, topic.KeySchemaHeader} {
-			if v, _ := records[i].Headers.Get([]byte(header)); len(v) > 16 && v[0] == 1 {
+func NoticeGUIDs(name string, sampled []log.Record) spec.Warnings {
+	for i := range sampled {
+		for _, header := range []string{records.ValueSchemaHeader, records.KeySchemaHeader} {
+			if v, _ := sampled[i].Headers.Get([]byte(header)); len(v) > 16 && v[0] == 1 {
 				return spec.Warnings{fmt.Sprintf("a record of topic %q names its schema by the GUID %x-%x-%x-%x-%x in the "+
 					"header %s; GUIDs are not supported, so it is read like a record without a schema id: let the producer "+
 					`put the id before the data, or state the "schema" and the "message" of such values`,

@@ -8,6 +8,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/results/output"
 	"leat/queries/sink"
+	"leat/queries/sink/records"
 )
 
 // progressOf loads the progress of another version.
@@ -63,7 +64,7 @@ func (t *writer) partitionsOf(other *progress) int32 {
 
 func (*writer) Diverged() bool { return false }
 
-func (*writer) KeysOf(v *sink.Version) sink.RowKeys { return newTopicKeys(&v.Sink) }
+func (*writer) KeysOf(v *sink.Version) sink.RowKeys { return records.TextKeys(&v.Sink) }
 
 // Sweep appends a record without a value for each stale key, to the partition that has the last row of the key.
 func (t *writer) Sweep(ctx context.Context, s *sink.Sweep) (deleted int64, err error) {

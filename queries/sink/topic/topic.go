@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/results/output"
 	"leat/queries/sink"
+	"leat/queries/sink/records"
 	"leat/queries/spec"
 )
 
@@ -33,7 +34,7 @@ var Kind = sink.Kind{
 			Value: `"${}"`},
 		sink.KeepTypes,
 		sink.Withdrawals,
-		keepHeaders,
+		records.KeepHeaders,
 	},
 	Read: func(r *spec.Reader, n *spec.Node) sink.Target {
 		t := Target(r.TopicOf(n))
@@ -41,7 +42,7 @@ var Kind = sink.Kind{
 		sink.ReadFormat(r, n, &t)
 		sink.ReadKeepTypes(r, n, &t)
 		sink.ReadWithdrawals(r, n, &t)
-		if m := n.Member(keepHeaders.Name); m != nil {
+		if m := n.Member(records.KeepHeaders.Name); m != nil {
 			t.KeepsHeaders = r.Flag(m)
 		}
 		return t
@@ -56,7 +57,7 @@ func Target(name string) sink.Target {
 // Driver writes to the topics of the cluster.
 type Driver struct {
 	Topics  Topics
-	Formats Formats // nil: records are JSON
+	Formats sink.Formats // nil: records are JSON
 }
 
 // Check implements sink.Driver.
@@ -75,12 +76,6 @@ type Topics interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	// KeyPartition returns the partition of a record with this key, which never changes.
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
-}
-
-// Formats finds the formats of records. Errors are faults.
-type Formats interface {
-	// Sink returns the format for writing rows of a type. The type is ignored for a pinned format.
-	Sink(ctx context.Context, q codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error)
 }
 
 // progress is the document "sink/{id}/{log}" in the shard of the query. All rows before From have been appended to
@@ -128,18 +123,7 @@ type writer struct {
 	skips    int64       // rows skipped since the progress was last written
 	lastSkip *sink.Skip
 
-	encoder codecs.RowWriter // nil: the records are the rows
-	headers []log.Headers    // of the rows that are being added, if the sink needs them
-	row     []byte           // with its details
-	record  []byte
-	keys    *topicKeys // nil: records have no key
-	buf     []byte
-
-	evolving  evolvingFormat    // nil unless the sink keeps types
-	newSymbol *codecs.NewSymbol // that the row after the current batch needs
-	rowType   *codecs.Type      // nil until a symbol is missing
-
-	kept        log.Headers     // of the last record
+	encoder     *records.Encoder
 	keyIDs      map[uint32]bool // the schema IDs of kept keys
 	newKeyID    bool            // copyKeySchemas has work to do
 	keyRefusals map[string]int  // how many it has logged, by source topic
@@ -147,12 +131,9 @@ type writer struct {
 
 var _ sink.KeyedWriter = (*writer)(nil)
 
-func (t *writer) Open(ctx context.Context) error {
-	if err := t.openFormat(ctx); err != nil {
+func (t *writer) Open(ctx context.Context) (err error) {
+	if t.encoder, err = records.NewEncoder(ctx, t.Config, t.Formats); err != nil {
 		return err
-	}
-	if t.Sink.Key != nil {
-		t.keys = newTopicKeys(&t.Sink)
 	}
 	doc, err := t.Docs.Doc(t.Shard, sink.ProgressKey(t.ID, t.Sink.Log))
 	if err != nil {
@@ -210,28 +191,6 @@ func (t *writer) replace(ctx context.Context, by bus.Topic, from log.Offset) err
 	t.saved.TopicID, t.saved.Partitions, t.saved.Shards = by.ID, by.Partitions, nil
 	t.partitions, t.keyHash, t.positions, t.done, t.blocks = by.Partitions, by.KeyHash, nil, nil, nil
 	return t.save(ctx, from)
-}
-
-// openFormat creates the writer for the topic's records.
-func (t *writer) openFormat(ctx context.Context) error {
-	if t.Sink.Format.Name == "" {
-		return nil
-	}
-	if t.Formats == nil {
-		return fault.New(fault.Unprocessable, spec.CodeUnsupported, "format %q is not available here",
-			t.Sink.Format.Name)
-	}
-	f, err := t.Formats.Sink(ctx, t.Sink.Format, codecs.UnknownType())
-	if err == nil {
-		t.encoder, err = f.Writer(t.Sink.Members)
-	}
-	if err != nil {
-		return fmt.Errorf("write to topic %q: %w", t.Sink.Topic, err)
-	}
-	if t.Sink.Format.KeepTypes {
-		t.evolving, _ = f.(evolvingFormat)
-	}
-	return nil
 }
 
 // begin starts with the first row.
@@ -292,7 +251,7 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 		return err
 	}
 	from, rows, bytes := t.Next(), log.Offset(2*sink.BatchRows), 2*sink.BatchBytes
-	if t.copies = t.encoder == nil && !t.Sink.CarriesRecords() && t.hasNear() && !t.IsElsewhere(); t.copies {
+	if t.copies = t.encoder.IsPlain() && t.hasNear() && !t.IsElsewhere(); t.copies {
 		rows, bytes = copiedRows, copiedBytes
 		to = t.gather(ctx, to)
 		t.busy = true
@@ -301,11 +260,8 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if err != nil {
 		return err
 	}
-	if end == from && t.newSymbol != nil {
-		return t.addSymbol(ctx)
-	}
 	if end == from {
-		return sink.ErrShort(t.LogTopic(), end, to)
+		return t.encoder.Unblock(ctx, from, to)
 	}
 	if err := t.copyKeySchemas(ctx); err != nil {
 		return err
@@ -314,7 +270,10 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 }
 
 // FreeBuffers implements sink.ClusterWriter.
-func (t *writer) FreeBuffers() { t.blocks, t.headers, t.buf = nil, nil, nil }
+func (t *writer) FreeBuffers() {
+	t.blocks = nil
+	t.encoder.FreeBuffers()
+}
 
 // Rest records that all rows have been appended.
 func (t *writer) Rest(ctx context.Context) error {
@@ -345,23 +304,17 @@ func (t *writer) save(ctx context.Context, from log.Offset) error {
 // offset after the last row.
 func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
 	t.emptyBlocks()
-	t.newSymbol = nil
-	room, taken := math.MaxInt, from // a computed key or an encoded record may be much larger than its row
+	room := math.MaxInt // a computed key or an encoded record may be much larger than its row
 	if maxBytes > 0 {
 		room = 4 * maxBytes
 	}
-	var headers *[]log.Headers
-	if t.encoder != nil || t.Sink.CarriesRecords() {
-		headers = &t.headers
-	}
-	take := func(first log.Offset, values, keys [][]byte) {
-		if room > 0 && t.newSymbol == nil {
-			rows, bytes := t.add(first, values, keys, room)
-			taken, room = first+log.Offset(rows), room-bytes
+	return t.encoder.Read(from, to, maxBytes, func(r *records.Row) bool {
+		if room <= 0 {
+			return false
 		}
-	}
-	_, err = output.ScanHeaders(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, headers, take)
-	return taken, err
+		room -= t.add(r)
+		return true
+	})
 }
 
 // emptyBlocks starts a new batch. It reuses the memory of the last batch, which has been appended, unless that is much
@@ -380,57 +333,17 @@ func (t *writer) emptyBlocks() {
 	}
 }
 
-// add adds rows to the blocks of their partitions. first is the offset of the first row. It stops once the records
-// have filled room, and returns the number of rows that it has handled and the size of their records.
-func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, bytes int) {
-	if t.keys != nil {
-		t.keys.Decode(values)
+// add adds a row to the block of its partition, and returns the size of its record.
+func (t *writer) add(r *records.Row) (bytes int) {
+	if r.Err != nil {
+		t.skip(r.Offset, r.Err)
+		return 0
 	}
-	for i, value := range values {
-		if bytes >= room {
-			return i, bytes
-		}
-		if t.Sink.Omits(keys[i]) {
-			continue
-		}
-		key, err := t.keyOf(i, keys[i])
-		if err != nil {
-			t.skip(first+log.Offset(i), err)
-			continue
-		}
-		partition := t.partitionOf(&t.Sink, keys[i], key, t.partitions)
-		withdrawn := key != nil && t.Sink.Log == output.Results && output.IsWithdrawal(keys[i])
-		if withdrawn {
-			value = nil
-		}
-		if t.encoder != nil && !withdrawn {
-			if t.record, err = t.encoder.Append(t.record[:0], t.withDetails(value, t.headers[i])); err != nil {
-				if t.needsSymbol(err) {
-					return i, bytes
-				}
-				t.skip(first+log.Offset(i), err)
-				continue
-			}
-			value = t.record
-		}
-		r := log.Record{Key: key, Value: value}
-		if t.Sink.CarriesRecords() {
-			t.setHeaders(&r, t.headers[i])
-		}
-		t.addRecord(partition, first+log.Offset(i), &r)
-		bytes += len(key) + len(value) + len(r.Headers)
+	if t.Sink.KeptKey != sink.NoKeptKey {
+		t.noteFrame(r.Record.Key)
 	}
-	return len(values), bytes
-}
-
-// withDetails returns a row with the details of its values, for the encoder. It is valid until the next call.
-func (t *writer) withDetails(row []byte, headers log.Headers) []byte {
-	details := output.Details(headers)
-	if details == nil {
-		return row
-	}
-	t.row = codecs.MergeDetails(t.row[:0], details, row)
-	return t.row
+	t.addRecord(t.partitionOf(&t.Sink, r.LogKey, r.Record.Key, t.partitions), r.Offset, &r.Record)
+	return len(r.Record.Key) + len(r.Record.Value) + len(r.Record.Headers)
 }
 
 // partitionOf returns the partition to which a sink writes a row. logKey is the key of the row in its log.

@@ -1,4 +1,4 @@
-package topic
+package records
 
 import (
 	"context"
@@ -14,24 +14,23 @@ type evolvingFormat interface {
 	AddSymbol(context.Context, codecs.NewSymbol) (pin string, err error)
 }
 
-// needsSymbol reports whether a row that the encoder has refused has to wait for addSymbol.
-func (t *writer) needsSymbol(refusal error) bool {
+// missingSymbol returns the symbol that addSymbol has to add for a refused row, or nil if the row is to be skipped.
+func (e *Encoder) missingSymbol(refusal error) *codecs.NewSymbol {
 	m, ok := errors.AsType[*codecs.MemberError](refusal)
-	if !ok || m.NewSymbol == nil || t.evolving == nil || t.isFreeText(m.Path) {
-		return false
+	if !ok || m.NewSymbol == nil || e.evolving == nil || e.isFreeText(m.Path) {
+		return nil
 	}
-	t.newSymbol = m.NewSymbol
-	return true
+	return m.NewSymbol
 }
 
 // isFreeText reports whether the rows are known to have no enum at a path. Such values must not become symbols,
 // because there is no bound on their number.
-func (t *writer) isFreeText(at string) bool {
+func (e *Encoder) isFreeText(at string) bool {
 	path, err := codecs.ParsePath(at)
-	if err != nil || t.rowType == nil {
+	if err != nil || e.rowType == nil {
 		return false
 	}
-	for _, f := range t.rowType.Fields {
+	for _, f := range e.rowType.Fields {
 		if steps := path.Steps(); len(steps) > 0 && codecs.FieldName(f.Name) == steps[0].Member {
 			if f.Type.Contains(func(t *codecs.Type) bool { return t.Logical == codecs.LogicalJSON }) {
 				return false // SQL does not know the types within a nested record
@@ -45,15 +44,15 @@ func (t *writer) isFreeText(at string) bool {
 
 // addSymbol switches to a schema that has newSymbol. The first call only looks up the type of the rows, with which the
 // next write decides again. The schema is not saved: a new writer finds it in the same way.
-func (t *writer) addSymbol(ctx context.Context) (err error) {
-	if t.rowType == nil {
-		t.rowType, err = t.RowType(ctx)
+func (e *Encoder) addSymbol(ctx context.Context) (err error) {
+	if e.rowType == nil {
+		e.rowType, err = e.config.RowType(ctx)
 		return err
 	}
-	pin, err := t.evolving.AddSymbol(ctx, *t.newSymbol)
+	pin, err := e.evolving.AddSymbol(ctx, *e.newSymbol)
 	if err != nil {
-		return fmt.Errorf("write to topic %q: %w", t.Sink.Topic, err)
+		return fmt.Errorf("write to topic %q: %w", e.config.Sink.Format.Topic, err)
 	}
-	t.Sink.Format.Pin = pin
-	return t.openFormat(ctx)
+	e.config.Sink.Format.Pin = pin
+	return e.openFormat(ctx)
 }

@@ -1,0 +1,160 @@
+// Package records converts the rows in the log of a query to records, for the sinks to topics of Leat and of Kafka.
+package records
+
+import (
+	"context"
+	"fmt"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/results/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Row is a row of the log, with its record.
+type Row struct {
+	Offset log.Offset
+	LogKey []byte     // see package output
+	Record log.Record // a withdrawal with a key has no value
+	Err    error      // why the row cannot be encoded; Record is then undefined
+}
+
+// Encoder reads the log of a sink, and encodes its rows. It is not safe for concurrent use.
+type Encoder struct {
+	config  sink.Config
+	formats sink.Formats
+	keys    sink.RowKeys     // nil unless the sink computes keys
+	values  codecs.RowWriter // nil: the values are the rows
+
+	evolving  evolvingFormat    // nil unless the sink keeps types
+	newSymbol *codecs.NewSymbol // that the row after the last one of Read needs
+	rowType   *codecs.Type      // nil until a symbol is missing
+
+	// These buffers are reused.
+	row                  Row
+	headers              []log.Headers
+	kept                 log.Headers
+	buf, detailed, value []byte
+}
+
+// NewEncoder returns the encoder of a sink. formats may be nil if the sink has no schema.
+func NewEncoder(ctx context.Context, c sink.Config, formats sink.Formats) (*Encoder, error) {
+	e := &Encoder{config: c, formats: formats}
+	if c.Sink.Key != nil {
+		e.keys = TextKeys(&c.Sink)
+	}
+	return e, e.openFormat(ctx)
+}
+
+// openFormat creates the writer for the values.
+func (e *Encoder) openFormat(ctx context.Context) error {
+	format := e.config.Sink.Format
+	if format.Name == "" {
+		return nil
+	}
+	if e.formats == nil {
+		return fault.New(fault.Unprocessable, spec.CodeUnsupported, "format %q is not available here", format.Name)
+	}
+	f, err := e.formats.Sink(ctx, format, codecs.UnknownType())
+	if err == nil {
+		e.values, err = f.Writer(e.config.Sink.Members)
+	}
+	if err != nil {
+		return fmt.Errorf("write to topic %q: %w", format.Topic, err)
+	}
+	if format.KeepTypes {
+		e.evolving, _ = f.(evolvingFormat)
+	}
+	return nil
+}
+
+// IsPlain reports whether each record consists of its row and a key that follows from it.
+func (e *Encoder) IsPlain() bool { return e.values == nil && !e.config.Sink.CarriesRecords() }
+
+// FreeBuffers frees the memory that the encoder reuses from one Read to the next.
+func (e *Encoder) FreeBuffers() { e.row, e.headers, e.buf = Row{}, nil, nil }
+
+// Read calls take for the rows in [from, to) that the sink does not omit, and returns the offset at which to continue.
+// A row is valid only during the call. Read stops after maxBytes of rows unless that is 0, before a row for which take
+// returns false, and before a row that needs a new enum symbol. If it returns from, the caller has to call Unblock.
+func (e *Encoder) Read(from, to log.Offset, maxBytes int, take func(*Row) bool) (end log.Offset, err error) {
+	e.newSymbol = nil
+	var headers *[]log.Headers
+	if !e.IsPlain() {
+		headers = &e.headers
+	}
+	end = from
+	stopped := false
+	_, err = output.ScanHeaders(e.config.Logs, e.config.LogTopic(), from, to, maxBytes, &e.buf, headers,
+		func(first log.Offset, values, logKeys [][]byte) {
+			if !stopped {
+				taken := e.encodeAll(first, values, logKeys, take)
+				end = first + log.Offset(taken)
+				stopped = taken < len(values)
+			}
+		})
+	return end, err
+}
+
+// Unblock handles a Read of [from, to) that has made no progress. Either it adds a missing symbol to the schema, or it
+// reports that the log ends early.
+func (e *Encoder) Unblock(ctx context.Context, from, to log.Offset) error {
+	if e.newSymbol == nil {
+		return sink.ErrShort(e.config.LogTopic(), from, to)
+	}
+	return e.addSymbol(ctx)
+}
+
+// encodeAll returns the number of rows that were taken or omitted.
+func (e *Encoder) encodeAll(first log.Offset, values, logKeys [][]byte, take func(*Row) bool) int {
+	if e.keys != nil {
+		e.keys.Decode(values)
+	}
+	r := &e.row
+	for i, value := range values {
+		if e.config.Sink.Omits(logKeys[i]) {
+			continue
+		}
+		*r = Row{Offset: first + log.Offset(i), LogKey: logKeys[i]}
+		r.Err = e.encode(r, i, value)
+		if e.newSymbol != nil || !take(r) {
+			return i
+		}
+	}
+	return len(values)
+}
+
+// encode sets the record of r, which is row i of the decoded rows.
+func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
+	s := &e.config.Sink
+	if r.Record.Key, err = e.keyOf(i, r.LogKey); err != nil {
+		return err
+	}
+	switch {
+	case r.Record.Key != nil && s.Log == output.Results && output.IsWithdrawal(r.LogKey):
+	case e.values == nil:
+		r.Record.Value = value
+	default:
+		if e.value, err = e.values.Append(e.value[:0], e.withDetails(value, e.headers[i])); err != nil {
+			e.newSymbol = e.missingSymbol(err)
+			return err
+		}
+		r.Record.Value = e.value
+	}
+	if s.CarriesRecords() {
+		e.setHeaders(&r.Record, e.headers[i])
+	}
+	return nil
+}
+
+// withDetails returns a row with the details of its values. It is valid until the next call.
+func (e *Encoder) withDetails(row []byte, headers log.Headers) []byte {
+	details := output.Details(headers)
+	if details == nil {
+		return row
+	}
+	e.detailed = codecs.MergeDetails(e.detailed[:0], details, row)
+	return e.detailed
+}
