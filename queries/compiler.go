@@ -32,6 +32,7 @@ type compiler struct {
 	driver    func(to *sink.Target) sink.Driver
 	tables    *sqlcatalog.Catalog
 	writers   plan.WriterCheck
+	brokers   brokers
 	planned   plannedTables // nil outside a Trial
 }
 
@@ -39,7 +40,7 @@ type compiler struct {
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
-		Tables: c.presentTables(ctx), History: formatHistory{c.topics, c.catalogue},
+		Tables: c.presentTables(ctx), History: formatHistory{c.topics, c.catalogue}, Brokers: c.brokers,
 	}
 }
 

@@ -101,6 +101,9 @@ func (ed *editor) newVersion(
 		v, err = ed.compiler.versionOf(ctx, p, text)
 	}
 	if err == nil {
+		err = ed.compiler.brokers.prepare(ctx, p)
+	}
+	if err == nil {
 		v.Text = writtenText(body)
 		v.Formats, err = p.Pins(ctx)
 	}

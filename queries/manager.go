@@ -78,6 +78,8 @@ type ManagerConfig struct {
 	SourceProgress func(name string) (source.Progress, error)
 	// MirrorSources is nil if there are no Kafka sources. It needs SourceProgress.
 	MirrorSources MirrorSources
+	// SourceOrigin is source.Manager.Origin. It may be nil.
+	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
 	// ZoneBytes is snapshot.Config.ZoneBytes, which tests make small.
 	ZoneBytes int32
 	// Options apply to all jobs. They may be zero.

@@ -85,10 +85,15 @@ func touchedByVersion(v *catalogue.Query) (t Touched) {
 		return t
 	}
 	t = touchedBy(v.Parsed, v.Sinks)
-	for _, pin := range v.Formats {
-		if subject := formats.PinnedSubject(pin); subject != "" {
-			t.Subjects = append(t.Subjects, subject)
+	for i, pin := range v.Formats {
+		subject := formats.PinnedSubject(pin)
+		if subject == "" {
+			continue
 		}
+		if i >= len(v.Parsed.Topics()) && len(v.Sinks) > 0 {
+			subject = v.Sinks[0].Qualified(subject)
+		}
+		t.Subjects = append(t.Subjects, subject)
 	}
 	return t
 }

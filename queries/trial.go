@@ -31,6 +31,7 @@ func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats
 	trial := NewManager(c)
 	trial.catalogue.Inherit(m.catalogue)
 	trial.lifecycle.runsNoJobs, trial.compiler.planned = true, plannedTables{}
+	trial.compiler.brokers.dryRun = true
 	// A preview must not wait for a query that exists only here.
 	trial.previewer.env.awaitWriters = func(ctx context.Context, reads spec.Pinned) error {
 		ended, end := context.WithCancel(ctx)

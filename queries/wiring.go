@@ -43,6 +43,7 @@ func (m *Manager) wireRunning() {
 	m.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: m.catalogue, version: c.Version, formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.driver, tables: m.tables, writers: m.runner.writers,
+		brokers: brokers{catalogue: m.catalogue, version: c.Version, kinds: c.SinkKinds, origin: c.SourceOrigin},
 	}
 	m.cleaner = &cleaner{
 		node: c.node(), topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue, forgetView: m.Forget,

@@ -21,7 +21,7 @@ const codeIncompatible = "incompatible_schema"
 // Sink returns the format in which rows of a type are written to a topic. The spec may have a subject or the text of a
 // schema. Otherwise the schema is the newest version of "{topic}-value" if all rows of the type match it, or else one
 // that is derived from the type. A new schema must be compatible with the earlier versions of "{topic}-value";
-// RowFormat.Register registers it under this subject.
+// RowFormat.Register registers it under this subject. With spec.Keys, the subject is "{topic}-key".
 //
 // Errors are those of Source and the following faults: Unprocessable if the rows do not match the schema, or if no
 // schema can be derived from their type (it wraps the *codecs.MemberError); Conflict with the code
@@ -43,6 +43,8 @@ func (l *Library) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.
 		return nil, err
 	}
 	switch {
+	case spec.Keys:
+		err = f.keyed(ctx, fields)
 	case isText(spec.Schema):
 		err = f.written(ctx, fields)
 	case spec.Schema != "":
@@ -96,7 +98,7 @@ func misfit(err *codecs.MemberError) error {
 	return fault.New(fault.Unprocessable, CodeInvalid, "%w", err)
 }
 
-func (f *rowFormat) subjectName() string { return f.spec.Topic + "-value" }
+func (f *rowFormat) subjectName() string { return topicSubject(f.spec) }
 
 // existing selects the registered schema of the spec, or else that of the topic.
 func (f *rowFormat) existing(row *codecs.Type) error {

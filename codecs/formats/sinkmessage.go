@@ -99,6 +99,9 @@ func (f *rowFormat) named(ctx context.Context, row *codecs.Type) error {
 
 // derivedName returns the name for the type of a derived schema.
 func (f *rowFormat) derivedName() (namespace, name string) {
+	if f.spec.Keys {
+		return "", codecs.FieldName(f.subjectName())
+	}
 	if f.spec.Message == "" {
 		return "", codecs.FieldName(f.spec.Topic)
 	}

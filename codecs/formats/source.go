@@ -184,7 +184,7 @@ func (f *format) useVersion(v registry.Version) (err error) {
 // subjectOf returns the subject and version number of the schema that the spec selects.
 func subjectOf(spec codecs.FormatSpec) (subject string, number int, err error) {
 	if spec.Schema == "" {
-		return spec.Topic + "-value", registry.Latest, nil
+		return topicSubject(spec), registry.Latest, nil
 	}
 	return ParseSubject(spec.Schema)
 }

@@ -106,9 +106,7 @@ func Parse(e Entry, kinds sink.Kinds) *Query {
 	}
 	q.Parsed, q.Sinks = parsed, sinks
 	for i := range q.Sinks {
-		if at := len(parsed.Topics()); q.Sinks[i].Format.Name != "" && at < len(e.Formats) {
-			q.Sinks[i].Format.Pin = e.Formats[at]
-		}
+		q.Sinks[i].SetPins(e.Formats[min(len(parsed.Topics()), len(e.Formats)):])
 		if q.Sinks[i].Topic != "" && names.As03() { // up to release 0.3, a null key is left out
 			q.Sinks[i].AllKeys = false
 		}

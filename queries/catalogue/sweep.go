@@ -38,7 +38,7 @@ func (q *Query) KeyedSink() *sink.Sink {
 func (q *Query) AppendingSink() *sink.Sink {
 	for i := range q.Sinks {
 		s := &q.Sinks[i]
-		hasEvents := s.Topic != "" && !q.Parsed.Rows.HasView() // the key of an event replaces nothing
+		hasEvents := s.WritesRecords() && !q.Parsed.Rows.HasView() // the key of an event replaces nothing
 		if s.Log == output.Results && (!s.Keyed() || hasEvents) {
 			return s
 		}

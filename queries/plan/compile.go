@@ -100,7 +100,7 @@ func (n Names) rewrite(q *Query) []*relation.Node {
 // describe adds to a plan what its spec says besides the tree.
 func (p *Plan) describe(b *sinkBinder) {
 	q := b.spec
-	p.query, p.zones, p.sinkRows = q, b.zones, b.sinkRows
+	p.query, p.zones, p.sinkFormats = q, b.zones, b.sinkFormats
 	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
 	p.Notices = slices.Clone(q.Warnings)
 	p.Row, p.Traits = b.annotatedRow(), q.Traits

@@ -83,7 +83,7 @@ func sameColumns(old, next *stage) bool { return slices.Equal(old.stored(), next
 
 // hasSchema reports whether the schema of a sink may be derived from the output rows.
 func (p *Plan) hasSchema() bool {
-	return slices.ContainsFunc(p.Sinks, func(to sink.Sink) bool { return to.Format.Name != "" })
+	return slices.ContainsFunc(p.Sinks, func(to sink.Sink) bool { return to.HasSchema() })
 }
 
 // ranksAlike reports whether two steps compare rows in the same way, within the same rankings. A member counts as the

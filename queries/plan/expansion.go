@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/expr"
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/sqltable"
@@ -102,12 +103,12 @@ func (b *sinkBinder) statementReadsAny() bool {
 
 // noteLack sets sinkFit.lacks for the rows of a statement. Their jsonb fits any message when the query is created, so
 // the sink would otherwise skip each row that has an extension there.
-func (b *sinkBinder) noteLack(format codecs.FormatSpec) {
-	if _, hasExtensions := b.expansions(); b.fit == nil || !hasExtensions {
+func (b *sinkBinder) noteLack(formats sink.Formats, format codecs.FormatSpec) {
+	if _, hasExtensions := b.expansions(); b.fit == nil || !hasExtensions || format.Keys {
 		return
 	}
 	format.Schema = cmp.Or(format.Schema, format.Topic+"-value")
-	_, err := b.Formats.Sink(b.ctx, format, format.Passed)
+	_, err := formats.Sink(b.ctx, format, format.Passed)
 	member, is := errors.AsType[*codecs.MemberError](err)
 	b.fit.lacks = is && member.NoField
 }

@@ -43,6 +43,7 @@ func (p *Plan) Features() (needed []feature.Feature) {
 		need(feature.KeepKey, p.Sinks[0].KeptKey != sink.NoKeptKey)
 	}
 	for i := range p.Sinks {
+		need(feature.KafkaConnectors, p.Sinks[i].Connection != "")
 		need(feature.MessageChoice, p.Sinks[i].Format.Message != "")
 	}
 	return needed

@@ -78,7 +78,7 @@ func (c *catalog) namedFields() map[string][]codecs.Path {
 		c.named = map[string][]codecs.Path{}
 		n := c.Names
 		n.Formats = fieldRecorder{n.Formats, c.named}
-		n.History, n.Records, n.Sinks = nil, nil, nil
+		n.History, n.Records, n.Sinks, n.Brokers = nil, nil, nil, nil
 		n.bind(c.ctx, c.parsed)
 	}
 	return c.named

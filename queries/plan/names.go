@@ -50,6 +50,8 @@ type Names struct {
 	SinkKinds sink.Kinds
 	// Sinks checks the targets of new queries; nil: they are not checked.
 	Sinks SinkCheck
+	// Brokers is for sinks with a connection; nil: their brokers are not checked, and their formats not resolved.
+	Brokers Brokers
 	// Writers spares warnings about topics that queries write; nil: there are none.
 	Writers WriterCheck
 	// Others are the queries that a spec may read; nil: there are none. PresentRows may be nil too.

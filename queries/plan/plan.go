@@ -56,9 +56,9 @@ type Plan struct {
 	labelsSeen    LabelsSeen                                     // see ConsiderLabels
 	upstreamPaths func(topic string, streams bool) []codecs.Path // likewise; may be nil
 
-	query    *Query           // with types
-	zones    codecs.ZoneRules // see Zones
-	sinkRows codecs.RowFormat // writes the rows for the sink of the results; nil = they are JSON
+	query       *Query             // with types
+	zones       codecs.ZoneRules   // see Zones
+	sinkFormats []codecs.RowFormat // of the sink of the results, in the order of sink.Target.SetPins
 }
 
 // Topics returns the names of the topics that the query reads.

@@ -17,17 +17,14 @@ import (
 )
 
 // sinkFormat resolves the format of a sink.
-func (b *sinkBinder) sinkFormat(s *sink.Sink) {
+func (b *sinkBinder) sinkFormat(s *sink.Sink, formats sink.Formats) {
 	if s.Format.Name == "" {
 		return
 	}
-	if b.Formats == nil {
+	if formats == nil {
 		b.Add(b.spec.Sink.Member("format"), fault.Unprocessable, spec.CodeUnsupported,
 			"format %q is not available in this version", s.Format.Name)
 		return
-	}
-	if at := len(b.spec.Topics()); at < len(b.Pins) {
-		s.Format.Pin = b.Pins[at]
 	}
 	s.Format.SchemasOf = b.SchemasOf
 	row := codecs.UnknownType()
@@ -37,7 +34,7 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 		return // the schema may be derived from the rows, whose type is unknown because of a problem
 	}
 	at := cmp.Or(b.spec.Sink.Member("schema"), b.spec.Sink.Member("format"))
-	f, err := b.formatFor(s, row)
+	f, err := b.formatFor(formats, s.Format, row, func(t *codecs.Type) *codecs.Type { return b.withWithdrawals(s, t) })
 	var member *codecs.MemberError
 	switch {
 	case errors.As(err, &member):
@@ -47,7 +44,11 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 		b.addFault(cmp.Or(messageNode(b.spec.Sink, err), at), err)
 		return
 	}
-	b.sinkRows = f
+	b.addFormat(f)
+}
+
+func (b *sinkBinder) addFormat(f codecs.RowFormat) {
+	b.sinkFormats = append(b.sinkFormats, f)
 	if notice := f.Notice(); notice != "" {
 		b.warnings = append(b.warnings, notice)
 	}
@@ -55,9 +56,12 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 
 // formatFor returns the format in which a sink writes rows of a type. The types in envelopes are used only if there is
 // no format without them: they change with the table, and a schema that exists must not be refused for them. The
-// same holds for the types within the jsonb columns of a statement.
-func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowFormat, err error) {
-	types, format := []*codecs.Type{row}, s.Format
+// same holds for the types within the jsonb columns of a statement. written converts the type of a row to that of the
+// value or the key.
+func (b *sinkBinder) formatFor(
+	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, written func(*codecs.Type) *codecs.Type,
+) (f codecs.RowFormat, err error) {
+	types := []*codecs.Type{row}
 	format.Hints = b.sinkHints(format, row)
 	if b.Found() == 0 && !b.spec.Flawed {
 		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
@@ -66,11 +70,11 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 		if b.spec.Statement != nil {
 			all, nested := b.passedRows(b.spec.Statement.Query)
 			types = append(types, nested)
-			format.Passed = b.withWithdrawals(s, all)
-			b.noteLack(format)
+			format.Passed = written(all)
+			b.noteLack(formats, format)
 		}
 		for i := range types {
-			types[i] = b.withWithdrawals(s, types[i])
+			types[i] = written(types[i])
 		}
 	}
 	if format.KeepTypes { // the most exact type comes first
@@ -80,8 +84,8 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 		slices.Reverse(types)
 	}
 	for _, t := range types {
-		if f, err = b.Formats.Sink(b.ctx, format, t); err == nil {
-			return f, nil
+		if f, err = formats.Sink(b.ctx, format, t); err == nil || fault.Retryable(err) {
+			return f, err
 		}
 	}
 	for _, t := range types {
@@ -89,7 +93,7 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 		if format.Name != codecs.FormatProtobuf || arrays == nil {
 			continue
 		}
-		if f, err := b.Formats.Sink(b.ctx, format, dense); err == nil {
+		if f, err := formats.Sink(b.ctx, format, dense); err == nil {
 			b.warnings = append(b.warnings, "Protobuf has no null in lists, so the sink skips rows with a null element in "+
 				strings.Join(arrays, ", "))
 			return f, nil
@@ -196,7 +200,7 @@ func (b *sinkBinder) memberNode(path string) *spec.Node {
 	return nil
 }
 
-// Pins returns texts that select the formats of the sources, and after them that of the sink, again later, see Names.
+// Pins returns texts that select the formats of the sources, and after them those of the sink, again later, see Names.
 // It registers a schema that was derived for the sink.
 func (p *Plan) Pins(ctx context.Context) ([]string, error) {
 	var pins []string
@@ -205,14 +209,14 @@ func (p *Plan) Pins(ctx context.Context) ([]string, error) {
 			pins = append(pins, f.Pin())
 		}
 	}
-	if p.sinkRows == nil {
-		return pins, nil
+	for _, f := range p.sinkFormats {
+		pin, err := f.Register(ctx)
+		if err != nil {
+			return nil, noRegistration(err)
+		}
+		pins = append(pins, pin)
 	}
-	pin, err := p.sinkRows.Register(ctx)
-	if err != nil {
-		return nil, noRegistration(err)
-	}
-	return append(pins, pin), nil
+	return pins, nil
 }
 
 // noRegistration explains why the schema of the sink cannot be registered.

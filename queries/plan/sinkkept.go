@@ -19,7 +19,7 @@ import (
 
 // bindKeptKey resolves "key": "key()" in a sink to a topic. It returns false if the sink has another key.
 func bindKeptKey(q *Query, semantics Semantics, s *sink.Sink, r *spec.Reader) bool {
-	if s.Topic == "" || s.Keys == nil {
+	if !s.WritesRecords() || s.Keys == nil {
 		return false
 	}
 	key := &s.Keys[0]

@@ -263,7 +263,7 @@ func memberField(name string) spec.Field {
 	return spec.Field{Text: name, Path: codecs.MemberPath(name)}
 }
 
-// keyText returns the JSON of the "key" of a sink that consists of some fields. That of a topic cannot be a list.
+// keyText returns the JSON of the "key" of a sink that consists of some fields. A topic's text key is no list.
 func keyText(to *sink.Sink, fields []spec.Field) string {
 	var texts, paths []string
 	for _, f := range fields {
@@ -272,7 +272,7 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 	switch {
 	case len(fields) == 1:
 		return texts[0]
-	case to.Topic != "":
+	case to.WritesRecords() && to.KeyFormat.Name == "":
 		return strconv.Quote("[" + strings.Join(paths, ", ") + "]")
 	}
 	return "[" + strings.Join(texts, ", ") + "]"

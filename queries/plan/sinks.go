@@ -39,7 +39,8 @@ func (n Names) sinksOf(q *Query, r *spec.Reader) (sinks []sink.Sink) {
 		}
 		taken[to.Topic] = true
 		s := sink.Sink{Log: of, Target: to, Members: q.Rows.Members}
-		s.Follow = to.Topic != "" && (of != output.Results || followsPartitions(q))
+		byKey := to.Connection != "" && to.Keys != nil
+		s.Follow = to.WritesRecords() && !byKey && (of != output.Results || followsPartitions(q))
 		rows := q.Rows
 		if of == output.Results {
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
@@ -49,6 +50,7 @@ func (n Names) sinksOf(q *Query, r *spec.Reader) (sinks []sink.Sink) {
 			bindKey(q, n.Semantics, &s, r)
 		}
 		checkKeptHeaders(q, &s, r)
+		checkKeyFields(&s, r)
 		checkNeeds(&s, r)
 		sinks = append(sinks, s)
 	}
@@ -154,10 +156,10 @@ type sinkBinder struct {
 	*catalog
 	spec *Query // with types
 
-	sinks    []sink.Sink
-	sinkRows codecs.RowFormat // see Plan.sinkRows
-	warnings spec.Warnings
-	notices  spec.Warnings // see Plan.Notices
+	sinks       []sink.Sink
+	sinkFormats []codecs.RowFormat // see Plan.sinkFormats
+	warnings    spec.Warnings
+	notices     spec.Warnings // see Plan.Notices
 }
 
 // bindSinks resolves the sinks of the query. Missing topics are created later.
@@ -169,7 +171,12 @@ func (b *sinkBinder) bindSinks() {
 		if s.Log != output.Results {
 			continue
 		}
-		b.sinkFormat(s)
+		s.SetPins(b.Pins[min(len(b.spec.Topics()), len(b.Pins)):])
+		if s.Connection != "" {
+			b.bindBroker(s)
+			continue
+		}
+		b.sinkFormat(s, b.Formats)
 		b.warnLongNames(s)
 		if s.Keyed() && s.Keys == nil && !b.spec.Flawed && b.Found() == 0 {
 			s.Identity = b.rowIdentity()

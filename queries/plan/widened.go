@@ -25,7 +25,7 @@ func (p *Plan) IsStateless() bool {
 // ContinuesWidened reports whether a query can continue with the state of an old plan. That has the same spec, and its
 // columns may have had narrower types.
 func (p *Plan) ContinuesWidened(old *Plan) bool {
-	hasSchema := slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Parquet || s.Format.Name != "" })
+	hasSchema := slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Parquet || s.HasSchema() })
 	if hasSchema && p.StaticTypes && !tablechange.RowsAlike(old.Row, p.Row) {
 		return false
 	}

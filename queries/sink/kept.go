@@ -29,9 +29,24 @@ func IdentityKey(logKey []byte) []byte {
 	return []byte(nullKey)
 }
 
+// KeyTranslator is implemented by the RowKeys of a target in which kept keys have other bytes than in this cluster.
+type KeyTranslator interface {
+	// Translate returns the key in the target, which is valid until the next call.
+	Translate(kept []byte) ([]byte, error)
+}
+
 // identityKeys implements RowKeys with IdentityKey.
-type identityKeys [][]byte
+type identityKeys struct {
+	logKeys    [][]byte
+	translator KeyTranslator // may be nil
+}
 
 func (identityKeys) Decode([][]byte) {}
 
-func (k identityKeys) Key(row int) ([]byte, error) { return IdentityKey(k[row]), nil }
+func (k identityKeys) Key(row int) ([]byte, error) {
+	key := IdentityKey(k.logKeys[row])
+	if k.translator == nil {
+		return key, nil
+	}
+	return k.translator.Translate(key)
+}

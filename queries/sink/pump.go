@@ -49,6 +49,9 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	}()
 	p.lease = p.config.Admission.NewLease()
 	defer p.lease.Close()
+	if w, ok := p.writer.(Closer); ok {
+		defer w.Close()
+	}
 	logs := p.config.Logs
 	if err := output.Open(ctx, logs, p.config.LogTopic(), p.config.Shard); err != nil {
 		return err

@@ -213,7 +213,8 @@ func (s *Sweep) read(
 		func(first log.Offset, values, logKeys [][]byte) {
 			keys := l.keys
 			if l.version.Sink.KeptKey == KeyInIdentity {
-				keys = identityKeys(logKeys)
+				translator, _ := keys.(KeyTranslator)
+				keys = identityKeys{logKeys, translator}
 			} else if keys == nil {
 				keys = groupKeys(logKeys)
 			}

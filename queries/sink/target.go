@@ -19,12 +19,15 @@ type Target struct {
 	Address string
 	// Topic or Namespace is what it writes in this cluster. Both are "" for a target outside.
 	Topic, Namespace string
+	// Connection names the broker outside of the cluster that has the topic Format.Topic, see BrokerDriver.
+	Connection string
 	// InFiles means that each change is added to the files in Folder, which is "" for the name of the query. Parquet
 	// means that they have that format, whose readers expect one type for each column.
 	InFiles, Parquet bool
 	Folder           string
 	Keys             []spec.Field      // parts of the key, as written
 	Format           codecs.FormatSpec // of the rows; without a Name they are JSON
+	KeyFormat        codecs.FormatSpec // of a record of the Keys; without a Name the key is text
 	Refuses          bool              // rows that it refuses become dead letters of the query
 	// Urgent means that the receiver acts on each row, as on an alarm. So the query commits before others on a busy node.
 	Urgent bool
@@ -50,6 +53,9 @@ type Target struct {
 func (t *Target) Guarded(query string) string {
 	if t.InFiles {
 		return cmp.Or(t.Folder, query)
+	}
+	if t.Connection != "" {
+		return t.Qualified(t.Format.Topic)
 	}
 	return cmp.Or(t.Topic, t.Namespace)
 }
@@ -95,10 +101,12 @@ func (s *Sink) Keyed() bool {
 }
 
 // HasTypes reports whether the target stores each member with a type.
-func (s *Sink) HasTypes() bool { return s.Columns || s.Parquet || s.Format.Name != "" }
+func (s *Sink) HasTypes() bool { return s.Columns || s.Parquet || s.HasSchema() }
 
 // StoresDigits reports whether the target stores a decimal with a fixed number of digits.
-func (s *Sink) StoresDigits() bool { return s.Parquet || s.Format.Name == codecs.FormatAvro }
+func (s *Sink) StoresDigits() bool {
+	return s.Parquet || s.Format.Name == codecs.FormatAvro || s.KeyFormat.Name == codecs.FormatAvro
+}
 
 // Rows returns a name for the rows that are written, for messages.
 func (s *Sink) Rows() string {
@@ -126,8 +134,11 @@ func (s *Sink) Text() string {
 		text += ", key " + strings.Join(parts, "/")
 	case s.KeptKey != NoKeptKey:
 		text += ", key key()"
-	case s.Topic != "" && !s.Follow:
+	case s.WritesRecords() && !s.Follow:
 		text += ", partition 0"
+	}
+	if s.KeyFormat.Name != "" {
+		text += " in " + s.KeyFormat.Name
 	}
 	if s.OmitsWithdrawals {
 		text += ", without withdrawals"
@@ -143,6 +154,9 @@ func (s *Sink) Detail() map[string]any {
 	detail := map[string]any{s.Kind: s.Name}
 	if s.Format.Name != "" {
 		detail["format"] = s.Format.Name
+	}
+	if s.KeyFormat.Name != "" {
+		detail["key_format"] = s.KeyFormat.Name
 	}
 	if s.OmitsWithdrawals {
 		detail[Withdrawals.Name] = false

@@ -20,7 +20,7 @@ type Driver interface {
 }
 
 // Writer writes a log to its target. One goroutine calls it, and drops it after any error but ErrDiverged. It may also
-// be a ClusterWriter, a KeyedWriter, a RoundWriter or a Verifier.
+// be a ClusterWriter, a KeyedWriter, a RoundWriter, a Verifier or a Closer.
 type Writer interface {
 	// Open loads the stored progress, or starts at the first row.
 	Open(ctx context.Context) error
@@ -60,6 +60,12 @@ type Verifier interface {
 	NextVerification() <-chan time.Time
 	// Verify returns a retryable error if the target has lost rows. The next pump writes them again.
 	Verify(ctx context.Context) error
+}
+
+// Closer is a writer with connections of its own.
+type Closer interface {
+	// Close is called before the writer is dropped, even if it is not open.
+	Close()
 }
 
 // Limits of one write. A single row may exceed them.

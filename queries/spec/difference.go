@@ -40,6 +40,7 @@ var paceMembers = []string{"idle_timeout", "idle_advance", "max_ahead"}
 // keeps its position when they change.
 var deliveryMembers = map[string][]string{
 	"files":   {"every", "max_bytes"},
+	"kafka":   {"delivery"},
 	"webhook": {"webhook", "headers", "secret_env", "batch"},
 }
 

@@ -11,20 +11,13 @@ import (
 	"leat/log"
 	"leat/queries/results/output"
 	"leat/queries/sink"
-	"leat/queries/sink/remote"
 )
 
 // Seal retires the progress, so that no pump opens it again, and then moves the position beyond all rows, for pumps
 // that are open.
 func (t *tableWriter) Seal(ctx context.Context, v *sink.Version) error {
-	old := tableWriter{Writer: remote.Writer{Config: t.Config}}
-	old.ID, old.Shard = v.ID, v.Shard
-	found, err := old.Load()
-	if err == nil {
-		err = remote.Retire(ctx, t.Docs, v.Shard, v.ID, t.DeadLetters)
-	} else if found && old.Retired() {
-		err = nil
-	}
+	retired, err := t.RetireVersion(ctx, v)
+	old := tableWriter{Writer: retired}
 	if err != nil || old.Saved.Run == "" {
 		return err
 	}

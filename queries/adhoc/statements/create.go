@@ -317,7 +317,7 @@ func (e *execution) checkQueryName(
 	case there.kind != "" && replace:
 		return false, errTaken(name).
 			WithHint("It is a %s, which has to be dropped first.", strings.ToLower(string(there.kind)))
-	case there.kind != "" || isTopic && sink["topic"] != name:
+	case there.kind != "" || isTopic && (sink["topic"] != name || sink["kafka"] != nil):
 		return false, errTaken(name)
 	}
 	return false, nil

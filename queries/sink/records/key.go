@@ -1,10 +1,57 @@
 package records
 
 import (
+	"context"
+	"fmt"
+
 	"leat/codecs"
 	"leat/operators"
 	"leat/queries/sink"
 )
+
+// NewKeys returns the keys that a sink computes, in their format. formats may be nil if they have no schema.
+func NewKeys(ctx context.Context, s *sink.Sink, formats sink.Formats) (sink.RowKeys, error) {
+	if s.KeyFormat.Name == "" {
+		return TextKeys(s), nil
+	}
+	k := &schemaKeys{KeyReader: sink.NewKeyReader(s)}
+	for _, field := range s.Keys {
+		k.names = append(k.names, codecs.FieldName(field.Text))
+	}
+	f, err := formats.Sink(ctx, s.KeyFormat, codecs.UnknownType())
+	if err == nil {
+		k.encoder, err = f.Writer(nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("write the keys of topic %q: %w", s.KeyFormat.Topic, err)
+	}
+	return k, nil
+}
+
+// schemaKeys are records with a field for each part of the key.
+type schemaKeys struct {
+	*sink.KeyReader
+	names     []string // of the fields
+	encoder   codecs.RowWriter
+	text, buf []byte
+}
+
+func (k *schemaKeys) Key(row int) (_ []byte, err error) {
+	k.text = append(k.text[:0], '{')
+	for part, name := range k.names {
+		v, err := k.Part(row, part)
+		if err != nil {
+			return nil, err
+		}
+		k.text = append(codecs.AppendJSONString(k.text, name), ':')
+		k.text = append(codecs.AppendJSON(k.text, v), ',')
+	}
+	k.text[len(k.text)-1] = '}'
+	if k.buf, err = k.encoder.Append(k.buf[:0], k.text); err != nil {
+		return nil, fmt.Errorf("the key: %w", err)
+	}
+	return k.buf, nil
+}
 
 // textKeys are record keys without a schema.
 type textKeys struct {

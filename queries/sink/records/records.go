@@ -40,10 +40,12 @@ type Encoder struct {
 }
 
 // NewEncoder returns the encoder of a sink. formats may be nil if the sink has no schema.
-func NewEncoder(ctx context.Context, c sink.Config, formats sink.Formats) (*Encoder, error) {
+func NewEncoder(ctx context.Context, c sink.Config, formats sink.Formats) (_ *Encoder, err error) {
 	e := &Encoder{config: c, formats: formats}
 	if c.Sink.Key != nil {
-		e.keys = TextKeys(&c.Sink)
+		if e.keys, err = NewKeys(ctx, &c.Sink, formats); err != nil {
+			return nil, err
+		}
 	}
 	return e, e.openFormat(ctx)
 }

@@ -40,6 +40,8 @@ type Progress struct {
 	Unwritten *log.Offset `json:"unwritten,omitempty"`
 	// Retired is the last sink.Config.DeadLetters whose log has got its end, see Retire. IDs grow.
 	Retired string `json:"retired,omitempty"`
+	// PositionsFrom is an offset in Kafka's topic of positions. No record before it has a position beyond From.
+	PositionsFrom int64 `json:"positions_from,omitempty"`
 	// Diverged means that the data or the table was restored from a backup or that the table was emptied, and that the
 	// target has not been swept since.
 	Diverged bool `json:"diverged,omitempty"`
@@ -91,6 +93,19 @@ func (t *Writer) Load() (found bool, err error) {
 // Retired reports whether the log for the dead letters has got its end.
 func (t *Writer) Retired() bool {
 	return cmp.Or(cmp.Compare(len(t.DeadLetters), len(t.Saved.Retired)), cmp.Compare(t.DeadLetters, t.Saved.Retired)) <= 0
+}
+
+// RetireVersion keeps pumps from opening or storing the progress of a discarded version, and returns that progress.
+func (t *Writer) RetireVersion(ctx context.Context, v *sink.Version) (Writer, error) {
+	old := Writer{Config: t.Config}
+	old.ID, old.Shard = v.ID, v.Shard
+	found, err := old.Load()
+	if err == nil {
+		err = Retire(ctx, t.Docs, v.Shard, v.ID, t.DeadLetters)
+	} else if found && old.Retired() {
+		err = nil
+	}
+	return old, err
 }
 
 // Restored reports whether the data was restored from a backup since the progress was written.

@@ -1,0 +1,106 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Brokers reaches the brokers and the schema registries of sinks that have a sink.Target.Connection.
+type Brokers interface {
+	// Probe returns the reason why a new query could not write to its sink. inputs are the topics from which its rows come.
+	Probe(ctx context.Context, query string, s *sink.Sink, inputs []string) (warnings []string, err error)
+	// Formats returns the formats in which a query writes to a target.
+	Formats(query string, to *sink.Target) sink.Formats
+}
+
+// bindBroker checks a sink with a connection, and resolves its formats. It makes no request for a query with pins,
+// which has to run while the registry is down.
+func (b *sinkBinder) bindBroker(s *sink.Sink) {
+	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.spec.Flawed {
+		return
+	}
+	if b.Sinks != nil {
+		warnings, err := b.Brokers.Probe(b.ctx, b.spec.Name, s, b.inputTopics())
+		if err != nil {
+			b.Add(b.spec.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeInvalid, "%v", err)
+			return
+		}
+		b.warnings = append(b.warnings, warnings...)
+	}
+	formats := b.Brokers.Formats(b.spec.Name, &s.Target)
+	b.sinkFormat(s, formats)
+	if s.KeyFormat.Name != "" && b.Found() == 0 {
+		b.keyFormat(s, formats)
+	}
+}
+
+// inputTopics returns the topics that the query reads, also through other queries.
+func (b *sinkBinder) inputTopics() (topics []string) {
+	for _, s := range b.spec.Topics() {
+		topics = append(topics, s.Topic)
+	}
+	for i := range b.spec.Reads {
+		topics = append(topics, b.spec.Reads[i].Topics...)
+	}
+	return topics
+}
+
+// keyFormat resolves the format of the keys of a sink.
+func (b *sinkBinder) keyFormat(s *sink.Sink, formats sink.Formats) {
+	at := b.spec.Sink.Member("key_format")
+	keyOf := func(row *codecs.Type) *codecs.Type { return keyType(s, row) }
+	f, err := b.formatFor(formats, s.KeyFormat, rowTypeOf(b.spec), keyOf)
+	if member, is := errors.AsType[*codecs.MemberError](err); is {
+		b.noPlace(at, s.KeyFormat.Name, member)
+	} else if err != nil {
+		b.addFault(at, err)
+	} else {
+		b.addFormat(f)
+	}
+}
+
+// keyType returns the type of a record with the key fields of a row. Enums become strings, because a new symbol would
+// change the schema ID in all keys.
+func keyType(s *sink.Sink, row *codecs.Type) *codecs.Type {
+	key := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
+	for _, field := range s.Keys {
+		path := field.Path
+		if slices.Contains(s.Members, field.Text) {
+			path = codecs.MemberPath(field.Text)
+		}
+		t, err := row.At(path)
+		if err != nil {
+			t = codecs.UnknownType()
+		}
+		key.Fields = append(key.Fields, codecs.TypeField{Name: field.Text, Type: withoutEnums(t)})
+	}
+	return key
+}
+
+func withoutEnums(t *codecs.Type) *codecs.Type {
+	if !t.Contains(func(t *codecs.Type) bool { return t.Enum != nil }) {
+		return t
+	}
+	stored, annotations := t.StoredWithAnnotations()
+	for at, a := range annotations {
+		a.Enum = nil
+		annotations[at] = a
+	}
+	return stored.TypeWithAnnotations(annotations)
+}
+
+// checkKeyFields reports the parts of a key with a schema that have no name for their field.
+func checkKeyFields(s *sink.Sink, r *spec.Reader) {
+	for _, key := range s.Keys {
+		if s.KeyFormat.Name != "" && (s.KeptKey != sink.NoKeptKey || key.Expr != "" && !slices.Contains(s.Members, key.Text)) {
+			r.Invalid(key.At, `with "key_format", the key consists of fields of the output row, and %q is none: select it `+
+				`under a name, or remove "key_format"`, key.Text)
+		}
+	}
+}
