@@ -31,7 +31,7 @@ type Client struct {
 // NewClient returns a client with an IP address of its own.
 func (c *Cluster) NewClient(name string) *Client {
 	c.clients++
-	host := c.Net.Boot(fmt.Sprintf("127.1.%d.%d", c.clients/256, c.clients%256))
+	host := c.Net.Boot(fmt.Sprintf("127.%d.%d.%d", 1+c.subnet, c.clients/256, c.clients%256))
 	return &Client{
 		Name: name, Host: host, Rand: rand.New(rand.NewPCG(c.Rand.Uint64(), 0)), Header: http.Header{},
 		HTTP:    &http.Client{Timeout: RequestTimeout, Transport: &http.Transport{DialContext: host.DialContext}},

@@ -33,6 +33,7 @@ type Cluster struct {
 	CrashWithin int64
 
 	configure []func(*server.Settings)
+	subnet    int // tells the addresses of clusters on one network apart
 	clients   int
 	workers   workers
 
@@ -43,6 +44,17 @@ type Cluster struct {
 // New returns a cluster whose nodes have not been started. configure changes the settings of each node.
 func New(t *testing.T, seed uint64, nodes int, configure ...func(*server.Settings)) *Cluster {
 	c := &Cluster{T: t, Net: simnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 2)), CrashWithin: 20}
+	return c.found(nodes, configure)
+}
+
+// Neighbor is like New for a second cluster on the network of c.
+func (c *Cluster) Neighbor(nodes int, configure ...func(*server.Settings)) *Cluster {
+	other := &Cluster{T: c.T, Net: c.Net, Rand: c.Rand, CrashWithin: c.CrashWithin, subnet: c.subnet + 1}
+	return other.found(nodes, configure)
+}
+
+// found adds the founders of a new cluster.
+func (c *Cluster) found(nodes int, configure []func(*server.Settings)) *Cluster {
 	var founders []string
 	for range nodes {
 		n := c.AddNode()
@@ -63,11 +75,17 @@ func New(t *testing.T, seed uint64, nodes int, configure ...func(*server.Setting
 func Start(t *testing.T, seed uint64, nodes int, configure ...func(*server.Settings)) *Cluster {
 	t.Helper()
 	c := New(t, seed, nodes, configure...)
+	c.StartAll()
+	return c
+}
+
+// StartAll starts all nodes, and waits until they are ready.
+func (c *Cluster) StartAll() {
+	c.T.Helper()
 	for _, n := range c.Nodes() {
 		n.Start()
 	}
 	c.AwaitReady()
-	return c
 }
 
 // AddNode adds a machine with an empty disk to the nodes that clients know. It is neither a member nor started.

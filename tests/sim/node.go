@@ -34,8 +34,9 @@ const (
 // Node is a machine that runs "leat serve".
 type Node struct {
 	ID, IP string
-	// Settings apply from the next Start.
+	// Settings and Env apply from the next Start.
 	Settings server.Settings
+	Env      map[string]string
 	Clock    *Clock
 	// Disk is replaced by Kill and CutPower.
 	Disk *Disk
@@ -61,7 +62,7 @@ type process struct {
 
 func newNode(c *Cluster, number int) *Node {
 	n := &Node{
-		ID: fmt.Sprint("n", number), IP: fmt.Sprint("127.0.0.", number), cluster: c,
+		ID: fmt.Sprint("n", number), IP: fmt.Sprintf("127.0.%d.%d", c.subnet, number), cluster: c,
 		Clock: new(Clock), Disk: newDisk(crashfs.New(c.Rand.Uint64())),
 	}
 	n.Settings = server.Settings{
@@ -122,7 +123,7 @@ func (n *Node) Exited() (exited bool, reason error) {
 }
 
 func (n *Node) serve(ctx context.Context, settings server.Settings, logger *slog.Logger) error {
-	getenv := func(string) string { return "" }
+	getenv := func(name string) string { return n.Env[name] }
 	ask := func(context.Context, string) (*membership.Invitation, error) { return n.invitation, nil }
 	if err := settings.FindMembership(ctx, getenv, ask); err != nil {
 		return err
