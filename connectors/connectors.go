@@ -5,8 +5,10 @@ package connectors
 import (
 	"cmp"
 
+	"leat/codecs/formats"
 	"leat/connectors/kafkaconn"
 	"leat/connectors/sinks/files"
+	"leat/connectors/sinks/kafka"
 	"leat/connectors/sinks/postgres"
 	"leat/connectors/sinks/webhook"
 	"leat/connectors/sources/cdc"
@@ -23,6 +25,8 @@ type Outside struct {
 	Postgres *postgres.Databases // for sinks and sources
 	Files    *files.Places
 	Kafka    *kafkaconn.Connections // for sinks and sources
+	// Schemas is the registry of this cluster, from which sinks to Kafka copy the schemas of keys.
+	Schemas formats.Schemas
 }
 
 // SinkKinds returns all kinds of sinks, with drivers that reach these systems. Messages and completion list the kinds
@@ -34,6 +38,7 @@ func (o Outside) SinkKinds() sink.Kinds {
 		webhook.Kind.With(cmp.Or(o.Webhooks, &webhook.Receivers{})),
 		postgres.Kind.With(o.Postgres),
 		files.Kind.With(o.Files),
+		kafka.Kind.With(kafka.Driver{Connections: o.Kafka, Schemas: o.Schemas}),
 	}
 }
 

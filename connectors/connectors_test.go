@@ -14,6 +14,7 @@ func TestDriversWithoutSettings(t *testing.T) {
 		`{"kv":"out","key":"k"}`:           true,
 		`{"webhook":"http://127.0.0.1/x"}`: false,
 		`{"postgres":"db","table":"out"}`:  false,
+		`{"kafka":"prod","topic":"out"}`:   false,
 		`{"files":"lake"}`:                 false,
 	} {
 		query := `{"name":"q","source":{"topic":"in"},"sink":` + member + `}`

@@ -19,8 +19,11 @@ func TestManual(t *testing.T) {
 	all := SinkKinds()
 	for i := range all {
 		name := "sinks.md"
-		if all[i].Selector() == "files" {
+		switch all[i].Selector() {
+		case "files":
 			name = "out.md"
+		case "kafka":
+			name = "kafka.md"
 		}
 		pages[name] = append(pages[name], &all[i])
 	}

@@ -65,6 +65,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	}
 	name := cmp.Or(c.NodeID, "1") // a lone node needs no --node-id
 	subjects := registry.New(own.Documents, registry.Limits{})
+	c.outside.Schemas = subjects
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, c.Machine, logger)
 	e.wireLocalStores(c, logger.With("component", "queries"))

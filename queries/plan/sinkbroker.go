@@ -13,7 +13,7 @@ import (
 
 // Brokers reaches the brokers and the schema registries of sinks that have a sink.Target.Connection.
 type Brokers interface {
-	// Probe returns the reason why a new query could not write to its sink. inputs are the topics from which its rows come.
+	// Probe returns the reason why a new query could not write to its sink. inputs are the topics that it reads.
 	Probe(ctx context.Context, query string, s *sink.Sink, inputs []string) (warnings []string, err error)
 	// Formats returns the formats in which a query writes to a target.
 	Formats(query string, to *sink.Target) sink.Formats
@@ -98,7 +98,8 @@ func withoutEnums(t *codecs.Type) *codecs.Type {
 // checkKeyFields reports the parts of a key with a schema that have no name for their field.
 func checkKeyFields(s *sink.Sink, r *spec.Reader) {
 	for _, key := range s.Keys {
-		if s.KeyFormat.Name != "" && (s.KeptKey != sink.NoKeptKey || key.Expr != "" && !slices.Contains(s.Members, key.Text)) {
+		isComputed := key.Expr != "" && !slices.Contains(s.Members, key.Text)
+		if s.KeyFormat.Name != "" && (isComputed || s.KeptKey != sink.NoKeptKey) {
 			r.Invalid(key.At, `with "key_format", the key consists of fields of the output row, and %q is none: select it `+
 				`under a name, or remove "key_format"`, key.Text)
 		}

@@ -1,0 +1,102 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"leat/codecs/formats"
+	"leat/connectors/kafkaconn"
+	"leat/queries/sink"
+	"leat/queries/sink/remote"
+)
+
+// setupTimeout limits a step that finds or creates topics, or gets a producer ID.
+const setupTimeout = 15 * time.Second
+
+// Driver writes to the Kafka clusters of a node. The zero value has none.
+type Driver struct {
+	Connections *kafkaconn.Connections
+	// Schemas is Leat's own registry, to which the schema IDs in kept keys refer.
+	Schemas formats.Schemas
+}
+
+var _ sink.BrokerDriver = Driver{}
+
+// Check implements sink.Driver.
+func (d Driver) Check(to *sink.Target, _ []sink.Target) error {
+	_, err := d.Connections.Get(to.Connection)
+	return err
+}
+
+// Writer implements sink.Driver.
+func (d Driver) Writer(c sink.Config) sink.Writer {
+	return &writer{Writer: remote.Writer{Config: c}, driver: d, maxBytes: batchBytes}
+}
+
+// Formats implements sink.BrokerDriver.
+func (d Driver) Formats(to *sink.Target) sink.Formats {
+	return registryFormats{d.Connections, to.Connection}
+}
+
+// Probe implements sink.BrokerDriver.
+func (d Driver) Probe(ctx context.Context, query string, s *sink.Sink) (warnings []string, err error) {
+	connection, err := d.Connections.Get(s.Connection)
+	if err != nil {
+		return nil, err
+	}
+	if warnings, err = connection.Check(ctx); err != nil {
+		return nil, err
+	}
+	if registry := connection.Registry(); registry != nil && s.HasSchema() {
+		if err := registry.Ping(ctx); err != nil {
+			return nil, err
+		}
+	}
+	p, err := newProducer(connection, s, transactionalID(query, "probe"))
+	if err != nil {
+		return nil, err
+	}
+	defer p.close()
+	if err := probeTopics(ctx, p.topics, s); err != nil {
+		return nil, err
+	}
+	err = p.fence(ctx)
+	if err != nil && isTransactional(s) {
+		err = fmt.Errorf(`%w; "delivery": %q needs no transactions`, err, atLeastOnce)
+	}
+	return warnings, err
+}
+
+func probeTopics(ctx context.Context, t topics, s *sink.Sink) error {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	for _, topic := range topicsOf(s) {
+		if err := t.probe(ctx, topic); err != nil {
+			return err
+		}
+	}
+	config, err := t.loadConfig(ctx, s.Format.Topic)
+	if config.compacted && s.Keys == nil {
+		return errors.New(`the topic is compacted, so its records need keys: give the sink a "key"`)
+	}
+	return err
+}
+
+// Prepare implements sink.BrokerDriver.
+func (d Driver) Prepare(ctx context.Context, s *sink.Sink) error {
+	connection, err := d.Connections.Get(s.Connection)
+	if err != nil {
+		return err
+	}
+	client, err := connection.NewClient()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return topics{connection, client}.ensureAll(ctx, s)
+}
+
+// transactionalID begins with a fixed text and the name of the query, so that an ACL can name either as a prefix.
+func transactionalID(query, run string) string { return "leat-" + query + "-" + run }

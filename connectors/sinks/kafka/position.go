@@ -1,0 +1,161 @@
+package kafka
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/connectors/kafkaconn"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/sink"
+)
+
+// positionsTopic has the positions of all sinks in its partition 0.
+const positionsTopic = "leat_sinks"
+
+// position is the value of a record in positionsTopic, whose key is the transactional ID.
+type position struct {
+	Next log.Offset `json:"next"` // the first row that has not been written
+	// Skipped has the rows that the transaction has left out. They become dead letters before the next transaction.
+	Skipped []sink.Skip `json:"skipped,omitempty"`
+}
+
+func (p position) record(id string) *kgo.Record {
+	return &kgo.Record{Topic: positionsTopic, Key: []byte(id), Value: bus.EncodeDoc(p)}
+}
+
+// unwritten is the remote.Progress.PositionsFrom of a run that has no position yet, and so has nothing to read.
+const unwritten = -1
+
+// The arguments of ListOffsets and Fetch.
+const (
+	latestOffset   = -1
+	earliestOffset = -2
+	readCommitted  = 1
+	fetchBytes     = 1 << 20
+	fetchWaitMs    = 100
+)
+
+// positionReader finds the last committed position of one transactional ID.
+type positionReader struct {
+	topics
+	id   string
+	next int64    // the offset to read
+	last position // zero if none has been found
+}
+
+// readToEnd reads up to the high watermark. The last stable offset would not do: an open transaction of another sink
+// hides the committed positions after it.
+func (r *positionReader) readToEnd(ctx context.Context) error {
+	var first, end int64
+	err := r.step(ctx, func(ctx context.Context) (err error) {
+		if first, err = r.listOffset(ctx, earliestOffset); err == nil {
+			end, err = r.listOffset(ctx, latestOffset)
+		}
+		return err
+	})
+	if r.next == unwritten {
+		r.next = end
+	} else if r.next < first || r.next > end { // the topic has been trimmed or replaced
+		r.next = first
+	}
+	for err == nil && r.next < end {
+		err = r.step(ctx, r.advance)
+	}
+	if err != nil {
+		return fmt.Errorf("read the position from the topic %q: %w", positionsTopic,
+			r.connection.ExplainACL(err, "Read", positionsTopic))
+	}
+	return nil
+}
+
+// step retries f for a limited time. The whole read has no limit, because the topic may be long.
+func (r *positionReader) step(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	return retry(ctx, func() error { return f(ctx) })
+}
+
+func (r *positionReader) listOffset(ctx context.Context, which int64) (int64, error) {
+	partition := kmsg.NewListOffsetsRequestTopicPartition()
+	partition.Timestamp = which
+	request := kmsg.NewPtrListOffsetsRequest() // its isolation level is read_uncommitted
+	request.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: positionsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}},
+	}
+	response, err := request.RequestWith(ctx, r.client)
+	if err != nil {
+		return 0, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return 0, errIncomplete
+	}
+	answer := &response.Topics[0].Partitions[0]
+	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
+}
+
+// advance fetches from the leader until next has moved.
+func (r *positionReader) advance(ctx context.Context) error {
+	metadata, err := r.describe(ctx, positionsTopic)
+	if err != nil {
+		return err
+	}
+	topic := &metadata.Topics[0]
+	at := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == 0 })
+	if at < 0 || topic.Partitions[at].Leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
+	leader := r.client.Broker(int(topic.Partitions[at].Leader))
+	for from, answered := r.next, false; r.next == from; answered = true {
+		switch err := r.fetch(ctx, leader, topic.TopicID); {
+		case err != nil && answered && ctx.Err() != nil:
+			return errors.New("waiting for an open transaction of another sink to end")
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *positionReader) fetch(ctx context.Context, leader *kgo.Broker, topicID [16]byte) error {
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset = r.next
+	partition.PartitionMaxBytes = fetchBytes
+	request := kmsg.NewPtrFetchRequest()
+	request.IsolationLevel = readCommitted
+	request.MinBytes = 1
+	request.MaxWaitMillis = fetchWaitMs
+	request.Topics = []kmsg.FetchRequestTopic{
+		{Topic: positionsTopic, TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
+	}
+	response, err := request.RequestWith(ctx, leader)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil || len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 { // empty if throttled
+		return err
+	}
+	options := kgo.ProcessFetchPartitionOpts{Topic: positionsTopic, Offset: r.next, IsolationLevel: kgo.ReadCommitted()}
+	fetched, next := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kafkaconn.Decompressor{}, nil)
+	if fetched.Err != nil {
+		return fetched.Err
+	}
+	for _, record := range fetched.Records {
+		if string(record.Key) != r.id || record.Value == nil {
+			continue
+		}
+		r.last = position{}
+		if err := json.Unmarshal(record.Value, &r.last); err != nil {
+			return fmt.Errorf("the record at offset %d: %w", record.Offset, err)
+		}
+	}
+	r.next = next
+	return nil
+}

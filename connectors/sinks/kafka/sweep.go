@@ -1,0 +1,98 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"leat/log"
+	"leat/queries/sink"
+	"leat/queries/sink/records"
+)
+
+// Seal retires the progress of a version, so that no writer of it can connect, and then fences those that have.
+func (w *writer) Seal(ctx context.Context, v *sink.Version) error {
+	old, err := w.RetireVersion(ctx, v)
+	if err != nil || old.Saved.Run == "" || !isTransactional(&v.Sink) {
+		return err
+	}
+	p, err := newProducer(w.connection, &v.Sink, idOf(&old))
+	if err != nil {
+		return waits(err)
+	}
+	defer p.close()
+	return waits(p.fence(ctx))
+}
+
+func (*writer) Diverged() bool { return false }
+
+// sweptKeys are the keys of a version as it has written them, including their schema ID.
+type sweptKeys struct {
+	sink.RowKeys // nil for kept keys
+	sink         *sink.Sink
+	translate    func(kept []byte) ([]byte, error)
+}
+
+// Translate implements sink.KeyTranslator.
+func (k *sweptKeys) Translate(kept []byte) ([]byte, error) { return k.translate(kept) }
+
+// KeysOf returns keys that can be used once Sweep has loaded their schemas.
+func (w *writer) KeysOf(v *sink.Version) sink.RowKeys {
+	keys := &sweptKeys{sink: &v.Sink}
+	w.swept = append(w.swept, keys)
+	return keys
+}
+
+// Sweep writes a record with a null value for each stale key.
+func (w *writer) Sweep(ctx context.Context, s *sink.Sweep) (deleted int64, err error) {
+	// A sweep passes over rows whose key fails. A failed translation has to end it, or a live key could count as stale.
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	for _, keys := range w.swept {
+		if err := w.openKeys(ctx, keys, abort); err != nil {
+			return 0, waits(err)
+		}
+	}
+	w.swept = nil
+	err = s.EachStale(ctx, func(_ *sink.Version, rows []sink.SweptRow) error {
+		deleted += int64(len(rows))
+		return w.deleteKeys(ctx, rows)
+	})
+	if ctx.Err() != nil {
+		return 0, waits(context.Cause(ctx))
+	}
+	return deleted, err
+}
+
+func (w *writer) openKeys(ctx context.Context, keys *sweptKeys, abort context.CancelCauseFunc) (err error) {
+	if keys.sink.Key != nil {
+		keys.RowKeys, err = records.NewKeys(ctx, keys.sink, w.driver.Formats(&keys.sink.Target))
+		return err
+	}
+	ids := newKeyIDs(keys.sink, w.driver.Schemas, w.connection.Registry())
+	keys.translate = func(kept []byte) ([]byte, error) {
+		key, err := ids.translate(ctx, kept)
+		if err != nil {
+			abort(err)
+		}
+		return key, err
+	}
+	return nil
+}
+
+// deleteKeys leaves out a key that is too large for the topic, like the row that had it.
+func (w *writer) deleteKeys(ctx context.Context, rows []sink.SweptRow) error {
+	b := batch{sink: &w.Sink, time: w.Clock.Now()}
+	for i := range rows {
+		b.add(&records.Row{Record: log.Record{Key: rows[i].Key}})
+	}
+	if err := w.send(ctx, b.records); !errors.Is(err, errTooLarge) {
+		return err
+	}
+	if err := w.connect(ctx); err != nil || len(rows) == 1 {
+		return err
+	}
+	if err := w.deleteKeys(ctx, rows[:len(rows)/2]); err != nil {
+		return err
+	}
+	return w.deleteKeys(ctx, rows[len(rows)/2:])
+}
