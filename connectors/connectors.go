@@ -12,6 +12,7 @@ import (
 	"leat/connectors/sinks/postgres"
 	"leat/connectors/sinks/webhook"
 	"leat/connectors/sources/cdc"
+	kafkasource "leat/connectors/sources/kafka"
 	pgsource "leat/connectors/sources/postgres"
 	"leat/queries/sink"
 	"leat/queries/sink/kv"
@@ -43,9 +44,10 @@ func (o Outside) SinkKinds() sink.Kinds {
 }
 
 // SourceKinds returns all kinds of sources, which read these systems. A kind has state, so a node calls this once.
-func (o Outside) SourceKinds() []source.Kind {
+func (o Outside) SourceKinds(cluster kafkasource.Cluster) []source.Kind {
 	return []source.Kind{
 		cdc.NewKind(pgsource.New(pgsource.Config{Connect: o.Postgres.Config, Names: o.Postgres.Names()})),
+		kafkasource.NewKind(o.Kafka, cluster),
 	}
 }
 

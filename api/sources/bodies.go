@@ -11,8 +11,7 @@ import (
 // Spec describes the spec of a source in the OpenAPI document.
 type Spec struct{}
 
-// JSONSchema returns the schema of a spec. It needs "tables" or "schemas", and its further members depend on the kind
-// of the source.
+// JSONSchema returns the schema of a spec. It needs "postgres" with "tables" or "schemas", or "kafka" with "topics".
 func (Spec) JSONSchema() map[string]any {
 	text := map[string]any{"type": "string"}
 	names := map[string]any{"type": "array", "items": text}
@@ -21,11 +20,25 @@ func (Spec) JSONSchema() map[string]any {
 			"table": text, "as": text, "columns": names, "exclude": names, "insert_only": map[string]any{"type": "boolean"},
 		},
 	}
+	integer := map[string]any{"type": "integer"}
+	start := map[string]any{"anyOf": []any{
+		map[string]any{"type": "string", "enum": []any{"earliest", "latest"}},
+		map[string]any{"type": "object", "required": []any{"timestamp"}, "properties": map[string]any{
+			"timestamp": map[string]any{"anyOf": []any{text, integer}},
+		}},
+	}}
+	topic := map[string]any{
+		"type": "object", "required": []any{"topic"}, "properties": map[string]any{
+			"topic": text, "as": text, "start": start, "ttl_ms": integer, "max_bytes": integer,
+			"registry": map[string]any{"type": "boolean"},
+		},
+	}
 	return map[string]any{
 		"type": "object", "additionalProperties": true,
 		"properties": map[string]any{
-			"name": text, "postgres": text, "publication": text, "schemas": names, "except": names,
+			"name": text, "postgres": text, "kafka": text, "publication": text, "schemas": names, "except": names,
 			"tables": map[string]any{"type": "array", "items": map[string]any{"anyOf": []any{text, table}}},
+			"topics": map[string]any{"type": "array", "items": map[string]any{"anyOf": []any{text, topic}}},
 		},
 	}
 }

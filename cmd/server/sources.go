@@ -3,16 +3,18 @@ package server
 import (
 	"log/slog"
 
+	"leat/codecs/registry"
+	"leat/connectors/sources/kafka"
 	"leat/internal/memory"
 	"leat/queries/engine/supervisor"
 	"leat/queries/source"
 )
 
 // wireSources creates the manager of the sources. The manager of the queries has to exist.
-func (e *runningNode) wireSources(c Settings, logger *slog.Logger) {
+func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logger *slog.Logger) {
 	own, kinds := e.node.Forwarding, c.Machine.Databases
 	if kinds == nil {
-		kinds = c.outside.SourceKinds()
+		kinds = c.outside.SourceKinds(kafka.Cluster{Topics: own.Topics, Registry: subjects, Version: own.Admin.Version})
 	}
 	e.sources = source.NewManager(source.Config{
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: c.Machine.Clock, Logger: logger},

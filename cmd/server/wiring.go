@@ -90,7 +90,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.node.Filler.MoveQueries(e.manager.Mover())
 	e.node.Leaders.OnWake(e.manager.WakeJob)
 	e.node.KeepForReplays(e.manager.Replayed)
-	e.wireSources(c, logger.With("component", "sources"))
+	e.wireSources(c, subjects, logger.With("component", "sources"))
 	limits := c.Limits
 	limits.Drain = drainTime
 	executor, scheduler := e.newExecutor(&c, logger.With("component", "queries"))

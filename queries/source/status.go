@@ -72,7 +72,7 @@ type TableStatus struct {
 	Discovered bool `json:"discovered,omitempty"`
 	// Lag is the number of offsets that a mirrored topic is behind its original. It is absent while that is unknown.
 	Lag *int64 `json:"lag,omitempty"`
-	// OwnsSubjects means that the source registers the schemas of the topic, see IsSubjectOf.
+	// OwnsSubjects means that the source registers the schemas of the topic, see TopicOfSubject.
 	OwnsSubjects bool `json:"-"`
 }
 
@@ -92,8 +92,13 @@ type Health struct {
 	Warnings []string `json:"-"`
 }
 
-// IsSubjectOf reports whether a subject has the schemas of the keys or values of a topic, or their imports.
-func IsSubjectOf(topic, subject string) bool {
+// TopicOfSubject returns the topic whose keys or values have the schemas of a subject or import them, or "".
+func TopicOfSubject(subject string) string {
 	main, _, _ := strings.Cut(subject, "/")
-	return main == topic+"-key" || main == topic+"-value"
+	for _, suffix := range []string{"-key", "-value"} {
+		if topic, ok := strings.CutSuffix(main, suffix); ok {
+			return topic
+		}
+	}
+	return ""
 }

@@ -1,0 +1,66 @@
+package kafka
+
+import (
+	"fmt"
+	"time"
+
+	"leat/log"
+	"leat/queries/source"
+)
+
+const (
+	// The pause after an error of a partition is about as long as it has been failing, within these bounds.
+	firstRetry = 50 * time.Millisecond
+	lastRetry  = time.Second
+	// reportAfter is how long a partition has to fail before the status shows it.
+	reportAfter = time.Second
+	// maxDamaged is how often a damaged batch is fetched again, because it may have been damaged in transit.
+	maxDamaged = 5
+)
+
+// partition is the state of a partition in a copier. Only the goroutine of the copier changes it.
+type partition struct {
+	place
+	at         position    // including the records that the writer has yet to flush
+	end        log.Offset  // of the mirror, without those records
+	translator *translator // nil if IDs are not translated
+	frames     frames
+
+	leader leadership
+	// verified is the leader whose log is known to have the position. outOfRange means that a fetch has denied it.
+	verified   leadership
+	outOfRange bool
+
+	busy   bool   // a request or a lookup is in flight
+	served uint64 // when a fetch last got through to it, in the order of the copier's turns
+
+	problem      string // "" unless the last attempt has failed
+	failingSince time.Time
+	retryAt      time.Time
+	damaged      int // successive answers with a damaged batch
+}
+
+func (p *partition) remote() remotePartition { return remotePartition{p.mirror.remote, p.index} }
+
+func (p *partition) needsVerification() bool {
+	return p.outOfRange || p.verified != p.leader && p.at.precedes(p.leader)
+}
+
+// isSurplus reports whether only the mirror has the partition, because its topic has been replaced by a smaller one.
+func (p *partition) isSurplus(now *metadata) bool {
+	count := now.partitions(p.mirror.remote)
+	return count > 0 && p.index >= max(count, p.mirror.Partitions) && int(p.index) < len(p.mirror.Starts)
+}
+
+func (p *partition) fail(now time.Time, err error) {
+	if p.problem == "" {
+		p.failingSince = now
+	}
+	p.problem = fmt.Sprintf("partition %d: %s", p.index, source.OneLine(err))
+	p.retryAt = now.Add(min(max(now.Sub(p.failingSince), firstRetry), lastRetry))
+}
+
+// isBackingOff ignores a time that is too far ahead, because the clock may have been set back.
+func isBackingOff(now, until time.Time) bool {
+	return now.Before(until) && until.Sub(now) <= max(lastRetry, growthPause)
+}

@@ -1,0 +1,139 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/codecs/recordbatch"
+	"leat/log"
+)
+
+// receive handles the answer to a fetch for one partition, which may be nil.
+func (c *copier) receive(
+	ctx context.Context, p *partition, answer *kmsg.FetchResponseTopicPartition, sent time.Time,
+) error {
+	switch {
+	case answer == nil: // a broker that throttles a client leaves out all partitions
+		c.fail(errors.New("Kafka has left it out of an answer, as it does when a quota is exceeded"), p)
+		return nil
+	case answer.ErrorCode != 0:
+		p.outOfRange = answer.ErrorCode == kerr.OffsetOutOfRange.Code
+		c.failRequest(c.kafka.connection.ExplainACL(kerr.ErrorForCode(answer.ErrorCode), "Read", p.mirror.remote), p)
+		return nil
+	case isBackingOff(c.host.Node.Clock.Now(), c.growth[p.mirror].pausedUntil):
+		return nil
+	}
+	before := p.at.Offset
+	c.reader.Reset(answer, p.at.Position)
+	defer c.reader.Reset(&kmsg.FetchResponseTopicPartition{}, p.at.Position) // releases the response
+	if complete, err := c.copyRecords(ctx, p, answer.HighWatermark); !complete {
+		return err
+	}
+	stable := answer.LastStableOffset
+	if stable < 0 {
+		stable = answer.HighWatermark
+	}
+	atEnd := stable >= 0 && p.at.Offset >= stable
+	if atEnd {
+		c.caughtUp = append(c.caughtUp, caughtUp{p, sent, stable < answer.HighWatermark})
+	} else {
+		c.confirmations.Interrupt(p.topicID, p.index)
+	}
+	if atEnd || p.at.Offset > before {
+		c.turns++
+		p.served, p.problem, p.damaged = c.turns, "", 0
+	}
+	return nil
+}
+
+// copyRecords passes the records of the reader to the writer. complete is false if it has met an obstacle.
+func (c *copier) copyRecords(ctx context.Context, p *partition, highWatermark int64) (complete bool, _ error) {
+	var record log.Record
+	at := p.at
+	for c.reader.Next(&record) {
+		if size := len(record.Key) + len(record.Value) + len(record.Headers); size > c.host.MaxRecordBytes {
+			c.writer.advance(p, at)
+			cause := stopAt(p.index, int64(record.Offset)+1, "the record at offset %d of partition %d has %d bytes, and "+
+				"--max-record-bytes is %d", record.Offset, p.index, size, c.host.MaxRecordBytes)
+			cause.RecordBytes = size
+			return false, c.stopAfterFlush(ctx, p, cause)
+		}
+		if p.translator != nil {
+			table := p.translator.table.Load()
+			zeroed, ok := p.frames.translate(table, &record)
+			if !ok {
+				c.writer.advance(p, at)
+				c.lookUp(p, table, record, highWatermark)
+				return false, nil
+			}
+			if zeroed {
+				at.Zeroed++
+			}
+		}
+		c.writer.block.AddRecord(&record)
+		at.Position = c.reader.Position()
+		if c.writer.isFull() {
+			c.writer.advance(p, at)
+			if err := c.flush(ctx); err != nil {
+				return false, err
+			}
+		}
+	}
+	at.Position = c.reader.Position()
+	c.writer.advance(p, at)
+	switch next, err := c.reader.Err(); {
+	case err == nil:
+		return true, nil
+	case errors.Is(err, recordbatch.ErrCorrupt) && p.damaged < maxDamaged:
+		p.damaged++
+		c.fail(err, p)
+		return false, nil
+	default:
+		return false, c.stopAfterFlush(ctx, p, stopAt(p.index, max(next, at.Offset+1),
+			"the batch at offset %d of partition %d cannot be read: %v", at.Offset, p.index, err))
+	}
+}
+
+// stopAfterFlush stops the topic of a partition. The flush stores the records before the obstacle, so that skipping it
+// loses no others. It also fails if the position is outdated, as on a node that has been frozen.
+func (c *copier) stopAfterFlush(ctx context.Context, p *partition, cause *stop) error {
+	c.writer.add(p)
+	if err := c.flush(ctx); err != nil {
+		return err
+	}
+	return c.stopTopics(ctx, []*mirror{p.mirror}, func(*mirror) *stop { return cause })
+}
+
+// lookUp asks the registry for the IDs of a record, and of those that follow it in the reader. The partition waits
+// meanwhile, and then fetches these records again.
+func (c *copier) lookUp(p *partition, table *idTable, record log.Record, highWatermark int64) {
+	l := &lookup{end: highWatermark}
+	for more := true; more; {
+		more = p.frames.collect(l, table, &record) && c.reader.Next(&record)
+	}
+	c.confirmations.Interrupt(p.topicID, p.index)
+	c.resolve(p, l, 0)
+}
+
+// resolve runs a lookup after a pause, and repeats it until it succeeds.
+func (c *copier) resolve(p *partition, l *lookup, pause time.Duration) {
+	p.busy = true
+	c.start(func(ctx context.Context) completion {
+		c.host.Node.Sleep(ctx, pause)
+		err := p.translator.resolve(ctx, l)
+		return func(context.Context) error {
+			if err != nil {
+				c.fail(err, p)
+				c.resolve(p, l, min(max(2*pause, firstRetry), lastRetry))
+				return nil
+			}
+			p.frames.learn(l)
+			p.busy, p.retryAt = false, time.Time{}
+			return nil
+		}
+	})
+}

@@ -1,0 +1,157 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"leat/log/bus"
+	"leat/queries/source"
+	"leat/queries/source/store"
+)
+
+// measurement is the source.Measured.Detail of a source.
+type measurement struct {
+	MeasuredMs int64                       `json:"measured_ms"`
+	Topics     map[uint64]topicMeasurement `json:"topics"` // by mirrorID.generation
+}
+
+type topicMeasurement struct {
+	Lag     *int64 `json:"lag,omitempty"`
+	Waiting string `json:"waiting,omitempty"`
+	Zeroed  int64  `json:"zeroed,omitempty"`
+}
+
+func (d *driver) Measure(ctx context.Context, e *source.Entry, _ uint64) (source.Measured, error) {
+	kafka, err := d.sharedClient(e.Spec.Connection)
+	if err != nil {
+		return source.Measured{}, err
+	}
+	mirrors := mirrorsOf(e)
+	now, err := kafka.metadataOf(ctx, mirrors)
+	if err != nil {
+		return source.Measured{}, err
+	}
+	// A topic with a partition that does not answer has no lag, and the partition's copier says why.
+	ends, _ := kafka.listOffsets(ctx, now, now.partitionsOf(remoteNames(mirrors)...), latest, readCommitted)
+	result := measurement{MeasuredMs: d.host.Node.Clock.Now().UnixMilli(), Topics: map[uint64]topicMeasurement{}}
+	reports := newShardReports(d.host, e)
+	for _, m := range mirrors {
+		t := topicMeasurement{Waiting: reports.waiting(m)}
+		lag, known := int64(0), now.partitions(m.remote) > 0 && m.replacement(now) == ""
+		for _, p := range now.partitionsOf(m.remote) {
+			at, err := loadPosition(d.host, m, p.index)
+			end, answered := ends[p]
+			known = known && answered && err == nil
+			lag += max(0, end-at.Offset)
+			t.Zeroed += at.Zeroed
+		}
+		if known {
+			t.Lag = &lag
+		}
+		result.Topics[m.id.generation] = t
+	}
+	return source.Measured{Detail: bus.EncodeDoc(result)}, nil
+}
+
+// shardReports reads the report of each shard at most once.
+type shardReports struct {
+	host  *source.Host
+	entry *source.Entry
+	known map[uint64]shardReport
+}
+
+func newShardReports(h *source.Host, e *source.Entry) shardReports {
+	return shardReports{h, e, map[uint64]shardReport{}}
+}
+
+// waiting says why a partition of a topic is not being copied, or returns "".
+func (s shardReports) waiting(m *mirror) string {
+	topic, _ := s.host.Topics.Topic(m.local)
+	for index := range topic.Partitions {
+		switch at, ok := s.host.Topics.Locate(m.local, index); {
+		case at.Offline:
+			return fmt.Sprintf("partition %d is in shard %d, which has no leader", index, at.Shard)
+		case ok:
+			if r := s.of(at.Shard); r.Error != "" || r.Waiting[m.remote] != "" {
+				return cmp.Or(r.Error, r.Waiting[m.remote])
+			}
+		}
+	}
+	return ""
+}
+
+func (s shardReports) of(shard uint64) shardReport {
+	r, ok := s.known[shard]
+	if ok {
+		return r
+	}
+	doc, err := s.host.Docs.Doc(shard, fenceKey(s.entry))
+	if err == nil && doc.Version != 0 {
+		r, err = bus.DecodeDoc[shardReport](doc)
+	}
+	if err != nil {
+		r.Error = fmt.Sprintf("shard %d cannot be read: %v", shard, err)
+	} else if r.Revision != s.entry.Revision {
+		r = shardReport{}
+	}
+	s.known[shard] = r
+	return r
+}
+
+func (d *driver) Describe(e *source.Entry, seen source.Observed, s *source.Status) {
+	var last measurement
+	_ = json.Unmarshal(seen.Detail, &last) // there is none at first
+	s.MeasuredMs = last.MeasuredMs
+	if seen.MeasureError != "" && s.Error == "" {
+		s.Warn("the lag cannot be measured: %s", seen.MeasureError)
+	}
+	connection, err := d.connections.Get(e.Spec.Connection)
+	hasRegistry := err == nil && connection.Registry() != nil
+	for _, m := range mirrorsOf(e) {
+		measured := last.Topics[m.id.generation]
+		t := source.TableStatus{
+			Name: m.remote, Topic: m.local, State: store.Following, Lag: measured.Lag, Records: d.countRecords(m.local),
+			Key: []string{}, Columns: []store.Column{}, OwnsSubjects: m.Translates,
+		}
+		switch {
+		case m.Stop != nil:
+			t.State, t.Reason = store.Stopped, m.Stop.Reason
+			s.Warn("%s", m.stopWarning())
+		case e.Paused:
+		case s.Error != "":
+			t.State, t.Reason = store.Waiting, s.Error
+		case measured.Waiting != "":
+			t.State, t.Reason = store.Waiting, measured.Waiting
+			s.Warn("topic %s waits: %s", m.remote, t.Reason)
+		}
+		if measured.Zeroed > 0 && t.Reason == "" {
+			t.Reason = fmt.Sprintf("records with an unknown or unusable schema, which have the ID 0: %d", measured.Zeroed)
+		}
+		if hasRegistry && m.spec.usesRegistry() && !m.Translates {
+			s.Warn(`topic %s was added without a registry, so its schema IDs are not translated: remove it from the source `+
+				`and add it again, or give it "registry": false`, m.remote)
+		}
+		s.Tables = append(s.Tables, t)
+	}
+	if e.Paused {
+		s.Warn("%s", pausedWarning(e))
+	}
+}
+
+// countRecords returns the number of records that were ever written to a topic, or 0 if a partition cannot be read.
+func (d *driver) countRecords(name string) (records int64) {
+	topic, _ := d.host.Topics.Topic(name)
+	for index := range topic.Partitions {
+		if at, _ := d.host.Topics.Locate(name, index); at.Offline && !at.Local {
+			return 0
+		}
+		p, err := d.host.Topics.Partition(name, index)
+		if err != nil {
+			return 0
+		}
+		records += int64(p.Next)
+	}
+	return records
+}
