@@ -193,7 +193,7 @@ func inferredWriter(v *catalogue.Query) string {
 
 func (x *export) addTopics(ctx context.Context) error {
 	for _, t := range x.topics.ListTopics() {
-		if t.Internal || t.Owned || !x.has(Topic, t.Name) {
+		if t.Internal || t.Source() != "" || !x.has(Topic, t.Name) {
 			continue
 		}
 		if q, err := x.queries.Query(ctx, t.Name); err == nil && q.WinsName(t) && !q.WritesOwnName() {
@@ -211,8 +211,9 @@ func (x *export) addTopics(ctx context.Context) error {
 
 func (x *export) addSubjects(ctx context.Context) error {
 	names, err := x.subjects.Subjects(ctx, x.Prefix, registry.WithoutDeleted)
+	copied := x.copiedSubjects()
 	for _, name := range names {
-		if !x.has(Subject, name) {
+		if !x.has(Subject, name) || copied(name) {
 			continue
 		}
 		f, err := x.subjectFile(ctx, name)

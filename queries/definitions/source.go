@@ -115,3 +115,15 @@ func (s *sourceSpec) awaitColumns(ctx context.Context, at *site) {
 		}
 	}
 }
+
+// copiedSubjects returns a function that reports whether a source registers the versions of a subject.
+func (s *site) copiedSubjects() func(subject string) bool {
+	all, _ := s.sources.List() // the step that needs an unreadable source reports it
+	topics := map[string]bool{}
+	for i := range all {
+		for _, table := range all[i].Tables {
+			topics[table.Topic] = table.OwnsSubjects
+		}
+	}
+	return func(subject string) bool { return topics[source.TopicOfSubject(subject)] }
+}

@@ -12,6 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/source"
 )
 
 // subjectFile is the file of a subject. It has no IDs of schemas, because each cluster assigns its own.
@@ -100,6 +101,9 @@ func (s *site) showSubject(ctx context.Context, name string) (text string, _ err
 // compatibility, because the level may have been another when they were written. The subject has the level NONE until
 // all are registered, so a run that was interrupted can continue.
 func (s *subjectSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
+	if topic, _ := at.topics.Topic(source.TopicOfSubject(s.Name)); topic.Mirrored && at.copiedSubjects()(s.Name) {
+		return result, fmt.Errorf("subject %q belongs to a source, so it has no file", s.Name)
+	}
 	present, err := at.subjectFile(ctx, s.Name)
 	level := s.Compatibility
 	if (present.Versions == nil || present.Compatibility == registry.LevelNone) && len(s.Versions) > 1 {

@@ -136,7 +136,7 @@ func (t *topicSpec) apply(ctx context.Context, at *site) (result queries.Redefin
 		return result, fmt.Errorf(`"kafka": %w`, err)
 	case !exists:
 		return result, t.create(ctx, at)
-	case present.Owned || present.Internal:
+	case present.Source() != "" || present.Internal:
 		return result, fmt.Errorf("topic %q belongs to a source, so it has no file", t.Name)
 	case t.KeyHash != "" && t.KeyHash != present.KeyHash.String():
 		return result, fmt.Errorf("topic %q has the key hash %s, which cannot be changed", t.Name, present.KeyHash)
