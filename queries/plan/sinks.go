@@ -193,8 +193,13 @@ func (b *sinkBinder) bindSinks() {
 // refuseOwned reports a sink to a topic that a source owns. A stored query is accepted, because the source may have
 // taken the name later. Only its sink fails then.
 func (b *sinkBinder) refuseOwned(s *sink.Sink) {
-	if topic, _ := b.Topics.Topic(s.Topic); !topic.Owned || b.Existing {
+	topic, _ := b.Topics.Topic(s.Topic)
+	if topic.Source() == "" || b.Existing {
 		return
+	}
+	rule := bus.NoWriters
+	if topic.Mirrored {
+		rule = bus.NoMirrorWriters
 	}
 	at := b.spec.Sink
 	switch s.Log {
@@ -203,7 +208,7 @@ func (b *sinkBinder) refuseOwned(s *sink.Sink) {
 	case output.Dead:
 		at = b.spec.OnError.At
 	}
-	b.addFault(at.Member("topic"), bus.OwnedError(s.Topic, bus.NoWriters))
+	b.addFault(at.Member("topic"), bus.OwnedError(s.Topic, rule))
 }
 
 // warnLongNames warns about members whose columns get other names.
