@@ -61,7 +61,7 @@ func (s *site) awaitBriefly(ctx context.Context, steps []*step) (used []*usedSou
 	var waits sync.WaitGroup
 	for i := range all {
 		u := s.useOf(&all[i], steps)
-		if u.topics != nil {
+		if u.topics != nil && !s.isMirrored(u.topics[0]) {
 			waits.Go(func() { u.lag = u.catchUp(ctx, s.sources) })
 		}
 		if u.topics != nil || u.unknown != nil {
@@ -70,6 +70,12 @@ func (s *site) awaitBriefly(ctx context.Context, steps []*step) (used []*usedSou
 	}
 	waits.Wait()
 	return used
+}
+
+// isMirrored reports whether a topic is a mirror. Its schemas do not depend on how far its records have been copied.
+func (s *site) isMirrored(name string) bool {
+	topic, _ := s.topics.Topic(name)
+	return topic.Mirrored
 }
 
 // withNamedViews returns steps, and a step without an object for each stored plain view that they read.

@@ -101,7 +101,7 @@ func (s *site) showSubject(ctx context.Context, name string) (text string, _ err
 // compatibility, because the level may have been another when they were written. The subject has the level NONE until
 // all are registered, so a run that was interrupted can continue.
 func (s *subjectSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
-	if topic, _ := at.topics.Topic(source.TopicOfSubject(s.Name)); topic.Mirrored && at.copiedSubjects()(s.Name) {
+	if at.isMirrored(source.TopicOfSubject(s.Name)) && at.copiedSubjects()(s.Name) {
 		return result, fmt.Errorf("subject %q belongs to a source, so it has no file", s.Name)
 	}
 	present, err := at.subjectFile(ctx, s.Name)
