@@ -85,6 +85,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Confirm:        own.Documents.ConfirmOthers,
 		Health:         queryHealth{own.Admin, own.Topics},
 		MirrorSources:  mirrorSources{own.Topics, e},
+		SourceOrigin:   func(topic string) (string, string, string, bool) { return e.sources.Origin(topic) },
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())

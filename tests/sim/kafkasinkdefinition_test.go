@@ -141,3 +141,17 @@ func TestKafkaSinkIncompatibleRestart(t *testing.T) {
 		expectAnswer(t, p.Admin.Call("PUT", "/queries/q?state=rebuild", spec), 200, "not compatible")
 	})
 }
+
+// TestKafkaSinkIntoItsInput: a query cannot write to the topic that a source copies for it, or for a query that it reads.
+func TestKafkaSinkIntoItsInput(t *testing.T) {
+	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
+		p.kafka.CreateTopic("out", 1)
+		p.Admin.Retry("POST", "/sources", `{"name":"copy","kafka":"prod","topics":[{"topic":"out","as":"back"}]}`)
+		simquery.Create(p.Cluster, "first", `"source":{"topic":"copy.back"}`)
+		for _, source := range []string{`{"topic":"copy.back"}`, `{"query":"first"}`} {
+			spec := `{"name":"q","source":` + source + `,"sink":{"kafka":"prod","topic":"out"}}`
+			expectAnswer(t, p.Admin.Call("POST", "/queries", spec), 422, "its own results")
+		}
+		simquery.Create(p.Cluster, "q", copyToKafka(""))
+	})
+}

@@ -248,3 +248,23 @@ func TestKafkaSinkChangesDelivery(t *testing.T) {
 		p.expectValues("out", idRows(0, 3))
 	})
 }
+
+// TestKafkaSinkSeals: after a restart of the query, the producer of the old run cannot commit a stale row.
+func TestKafkaSinkSeals(t *testing.T) {
+	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
+		p.produce(idRows(0, 1)...)
+		simquery.Create(p.Cluster, "q",
+			`"source":{"topic":"in","table":{"key":"id"}},"sink":{"kafka":"prod","topic":"out","key":"id"}`)
+		p.awaitWritten("q", 1)
+		old, err := kafkaclient.NewTransactor(p.kafka, p.kafka.Admin, string(p.committed("leat_sinks")[0].Key), time.Minute)
+		p.Must(err)
+		p.setTopicConfig("out", "cleanup.policy", "delete") // the records of old have no key
+		p.Must(old.Produce("out", 0, []byte("stale")))
+		p.Admin.Retry("POST", "/queries/q/restart", "")
+		p.awaitWritten("q", 1)
+		if old.End(kgo.TryCommit) == nil {
+			t.Error("the old run has committed")
+		}
+		p.expectValues("out", slices.Repeat(idRows(0, 1), 2))
+	})
+}
