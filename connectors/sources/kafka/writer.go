@@ -87,7 +87,7 @@ func (w *writer) flush(ctx context.Context) error {
 		return fmt.Errorf("store records in shard %d: %w", w.shard, err)
 	}
 	for i, p := range w.advanced {
-		p.end += log.Offset(txn.Appends[i].Block.Count)
+		p.end = result.Bases[i] + log.Offset(txn.Appends[i].Block.Count)
 	}
 	if wanted := min(2*w.bytes, batchBytes+batchBytes/8); cap(w.buffer) < min(w.bytes, wanted) {
 		w.resize(wanted)
