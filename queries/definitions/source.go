@@ -7,6 +7,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
 	"leat/queries/source"
@@ -77,6 +78,11 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result queries.Redefi
 
 // changeTables gives a trial the tables that the source has now, as they will be.
 func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source.Accepted) error {
+	for _, change := range accepted.Retention {
+		if loss := lossBy(change.From, change.To, bus.Retention{}); loss != "" && !s.AllowLoss {
+			return errLoss("topic %q would lose records, because it would %s", change.Topic, loss)
+		}
+	}
 	status, _ := at.sources.Get(s.spec.Name) // a new source has no tables
 	next := map[string]*store.Table{}
 	for _, table := range status.Tables {

@@ -10,6 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/log/bus"
 	"leat/queries/source/store"
 )
 
@@ -23,8 +24,16 @@ type Accepted struct {
 	Notes []Problem `json:"notes,omitempty"`
 	// Tables has the columns and keys that the tables will have, by their topics. Only Validate has any.
 	Tables map[string]store.Table `json:"-"`
+	// Retention has the changes for existing topics. Only Validate has any.
+	Retention []RetentionChange `json:"-"`
 	// Existed means that there was a source of this name before the call.
 	Existed bool `json:"-"`
+}
+
+// RetentionChange says how a spec changes the retention of a topic.
+type RetentionChange struct {
+	Topic    string
+	From, To bus.Retention
 }
 
 func (c *Checked) accepted(existed bool) Accepted {
@@ -46,7 +55,7 @@ func (m *Manager) Validate(ctx context.Context, s Spec) (Accepted, error) {
 		return Accepted{}, err
 	}
 	a := c.accepted(old != nil)
-	a.Notes, a.Tables = c.Notes, c.Tables
+	a.Notes, a.Tables, a.Retention = c.Notes, c.Tables, c.Retention
 	return a, nil
 }
 

@@ -71,8 +71,9 @@ type Checked struct {
 	Entry    *Entry
 	Problems []Problem
 	// See Accepted for these.
-	Notes  []Problem
-	Tables map[string]store.Table
+	Notes     []Problem
+	Tables    map[string]store.Table
+	Retention []RetentionChange
 }
 
 // Copier is the part of a Driver that runs sources.

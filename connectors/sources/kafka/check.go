@@ -142,6 +142,9 @@ func (c *check) keep(m, old *mirror) {
 		c.problem(m, `"registry" of topic %q cannot be changed, because its records would have the IDs of two `+
 			"registries. %s", m.remote, again)
 	}
+	if from, to := old.spec.retention(m.Retention), m.spec.retention(m.Retention); from != to {
+		c.Retention = append(c.Retention, source.RetentionChange{Topic: m.local, From: from, To: to})
+	}
 	if m.spec.startMs() != old.spec.startMs() {
 		c.warn(m, `the new "start" has no effect, because topic %q has started already. %s`, m.remote, again)
 	}
