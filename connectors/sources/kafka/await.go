@@ -52,7 +52,8 @@ func (d *driver) Await(ctx context.Context, e *source.Entry, topics []bus.Topic)
 		if err := d.checkFollowed(name, mirrors); err != nil {
 			return err
 		}
-		if m := goals[0].mirror; !d.host.Node.Sleep(ctx, pause) {
+		m := goals[0].mirror
+		if !d.host.Node.Sleep(ctx, pause) {
 			why := strings.TrimSuffix(": "+newShardReports(d.host, e).waiting(m), ": ")
 			return source.NotCurrent(name, "has not caught up with topic %q of Kafka%s", m.remote, why)
 		}

@@ -288,7 +288,8 @@ func (c *copier) assignLeaders(now *metadata, sent time.Time) {
 	c.metadata = now
 	for _, p := range c.partitions {
 		leader, ok := now.leaders[p.remote()]
-		switch cancel := c.requests[p.leader.broker]; {
+		cancel := c.requests[p.leader.broker]
+		switch {
 		case p.isSurplus(now):
 			p.problem = ""
 			c.caughtUp = append(c.caughtUp, caughtUp{partition: p, sent: sent})

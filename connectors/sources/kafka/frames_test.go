@@ -14,10 +14,12 @@ func TestUnknownIDsAreAskedForAgain(t *testing.T) {
 	}
 	var f frames
 	none, keyed, l := &idTable{}, &idTable{keys: map[uint32]uint32{1: 2}}, &lookup{end: 10}
-	if f.collect(l, none, record(0, framed, "")); l.deservesRetry(none) {
+	f.collect(l, none, record(0, framed, ""))
+	if l.deservesRetry(none) {
 		t.Error("a long as a key delays its partition")
 	}
-	if f.collect(l, none, record(1, "", framed)); !l.deservesRetry(none) {
+	f.collect(l, none, record(1, "", framed))
+	if !l.deservesRetry(none) {
 		t.Error("one answer of the registry makes an ID 0")
 	}
 	f.learn(l)

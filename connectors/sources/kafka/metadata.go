@@ -73,7 +73,7 @@ func (c *client) metadata(ctx context.Context, request kmsg.MetadataRequest) (*m
 	for sent, failed := 0, 0; failed < attempts; {
 		if sent < attempts {
 			sent++
-			go func(own kmsg.MetadataRequest) {
+			go func(own kmsg.MetadataRequest) { // ends with ctx
 				response, err := own.RequestWith(ctx, c.kafka)
 				answers <- answer{response, err}
 			}(request)

@@ -56,7 +56,8 @@ func (c *client) askLeaders(ctx context.Context, m *metadata, of []remotePartiti
 			err := call(ctx, c.kafka.Broker(int(broker)), topics, func(p remotePartition, offset int64, code int16) {
 				mu.Lock()
 				defer mu.Unlock()
-				if refused[p] = kerr.ErrorForCode(code); code == 0 {
+				refused[p] = kerr.ErrorForCode(code)
+				if code == 0 {
 					result[p] = offset
 				}
 			})

@@ -129,7 +129,8 @@ func parseTopic(p *source.Parser, element json.RawMessage, pointer string) (t to
 		members, _ = p.Object(element, pointer, "a topic")
 	}
 	for _, m := range members {
-		switch at := source.PointerTo(pointer, m.Name); m.Name {
+		at := source.PointerTo(pointer, m.Name)
+		switch m.Name {
 		case "topic":
 			t.Topic = parseName(p, m, at)
 		case "as":

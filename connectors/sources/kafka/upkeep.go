@@ -79,7 +79,8 @@ func (u *upkeep) watch(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	if answered := u.latest.Swap(now) != nil; err != nil {
+	answered := u.latest.Swap(now) != nil
+	if err != nil {
 		if answered {
 			u.Logger.Warn("sources: Kafka does not answer", "err", err)
 		}
@@ -106,7 +107,8 @@ func (u *upkeep) repeated(
 		for failures := 0; ctx.Err() == nil; u.host.Node.Sleep(ctx, every) {
 			err := once(ctx)
 			u.mu.Lock()
-			if failures++; err == nil {
+			failures++
+			if err == nil {
 				failures = 0
 				delete(u.warnings, name)
 			} else if failures >= warnAfter {
