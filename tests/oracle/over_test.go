@@ -22,6 +22,14 @@ func TestOver(t *testing.T) {
 	graphTest{generate: GenerateOverGraph, usual: defaultOverGraphs, withdrawsEvery: 20, parts: overParts, want: want}.run(t)
 }
 
+// TestPostponedChanges runs a graph whose job backs off before its last changes, because a percentile has spilled.
+func TestPostponedChanges(t *testing.T) {
+	t.Parallel()
+	if err := checkGraph(t.Context(), GenerateOverGraph(631555171), &graphTally{}); err != nil {
+		t.Error(err)
+	}
+}
+
 func overPart(name string, ofTable bool) string {
 	if ofTable {
 		return name + " over a table"

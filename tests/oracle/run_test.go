@@ -396,11 +396,17 @@ func (e *caseRun) Wait(name string, p int32, after log.Offset) (<-chan struct{},
 		case all && e.idle > 0:
 			e.idle--
 			return closedChannel, nil
-		case all:
+		case all && !e.postponesChanges():
 			e.caught()
 		}
 	}
 	return e.Bus.Wait(name, p, after)
+}
+
+// postponesChanges reports whether the job holds changes that a timer will emit, as after reading a group from disk.
+func (e *caseRun) postponesChanges() bool {
+	saved, _, err := checkpoint.Load(e.Bus, fakebus.DataShard, queryID)
+	return err == nil && saved.HoldsChanges() && e.plan.ChangesEveryMs == 0 && !e.plan.FollowsCuts()
 }
 
 // Quiet has log time go on now and then.
