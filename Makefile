@@ -145,7 +145,7 @@ IN_PAUSES = nice -n 10
 faults: ## make simulate, kills, torture, migrations, oracle and level, and a summary
 	@log=$$(mktemp); \
 	run() { "$$@" --no-print-directory || echo "make faults: failed"; }; \
-	{ run $(IN_PAUSES) $(MAKE) simulate; run $(IN_PAUSES) $(MAKE) oracle; } >$$log.virtual 2>&1 | \
+	{ run $(IN_PAUSES) $(MAKE) oracle; run $(IN_PAUSES) $(MAKE) simulate; } >$$log.virtual 2>&1 | \
 	{ run $(MAKE) level; run $(MAKE) kills; run $(MAKE) torture; run $(MAKE) migrations; } 2>&1 | tee $$log; \
 	cat $$log.virtual | tee -a $$log; printf '\nSummary\n'; sed -n 's/^.*summary: //p; /^| disk use/p' $$log | sort; \
 	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.virtual; exit $$failed
