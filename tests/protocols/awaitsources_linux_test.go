@@ -99,7 +99,7 @@ func TestAwaitSources(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	const askers = "FROM pg_stat_activity WHERE usename = 'app' AND query LIKE '%CASE pg_current_wal_insert_lsn%'"
+	const askers = "FROM pg_stat_activity WHERE usename = 'app' AND query LIKE '%CASE WHEN pg_current_wal_insert_lsn%'"
 	if n, _ := strconv.Atoi(c.database.Query(t, "SELECT count(pg_terminate_backend(pid)) "+askers)); n > 3 {
 		t.Errorf("three nodes have asked on %d connections", n)
 	}

@@ -11,14 +11,21 @@ import (
 	"leat/connectors/sources/cdc"
 )
 
-// presentSQL returns a position that the stream reaches with its next transaction, and then the time.
+// presentSQL returns a position that the stream reaches with its next transaction, asker.quietXmax if it has written a
+// message, and then the time.
 //
 // The end of the WAL would not do: with synchronous_commit off it is not flushed, so Postgres does not stream it, and
 // if it concerns no followed table, the cut passes it only with the next tick. The commit of a logical message flushes
-// the WAL, and the source verifies and stores it like any other transaction. No message is written if the WAL still
-// ends where the cut does.
+// the WAL, and the source verifies and stores it like any other transaction.
+//
+// No message is written if the WAL still ends where the cut does, and no transaction has ended since the last message.
+// The WAL alone does not show the latter: a migration can commit before the cut, and become visible only after the
+// source has verified that cut.
 const presentSQL = `BEGIN;
-SELECT CASE pg_current_wal_insert_lsn() WHEN '%[1]s' THEN '%[1]s' ELSE pg_logical_emit_message(true, %[2]s, '') END;
+SELECT CASE WHEN pg_current_wal_insert_lsn() = '%[1]s' AND pg_snapshot_xmax(pg_current_snapshot()) = '%[3]d'
+	THEN '%[1]s' ELSE pg_logical_emit_message(true, %[2]s, '') END;
+SELECT own::text::bigint + 1 FROM pg_current_xact_id_if_assigned() own
+	WHERE own = pg_snapshot_xmin(pg_current_snapshot());
 COMMIT; SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)`
 
 // askerIdleTime is how long an asker keeps a connection that it does not use.
@@ -35,6 +42,8 @@ type asker struct {
 	answered uint64         // the number of the question that answer and err belong to
 	answer   cdc.Point
 	err      error
+	// quietXmax follows the transaction ID of the last message before which all older transactions had ended.
+	quietXmax int64
 }
 
 // Present implements cdc.Database.
@@ -71,7 +80,7 @@ func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p 
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.config.Timeout)
 	defer cancel()
-	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, quoteText(baseName(s)))).ReadAll()
+	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, quoteText(baseName(s)), a.quietXmax)).ReadAll()
 	if err != nil {
 		a.disconnect()
 		return p, fmt.Errorf("write a logical message: %w", err)
@@ -80,7 +89,10 @@ func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p 
 		a.idle = time.AfterFunc(askerIdleTime, a.rest)
 	}
 	a.idle.Reset(askerIdleTime)
-	position, clock := string(results[1].Rows[0][0]), string(results[3].Rows[0][0])
+	if rows := results[2].Rows; len(rows) > 0 {
+		a.quietXmax = number(string(rows[0][0]))
+	}
+	position, clock := string(results[1].Rows[0][0]), string(results[4].Rows[0][0])
 	return cdc.Point{Position: uint64(parseLSN(position)), ClockMs: number(clock)}, nil
 }
 
