@@ -189,6 +189,9 @@ func (r *run) noteCut() {
 		r.clockMs, r.sample = max(r.clockMs, r.sample.timeMs), nil
 		r.endBacklog()
 	}
+	for _, t := range r.changing { // a client that awaits this cut expects the new columns
+		r.endMigration(t)
+	}
 	r.resolveSuspicions()
 	if b := &r.verifier.backlog; len(r.suspects) == 0 && (!b.snapshot.valid || b.entered) {
 		r.Writer.NoteCut(r.clockMs, uint64(r.committed))
