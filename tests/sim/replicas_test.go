@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"leat/client"
 	"leat/log"
 	"leat/tests/sim"
 )
@@ -22,6 +23,10 @@ func equalRecords() sim.Workload {
 }
 
 func compareReplicas(c *sim.Cluster) error {
+	first, err := firstOffsets(c)
+	if err != nil {
+		return err
+	}
 	copies := make(map[string][][]string) // by partition
 	for _, n := range c.Nodes() {
 		var dirs []string
@@ -30,7 +35,7 @@ func compareReplicas(c *sim.Cluster) error {
 		}
 		disk := n.Disk.Clone()
 		for _, dir := range slices.Compact(dirs) {
-			records, err := storedRecords(disk, n.Path(dir))
+			records, err := storedRecords(disk, n.Path(dir), first[filepath.Base(dir)])
 			if err != nil {
 				return fmt.Errorf("%s: %w", n, err)
 			}
@@ -56,14 +61,26 @@ func compareReplicas(c *sim.Cluster) error {
 	return nil
 }
 
-// storedRecords returns the offset, time and bytes of each record of a partition.
-func storedRecords(disk log.FS, dir string) (records []string, err error) {
+// firstOffsets returns where the partitions of records.Workload begin, by their directories. Its topic has to be the
+// first one. A segment may still have deleted records before these offsets, and nodes do not repair those.
+func firstOffsets(c *sim.Cluster) (map[string]log.Offset, error) {
+	var topic client.Topic
+	err := c.Admin.Call("GET", "/broker/topics/records", "").Decode(&topic)
+	first := make(map[string]log.Offset)
+	for _, p := range topic.Partitions {
+		first[fmt.Sprint("1-", p.Partition)] = log.Offset(p.First)
+	}
+	return first, err
+}
+
+// storedRecords returns the offset, time and bytes of each record of a partition, starting at offset from.
+func storedRecords(disk log.FS, dir string, from log.Offset) (records []string, err error) {
 	p, err := log.Open(dir, log.Options{FS: disk})
 	if err != nil {
 		return nil, err
 	}
 	defer p.Close()
-	err = p.Snapshot(p.First()).Read(func(offset log.Offset, timeMs int64, block log.Block) error {
+	err = p.Snapshot(max(from, p.First())).Read(func(offset log.Offset, timeMs int64, block log.Block) error {
 		for ; block.Count > 0; offset++ {
 			rest, err := block.After(1)
 			if err != nil {
