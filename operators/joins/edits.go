@@ -90,8 +90,8 @@ func (o *owner) timedEdits(b *dataflow.Batch) []tables.Edit {
 	return edits
 }
 
-// addDeletions adds the deletions among the edits of a source. Those that have the times of their records move the
-// watermark, as rows do.
+// addDeletions adds the deletions among the edits of a source. Those that have their append times move the watermark,
+// as rows do.
 func (o *owner) addDeletions(s *share, source int) {
 	for _, e := range o.edits.Versions.Edits(source) {
 		if !e.Deletes && !e.Truncates || len(e.Name) >= operators.MaxKeyBytes {
@@ -106,8 +106,6 @@ func (o *owner) addDeletions(s *share, source int) {
 		times := o.edits.Times
 		if !o.edits.Versions.HasEventTime {
 			times.SetHighest(source, max(times.Highest(source), e.Appended))
-		} else if o.edits.Versions.OfTimestamp {
-			times.SetHighest(source, max(times.Highest(source), min(e.Time, e.Appended)))
 		}
 	}
 }
