@@ -350,3 +350,16 @@ func TestMirrorHoldsNowBack(t *testing.T) {
 		s.wantCounts(1)
 	})
 }
+
+func TestMirrorDeletesVersionsAtTheirTimestamps(t *testing.T) {
+	withMirror(t, 1, func(s *mirrorScene) {
+		var tombstone log.Block
+		tombstone.AddTimestamped(kafkaEpochMs+20_000, []byte("1"), nil)
+		s.copy(0, 10)
+		s.check(s.bus.AppendBlock(mirrorName, 0, tombstone))
+		s.copy(0, 30, 100)
+		s.create(`{"name":"q","join":{"left":{"topic":"prod.t","event_time":"at + 15000"},` +
+			`"right":{"topic":"prod.t","table":{"ttl":"1h"}},"on":[["id","id"]]},"select":{"n":"right.s"}}`)
+		s.wantCounts(30)
+	})
+}
