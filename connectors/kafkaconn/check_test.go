@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"leat/internal/simnet"
 	"leat/internal/testenv"
 )
@@ -80,12 +82,20 @@ func TestCheckNamesMistakes(t *testing.T) {
 	}
 }
 
-func TestOneUnreachableBrokerIsAWarning(t *testing.T) {
+func TestOneUnreachableBrokerMattersIfItLeads(t *testing.T) {
 	testenv.VirtualTime(t, func(t *testing.T) {
 		c := connectTo(t, fakeBroker{advertised: []string{serverIP, closedIP}}, "HOST")
 		if warnings, err := c.Check(t.Context()); len(warnings) != 1 || !strings.Contains(warnings[0], "broker 1") {
 			t.Errorf("got %v, %v", warnings, err)
 		}
+		metadata := must(c.probeSeeds(t.Context()))
+		partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 0}}
+		metadata.Topics = []kmsg.MetadataResponseTopic{{Partitions: partitions}}
+		if err := c.CheckLeaders(t.Context(), metadata); err != nil {
+			t.Error(err)
+		}
+		partitions[0].Leader = 1
+		wantError(t, c.CheckLeaders(t.Context(), metadata), "broker 1 at its advertised address")
 	})
 }
 
