@@ -149,7 +149,8 @@ func drawSource(w io.Writer, source *client.Source) error {
 	}
 	err := draw(w, source)
 	for _, t := range source.Tables {
-		if err == nil && t.Reason != "" && t.State != "stopped" { // a stopped table has a warning
+		shown := t.State == "stopped" || source.Kind == kafkaKind && t.State == "waiting" // as a warning or the error
+		if err == nil && t.Reason != "" && !shown {
 			_, err = fmt.Fprintf(w, "%s: %s\n", t.Name, howto.Commands(t.Reason))
 		}
 	}
