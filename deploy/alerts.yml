@@ -9,15 +9,15 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Source {{ $labels.source }} has not read its database for 5 minutes.
-          description: '"leat source show {{ $labels.source }}" has the reason. The database retains its WAL meanwhile.'
+          summary: Source {{ $labels.source }} has not read its database or Kafka for 5 minutes.
+          description: '"leat source show {{ $labels.source }}" has the reason. Meanwhile Postgres retains WAL, and records in Kafka can expire.'
 
       - alert: LeatSourceTableStopped
         expr: max by (cluster, source) (leat_source_tables{state="stopped"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Source {{ $labels.source }} has stopped following {{ $value }} of its tables.
+          summary: Source {{ $labels.source }} has stopped following {{ $value }} of its tables or topics.
           description: '"leat source show {{ $labels.source }}" has the reason and the remedy for each table.'
 
       - alert: LeatResultIsStale
@@ -54,8 +54,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The WAL of source {{ $labels.source }} has not been measured for {{ $value | humanizeDuration }}.
-          description: The database cannot be reached, or the shard of the source has no leader. The other alerts use old figures.
+          summary: Source {{ $labels.source }} has not been measured for {{ $value | humanizeDuration }}.
+          description: The database or Kafka cannot be reached, or the shard of the source has no leader. The other alerts use old figures.
 
       - alert: LeatSourceNotDeleted
         expr: max by (cluster, source) (leat_source_state{state="deleting"}) == 1
@@ -64,6 +64,40 @@ groups:
         annotations:
           summary: Source {{ $labels.source }} was deleted, but its slot could not be dropped.
           description: The slot retains WAL until it is dropped. "leat source show {{ $labels.source }}" has the reason.
+
+  # See docs/existing-kafka.md, "Watch it".
+  - name: leat-kafka
+    rules:
+      - alert: LeatSourceTopicWaits
+        # Tables of Postgres wait for their turn too, but their source is then "copying".
+        expr: >-
+          max by (cluster, source) (leat_source_tables{state="waiting"}) > 0
+          and max by (cluster, source) (leat_source_state{state="following"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Source {{ $labels.source }} cannot copy {{ $value }} of its topics from Kafka.
+          description: '"leat source show {{ $labels.source }}" says whether the registry, a broker or a shard is down.'
+
+      - alert: LeatSourceFallsBehind
+        # Set the limit well below what Kafka retains of a topic. A backlog that shrinks does not count.
+        expr: >-
+          max by (cluster, source, table) (leat_source_lag_offsets) > 100000
+          and max by (cluster, source, table) (leat_source_lag_offsets)
+          >= max by (cluster, source, table) (leat_source_lag_offsets offset 10m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Topic {{ $labels.source }}.{{ $labels.table }} is {{ $value | humanize }} offsets behind Kafka, and does not catch up.
+          description: The topic stops if unread records expire in Kafka. Resume the source, or raise Kafka's retention.
+
+      - alert: LeatSinkWaits
+        expr: max by (cluster, query, reason) (leat_query_waiting{reason="sink"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The sink of query {{ $labels.query }} has been waiting for 5 minutes.
+          description: '"leat query show {{ $labels.query }}" has the error. The sink continues by itself once the cause is removed.'
 
   - name: leat-backups
     rules:

@@ -24,7 +24,7 @@ func TestAlertRules(t *testing.T) {
 	readDeployed(t, "docker-compose.yml", &compose)
 	readDeployed(t, "prometheus.yml", &prometheus)
 	readDeployed(t, "alerts.yml", &alerts)
-	if !slices.Contains(prometheus.Files, "alerts.yml") || len(alerts.Groups) == 0 ||
+	if !slices.Contains(prometheus.Files, "alerts.yml") || len(alerts.Groups) < 2 ||
 		!slices.Contains(compose.Services["prometheus"].Volumes, "./alerts.yml:/etc/prometheus/alerts.yml:ro") {
 		t.Fatal("Prometheus does not get the rules")
 	}
@@ -32,18 +32,15 @@ func TestAlertRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("../../docs/sources.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	use := regexp.MustCompile(`((?:max|min) by \(cluster, (?:source|query, reason)\) \()?(leat_\w+)`)
-	for _, rule := range alerts.Groups[0].Rules {
+	manual := readPage(t, "sources.md") + readPage(t, "existing-kafka.md")
+	use := regexp.MustCompile(`((?:max|min) by \(cluster, (?:source|source, table|query, reason)\) \()?(leat_\w+)`)
+	for _, rule := range slices.Concat(alerts.Groups[0].Rules, alerts.Groups[1].Rules) {
 		for _, m := range use.FindAllStringSubmatch(rule.Expr, -1) {
 			if m[1] == "" || !strings.Contains(string(metrics), "\n"+m[2]+"{") {
 				t.Errorf("%s: %s is not a metric, or is not combined over the nodes", rule.Alert, m[2])
 			}
 		}
-		if !strings.Contains(string(manual), "`"+rule.Alert+"`") {
+		if !strings.Contains(manual, "`"+rule.Alert+"`") {
 			t.Errorf("the manual does not have %s", rule.Alert)
 		}
 	}
