@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { isDeepStrictEqual } from 'node:util'
 import { chromium } from 'playwright-core'
@@ -13,6 +14,15 @@ const axeSource = readFileSync(createRequire(import.meta.url).resolve('axe-core/
 export const patience = Number(process.env.PATIENCE ?? 60_000)
 
 process.once('SIGTERM', () => process.exit(1)) // which ends the nodes too
+
+export function freePort() {
+  const server = createServer()
+  return new Promise((done) =>
+    server.listen(0, '127.0.0.1', () => {
+      const { port } = server.address()
+      server.close(() => done(port))
+    }))
+}
 
 /** Starts leat serve, by default on a free port, and answers its address. */
 export async function startNode(folder, tokens, port = '0', data = 'data', flags = []) {

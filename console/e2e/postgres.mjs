@@ -1,9 +1,8 @@
 // A Postgres server for the checks of sources.
 import { execFileSync, spawn } from 'node:child_process'
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { becomes } from './browser.mjs'
+import { becomes, freePort } from './browser.mjs'
 
 const debian = '/usr/lib/postgresql'
 
@@ -11,15 +10,6 @@ const debian = '/usr/lib/postgresql'
 export function findPostgres() {
   const versions = existsSync(debian) ? readdirSync(debian).sort((a, b) => b - a) : []
   return [process.env.LEAT_TEST_POSTGRES ?? [], versions.map((version) => `${debian}/${version}/bin`)].flat().find((bin) => existsSync(`${bin}/initdb`))
-}
-
-function freePort() {
-  const server = createServer()
-  return new Promise((done) =>
-    server.listen(0, '127.0.0.1', () => {
-      const { port } = server.address()
-      server.close(() => done(port))
-    }))
 }
 
 /** Starts a server on a free port of the loopback interface. It ends with this process. */

@@ -2,13 +2,12 @@ import type { QueryProgress, QueryStatus } from './api/client'
 import { isObject, type Json, type JsonObject } from './api/json'
 import { deadOf, type Failures } from './api/logs'
 import { inputsOf, queriesReadBy, stagesOf } from './stages'
-import { count, duration, localTime, percent, plural, short } from './ui/format'
+import { capital, count, duration, localTime, percent, plural, short } from './ui/format'
 
 /** What needs a hand, in full and in a few words. */
 export type Trouble = { level: 'red' | 'amber'; text: string; brief: string; remedy?: string; advances?: boolean; fix?: 'idle_timeout' | 'retry' | 'letters' | 'late' }
 
 const text = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
-export const capital = (words: string): string => words.charAt(0).toUpperCase() + words.slice(1)
 
 /** The spec of a query. One with SQL also gets a source with what its statement reads. */
 export function specOf({ spec, sql }: QueryStatus): JsonObject {

@@ -768,7 +768,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * List the tables of a database.
+         * List the tables of a database, or the topics of a Kafka.
          * @description Needs a token with the scope admin, unless the server has no tokens.
          */
         get: operations["get_connections_connection_tables"];
@@ -1676,7 +1676,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Resume a paused source.
+         * Resume a paused source, or its stopped topics.
          * @description Needs a token with the scope admin, unless the server has no tokens.
          */
         post: operations["post_sources_source_resume"];
@@ -2061,6 +2061,7 @@ export interface components {
             sinks?: {
                 error?: string;
                 files?: string;
+                kafka?: string;
                 kv?: string;
                 lag?: number;
                 last_skip?: {
@@ -2173,6 +2174,7 @@ export interface components {
         };
         SourceSpec: {
             except?: string[];
+            kafka?: string;
             name?: string;
             postgres?: string;
             publication?: string;
@@ -2183,6 +2185,16 @@ export interface components {
                 exclude?: string[];
                 insert_only?: boolean;
                 table: string;
+            })[];
+            topics?: (string | {
+                as?: string;
+                max_bytes?: number;
+                registry?: boolean;
+                start?: ("earliest" | "latest") | {
+                    timestamp: string | number;
+                };
+                topic: string;
+                ttl_ms?: number;
             })[];
         } & {
             [key: string]: unknown;
@@ -2202,6 +2214,7 @@ export interface components {
             drop_sql?: string;
             error?: string;
             kind: string;
+            measured_ms?: number;
             name: string;
             shard: number;
             spec: unknown;
@@ -2227,6 +2240,7 @@ export interface components {
             }[];
             discovered?: boolean;
             key: string[];
+            lag?: number;
             name: string;
             reason?: string;
             records: number;
@@ -3093,6 +3107,7 @@ export interface operations {
                         ok: true;
                         topics: {
                             created_ms: number;
+                            mirrored?: boolean;
                             partitions: number;
                             source?: string;
                             topic: string;
@@ -3198,6 +3213,7 @@ export interface operations {
                         }[];
                         key_hash: string;
                         max_bytes: number;
+                        mirrored?: boolean;
                         /** @constant */
                         ok: true;
                         partitions: number;
@@ -4363,7 +4379,9 @@ export interface operations {
     };
     get_connections_connection_tables: {
         parameters: {
-            query?: never;
+            query?: {
+                kind?: string;
+            };
             header?: never;
             path: {
                 connection: string;
@@ -4372,7 +4390,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description List the tables of a database. */
+            /** @description List the tables of a database, or the topics of a Kafka. */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -6586,7 +6604,9 @@ export interface operations {
     };
     post_sources_source_resume: {
         parameters: {
-            query?: never;
+            query?: {
+                allow_loss?: string;
+            };
             header?: never;
             path: {
                 source: string;
@@ -6595,7 +6615,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Resume a paused source. */
+            /** @description Resume a paused source, or its stopped topics. */
             200: {
                 headers: {
                     [name: string]: unknown;

@@ -16,7 +16,7 @@ import { useLive } from '../live'
 import { withIdleTimeout } from '../queries'
 import { go, link, route } from '../route'
 import { may } from '../session'
-import { loadSources } from '../sources'
+import { isKafka, loadSources } from '../sources'
 import { count, plural } from '../ui/format'
 import { ask, CopyCurl, Name, Panel, Problem, tellOutcome } from '../ui/parts'
 import { columnsOf } from '../ui/rows'
@@ -279,7 +279,7 @@ function Choose({ choose, topics }: { choose: (text: string) => void; topics: ()
   const [error, setError] = useState<unknown>()
   const alive = useRef(true)
   const sources = useLive(loadSources, 'sources', 0).data ?? []
-  const isTable = (topic: string) => sources.some((source) => source.tables.some((table) => table.topic === topic))
+  const isTable = (topic: string) => sources.some((source) => !isKafka(source) && source.tables.some((table) => table.topic === topic))
   useEffect(() => {
     void topics().then((found) => alive.current && setNames(found))
     return () => void (alive.current = false)

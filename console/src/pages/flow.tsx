@@ -163,11 +163,11 @@ function Begin({ done }: { done: () => void }) {
           </form>
         </Panel>
         {may('admin') && (
-          <Panel title="Follow a database">
-            <p>Leat copies tables of Postgres to topics and follows their changes, a whole transaction at a time.</p>
+          <Panel title="Follow a database or Kafka">
+            <p>Leat copies tables of Postgres to topics and follows their changes, a whole transaction at a time. It also copies topics from an existing Kafka.</p>
             <p class="row">
               <a class="button" href={link(['new', 'source'])}>
-                Choose tables
+                Choose tables or topics
               </a>
             </p>
           </Panel>

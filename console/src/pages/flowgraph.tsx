@@ -10,7 +10,7 @@ import { areaOf, type Area } from './areas'
 import { SourceItem, sourceNode, type Feed } from './flowsources'
 
 const topicWidth = 160
-const kinds: Record<string, string> = { kv: 'keys' }
+const kinds: Record<string, string> = { kv: 'keys', kafka: 'topic in Kafka' }
 
 /** The text, followed by how fast the queries read if they do. */
 function withRate(text: string, queries: QueryStatus[]): string {

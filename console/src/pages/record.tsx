@@ -15,7 +15,7 @@ export const valuesOf = (records: BrowsedRecord[]): Json[] => records.filter((re
 
 /** What has to be said about an export of a topic whose records replace each other. */
 export const exportNote = (topic: Topic): string | undefined =>
-  topic.source || topic.cleanup.includes('compact') ? 'Some may have been replaced or deleted since: a query with "table" has the present rows.' : undefined
+  (topic.source && !topic.mirrored) || topic.cleanup.includes('compact') ? 'Some may have been replaced or deleted since: a query with "table" has the present rows.' : undefined
 
 /** Records as a table of their fields. The selected record opens beside it, and the arrow keys select the next one. */
 export function RecordTable({ topic, records, opened, first }: { topic: Topic; records: BrowsedRecord[]; opened?: (open: boolean) => void; first?: BrowsedRecord | undefined }) {

@@ -2,7 +2,7 @@ import { call, curl, Refusal } from '../api/client'
 import { prettyJson, type Json } from '../api/json'
 import { useLive } from '../live'
 import { go, link } from '../route'
-import { despiteReaders, lookOf, mayManage, troublesOfSource, type Source as Status } from '../sources'
+import { despiteReaders, isKafka, lagOfSource, lookOf, mayManage, nounOf, stoppedOf, troublesOfSource, type Source as Status } from '../sources'
 import { bytes, duration, plural } from '../ui/format'
 import { Note } from '../ui/note'
 import { ask, attempt, CopyCurl, Panel, Problem, State, tell, tellFailure, tellWarning, Time } from '../ui/parts'
@@ -22,12 +22,13 @@ export function Source({ name }: { name: string }) {
         <span class="quiet">
           {source.kind} {source.connection}
         </span>
-        {mayManage(name) && (source.state === 'deleting' ? <GiveUp name={name} /> : <Actions source={source} reload={live.reload} />)}
+        {mayManage(name) && (source.state === 'deleting' ? !isKafka(source) && <GiveUp name={name} /> : <Actions source={source} reload={live.reload} />)}
       </div>
       <div class="stack">
         {live.error !== undefined && <Problem error={live.error} />}
         <Notes source={source} />
         {source.database?.slot && <Figures database={source.database} />}
+        {source.measured_ms !== undefined && <KafkaFigures source={source} measuredMs={source.measured_ms} />}
         {source.tables.length > 0 && <SourceTables source={source} reload={live.reload} />}
         <Panel title="Spec" aside={<>created <Time ms={source.created_ms} /></>} end={<CopyCurl command={() => curl('post', 'sources', spec)} />}>
           <pre>{spec}</pre>
@@ -79,12 +80,20 @@ function Actions({ source, reload }: { source: Status; reload: () => void }) {
   const { name } = source
   const path = { source: name }
   const pause = async () => {
-    if (await ask(`Pause ${name}?`, 'The database retains its WAL until the source is resumed or deleted.', 'Pause', false)) {
+    const risk = isKafka(source) ? 'A topic stops if its unread records expire in Kafka before the source is resumed.' : 'The database retains its WAL until the source is resumed or deleted.'
+    if (await ask(`Pause ${name}?`, risk, 'Pause', false)) {
       await attempt(() => call('post', '/sources/{source}/pause', { path }), `${name} paused`, reload)
     }
   }
+  const stopped = isKafka(source) ? stoppedOf(source).map((table) => table.name) : []
+  const skip = async () => {
+    if (await ask('Continue without the lost records?', `These topics continue at the next available record: ${stopped.join(', ')}. Queries never get the records in between.`, 'Continue')) {
+      await attempt(() => call('post', '/sources/{source}/resume', { path, query: { allow_loss: '1' } }), `${name} goes on`, reload)
+    }
+  }
   const remove = async () => {
-    const lost = `Its ${plural(source.tables.length, 'topic')} and its slot in the database are deleted. The tables in the database stay as they are.`
+    const topics = plural(source.tables.length, 'topic')
+    const lost = isKafka(source) ? `This deletes the local copy of ${topics}. Nothing is deleted in Kafka.` : `Its ${topics} and its slot in the database are deleted. The tables in the database stay as they are.`
     if (!(await ask(`Delete ${name}?`, lost, 'Delete'))) return
     try {
       const answer = await despiteReaders((force) => call('delete', '/sources/{source}', { path, query: { force } }))
@@ -97,12 +106,17 @@ function Actions({ source, reload }: { source: Status; reload: () => void }) {
   }
   return (
     <div class="end">
+      {stopped.length > 0 && (
+        <button type="button" class="danger" onClick={() => void skip()}>
+          Continue with loss
+        </button>
+      )}
       {/* One button for both, so that it keeps the focus. */}
       <button type="button" class={source.state === 'paused' ? 'main' : ''} onClick={() => void (source.state === 'paused' ? attempt(() => call('post', '/sources/{source}/resume', { path }), `${name} goes on`, reload) : pause())}>
         {source.state === 'paused' ? 'Resume' : 'Pause'}
       </button>
       <a class="button" href={link(['sources', name, 'add'])}>
-        Add tables
+        Add {nounOf(source)}s
       </a>
       <button type="button" class="danger" onClick={() => void remove()}>
         Delete
@@ -128,6 +142,22 @@ function GiveUp({ name }: { name: string }) {
       <button type="button" class="danger" onClick={() => void forget()}>
         Delete and keep the slot
       </button>
+    </div>
+  )
+}
+
+function KafkaFigures({ source, measuredMs }: { source: Status; measuredMs: number }) {
+  return (
+    <div class="panel">
+      <dl class="figures">
+        <div>
+          <dt>Lag</dt>
+          <dd>{lagOfSource(source)}</dd>
+        </div>
+      </dl>
+      <p class="quiet small measured">
+        Consumer group <code>leat-{source.name}</code>, measured <Time ms={measuredMs} />
+      </p>
     </div>
   )
 }

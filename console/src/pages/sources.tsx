@@ -33,8 +33,8 @@ export function Sources() {
       {live.error !== undefined && <Problem error={live.error} />}
       {live.data?.length === 0 && (
         <div class="panel empty">
-          <p>A source copies tables of a Postgres database to topics, and then follows their changes.</p>
-          <p>{may('admin') ? <a href={link(['new', 'source'])}>Choose tables to follow</a> : 'There is none that your token can see. Adding one needs the scope admin.'}</p>
+          <p>A source copies tables of a Postgres database or topics of a Kafka cluster, and then follows their changes.</p>
+          <p>{may('admin') ? <a href={link(['new', 'source'])}>Choose what to follow</a> : 'There is none that your token can see. Adding one needs the scope admin.'}</p>
         </div>
       )}
       {found.length > 0 && (

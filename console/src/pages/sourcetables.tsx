@@ -1,8 +1,8 @@
 import { call } from '../api/client'
 import { link, listParams } from '../route'
 import { may } from '../session'
-import { despiteReaders, mayManage, shareOf, withoutTable, type Source, type SourceTable } from '../sources'
-import { count, plural, sentence, short } from '../ui/format'
+import { despiteReaders, isKafka, mayManage, nounOf, shareOf, withoutTable, type Source, type SourceTable } from '../sources'
+import { capital, count, plural, sentence, short } from '../ui/format'
 import { ask, attempt, Panel, State, tell, tellFailure } from '../ui/parts'
 
 const fewTables = 8 // are found without a search
@@ -13,14 +13,15 @@ export function SourceTables({ source, reload }: { source: Source; reload: () =>
   const { search, find } = listParams()
   const found = source.tables.filter((table) => table.name.toLowerCase().includes(search.toLowerCase()))
   const searchable = source.tables.length > fewTables || search !== ''
+  const noun = nounOf(source)
   return (
     <Panel
-      title="Tables"
+      title={capital(`${noun}s`)}
       aside={count(source.tables.length)}
-      end={searchable && <input type="search" data-search placeholder="Search  /" aria-label="Search tables" value={search} onInput={(e) => find(e.currentTarget.value)} />}
+      end={searchable && <input type="search" data-search placeholder="Search  /" aria-label={`Search ${noun}s`} value={search} onInput={(e) => find(e.currentTarget.value)} />}
     >
-      {found.length === 0 && <p class="empty">{search === '' ? 'Its schemas have no table that can be followed.' : `No table has “${search}” in its name.`}</p>}
-      <ul class="followed" aria-label="Tables">
+      {found.length === 0 && <p class="empty">{search === '' ? 'Its schemas have no table that can be followed.' : `No ${noun} has “${search}” in its name.`}</p>}
+      <ul class="followed" aria-label={capital(`${noun}s`)}>
         {found.map((table) => (
           <li key={table.topic}>
             <div>
@@ -30,9 +31,9 @@ export function SourceTables({ source, reload }: { source: Source; reload: () =>
                 {table.renamed_to && `; renamed to ${table.renamed_to}`}
               </span>
             </div>
-            <Progress table={table} moving={source.state === 'copying' || source.state === 'following'} />
+            <Progress table={table} mirrored={isKafka(source)} moving={source.state === 'copying' || source.state === 'following'} />
             <TableActions source={source} table={table} reload={reload} />
-            <Columns table={table} />
+            {!isKafka(source) && <Columns table={table} />}
           </li>
         ))}
       </ul>
@@ -41,7 +42,7 @@ export function SourceTables({ source, reload }: { source: Source; reload: () =>
 }
 
 /** `moving` is false while the source does not read, whatever the state of the table is. */
-function Progress({ table, moving }: { table: SourceTable; moving: boolean }) {
+function Progress({ table, mirrored, moving }: { table: SourceTable; mirrored: boolean; moving: boolean }) {
   const { state, rows_copied: copied, rows_estimated: estimated = 0, reason } = table
   const share = shareOf(copied, estimated)
   return (
@@ -49,10 +50,11 @@ function Progress({ table, moving }: { table: SourceTable; moving: boolean }) {
       <State state={looks[state] ?? (moving ? 'running' : 'paused')} word={state} />{' '}
       <span class="small quiet">
         {state === 'copying' && (estimated > copied ? `${short(copied)} of about ${short(estimated)} rows` : plural(copied, 'row'))}
-        {state === 'following' && `(${plural(copied, 'row')} copied)`}
+        {typeof table.lag === 'number' && `(${plural(table.lag, 'offset')} behind)`}
+        {state === 'following' && !mirrored && `(${plural(copied, 'row')} copied)`}
       </span>
       {state === 'copying' && share !== undefined && <progress max={1} value={share} aria-label={`Copy of ${table.name}`} />}
-      {reason && state !== 'stopped' && state !== 'following' && <div class="small quiet">{sentence(reason)}</div>}
+      {reason && state !== 'stopped' && (mirrored || state !== 'following') && <div class="small quiet">{sentence(reason)}</div>}
     </div>
   )
 }
@@ -67,7 +69,7 @@ function TableActions({ source, table, reload }: { source: Source; table: Source
     }
   }
   const remove = async () => {
-    if (!(await ask(`Stop following ${table.name}?`, `The topic ${table.topic} is deleted. The table in the database stays as it is.`, 'Remove'))) return
+    if (!(await ask(`Stop following ${table.name}?`, `The topic ${table.topic} is deleted. The ${isKafka(source) ? 'topic in Kafka' : 'table in the database'} stays as it is.`, 'Remove'))) return
     const change = async (force: '0' | '1') => {
       const now = await call('get', '/sources/{source}', { path }) // somebody may have changed it meanwhile
       return call('put', '/sources/{source}', { path, query: { force }, body: withoutTable(now, table) })
@@ -78,11 +80,11 @@ function TableActions({ source, table, reload }: { source: Source; table: Source
   return (
     <div class="actions">
       {may('query', table.topic) && (
-        <a class="button" href={link(['new'], { table: table.topic })} aria-label={`New query over ${table.name}`}>
+        <a class="button" href={link(['new'], isKafka(source) ? { topic: table.topic } : { table: table.topic })} aria-label={`New query over ${table.name}`}>
           New query
         </a>
       )}
-      {admin && (
+      {admin && !isKafka(source) && (
         <button type="button" aria-label={`Copy again: ${table.name}`} onClick={() => void copyAgain()}>
           Copy again
         </button>

@@ -47,7 +47,7 @@ export function Topic({ name }: { name: string }) {
         </span>
         <div class="end">
           {may('query', name) && (
-            <a class="button main" href={link(['new'], topic.source ? { table: name } : { topic: name })}>
+            <a class="button main" href={link(['new'], topic.source && !topic.mirrored ? { table: name } : { topic: name })}>
               New query
             </a>
           )}
@@ -61,7 +61,7 @@ export function Topic({ name }: { name: string }) {
       {live.error !== undefined && <Problem error={live.error} />}
       {topic.source && (
         <p class="note" style={{ marginBottom: '12px' }}>
-          This topic has the rows of a table. Only the source <a href={link(['sources', topic.source])}>{topic.source}</a> writes it, and it is deleted when its table is removed from that source.
+          This topic {topic.mirrored ? 'is a copy of one in Kafka' : 'has the rows of a table'}. Only the source <a href={link(['sources', topic.source])}>{topic.source}</a> writes it, and it is deleted when {topic.mirrored ? 'it' : 'its table'} is removed from that source.
         </p>
       )}
       <Holds holds={holdsOf(topic)} reload={live.reload} />

@@ -91,3 +91,5 @@ const figures = new Intl.NumberFormat('en', { maximumSignificantDigits: 5 })
 export function figure(n: number): string {
   return Number.isInteger(n) ? short(n) : Math.abs(n) >= 1e6 ? compact.format(n) : figures.format(n)
 }
+
+export const capital = (words: string): string => words.charAt(0).toUpperCase() + words.slice(1)

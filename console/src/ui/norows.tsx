@@ -1,7 +1,7 @@
 import { call, type QueryStatus } from '../api/client'
 import { useLive } from '../live'
-import { capital } from '../queries'
 import { link } from '../route'
+import { capital } from './format'
 import { Time } from './parts'
 import { withCalls } from './warnings'
 
