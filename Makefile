@@ -164,11 +164,11 @@ kills: ## kill a lone node under load, ROUNDS=6 times and for SECONDS=60
 LAST_RELEASE = b79a355e
 
 .PHONY: torture
-torture: ## the faults of real processes, ROUNDS=6 of each; KILLS=20 of nodes that follow Postgres; state of 20 times SPILL=8 MiB on disk; RUN='Freezes|Disk' selects tests (needs root and strace)
+torture: ## the faults of real processes, ROUNDS=6 of each; KILLS=20 of nodes that follow Postgres; 30 beside Apache Kafka; state of 20 times SPILL=8 MiB on disk; RUN='Freezes|Disk' selects tests (needs root, strace, Java and Maven)
 	@old=$$(mktemp -d); trap 'rm -r $$old' EXIT; \
 	git archive $(LAST_RELEASE) | tar -x -C $$old && $(GO) build -C $$old -o leat ./cmd/leat && \
 	LEAT_RELEASE_PROGRAM=$$old/leat LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_SOURCE_KILLS=$(KILLS) \
-	LEAT_SPILL_MIB=$(SPILL) \
+	LEAT_SPILL_MIB=$(SPILL) LEAT_KAFKA_FAULTS=30 LEAT_KAFKA_RECORDS=1000000 LEAT_KAFKA_BROKERS=3 \
 	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN)
 
 .PHONY: oracle

@@ -22,10 +22,10 @@ type freezer struct {
 	kafka, sql []string // addresses, by node
 }
 
-// startFreezer starts three nodes.
-func startFreezer(t *testing.T) *freezer {
+// startFreezer starts three nodes, with further arguments.
+func startFreezer(t *testing.T, args ...string) *freezer {
 	const nodes = 3
-	f, ports := &freezer{fleet: newFleet(t, nodes, "--proxy-writes")}, testenv.Ports(t, 2*nodes)
+	f, ports := &freezer{fleet: newFleet(t, nodes, append(args, "--proxy-writes")...)}, testenv.Ports(t, 2*nodes)
 	for i := range nodes {
 		kafka, sql := ports+i, ports+nodes+i
 		f.within = append(f.within,

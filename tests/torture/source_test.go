@@ -252,9 +252,9 @@ func (w *following) status(t *testing.T, source string) (s sourceStatus, err err
 }
 
 // post repeats a request until it has an answer.
-func (w *following) post(t *testing.T, path, body string) {
+func (f *fleet) post(t *testing.T, path, body string) {
 	t.Helper()
-	c := w.dial(t)
+	c := f.dial(t)
 	patiently(t, "POST "+path, func() error {
 		a := c.call(t.Context(), http.MethodPost, path, nil, body)
 		if a.status == 0 || a.status == http.StatusServiceUnavailable {
