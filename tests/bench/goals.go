@@ -36,6 +36,8 @@ func goalOf(group string) string {
 		"release-nexmark":      release,
 		"release-moments": "on one node, a view answers in a millisecond; on 3 nodes, its P50 is at most 2 ms above that " +
 			"of the release, and the P99 of the SELECT is below 250 ms",
+		"kafka-through-backlog":  "no late row, less than 512 MiB, and less processor time than MirrorMaker and Leat",
+		"kafka-through-latency":  "a P50 of at most 100 ms for the filter",
 		"release-tpch":           release,
 		"release-log":            release,
 		"release-kafka":          release,

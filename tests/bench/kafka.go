@@ -61,7 +61,7 @@ func (b *bench) withKafka(measure func(*kafkaBench) error) func() error {
 		own := *b
 		own.data = filepath.Join(b.data, "brokers")
 		defer os.RemoveAll(own.data)
-		kafka, err := own.prepareKafka("")
+		kafka, err := own.prepareKafka()
 		if kafka == nil {
 			return err
 		}
@@ -128,8 +128,8 @@ func (b *bench) sendByKafka(classPath, leat, kafka string) error {
 }
 
 // prepareKafka formats a broker of Apache Kafka. If Java, Maven or the download is missing, it says so and returns nil.
-func (s *settings) prepareKafka(properties string) (*kafkatest.Cluster, error) {
-	config := kafkatest.Config{Measured: true, Settings: properties}
+func (s *settings) prepareKafka() (*kafkatest.Cluster, error) {
+	config := kafkatest.Config{Measured: true}
 	port, err := freePorts(config.Ports())
 	if err != nil {
 		return nil, err

@@ -17,9 +17,15 @@ import org.apache.flink.types.Row;
 public class Orders {
     /** Reads the fields of a payment that the join needs. Flink's own format would need generated code. */
     public static class Payment extends ScalarFunction {
+        private final int frameBytes;
+
+        public Payment(int frameBytes) {
+            this.frameBytes = frameBytes;
+        }
+
         public @DataTypeHint("ROW<id STRING, amount DOUBLE>") Row eval(byte[] record) throws IOException {
             Row payment = new Row(2);
-            CodedInputStream in = CodedInputStream.newInstance(record);
+            CodedInputStream in = CodedInputStream.newInstance(record, frameBytes, record.length - frameBytes);
             for (int tag = in.readTag(); tag != 0; tag = in.readTag()) {
                 switch (WireFormat.getTagFieldNumber(tag)) {
                     case 1 -> payment.setField(0, in.readString());
@@ -50,7 +56,7 @@ public class Orders {
         TableEnvironment flink = TableEnvironment.create(EnvironmentSettings.inStreamingMode());
         flink.getConfig().set("parallelism.default", "1");
         flink.getConfig().set("pipeline.object-reuse", "true"); // which makes it faster
-        flink.createTemporarySystemFunction("payment", Payment.class);
+        flink.createTemporarySystemFunction("payment", new Payment(0));
         flink.createTemporarySystemFunction("paid_at", PaidAt.class);
         sources(flink, "full", args[0], "orders", "payments");
         sources(flink, "empty", args[0], "empty", "empty");
