@@ -54,7 +54,7 @@ func (d Driver) Probe(ctx context.Context, query string, s *sink.Sink) (warnings
 			return nil, err
 		}
 	}
-	p, err := newProducer(connection, s, transactionalID(query, "probe"))
+	p, err := newProducer(ctx, connection, s, transactionalID(query, "probe"))
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (d Driver) Prepare(ctx context.Context, s *sink.Sink) error {
 	if err != nil {
 		return err
 	}
-	client, err := connection.NewClient()
+	client, err := dial(ctx, connection)
 	if err != nil {
 		return err
 	}

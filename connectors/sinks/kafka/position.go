@@ -49,6 +49,9 @@ type positionReader struct {
 	id   string
 	next int64    // the offset to read
 	last position // zero if none has been found
+
+	leader  *kgo.Broker // nil if it has to be looked up
+	topicID [16]byte
 }
 
 // readToEnd reads up to the high watermark. The last stable offset would not do: an open transaction of another sink
@@ -76,11 +79,39 @@ func (r *positionReader) readToEnd(ctx context.Context) error {
 	return nil
 }
 
-// step retries f for a limited time. The whole read has no limit, because the topic may be long.
+// step retries f at the leader for a limited time. The whole read has no limit, as the topic may be long.
 func (r *positionReader) step(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	return retry(ctx, func() error { return f(ctx) })
+	return retry(ctx, func() error {
+		if err := r.findLeader(ctx); err != nil {
+			return err
+		}
+		err := f(ctx)
+		if err != nil {
+			r.leader = nil
+		}
+		return err
+	})
+}
+
+// findLeader keeps a known leader, because each lookup may first wait for a broker that is down.
+func (r *positionReader) findLeader(ctx context.Context) error {
+	if r.leader != nil {
+		return nil
+	}
+	metadata, err := r.describe(ctx, positionsTopic)
+	if err != nil {
+		return err
+	}
+	topic := &metadata.Topics[0]
+	at := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == 0 })
+	if at < 0 || topic.Partitions[at].Leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
+	r.leader = r.client.Broker(int(topic.Partitions[at].Leader))
+	r.topicID = topic.TopicID
+	return nil
 }
 
 func (r *positionReader) listOffset(ctx context.Context, which int64) (int64, error) {
@@ -90,7 +121,7 @@ func (r *positionReader) listOffset(ctx context.Context, which int64) (int64, er
 	request.Topics = []kmsg.ListOffsetsRequestTopic{
 		{Topic: positionsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}},
 	}
-	response, err := request.RequestWith(ctx, r.client)
+	response, err := request.RequestWith(ctx, r.leader)
 	if err != nil {
 		return 0, err
 	}
@@ -103,18 +134,8 @@ func (r *positionReader) listOffset(ctx context.Context, which int64) (int64, er
 
 // advance fetches from the leader until next has moved.
 func (r *positionReader) advance(ctx context.Context) error {
-	metadata, err := r.describe(ctx, positionsTopic)
-	if err != nil {
-		return err
-	}
-	topic := &metadata.Topics[0]
-	at := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == 0 })
-	if at < 0 || topic.Partitions[at].Leader < 0 {
-		return kerr.LeaderNotAvailable
-	}
-	leader := r.client.Broker(int(topic.Partitions[at].Leader))
 	for from, answered := r.next, false; r.next == from; answered = true {
-		switch err := r.fetch(ctx, leader, topic.TopicID); {
+		switch err := r.fetch(ctx); {
 		case err != nil && answered && ctx.Err() != nil:
 			return errors.New("waiting for an open transaction of another sink to end")
 		case err != nil:
@@ -124,7 +145,7 @@ func (r *positionReader) advance(ctx context.Context) error {
 	return nil
 }
 
-func (r *positionReader) fetch(ctx context.Context, leader *kgo.Broker, topicID [16]byte) error {
+func (r *positionReader) fetch(ctx context.Context) error {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.FetchOffset = r.next
 	partition.PartitionMaxBytes = fetchBytes
@@ -133,9 +154,9 @@ func (r *positionReader) fetch(ctx context.Context, leader *kgo.Broker, topicID 
 	request.MinBytes = 1
 	request.MaxWaitMillis = fetchWaitMs
 	request.Topics = []kmsg.FetchRequestTopic{
-		{Topic: positionsTopic, TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
+		{Topic: positionsTopic, TopicID: r.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
 	}
-	response, err := request.RequestWith(ctx, leader)
+	response, err := request.RequestWith(ctx, r.leader)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}

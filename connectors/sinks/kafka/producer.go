@@ -20,6 +20,9 @@ const (
 	transactionTimeout = 30 * time.Second
 	// sendTimeout limits one batch, including its commit.
 	sendTimeout = 25 * time.Second
+	// answerTimeout is the time for a request, and again for replication. It is well below sendTimeout and setupTimeout,
+	// so that the client can turn from a silent broker to another one within them.
+	answerTimeout = 5 * time.Second
 	// stopGrace lets a sink that is stopped finish its transaction, since no successor may come to abort it.
 	stopGrace = 2 * time.Second
 	// transactionBackoff is the pause while the coordinator completes the previous transaction. It adds to the latency of
@@ -38,8 +41,10 @@ type producer struct {
 	config atomic.Pointer[topicConfig]
 }
 
-// newProducer does not connect. id is ignored unless the sink uses transactions.
-func newProducer(connection *kafkaconn.Connection, s *sink.Sink, id string) (_ *producer, err error) {
+// newProducer ignores id unless the sink uses transactions.
+func newProducer(
+	ctx context.Context, connection *kafkaconn.Connection, s *sink.Sink, id string,
+) (_ *producer, err error) {
 	p := &producer{topics: topics{connection: connection}, target: s.Format.Topic}
 	options := []kgo.Opt{
 		kgo.ManualFlushing(), // one request adds all partitions of a broker to the transaction
@@ -47,6 +52,8 @@ func newProducer(connection *kafkaconn.Connection, s *sink.Sink, id string) (_ *
 		kgo.MaxBufferedRecords(2 * batchRows),
 		kgo.ProducerBatchMaxBytesFn(p.maxBatchBytes),
 		kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(partitioner)),
+		kgo.RequestTimeoutOverhead(answerTimeout),
+		kgo.ProduceRequestTimeout(answerTimeout),
 		kgo.MetadataMinAge(retryPause),
 		kgo.MetadataMaxAge(partitionsMaxAge),
 	}
@@ -55,7 +62,7 @@ func newProducer(connection *kafkaconn.Connection, s *sink.Sink, id string) (_ *
 		options = append(options, kgo.TransactionalID(id), kgo.TransactionTimeout(transactionTimeout),
 			kgo.ConcurrentTransactionsBackoff(transactionBackoff))
 	}
-	if p.client, err = connection.NewClient(options...); err != nil {
+	if p.client, err = dial(ctx, connection, options...); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -15,7 +15,7 @@ func (w *writer) Seal(ctx context.Context, v *sink.Version) error {
 	if err != nil || old.Saved.Run == "" || !isTransactional(&v.Sink) {
 		return err
 	}
-	p, err := newProducer(w.connection, &v.Sink, idOf(&old))
+	p, err := newProducer(ctx, w.connection, &v.Sink, idOf(&old))
 	if err != nil {
 		return waits(err)
 	}

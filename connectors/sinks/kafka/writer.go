@@ -92,7 +92,7 @@ func (w *writer) loadRun(ctx context.Context) error {
 // connect replaces the producer, fences all others, and continues at the position in Kafka.
 func (w *writer) connect(ctx context.Context) (err error) {
 	w.Close()
-	if w.producer, err = newProducer(w.connection, &w.Sink, idOf(&w.Writer)); err != nil {
+	if w.producer, err = newProducer(ctx, w.connection, &w.Sink, idOf(&w.Writer)); err != nil {
 		return waits(err)
 	}
 	p := w.producer
