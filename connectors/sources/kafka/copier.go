@@ -210,8 +210,8 @@ func (c *copier) tick() error {
 func (c *copier) report() shardReport {
 	r, now := shardReport{c.entry.Revision, c.failure, map[string]string{}}, c.host.Node.Clock.Now()
 	for _, p := range slices.Backward(c.partitions) {
-		if p.problem != "" && now.Sub(p.failingSince) >= reportAfter {
-			r.Waiting[p.mirror.remote] = p.problem
+		if reason := p.waitReason(now); reason != "" {
+			r.Waiting[p.mirror.remote] = reason
 		}
 	}
 	return r

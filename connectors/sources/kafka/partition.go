@@ -14,6 +14,8 @@ const (
 	lastRetry  = time.Second
 	// reportAfter is how long a partition has to fail before the status shows it.
 	reportAfter = time.Second
+	// reportOpenAfter is the same for a transaction that stays open. It is the default timeout of Kafka's producers.
+	reportOpenAfter = time.Minute
 	// maxDamaged is how often a damaged batch is fetched again, because it may have been damaged in transit.
 	maxDamaged = 5
 )
@@ -33,6 +35,8 @@ type partition struct {
 
 	busy   bool   // a request or a lookup is in flight
 	served uint64 // when a fetch last got through to it, in the order of the copier's turns
+
+	openSince time.Time // since when a transaction has been open at the position; zero if there is none
 
 	problem      string // "" unless the last attempt has failed
 	failingSince time.Time
@@ -58,6 +62,18 @@ func (p *partition) fail(now time.Time, err error) {
 	}
 	p.problem = fmt.Sprintf("partition %d: %s", p.index, source.OneLine(err))
 	p.retryAt = now.Add(min(max(now.Sub(p.failingSince), firstRetry), lastRetry))
+}
+
+// waitReason says why the partition is not being copied, or returns "" unless that has lasted for some time.
+func (p *partition) waitReason(now time.Time) string {
+	switch {
+	case p.problem != "" && now.Sub(p.failingSince) >= reportAfter:
+		return p.problem
+	case !p.openSince.IsZero() && now.Sub(p.openSince) >= reportOpenAfter:
+		return fmt.Sprintf("partition %d: a transaction has been open in Kafka at offset %d for over a minute, and holds "+
+			"back later records; kafka-transactions.sh describe-producers shows its producer", p.index, p.at.Offset)
+	}
+	return ""
 }
 
 // isBackingOff ignores a time that is too far ahead, because the clock may have been set back.

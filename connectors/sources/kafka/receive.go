@@ -38,8 +38,14 @@ func (c *copier) receive(
 		stable = answer.HighWatermark
 	}
 	atEnd := stable >= 0 && p.at.Offset >= stable
+	open := atEnd && stable < answer.HighWatermark
+	if !open {
+		p.openSince = time.Time{}
+	} else if p.openSince.IsZero() || p.at.Offset > before {
+		p.openSince = sent
+	}
 	if atEnd {
-		c.caughtUp = append(c.caughtUp, caughtUp{p, sent, stable < answer.HighWatermark})
+		c.caughtUp = append(c.caughtUp, caughtUp{p, sent, open})
 	} else {
 		c.confirmations.Interrupt(p.topicID, p.index)
 	}
