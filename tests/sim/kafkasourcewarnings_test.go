@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -32,5 +33,30 @@ func TestKafkaSourceReportsLongTransaction(t *testing.T) {
 		s.Must(second.EndTransaction(t.Context(), kgo.TryCommit))
 		s.awaitTopic("t", store.Following, "")
 		s.wantCopy("t", 2)
+	})
+}
+
+func TestKafkaSourceWarnsOfFramesWithoutRegistry(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1)
+		node := s.Nodes()[0]
+		node.Stop()
+		node.Settings.KafkaRegistries = ""
+		node.Start()
+		s.AwaitReady()
+		for _, topic := range []string{"avro", "raw", "plain"} {
+			s.kafka.CreateTopic(topic, 1)
+		}
+		value := []byte(registerSchema(s.registry, "avro-value", avroOfLongs("n"), "") + "\x02")
+		s.write("plain", 0)
+		s.send(&kgo.Record{Topic: "raw", Value: value})
+		s.expect(201, "POST /sources", prodSpec(`"avro","plain",{"topic":"raw","registry":false}`))
+		s.wantCopy("plain", 1)
+		s.wantCopy("raw", 1)
+		s.send(&kgo.Record{Topic: "avro", Value: value})
+		s.awaitAnswer("/sources/prod", "topic avro has values with schema IDs")
+		if status := s.expect(200, "GET /sources/prod", ""); strings.Count(status, "--kafka-registry prod=") != 1 {
+			t.Errorf("want a warning for one topic: %s", status)
+		}
 	})
 }

@@ -56,6 +56,12 @@ func (f *frames) translate(table *idTable, r *log.Record) (zeroed, ok bool) {
 	return setID(r.Value, value) && value == 0, true
 }
 
+// looksFramed reports whether a value begins with a likely schema ID.
+func looksFramed(value []byte) bool {
+	id, _, framed := codecs.CutConfluent(value)
+	return framed && id > 0 && id < maxLikelyID
+}
+
 // setID replaces the ID of a frame, if there is one, and reports whether that has changed it.
 func setID(field []byte, id uint32) bool {
 	old, _, framed := codecs.CutConfluent(field)

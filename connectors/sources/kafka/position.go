@@ -11,8 +11,9 @@ import (
 // position is the document with the key bus.MirrorKey. The partition has exactly the committed records before it.
 type position struct {
 	recordbatch.Position
-	Generation uint64 `json:"generation,omitempty"` // of the start that it comes from
-	Zeroed     int64  `json:"zeroed,omitempty"`     // records whose schema ID has been replaced by 0
+	Generation   uint64 `json:"generation,omitempty"`   // of the start that it comes from
+	Zeroed       int64  `json:"zeroed,omitempty"`       // records whose schema ID has been replaced by 0
+	Untranslated bool   `json:"untranslated,omitempty"` // a value that looks framed has been copied unchanged
 }
 
 // loadPosition returns where a partition continues, as far as this node knows. The partition need not exist yet.

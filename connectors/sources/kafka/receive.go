@@ -79,6 +79,8 @@ func (c *copier) copyRecords(ctx context.Context, p *partition, highWatermark in
 			if zeroed {
 				at.Zeroed++
 			}
+		} else if looksFramed(record.Value) {
+			at.Untranslated = true
 		}
 		c.writer.block.AddRecord(&record)
 		at.Position = c.reader.Position()

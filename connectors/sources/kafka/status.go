@@ -18,9 +18,10 @@ type measurement struct {
 }
 
 type topicMeasurement struct {
-	Lag     *int64 `json:"lag,omitempty"`
-	Waiting string `json:"waiting,omitempty"`
-	Zeroed  int64  `json:"zeroed,omitempty"`
+	Lag          *int64 `json:"lag,omitempty"`
+	Waiting      string `json:"waiting,omitempty"`
+	Zeroed       int64  `json:"zeroed,omitempty"`
+	Untranslated bool   `json:"untranslated,omitempty"`
 }
 
 func (d *driver) Measure(ctx context.Context, e *source.Entry, _ uint64) (source.Measured, error) {
@@ -46,6 +47,7 @@ func (d *driver) Measure(ctx context.Context, e *source.Entry, _ uint64) (source
 			known = known && answered && err == nil
 			lag += max(0, end-at.Offset)
 			t.Zeroed += at.Zeroed
+			t.Untranslated = t.Untranslated || at.Untranslated
 		}
 		if known {
 			t.Lag = &lag
@@ -132,6 +134,10 @@ func (d *driver) Describe(e *source.Entry, seen source.Observed, s *source.Statu
 		if hasRegistry && m.spec.usesRegistry() && !m.Translates {
 			s.Warn(`topic %s was added without a registry, so its schema IDs are not translated: remove it from the source `+
 				`and add it again, or give it "registry": false`, m.remote)
+		} else if measured.Untranslated && m.spec.usesRegistry() {
+			s.Warn(`topic %s has values with schema IDs, which queries cannot decode or take for other schemas, because %v. `+
+				`Then remove the topic from the source and add it again. If the values have no such IDs, give it `+
+				`"registry": false`, m.remote, errNoRegistry(e.Spec.Connection))
 		}
 		s.Tables = append(s.Tables, t)
 	}
