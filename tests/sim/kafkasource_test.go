@@ -167,6 +167,7 @@ func TestKafkaSourceStopsBeforeLoss(t *testing.T) {
 
 		large(101)
 		s.awaitTopic("large", store.Stopped, "--max-record-bytes")
+		s.expect(200, "GET /sources/prod", "", "Raise that limit on all nodes")
 		node := s.Nodes()[0]
 		node.Stop()
 		node.Settings.Limits.RecordBytes = 8192

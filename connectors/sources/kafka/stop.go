@@ -33,8 +33,13 @@ func stopAt(partition int32, next int64, format string, args ...any) *stop {
 }
 
 func (m *mirror) stopWarning() string {
+	resume := howto.ResumeSource.For(m.id.source)
+	if m.Stop.RecordBytes > 0 {
+		return fmt.Sprintf("topic %s has stopped: %s. Raise that limit on all nodes and use %s, or skip the record with %s",
+			m.remote, m.Stop.Reason, resume, howto.AllowLoss)
+	}
 	return fmt.Sprintf("topic %s has stopped: %s. To continue at the next available record, use %s with %s", m.remote,
-		m.Stop.Reason, howto.ResumeSource.For(m.id.source), howto.AllowLoss)
+		m.Stop.Reason, resume, howto.AllowLoss)
 }
 
 // findLosses returns a stop for each position that Kafka's log no longer has.
