@@ -52,6 +52,14 @@ func TestKafkaSinkRefusals(t *testing.T) {
 			expectAnswer(t, p.Admin.Call("POST", "/queries/validate", spec), c.status, c.text)
 			expectAnswer(t, p.Admin.Call("POST", "/queries", spec), c.status, c.text)
 		}
+		for sink, text := range map[string]string{
+			`"kafka":"prod","topic":"taken"`: `has the subject "taken-value"`,
+			`"kafka":"prod","topic":"out"`:   `"warnings":[]`,
+			`"kafka":"half","topic":"taken"`: `"warnings":[]`,
+		} {
+			spec := `{"name":"q","source":{"topic":"in"},"sink":{` + sink + `}}`
+			expectAnswer(t, p.Admin.Call("POST", "/queries/validate", spec), 200, text)
+		}
 		p.expectUntouched("out")
 	})
 }

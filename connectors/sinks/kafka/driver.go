@@ -54,6 +54,7 @@ func (d Driver) Probe(ctx context.Context, query string, s *sink.Sink) (warnings
 			return nil, err
 		}
 	}
+	warnings = append(warnings, unframedWarnings(ctx, connection.Registry(), s)...)
 	p, err := newProducer(ctx, connection, s, transactionalID(query, "probe"))
 	if err != nil {
 		return nil, err
@@ -67,6 +68,24 @@ func (d Driver) Probe(ctx context.Context, query string, s *sink.Sink) (warnings
 		err = fmt.Errorf(`%w; "delivery": %q needs no transactions`, err, atLeastOnce)
 	}
 	return warnings, err
+}
+
+// unframedWarnings warns if a sink writes JSON to a topic whose consumers expect schema IDs. Such a sink needs no
+// registry, so that may be nil or down.
+func unframedWarnings(ctx context.Context, registry *kafkaconn.Registry, s *sink.Sink) []string {
+	const patience = 2 * time.Second
+	if registry == nil || s.Format.Name != "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	subject := s.Format.Topic + "-value"
+	if versions, err := registry.Numbers(ctx, subject, false); err != nil || len(versions) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(`the sink writes JSON without a schema ID, but Kafka's registry has the subject %q, so `+
+		`the topic's consumers may fail: set "format" to "avro" or "protobuf" if the subject has that type, or write to `+
+		`another topic`, subject)}
 }
 
 func probeTopics(ctx context.Context, t topics, s *sink.Sink) error {
