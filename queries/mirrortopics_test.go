@@ -12,10 +12,10 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors/confirmation"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	"leat/queries/source"
-	"leat/queries/source/confirmation"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/source/confirmation"
+	"leat/queries/mirrors/confirmation"
 )
 
 const (

@@ -39,7 +39,8 @@ var bans = []ban{
 	},
 	{
 		in: "connectors", imports: "queries",
-		except: "queries/engine/supervisor queries/sink queries/source queries/spec queries/results/output",
+		except: "queries/engine/supervisor queries/mirrors/confirmation " +
+			"queries/sink queries/source queries/spec queries/results/output",
 		reason: "a connector implements the interfaces of sinks or sources, and does not depend on how queries run",
 	},
 	{

@@ -12,8 +12,8 @@ import (
 	"leat/connectors/kafkaconn"
 	"leat/log/bus"
 	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors/confirmation"
 	"leat/queries/source"
-	"leat/queries/source/confirmation"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors/confirmation"
 	"leat/queries/source"
-	"leat/queries/source/confirmation"
 )
 
 const (
