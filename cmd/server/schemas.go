@@ -10,14 +10,21 @@ import (
 )
 
 // schemaFormats finds the format for a spec, with the registered schemas that the spec may use.
-type schemaFormats struct{ all *formats.Library }
+type schemaFormats struct {
+	all          *formats.Library
+	isTranslated func(topic string) bool
+}
 
-func newSchemaFormats(r *registry.Registry) *schemaFormats {
-	return &schemaFormats{all: formats.New(r)}
+// newSchemaFormats may be called before the manager of sources exists.
+func (e *runningNode) newSchemaFormats(r *registry.Registry) *schemaFormats {
+	return &schemaFormats{formats.New(r), func(topic string) bool { return e.sources.IsTranslated(topic) }}
 }
 
 // Source returns the format of a source's records.
 func (f *schemaFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
+	if f.isTranslated(spec.Topic) {
+		return f.all.Within(spec.SchemasOf).TranslatedSource(ctx, spec)
+	}
 	return f.all.Within(spec.SchemasOf).Source(ctx, spec)
 }
 

@@ -71,7 +71,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.wireLocalStores(c, logger.With("component", "queries"))
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
-		Formats: newSchemaFormats(subjects), Clock: c.Machine.Clock, Leaders: e.node.Leaders, Owner: rand.Text(),
+		Formats: e.newSchemaFormats(subjects), Clock: c.Machine.Clock, Leaders: e.node.Leaders, Owner: rand.Text(),
 		NodeName: name, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
 		Options: engine.Options{
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
@@ -97,14 +97,14 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	executor, scheduler := e.newExecutor(&c, logger.With("component", "queries"))
 	definer := definitions.New(definitions.Config{
 		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
-		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return newSchemaFormats(r) },
+		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return e.newSchemaFormats(r) },
 		Sources: e.sources, MaxPartitions: int32(limits.WithDefaults().Partitions),
 		CheckKafka: kafkaSettingsCheck(limits.WithDefaults().RecordBytes),
 	})
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
 		Queries: e.manager, Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
-		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
+		Browser: &browse.Browser{Topics: own.Topics, Formats: e.newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
 		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory,

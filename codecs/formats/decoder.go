@@ -160,6 +160,10 @@ func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 
 // add creates the decoder for a schema ID. It does nothing if the ID is not registered.
 func (d *decoder) add(id uint32) error {
+	if id == 0 && d.format.translated {
+		d.byID[id] = &writer{refused: "the schema id is 0: the source has found no usable schema in Kafka's registry"}
+		return nil
+	}
 	s, err := d.format.byID(id)
 	switch {
 	case errors.Is(err, errUnknownID):

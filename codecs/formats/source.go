@@ -30,10 +30,20 @@ func invalidMessage(format string, args ...any) error {
 // Source returns the format of a topic's records: that of the spec, or else that of the newest version of the subject
 // "{topic}-value", or else JSON. Errors are faults: Invalid if the spec is invalid, or those of the registry.
 func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
+	return l.source(ctx, spec, false)
+}
+
+// TranslatedSource is like Source for a topic whose schema IDs were translated from another registry. There, the ID 0
+// marks a record whose schema is missing. In other topics, the same bytes may begin a record without a frame.
+func (l *Library) TranslatedSource(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
+	return l.source(ctx, spec, true)
+}
+
+func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated bool) (codecs.Format, error) {
 	if err := l.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	f := &format{library: l, topic: spec.Topic, exact: spec.Exact, details: spec.Details}
+	f := &format{library: l, topic: spec.Topic, exact: spec.Exact, details: spec.Details, translated: translated}
 	f.filters = spec.Message != ""
 	f.omitsExtensions = spec.OmitExtensions
 	f.unpacksAny = spec.UnpackAny
@@ -112,6 +122,7 @@ type format struct {
 	unconfirmed     bool // see codecs.ProtobufFacts
 	omitsExtensions bool // see codecs.FormatSpec
 	unpacksAny      bool
+	translated      bool // see Library.TranslatedSource
 
 	mu           sync.Mutex
 	fingerprints map[uint64]*schema // the versions of the subject by fingerprint

@@ -58,6 +58,9 @@ type TableEntry struct {
 	Request uint64 `json:"request,omitempty"`
 	// FoundMs is when discovery has found the table; 0 if it was there when a spec was stored.
 	FoundMs int64 `json:"found_ms,omitempty"`
+	// Translated means that the source replaces the schema IDs in the records with local ones, or with 0. It never
+	// changes, so all records have the IDs of one registry.
+	Translated bool `json:"translated,omitempty"`
 	// Detail belongs to the driver.
 	Detail json.RawMessage `json:"detail,omitempty"`
 }

@@ -87,14 +87,28 @@ func (m *Manager) status(e *Entry) Status {
 
 // Origin says what a topic is the copy of: the kind of its source, the connection, and the name there.
 func (m *Manager) Origin(topic string) (kind, connection, name string, ok bool) {
-	source, _, _ := strings.Cut(topic, ".")
-	e, _ := m.Catalogue.Find(source) // the topics of an unreadable source have no known origin
-	for i := 0; e.Live() && i < len(e.Tables); i++ {
-		if e.Tables[i].Topic == topic {
-			return e.Spec.Kind, e.Spec.Connection, e.Tables[i].Name, true
-		}
+	if e, t := m.findTopic(topic); t != nil {
+		return e.Spec.Kind, e.Spec.Connection, t.Name, true
 	}
 	return "", "", "", false
+}
+
+// IsTranslated returns TableEntry.Translated for any topic.
+func (m *Manager) IsTranslated(topic string) bool {
+	_, t := m.findTopic(topic)
+	return t != nil && t.Translated
+}
+
+// findTopic returns nil unless a topic belongs to a source whose entry can be read.
+func (m *Manager) findTopic(topic string) (*Entry, *TableEntry) {
+	source, _, _ := strings.Cut(topic, ".")
+	e, _ := m.Catalogue.Find(source)
+	for i := 0; e.Live() && i < len(e.Tables); i++ {
+		if e.Tables[i].Topic == topic {
+			return e, &e.Tables[i]
+		}
+	}
+	return nil, nil
 }
 
 // Warn adds a warning.

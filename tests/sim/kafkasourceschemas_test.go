@@ -131,3 +131,27 @@ func TestKafkaSourceWithPrefixTokens(t *testing.T) {
 		s.expect(200, "GET /sources", "", `"sources":[]`)
 	})
 }
+
+// TestKafkaSourceUnknownID: a frame with the ID 0 is also the Avro of five zeros. It is a dead letter only in a topic
+// whose IDs are translated.
+func TestKafkaSourceUnknownID(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1)
+		schema := avroOfLongs("a", "b", "c", "d", "e", "n")
+		frame := registerSchema(s.registry, "t-value", schema, "")
+		registerSchema(s.Cluster, "prod.raw-value", schema, "")
+		s.kafka.CreateTopic("t", 1)
+		s.kafka.CreateTopic("raw", 1)
+		const zeros = "\x00\x00\x00\x00\x00"
+		s.send(
+			&kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x63" + "\x02")},
+			&kgo.Record{Topic: "t", Value: []byte(frame + zeros + "\x04")},
+			&kgo.Record{Topic: "raw", Value: []byte(zeros + "\x06")},
+		)
+		s.expect(201, "POST /sources", prodSpec(`"t",{"topic":"raw","registry":false}`))
+		s.wantNumbers("raw", "3")
+		s.expect(201, "POST /queries", `{"name":"q","source":{"topic":"prod.t"},"select":{"n":"n"}}`)
+		s.awaitAnswer("/queries/q/dead-letters", "no usable schema")
+		s.awaitAnswer("/queries/q", `"used":1`)
+	})
+}

@@ -137,8 +137,8 @@ func (c *check) addMirror(spec topicSpec, before []*mirror) {
 // keep continues a topic that the source has already.
 func (c *check) keep(m, old *mirror) {
 	const again = "To copy it again, remove it from the source and then add it"
-	m.id, m.origin = old.id, old.origin
-	if m.spec.usesRegistry() != m.Translates && (m.spec.Registry != nil || !old.spec.usesRegistry()) {
+	m.id, m.origin, m.translates = old.id, old.origin, old.translates
+	if m.spec.usesRegistry() != m.translates && (m.spec.Registry != nil || !old.spec.usesRegistry()) {
 		c.problem(m, `"registry" of topic %q cannot be changed, because its records would have the IDs of two `+
 			"registries. %s", m.remote, again)
 	}
@@ -217,14 +217,14 @@ func (c *check) checkTopics(ctx context.Context, kafka *client, mirrors []*mirro
 func (c *check) checkRegistry(ctx context.Context, connection *kafkaconn.Connection, mirrors []*mirror) error {
 	remote := connection.Registry()
 	for _, m := range c.added {
-		m.Translates = m.spec.usesRegistry() && (remote != nil || m.spec.Registry != nil)
+		m.translates = m.spec.usesRegistry() && (remote != nil || m.spec.Registry != nil)
 		for _, subject := range []string{m.local + keySuffix, m.local + valueSuffix} {
-			if _, err := c.cluster.Registry.At(subject, registry.Latest); err == nil && m.Translates {
+			if _, err := c.cluster.Registry.At(subject, registry.Latest); err == nil && m.translates {
 				c.warn(m, "subject %q exists already: the source adds its versions, and deletes it with the topic", subject)
 			}
 		}
 	}
-	switch translates := slices.ContainsFunc(mirrors, func(m *mirror) bool { return m.Translates }); {
+	switch translates := slices.ContainsFunc(mirrors, func(m *mirror) bool { return m.translates }); {
 	case translates && remote == nil:
 		return errNoRegistry(connection.Name())
 	case translates:

@@ -117,7 +117,7 @@ func (c *copier) claim(ctx context.Context) error {
 		if doc.Version == 0 { // queries take the age of a new partition from its document
 			c.writer.add(p)
 		}
-		if at.mirror.Translates {
+		if at.mirror.translates {
 			p.translator = c.translatorOf(c.entry, at.mirror)
 		}
 		c.partitions, c.topics = append(c.partitions, p), append(c.topics, at.mirror)

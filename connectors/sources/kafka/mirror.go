@@ -20,9 +20,7 @@ type origin struct {
 	Starts []start `json:"starts"`
 	// Retention is the policy that the topic had in Kafka when it was last asked.
 	Retention bus.Retention `json:"retention"`
-	// Translates means that schema IDs are translated. It does not change, so all records have the IDs of one registry.
-	Translates bool  `json:"translates,omitempty"`
-	Stop       *stop `json:"stop,omitempty"`
+	Stop      *stop         `json:"stop,omitempty"`
 }
 
 // start is an offset in Kafka. It replaces a stored position of a lower generation.
@@ -50,6 +48,7 @@ type mirror struct {
 	id            mirrorID
 	remote, local string // its names in Kafka and here
 	spec          topicSpec
+	translates    bool // source.TableEntry.Translated
 	origin
 }
 
@@ -59,7 +58,7 @@ func mirrorsOf(e *source.Entry) []*mirror {
 	for i, t := range e.Tables {
 		m := &mirror{
 			id: mirrorID{e.Spec.Name, e.Token, t.Request}, remote: t.Name, local: t.Topic,
-			spec: e.Spec.Selection.(*selection).Topics[i],
+			spec: e.Spec.Selection.(*selection).Topics[i], translates: t.Translated,
 		}
 		if err := json.Unmarshal(t.Detail, &m.origin); err != nil {
 			m.Stop = &stop{Reason: "its stored description cannot be read: " + err.Error()}
@@ -75,7 +74,9 @@ func followedMirrors(e *source.Entry) []*mirror {
 }
 
 func (m *mirror) tableEntry() source.TableEntry {
-	return source.TableEntry{Name: m.remote, Topic: m.local, Request: m.id.generation, Detail: bus.EncodeDoc(m.origin)}
+	return source.TableEntry{
+		Name: m.remote, Topic: m.local, Request: m.id.generation, Translated: m.translates, Detail: bus.EncodeDoc(m.origin),
+	}
 }
 
 func remoteNames(mirrors []*mirror) []string {

@@ -23,7 +23,7 @@ func (d *driver) Provide(ctx context.Context, e *source.Entry, _ map[string]stor
 // provide creates a topic after its schemas, or updates its retention if it exists. Several nodes may run it at once.
 func (d *driver) provide(ctx context.Context, e *source.Entry, m *mirror) error {
 	topic, _ := d.host.Topics.Topic(m.local)
-	if !topic.Mirrored && m.Translates {
+	if !topic.Mirrored && m.translates {
 		err := d.translatorOf(e, m).copySubjects(ctx)
 		if fault.KindOf(err) == fault.Unprocessable {
 			return source.Refusal(fault.Invalid, []source.Problem{{
@@ -66,7 +66,7 @@ func (d *driver) grow(ctx context.Context, mirrors []*mirror, now *metadata) (er
 // Release deletes the subjects of removed topics.
 func (d *driver) Release(ctx context.Context, old, next *source.Entry) error {
 	for _, m := range mirrorsOf(old) {
-		if m.Translates && !next.Owns(m.local) {
+		if m.translates && !next.Owns(m.local) {
 			if err := deleteSubjects(ctx, d.cluster.Registry, m.local); err != nil {
 				return err
 			}

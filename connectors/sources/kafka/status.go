@@ -115,7 +115,7 @@ func (d *driver) Describe(e *source.Entry, seen source.Observed, s *source.Statu
 		measured := last.Topics[m.id.generation]
 		t := source.TableStatus{
 			Name: m.remote, Topic: m.local, State: store.Following, Lag: measured.Lag, Records: d.countRecords(m.local),
-			Key: []string{}, Columns: []store.Column{}, OwnsSubjects: m.Translates,
+			Key: []string{}, Columns: []store.Column{}, OwnsSubjects: m.translates,
 		}
 		switch {
 		case m.Stop != nil:
@@ -131,7 +131,7 @@ func (d *driver) Describe(e *source.Entry, seen source.Observed, s *source.Statu
 		if measured.Zeroed > 0 && t.Reason == "" {
 			t.Reason = fmt.Sprintf("records with an unknown or unusable schema, which have the ID 0: %d", measured.Zeroed)
 		}
-		if hasRegistry && m.spec.usesRegistry() && !m.Translates {
+		if hasRegistry && m.spec.usesRegistry() && !m.translates {
 			s.Warn(`topic %s was added without a registry, so its schema IDs are not translated: remove it from the source `+
 				`and add it again, or give it "registry": false`, m.remote)
 		} else if measured.Untranslated && m.spec.usesRegistry() {

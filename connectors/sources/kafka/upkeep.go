@@ -175,7 +175,7 @@ func (u *upkeep) followRetention(ctx context.Context, now *metadata) (err error)
 // followSchemas copies the versions that no record has used yet.
 func (u *upkeep) followSchemas(ctx context.Context, _ *metadata) (err error) {
 	for _, m := range u.mirrors {
-		if m.Translates && (err == nil || !fault.Retryable(err)) {
+		if m.translates && (err == nil || !fault.Retryable(err)) {
 			if failed := u.translatorOf(u.Entry, m).copySubjects(ctx); failed != nil {
 				err = fmt.Errorf("the schemas of topic %q may be outdated: %w", m.local, failed)
 			}
