@@ -46,10 +46,15 @@ type age struct {
 	stalled bool
 }
 
-func (a *age) addCause(cause monitor.Wait, query string) {
+// reportCause is like addCause, but leaves source and stalled unchanged.
+func (a *age) reportCause(cause monitor.Wait, query string) {
 	if cause.Precedes(a.cause) {
 		a.cause, a.query = cause, query
 	}
+}
+
+func (a *age) addCause(cause monitor.Wait, query string) {
+	a.reportCause(cause, query)
 	if _, ok := cause.AsSourceWait(); ok && cause.Precedes(a.source) {
 		a.source = cause
 	}
@@ -301,7 +306,9 @@ func (g *ages) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64,
 	if err != nil {
 		return 0, err
 	}
-	a.addCause(monitor.MirrorCause(g.topics, topic, p, copied, g.now), "")
+	cause := monitor.MirrorCause(g.topics, topic, p, copied, g.now)
+	a.reportCause(cause, "")
+	a.addCause(monitor.MirrorEffect(cause), "")
 	a.asOfMs = min(a.asOfMs, copied.AsOfMs)
 	for number, read := range in.read.Partitions {
 		if ms, ok := output.TimeAt(g.topics, in.Topic, int32(number), read.Offset); ok {
@@ -335,7 +342,7 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 		return 0, nil
 	}
 	a.follows, a.asOfMs, a.stalled = true, min(a.asOfMs, theirs.asOfMs), a.stalled || theirs.stalled
-	a.addCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
+	a.reportCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
 	a.addCause(theirs.source, cmp.Or(theirs.query, writer.Name))
 	if in.followsCuts() {
 		whole, err := checkpoint.LoadWhole(g.docs, writer.Shard, writer.ID)

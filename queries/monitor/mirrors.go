@@ -21,10 +21,17 @@ type MirrorTopics interface {
 func MirrorCause(topics MirrorTopics, mirror bus.Topic, p *source.Progress, age mirrors.Age, now time.Time) Wait {
 	name := mirror.Source()
 	isOld := func(ms int64) bool { return now.Sub(time.UnixMilli(ms)) >= StaleAfter }
-	if cause := SourceCause(name, p, now); cause.Reason != "" || !isOld(age.AsOfMs) {
+	if cause := SourceCause(name, p, now); cause.Reason != "" {
 		return cause
 	}
 	show := howto.ShowSource.For(name)
+	if reason := p.StopReason(mirror.Name); reason != "" {
+		return Wait{staleStopped, fmt.Sprintf("topic %q of source %q has stopped%s", mirror.Name, name, detail(reason)),
+			show + " says how to resume it"}
+	}
+	if !isOld(age.AsOfMs) {
+		return Wait{}
+	}
 	at, _ := topics.Partition(mirror.Name, age.Partition) // after an error, it has no last record
 	lastMs, _ := output.TimeAt(topics, mirror.Name, age.Partition, max(at.First, at.Next-1))
 	if !isOld(lastMs) {
@@ -33,7 +40,16 @@ func MirrorCause(topics MirrorTopics, mirror bus.Topic, p *source.Progress, age 
 	return Wait{staleSilent,
 		fmt.Sprintf("source %q cannot follow partition %d of topic %q in Kafka%s", name, age.Partition, mirror.Name,
 			detail(p.Waiting)),
-		show + " says whether a broker or the registry is down, or the topic has stopped"}
+		show + " says whether a broker or the registry is down"}
+}
+
+// MirrorEffect returns what a result of MirrorCause means for a job. A stopped table holds back the cut of its source,
+// but a stopped mirror only gets no records.
+func MirrorEffect(cause Wait) Wait {
+	if cause.Reason == staleStopped {
+		return cause.because(staleSilent)
+	}
+	return cause
 }
 
 // CopyingCause describes a mirror with a backlog in Kafka.

@@ -61,6 +61,8 @@ type TableEntry struct {
 	// Translated means that the source replaces the schema IDs in the records with local ones, or with 0. It never
 	// changes, so all records have the IDs of one registry.
 	Translated bool `json:"translated,omitempty"`
+	// Stopped says why the table waits for Resumer.Resume; "" if it does not.
+	Stopped string `json:"stopped,omitempty"`
 	// Detail belongs to the driver.
 	Detail json.RawMessage `json:"detail,omitempty"`
 }

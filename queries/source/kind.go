@@ -155,7 +155,7 @@ type Releaser interface {
 
 // Resumer is a Driver whose stopped tables continue when their source is resumed.
 type Resumer interface {
-	// Resume changes the Detail of these tables in e, which is a copy. With allowLoss they may skip records.
+	// Resume changes the entries of these tables in e, which is a copy. With allowLoss they may skip records.
 	Resume(ctx context.Context, e *Entry, allowLoss bool) (changed bool, warnings []string, err error)
 }
 

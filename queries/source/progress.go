@@ -15,6 +15,18 @@ type Progress struct {
 	StoredMs int64
 	// OffsetMs is how far the clocks of the nodes are ahead of that of the database.
 	OffsetMs int64
+
+	tables []TableEntry
+}
+
+// StopReason returns TableEntry.Stopped for a topic of the source.
+func (p *Progress) StopReason(topic string) string {
+	for i := range p.tables {
+		if p.tables[i].Topic == topic {
+			return p.tables[i].Stopped
+		}
+	}
+	return ""
 }
 
 // LocalMs converts a time by the clock of the database, which the source has read before it stored the cut.
@@ -46,7 +58,7 @@ func (h *Host) Progress(name string) (p Progress, err error) {
 	if e.Paused {
 		s.State = Paused
 	}
-	p = Progress{State: s.State, Error: s.Error, Waiting: s.Waiting, Shard: s.Shard}
+	p = Progress{State: s.State, Error: s.Error, Waiting: s.Waiting, Shard: s.Shard, tables: e.Tables}
 	doc, err := h.Docs.Doc(s.Shard, bus.CutKey(name))
 	if err != nil || doc.Version == 0 {
 		return p, err

@@ -244,3 +244,22 @@ func TestKafkaSourceWithoutItsShard(t *testing.T) {
 		s.wantCopy("t", 5)
 	})
 }
+
+func TestKafkaSourceStopMakesResultsStale(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1, func(s *server.Settings) { s.Limits.RecordBytes = 4096 })
+		s.kafka.CreateTopic("t", 1)
+		s.write("t", 0)
+		s.expect(201, "POST /sources", prodSpec(`"t"`))
+		s.wantNumbers("t", "1")
+		s.expect(200, "POST /sql", "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM prod.t")
+		s.send(&kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("x"), 5000)})
+		s.awaitTopic("t", store.Stopped, "--max-record-bytes")
+		s.expect(200, "GET /queries/total", "", `"reason":"table_stopped"`, `"reason":"source"`, "--max-record-bytes")
+		s.expect(200, "POST /sql", "SELECT n FROM prod.t", "has stopped")
+		s.expect(200, "POST /sources/prod/resume?allow_loss=1", "")
+		if status := s.expect(200, "GET /queries/total", ""); strings.Contains(status, "table_stopped") {
+			t.Errorf("after the resume: %s", status)
+		}
+	})
+}

@@ -62,6 +62,8 @@ func mirrorsOf(e *source.Entry) []*mirror {
 		}
 		if err := json.Unmarshal(t.Detail, &m.origin); err != nil {
 			m.Stop = &stop{Reason: "its stored description cannot be read: " + err.Error()}
+		} else if m.Stop != nil {
+			m.Stop.Reason = t.Stopped
 		}
 		all[i] = m
 	}
@@ -74,9 +76,13 @@ func followedMirrors(e *source.Entry) []*mirror {
 }
 
 func (m *mirror) tableEntry() source.TableEntry {
-	return source.TableEntry{
+	t := source.TableEntry{
 		Name: m.remote, Topic: m.local, Request: m.id.generation, Translated: m.translates, Detail: bus.EncodeDoc(m.origin),
 	}
+	if m.Stop != nil {
+		t.Stopped = m.Stop.Reason
+	}
+	return t
 }
 
 func remoteNames(mirrors []*mirror) []string {

@@ -15,7 +15,7 @@ import (
 
 // stop says why a topic is no longer copied.
 type stop struct {
-	Reason string `json:"reason"`
+	Reason string `json:"-"` // stored as source.TableEntry.Stopped
 	// Gap is nil if the topic or the cluster has been replaced.
 	Gap *gap `json:"gap,omitempty"`
 	// RecordBytes is the size of a record that was over the limit, or 0.
