@@ -297,6 +297,9 @@ func (c *copier) assignLeaders(now *metadata, sent time.Time) {
 			p.leader.broker = noLeader
 			c.fail(cmp.Or(c.kafka.topicError(now, p.mirror.remote), errNoLeader), p)
 		case p.leader.broker != noLeader && leader.epoch < p.leader.epoch: // the answer is from a broker that is behind
+		case p.isDeposed(leader, sent):
+			p.leader.broker = noLeader
+			c.fail(errDeposed, p)
 		default:
 			if p.busy && cancel != nil && leader.broker != p.leader.broker {
 				cancel() // the former leader may be frozen

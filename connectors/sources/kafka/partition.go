@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -18,6 +19,9 @@ const (
 	reportOpenAfter = time.Minute
 	// maxDamaged is how often a damaged batch is fetched again, because it may have been damaged in transit.
 	maxDamaged = 5
+	// deposedTime is how long a partition waits for a later leader than one that precedes its position. Epochs also go
+	// back for good, as when Kafka is restored from a backup.
+	deposedTime = time.Minute
 )
 
 // partition is the state of a partition in a copier. Only the goroutine of the copier changes it.
@@ -30,8 +34,9 @@ type partition struct {
 
 	leader leadership
 	// verified is the leader whose log is known to have the position. outOfRange means that a fetch has denied it.
-	verified   leadership
-	outOfRange bool
+	verified     leadership
+	outOfRange   bool
+	deposedSince time.Time // zero unless the last metadata has named a deposed leader
 
 	busy   bool   // a request or a lookup is in flight
 	served uint64 // when a fetch last got through to it, in the order of the copier's turns
@@ -48,6 +53,21 @@ func (p *partition) remote() remotePartition { return remotePartition{p.mirror.r
 
 func (p *partition) needsVerification() bool {
 	return p.outOfRange || p.verified != p.leader && p.at.precedes(p.leader)
+}
+
+var errDeposed = errors.New("Kafka names a leader whose epoch is older than that of the last record")
+
+// isDeposed reports whether a later leader has written the last record. A broker that was frozen or cut off still names
+// itself, and its shorter log would look truncated.
+func (p *partition) isDeposed(leader leadership, now time.Time) bool {
+	if leader.epoch == noEpoch || leader.epoch >= p.at.Epoch {
+		p.deposedSince = time.Time{}
+		return false
+	}
+	if p.deposedSince.IsZero() {
+		p.deposedSince = now
+	}
+	return now.Sub(p.deposedSince) < deposedTime
 }
 
 // isSurplus reports whether only the mirror has the partition, because its topic has been replaced by a smaller one.
