@@ -155,3 +155,22 @@ func TestKafkaSourceUnknownID(t *testing.T) {
 		s.awaitAnswer("/queries/q", `"used":1`)
 	})
 }
+
+func TestKafkaSourceWithForbiddenSubject(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		token := strings.Repeat("t", 32)
+		s := newSourceScene(t, seed, 1)
+		node, registry := s.Nodes()[0], s.registry.Nodes()[0]
+		sim.Kill(node, registry)
+		registry.Env = map[string]string{"LEAT_TOKENS": token + "@admin=mine"}
+		node.Settings.KafkaRegistries = "prod=http://leat:" + token + "@" + registry.Address(sim.HTTPPort)
+		s.registry.StartAll()
+		s.StartAll()
+		s.kafka.CreateTopic("mine", 1)
+		s.kafka.CreateTopic("theirs", 1)
+		for _, request := range []string{"POST /sources/validate", "POST /sources"} {
+			s.expect(422, request, prodSpec(`"mine","theirs"`), "lacks the permission", "theirs-key", "/topics/1")
+		}
+		s.expect(201, "POST /sources", prodSpec(`"mine",{"topic":"theirs","registry":false}`))
+	})
+}

@@ -228,12 +228,30 @@ func (c *check) checkRegistry(ctx context.Context, connection *kafkaconn.Connect
 	case translates && remote == nil:
 		return errNoRegistry(connection.Name())
 	case translates:
-		return remote.Ping(ctx)
+		if err := remote.Ping(ctx); err != nil {
+			return err
+		}
+		c.checkSubjects(ctx, remote, mirrors)
 	case remote == nil:
 		c.Notes = append(c.Notes, source.Problem{Pointer: "/kafka", Warning: true, Message: fmt.Sprintf(
 			"schema IDs are not translated, because %v", errNoRegistry(connection.Name()))})
 	}
 	return nil
+}
+
+// checkSubjects reports the first subject that cannot be read. A registry may grant permissions for each subject.
+func (c *check) checkSubjects(ctx context.Context, remote *kafkaconn.Registry, mirrors []*mirror) {
+	for _, m := range mirrors {
+		if !m.translates {
+			continue
+		}
+		for _, suffix := range []string{keySuffix, valueSuffix} {
+			if _, err := remote.Numbers(ctx, m.remote+suffix, true); err != nil {
+				c.problem(m, "%v", err)
+				return
+			}
+		}
+	}
 }
 
 func (c *check) findRetention(ctx context.Context, kafka *client) error {
