@@ -123,8 +123,8 @@ func (r *progressReader) ahead(q *catalogue.Query, partitions []PartitionStatus)
 	return warnings
 }
 
-// partitions returns the status of all source partitions. A partition holds back the watermark if
-// its own is the lowest of those that are not idle, or of all if all are idle.
+// partitions returns the status of all source partitions. A partition holds back the watermark if its own is the
+// lowest. An idle one does so only if no active one is as low, as when its marker waits for a confirmation from Kafka.
 func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, ages bool) []PartitionStatus {
 	list := []PartitionStatus{}
 	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
@@ -158,11 +158,7 @@ func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Che
 		}
 	}
 	for i, watermark := range watermarks {
-		if active < dataflow.MaxTime {
-			list[i].Holds = watermark == active && !list[i].Idle
-		} else {
-			list[i].Holds = watermark == lowest && watermark < dataflow.MaxTime
-		}
+		list[i].Holds = watermark == lowest && watermark < dataflow.MaxTime && (!list[i].Idle || lowest < active)
 	}
 	return list
 }

@@ -154,6 +154,30 @@ func TestKafkaTimeThroughOutage(t *testing.T) {
 	})
 }
 
+// TestKafkaTimeWithOpenTransaction: a transaction begins in an idle partition, and the other one passes its window.
+func TestKafkaTimeWithOpenTransaction(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newMirrorScene(t, seed, 1, 2)
+		s.produce(0, 1)
+		s.createSource()
+		simquery.Create(s.Cluster, "q", mirrorCounts(`,"idle_timeout":"1s"`))
+		simquery.Await(s.Cluster, "q", "has an idle partition", func(q simquery.Status) bool {
+			return len(q.Partitions) == 2 && q.Partitions[1].Idle
+		})
+		open := kafkaclient.New(s.kafka, s.kafka.Admin, kgo.TransactionalID("open"), kgo.TransactionTimeout(5*time.Minute))
+		s.Must(open.BeginTransaction())
+		s.producer = open
+		s.produce(1, 2)
+		s.connect()
+		s.produce(0, 70)
+		simquery.Await(s.Cluster, "q", "waits for the partition with the transaction", func(q simquery.Status) bool {
+			return q.Rows.In == 2 && !q.Partitions[0].Holds && q.Partitions[1].Holds
+		})
+		s.Must(open.EndTransaction(t.Context(), kgo.TryCommit))
+		s.wantCounts("q", 2)
+	})
+}
+
 // TestKafkaTimeWithNewPartitions: right after the first record of a new partition, the others pass its window.
 func TestKafkaTimeWithNewPartitions(t *testing.T) {
 	testenv.Slow(t)

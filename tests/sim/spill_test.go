@@ -219,7 +219,7 @@ func (s *spilling) events() (next, bytes int64) {
 // awaitAllRead waits until the queries have committed all records of the topic, and returns their statuses.
 func (s *spilling) awaitAllRead() (all []simquery.Status) {
 	end, _ := s.events()
-	isBehind := func(p struct{ Offset int64 }) bool { return p.Offset < end }
+	isBehind := func(p simquery.Partition) bool { return p.Offset < end }
 	for _, name := range s.queries {
 		all = append(all, simquery.Await(s.Cluster, name, "reads all records", func(status simquery.Status) bool {
 			return !status.Restoring && len(status.Partitions) > 0 && !slices.ContainsFunc(status.Partitions, isBehind)

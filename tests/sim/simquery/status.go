@@ -19,7 +19,7 @@ type Status struct {
 		Dead          int `json:"dead_lettered"`
 		Failed        int `json:"failed_panes"`
 	}
-	Partitions   []struct{ Offset int64 }
+	Partitions   []Partition
 	Sinks        []struct{ Written int }
 	Rebuild      json.RawMessage
 	ResultsFrom  int                   `json:"results_from"`
@@ -34,6 +34,12 @@ type Status struct {
 		Generation int64
 		LogBytes   int64 `json:"state_log_bytes"`
 	}
+}
+
+// Partition is the status of a partition that a query reads.
+type Partition struct {
+	Offset      int64
+	Holds, Idle bool
 }
 
 // Create starts a query. members is its spec without the braces and the name.
