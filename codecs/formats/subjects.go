@@ -12,6 +12,10 @@ import (
 	"leat/internal/fault"
 )
 
+// OtherSuffix names the subject in which a Kafka source keeps the schemas of values that the topic's own subject lacks.
+// It ends in "-value", because queries take the IDs of most other subjects for possible frames of keys.
+const OtherSuffix = "-value/other-value"
+
 // findType selects the registered schema that defines spec.Message, for a spec without a schema. It tries the subjects
 // of Confluent's naming strategies: "{topic}-value", "{topic}-{full name}" and "{full name}". found is false if none of
 // them has the type.
@@ -77,6 +81,9 @@ func (f *format) registeredType(ctx context.Context, spec codecs.FormatSpec) err
 	}
 	if f.library.registry == nil {
 		return invalidMessage(`no schemas are registered here: "message" needs a "schema" in the spec`)
+	}
+	if found, err := f.findInSubject(spec.Topic+OtherSuffix, spec.Message); found || err != nil {
+		return err
 	}
 	if _, err := f.library.registry.At(spec.Topic+"-value", registry.Latest); fault.KindOf(err) == fault.NotFound {
 		return invalidMessage(`no schema has the message %q: there is no subject %q, and none is named after the message; `+

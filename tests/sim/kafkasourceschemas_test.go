@@ -62,6 +62,26 @@ func TestKafkaSourceTranslatesAvro(t *testing.T) {
 	})
 }
 
+func TestKafkaSourceWithRecordNameStrategy(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1)
+		s.kafka.CreateTopic("t", 1)
+		send := func(name, value string) {
+			schema := strings.Replace(avroOfLongs("n"), "R", name, 1)
+			s.send(&kgo.Record{Topic: "t", Value: []byte(registerSchema(s.registry, name, schema, "") + value)})
+		}
+		send("shop.Placed", "\x02")
+		send("shop.Paid", "\x04")
+		s.expect(201, "POST /sources", prodSpec(`"t"`))
+		s.wantNumbers("t", "1 2")
+		s.expect(200, "POST /queries/run", `{"source":{"topic":"prod.t","message":"Paid"}}`, `"rows":[{"n":2}]`)
+		s.expect(201, "POST /queries", `{"name":"q","source":{"topic":"prod.t","message":"shop.Placed"}}`)
+		send("shop.Shipped", "\x06")
+		send("shop.Placed", "\x08")
+		s.awaitAnswer("/queries/q", `"in":4,"used":2,"filtered":2`)
+	})
+}
+
 // TestKafkaSourceInDefinitions exports a source of Protobuf with nested imports, deletes it, and applies the export.
 func TestKafkaSourceInDefinitions(t *testing.T) {
 	sim.Test(t, func(t *testing.T, seed uint64) {

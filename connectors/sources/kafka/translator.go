@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/codecs/formats"
 	"leat/codecs/registry"
 	"leat/connectors/kafkaconn"
 	"leat/internal/fault"
@@ -18,9 +19,6 @@ import (
 const (
 	keySuffix   = "-key"
 	valueSuffix = "-value"
-	// otherSuffix names the subject for the schemas of values that the topic's own subject lacks. It ends in "-value",
-	// because queries take the IDs of most other subjects for possible frames of keys.
-	otherSuffix = valueSuffix + "/other" + valueSuffix
 
 	// replicationLag is how long an instance of a registry may lack a schema that another one has registered.
 	replicationLag = 1500 * time.Millisecond
@@ -166,7 +164,7 @@ func (t *translator) copyOthers(ctx context.Context, wanted []uint32, ids map[ui
 		}
 		var local uint32
 		if err == nil {
-			local, err = t.register(ctx, otherSuffix, schema)
+			local, err = t.register(ctx, formats.OtherSuffix, schema)
 		}
 		if err != nil && !isUnusable(err) {
 			return err
