@@ -36,7 +36,6 @@ const unwritten = -1
 
 // The arguments of ListOffsets and Fetch.
 const (
-	latestOffset   = -1
 	earliestOffset = -2
 	readCommitted  = 1
 	fetchBytes     = 1 << 20
@@ -54,14 +53,12 @@ type positionReader struct {
 	topicID [16]byte
 }
 
-// readToEnd reads up to the high watermark. The last stable offset would not do: an open transaction of another sink
-// hides the committed positions after it.
-func (r *positionReader) readToEnd(ctx context.Context) error {
-	var first, end int64
+// readTo reads up to the result of producer.findEnd. The last stable offset would not do: an open transaction of
+// another sink hides the committed positions after it.
+func (r *positionReader) readTo(ctx context.Context, end int64) error {
+	var first int64
 	err := r.step(ctx, func(ctx context.Context) (err error) {
-		if first, err = r.listOffset(ctx, earliestOffset); err == nil {
-			end, err = r.listOffset(ctx, latestOffset)
-		}
+		first, err = r.firstOffset(ctx)
 		return err
 	})
 	if r.next == unwritten {
@@ -114,10 +111,10 @@ func (r *positionReader) findLeader(ctx context.Context) error {
 	return nil
 }
 
-func (r *positionReader) listOffset(ctx context.Context, which int64) (int64, error) {
+func (r *positionReader) firstOffset(ctx context.Context) (int64, error) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
-	partition.Timestamp = which
-	request := kmsg.NewPtrListOffsetsRequest() // its isolation level is read_uncommitted
+	partition.Timestamp = earliestOffset
+	request := kmsg.NewPtrListOffsetsRequest()
 	request.Topics = []kmsg.ListOffsetsRequestTopic{
 		{Topic: positionsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}},
 	}

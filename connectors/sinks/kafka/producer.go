@@ -115,8 +115,21 @@ func (p *producer) fence(ctx context.Context) error {
 	return fmt.Errorf("initialize transactions: %w", p.connection.Explain(err))
 }
 
-// send writes records, in one transaction if the producer has an ID, and sets their offsets.
-func (p *producer) send(stop context.Context, records []*kgo.Record) error {
+// findEnd returns an offset of positionsTopic that is after all committed positions. It appends a record and aborts it.
+// ListOffsets would not do: a broker that has missed an election answers it with an old high watermark.
+func (p *producer) findEnd(ctx context.Context) (int64, error) {
+	barrier := &kgo.Record{Topic: positionsTopic, Key: []byte("barrier")}
+	if err := p.send(ctx, []*kgo.Record{barrier}, kgo.TryAbort); err != nil {
+		return 0, err
+	}
+	if barrier.Offset < 0 {
+		return 0, errors.New("the broker has acknowledged a record without its offset")
+	}
+	return barrier.Offset, nil
+}
+
+// send writes records, and sets their offsets. If the producer has an ID, they are one transaction with that outcome.
+func (p *producer) send(stop context.Context, records []*kgo.Record, outcome kgo.TransactionEndTry) error {
 	if stop.Err() != nil {
 		return context.Cause(stop)
 	}
@@ -138,7 +151,7 @@ func (p *producer) send(stop context.Context, records []*kgo.Record) error {
 		}
 		return err
 	}
-	return p.connection.ExplainACL(p.client.EndTransaction(ctx, kgo.TryCommit), "Write", p.id)
+	return p.connection.ExplainACL(p.client.EndTransaction(ctx, outcome), "Write", p.id)
 }
 
 // produce returns when all records have been acknowledged or refused, or when ctx ends.

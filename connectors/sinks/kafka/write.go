@@ -115,7 +115,7 @@ func (w *writer) send(ctx context.Context, records []*kgo.Record) error {
 	if err := w.checkFence(ctx); err != nil || len(records) == 0 {
 		return err
 	}
-	err := w.producer.send(ctx, records)
+	err := w.producer.send(ctx, records, kgo.TryCommit)
 	if errors.Is(err, errTooLarge) {
 		return err
 	}

@@ -110,8 +110,12 @@ func (w *writer) connect(ctx context.Context) (err error) {
 	if err := p.fence(ctx); err != nil || p.id == "" {
 		return waits(err)
 	}
+	end, err := p.findEnd(ctx)
+	if err != nil {
+		return waits(err)
+	}
 	positions := positionReader{topics: p.topics, id: p.id, next: w.positionsFrom}
-	if err := positions.readToEnd(ctx); err != nil {
+	if err := positions.readTo(ctx, end); err != nil {
 		return waits(err)
 	}
 	// Another node may have written rows that this replica has yet to apply.
