@@ -50,11 +50,6 @@ func (u *unpacker) unpack(ctx context.Context, src []byte, kind uint16) (records
 		}
 		records, err = decompress(records, src, kind, u.limits.BatchBytes, u.grow)
 	}
-	return checkUnpacked(records, err)
-}
-
-// checkUnpacked converts the error of decompress to one of a batch.
-func checkUnpacked(records []byte, err error) ([]byte, error) {
 	switch {
 	case errors.Is(err, compression.ErrTooLong):
 		return nil, ErrTooLarge
@@ -62,22 +57,6 @@ func checkUnpacked(records []byte, err error) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return records, nil
-}
-
-// Decompress returns the records of a batch whose attributes have the type of compression kind. Uncompressed records
-// are returned as they are. For others the error is ErrTooLarge if they exceed maxBytes.
-func Decompress(src []byte, kind uint16, maxBytes int) ([]byte, error) {
-	switch {
-	case kind > zstandard:
-		return nil, ErrCompression
-	case kind == uncompressed:
-		return src, nil
-	}
-	records, err := decompress(nil, src, kind, maxBytes, func(full []byte) ([]byte, error) {
-		size := min(max(2*cap(full), 4*len(src), 1<<8), maxBytes+1)
-		return append(make([]byte, 0, size), full...), nil
-	})
-	return checkUnpacked(records, err)
 }
 
 // decompress is compression.Method.Unpack for a type of compression.

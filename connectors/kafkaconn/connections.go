@@ -18,6 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
+// MaxBatchBytes limits the uncompressed records of one batch.
+const MaxBatchBytes = 64 << 20
+
 // Connections has the Kafka clusters of a node by name. It is immutable, and nil has none.
 type Connections struct{ byName map[string]*Connection }
 
@@ -146,7 +149,6 @@ func (c *Connection) NewClient(extra ...kgo.Opt) (*kgo.Client, error) {
 		kgo.Dialer(c.transport.dialContext),
 		kgo.ClientID("leat"),
 		kgo.DisableClientMetrics(),
-		kgo.WithDecompressor(Decompressor{}),
 		kgo.RetryBackoffFn(retryBackoff),
 	}
 	if c.mechanism != nil {

@@ -1,14 +1,11 @@
 package kafkaconn
 
 import (
-	"bytes"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -110,20 +107,5 @@ func TestMissingACLs(t *testing.T) {
 	wantError(t, err, `Write on the transactional ID "leat-1"`)
 	if !Denied(err) || c.Explain(err) != err || c.ExplainACL(nil, "Read", "t") != nil {
 		t.Error("an explanation hides its cause, or is repeated")
-	}
-}
-
-func TestDecompressorHasALimit(t *testing.T) {
-	records := bytes.Repeat([]byte("record"), 50_000)
-	for _, codec := range []kgo.CompressionCodec{
-		kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
-	} {
-		packed, kind := must(kgo.DefaultCompressor(codec)).Compress(new(bytes.Buffer), records)
-		if got, err := (Decompressor{len(records)}).Decompress(packed, kind); !bytes.Equal(got, records) {
-			t.Errorf("codec %d at the limit: %v", kind, err)
-		}
-		if _, err := (Decompressor{len(records) - 1}).Decompress(packed, kind); !errors.Is(err, kgo.ErrMaxDecompress) {
-			t.Errorf("codec %d over the limit: %v", kind, err)
-		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/codecs/recordbatch"
 	"leat/connectors/kafkaconn"
 	"leat/log"
 	"leat/log/bus"
@@ -160,13 +161,17 @@ func (r *positionReader) fetch(ctx context.Context) error {
 	if err != nil || len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 { // empty if throttled
 		return err
 	}
-	options := kgo.ProcessFetchPartitionOpts{Topic: positionsTopic, Offset: r.next, IsolationLevel: kgo.ReadCommitted()}
-	fetched, next := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kafkaconn.Decompressor{}, nil)
-	if fetched.Err != nil {
-		return fetched.Err
+	return r.scan(&response.Topics[0].Partitions[0])
+}
+
+func (r *positionReader) scan(answer *kmsg.FetchResponseTopicPartition) error {
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return err
 	}
-	for _, record := range fetched.Records {
-		if string(record.Key) != r.id || record.Value == nil {
+	fetched := recordbatch.Fetched{BatchBytes: kafkaconn.MaxBatchBytes}
+	fetched.Reset(answer, recordbatch.Position{Offset: r.next})
+	for record := new(log.Record); fetched.Next(record); {
+		if string(record.Key) != r.id || len(record.Value) == 0 {
 			continue
 		}
 		r.last = position{}
@@ -174,6 +179,7 @@ func (r *positionReader) fetch(ctx context.Context) error {
 			return fmt.Errorf("the record at offset %d: %w", record.Offset, err)
 		}
 	}
-	r.next = next
-	return nil
+	r.next = fetched.Position().Offset
+	_, err := fetched.Err()
+	return err
 }
