@@ -23,7 +23,7 @@ func (c *Connection) Check(ctx context.Context) (warnings []string, err error) {
 	if c.mechanism != nil && !c.hasPassword {
 		return nil, c.errorf(nil, "the address in --kafka has no password for the user %q: write USER:PASSWORD@HOST", c.user)
 	}
-	metadata, err := c.probeSeeds(ctx)
+	_, metadata, err := c.probeSeeds(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +54,18 @@ func (c *Connection) CheckLeaders(ctx context.Context, metadata *kmsg.MetadataRe
 	return nil
 }
 
-// probeSeeds returns the metadata from the seed that answers first, or an error with the distinct reasons of all seeds.
-func (c *Connection) probeSeeds(ctx context.Context) (*kmsg.MetadataResponse, error) {
+// Dial is like NewClient, but the client's only seed is the one that answers first. A client keeps sending some
+// requests to each of its seeds, and would wait for a timeout whenever it picks one whose machine is down.
+func (c *Connection) Dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
+	seed, _, err := c.probeSeeds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seed)}, extra...)...)
+}
+
+// probeSeeds returns the seed that answers first and its metadata, or an error with the distinct reasons of all seeds.
+func (c *Connection) probeSeeds(ctx context.Context) (string, *kmsg.MetadataResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	responses := make([]*kmsg.MetadataResponse, len(c.seeds))
@@ -70,7 +80,7 @@ func (c *Connection) probeSeeds(ctx context.Context) (*kmsg.MetadataResponse, er
 	}
 	probes.Wait()
 	if i := slices.Index(failures, nil); i >= 0 {
-		return responses[i], nil
+		return c.seeds[i], responses[i], nil
 	}
 	var reasons []string
 	seen := map[string]bool{}
@@ -80,7 +90,7 @@ func (c *Connection) probeSeeds(ctx context.Context) (*kmsg.MetadataResponse, er
 			reasons = append(reasons, "cannot connect to "+c.seeds[i]+": "+reason)
 		}
 	}
-	return nil, c.errorf(errors.Join(failures...), "%s", strings.Join(reasons, "; "))
+	return "", nil, c.errorf(errors.Join(failures...), "%s", strings.Join(reasons, "; "))
 }
 
 var errOtherCluster = errors.New("a broker of another cluster answers there")

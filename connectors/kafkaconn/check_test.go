@@ -88,7 +88,7 @@ func TestOneUnreachableBrokerMattersIfItLeads(t *testing.T) {
 		if warnings, err := c.Check(t.Context()); len(warnings) != 1 || !strings.Contains(warnings[0], "broker 1") {
 			t.Errorf("got %v, %v", warnings, err)
 		}
-		metadata := must(c.probeSeeds(t.Context()))
+		metadata := must(c.probe(t.Context(), c.seeds[0]))
 		partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 0}}
 		metadata.Topics = []kmsg.MetadataResponseTopic{{Partitions: partitions}}
 		if err := c.CheckLeaders(t.Context(), metadata); err != nil {

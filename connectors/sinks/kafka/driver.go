@@ -109,7 +109,7 @@ func (d Driver) Prepare(ctx context.Context, s *sink.Sink) error {
 	if err != nil {
 		return err
 	}
-	client, err := dial(ctx, connection)
+	client, err := connection.Dial(ctx)
 	if err != nil {
 		return err
 	}

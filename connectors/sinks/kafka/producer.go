@@ -62,7 +62,7 @@ func newProducer(
 		options = append(options, kgo.TransactionalID(id), kgo.TransactionTimeout(transactionTimeout),
 			kgo.ConcurrentTransactionsBackoff(transactionBackoff))
 	}
-	if p.client, err = dial(ctx, connection, options...); err != nil {
+	if p.client, err = connection.Dial(ctx, options...); err != nil {
 		return nil, err
 	}
 	return p, nil
