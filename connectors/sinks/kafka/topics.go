@@ -174,25 +174,12 @@ type topicConfig struct {
 func (t topics) loadConfig(ctx context.Context, name string) (config topicConfig, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	request := kmsg.NewPtrDescribeConfigsRequest()
-	request.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{cleanupPolicy, maxMessageBytes},
-	}}
-	response, err := request.RequestWith(ctx, t.client)
+	all, err := t.connection.LoadSettings(ctx, t.client, []string{name}, cleanupPolicy, maxMessageBytes)
 	if err != nil {
-		return config, t.connection.Explain(err)
+		return config, err
 	}
-	for _, resource := range response.Resources {
-		for _, setting := range resource.Configs {
-			switch {
-			case setting.Value == nil:
-			case setting.Name == cleanupPolicy:
-				config.compacted = strings.Contains(*setting.Value, "compact")
-			case setting.Name == maxMessageBytes:
-				config.maxBytes, _ = strconv.Atoi(*setting.Value) // 0 after an error
-			}
-		}
-	}
+	config.compacted = strings.Contains(all[0].Named[cleanupPolicy], "compact")
+	config.maxBytes = int(all[0].Named.Number(maxMessageBytes, 0))
 	return config, nil
 }
 

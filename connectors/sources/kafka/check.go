@@ -257,13 +257,13 @@ func (c *check) checkSubjects(ctx context.Context, remote *kafkaconn.Registry, m
 func (c *check) findRetention(ctx context.Context, kafka *client) error {
 	all := kafka.settings(ctx, c.added)
 	for i, settings := range all {
-		if settings.err != nil && !kafkaconn.Denied(settings.err) && !c.added[i].spec.hasRetention() {
-			return fmt.Errorf("ask for the retention of topic %q: %w", c.added[i].remote, settings.err)
+		if settings.Err != nil && !kafkaconn.Denied(settings.Err) && !c.added[i].spec.hasRetention() {
+			return fmt.Errorf("ask for the retention of topic %q: %w", c.added[i].remote, settings.Err)
 		}
 	}
 	for i, m := range c.added {
-		m.Retention = retentionOf(all[i].named)
-		switch err := all[i].err; {
+		m.Retention = retentionOf(all[i].Named)
+		switch err := all[i].Err; {
 		case err == nil:
 		case m.spec.hasRetention():
 			c.warn(m, "topic %q is not compacted, because the cleanup policy is unknown: %v", m.local, err)

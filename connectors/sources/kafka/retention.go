@@ -3,13 +3,10 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"leat/connectors/kafkaconn"
 	"leat/log/bus"
 )
 
@@ -21,40 +18,14 @@ const (
 	deleteRetentionMs = "delete.retention.ms"
 )
 
-// topicSettings has the settings of a topic in Kafka, or the reason why they are unknown.
-type topicSettings struct {
-	named bus.NamedSettings
-	err   error
-}
-
 // settings returns the settings of each topic, in their order.
-func (c *client) settings(ctx context.Context, mirrors []*mirror) []topicSettings {
+func (c *client) settings(ctx context.Context, mirrors []*mirror) []kafkaconn.TopicSettings {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	request, names := kmsg.NewPtrDescribeConfigsRequest(), remoteNames(mirrors)
-	for _, name := range names {
-		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			ConfigNames: []string{cleanupPolicy, retentionMs, retentionBytes, deleteRetentionMs},
-		})
-	}
-	response, err := request.RequestWith(ctx, c.kafka)
-	absent := cmp.Or(c.connection.Explain(err), errors.New("the answer of Kafka lacks the topic"))
-	all := slices.Repeat([]topicSettings{{err: absent}}, len(names))
+	all, err := c.connection.LoadSettings(ctx, c.kafka, remoteNames(mirrors),
+		cleanupPolicy, retentionMs, retentionBytes, deleteRetentionMs)
 	if err != nil {
-		return all
-	}
-	for _, r := range response.Resources {
-		found := topicSettings{named: bus.NamedSettings{}}
-		found.err = c.connection.ExplainACL(kerr.ErrorForCode(r.ErrorCode), "DescribeConfigs", r.ResourceName)
-		for _, setting := range r.Configs {
-			if setting.Value != nil {
-				found.named[setting.Name] = *setting.Value
-			}
-		}
-		if i := slices.Index(names, r.ResourceName); i >= 0 {
-			all[i] = found
-		}
+		return slices.Repeat([]kafkaconn.TopicSettings{{Err: err}}, len(mirrors))
 	}
 	return all
 }

@@ -153,10 +153,10 @@ func (u *upkeep) followRetention(ctx context.Context, now *metadata) (err error)
 	for i, settings := range u.kafka.settings(ctx, u.mirrors) {
 		switch m := u.mirrors[i]; {
 		case now.partitions(m.remote) == 0 || m.replacement(now) != "":
-		case settings.err == nil && retentionOf(settings.named) != m.Retention:
-			changed[m.remote] = retentionOf(settings.named)
-		case settings.err != nil && !m.spec.hasRetention():
-			err = fmt.Errorf("the retention of topic %q may be outdated: %w", m.local, settings.err)
+		case settings.Err == nil && retentionOf(settings.Named) != m.Retention:
+			changed[m.remote] = retentionOf(settings.Named)
+		case settings.Err != nil && !m.spec.hasRetention():
+			err = fmt.Errorf("the retention of topic %q may be outdated: %w", m.local, settings.Err)
 		}
 	}
 	if len(changed) == 0 {
