@@ -60,6 +60,19 @@ func TestKafkaSinkRefusals(t *testing.T) {
 			spec := `{"name":"q","source":{"topic":"in"},"sink":{` + sink + `}}`
 			expectAnswer(t, p.Admin.Call("POST", "/queries/validate", spec), 200, text)
 		}
+		p.produce(idRows(0, 1)...)
+		const address = "kafka://leat:s3cret@b1"
+		for status, r := range map[int]sim.Response{
+			400: p.Admin.Call("POST", "/queries",
+				`{"name":"q","source":{"topic":"in"},"sink":{"kafka":"`+address+`","topic":"out"}}`),
+			422: p.Admin.Call("POST", "/sql",
+				`CREATE MATERIALIZED VIEW q WITH (sink.kafka = '`+address+`', sink.topic = 'out') AS TABLE "in"`),
+		} {
+			expectAnswer(t, r, status, "name of a connection")
+			if strings.Contains(string(r.Body), "s3cret") {
+				t.Errorf("the answer has the password: %s", r)
+			}
+		}
 		p.expectUntouched("out")
 	})
 }

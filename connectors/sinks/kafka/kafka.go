@@ -11,6 +11,8 @@
 package kafka
 
 import (
+	"strings"
+
 	"leat/codecs"
 	"leat/queries/sink"
 	"leat/queries/sink/records"
@@ -53,8 +55,9 @@ func isTransactional(s *sink.Sink) bool { return s.Options.(options).delivery ==
 
 func readTarget(r *spec.Reader, n *spec.Node) sink.Target {
 	connection, ok := r.Text(n.Member("kafka"))
-	if ok && connection == "" {
-		r.Invalid(n.Member("kafka"), `"kafka" is the name of a connection in the node's --kafka`)
+	if ok && (connection == "" || strings.ContainsAny(connection, ":@=")) {
+		r.Invalid(n.Member("kafka"), `"kafka" is the name of a connection in the node's --kafka, which has its address`)
+		connection = "" // no message may quote an address, which may have a password
 	}
 	topic := r.TopicOf(n)
 	if topic == positionsTopic {
