@@ -35,6 +35,7 @@ func TestKafkaClientConnectors(t *testing.T) {
 	t.Run("wrong connections", e.testWrongConnections)
 	t.Run("wrong specs", e.testWrongSpecs)
 	t.Run("outage", e.testOutage)
+	t.Run("truncation", e.testTruncation)
 	t.Run("passwords", e.testPasswords)
 	if t.Failed() {
 		t.Logf("the node's log:\n%s\nKafka's log:\n%s", e.Logs, &e.kafka.Brokers[0].Logs)
