@@ -24,6 +24,9 @@ const (
 	defaultMemberTimeout = 30 * time.Second
 	leastMemberTimeout   = 100 * time.Millisecond
 	maxMemberTimeout     = time.Hour
+	// rereadTime limits how long a call starts over after rebalances. It then has no messages. Otherwise slow calls would
+	// time out, and their clients would cause the next rebalance.
+	rereadTime = time.Second
 )
 
 // shareHandler answers the requests of consumers that share the partitions of a topic.
@@ -151,28 +154,30 @@ func (h *shareHandler) read(ctx context.Context, req *transport.Request, p *poll
 	p.joined = time.Now()
 	for empty := len(out); ; out = out[:empty] {
 		var err error
-		if p.assignment, err = h.groups.Join(ctx, &p.member); err != nil {
-			return out, err
-		}
 		var given map[int32]log.Offset
-		if out, given, err = h.readAssigned(req, p, out); err != nil {
+		if out, given, err = h.readAssigned(ctx, req, p, out); err != nil {
 			return out, err
 		}
 		if current, err := h.groups.Give(ctx, &p.member, &p.assignment, given); current || err != nil {
 			return out, err
 		}
-		if req.HungUp() { // the member may have left, and must not join again
+		// A client that has hung up may have left the group, and must not join again.
+		if req.HungUp() || time.Since(p.joined) > rereadTime {
 			p.count, p.skipped, p.truncated = 0, 0, false
 			return out[:empty], nil
 		}
 	}
 }
 
-// readAssigned appends messages of the partitions assigned to the member. given has these partitions, each with the
-// offset after the last message.
+// readAssigned joins the group, and appends messages of the partitions assigned to the member. given has these
+// partitions, each with the offset after the last message.
 func (h *shareHandler) readAssigned(
-	req *transport.Request, p *poll, out []byte,
+	ctx context.Context, req *transport.Request, p *poll, out []byte,
 ) (_ []byte, given map[int32]log.Offset, err error) {
+	defer h.groups.KeepAlive(ctx, &p.member)()
+	if p.assignment, err = h.groups.Join(ctx, &p.member); err != nil {
+		return out, nil, err
+	}
 	partitions := p.assignment.Partitions
 	p.ends, given = make(map[int32]log.Offset, len(partitions)), make(map[int32]log.Offset)
 	p.count, p.truncated = 0, false
@@ -215,7 +220,7 @@ func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, wait t
 	ctx := req.WhileConnected(req.Timeout(wait + h.limits.CallTimeout))
 	ctx = arrival.WithoutStamp(ctx) // the poll may outlast a freeze, because the writes of a member are fenced
 	waiting := h.node.UntilStale(ctx, req, p.member.Topic.Name, p.assignment.Partitions...)
-	end := time.Now().Add(wait)
+	end := p.joined.Add(wait)
 	permit := req.Permit(access.Consume, node.CoversTopic(access.Consume, p.member.Topic.Name))
 	for p.count == 0 && time.Now().Before(end) {
 		renewal := p.joined.Add(p.member.Timeout / 4)

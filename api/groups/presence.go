@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -91,6 +92,32 @@ func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[in
 		}
 		if !bus.IsFenced(err) || ctx.Err() != nil {
 			return fmt.Errorf("join group %q: %w", m.Group, err)
+		}
+	}
+}
+
+// KeepAlive renews an existing membership until stop is called, because a call to distant shards may take longer than
+// the member's timeout. stop waits for a renewal in progress.
+func (g *Groups) KeepAlive(ctx context.Context, m *Member) (stop func()) {
+	interval := m.Timeout / 4
+	stopped, done := make(chan struct{}), make(chan struct{})
+	timer := time.AfterFunc(interval, func() {
+		defer close(done)
+		for {
+			if home, err := g.home(ctx, m.Topic); err == nil {
+				_, _ = g.renew(ctx, home, m) // Give notices if the membership has ended
+			}
+			select {
+			case <-time.After(interval):
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		if !timer.Stop() {
+			<-done
 		}
 	}
 }
