@@ -1,12 +1,15 @@
 package sim_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"leat/cmd/server"
+	"leat/internal/testenv"
 	"leat/queries/source/store"
 	"leat/tests/sim"
 	"leat/tests/sim/kafkaclient"
@@ -58,5 +61,29 @@ func TestKafkaSourceWarnsOfFramesWithoutRegistry(t *testing.T) {
 		if status := s.expect(200, "GET /sources/prod", ""); strings.Count(status, "--kafka-registry prod=") != 1 {
 			t.Errorf("want a warning for one topic: %s", status)
 		}
+	})
+}
+
+func TestKafkaSourceAtPartitionLimit(t *testing.T) {
+	testenv.Slow(t)
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1, func(s *server.Settings) { s.Limits.Partitions = 4000 })
+		s.kafka.CreateTopic("t", 1)
+		s.write("t", 0)
+		s.expect(201, "POST /sources", prodSpec(`"t"`))
+		s.wantNumbers("t", "1")
+		s.expect(200, "POST /sql", "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM prod.t")
+		for i := range 5 { // the limit is 20,000
+			s.CreateTopic(fmt.Sprint("filler", i), 3996)
+		}
+		s.kafka.Admin.Retry("PATCH", "/broker/topics/t", `{"partitions":30}`)
+		s.reconnect()
+		s.write("t", 0, 29)
+		s.awaitTopic("t", store.Waiting, "new partitions")
+		s.awaitAnswer("/queries/total", `"stale":{`)
+		s.expect(200, "GET /sources/prod", "", "exceed the limit", `"records":1,`)
+		s.Admin.Retry("DELETE", "/broker/topics/filler0", "")
+		s.awaitTopic("t", store.Following, "")
+		s.wantNumbers("t", "1 2 3")
 	})
 }

@@ -26,6 +26,9 @@ func (c *copier) receive(
 		return nil
 	case isBackingOff(c.host.Node.Clock.Now(), c.growth[p.mirror].pausedUntil):
 		return nil
+	case c.lacksPartitions(p.mirror):
+		c.fail(errors.New("the topic has new partitions in Kafka, which have yet to be added to its copy"), p)
+		return nil
 	}
 	before := p.at.Offset
 	c.reader.Reset(answer, p.at.Position)

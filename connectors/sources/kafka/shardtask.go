@@ -137,3 +137,10 @@ func (t *shardTask) noteGrowth(m *mirror, partitions int32) {
 		t.growth[m] = growth{partitions, t.host.Node.Clock.Now().Add(growthPause)}
 	}
 }
+
+// lacksPartitions reports whether Kafka has more partitions than a mirror. Queries cannot know that, so records or
+// confirmations of the others would close incomplete windows.
+func (t *shardTask) lacksPartitions(m *mirror) bool {
+	topic, _ := t.host.Topics.Topic(m.local)
+	return topic.Mirrored && topic.Partitions < t.growth[m].partitions
+}
