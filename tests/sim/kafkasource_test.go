@@ -183,6 +183,28 @@ func TestKafkaSourceStopsBeforeLoss(t *testing.T) {
 	})
 }
 
+func TestKafkaSourceWithWrongCluster(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1)
+		connectTo := func(c *sim.Cluster) {
+			node := s.Nodes()[0]
+			node.Stop()
+			node.Settings.KafkaClusters = "prod=kafka://" + c.Nodes()[0].Address(sim.KafkaPort)
+			s.StartAll()
+		}
+		s.kafka.CreateTopic("t", 1)
+		s.write("t", 0)
+		s.expect(201, "POST /sources", prodSpec(`"t"`))
+		s.wantNumbers("t", "1")
+		connectTo(s.registry)
+		s.awaitAnswer("/sources/prod", "Correct --kafka")
+		s.write("t", 0)
+		connectTo(s.kafka)
+		s.expect(200, "POST /sources/prod/resume", "", `"warnings":[]`)
+		s.wantNumbers("t", "1 2")
+	})
+}
+
 // TestKafkaSourceThroughFaults copies a topic while nodes are killed and frozen, partitions move to a new node, and the
 // cluster is replaced by its backup.
 func TestKafkaSourceThroughFaults(t *testing.T) {

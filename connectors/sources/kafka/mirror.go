@@ -93,12 +93,15 @@ func remoteNames(mirrors []*mirror) []string {
 	return names
 }
 
+// clusterChanged begins the stored reason of a topic whose cluster has been replaced.
+const clusterChanged = "the cluster ID has changed"
+
 // replacement says why Kafka's topic is not the one that the positions belong to. It returns "" if it may be.
 func (m *mirror) replacement(now *metadata) string {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	if differ(m.ClusterID, now.clusterID) {
-		return fmt.Sprintf("the cluster ID has changed from %s to %s, so the connection leads to another Kafka",
-			m.ClusterID, now.clusterID)
+		return fmt.Sprintf("%s from %s to %s, so the connection leads to another Kafka",
+			clusterChanged, m.ClusterID, now.clusterID)
 	}
 	if id := now.topicID(m.remote); differ(m.TopicID, id) {
 		return fmt.Sprintf("the topic ID has changed from %s to %s, so the topic has been deleted and created again",

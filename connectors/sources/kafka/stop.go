@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"leat/codecs/recordbatch"
 	"leat/internal/howto"
@@ -37,6 +38,10 @@ func (m *mirror) stopWarning() string {
 	if m.Stop.RecordBytes > 0 {
 		return fmt.Sprintf("topic %s has stopped: %s. Raise that limit on all nodes and use %s, or skip the record with %s",
 			m.remote, m.Stop.Reason, resume, howto.AllowLoss)
+	}
+	if strings.HasPrefix(m.Stop.Reason, clusterChanged) {
+		return fmt.Sprintf("topic %s has stopped: %s. Correct --kafka on all nodes and use %s, or append the whole topic "+
+			"of the other cluster to the copy with %s", m.remote, m.Stop.Reason, resume, howto.AllowLoss)
 	}
 	return fmt.Sprintf("topic %s has stopped: %s. To continue at the next available record, use %s with %s", m.remote,
 		m.Stop.Reason, resume, howto.AllowLoss)
