@@ -268,3 +268,41 @@ func TestKafkaSinkSeals(t *testing.T) {
 		p.expectValues("out", slices.Repeat(idRows(0, 1), 2))
 	})
 }
+
+// TestKafkaSinkMoves: queries move to the shard of a new node while their sinks are in transactions.
+func TestKafkaSinkMoves(t *testing.T) {
+	testenv.Slow(t)
+	testKafkaPair(t, 3, func(t *testing.T, p kafkaPair) {
+		names := strings.Fields("a b c d e f g h i j k l")
+		for _, name := range names {
+			simquery.Create(p.Cluster, name, `"source":{"topic":"in"},"sink":{"kafka":"prod","topic":"`+name+`"}`)
+		}
+		for _, n := range p.Nodes() {
+			p.setLinks(n, simnet.Link{Delay: 3 * kafkaHop})
+		}
+		var producer simquery.Producer
+		rows := 0
+		p.Go("producer", 200*time.Millisecond, producer.Step(func() {
+			producer.Add(simquery.Batch{Topic: "in", Lines: []byte(idRows(rows, rows+1)[0])})
+			rows++
+		}))
+		for _, name := range names {
+			p.awaitSink(name, "writes", func(s sinkStatus) bool { return s.Written > 0 })
+		}
+		added := p.AddMember()
+		added.Start()
+		testenv.Eventually(t, "a query moves", func() bool {
+			return slices.ContainsFunc(names, func(name string) bool {
+				status := simquery.Await(p.Cluster, name, "runs", func(s simquery.Status) bool { return s.Node != "" })
+				return p.Node(status.Node) == added
+			})
+		})
+		time.Sleep(2 * time.Second)
+		p.StopClients()
+		producer.Flush(p.Cluster)
+		for _, name := range names {
+			p.awaitWritten(name, rows)
+			p.expectValues(name, idRows(0, rows))
+		}
+	})
+}
