@@ -306,3 +306,19 @@ func TestKafkaSinkMoves(t *testing.T) {
 		}
 	})
 }
+
+// TestKafkaSinkWithLowBandwidth: a full batch would take longer than its time limit, as it does under a low quota.
+func TestKafkaSinkWithLowBandwidth(t *testing.T) {
+	testKafkaPair(t, 1, func(_ *testing.T, p kafkaPair) {
+		rows := make([]string, 2000)
+		for i := range rows {
+			rows[i] = p.rowOfSize(1000)
+		}
+		p.produce(rows...)
+		p.setLinks(p.Nodes()[0], simnet.Link{BytesPerSecond: 50_000})
+		simquery.Create(p.Cluster, "q", copyToKafka(""))
+		time.Sleep(time.Minute)
+		p.awaitWritten("q", len(rows))
+		p.expectValues("out", rows)
+	})
+}

@@ -19,6 +19,10 @@ const (
 	batchSkips = 256
 )
 
+// firstBatchBytes limits the first batch of a writer. Under a quota or on a slow link, a full batch may time out at
+// each attempt.
+const firstBatchBytes = 64 << 10
+
 // batch has the records of one transaction, and the position after them.
 type batch struct {
 	position

@@ -32,7 +32,7 @@ func (d Driver) Check(to *sink.Target, _ []sink.Target) error {
 
 // Writer implements sink.Driver.
 func (d Driver) Writer(c sink.Config) sink.Writer {
-	return &writer{Writer: remote.Writer{Config: c}, driver: d, maxBytes: batchBytes}
+	return &writer{Writer: remote.Writer{Config: c}, driver: d, maxBytes: batchBytes, pacedBytes: firstBatchBytes}
 }
 
 // Formats implements sink.BrokerDriver.

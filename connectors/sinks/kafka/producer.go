@@ -172,8 +172,8 @@ func (p *producer) produce(ctx context.Context, records []*kgo.Record) error {
 	default:
 	}
 	if err != nil {
-		return fmt.Errorf("the records were not acknowledged; check the leaders and the in-sync replicas of the topic: %w",
-			p.connection.Explain(err))
+		return fmt.Errorf("the records were not acknowledged; check the leaders and the in-sync replicas of the topic, "+
+			"and Kafka's quotas: %w", p.connection.Explain(err))
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (w *writer) collect(ctx context.Context, to log.Offset) (b *batch, err erro
 			b.usedConfig = b.usedConfig || refusal != nil
 		}
 		switch {
-		case refusal == nil && b.records != nil && b.bytes+size >= w.maxBytes:
+		case refusal == nil && b.records != nil && b.bytes+size >= min(w.maxBytes, w.pacedBytes):
 			return false
 		case refusal == nil:
 			b.add(r)
@@ -102,6 +102,9 @@ func (w *writer) commit(ctx context.Context, b *batch) error {
 	}
 	if position != nil {
 		w.positionsFrom = max(w.positionsFrom, position.Offset) // the answer to a repeated request may have no offset
+	}
+	if w.Clock.Now().Sub(b.time) < answerTimeout {
+		w.pacedBytes = min(2*w.pacedBytes, batchBytes)
 	}
 	w.next = b.Next
 	if b.Skipped == nil {

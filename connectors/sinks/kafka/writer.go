@@ -34,6 +34,8 @@ type writer struct {
 
 	maxBytes int         // of the next batch
 	tooLarge *log.Offset // a row that the broker has refused in a batch of its own
+	// pacedBytes also limits the next batch. It doubles after each quick commit.
+	pacedBytes int
 }
 
 var (
