@@ -56,6 +56,10 @@ check('a stopped topic continues with loss, and is removed', async () => {
   await callBroker('POST', '/broker/topics/payments/produce', { id: 8 })
   await becomes(topics, ['following', 'stopped'])
   assert.deepEqual(await layoutFaults(page), [])
+  const retried = page.waitForResponse((answer) => answer.url().endsWith('/sources/prod/resume'))
+  await press(page, button('Retry without loss'))
+  await retried
+  await becomes(topics, ['following', 'stopped'])
   await press(page, button('Continue with loss'))
   await confirm('Continue')
   await becomes(topics, ['following', 'following'])

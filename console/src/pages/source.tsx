@@ -86,6 +86,7 @@ function Actions({ source, reload }: { source: Status; reload: () => void }) {
     }
   }
   const stopped = isKafka(source) ? stoppedOf(source).map((table) => table.name) : []
+  const resume = () => attempt(() => call('post', '/sources/{source}/resume', { path }), `${name} goes on`, reload)
   const skip = async () => {
     if (await ask('Continue without the lost records?', `These topics continue at the next available record: ${stopped.join(', ')}. Queries never get the records in between.`, 'Continue')) {
       await attempt(() => call('post', '/sources/{source}/resume', { path, query: { allow_loss: '1' } }), `${name} goes on`, reload)
@@ -106,13 +107,18 @@ function Actions({ source, reload }: { source: Status; reload: () => void }) {
   }
   return (
     <div class="end">
+      {stopped.length > 0 && source.state !== 'paused' && (
+        <button type="button" onClick={() => void resume()}>
+          Retry without loss
+        </button>
+      )}
       {stopped.length > 0 && (
         <button type="button" class="danger" onClick={() => void skip()}>
           Continue with loss
         </button>
       )}
       {/* One button for both, so that it keeps the focus. */}
-      <button type="button" class={source.state === 'paused' ? 'main' : ''} onClick={() => void (source.state === 'paused' ? attempt(() => call('post', '/sources/{source}/resume', { path }), `${name} goes on`, reload) : pause())}>
+      <button type="button" class={source.state === 'paused' ? 'main' : ''} onClick={() => void (source.state === 'paused' ? resume() : pause())}>
         {source.state === 'paused' ? 'Resume' : 'Pause'}
       </button>
       <a class="button" href={link(['sources', name, 'add'])}>
