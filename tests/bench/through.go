@@ -43,6 +43,9 @@ func (e *engineBench) besideKafka(measure func(*throughBench) error) func() erro
 		if err := b.kafka.Start(b.ctx); err != nil {
 			return err
 		}
+		if err := b.awaitCoordinator(); err != nil {
+			return err
+		}
 		if b.registry, err = startLeat(b.ctx, b.binary, filepath.Join(b.data, "registry")); err != nil {
 			return err
 		}
@@ -55,6 +58,19 @@ func (e *engineBench) besideKafka(measure func(*throughBench) error) func() erro
 		defer b.producer.Close()
 		return measure(b)
 	}
+}
+
+// awaitCoordinator makes Kafka create the 50 partitions of its transaction log. The first sink would wait for that.
+func (b *throughBench) awaitCoordinator() error {
+	producer, err := b.kafka.Client(kgo.TransactionalID("first"), kgo.RetryTimeout(3*startTime), kgo.RequestRetries(1000))
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	if _, _, err := producer.ProducerID(b.ctx); err != nil {
+		return fmt.Errorf("wait for Kafka's transaction coordinator: %w", err)
+	}
+	return nil
 }
 
 func (b *throughBench) brokerAddress() string { return b.kafka.Address(kafkatest.Plaintext) }
