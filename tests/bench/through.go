@@ -105,7 +105,18 @@ func (b *throughBench) startFlinkJobs() (*flinkProgram, error) {
 func (b *throughBench) produceAll(records iter.Seq[*kgo.Record]) error {
 	var results kgo.FirstErrPromise
 	for r := range records {
+		if b.ctx.Err() != nil {
+			break
+		}
 		b.producer.Produce(b.ctx, r, results.Promise())
+	}
+	return b.flush(&results)
+}
+
+// flush waits for the producer's results, or for an interrupt. That also ends the broker, which then never answers.
+func (b *throughBench) flush(results *kgo.FirstErrPromise) error {
+	if err := errors.Join(b.producer.Flush(b.ctx), b.ctx.Err()); err != nil {
+		return err
 	}
 	return results.Err()
 }

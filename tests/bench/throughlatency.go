@@ -147,7 +147,7 @@ func (b *throughBench) timeOrders(orders [][]*kgo.Record, consumer *kgo.Client) 
 		}
 	}
 	consuming.Wait()
-	if err = cmp.Or(results.Err(), err); err != nil {
+	if err = cmp.Or(b.flush(&results), err); err != nil {
 		return nil, err
 	}
 	for i, records := range orders {
