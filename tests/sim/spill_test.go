@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/api"
 	"leat/cluster/disk"
 	"leat/cmd/server"
 	"leat/internal/testenv"
@@ -139,14 +138,20 @@ func newSpilling(c *sim.Cluster, in *spillload.Input) *spilling {
 	return s
 }
 
-// awaitSpreadLeaders waits until each node leads a data shard. Until then leaders move, and queries move with them.
+// awaitSpreadLeaders waits until the nodes lead the shards round-robin, as they prefer if each keeps all of them. Until
+// then leaders move, and queries move with them.
 func awaitSpreadLeaders(c *sim.Cluster) {
-	testenv.Succeeds(c.T, "each node leads a data shard", func() error {
-		for _, n := range c.Nodes() {
+	testenv.Succeeds(c.T, "each shard has its preferred leader", func() error {
+		nodes := c.Nodes()
+		for i, n := range nodes {
 			state, err := c.State(n)
-			leads := func(s api.ShardState) bool { return s.Kind == "data" && s.Role == "leader" }
-			if err != nil || !slices.ContainsFunc(state.Shards, leads) {
-				return errors.Join(err, fmt.Errorf("%s leads none", n))
+			if err != nil {
+				return err
+			}
+			for number, s := range state.Shards {
+				if number%len(nodes) == i && s.Role != "leader" {
+					return fmt.Errorf("%s does not lead shard %d", n, s.Shard)
+				}
 			}
 		}
 		return nil
