@@ -148,7 +148,7 @@ func (c *client) topicError(m *metadata, topic string) error {
 	case m.partitions(topic) > 0:
 		return nil
 	case t == nil || t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
-		return fmt.Errorf("Kafka %q has no topic %q", c.connection.Name(), topic)
+		return fmt.Errorf("the Kafka cluster %q has no topic %q", c.connection.Name(), topic)
 	default:
 		return c.connection.ExplainACL(kerr.ErrorForCode(t.ErrorCode), "Read", topic)
 	}

@@ -55,7 +55,7 @@ func (p *partition) needsVerification() bool {
 	return p.outOfRange || p.verified != p.leader && p.at.precedes(p.leader)
 }
 
-var errDeposed = errors.New("Kafka names a leader whose epoch is older than that of the last record")
+var errDeposed = errors.New("the brokers name a leader whose epoch is older than that of the last record")
 
 // isDeposed reports whether a later leader has written the last record. A broker that was frozen or cut off still names
 // itself, and its shorter log would look truncated.
