@@ -60,6 +60,9 @@ func (f *Fetched) Reset(response *kmsg.FetchResponseTopicPartition, from Positio
 // aborted records and compacted records that follow.
 func (f *Fetched) Position() Position { return f.at }
 
+// MaxTimestampMs returns the highest timestamp of the last batch that Next has reached.
+func (f *Fetched) MaxTimestampMs() int64 { return f.header.MaxTimestamp }
+
 // Err returns the error that has ended Next, if any, and the offset after the batch that has caused it.
 func (f *Fetched) Err() (resumeAt int64, _ error) { return f.batchEnd(), f.err }
 

@@ -127,9 +127,21 @@ func (c *copier) fetch(broker int32, partitions []*partition, wait time.Duration
 	})
 }
 
-// fetchRequest puts the partitions first that have waited longest, because a broker fills its response in order.
+// sortForFetch orders the partitions of a request, because a broker fills its response in order. Topics take turns.
+// Within a topic the oldest records come first, so that queries over a backlog can close windows and keep little state.
+func sortForFetch(partitions []*partition) {
+	served := map[*mirror]uint64{}
+	for _, p := range partitions {
+		served[p.mirror] = max(served[p.mirror], p.served)
+	}
+	slices.SortStableFunc(partitions, func(a, b *partition) int {
+		return cmp.Or(cmp.Compare(served[a.mirror], served[b.mirror]), cmp.Compare(a.reachedMs, b.reachedMs),
+			cmp.Compare(a.served, b.served))
+	})
+}
+
 func (c *copier) fetchRequest(partitions []*partition, wait time.Duration) *kmsg.FetchRequest {
-	slices.SortStableFunc(partitions, func(a, b *partition) int { return cmp.Compare(a.served, b.served) })
+	sortForFetch(partitions)
 	request := kmsg.NewPtrFetchRequest()
 	request.ReplicaID, request.SessionEpoch, request.IsolationLevel = -1, -1, readCommitted
 	request.MaxWaitMillis, request.MinBytes, request.MaxBytes = int32(wait.Milliseconds()), 1, fetchBytes

@@ -39,7 +39,9 @@ type partition struct {
 	deposedSince time.Time // zero unless the last metadata has named a deposed leader
 
 	busy   bool   // a request or a lookup is in flight
-	served uint64 // when a fetch last got through to it, in the order of the copier's turns
+	served uint64 // when a fetch last brought records, in the order of the copier's turns
+	// reachedMs is the timestamp of those records, but not later than their fetch. It is 0 after an error.
+	reachedMs int64
 
 	openSince time.Time // since when a transaction has been open at the position; zero if there is none
 
@@ -81,6 +83,7 @@ func (p *partition) fail(now time.Time, err error) {
 		p.failingSince = now
 	}
 	p.problem = fmt.Sprintf("partition %d: %s", p.index, source.OneLine(err))
+	p.reachedMs = 0
 	p.retryAt = now.Add(min(max(now.Sub(p.failingSince), firstRetry), lastRetry))
 }
 

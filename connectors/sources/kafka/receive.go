@@ -52,9 +52,13 @@ func (c *copier) receive(
 	} else {
 		c.confirmations.Interrupt(p.topicID, p.index)
 	}
-	if atEnd || p.at.Offset > before {
+	if p.at.Offset > before {
 		c.turns++
-		p.served, p.problem, p.damaged = c.turns, "", 0
+		p.served = c.turns
+		p.reachedMs = min(c.reader.MaxTimestampMs(), sent.UnixMilli())
+	}
+	if atEnd || p.at.Offset > before {
+		p.problem, p.damaged = "", 0
 	}
 	return nil
 }
