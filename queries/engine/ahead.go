@@ -69,6 +69,9 @@ const (
 	frontsPerWorker    = 3
 	frontsPerPartition = 2
 	maxAheadPartitions = 64 // more are processed side by side instead, see Job.runWorkers
+	// maxAheadMirrored replaces that limit for copies of Kafka's topics. Their frames are as large as a fetch, and each
+	// front keeps one in memory.
+	maxAheadMirrored = 16
 	// frontBytes estimates the memory of a front, with its records and its output.
 	frontBytes = 1 << 20
 	// retryAfterRows is how many rows of a partition the job processes alone after a front was of no use.
@@ -85,7 +88,7 @@ func newAheads(ctx context.Context, of *flow, state aheadState) *aheads {
 // start begins to read ahead in the partitions with a large backlog. While it reads any, a smaller backlog is enough,
 // because the job then takes one partition at a time.
 func (s *aheads) start() {
-	if s.flow.crew.Len() == 1 || len(s.flow.sources.readers) > maxAheadPartitions {
+	if s.flow.crew.Len() == 1 || s.hasTooManyPartitions() {
 		return
 	}
 	if frugal := s.cramped || s.state.isOnDisk(); frugal || s.frugal {
@@ -102,6 +105,12 @@ func (s *aheads) start() {
 			s.add(source, r)
 		}
 	}
+}
+
+func (s *aheads) hasTooManyPartitions() bool {
+	readers := s.flow.sources.readers
+	isMirrored := func(r *partitionReader) bool { return r.source.Mirrored() }
+	return len(readers) > maxAheadPartitions || len(readers) > maxAheadMirrored && slices.ContainsFunc(readers, isMirrored)
 }
 
 func (s *aheads) setFrugal(frugal bool) {

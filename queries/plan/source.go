@@ -92,6 +92,9 @@ func (s *Source) recordParts() []dataflow.MetaColumn {
 	return slices.Concat(s.Meta, s.generatedFrom)
 }
 
+// Mirrored reports whether the topic is the copy of a topic in Kafka.
+func (s *Source) Mirrored() bool { return s.topic.Mirrored }
+
 // DecodesRecords reports whether the rows depend on more than the values of the records. Only operators.Decode can then
 // decode them.
 func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
