@@ -17,7 +17,7 @@ const (
 	maxReferenceBytes = 8 << 20
 )
 
-// resolver completes schemas with those that they refer to. It lives for one call of a Registry, because a version
+// resolver loads the references of schemas. It lives for one call of a Registry, because a version
 // number can be reused after a permanent deletion.
 type resolver struct {
 	client  *registryClient
@@ -60,7 +60,7 @@ func (r *resolver) resolve(ctx context.Context, w *wireSchema) (*registry.Schema
 	}, nil
 }
 
-// closure collects the schemas that one schema needs, each after those that it needs itself.
+// closure collects the transitive references of a schema, in dependency order.
 type closure struct {
 	sources []codecs.NamedSchema
 	names   map[string]bool

@@ -189,8 +189,8 @@ func (r *Registry) add(ctx context.Context, subject string, d registry.Draft) (w
 	return w, err
 }
 
-// Check reports whether a draft is compatible with a version of a subject or, if number is 0, with those that the
-// subject's compatibility level names. If it is not, there is at least one reason.
+// Check reports whether a draft is compatible with a version of a subject or, if number is 0, with the versions
+// that the subject's compatibility level covers. If it is not, there is at least one reason.
 func (r *Registry) Check(ctx context.Context, subject string, number int, d registry.Draft) (bool, []string, error) {
 	var result sr.CheckCompatibilityResult
 	path := "/compatibility" + versionPath(subject, number)

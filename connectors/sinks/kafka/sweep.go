@@ -9,7 +9,7 @@ import (
 	"leat/queries/sink/records"
 )
 
-// Seal retires the progress of a version, so that no writer of it can connect, and then fences those that have.
+// Seal retires the progress of a version, so that no new writer can connect, and then fences the connected writers.
 func (w *writer) Seal(ctx context.Context, v *sink.Version) error {
 	old, err := w.RetireVersion(ctx, v)
 	if err != nil || old.Saved.Run == "" || !isTransactional(&v.Sink) {

@@ -75,7 +75,7 @@ func (w *writer) Open(ctx context.Context) (err error) {
 }
 
 // loadRun loads the progress. After a restore it begins a new run, because the position in Kafka then counts rows that
-// the log no longer has, and that may be computed again in another order.
+// the restored log lacks, and that may be computed again in another order.
 func (w *writer) loadRun(ctx context.Context) error {
 	if _, err := w.Load(); err != nil {
 		return err
