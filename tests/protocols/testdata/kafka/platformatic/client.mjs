@@ -31,14 +31,19 @@ async function join(groupProtocol, topics, values) {
     ...settings, ...timing, groupId: groupProtocol, groupProtocol, deserializers: stringDeserializers,
   });
   const stream = await consumer.consume({
-    topics, mode: 'committed', fallbackMode: 'earliest', autocommit: false, maxWaitTime: 100,
+    topics, mode: 'committed', fallbackMode: 'earliest', autocommit: false, maxWaitTime: 1000,
   });
   stream.on('data', async (message) => {
+    // The client also delivers the result of a fetch that was waiting while its partition was revoked.
+    if (!owns(consumer, message)) return;
     await message.commit();
     values.push(message.value);
   });
   return consumer;
 }
+
+const owns = (consumer, { topic, partition }) =>
+  consumer.assignments.some((share) => share.topic === topic && share.partitions.includes(partition));
 
 const owned = (consumer) => (consumer.assignments ?? []).flatMap((share) => share.partitions).length;
 
