@@ -3,27 +3,16 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"syscall"
-	"time"
 )
 
-// flinkProgram is a process that runs a job of Flink for each line that it gets, and answers with its nanoseconds.
-type flinkProgram struct {
-	cmd     *exec.Cmd
-	ask     io.WriteCloser
-	answers *bufio.Scanner
-}
-
 // startFlink starts a program of testdata/flink. If Java, Maven or the download is missing, it says so and returns nil.
-func (e *engineBench) startFlink(program, collector string, args ...string) (f *flinkProgram, err error) {
+func (e *engineBench) startFlink(program, collector string, args ...string) (*driver, error) {
 	source, err := e.testdata("flink")
 	if err != nil {
 		return nil, err
@@ -41,45 +30,8 @@ func (e *engineBench) startFlink(program, collector string, args ...string) (f *
 		program+".java", "BufferedFiles.java"); err != nil {
 		return nil, err
 	}
-	f = &flinkProgram{cmd: exec.CommandContext(e.ctx, "java", append([]string{"-Xms8G", "-Xmx8G",
-		"-XX:+Use" + collector + "GC", "--add-opens=java.base/java.util=ALL-UNNAMED", "-cp", path, program}, args...)...)}
-	f.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	f.cmd.Stderr = os.Stderr
-	f.ask, err = f.cmd.StdinPipe()
-	out, err2 := f.cmd.StdoutPipe()
-	if err = errors.Join(err, err2); err == nil {
-		err = f.cmd.Start()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("start Flink: %w", err)
-	}
-	f.answers = bufio.NewScanner(out)
-	return f, nil
-}
-
-// job returns a contestant that asks for a job over so many events.
-func (f *flinkProgram) job(line string, events float64) contestant {
-	return contestant{"Flink", func() (outcome, error) {
-		took, err := f.run(line)
-		return outcome{perSecond: events / took.Seconds()}, err
-	}}
-}
-
-// run asks for a job, and returns its time.
-func (f *flinkProgram) run(line string) (time.Duration, error) {
-	if _, err := fmt.Fprintln(f.ask, line); err != nil {
-		return 0, fmt.Errorf("ask Flink: %w", err)
-	}
-	if !f.answers.Scan() {
-		return 0, errors.Join(errors.New("the program of Flink has ended"), f.answers.Err())
-	}
-	nanoseconds, err := strconv.ParseInt(f.answers.Text(), 10, 64)
-	return time.Duration(nanoseconds), err
-}
-
-func (f *flinkProgram) stop() {
-	_ = f.ask.Close()
-	_ = f.cmd.Wait()
+	return startDriver("Flink", exec.CommandContext(e.ctx, "java", append([]string{"-Xms8G", "-Xmx8G",
+		"-XX:+Use" + collector + "GC", "--add-opens=java.base/java.util=ALL-UNNAMED", "-cp", path, program}, args...)...))
 }
 
 // flink measures the query with windows on all cores beside Flink SQL, which reads the same events from a file, and

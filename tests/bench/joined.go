@@ -94,7 +94,7 @@ func (e *engineBench) tables() error {
 	if err := os.WriteFile(rows, text, 0o600); err != nil {
 		return fmt.Errorf("write the rows for Flink: %w", err)
 	}
-	var flink *flinkProgram
+	var flink *driver
 	err = onCore(0, func() (err error) {
 		flink, err = e.startFlink("Tables", "Serial", rows)
 		return err

@@ -79,7 +79,7 @@ func (e *engineBench) formatsJoin() error {
 		{"a join of two formats", func() (outcome, error) { return e.runQuery(node, ordered.query(), "") }},
 		{"that join out of order", func() (outcome, error) { return e.runQuery(node, shuffled.query(), "") }},
 	}
-	var flink *flinkProgram
+	var flink *driver
 	if !e.alone {
 		err = onCore(0, func() (err error) {
 			flink, err = e.startFlink("Orders", "Serial", "127.0.0.1:"+strconv.Itoa(port))

@@ -24,7 +24,7 @@ import (
 // nexmarkBench has both engines, and the events that they read.
 type nexmarkBench struct {
 	*engineBench
-	flink *flinkProgram // nil if only Leat is measured
+	flink *driver // nil if only Leat is measured
 	// checked are the events over which the rows of the engines are compared.
 	checked nexmarkEvents
 	// all are the measured events. The queries without bids would have too few of them, and read withoutBids.

@@ -94,7 +94,7 @@ func (b *throughBench) startNode(flags ...string) (node *server, stop func(), er
 }
 
 // startFlinkJobs starts testdata/flink/Through.java. It returns nil if Flink is missing or not wanted.
-func (b *throughBench) startFlinkJobs() (*flinkProgram, error) {
+func (b *throughBench) startFlinkJobs() (*driver, error) {
 	if b.alone {
 		return nil, nil
 	}

@@ -83,7 +83,7 @@ func (b *throughBench) liveInLeat(q liveQuery) contestant {
 	}}
 }
 
-func (b *throughBench) liveInFlink(flink *flinkProgram, q liveQuery, interval time.Duration) contestant {
+func (b *throughBench) liveInFlink(flink *driver, q liveQuery, interval time.Duration) contestant {
 	return contestant{"Flink's " + q.name, func() (outcome, error) {
 		out, err := b.liveRound(q, func(in orderTopics, output string) error {
 			_, err := flink.run(fmt.Sprintf("%s %s %s %d", q.name, in.prefix, output, interval.Milliseconds()))
