@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -37,13 +36,13 @@ func (e *engineBench) arrays() error {
 		{"JSON", client.Definition{}},
 	} {
 		topic := "baskets-" + f.name
-		if err := e.fillBaskets(topic, f.schema); err != nil {
+		if err := e.fillEncoded(topic, f.schema, e.scaled(basketsToScan), newBaskets()); err != nil {
 			return err
 		}
 		sum := func(name, unnest, value string) contestant {
 			return contestant{name, func() (outcome, error) {
-				return e.basketsPerCoreSecond(`"source":{"topic":"` + topic + `","until":"end"},` + unnest +
-					`"window":{"tumbling":"1h"},"aggregate":{"total":"sum(` + value + `)"}`)
+				return e.perCoreSecond(`"source":{"topic":"`+topic+`","until":"end"},`+unnest+
+					`"window":{"tumbling":"1h"},"aggregate":{"total":"sum(`+value+`)"}`, e.scaled(basketsToScan))
 			}}
 		}
 		all, err := alternate(e.rounds, sum("unnest", `"unnest":{"path":"items","as":"item"},`, "item.price"),
@@ -62,26 +61,11 @@ func (e *engineBench) arrays() error {
 	return nil
 }
 
-func (e *engineBench) basketsPerCoreSecond(spec string) (outcome, error) {
-	before, err1 := e.leat.cpu()
-	_, err2 := e.runQuery(e.leat, spec, "")
-	after, err3 := e.leat.cpu()
-	return outcome{perSecond: float64(e.scaled(basketsToScan)) / (after - before).Seconds()}, errors.Join(err1, err2, err3)
-}
-
-// fillBaskets creates a topic whose records have 1 to maxItems items. Without a schema, they are JSON.
-func (e *engineBench) fillBaskets(topic string, schema client.Definition) error {
-	const perRequest = 1000
-	node, random := e.leat.client, newEvents().random
-	var options client.ProduceOptions
-	_, err := node.CreateTopic(e.ctx, topic, new(1))
-	if err == nil && schema.Text != "" {
-		options.Subject = topic + "-value"
-		_, err = node.Schemas().Register(e.ctx, options.Subject, schema)
-	}
-	for left := e.scaled(basketsToScan); err == nil && left > 0; left -= perRequest {
-		var lines []byte
-		for range min(left, perRequest) {
+// newBaskets returns a generator of n lines of JSON, each with 1 to maxItems items.
+func newBaskets() func(n int) []byte {
+	random := newEvents().random
+	return func(n int) (lines []byte) {
+		for range n {
 			items := make([]string, 1+random.IntN(maxItems))
 			for i := range items {
 				items[i] = fmt.Sprintf(`{"name":"garden lamp %d","image":"https://shop.example.com/%x.jpg","price":%g,`+
@@ -89,7 +73,6 @@ func (e *engineBench) fillBaskets(topic string, schema client.Definition) error 
 			}
 			lines = fmt.Appendf(lines, `{"items":[%s]}`+"\n", strings.Join(items, ","))
 		}
-		_, err = node.ProduceLines(e.ctx, topic, lines, options)
+		return lines
 	}
-	return err
 }

@@ -24,6 +24,8 @@ func (b *bench) groups() []group {
 	e := &engineBench{settings: b.settings, report: b.report, leat: b.leat}
 	c := &clusterBench{b.settings, b.report, b.systems, b.noop}
 	groups := []group{
+		{"live", e.liveTraffic},
+		{"wide", e.wideRecords},
 		{"produce-400", func() error { return b.produce(400) }},
 		{"produce-64", func() error { return b.produce(64) }},
 		{"produce-1", b.produceAlone},

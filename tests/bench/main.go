@@ -59,7 +59,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 		"only these groups of rows, separated by commas; kafka stands for all groups that begin with kafka-")
 	flags.StringVar(&o.queries, "queries", "", "only these queries of Nexmark, TPC-H or state-spill, like q5,q9")
 	flags.BoolVar(&o.alone, "alone", false,
-		"measure Nexmark, join-formats, state-spill and kafka-through without Flink or MirrorMaker, to compare two programs")
+		"measure Nexmark, wide, join-formats, state-spill and kafka-through without other systems, to compare two programs")
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each is measured, in turn")
 	flags.DurationVar(&o.run, "run", 1500*time.Millisecond, "how long each is measured in a round")
 	flags.BoolVar(&o.long, "long", false, "also fill nodes, kill and restart them, and let Flink with RocksDB finish")

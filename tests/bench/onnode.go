@@ -243,6 +243,23 @@ func (e *engineBench) fill(s *server, topic string, partitions, number int, gene
 	return nil
 }
 
+// fillEncoded creates a topic of one partition with count records, which generate returns as lines of JSON. The node
+// encodes them with the schema, unless that is empty.
+func (e *engineBench) fillEncoded(topic string, schema client.Definition, count int, generate func(int) []byte) error {
+	const perRequest = 1000
+	node := e.leat.client
+	var options client.ProduceOptions
+	_, err := node.CreateTopic(e.ctx, topic, new(1))
+	if err == nil && schema.Text != "" {
+		options.Subject = topic + "-value"
+		_, err = node.Schemas().Register(e.ctx, options.Subject, schema)
+	}
+	for left := count; err == nil && left > 0; left -= perRequest {
+		_, err = node.ProduceLines(e.ctx, topic, generate(min(left, perRequest)), options)
+	}
+	return err
+}
+
 // done reports whether a query has completed and, if it has a sink, written all its rows to it.
 func done(q *client.Query, sink string) bool {
 	return q.State == "completed" && (sink == "" || len(q.Sinks) == 1 && q.Sinks[0].Written == q.Rows.Out)

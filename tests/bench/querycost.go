@@ -99,6 +99,17 @@ func (e *engineBench) costOf(node *server, dir, name string, spec []byte) (query
 	return queryCost{took, cpu - cpuBefore, written - writtenBefore, q.ResultsBytes, state, allocated}, q, nil
 }
 
+// perCoreSecond runs a bounded query over so many records, and returns their number per processor second of the node.
+func (e *engineBench) perCoreSecond(spec string, records int) (outcome, error) {
+	before, err1 := e.leat.cpu()
+	_, err2 := e.runQuery(e.leat, spec, "")
+	after, err3 := e.leat.cpu()
+	return outcome{perSecond: float64(records) / (after - before).Seconds()}, errors.Join(err1, err2, err3)
+}
+
+// timePerRecord formats the processor time for a record, from outcomes in records per processor second.
+func timePerRecord(s series) string { return three(1e6/s.perSecond()) + " µs" }
+
 // allocatedBy returns the bytes that a node has allocated since its start, or 0 if its metrics do not say.
 func (e *engineBench) allocatedBy(node *server) int64 {
 	metrics, _ := node.client.Call(e.ctx, client.Request{Method: http.MethodGet, Path: "/metrics"})
