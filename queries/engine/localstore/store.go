@@ -79,7 +79,10 @@ func (s *Store) open(options Options) error {
 func (s *Store) openPebble() (err error) {
 	s.scheduler = newScheduler(s, s.described)
 	s.options = s.pebbleOptions(s.described)
-	if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err == nil {
+	if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err != nil {
+		return err
+	}
+	if err = s.checkBlobsExist(); err == nil {
 		s.scheduler.start(s.db)
 	}
 	return err
