@@ -44,7 +44,9 @@ If the node has nothing to reload, SIGHUP stops it.`,
 			if err != nil {
 				return err
 			}
-			logger := newLogger(s.err, c.Level)
+			logs := &logWriter{to: s.err}
+			defer logs.Flush()
+			logger := newLogger(logs, c.Level)
 			for _, w := range warnings {
 				logger.Warn(s.origins.reword(w))
 			}
@@ -66,7 +68,11 @@ func (s *session) abort(err error) { os.Exit(s.report(fmt.Errorf("the node stopp
 // newLogger returns a logger that writes text to a terminal, and JSON otherwise.
 func newLogger(w io.Writer, level slog.Level) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
-	if terminal(w) {
+	stream := w
+	if queue, ok := w.(*logWriter); ok {
+		stream = queue.to
+	}
+	if terminal(stream) {
 		return slog.New(slog.NewTextHandler(w, options))
 	}
 	return slog.New(slog.NewJSONHandler(w, options))
