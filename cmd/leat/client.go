@@ -30,6 +30,7 @@ func newClient(servers, token string, secure *tls.Config, onStale func(*client.S
 
 // reportOutage implements client.Options.OnStale.
 func (s *session) reportOutage(stale *client.Stale) {
+	s.outdated.Store(stale != nil && stale.Reason != "no_leader")
 	if stale == nil {
 		fmt.Fprintln(s.err, "leat: the answers are fresh again")
 		return

@@ -14,9 +14,25 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"leat/client"
 )
 
 const specFlagAdvice = "give the spec with -f FILE or -f -"
+
+// getCurrent reads an object that is going to be changed and sent back. It skips the nodes that are cut off or behind,
+// because sending their version to another node would undo newer changes.
+func getCurrent[T any](
+	ctx context.Context, s *session, c *client.Client, get func(context.Context, string) (T, error), name string,
+) (object T, err error) {
+	for range c.Servers() { // the client moves to the next one after a stale answer
+		if object, err = get(ctx, name); !s.outdated.Load() {
+			return object, err
+		}
+	}
+	return object, cmp.Or[error](err, &failure{exit: exitUnavailable, code: "not_ready",
+		text: "the node may have an outdated spec, so nothing was changed; use another node, or " + specFlagAdvice})
+}
 
 // editSpec lets the user change the text of a spec in an editor, and passes the result to send.
 //

@@ -451,7 +451,7 @@ it then starts only with --allow-loss.`,
 			if file != "" {
 				return send(s.readSpec(file))
 			}
-			status, err := c.Queries().Get(cmd.Context(), args[0])
+			status, err := getCurrent(cmd.Context(), s, c, c.Queries().Get, args[0])
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"leat/cmd/internal/output"
 	"leat/cmd/server"
@@ -30,6 +31,8 @@ type session struct {
 	origins origins
 	// endless is set by commands that run until they are interrupted. For all others, an interrupt is a failure.
 	endless bool
+	// outdated is set while the answers come from a node that is behind the others.
+	outdated atomic.Bool
 }
 
 // run runs one command line and returns the exit code.
