@@ -86,8 +86,15 @@ func (r *call) topicDescriber() func(bus.Topic) kmsg.MetadataResponseTopic {
 	}
 	leaders := r.server.brokers.leaders()
 	replicas := r.server.brokers.replicas(leaders)
+	substitute := noBroker
+	if r.version < firstWithEpochs {
+		substitute = r.server.brokers.substitute()
+	}
 	return func(t bus.Topic) kmsg.MetadataResponseTopic {
 		out := r.describeTopic(t, leaders, replicas)
+		if substitute != noBroker {
+			fillLeaders(out.Partitions, substitute.id)
+		}
 		out.TopicID = announce(t)
 		if hasEpochs {
 			for i := range out.Partitions {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -116,6 +117,30 @@ func (r *call) handleWithdrawn() (kmsg.Response, error) {
 func (r *call) refer() {
 	if r.closeAt.IsZero() && r.server.brokers.uninformed() {
 		r.closeAt = time.Now().Add(referralLinger)
+	}
+}
+
+// substitute returns another broker if this node has withdrawn, otherwise noBroker. Old versions of Metadata name it
+// in place of unknown leaders. KafkaJS discards a whole response in which a partition has an error, and asks again
+// where it is connected, so it would never leave this node. The other broker corrects a wrong guess.
+func (b brokers) substitute() broker {
+	if !b.withdrawn() {
+		return noBroker
+	}
+	others := b.all()[1:]
+	if len(others) == 0 {
+		return noBroker
+	}
+	return others[rand.IntN(len(others))]
+}
+
+// fillLeaders names a broker as the leader of the partitions that have none.
+func fillLeaders(partitions []kmsg.MetadataResponseTopicPartition, id int32) {
+	only := []int32{id}
+	for i := range partitions {
+		if p := &partitions[i]; p.Leader == noBroker.id {
+			p.Leader, p.Replicas, p.ISR, p.ErrorCode = id, only, only, 0
+		}
 	}
 }
 
