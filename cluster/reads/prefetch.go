@@ -158,6 +158,10 @@ func (r *Request) isLongPoll() bool {
 // Complete sets the fields of a result that describe the replica, after the request's Question has been answered. It
 // skips failed and oversized prefetches, and drops all of them if an entry is applied concurrently.
 func (r *Replica) Complete(request *Request, result *Result) {
+	if len(request.Prefetch) > 0 {
+		r.prefetching.Lock()
+		defer r.prefetching.Unlock()
+	}
 	result.Serial = r.results.Add(1)
 	applied := r.Store.Applied()
 	left := maxPrefetchBytes

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,4 +122,30 @@ func TestPrefetchedAnswersAreOfOneIndex(t *testing.T) {
 	if result.Prefetched != nil || result.Index != 1 {
 		t.Errorf("the result is %+v, want the index 1 and no answers", result)
 	}
+}
+
+// slowQuestion numbers its answers. Like a compaction, that changes them without a raft entry.
+type slowQuestion struct {
+	delay   time.Duration
+	answers *atomic.Int64
+}
+
+func (q slowQuestion) Answer(*Replica) (any, error) {
+	time.Sleep(q.delay)
+	return q.answers.Add(1), nil
+}
+
+func TestSerialsOrderConcurrentPrefetches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, answers := newShard(t), new(atomic.Int64)
+		var first, second Result
+		var completing sync.WaitGroup
+		completing.Go(func() { s.Complete(&Request{Prefetch: []Question{slowQuestion{trip, answers}}}, &first) })
+		synctest.Wait()
+		s.Complete(&Request{Prefetch: []Question{slowQuestion{0, answers}}}, &second)
+		completing.Wait()
+		if (first.Serial < second.Serial) != (first.Prefetched[0].(int64) < second.Prefetched[0].(int64)) {
+			t.Errorf("the later serial has the older answer: %+v and %+v", first, second)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
+	"leat/internal/iolock"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -23,7 +24,8 @@ type Replica struct {
 	// Places returns the shard of each partition. A moving partition is also in another one.
 	Places func() map[state.PartitionID]uint64
 
-	results atomic.Uint64 // the last Result.Serial
+	results     atomic.Uint64 // the last Result.Serial
+	prefetching iolock.Mutex  // makes prefetches read in the order of their serials
 }
 
 // Read is a read of a replica. Its exported fields are sent to other nodes, also to those of other versions: they may
