@@ -24,7 +24,7 @@ type Binding = logical.Binding
 
 // ResolveNames returns the bindings for a new view. columns is its column list.
 func ResolveNames(text string, columns []string, o Options) ([]Binding, error) {
-	v := &viewText{text: text, recording: &recording{columns: columns, fixesSetOperands: true}}
+	v := &viewText{text: text, recording: &recording{columns: columns, fixesOperands: true}}
 	err := v.bind(o)
 	return v.recording.sorted(), err
 }
@@ -75,11 +75,11 @@ type viewText struct {
 
 // recording collects the bindings of a new view.
 type recording struct {
-	columns          []string
-	fixesSetOperands bool // the operands of UNION, INTERSECT and EXCEPT keep their columns, but see starLayout
-	positional       map[*ast.SelectStmt]positionalUse
-	isTable          map[*ast.SubLink]bool // the first arguments of functions like tumble()
-	found            map[bindingKey]Binding
+	columns       []string
+	fixesOperands bool // rows and the operands of UNION, INTERSECT and EXCEPT keep their columns, but see starLayout
+	positional    map[*ast.SelectStmt]positionalUse
+	isTable       map[*ast.SubLink]bool // the first arguments of functions like tumble()
+	found         map[bindingKey]Binding
 }
 
 type bindingKey struct {
@@ -173,7 +173,7 @@ func (r *recording) notePositions(node any) {
 	case *ast.SelectStmt:
 		r.fix(n, highestOrdinal(slices.Concat(n.SortClause, n.GroupClause, n.DistinctClause)))
 		count := r.positional[n].count
-		if r.fixesSetOperands && starLayout(n) == "" {
+		if r.fixesOperands && starLayout(n) == "" {
 			count = allPositions
 		}
 		r.fix(n.Larg, count)

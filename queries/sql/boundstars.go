@@ -52,7 +52,7 @@ func (l *level) boundOutputs(s *ast.SelectStmt, outputs []field, stars []expansi
 
 // boundRow returns the fields of a * in a row or in VALUES.
 func (l *level) boundRow(x expansion) []field {
-	if l.stored.isNew() {
+	if l.stored.isNew() && l.stored.recording.fixesOperands {
 		l.recordStar(x, positionalUse{count: allPositions})
 	}
 	return l.boundStar(x, func(field) bool { return true })

@@ -111,6 +111,17 @@ func TestChangeThatWouldRedirectANameIsRefused(t *testing.T) {
 	}
 }
 
+// TestRowOfAMaterializedViewFollowsItsTable: a * in a row redirects no name, so it does not block a change.
+func TestRowOfAMaterializedViewFollowsItsTable(t *testing.T) {
+	t.Parallel()
+	withOrders(t, "comparison", func(n *node) {
+		n.want(`CREATE MATERIALIZED VIEW v AS SELECT x.id FROM o x JOIN o y ON x.id = y.id WHERE ROW(x.*) = ROW(y.*);
+			TABLE v ORDER BY 1`, "1; 2")
+		n.want("ALTER TABLE o ADD other int; UPDATE o SET other = 3 WHERE id = 1; TABLE v", "1")
+		n.want("ALTER TABLE o DROP other; TABLE v ORDER BY 1", "1; 2")
+	})
+}
+
 func TestViewOverAReplacedView(t *testing.T) {
 	t.Parallel()
 	withOrders(t, "column list", func(n *node) {
