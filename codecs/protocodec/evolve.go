@@ -233,7 +233,7 @@ func (e *evolver) change(f *field, d protoreflect.FieldDescriptor, body *ast.Mes
 		node, ok := d.(*ast.FieldNode)
 		return ok && node.Name.Val == f.name
 	})
-	if i < 0 {
+	if i < 0 || f.isMap {
 		return nil // a map or a field of a oneof, which cannot be changed
 	}
 	node := body.Decls[i].(*ast.FieldNode)

@@ -46,6 +46,7 @@ const standardPrefix = "google/protobuf/"
 type Schema struct {
 	file  protoreflect.FileDescriptor
 	built *builder // creates the types of its messages
+	flaw  error    // see Flaw
 
 	declarations func() *declarations
 	views        *[Unpacked + 1]Schema // by Expansion
@@ -79,6 +80,28 @@ func ParseSchema(ctx context.Context, text string, references []codecs.NamedSche
 
 // compile compiles the main file in texts. It looks for imported files in texts, and then among the built-in files.
 func compile(ctx context.Context, texts map[string]string) (*Schema, error) {
+	file, flaw := compileWith(ctx, texts, fromSource)
+	if flaw == nil {
+		return newSchema(file, nil), nil
+	}
+	file, err := compileWith(ctx, texts, fromDialect)
+	switch {
+	case err == nil:
+		return newSchema(file, flaw), nil
+	case ctx.Err() != nil:
+		return nil, err
+	}
+	return nil, flaw // only this error has a position
+}
+
+// frontEnd prepares the text of a file for the compiler.
+type frontEnd func(name, text string) (protocompile.SearchResult, error)
+
+func fromSource(_, text string) (protocompile.SearchResult, error) {
+	return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
+}
+
+func compileWith(ctx context.Context, texts map[string]string, prepare frontEnd) (protoreflect.FileDescriptor, error) {
 	find := func(name string) (protocompile.SearchResult, error) {
 		text, known := texts[name]
 		if !known {
@@ -87,7 +110,7 @@ func compile(ctx context.Context, texts map[string]string) (*Schema, error) {
 		if !known {
 			return protocompile.SearchResult{}, errors.New("there is no reference of this name")
 		}
-		return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
+		return prepare(name, text)
 	}
 	compiler := protocompile.Compiler{
 		Resolver:       protocompile.WithStandardImports(protocompile.ResolverFunc(find)),
@@ -97,7 +120,7 @@ func compile(ctx context.Context, texts map[string]string) (*Schema, error) {
 	if err != nil {
 		return nil, schemaError(ctx, err)
 	}
-	return newSchema(files[0]), nil
+	return files[0], nil
 }
 
 // checkTexts checks the limits for a schema and its references before they are compiled, and returns their texts by

@@ -31,7 +31,7 @@ func parseProtobuf(text string, sources []codecs.NamedSchema) (parsed, error) {
 	return &protoParsed{schema: schema, canonical: canonical, ordered: ordered}, nil
 }
 
-func (p *protoParsed) flaw() error { return nil }
+func (p *protoParsed) flaw() error { return p.schema.Flaw() }
 
 func (p *protoParsed) warnings() []string { return nil }
 
