@@ -18,6 +18,7 @@ type parser struct {
 	types   int
 	exact   bool     // see ParseExact
 	where   []string // names of the types and fields around the current position, for errors
+	flaw    error    // see Schema.Flaw
 }
 
 func newParser() *parser { return &parser{names: map[string]*node{}} }

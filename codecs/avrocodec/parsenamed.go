@@ -24,7 +24,7 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 		}
 	}
 	n.name = qualify(name, namespace)
-	if err := checkName(n.name, true); err != nil {
+	if err := p.checkFullName(n.name); err != nil {
 		return "", err
 	}
 	if _, taken := primitive(n.name); taken {
@@ -41,7 +41,7 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 	}
 	n.also = make(map[string]bool, len(n.aliases))
 	for i, alias := range n.aliases {
-		if err := checkName(alias, true); err != nil {
+		if err := p.checkFullName(alias); err != nil {
 			return "", err
 		}
 		n.aliases[i] = qualify(alias, inside)
@@ -49,6 +49,25 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 	}
 	p.names[n.name] = n
 	return inside, nil
+}
+
+// checkFullName checks the name of a type. An invalid namespace is only a flaw, because Java's libraries have long
+// accepted it: Debezium uses the name of the topic, such as "my-db.public.2fa".
+func (p *parser) checkFullName(name string) error {
+	err := checkName(name, true)
+	dot := strings.LastIndexByte(name, '.')
+	if err == nil || dot < 0 || len(name) > MaxNameBytes || checkName(name[dot+1:], false) != nil {
+		return err
+	}
+	for part := range strings.SplitSeq(name[:dot], ".") {
+		if part == "" || checkName("_"+strings.ReplaceAll(part, "-", "_"), false) != nil {
+			return err
+		}
+	}
+	if p.flaw == nil {
+		p.flaw = err
+	}
+	return nil
 }
 
 // checkName returns an error if name is not valid. With dotted, name may have several parts, separated by dots. Beyond

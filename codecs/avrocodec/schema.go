@@ -34,6 +34,7 @@ type Schema struct {
 	canonical   string
 	fingerprint uint64
 	unfit       error // see UnfitDefault
+	flaw        error // see Flaw
 	exact       bool  // see ParseExact
 }
 
@@ -70,7 +71,7 @@ func parseSchema(text string, references []codecs.NamedSchema, exact bool) (*Sch
 	if err := p.checkDefaults(); err != nil {
 		return nil, err
 	}
-	s := &Schema{root: root, unfit: unfitDefault(p.records[others:]), exact: exact}
+	s := &Schema{root: root, unfit: unfitDefault(p.records[others:]), flaw: p.flaw, exact: exact}
 	if s.canonical, err = canonicalForm.format(root); err != nil {
 		return nil, fmt.Errorf("the canonical form of the Avro schema: %w", err)
 	}
@@ -100,6 +101,9 @@ func (s *Schema) SameEncoding(other *Schema) bool {
 // UnfitDefault returns an error that names a field whose default does not fit its type, nil if there is none. Such a
 // schema can be used as long as nobody needs the default. Fields of the references are ignored.
 func (s *Schema) UnfitDefault() error { return s.unfit }
+
+// Flaw returns an error if a namespace has a hyphen or a part that begins with a digit, which Avro forbids.
+func (s *Schema) Flaw() error { return s.flaw }
 
 // checkJSON returns an error if text is not exactly one valid JSON value.
 func checkJSON(text string) error {

@@ -50,7 +50,7 @@ func plain(v any) any {
 	return v
 }
 
-func (p *avroParsed) flaw() error { return nil }
+func (p *avroParsed) flaw() error { return p.schema.Flaw() }
 
 // warnings names a default that does not fit its type. Java's libraries generate such schemas, and Confluent's registry
 // accepts them.
