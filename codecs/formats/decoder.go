@@ -23,6 +23,7 @@ type decoder struct {
 	paths         []codecs.Path // without codecs.RecordType
 	typeColumns   []int         // the columns of that path
 	bare          *writer
+	tombstones    *writer // refuses empty records; nil if bare handles them
 	byID          map[uint32]*writer
 	byFingerprint map[uint64]*writer
 	batch         uint64 // number of batches so far
@@ -70,6 +71,10 @@ func (f *format) newDecoder(paths []codecs.Path) *decoder {
 		d.bare = &writer{decoder: d.withTypes(f.ignoringMarks(jsoncodec.New(d.paths)), false, "")}
 	default:
 		d.bare = d.newWriter(f.reader, f.text)
+	}
+	// An empty record is valid Protobuf, but where messages have frames it is a tombstone.
+	if f.translated && f.reader != nil && f.reader.proto != nil {
+		d.tombstones = &writer{refused: "the record has no value"}
 	}
 	return d
 }
@@ -206,7 +211,7 @@ func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 		d.forget()
 		return d.bad
 	}
-	if !slices.ContainsFunc(values, mayBeFramed) && d.bare.decoder != nil {
+	if !slices.ContainsFunc(values, mayBeFramed) && d.bare.decoder != nil && d.tombstones == nil {
 		return d.bare.decoder.Decode(values, into)
 	}
 	d.deal(values)
@@ -284,6 +289,9 @@ func (d *decoder) give(w *writer, row int, value []byte) {
 // writerOf returns the decoder of a record, and the record without its frame. If the schema of a frame is unknown, the
 // bytes count as part of a record without framing.
 func (d *decoder) writerOf(v []byte) (w *writer, value []byte) {
+	if len(v) == 0 && d.tombstones != nil {
+		return d.tombstones, v
+	}
 	if !mayBeFramed(v) {
 		return d.bare, v
 	}
