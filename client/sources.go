@@ -2,7 +2,10 @@ package client
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 )
@@ -48,6 +51,41 @@ func (s Sources) Validate(ctx context.Context, spec []byte) (AcceptedSource, err
 // that needs force.
 func (s Sources) Put(ctx context.Context, name string, spec []byte, force bool) (AcceptedSource, error) {
 	return s.send(ctx, http.MethodPut, Path("sources", name), setFlags(map[string]bool{"force": force}), spec)
+}
+
+// Edit puts the spec that change derives from the present status. If somebody else changes the spec meanwhile, it
+// starts again, so that neither change is lost.
+func (s Sources) Edit(
+	ctx context.Context, name string, force bool, change func(*Source) ([]byte, error),
+) (AcceptedSource, error) {
+	const tries = 32
+	for n := 1; ; n++ {
+		done, err := s.editOnce(ctx, name, force, change)
+		if refusal, ok := errors.AsType[*Error](err); !ok || refusal.Code != "fenced" || n == tries {
+			return done, err
+		}
+	}
+}
+
+func (s Sources) editOnce(
+	ctx context.Context, name string, force bool, change func(*Source) ([]byte, error),
+) (AcceptedSource, error) {
+	source, err := s.Get(ctx, name)
+	if err != nil {
+		return AcceptedSource{}, err
+	}
+	before, err := json.Marshal(source.Spec)
+	if err != nil {
+		return AcceptedSource{}, fmt.Errorf("read the spec: %w", err)
+	}
+	spec, err := change(&source)
+	if err != nil {
+		return AcceptedSource{}, err
+	}
+	return call[AcceptedSource](ctx, s.client, Request{
+		Method: http.MethodPut, Path: Path("sources", name), Query: setFlags(map[string]bool{"force": force}), Body: spec,
+		Header: http.Header{"Leat-If-Spec": {fmt.Sprintf("%x", sha256.Sum256(before))}},
+	})
 }
 
 // send does not mark its request as repeatable, because the database may take longer than such a request may.

@@ -19,7 +19,7 @@ type Service interface {
 	Parse(body []byte, name string) (source.Spec, error)
 	Validate(ctx context.Context, s source.Spec) (source.Accepted, error)
 	Create(ctx context.Context, s source.Spec) (source.Accepted, error)
-	Put(ctx context.Context, s source.Spec, force bool) (source.Accepted, error)
+	PutIf(ctx context.Context, s source.Spec, force bool, digest string) (source.Accepted, error)
 	Get(name string) (source.Status, error)
 	List() ([]source.Status, error)
 	Pause(ctx context.Context, name string) (warning string, err error)
@@ -117,7 +117,7 @@ func (h *Handler) Put(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	a, err := h.sources.Put(req.Timeout(databaseTime), s, force)
+	a, err := h.sources.PutIf(req.Timeout(databaseTime), s, force, string(req.Header("Leat-If-Spec")))
 	if err != nil {
 		return h.hide(req.Grants, err)
 	}

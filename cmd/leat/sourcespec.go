@@ -108,12 +108,13 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 			if file != "" {
 				return send(s.readSpec(file))
 			}
+			if tables.given() {
+				done, err := c.Sources().Edit(cmd.Context(), args[0], force, tables.edited)
+				return s.acceptedSource(done, err, "source "+args[0]+" writes to")
+			}
 			source, err := c.Sources().Get(cmd.Context(), args[0])
 			if err != nil {
 				return err
-			}
-			if tables.given() {
-				return send(tables.edited(&source))
 			}
 			text, err := readableSpec(source.Spec)
 			if err != nil {

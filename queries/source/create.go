@@ -3,6 +3,8 @@ package source
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -75,7 +77,20 @@ func (m *Manager) Create(ctx context.Context, s Spec) (Accepted, error) {
 // Put is like Create, but changes the tables and options if the source exists. The topics of removed tables are
 // deleted. Unless force is set, the error is Conflict "source_has_readers" if queries read them.
 func (m *Manager) Put(ctx context.Context, s Spec, force bool) (Accepted, error) {
-	return m.put(ctx, s, nil, func(old, next *Entry) error {
+	return m.PutIf(ctx, s, force, "")
+}
+
+// PutIf is like Put. Unless digest is empty, an existing source must still have the spec with that SHA-256, in
+// hexadecimal, of its compact JSON. Otherwise the error is Conflict "fenced".
+func (m *Manager) PutIf(ctx context.Context, s Spec, force bool, digest string) (Accepted, error) {
+	unchanged := func(old, _ *Entry) error {
+		text, err := json.Marshal(old.Spec.Written())
+		if err == nil && digest != "" && digest != fmt.Sprintf("%x", sha256.Sum256(text)) {
+			return ChangedError(s.Name)
+		}
+		return err
+	}
+	return m.put(ctx, s, unchanged, func(old, next *Entry) error {
 		if force {
 			return nil
 		}
