@@ -233,7 +233,8 @@ func (p *dbtProject) wantPrinted(t *testing.T, command string, succeeds bool, pa
 func checkSeedEdits(t *testing.T, p *dbtProject) {
 	const seed = "seed --select plain keyed stream"
 	p.write(t, "seeds/properties.yml", `seeds:
-  - {name: keyed, config: {unique_key: Name}}
+  - {name: plain, config: {unique_key: Name}} # release 0.6 ignored it, so the file may have duplicates and nulls
+  - {name: keyed, config: {unique_key: Name, options: {table: true}}}
   - {name: stream, config: {options: {table: false}}}`)
 	p.write(t, "seeds/plain.csv", "Name,n\na,1\na,1\n,2\nb,3\nc,4\n")
 	p.write(t, "seeds/keyed.csv", "Name,n\na,1\nb,3\nc,4\n")
@@ -261,7 +262,8 @@ func checkSeedEdits(t *testing.T, p *dbtProject) {
 	p.write(t, "seeds/plain.csv", "Name,n\n,2\na,1\nb,4\nd,4\n")
 	p.write(t, "seeds/keyed.csv", "Name,n\na,1\nb,5\nd,2\n")
 	p.write(t, "seeds/stream.csv", "n\n1\n2\n")
-	p.wantPrinted(t, seed, true, "INSERT 4 (5 changed)", "INSERT 3 (3 changed)", "INSERT 2 (1 changed)")
+	p.wantPrinted(t, seed, true, "INSERT 4 (5 changed)", "INSERT 3 (3 changed)", "INSERT 2 (1 changed)",
+		`The unique_key of "mart"."plain" has no effect`)
 	p.wantRows(t, `TABLE mart.plain ORDER BY 1`, "[[a 1] [b 4] [d 4] [<nil> 2]]")
 	p.wantRows(t, `SELECT * FROM plain_sum, keyed_sum`, "[[11 8]]")
 	if after := results(); before == 0 || strings.Count(after, `"sum":`) != before {

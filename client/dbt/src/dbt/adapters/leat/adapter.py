@@ -10,7 +10,7 @@ from dbt.adapters.base import BaseRelation, available
 from dbt.adapters.leat.computed import ComputedModel
 from dbt.adapters.leat.connections import LeatConnectionManager, Rows, logger
 from dbt.adapters.leat.streams import Node, needs_stream
-from dbt.adapters.leat.table import Table, literal
+from dbt.adapters.leat.table import AS_TABLE, Table, literal
 from dbt.adapters.postgres.impl import PostgresAdapter, PostgresConfig
 from dbt_common.exceptions import CompilationError, DbtDatabaseError
 
@@ -64,6 +64,10 @@ class LeatAdapter(PostgresAdapter):
         columns = table.columns()
         if [columns[i].name.lower() for i in table.key()] != [name.strip('"').lower() for name in key]:
             logger.warning("The new unique_key of {} takes effect only with --full-refresh.", str(table))
+
+    @available.parse_none
+    def warn_of_unused_key(self, relation: BaseRelation) -> None:
+        logger.warning("The unique_key of {} has no effect without {}.", str(self._table(relation)), AS_TABLE)
 
     @available.parse_none
     def is_computed(self, relation: BaseRelation) -> bool:

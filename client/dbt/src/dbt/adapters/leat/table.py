@@ -13,6 +13,7 @@ from dbt_common.exceptions import DbtRuntimeError
 
 MAX_NAME_LENGTH = 63
 BY_RECORD_KEY = '"table" = true'
+AS_TABLE = "options: {table: true}"
 # In a table whose rows change, these fields mark a record as a deletion.
 DELETION_MARKS = {"__deleted", "withdrawn"}
 
@@ -123,8 +124,9 @@ class Table:
         if present - wanted:
             logger.warning(
                 "{} is append-only, so it is truncated and loaded again, and its dependents see it empty for a moment. "
-                "To avoid that, give it a unique_key, and run it once with --full-refresh.",
+                "To avoid that, give it a unique_key and {}, and run it once with --full-refresh.",
                 str(self),
+                AS_TABLE,
             )
             self.session.run(f"truncate {self}")
             self.session.copy(str(self), rows)
