@@ -119,8 +119,9 @@ func (c *copier) fetch(broker int32, partitions []*partition, wait time.Duration
 			if after != nil {
 				err = c.checkTopics(ctx, after)
 			}
+			passedOver := map[*mirror]bool{}
 			for i := 0; err == nil && i < len(partitions); i++ {
-				err = c.receive(ctx, partitions[i], answers[partitions[i].remote()], sent)
+				err = c.receive(ctx, partitions[i], answers[partitions[i].remote()], sent, passedOver)
 			}
 			return err
 		}, nil

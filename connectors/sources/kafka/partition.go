@@ -39,8 +39,8 @@ type partition struct {
 	deposedSince time.Time // zero unless the last metadata has named a deposed leader
 
 	busy   bool   // a request or a lookup is in flight
-	served uint64 // when a fetch last brought records, in the order of the copier's turns
-	// reachedMs is the timestamp of those records, but not later than their fetch. It is 0 after an error.
+	served uint64 // the last of the copier's turns that brought records, see copier.receive
+	// reachedMs is the timestamp of the last records, but not later than their fetch. It is 0 after an error.
 	reachedMs int64
 
 	openSince time.Time // since when a transaction has been open at the position; zero if there is none

@@ -12,9 +12,13 @@ import (
 	"leat/log"
 )
 
-// receive handles the answer to a fetch for one partition, which may be nil.
+// receive handles the answer to a fetch for one partition, which may be nil. It is called in the order of the request.
+//
+// passedOver collects the topics in which a partition has got none of its records. They keep their turn, because a
+// broker returns a batch above the limits only as the first one of a response.
 func (c *copier) receive(
 	ctx context.Context, p *partition, answer *kmsg.FetchResponseTopicPartition, sent time.Time,
+	passedOver map[*mirror]bool,
 ) error {
 	switch {
 	case answer == nil: // a broker that throttles a client leaves out all partitions
@@ -53,9 +57,13 @@ func (c *copier) receive(
 		c.confirmations.Interrupt(p.topicID, p.index)
 	}
 	if p.at.Offset > before {
-		c.turns++
-		p.served = c.turns
 		p.reachedMs = min(c.reader.MaxTimestampMs(), sent.UnixMilli())
+		if !passedOver[p.mirror] {
+			c.turns++
+			p.served = c.turns
+		}
+	} else if !atEnd {
+		passedOver[p.mirror] = true
 	}
 	if atEnd || p.at.Offset > before {
 		p.problem, p.damaged = "", 0
