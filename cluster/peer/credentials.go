@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/usertext"
 )
 
 // Credentials have the certificate and the key of a node, and the CA that it trusts. They are immutable. With a
@@ -30,7 +30,7 @@ func NewCredentials(ca, certificate, key []byte, now time.Time) (*Credentials, e
 		return nil, fault.New(fault.Invalid, codeCertificate, "there is no certificate of a CA in PEM")
 	}
 	var err error
-	if c.own, err = ReadPair(certificate, key); err != nil {
+	if c.own, err = usertext.ParseKeyPair(certificate, key); err != nil {
 		return nil, fault.New(fault.Invalid, codeCertificate, "read the certificate and its key: %w", err)
 	}
 	between := x509.NewCertPool()
@@ -50,26 +50,6 @@ func NewCredentials(ca, certificate, key []byte, now time.Time) (*Credentials, e
 		}
 	}
 	return c, nil
-}
-
-// ReadPair is tls.X509KeyPair with a comprehensible error for an encrypted key. The certificate of the key may also
-// follow its intermediate certificates.
-func ReadPair(certificate, key []byte) (tls.Certificate, error) {
-	for block, rest := pem.Decode(key); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return tls.Certificate{}, errors.New("the key is encrypted with a password, which a node cannot enter: " +
-				"write it without one, with \"openssl pkey -in KEY -out NEW\"")
-		}
-	}
-	pair, err := tls.X509KeyPair(certificate, key)
-	var before []byte // the blocks before the current one, the last first
-	for block, rest := pem.Decode(certificate); block != nil && err != nil; block, rest = pem.Decode(rest) {
-		before = append(pem.EncodeToMemory(block), before...)
-		if reordered, failed := tls.X509KeyPair(slices.Concat(before, rest), key); failed == nil {
-			return reordered, nil
-		}
-	}
-	return pair, err
 }
 
 // Expires returns when the certificate expires.

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"leat/cluster/peer"
 	"leat/internal/usertext"
 )
 
@@ -81,7 +80,7 @@ func (c *certificates) read() (changed bool, err error) {
 	if bytes.Equal(contents[0], c.contents[0]) && bytes.Equal(contents[1], c.contents[1]) {
 		return false, nil
 	}
-	pair, err := peer.ReadPair(contents[0], contents[1])
+	pair, err := usertext.ParseKeyPair(contents[0], contents[1])
 	if err != nil {
 		return false, fmt.Errorf("read %s and %s: %w", c.cert, c.key, err)
 	}

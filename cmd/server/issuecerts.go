@@ -56,7 +56,7 @@ func readAuthority(dir string, now time.Time) (*authority, error) {
 	if err = errors.Join(err, keyErr); err != nil {
 		return nil, wrongSetting("a CA is both %s and %s: %v", authorityCert, authorityKey, err)
 	}
-	pair, err := peer.ReadPair(text, secret)
+	pair, err := usertext.ParseKeyPair(text, secret)
 	if err != nil {
 		return nil, wrongSetting("%s and %s: %v", at(authorityCert), at(authorityKey), err)
 	}

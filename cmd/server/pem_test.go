@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/peer"
 	"leat/internal/usertext"
 )
 
@@ -45,7 +44,7 @@ func TestJoinedPEM(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "chain.pem"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		pair, err := peer.ReadPair([]byte(read("chain.pem")), []byte(key))
+		pair, err := usertext.ParseKeyPair([]byte(read("chain.pem")), []byte(key))
 		if err != nil || len(pair.Certificate) != 2 || pair.Leaf.IsCA {
 			t.Errorf("%s: %d certificates, %v", name, len(pair.Certificate), err)
 		}

@@ -89,11 +89,8 @@ func (t transport) loadTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.X509KeyPair(cert, key)
-	switch {
-	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
-		return nil, fmt.Errorf(`key: %s is encrypted; decrypt it with "openssl pkey"`, t.key)
-	case err != nil:
+	pair, err := usertext.ParseKeyPair(cert, key)
+	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
 	}
 	config.Certificates = []tls.Certificate{pair}

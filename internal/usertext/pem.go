@@ -2,10 +2,14 @@ package usertext
 
 import (
 	"bytes"
+	"crypto/tls"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // pemBreaks matches the lines that begin and end a block of PEM, and line ends, also when they are escaped as in JSON.
@@ -32,4 +36,24 @@ func ReadPEM(name string) ([]byte, error) {
 		}
 	}
 	return strict, nil
+}
+
+// ParseKeyPair is tls.X509KeyPair with a comprehensible error for an encrypted key. The certificate of the key may
+// also follow its intermediate certificates.
+func ParseKeyPair(certificate, key []byte) (tls.Certificate, error) {
+	for block, rest := pem.Decode(key); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
+			return tls.Certificate{}, errors.New("the key is encrypted with a password, which a node cannot enter: " +
+				"write it without one, with \"openssl pkey -in KEY -out NEW\"")
+		}
+	}
+	pair, err := tls.X509KeyPair(certificate, key)
+	var before []byte // the blocks before the current one, the last first
+	for block, rest := pem.Decode(certificate); block != nil && err != nil; block, rest = pem.Decode(rest) {
+		before = append(pem.EncodeToMemory(block), before...)
+		if reordered, failed := tls.X509KeyPair(slices.Concat(before, rest), key); failed == nil {
+			return reordered, nil
+		}
+	}
+	return pair, err
 }

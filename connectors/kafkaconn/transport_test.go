@@ -1,0 +1,28 @@
+package kafkaconn
+
+import (
+	"crypto/tls"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"leat/internal/testenv"
+)
+
+// TestClientCertificateAfterItsChain: --kafka accepts the same files as --tls-cert.
+func TestClientCertificateAfterItsChain(t *testing.T) {
+	own, config := selfSigned(t, serverIP)
+	other, _ := selfSigned(t, foreignIP)
+	config.ClientAuth = tls.RequireAndVerifyClientCert
+	chain := filepath.Join(t.TempDir(), "chain.pem")
+	if err := os.WriteFile(chain, slices.Concat(must(os.ReadFile(other)), must(os.ReadFile(own))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	testenv.VirtualTime(t, func(t *testing.T) {
+		c := connectTo(t, fakeBroker{tls: config}, "HOST?ca="+own+"&cert="+chain+"&key="+own)
+		if _, err := c.Check(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
