@@ -24,6 +24,16 @@ func Start(b []byte) int {
 // Skip validates the value that starts at b[i], which must not be white space. depth is the number of arrays and
 // objects around the value.
 func Skip(b []byte, i, depth int, f *Fault) int {
+	if suitsMasks(b, i) && depth+maskedDepth <= MaxDepth && hasMasks() {
+		if end := skipByMasks(b, i); end >= 0 {
+			return end
+		}
+	}
+	return skipValue(b, i, depth, f)
+}
+
+// skipValue is Skip without vector instructions.
+func skipValue(b []byte, i, depth int, f *Fault) int {
 	if i >= len(b) {
 		return f.Unexpected(b, i, "a value")
 	}
@@ -85,7 +95,7 @@ func skipParts(b []byte, i, depth int, f *Fault) int {
 				return -1
 			}
 		}
-		if i = Skip(b, i, depth, f); i < 0 {
+		if i = skipValue(b, i, depth, f); i < 0 {
 			return -1
 		}
 		i = SkipSpace(b, i)
