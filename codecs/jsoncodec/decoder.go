@@ -198,13 +198,10 @@ func (d *Decoder) member(b []byte, i int, n *node, at int, from ending, depth in
 	return jsontext.Skip(b, i, depth, &d.fault), at
 }
 
-// name reads a member name and its colon. First it compares them with the remembered name at position at, and with the
-// next one, in case a member is missing. If both differ, it remembers the new name for position at.
+// name reads a member name and its colon, which should have the position at. It remembers a name that is new.
 func (d *Decoder) name(b []byte, i int, n *node, at int) (child *node, next, place int) {
-	for k := at; k < len(n.order.places) && k < at+2; k++ {
-		if p := &n.order.places[k]; p.begins(b, i) {
-			return p.child, i + p.size, k
-		}
+	if p, k := n.order.find(b, i, at); p != nil {
+		return p.child, i + p.size, k
 	}
 	start := i
 	i = jsontext.SkipSpace(b, i)

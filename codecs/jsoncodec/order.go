@@ -1,20 +1,30 @@
 package jsoncodec
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 const (
 	maxPlaces    = 512 // maximum number of remembered members of one object
 	maxTaken     = 64  // maximum number of those whose act is take
 	maxNameBytes = 52  // maximum length of the remembered text of a member name
 	headBytes    = 32  // maximum length of the text that readMembers can compare
+	maxSearched  = 32  // maximum number of places that are compared with a name
+	maxInserted  = 64  // number of places from which a new name replaces another one
+	staleMisses  = 8   // number of misses for each place after which an order is learned again
 )
 
 // order has the member names of an object in the order of earlier records, because the next record most likely has the
 // same order. If a name has the same bytes as the remembered one, the decoder neither has to validate it nor to look it
 // up. This does not change the result of decoding.
+//
+// If members are optional, the order has the names of several records. It is forgotten after many misses, so that the
+// names of a rare record do not slow down the others for long.
 type order struct {
 	places []place
 	taken  int // number of places whose act is take
+	misses int // number of names that were not at the expected place
 }
 
 // place has the remembered text of a member name: everything after the preceding brace or comma, up to and including
@@ -48,14 +58,41 @@ func (p *place) begins(b []byte, i int) bool {
 	return len(b)-i >= p.size && string(b[i:i+p.size]) == string(p.text[:p.size])
 }
 
+// find returns the place of the name at b[i] and its position, or nil. It tries the position at, then the following
+// ones, and then the first ones.
+func (o *order) find(b []byte, i, at int) (*place, int) {
+	if o.misses > staleMisses*len(o.places) {
+		*o = order{places: o.places[:0]}
+	}
+	if len(b)-i < 2 {
+		return nil, 0
+	}
+	k, letter := at, b[i+1]
+	for tried := range min(len(o.places), maxSearched) {
+		if k >= len(o.places) {
+			k = 0
+		}
+		if p := &o.places[k]; p.text[1] == letter && p.begins(b, i) {
+			o.misses += min(tried, 1)
+			return p, k
+		}
+		k++
+	}
+	return nil, 0
+}
+
 // learn remembers text, which leads to child, as the name at position at. text must be a valid member name with its
 // colon.
 func (o *order) learn(at int, text []byte, child *node) {
 	if at >= maxPlaces || at > len(o.places) {
 		return
 	}
-	if at == len(o.places) {
-		o.places = append(o.places, place{})
+	if len(text) > maxNameBytes && at < len(o.places) && o.places[at].size == math.MaxInt {
+		return
+	}
+	o.misses++
+	if at == len(o.places) || len(o.places) < maxInserted {
+		o.places = slices.Insert(o.places, at, place{})
 	}
 	p := &o.places[at]
 	if p.act == take {

@@ -102,6 +102,38 @@ func wantMembers(t *testing.T, record []byte, names []string, got *codecs.Column
 	}
 }
 
+func namesOf(o *order) (names []string) {
+	for _, p := range o.places {
+		names = append(names, string(p.text[:p.size]))
+	}
+	return names
+}
+
+func TestOrderKeepsItsNames(t *testing.T) {
+	t.Parallel()
+	const usual = `{"a":1,"b":2,"c":3,"d":4}`
+	for name, c := range map[string]struct {
+		other string
+		later int // usual records
+		want  string
+	}{
+		"several members are missing": {`{"d":4}`, 0, `["a": "b": "c": "d":]`},
+		"the members are reversed":    {`{"d":4,"c":3,"b":2,"a":1}`, 0, `["a": "b": "c": "d":]`},
+		"another kind of record":      {`{"x":1,"y":2}`, 1, `["x": "y": "a": "b": "c": "d":]`},
+		"which does not come again":   {`{"x":1,"y":2}`, 100, `["a": "b": "c": "d":]`},
+	} {
+		paths := codecstest.Paths(t, "a", "d", "y")
+		d, records := New(paths), [][]byte{[]byte(usual), []byte(c.other)}
+		for range c.later {
+			records = append(records, []byte(usual))
+		}
+		checkAgainstOracle(t, d, paths, records)
+		if got := fmt.Sprint(namesOf(&d.root.order)); got != c.want {
+			t.Errorf("%s: learnt %s, want %s", name, got, c.want)
+		}
+	}
+}
+
 // Rows with and without optional members settle into an order that fits both.
 func TestOrderSettles(t *testing.T) {
 	t.Parallel()
@@ -115,11 +147,7 @@ func TestOrderSettles(t *testing.T) {
 			checkAgainstOracle(t, d, codecstest.Paths(t, "a"), [][]byte{[]byte(row)})
 		}
 	}
-	var names []string
-	for _, p := range d.root.order.places {
-		names = append(names, string(p.text[:p.size]))
-	}
-	if got, want := fmt.Sprint(names), `["first": "second": "third": "last":]`; got != want {
+	if got, want := fmt.Sprint(namesOf(&d.root.order)), `["first": "second": "third": "last":]`; got != want {
 		t.Errorf("learnt %s, want %s", got, want)
 	}
 }
