@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
 	"leat/codecs"
+	"leat/dataflow"
 	"leat/log"
 	"leat/queries/plan"
 	"leat/queries/plan/relation"
@@ -23,6 +23,7 @@ import (
 type Times struct {
 	Column int // one of Table.TimeColumns
 	logical.TimeRange
+	Nulls bool // it also needs the rows in which the column is null
 }
 
 // TimeColumns returns the columns by which records can be skipped, with the event time first. These are dates and
@@ -30,16 +31,18 @@ type Times struct {
 // records of a row have the same time. That is only known of the windows of a query.
 func (t Table) TimeColumns() (columns []int) {
 	isResults := t.Kind == sqltable.Query && !t.IsServed()
-	if t.RecordParts() != nil ||
-		!isResults && (t.Changes || t.Key != nil || t.Kind != sqltable.Declared && t.Kind != sqltable.Topic) {
+	if !isResults && (t.Changes || t.Key != nil || t.Kind != sqltable.Declared && t.Kind != sqltable.Topic) {
 		return nil
 	}
+	// A decoded key changes when its schema is registered, and record functions are evaluated for all columns or none.
+	decodesKeys := slices.ContainsFunc(t.RecordParts(), dataflow.MetaColumn.DecodesKeys)
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		isEventTime := c == t.TimeColumn()
 		isBound := isResults && (c.Name == relation.WindowStart || c.Name == relation.WindowEnd)
 		switch {
 		case t.Changes && !slices.Contains(t.Key, c.Name):
+		case decodesKeys && c.RecordParts() != nil:
 		case !scalar.HasDate(c.Type) && (!c.Type.IsInteger() || !isEventTime && !isBound):
 		case isEventTime:
 			columns = slices.Insert(columns, 0, i)
@@ -54,13 +57,11 @@ func (t Table) TimeColumns() (columns []int) {
 // that no statement has read before. It is safe for concurrent use.
 type skipper struct {
 	ctx       context.Context // of the run
-	source    *plan.Source
-	paths     []codecs.Path // of the column
-	times     logical.TimeRange
+	times     Times
 	zones     *zoneMap
 	zoneBytes int32
 	ends      []log.Offset // by partition: where the run ends
-	decoders  sync.Pool    // of *timeDecoder
+	makers    sync.Pool    // of *zoneMaker
 }
 
 // addSkipper lets a run skip records of a table, if that is possible.
@@ -80,11 +81,12 @@ func (r *Reader) addSkipper(ctx context.Context, t *topics, p *plan.Plan, table 
 	if err != nil {
 		return err
 	}
-	s := &skipper{
-		ctx: ctx, source: source, paths: []codecs.Path{pathOf(table.Columns[table.Times.Column])},
-		times: table.Times.TimeRange, zoneBytes: cmp.Or(r.config.ZoneBytes, defaultZoneBytes),
-	}
-	s.zones = r.zones.get(fmt.Sprint(topic.ID, topic.Partitions, " ", source.FormatIDOf(s.paths)), len(topic.partitions))
+	s := &skipper{ctx: ctx, times: *table.Times, zoneBytes: cmp.Or(r.config.ZoneBytes, defaultZoneBytes)}
+	s.makers.New = func() any { return newZoneMaker(source, table) }
+	column := pathOf(table.Columns[table.Times.Column])
+	name := fmt.Sprintln(topic.ID, topic.Partitions, table.SkipsBadRecords(), column,
+		source.FormatIDOf([]codecs.Path{column}))
+	s.zones = r.zones.get(name, len(topic.partitions))
 	for i, at := range topic.partitions {
 		s.zones.partitions[i].trim(max(at.First, kept))
 		s.ends = append(s.ends, at.Next)
@@ -119,7 +121,7 @@ func (s *skipper) read(p int32, from log.Offset, maxBytes int, buf []byte, read 
 	}
 	frames, err := read(from, maxBytes, buf)
 	if begin := list.end(); err == nil && from <= begin && begin < frames.Next() {
-		err = s.addZones(list, begin, frames)
+		err = s.addZones(p, begin, frames)
 	}
 	if err == nil && list.skip(from, s.times) >= frames.Next() { // the new zones show that they are not needed
 		return log.SkippedFrames(frames.Bytes(), frames.Next()), nil
@@ -136,7 +138,7 @@ func (s *skipper) complete(p int32, read readFunc) error {
 		if err != nil || frames.Next() <= begin {
 			return err
 		}
-		if err := cmp.Or(context.Cause(s.ctx), s.addZones(list, begin, frames)); err != nil {
+		if err := cmp.Or(context.Cause(s.ctx), s.addZones(p, begin, frames)); err != nil {
 			return err
 		}
 		buf = frames.Bytes()
@@ -144,69 +146,13 @@ func (s *skipper) complete(p int32, read readFunc) error {
 	return nil
 }
 
-// timeDecoder has the memory for decoding the times of some records.
-type timeDecoder struct {
-	decoder codecs.Decoder
-	framed  codecs.FramedDecoder // nil unless the decoder has to be prepared
-	values  [][]byte
-	cells   codecs.Columns
-}
-
-// maxDecodedRows is how many records are decoded at once.
-const maxDecodedRows = 4096
-
-// addZones adds the zones of the records from an offset on to a list that ends there.
-func (s *skipper) addZones(list *zoneList, begin log.Offset, frames log.Frames) error {
-	d, _ := s.decoders.Get().(*timeDecoder)
-	if d == nil {
-		d = &timeDecoder{}
-		d.decoder, d.framed = s.source.DecoderOf(s.paths)
+// addZones adds the zones of the records of a partition from an offset on, where its zones end.
+func (s *skipper) addZones(p int32, begin log.Offset, frames log.Frames) error {
+	maker := s.makers.Get().(*zoneMaker)
+	defer s.makers.Put(maker)
+	added, err := maker.zones(s.ctx, p, frames, begin, s.zoneBytes)
+	if err == nil {
+		s.zones.partitions[p].add(begin, added, s.zoneBytes)
 	}
-	defer s.decoders.Put(d)
-	var added []zone
-	records := frames.Records(begin)
-	for more := true; more; {
-		z := zone{end: frames.Next()}
-		for d.values = d.values[:0]; z.bytes < s.zoneBytes && len(d.values) < maxDecodedRows; {
-			offset, _, value, ok := records.NextValue()
-			if !ok {
-				z.end, more = frames.Next(), false
-				break
-			}
-			d.values = append(d.values, value)
-			z.end, z.rows, z.bytes = offset+1, z.rows+1, z.bytes+int32(len(value))+1 // empty records count too
-		}
-		var err error
-		if z.times, err = d.times(s.ctx); err != nil {
-			return err
-		}
-		added = append(added, z)
-	}
-	if err := records.Err(); err != nil {
-		return err
-	}
-	list.add(begin, added, s.zoneBytes)
-	return nil
-}
-
-// times returns the range of the times in values. It is empty if there are no values.
-func (d *timeDecoder) times(ctx context.Context) (logical.TimeRange, error) {
-	times := logical.TimeRange{Low: math.MaxInt64, High: math.MinInt64}
-	if len(d.values) == 0 {
-		return times, nil
-	}
-	if d.framed != nil {
-		if err := d.framed.Prepare(ctx, d.values); err != nil {
-			return times, fmt.Errorf("prepare to decode times: %w", err)
-		}
-	}
-	d.decoder.Decode(d.values, &d.cells) // all cells of a record that cannot be decoded are null
-	for row := range d.values {
-		key, ok := logical.TimeKey(d.cells.Cols[0].Value(row))
-		if !ok {
-			return logical.AllTimes(), nil
-		}
-		times = logical.TimeRange{Low: min(times.Low, key), High: max(times.High, key)}
-	}
-	return times, nil
+	return err
 }

@@ -17,13 +17,14 @@ import (
 //
 //  1. The zones of a partition follow each other without a gap. They only cover offsets that readers could read, so no
 //     record can appear in them later. Records may disappear, which leaves the bounds too wide but not wrong.
-//  2. A zone with a record that has no valid time contains all times, so it is never skipped.
+//  2. A zone with a record whose time is unknown contains all times, so it is never skipped. The time is known if it is
+//     null, and it does not matter if no statement can see the record.
 
 const (
 	// defaultZoneBytes is the size of the records at which a zone is full.
 	defaultZoneBytes = 128 << 10
 	// zoneMemory is roughly the memory for one zone, including the spare capacity of its slice.
-	zoneMemory = 48
+	zoneMemory = 60
 	// minZones is what the zones of a partition count as at least, which limits the number of partitions that have any.
 	minZones = 16
 )
@@ -32,6 +33,12 @@ type zone struct {
 	end         log.Offset // it begins where the zone before it ends
 	times       logical.TimeRange
 	rows, bytes int32
+	nulls       bool // the column is null in some row
+}
+
+// isNeeded reports whether the zone may have a row with one of some times.
+func (z *zone) isNeeded(times Times) bool {
+	return z.times == logical.AllTimes() || z.times.Meets(times.TimeRange) || z.nulls && times.Nulls
 }
 
 // zoneList has the zones of one column of one partition. It is safe for concurrent use.
@@ -70,14 +77,14 @@ func (l *zoneList) endLocked() log.Offset {
 }
 
 // skip returns the first offset from a given one on whose record may have one of some times.
-func (l *zoneList) skip(from log.Offset, times logical.TimeRange) log.Offset {
+func (l *zoneList) skip(from log.Offset, times Times) log.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if from < l.begin { // another statement has seen a later deletion
 		return from
 	}
 	for _, z := range l.zones[l.search(from):] {
-		if z.times == logical.AllTimes() || z.times.Meets(times) {
+		if z.isNeeded(times) {
 			break
 		}
 		from = z.end
@@ -96,7 +103,7 @@ func (l *zoneList) add(begin log.Offset, added []zone, fullBytes int32) {
 	for _, z := range added {
 		if n := len(l.zones); n > 0 && l.zones[n-1].bytes < fullBytes {
 			last := &l.zones[n-1]
-			*last = zone{z.end, last.times.Hull(z.times), last.rows + z.rows, last.bytes + z.bytes}
+			*last = zone{z.end, last.times.Hull(z.times), last.rows + z.rows, last.bytes + z.bytes, last.nulls || z.nulls}
 		} else {
 			l.zones = append(l.zones, z)
 		}

@@ -10,7 +10,6 @@ import (
 	"leat/internal/fault"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 
@@ -79,7 +78,7 @@ func (w *writer) beginReturning(ctx context.Context, clause *sql.Select, deletes
 			source, r.selected = -1, append(r.selected, c)
 		case source < 0:
 			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", c.Name, w.table.Name)
-		case (&sqltable.Definition{Columns: w.columns[source : source+1]}).RecordParts() != nil:
+		case w.columns[source].RecordParts() != nil:
 			w.notify(fmt.Sprintf("RETURNING gives null for %q, because its record does not exist yet", c.Name))
 		}
 		r.sources = append(r.sources, source)

@@ -90,7 +90,7 @@ func (q bound) withTimes(tables []snapshot.Table) []snapshot.Table {
 	}
 	l := q.Leading()
 	if l != nil && len(tables) == 1 && tables[0].Times == nil && slices.Contains(tables[0].TimeColumns(), l.Column) {
-		tables[0].Times = &snapshot.Times{Column: l.Column, TimeRange: logical.AllTimes()}
+		tables[0].Times = &snapshot.Times{Column: l.Column, TimeRange: logical.AllTimes(), Nulls: true}
 	}
 	return tables
 }
@@ -125,8 +125,9 @@ func (e *execution) scanLeading(
 		return false, err
 	}
 	table := run.Tables[0]
+	nulls := table.Times.Nulls && l.NullsFirst
 	for _, times := range ranges {
-		table.Times = &snapshot.Times{Column: l.Column, TimeRange: times}
+		table.Times = &snapshot.Times{Column: l.Column, TimeRange: times, Nulls: nulls}
 		run.Tables = []snapshot.Table{table}
 		earlier := len(*notices)
 		err := e.runPlan(ctx, run, notices)

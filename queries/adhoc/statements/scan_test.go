@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -42,6 +43,13 @@ func startHistory(t *testing.T, seed uint64) *history {
 	h.want(`CREATE TABLE events (id int, at timestamptz, local timestamp, day date, v int)
 			WITH (event_time = 'at', partitions = 2, max_out_of_orderness = '30m', table = false);
 		CREATE TABLE seconds (id int, s bigint) WITH (topic = 'events', event_time = 's', event_time_unit = 's', table = false);
+		CREATE TABLE keyed (id int, at timestamptz, key text GENERATED ALWAYS AS (record_key()),
+			nth timestamptz GENERATED ALWAYS AS (to_timestamp(1792868400 + 120 * record_offset())))
+			WITH (topic = 'events', table = false);
+		CREATE TABLE lenient (id int, at timestamptz, v int, share int GENERATED ALWAYS AS (6 / v))
+			WITH (topic = 'events', bad_records = 'skip', table = false);
+		CREATE TABLE sparse (id int, even_at timestamptz GENERATED ALWAYS AS (CASE WHEN id % 2 = 0 THEN at END), at timestamptz)
+			WITH (topic = 'events', table = false);
 		CREATE TABLE stock (id int PRIMARY KEY, v int);
 		CREATE MATERIALIZED VIEW final AS SELECT v, window_start, count(*) AS n
 			FROM tumble(events, at, INTERVAL '10 minutes') GROUP BY 1, 2;
@@ -137,7 +145,8 @@ func (h *history) statement() string {
 	}
 	ofEvents := func() string {
 		return bound("at", "at", "local", "day", "at::date", "at::timestamp", "date_trunc('hour', at)",
-			"local + interval '90 minutes'", "at - interval '1 month' + interval '30 days'")
+			"local + interval '90 minutes'", "at - interval '1 month' + interval '30 days'",
+			"(at AT TIME ZONE 'Europe/Berlin')", "(local AT TIME ZONE 'Europe/Berlin')", "date_trunc('hour', at, 'Europe/Berlin')")
 	}
 	order := func(column string) string {
 		return fmt.Sprintf(" ORDER BY %s %s", column, pick("DESC", "DESC NULLS LAST", "ASC", "ASC NULLS FIRST"))
@@ -155,6 +164,10 @@ func (h *history) statement() string {
 			"GROUP BY 1, 2) w WHERE "+bound("window_start", "window_end")+" ORDER BY 1",
 		"SELECT * FROM "+view+" WHERE "+bound("window_start")+" ORDER BY window_start, v",
 		"SELECT * FROM "+view+order("window_start")+", v"+limit,
+		"SELECT id, key FROM keyed WHERE id % 3 = 0 AND ("+strings.ReplaceAll(bound("at", "nth"), "v ", "id ")+") ORDER BY 1",
+		"SELECT id, share FROM lenient WHERE "+bound("at")+" ORDER BY 1",
+		"SELECT id FROM lenient"+order("at")+", id"+limit,
+		"SELECT id FROM sparse WHERE "+pick("true", "id % 50 < 2", "even_at < "+literal())+order("even_at")+", id"+limit,
 		"SELECT v, count(*), sum(id) FROM stock GROUP BY 1 ORDER BY 1",
 		"SELECT * FROM stock a JOIN stock b ON a.id = b.id + 1 WHERE a.v > 1 ORDER BY a.id",
 		"SELECT * FROM (SELECT id, at FROM events WHERE id % 40 = 0 OR at IS NULL"+order("at")+", id"+limit+") x"+order("at")+", id",
@@ -166,7 +179,9 @@ func (h *history) compare(text string, session *settings.Values) {
 	h.t.Helper()
 	r := Request{SQL: text, Settings: session}
 	want, wantErr := h.plain.outcome(h.t.Context(), r)
-	if got, err := h.outcome(h.t.Context(), r); got != want || wantErr != nil {
+	got, err := h.outcome(h.t.Context(), r)
+	badRecords := regexp.MustCompile(`(; )?records of table "lenient" were skipped.*`) // it counts those that were read
+	if badRecords.ReplaceAllString(got, "") != badRecords.ReplaceAllString(want, "") || err != nil || wantErr != nil {
 		h.t.Fatalf("%s\n got %s (%v)\nwant %s (%v)", text, got, err, want, wantErr)
 	}
 }
@@ -208,6 +223,15 @@ func TestScansReadWhatTheyNeed(t *testing.T) {
 			"SELECT count(*) FROM events WHERE at >= " + since,
 			"SELECT count(*) FROM events WHERE local >= " + since + "::timestamptz + INTERVAL '24 hours'", // see zoneMarginMs
 			"SELECT count(*) FROM events WHERE date_trunc('minute', local) = " + since + "::timestamp",
+			"SELECT count(*) FROM events WHERE at AT TIME ZONE 'Asia/Tokyo' >= " + since + "::timestamp + INTERVAL '34 hours'",
+			"SELECT count(*) FROM events WHERE local AT TIME ZONE 'UTC' >= " + since + "::timestamptz + INTERVAL '25 hours'",
+			"SELECT count(*) FROM events WHERE date_trunc('hour', at, 'UTC') >= " + since + "::timestamptz + INTERVAL '25 hours'",
+			"SELECT count(key) FROM keyed WHERE at >= " + since,
+			"SELECT count(*) FROM keyed WHERE nth < '2026-10-24 20:00+00'",
+			"SELECT count(*) FROM lenient WHERE at >= " + since,
+			"SELECT * FROM lenient ORDER BY at DESC LIMIT 10",
+			"SELECT count(*) FROM sparse WHERE even_at >= " + since,
+			"SELECT * FROM sparse ORDER BY even_at DESC NULLS LAST LIMIT 10",
 			"SELECT * FROM events ORDER BY at DESC LIMIT 10",
 			"SELECT * FROM events WHERE v = 1 ORDER BY at LIMIT 10",
 			"SELECT * FROM seconds ORDER BY s DESC LIMIT 10",
@@ -221,6 +245,21 @@ func TestScansReadWhatTheyNeed(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestBadRecordsAreSkippedOnlyForTheirTable: two tables read one column of a topic, and only one skips bad records.
+func TestBadRecordsAreSkippedOnlyForTheirTable(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (at timestamptz) WITH (bad_records = 'skip')`, "CREATE TABLE")
+	n.produce("t", nil, `{"at":"2026-01-01T00:00:00Z"}`)
+	n.produce("t", nil, `{"at":"soon"}`)
+	const recent = `SELECT count(*) FROM t WHERE at > '2026-02-01'`
+	n.want(recent, "0")
+	n.want(`ALTER TABLE t SET (bad_records = 'fail')`, "ALTER TABLE")
+	if got, err := n.outcome(t.Context(), Request{SQL: recent}); !strings.Contains(hintOf(err), "at offset 1.") {
+		t.Errorf("got %s, %v", got, err)
+	}
 }
 
 // TestFirstRowsAreCheckedInTheirOwnOrder: the newest zones have one matching row, and nulls fill the limit there. That

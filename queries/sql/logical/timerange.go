@@ -21,6 +21,9 @@ type TimeRange struct{ Low, High int64 }
 // AllTimes returns the range without bounds.
 func AllTimes() TimeRange { return TimeRange{math.MinInt64, math.MaxInt64} }
 
+// NoTimes returns the empty range, which Hull ignores.
+func NoTimes() TimeRange { return TimeRange{math.MaxInt64, math.MinInt64} }
+
 // Meets reports whether two ranges have a time in common.
 func (r TimeRange) Meets(other TimeRange) bool {
 	return max(r.Low, other.Low) <= min(r.High, other.High)
@@ -60,7 +63,8 @@ const zoneMarginMs = 26 * 60 * 60 * 1000
 
 // NeededTimes returns the values of a column of a table for which a tree needs rows. The tree must not have Windows.
 // The column is a date, a timestamp or an integer. If the rows of the table change, it has to be a part of their key.
-// zoned says that the session has a time zone other than UTC.
+// zoned says that the session has a time zone other than UTC. Unless the result is AllTimes, the tree needs no row in
+// which the column is null.
 func NeededTimes(root *Node, t *Table, column int, zoned bool) TimeRange {
 	readers := map[*Node][]*Node{}
 	var scans []*Node
@@ -75,7 +79,7 @@ func NeededTimes(root *Node, t *Table, column int, zoned bool) TimeRange {
 	if len(scans) == 0 {
 		return AllTimes()
 	}
-	needed := TimeRange{math.MaxInt64, math.MinInt64}
+	needed := NoTimes()
 	for _, n := range scans {
 		c := n.Columns[column]
 		path := timePath{column: c, rising: Substitution{c.Column: c}, times: AllTimes(), zoned: zoned, partial: t.Changes}
@@ -150,9 +154,9 @@ func (p *timePath) rises(e *scalar.Expr) bool {
 		return false
 	case e.Name == scalar.InSessionZone:
 		return p.rises(e.Args[0])
-	case isCall(e, "date_trunc"):
+	case isCall(e, "date_trunc", "timezone"):
 		return constant(0) && p.rises(e.Args[1])
-	case e.Name == "date_bin":
+	case e.Name == "date_bin", e.Name == "date_trunc":
 		return constant(0) && constant(2) && p.rises(e.Args[1])
 	}
 	if !isCall(e, "+", "-") || !p.rises(e.Args[0]) {
@@ -181,7 +185,7 @@ func (p *timePath) narrow(c *scalar.Expr) bool {
 	}
 	side = p.rising.In(side)
 	margin := int64(0)
-	if p.zoned && usesZone(side) {
+	if p.zoned && usesZone(side) || namesZone(side) {
 		margin = zoneMarginMs
 	}
 	if from {
@@ -205,6 +209,15 @@ func usesZone(e *scalar.Expr) (uses bool) {
 			computes && part.Type.Is(sqltype.TimestampTZ)
 	})
 	return uses
+}
+
+// namesZone reports whether a rising expression has AT TIME ZONE, or date_trunc with a zone.
+func namesZone(e *scalar.Expr) (names bool) {
+	e.Walk(func(part *scalar.Expr) {
+		truncates := part.Op == scalar.OpCall && part.Name == "date_trunc" && len(part.Args) == 3
+		names = names || truncates || isCall(part, "timezone")
+	})
+	return names
 }
 
 // firstKey returns the smallest key from which on a condition on the column has a given result: true for at least one

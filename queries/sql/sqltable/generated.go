@@ -38,13 +38,20 @@ func (d *Definition) hasGenerated() bool {
 // RecordParts returns what the generated columns need of a record besides its value.
 func (d *Definition) RecordParts() (parts []dataflow.MetaColumn) {
 	for i := range d.Columns {
-		if text := d.Columns[i].Generated; text != "" {
-			_, calls := withoutRecordCalls(text)
-			for _, call := range calls {
-				if !call.isType {
-					parts = append(parts, call.part)
-				}
-			}
+		parts = append(parts, d.Columns[i].RecordParts()...)
+	}
+	return parts
+}
+
+// RecordParts returns what the column needs of a record besides its value.
+func (c *Column) RecordParts() (parts []dataflow.MetaColumn) {
+	if c.Generated == "" {
+		return nil
+	}
+	_, calls := withoutRecordCalls(c.Generated)
+	for _, call := range calls {
+		if !call.isType {
+			parts = append(parts, call.part)
 		}
 	}
 	return parts
