@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -12,11 +13,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hamba/avro/v2/ocf"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"leat/client"
+	"leat/codecs/avrocodec/container"
 )
 
 const (
@@ -169,20 +169,21 @@ func (f wideFormat) file(values [][]byte) (file []byte, err error) {
 		return bytes.Join(values, []byte("\n")), nil
 	case "Protobuf":
 		for _, v := range values {
-			file = protowire.AppendBytes(file, v[protobufFrame:])
+			message := v[protobufFrame:]
+			file = append(binary.AppendUvarint(file, uint64(len(message))), message...)
 		}
 		return file, nil
 	}
 	var out bytes.Buffer
-	container, err := ocf.NewEncoder(f.schema.Text, &out)
+	writer, err := container.NewWriter(&out, f.schema.Text, container.Null, [16]byte{})
 	if err != nil {
 		return nil, err
 	}
 	for _, v := range values {
-		if _, err := container.Write(v[avroFrame:]); err != nil {
+		if err := writer.Append(v[avroFrame:]); err != nil {
 			return nil, err
 		}
 	}
-	err = container.Close()
+	err = writer.Close()
 	return out.Bytes(), err
 }
