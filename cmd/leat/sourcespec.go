@@ -112,7 +112,7 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 				done, err := c.Sources().Edit(cmd.Context(), args[0], force, tables.edited)
 				return s.acceptedSource(done, err, "source "+args[0]+" writes to")
 			}
-			source, err := c.Sources().Get(cmd.Context(), args[0])
+			source, err := getCurrent(cmd.Context(), s, c, c.Sources().Get, args[0])
 			if err != nil {
 				return err
 			}
