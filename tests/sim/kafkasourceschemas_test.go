@@ -194,3 +194,19 @@ func TestKafkaSourceWithForbiddenSubject(t *testing.T) {
 		s.expect(201, "POST /sources", prodSpec(`"mine",{"topic":"theirs","registry":false}`))
 	})
 }
+
+// A creation that fails is undone like a deletion, so it could otherwise take the user's schemas with it.
+func TestKafkaSourceKeepsEarlierSubjects(t *testing.T) {
+	sim.Test(t, func(t *testing.T, seed uint64) {
+		s := newSourceScene(t, seed, 1)
+		for _, topic := range []string{"t", "u"} {
+			s.kafka.CreateTopic(topic, 1)
+			registerSchema(s.registry, topic+"-value", avroOfLongs("n"), "")
+		}
+		registerSchema(s.Cluster, "prod.t-value", avroOfLongs("mine"), "")
+		s.expect(201, "POST /sources", prodSpec(`"t","u"`), "will not delete it")
+		s.expect(200, "DELETE /sources/prod", "", `"deleted":true`)
+		s.expect(200, "GET /subjects/prod.t-value/versions/1", "", "mine")
+		s.expect(404, "GET /subjects/prod.u-value/versions", "")
+	})
+}

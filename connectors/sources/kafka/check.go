@@ -220,7 +220,8 @@ func (c *check) checkRegistry(ctx context.Context, connection *kafkaconn.Connect
 		m.translates = m.spec.usesRegistry() && (remote != nil || m.spec.Registry != nil)
 		for _, subject := range []string{m.local + keySuffix, m.local + valueSuffix} {
 			if _, err := c.cluster.Registry.At(subject, registry.Latest); err == nil && m.translates {
-				c.warn(m, "subject %q exists already: the source adds its versions, and deletes it with the topic", subject)
+				m.KeepsSubjects = true
+				c.warn(m, "subject %q exists already: the source adds its versions, and will not delete it", subject)
 			}
 		}
 	}

@@ -21,6 +21,8 @@ type origin struct {
 	// Retention is the policy that the topic had in Kafka when it was last asked.
 	Retention bus.Retention `json:"retention"`
 	Stop      *stop         `json:"stop,omitempty"`
+	// KeepsSubjects means that a subject of the copy existed before it, so its subjects are not deleted with it.
+	KeepsSubjects bool `json:"keeps_subjects,omitempty"`
 }
 
 // start is an offset in Kafka. It replaces a stored position of a lower generation.

@@ -66,7 +66,7 @@ func (d *driver) grow(ctx context.Context, mirrors []*mirror, now *metadata) (er
 // Release deletes the subjects of removed topics.
 func (d *driver) Release(ctx context.Context, old, next *source.Entry) error {
 	for _, m := range mirrorsOf(old) {
-		if m.translates && !next.Owns(m.local) {
+		if m.translates && !m.KeepsSubjects && !next.Owns(m.local) {
 			if err := deleteSubjects(ctx, d.cluster.Registry, m.local); err != nil {
 				return err
 			}
