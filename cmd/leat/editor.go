@@ -26,7 +26,8 @@ func getCurrent[T any](
 	ctx context.Context, s *session, c *client.Client, get func(context.Context, string) (T, error), name string,
 ) (object T, err error) {
 	for range c.Servers() { // the client moves to the next one after a stale answer
-		if object, err = get(ctx, name); !s.outdated.Load() {
+		object, err = get(ctx, name)
+		if !s.outdated.Load() {
 			return object, err
 		}
 	}

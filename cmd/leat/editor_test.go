@@ -27,7 +27,8 @@ func TestEditOfAStaleSpec(t *testing.T) {
 	sent := make(chan string, 2)
 	serve := func(stale, filter string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPut {
+			if r.Method == http.MethodPut {
+				body, _ := io.ReadAll(r.Body)
 				sent <- string(body)
 			}
 			w.Header().Set("Leat-Stale", stale)

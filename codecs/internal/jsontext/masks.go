@@ -93,8 +93,8 @@ func (s *blockScanner) checkSpecial(b []byte, i int, c *classes) bool {
 	return true
 }
 
-// checkBlock validates the grammar of the block at b[i]. It returns the index after the value if that ends in the block,
-// 0 if it goes on, and -1 if it is not accepted.
+// checkBlock validates the grammar of the block at b[i]. It returns the index after the value if that ends in the
+// block, 0 if it goes on, and -1 if it is not accepted.
 func (s *blockScanner) checkBlock(b []byte, i int, c *classes) (end int) {
 	text := prefixXOR(c.quote) ^ s.inString // the strings, with their opening quotation marks
 	s.inString = uint64(int64(text) >> 63)
@@ -133,8 +133,8 @@ func prefixXOR(x uint64) uint64 {
 	return x ^ x<<32
 }
 
-// followBrackets updates the stack. It returns the bytes of the block after which the innermost open value is an object,
-// and those up to the end of the whole value. wrong is 1 if brackets do not match, or are nested too deeply.
+// followBrackets updates the stack. It returns the bytes of the block after which the innermost open value is an
+// object, and those up to the end of the whole value. wrong is 1 if brackets do not match, or are nested too deeply.
 func (s *blockScanner) followBrackets(block []byte, opens, closes uint64) (inObject, within, wrong uint64) {
 	stack := s.stack
 	inObject, within = -(stack & 1), ^uint64(0)

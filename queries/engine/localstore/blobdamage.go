@@ -37,8 +37,8 @@ func checkFooter(file vfs.File) error {
 	return err
 }
 
-// checkBlobsExist returns an error if the manifest names a blob file that is missing. Pebble lists the directory when it
-// opens, and does not even try to open such a file. No compaction may have begun.
+// checkBlobsExist returns an error if the manifest names a blob file that is missing. Pebble lists the directory when
+// it opens, and does not even try to open such a file. No compaction may have begun.
 func (s *Store) checkBlobsExist() error {
 	for each := range s.db.DebugCurrentVersion().BlobFiles.All() {
 		path := s.files.PathJoin(s.folder.path(s.name), each.Physical.FileNum.String()+".blob")
