@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"leat/cluster/fsm"
 	"leat/cluster/membership"
@@ -22,7 +23,7 @@ type comparison struct {
 	peers  *peers
 	life   *lifecycle
 
-	stopping sync.Once
+	stopping atomic.Bool
 }
 
 // run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
@@ -79,7 +80,10 @@ func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool
 			continue
 		}
 		if sum != own.Sum {
-			c.stopping.Do(func() { c.stop(ctx, s.id, own.Index) }) // the polls of several nodes call check at once
+			// The polls of several nodes call check at once. The others do not wait, since stop uses the network.
+			if !c.stopping.Swap(true) {
+				c.stop(ctx, s.id, own.Index)
+			}
 			return true
 		}
 		s.compared.Store(own.Index)
