@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,4 +60,53 @@ func TestRecordsWithoutEffectAreSeldomCommitted(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOpenWindowsAreSeldomCommitted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, nil)
+		start := func() *managed {
+			return startManager(t, b, "one", func(c *ManagerConfig) { c.Options.QuietInterval = 5 * time.Second })
+		}
+		m := start()
+		defer func() { m.stop() }()
+		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":10},"aggregate":{"n":"count()"}}`)
+		stored := func() checkpoint.Checkpoint {
+			synctest.Wait()
+			q, _ := m.catalogue.Find("q")
+			c, _, err := checkpoint.Load(b, q.Shard, q.ID)
+			if err != nil || m.status("q").Rows.In != c.Rows.In {
+				t.Fatalf("the status shows %d records, and %d are durable: %v", m.status("q").Rows.In, c.Rows.In, err)
+			}
+			return c
+		}
+		send := func(records int) {
+			for range records {
+				time.Sleep(5 * time.Millisecond)
+				querytest.Append(t, b, 0, `{"t":1}`)
+				stored()
+			}
+		}
+		before := stored().Epoch
+		send(210)
+		time.Sleep(200 * time.Millisecond)
+		if c := stored(); c.Rows.In != 210 || c.Epoch-before > 7 {
+			t.Fatalf("%d epochs have %d records", c.Epoch-before, c.Rows.In)
+		}
+
+		send(10)
+		m.stop()
+		m = start()
+		send(10)
+		for p := range stored().Sources[0].Partitions {
+			querytest.Append(t, b, int32(p), `{"t":20}`)
+		}
+		if c := stored(); c.Rows.Out != 1 {
+			t.Fatalf("directly after the end of the window: %+v", c.Rows)
+		}
+		if rows := m.rowsOf("q"); len(rows) != 1 || !strings.Contains(rows[0], `"n":230`) {
+			t.Errorf("the results are %q", rows)
+		}
+	})
 }

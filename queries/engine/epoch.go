@@ -25,7 +25,8 @@ type epochOutput struct {
 	committed           [][3]log.Block       // buffers of earlier epochs, the oldest first; the last ones may be in use
 	rows                checkpoint.RowCounts // totals of the query, including this epoch
 	read                int                  // rows since the last epoch
-	counted             bool                 // rows or an offset has changed since the last epoch
+	counted             bool                 // rows or an offset has changed since the epoch began or was extended
+	extended            bool                 // the job has caught up, and has left the epoch open; see quietEpochs
 	steps               stepWork             // since the last epoch, unless summed is set
 	// summed has the steps of a plan that runs once. No checkpoint gets their work, so it is kept over all epochs.
 	summed []dataflow.Step
@@ -35,7 +36,10 @@ func (e *epochOutput) bytes() int {
 	return len(e.results.Bytes) + len(e.late.Bytes) + len(e.dead.Bytes)
 }
 
-func (e *epochOutput) empty() bool { return e.bytes() == 0 && !e.counted }
+func (e *epochOutput) empty() bool { return !e.hasGrown() && !e.extended }
+
+// hasGrown reports whether anything has been added since the epoch began or was extended.
+func (e *epochOutput) hasGrown() bool { return e.bytes() > 0 || e.counted }
 
 // add moves results, late rows and dead letters to the epoch.
 func (e *epochOutput) add(from [3]*log.Block) {
@@ -88,7 +92,7 @@ func (e *epochOutput) next(pending int) {
 		*b = free[i]
 		b.Reset()
 	}
-	e.read, e.counted = 0, false
+	e.read, e.counted, e.extended = 0, false, false
 	if e.summed == nil {
 		e.steps.reset()
 	}

@@ -252,7 +252,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return j.finish(ctx)
 		case j.deferral.isActive():
 			err = j.commits.commitState(ctx)
-		case !j.options.FixedEpochs && (!j.epoch.empty() || j.changes.due()):
+		case !j.options.FixedEpochs && (j.epoch.hasGrown() || j.changes.due()):
 			err = j.flushCaughtUp(ctx)
 		default:
 			err = j.rest(ctx)

@@ -54,7 +54,7 @@ type Options struct {
 	// 0 saves the state with each epoch.
 	SaveInterval time.Duration
 	// QuietInterval is the average time between the commits of epochs without output and without changes of the state.
-	// 0 commits each of them.
+	// With 0 a job commits whenever it has caught up; otherwise other epochs without output last for EpochInterval.
 	QuietInterval time.Duration
 	// GrowthCheck is how often a job that has nothing to read looks for new partitions of its topics; 0 for never.
 	GrowthCheck time.Duration

@@ -7,9 +7,14 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// An epoch is quiet if it has no output and has not changed the state, as when no record matches the filter of an
-// alarm. Committing it only saves reading those records again after a crash. So quiet epochs are committed at a limited
-// rate. In between, their checkpoint stays in memory, where the status of the query finds it.
+// Committing an epoch without output only saves reading its records again after a crash. So a job that has caught up
+// commits such epochs at a limited rate.
+//
+// An epoch is quiet if it has not changed the state either, as when no record matches the filter of an alarm. Between
+// commits its checkpoint stays in memory, where the status of the query finds it.
+//
+// An epoch that has changed the state, as in an open window, is extended by the next records instead. The status does
+// not show its records as read, because they must not be deleted before the state is durable.
 
 const (
 	// quietBurst is how many quiet epochs may be committed without a pause between them.
@@ -25,31 +30,40 @@ type quietEnv struct {
 	saved      *checkpoint.Checkpoint // always the last one that is durable
 	clock      Clock
 	interval   func() time.Duration // the average time between the commits of quiet epochs
-	mustCommit func() bool          // the epoch has something to write, or no epoch may be skipped
+	mustCommit func() bool          // the epoch has output, or no epoch may be skipped
+	longest    func() time.Duration // how long after a commit the epoch may be extended; 0 if it is full
 	stateBytes func() int64
+	changed    func() int64                          // bytes of state that the next commit would write
 	describe   func() (checkpoint.Checkpoint, error) // returns the checkpoint after the epoch
 }
 
-// quietEpochs decides which epochs are skipped.
+// quietEpochs decides which epochs are skipped or extended.
 //
 // Invariant: an epoch is skipped only if no row has been used and the state has kept its size since the last commit,
 // and fewer than maxQuietRows rows have been read.
 type quietEpochs struct {
 	quietEnv
-	next time.Time // when the next quiet epoch may be committed
+	next      time.Time // when the next quiet epoch may be committed
+	committed time.Time // when endEpoch last began a commit; zero if the next one must not wait
 }
 
-// endEpoch commits the epoch, unless it is quiet and that would be too soon.
+// endEpoch commits the epoch, unless it has no output and that would be too soon.
 func (q *quietEpochs) endEpoch(ctx context.Context) error {
-	if q.mustCommit() {
-		return q.commits.commit(ctx, false)
+	switch {
+	case q.mustCommit():
+		return q.commit(ctx)
+	case q.changed() > 0:
+		return q.extend(ctx)
 	}
 	if err := q.commits.finish(0); err != nil {
 		return err
 	}
 	saved, rows := q.saved, &q.epoch.rows
-	if rows.Used != saved.Rows.Used || rows.In-saved.Rows.In >= maxQuietRows || q.stateBytes() != saved.StateBytes {
-		return q.commits.commit(ctx, false)
+	switch {
+	case rows.In-saved.Rows.In >= maxQuietRows:
+		return q.commit(ctx)
+	case rows.Used != saved.Rows.Used || q.stateBytes() != saved.StateBytes:
+		return q.extend(ctx)
 	}
 	now := q.clock.Now()
 	if now.Before(q.next) {
@@ -59,25 +73,53 @@ func (q *quietEpochs) endEpoch(ctx context.Context) error {
 		q.next = earliest
 	}
 	q.next = q.next.Add(q.interval())
+	return q.commit(ctx)
+}
+
+// extend leaves an epoch that has changed the state open, or commits it if it has lasted long enough.
+func (q *quietEpochs) extend(ctx context.Context) error {
+	if q.left() <= 0 {
+		return q.commit(ctx)
+	}
+	q.epoch.counted, q.epoch.extended = false, true
+	return nil
+}
+
+// left returns how much longer the epoch may be extended.
+func (q *quietEpochs) left() time.Duration { return q.committed.Add(q.longest()).Sub(q.clock.Now()) }
+
+func (q *quietEpochs) commit(ctx context.Context) error {
+	q.committed = q.clock.Now()
 	return q.commits.commit(ctx, false)
 }
 
-// hurry allows the next quiet epoch to be committed at once, because a statement is waiting for its checkpoint.
+// hurry allows the next epoch to be committed at once, because a statement is waiting for its checkpoint.
 func (q *quietEpochs) hurry() {
+	q.committed = time.Time{}
 	if now := q.clock.Now(); q.next.After(now) {
 		q.next = now
 	}
 }
 
-// owesCommit reports whether it is time to commit the skipped epochs.
+// owed returns the time until the extended epoch or the skipped ones have to be committed; false if there are none.
+func (q *quietEpochs) owed() (time.Duration, bool) {
+	if q.epoch.extended {
+		return q.left(), true
+	}
+	return q.next.Sub(q.clock.Now()), q.commits.skipped != nil
+}
+
+// owesCommit reports whether it is time to commit the extended epoch or the skipped ones.
 func (q *quietEpochs) owesCommit() bool {
-	return q.commits.skipped != nil && !q.clock.Now().Before(q.next)
+	left, owed := q.owed()
+	return owed && left <= 0
 }
 
 // timer fires when owesCommit becomes true; nil if it never does.
 func (q *quietEpochs) timer() <-chan time.Time {
-	if q.commits.skipped == nil {
+	left, owed := q.owed()
+	if !owed {
 		return nil
 	}
-	return q.clock.After(max(0, q.next.Sub(q.clock.Now())))
+	return q.clock.After(max(0, left))
 }

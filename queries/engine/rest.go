@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"leat/internal/tick"
 	"leat/queries/engine/activity"
 )
 
@@ -40,7 +40,8 @@ func (j *Job) rest(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case markers != nil, !j.options.FixedEpochs && j.limits.stateBytes() != j.store.saved.StateBytes,
+	case markers != nil,
+		!j.options.FixedEpochs && !j.epoch.extended && j.limits.stateBytes() != j.store.saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
 		j.stateLog.rewriting, j.keyed.owesCommit(), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved), logTime.Follows && logTime != j.store.saved.LogTime:
@@ -70,6 +71,9 @@ func (j *Job) holdsOutput() bool {
 // owesWhole reports whether a round has ended after the last epoch.
 func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.latest()) }
 
+// maxAwaited is how many partitions a job waits for, because one select has at most 65,536 cases. It polls the others.
+const maxAwaited = 65_000
+
 // wait blocks until there is something new to read or the turn of the job has come, a partition may have become idle,
 // changes are due, a source topic is gone or ctx ends.
 func (j *Job) wait(ctx context.Context) error {
@@ -86,47 +90,24 @@ func (j *Job) wait(ctx context.Context) error {
 	if err != nil || arrived {
 		return err
 	}
-	waiting, stop := context.WithCancel(ctx)
-	defer stop()
-	var all sync.WaitGroup
-	for _, changed := range news {
-		all.Go(func() {
-			select {
-			case <-changed:
-				stop()
-			case <-waiting.Done():
-			}
-		})
+	if len(news) > maxAwaited {
+		news, check = news[:maxAwaited], j.clock.After(j.options.EpochInterval)
 	}
 	j.shrinkBuffers()
 	j.status.report(activity.Resting)
 	defer j.status.report(activity.Working)
-	select {
-	case <-waiting.Done():
-	case <-check:
-		stop()
-	case <-j.idle.timer():
-		stop()
-	case <-j.logTime.timer():
-		stop()
-	case <-j.upstream.timer():
-		stop()
-	case <-j.readers.first:
-		stop()
-	case <-j.changes.timer():
-		stop()
-	case <-j.time.timer():
-		stop()
-	case <-j.quiet.timer():
-		stop()
-	case <-j.turn.woken():
+	const woken = 0
+	events := slices.Grow([]any{
+		woken: j.turn.woken(), ctx.Done(), check, j.idle.timer(), j.logTime.timer(), j.upstream.timer(), j.readers.first,
+		j.changes.timer(), j.time.timer(), j.quiet.timer(), j.account.budget.pressed(),
+	}, len(news))
+	for _, changed := range news {
+		events = append(events, changed)
+	}
+	if tick.Receive(events...) == woken {
 		j.quiet.hurry()
 		j.turn.end()
-		stop()
-	case <-j.account.budget.pressed():
-		stop()
 	}
-	all.Wait()
 	return ctx.Err()
 }
 

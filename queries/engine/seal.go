@@ -104,8 +104,15 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 
 // mustCommit reports whether the epoch has to be committed, however recent the last commit is.
 func (j *Job) mustCommit() bool {
-	return j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.changedBytes() > 0 || j.owesWhole() ||
-		j.deferral.isActive()
+	return j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.owesWhole() || j.deferral.isActive()
+}
+
+// longestExtension returns how long after a commit an epoch without output may stay open.
+func (j *Job) longestExtension() time.Duration {
+	if j.pace.isDue() {
+		return 0
+	}
+	return j.options.EpochInterval
 }
 
 // quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn

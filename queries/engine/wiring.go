@@ -98,6 +98,7 @@ func (j *Job) connectEpochs(c *Config) {
 	j.quiet.quietEnv = quietEnv{
 		commits: &j.commits, epoch: &j.epoch, saved: &j.store.saved, clock: j.clock, interval: j.quietInterval,
 		mustCommit: j.mustCommit, stateBytes: j.limits.stateBytes, describe: j.nextCheckpoint,
+		longest: j.longestExtension, changed: j.changedBytes,
 	}
 	j.status.statusEnv = statusEnv{
 		send: c.Report, plan: c.Plan, idle: &j.idle, rows: &j.epoch.rows, saved: &j.store.saved,
