@@ -46,6 +46,9 @@ func (a *Arrivals) Expect(buffered bool) {
 	a.queued = a.stale && (buffered || hasUnread(a.socket))
 }
 
+// HasNext reports whether the socket has bytes that have not been read. It returns false if the system cannot tell.
+func (a *Arrivals) HasNext() bool { return hasUnread(a.socket) }
+
 // Next returns when the request arrived whose first bytes have just been read.
 func (a *Arrivals) Next() time.Time {
 	now := time.Now()

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -48,6 +49,7 @@ type call struct {
 
 	requestMemory  gate.Account // the request, and what it is decoded and unpacked to
 	responseMemory gate.Account // the response, until the client has read it
+	overlapBytes   int64        // the part of requestMemory that is held until the response is written, see conn.makeRoom
 	unpacking      unpacking
 	lent           []*[]byte // from Server.buffers, with records of the response
 	separate       int       // memory of the records that are written from their own buffers
@@ -123,6 +125,15 @@ const (
 	workerBytes = 16 << 10 // the stack of a goroutine that calls the node
 )
 
+// growStack grows the stack of a new goroutine to workerBytes. Growing it later would copy and adjust every frame, which
+// takes a tenth of the time of a small request.
+//
+//go:noinline
+func growStack() {
+	var frame [workerBytes / 2]byte
+	runtime.KeepAlive(&frame)
+}
+
 // workers runs the parts of a request concurrently, like a sync.WaitGroup whose goroutines are charged to the request.
 type workers struct {
 	memory  *gate.Account
@@ -148,6 +159,7 @@ func (w *workers) Go(work func()) {
 				w.failure.CompareAndSwap(nil, new(fmt.Sprintf("%v\n%s", cause, debug.Stack())))
 			}
 		}()
+		growStack()
 		work()
 	})
 }

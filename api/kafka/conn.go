@@ -87,7 +87,7 @@ func (c *conn) request(size int) bool {
 		r.release()
 		return false
 	}
-	if (size > smallRequest || c.server.config.Node.Distant()) && c.overlap(r) {
+	if c.overlap(r, size) {
 		c.buffer = nil // a small request still refers to it
 		return true
 	}
@@ -188,7 +188,7 @@ func (r *call) respond(turn <-chan struct{}) bool {
 		return false
 	}
 	r.request = nil
-	r.requestMemory.Set(0) // a client that reads slowly holds only its response
+	r.requestMemory.Set(r.overlapBytes) // a client that reads slowly holds little more than its response
 	if out == nil {
 		return true
 	}

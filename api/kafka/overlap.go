@@ -2,10 +2,12 @@ package kafka
 
 import (
 	"cmp"
+	"crypto/tls"
 	"hash/maphash"
 	"math"
 	"sync"
 
+	"leat/api/gate"
 	"leat/codecs/recordbatch"
 	"leat/log/bus"
 )
@@ -13,6 +15,10 @@ import (
 // maxOverlapping is how many Produce requests of a connection are stored at the same time. Java's client has up to five
 // without an answer.
 const maxOverlapping = 5
+
+// maxOverlappingSmall replaces maxOverlapping for a small request while there is memory to spare. librdkafka sends one
+// for each partition, and these should share a raft commit.
+const maxOverlappingSmall = 128
 
 // maxOverlappedBatches is how many batches a request may have and still overlap with others.
 const maxOverlappedBatches = 1024
@@ -78,11 +84,35 @@ func (q *produceRequest) awaitQueued() {
 	}
 }
 
-// overlap answers a request in the background, if it is a Produce request. Its batches are put behind those of earlier
-// requests for the same partitions, see call.appendInOrder.
-func (c *conn) overlap(r *call) bool {
+// isPipelined reports whether a small request is likely to overlap with another one. A lone request is cheaper without
+// a goroutine of its own.
+func (c *conn) isPipelined() bool {
+	_, encrypted := c.Conn.(*tls.Conn) // TLS reads ahead, so the socket does not show the next request
+	return len(c.overlapping) > 0 || encrypted || c.server.config.Node.Distant() || c.arrivals.HasNext()
+}
+
+// makeRoom waits until a request of a size may overlap with the earlier ones.
+func (c *conn) makeRoom(r *call, size int) {
+	if size <= smallRequest && len(c.overlapping) >= maxOverlapping {
+		c.await(maxOverlappingSmall - 1)
+		// The limit on connections bounds the free bytes of only a few requests each, so this one gets none.
+		needed := int64(gate.FreeBytes + size + workerBytes)
+		taken := r.requestMemory.TakeSpare(needed)
+		if taken == needed {
+			r.overlapBytes = gate.FreeBytes + workerBytes
+			return
+		}
+		r.requestMemory.Give(taken)
+	}
+	c.await(maxOverlapping - 1)
+}
+
+// overlap answers a request in the background, if it is a Produce request and is not a lone small one. Its batches are
+// put behind those of earlier requests for the same partitions, see call.appendInOrder.
+func (c *conn) overlap(r *call, size int) bool {
+	c.forgetAnswered()
 	q, ok := r.request.(*produceRequest)
-	if !ok || len(q.batches) > maxOverlappedBatches {
+	if !ok || len(q.batches) > maxOverlappedBatches || size <= smallRequest && !c.isPipelined() {
 		return false
 	}
 	o := &overlapped{make(map[uint64]*progress), make(chan struct{})}
@@ -92,7 +122,7 @@ func (c *conn) overlap(r *call) bool {
 	if len(o.batches) < len(q.batches) { // it names a partition twice
 		return false
 	}
-	c.await(maxOverlapping - 1)
+	c.makeRoom(r, size)
 	var turn <-chan struct{}
 	if n := len(c.overlapping); n > 0 {
 		turn = c.overlapping[n-1].done
@@ -108,6 +138,7 @@ func (c *conn) overlap(r *call) bool {
 	c.overlapping = append(c.overlapping, o)
 	c.busy.Add(1)
 	go func() { // serve waits for done
+		growStack()
 		answered := r.respond(turn)
 		if turn != nil {
 			<-turn
@@ -126,6 +157,18 @@ func (c *conn) overlap(r *call) bool {
 // hashOf returns the hash of the partition of a batch.
 func (c *conn) hashOf(b *pending) uint64 {
 	return maphash.String(c.server.seed, b.topic) + uint64(b.partition)
+}
+
+// forgetAnswered removes the requests that have been answered from c.overlapping.
+func (c *conn) forgetAnswered() {
+	for len(c.overlapping) > 0 {
+		select {
+		case <-c.overlapping[0].done:
+			c.await(len(c.overlapping) - 1)
+		default:
+			return
+		}
+	}
 }
 
 // await waits until at most limit requests overlap.
