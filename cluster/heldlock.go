@@ -14,6 +14,7 @@ import (
 	"leat/cluster/transactions"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/iolock"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -39,7 +40,7 @@ type heldLock struct {
 	early  earlyPrepare
 
 	stopRenewing func() // returns when the renewals have stopped
-	ending       sync.Once
+	ending       iolock.Once
 
 	mu        sync.Mutex
 	sequences map[int32]int32 // the number of records that each partition has got

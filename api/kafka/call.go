@@ -16,6 +16,7 @@ import (
 	"leat/api/gate"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/iolock"
 )
 
 // call is a request with what its handler needs. For every call in the table, the connection checks the login, keeps
@@ -39,8 +40,8 @@ type call struct {
 	correlation int32
 	client      string // name that the client gives itself
 	request     kmsg.Request
-	password    []byte    // instead of a request, see login.raw
-	settled     sync.Once // see settleTopics
+	password    []byte      // instead of a request, see login.raw
+	settled     iolock.Once // see settleTopics
 
 	token       access.Digest
 	credentials *gate.Credentials           // that the token was checked against

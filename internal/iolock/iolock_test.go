@@ -31,3 +31,23 @@ func TestHoldersSleepOneAtATime(t *testing.T) {
 		}
 	})
 }
+
+func TestOnceLetsTimePass(t *testing.T) {
+	testenv.VirtualTime(t, func(t *testing.T) {
+		var once Once
+		var callers sync.WaitGroup
+		calls := 0
+		for range 3 {
+			callers.Go(func() {
+				once.Do(func() {
+					time.Sleep(time.Second)
+					calls++
+				})
+				if calls != 1 {
+					t.Errorf("Do has returned after %d calls", calls)
+				}
+			})
+		}
+		callers.Wait()
+	})
+}
