@@ -7,13 +7,16 @@ import (
 
 // compiler compiles the program of a decoder.
 type compiler struct {
-	width    int // columns of the decoder
-	deep     bool
-	texts    bool
-	programs map[*plan]*program    // programs that skip a record, for records that may contain themselves
-	seen     map[*plan]bool        // records for which code that skips them has been emitted once
-	branches map[question]*program // programs of union branches with requested values
-	pending  []func()              // functions that compile the programs that are still empty
+	width      int // columns of the decoder
+	deep       bool
+	texts      bool
+	masks      bool
+	validators validatorCompiler
+	validated  bool                  // a validator has the values for which steps are being emitted
+	programs   map[*plan]*program    // programs that skip a record, for records that may contain themselves
+	seen       map[*plan]bool        // records for which code that skips them has been emitted once
+	branches   map[question]*program // programs of union branches with requested values
+	pending    []func()              // functions that compile the programs that are still empty
 }
 
 // question identifies a program: it reads a value of p and sets the cells that t requests. Each tree belongs to one
@@ -36,7 +39,7 @@ func compile(p *plan, t *asked.Tree, width int) *program {
 		c.pending = c.pending[1:]
 		next()
 	}
-	main.texts = c.texts
+	main.texts, main.masks = c.texts, c.masks
 	return main
 }
 
@@ -194,17 +197,37 @@ func (c *compiler) record(pr *program, s scope, p *plan, t *asked.Tree) {
 		}
 		pr.emit(s, step{op: opEnter, col: -1, n: s.level + p.filled, x: &detail{idle: idle}})
 	}
+	unread := 0 // the first field without steps
 	for i := range p.fields {
 		f := &p.fields[i]
-		var ft *asked.Tree
-		if t != nil && !f.unread {
-			ft = t.Member(f.name)
+		ft := t.Member(f.name)
+		if ft == nil || f.unread {
+			continue
 		}
-		switch {
-		case !f.absent:
-			c.value(pr, s.field(f.name), f.p, ft)
-		case ft != nil:
+		c.unread(pr, s, p.fields[unread:i])
+		unread = i + 1
+		if f.absent {
 			pr.emit(s, step{op: opConst, col: -1, x: &detail{consts: c.constants(f, ft)}})
+		} else {
+			c.value(pr, s.field(f.name), f.p, ft)
+		}
+	}
+	c.unread(pr, s, p.fields[unread:])
+}
+
+// unread emits the steps for consecutive fields that no path requests.
+func (c *compiler) unread(pr *program, s scope, fields []planField) {
+	if !c.deep && !c.validated {
+		if v := c.validators.compile(fields); v != nil {
+			body := &program{}
+			pr.emit(s, step{op: opUnread, col: -1, n: s.level, x: &detail{validator: v, body: body}})
+			pr, s.level, c.masks, c.validated = body, 0, true, true
+			defer func() { c.validated = false }()
+		}
+	}
+	for i := range fields {
+		if f := &fields[i]; !f.absent {
+			c.value(pr, s.field(f.name), f.p, nil)
 		}
 	}
 }
@@ -220,11 +243,7 @@ func (c *compiler) constants(f *planField, t *asked.Tree) []constant {
 }
 
 func (c *compiler) union(pr *program, s scope, p *plan, t *asked.Tree, col int32) {
-	if len(p.branches) == 2 && (p.branches[0].wire == wireNull) != (p.branches[1].wire == wireNull) {
-		null := uint8(0)
-		if p.branches[1].wire == wireNull {
-			null = 1
-		}
+	if null, is := p.nullBranch(); is {
 		at := len(pr.steps)
 		pr.emit(s, step{op: opNullable, col: col, null: null})
 		c.value(pr, s, p.branches[1-null], t)

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/internal/asked"
 	"leat/codecs/internal/jsontext"
+	"leat/codecs/internal/utf8text"
 )
 
 var _ codecs.Decoder = (*Decoder)(nil)
@@ -40,12 +41,14 @@ const (
 // Not safe for concurrent use. It allocates only for invalid records, for decimals of more than 8 bytes, and while it
 // grows to the size of the batches.
 type Decoder struct {
-	main  *program
-	check *program // runs before main if main creates JSON text, so that no text is created for invalid records
-	width int
-	again asked.Repeated
-	free  int // idlePerRecord, or no limit for defaults
-	most  int // textPerRecord, or no limit for defaults
+	root    *plan
+	fitting bool // root comes from the schemas of a writer and a reader
+	main    *program
+	check   *program // runs before main if main creates JSON text, so that no text is created for invalid records
+	width   int
+	again   asked.Repeated
+	free    int // idlePerRecord, or no limit for defaults
+	most    int // textPerRecord, or no limit for defaults
 	machine
 }
 
@@ -53,13 +56,14 @@ type Decoder struct {
 type machine struct {
 	cols    []codecs.Column // of the batch being decoded
 	row     int
-	arena   []byte // JSON text and UUIDs of this batch
-	idle    int    // how many more idle values the record may have
-	longest int    // maximum text size of an object or array in this record
-	room    int    // maximum length of the arena for the current text
-	exact   bool   // see ParseExact
-	details bool   // see Decoder.KeepDetails
-	deepest int    // maximum nesting depth of the texts so far
+	mask    utf8text.Mask // of the current record; empty if validators must not be used
+	arena   []byte        // JSON text and UUIDs of this batch
+	idle    int           // how many more idle values the record may have
+	longest int           // maximum text size of an object or array in this record
+	room    int           // maximum length of the arena for the current text
+	exact   bool          // see ParseExact
+	details bool          // see Decoder.KeepDetails
+	deepest int           // maximum nesting depth of the texts so far
 	fault   fault
 	bad     []codecs.RowError
 }
@@ -82,6 +86,7 @@ func NewDecoder(s *Schema, paths []codecs.Path) *Decoder {
 func NewFittingDecoder(writer, reader *Schema, paths []codecs.Path) (d *Decoder, misfits []string) {
 	d, t := newDecoder(paths)
 	p, misfits := resolveWhatFits(writer.root, reader.root, t)
+	d.fitting = true
 	d.build(p, t)
 	return d, misfits
 }
@@ -94,6 +99,7 @@ func newDecoder(paths []codecs.Path) (*Decoder, *asked.Tree) {
 
 // build compiles the programs of d, which read values of p and set the cells that t requests.
 func (d *Decoder) build(p *plan, t *asked.Tree) {
+	d.root = p
 	if d.main = compile(p, t, d.width); d.main.texts {
 		d.check = compile(p, nil, 0)
 	}
@@ -124,12 +130,16 @@ func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	}
 	d.again.Fill(into.Cols)
 	d.cols = nil
+	d.mask.Drop()
 	return d.bad
 }
 
 // pass runs a program on a record and returns the index after it, -1 if it is invalid.
 func (d *Decoder) pass(pr *program, b []byte) int {
 	d.idle, d.longest = d.free+idlePerByte*len(b), d.most+textPerByte*len(b)
+	if pr.masks {
+		d.mask.Reset(b)
+	}
 	return d.run(pr, b, 0, 0)
 }
 

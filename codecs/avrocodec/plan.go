@@ -1,6 +1,10 @@
 package avrocodec
 
-import "leat/codecs"
+import (
+	"slices"
+
+	"leat/codecs"
+)
 
 // wire is the encoding of a value in a record.
 type wire uint8
@@ -112,6 +116,22 @@ func (p *plan) item(s codecs.Step) *plan {
 		return part
 	}
 	return p.items
+}
+
+// nullBranch returns the index of the null in a union of null and one other type. is is false for other unions.
+func (p *plan) nullBranch() (index uint8, is bool) {
+	if len(p.branches) != 2 || (p.branches[0].wire == wireNull) == (p.branches[1].wire == wireNull) {
+		return 0, false
+	}
+	if p.branches[1].wire == wireNull {
+		index = 1
+	}
+	return index, true
+}
+
+// refusesSymbol reports whether the reader's schema cannot represent some symbol of an enum.
+func (p *plan) refusesSymbol() bool {
+	return slices.ContainsFunc(p.symbols, func(s symbol) bool { return !s.ok })
 }
 
 // beyond is larger than the size of any record.

@@ -17,6 +17,7 @@ const (
 	opString
 	opDouble
 	opTexts    // strings behind each other: texts, or body to find out what is wrong with them
+	opUnread   // values that no path requests: validator, or body if that does not accept them
 	opNullable // a union of null and one other type: skips the next n steps if the value is null
 	opUnion    // runs one of branches
 	opLoop     // the items of an array or a map
@@ -40,12 +41,13 @@ type step struct {
 
 // detail has the additional operands of the less frequent instructions.
 type detail struct {
-	body     *program
-	branches []*program
-	plan     *plan
-	consts   []constant
-	texts    []text
-	builder  *packed.Builder
+	body      *program
+	branches  []*program
+	plan      *plan
+	consts    []constant
+	texts     []text
+	validator validator
+	builder   *packed.Builder
 
 	// of a loop
 	isMap    bool
@@ -85,4 +87,5 @@ type program struct {
 	where []string // the field of each step, for messages
 	fence int      // no jump leads to a step after this index
 	texts bool     // of a main program: it or a program that it runs creates JSON text
+	masks bool     // the same for validators, which need machine.mask
 }

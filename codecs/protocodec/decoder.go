@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/internal/asked"
+	"leat/codecs/internal/utf8text"
 )
 
 var _ codecs.Decoder = (*Decoder)(nil)
@@ -20,6 +21,7 @@ const (
 	// fillPerByte for each byte of the record.
 	fillPerRecord = 1 << 18
 	fillPerByte   = 128
+	fillPerField  = 8 // each field of a message is charged with it, in addition to its default
 
 	// The maximum length of one object or array as JSON text is textPerRecord bytes, plus textPerByte for each byte of
 	// the record. The limit exists because the names of fields and enum values can be a thousand times as long as their
@@ -47,6 +49,7 @@ type Decoder struct {
 	root  *message
 	width int
 	again asked.Repeated
+	masks bool // see compiler.masks
 	machine
 }
 
@@ -55,9 +58,10 @@ type machine struct {
 	cols   []codecs.Column // columns of the current batch
 	row    int
 	record []byte
-	arena  []byte // JSON text of this batch
-	fill   int    // remaining limit for the default values of the record, in bytes
-	stamp  uint64 // number of the current record
+	mask   utf8text.Mask // of the record; empty if skipUnread must not be used
+	arena  []byte        // JSON text of this batch
+	fill   int           // remaining limit for the default values of the record, in bytes
+	stamp  uint64        // number of the current record
 	once   []uint64
 	twice  bool // the record repeats a message or has several fields of a oneof, which main does not support
 	fault  fault
@@ -92,7 +96,7 @@ func NewDecoder(m *Message, paths []codecs.Path) *Decoder {
 	defer m.built.mu.Unlock()
 	c := compiler{programs: m.built.programs}
 	d.main = c.compile(m.root, fast)
-	d.once = make([]uint64, c.slots)
+	d.once, d.masks = make([]uint64, c.slots), c.masks
 	return d
 }
 
@@ -126,7 +130,12 @@ func (d *Decoder) one(b []byte) bool {
 	d.record, d.occurrences, d.heads = b, d.occurrences[:0], d.heads[:0]
 	d.fill = fillPerRecord + fillPerByte*len(b)
 	d.main.setDefaults(&d.machine)
-	if d.run(d.main, b, 0, 0, 1) < 0 {
+	if d.masks {
+		d.mask.Reset(b)
+	}
+	end := d.run(d.main, b, 0, 0, 1)
+	d.mask.Drop()
+	if end < 0 {
 		return false
 	}
 	if d.root.needs {

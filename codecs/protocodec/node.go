@@ -165,7 +165,7 @@ func (b *builder) build(d protoreflect.MessageDescriptor) *message {
 		m.fields = append(m.fields, f)
 		m.byJSONName[fd.TextName()] = i // for a group, the name of its type
 		m.byJSONName[fd.JSONName()] = i
-		m.fill += 8 + len(f.text)
+		m.fill += fillPerField + len(f.text)
 		if f.text != nil {
 			m.fill += len(f.key)
 		}

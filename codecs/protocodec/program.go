@@ -60,12 +60,13 @@ const (
 
 // action is the action of a program for one tag.
 type action struct {
-	op    op
-	wire  wireType // wire type of a single value
-	col   int32    // column to set, or -1
-	once  int32    // index in machine.once, for fields of which only one may occur, and once; or -1
-	field *field
-	sub   *program
+	op     op
+	unread unreadOp
+	wire   wireType // wire type of a single value
+	col    int32    // column to set, or -1
+	once   int32    // index in machine.once, for fields of which only one may occur, and once; or -1
+	field  *field
+	sub    *program
 }
 
 // program validates the fields of a message and sets the requested cells. The cells are only correct if no requested
@@ -73,11 +74,14 @@ type action struct {
 // machine.twice.
 type program struct {
 	msg      *message
-	byByte   [128]int32 // index of the action plus 1 for a tag of one byte; 0 if there is none
-	small    []int32    // the same for other tags below smallTags
+	byByte   [128]int32    // index of the action plus 1 for a tag of one byte; 0 if there is none
+	unread   [256]unreadOp // by the first byte of a tag
+	small    []int32       // the same for other tags below smallTags
 	byTag    map[uint32]int32
 	actions  []action
 	defaults []constant
+
+	onlyValidates bool // no path leads into the message
 }
 
 // smallTags is greater than the tags of all field numbers below 256.
@@ -104,6 +108,7 @@ func (pr *program) setDefaults(m *machine) {
 type compiler struct {
 	programs map[*message]*program // programs that only validate, shared by all decoders of a schema
 	slots    int32
+	masks    bool // some program has an unreadMessage, which needs machine.mask
 }
 
 // compile returns the program for messages of type m. w has the requested columns, or is nil if there are none.
@@ -111,7 +116,7 @@ func (c *compiler) compile(m *message, w *asked.Tree) *program {
 	if w == nil && c.programs[m] != nil {
 		return c.programs[m]
 	}
-	pr := &program{msg: m, byTag: map[uint32]int32{}}
+	pr := &program{msg: m, byTag: map[uint32]int32{}, onlyValidates: w == nil}
 	if w == nil {
 		c.programs[m] = pr
 	}
@@ -139,6 +144,7 @@ func (c *compiler) compile(m *message, w *asked.Tree) *program {
 			}
 			a.sub = c.compile(f.msg, inside)
 		}
+		c.masks = c.masks || a.unreadOp() == unreadMessage
 		pr.add(f.number<<3|uint32(f.wire), a)
 		if f.packable() {
 			a.op = opPackedVarint
@@ -188,11 +194,12 @@ func (f *field) op() op {
 }
 
 func (pr *program) add(tag uint32, a action) {
+	a.unread = a.unreadOp()
 	pr.actions = append(pr.actions, a)
 	n := int32(len(pr.actions))
 	switch {
 	case tag < 128:
-		pr.byByte[tag] = n
+		pr.byByte[tag], pr.unread[tag] = n, a.unread
 	case tag < smallTags:
 		for len(pr.small) <= int(tag) {
 			pr.small = append(pr.small, 0)

@@ -18,6 +18,7 @@ func (f *field) isString() bool { return f.kind == protoreflect.StringKind }
 func (m *machine) run(pr *program, b []byte, i int, group uint32, depth int) int {
 	for i < len(b) {
 		var a *action
+		tag := i
 		if c := b[i]; c < 0x80 && pr.byByte[c] > 0 {
 			a = &pr.actions[pr.byByte[c]-1]
 			i++
@@ -64,6 +65,12 @@ func (m *machine) run(pr *program, b []byte, i int, group uint32, depth int) int
 				}
 			}
 		default:
+			if a.unread == unreadMessage && len(m.mask) > 0 && group == 0 {
+				if end := m.skipUnread(pr, b, tag, depth); end >= 0 {
+					i = end
+					continue
+				}
+			}
 			i = m.rare(a, b, i, depth)
 		}
 		if i < 0 {

@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// MaxEscapeBytes is the most JSON text that one byte of a string needs, as in \u001f.
+const MaxEscapeBytes = 6
+
 // AppendPlain appends text in quotation marks, if all of it is ASCII and nothing has to be escaped. Otherwise it
 // returns false, and dst with its old length.
 func AppendPlain(dst, text []byte) ([]byte, bool) {

@@ -8,6 +8,9 @@ const (
 	detailOpen   = "\n\t\r\r" // no formatter writes this
 	detailDigits = " \t\n"
 	detailClose  = "\r\t"
+
+	// MaxDetailBytes is the size of the longest mark. A uint64 has up to 41 digits in base 3.
+	MaxDetailBytes = len(detailOpen) + 41 + len(detailClose)
 )
 
 // AppendDetail appends the mark of a detail, or nothing if it is 0.

@@ -45,3 +45,19 @@ func Long(b []byte, i int) (uint64, int) {
 
 // Unzigzag decodes a signed integer. ZigZag encoding maps numbers with a small absolute value to small unsigned ones.
 func Unzigzag(v uint64) int64 { return int64(v>>1) ^ -int64(v&1) }
+
+// Clear is like Long, but returns only the index after the integer. It sets the bytes of the integer to 0 in dst, which
+// is a copy of b.
+func Clear(dst, b []byte, i int) (next int) {
+	if len(b)-i >= 8 {
+		x := binary.LittleEndian.Uint64(b[i:])
+		if stop := ^x & 0x8080808080808080; stop != 0 {
+			binary.LittleEndian.PutUint64(dst[i:], x&^(stop^(stop-1)))
+			return i + bits.TrailingZeros64(stop)>>3 + 1
+		}
+	}
+	if _, next = Long(b, i); next >= 0 {
+		clear(dst[i:next])
+	}
+	return next
+}
