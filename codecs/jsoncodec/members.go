@@ -51,15 +51,17 @@ const (
 )
 
 // readMembersAnywhere is readMembers for processors without vector instructions. It reads members from b[i] on, as long
-// as they match places[at] and the following places and their values are ASCII strings without escapes. It returns the
-// number n of members that it has written to found, and where it stopped: the index next in b, and the place.
-func readMembersAnywhere(b []byte, i int, places []place, at int, found *found) (n, next, place int, end ending) {
-	for ; at < len(places); at++ {
-		p := &places[at]
-		if !p.begins(b, i) {
+// as their names are those of o.places[at:] in the same order and their values are ASCII strings without escapes. It
+// returns the number n of members that it has written to found, and where it stopped: the index next in b, and the
+// place.
+func readMembersAnywhere(b []byte, i int, o *order, at int, found *found) (n, next, place int, end ending) {
+	for ; at < len(o.places); at++ {
+		k := o.next(b, i, at)
+		if k < 0 {
 			break
 		}
-		i += p.size
+		p := &o.places[k]
+		at, i = k, i+p.size
 		if i >= len(b) || b[i] != '"' || p.act == stopAt {
 			return n, i, at, beforeValue
 		}
@@ -81,11 +83,12 @@ func readMembersAnywhere(b []byte, i int, places []place, at int, found *found) 
 
 // known decodes the members of an object from b[i] on, as long as they match the remembered ones from position at on.
 func (d *Decoder) known(b []byte, i int, n *node, at int) (next, place int, end ending) {
+	n.order.forgetIfStale()
 	var count int
 	if d.vectors {
-		count, i, at, end = readMembers(b, i, n.order.places, at, &d.found)
+		count, i, at, end = readMembers(b, i, &n.order, at, &d.found)
 	} else {
-		count, i, at, end = readMembersAnywhere(b, i, n.order.places, at, &d.found)
+		count, i, at, end = readMembersAnywhere(b, i, &n.order, at, &d.found)
 	}
 	d.keep(b, d.found[:count])
 	return i, at, end

@@ -16,12 +16,11 @@ var hasVectors = cpu.X86.HasAVX2 && cpu.X86.HasBMI1
 
 // readMembers is like readMembersAnywhere, but uses vector instructions. It also reads short numbers, true, false and
 // null, and skips arrays of strings.
-func readMembers(b []byte, i int, places []place, at int, found *found) (n, next, place int, end ending) {
-	if at >= len(places) || i >= len(b) {
+func readMembers(b []byte, i int, o *order, at int, found *found) (n, next, place int, end ending) {
+	if at >= len(o.places) || i >= len(b) {
 		return 0, i, at, beforeName
 	}
-	p := unsafe.SliceData(places)
-	return readVectors(&b[0], len(b), i, p, at, len(places), found)
+	return readVectors(&b[0], len(b), i, unsafe.SliceData(o.places), at, len(o.places), found, &o.misses)
 }
 
 // readVectors implements readMembers for size bytes at b and count places. It may read beyond the last byte, up to the
@@ -30,7 +29,9 @@ func readMembers(b []byte, i int, places []place, at int, found *found) (n, next
 // It depends on the sizes of the types place and member.
 //
 //go:noescape
-func readVectors(b *byte, size, i int, places *place, at, count int, found *found) (n, next, place int, end ending)
+func readVectors(
+	b *byte, size, i int, places *place, at, count int, found *found, misses *int,
+) (n, next, place int, end ending)
 
 // readOpenings reads members of all records from next on, as long as each has the name of its place, and a value that
 // readVectors reads, or such a number with a minus sign. A comma has to follow the value, and a closing brace that of

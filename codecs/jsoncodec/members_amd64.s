@@ -4,7 +4,7 @@
 // readVectors and readOpenings read members of JSON records with AVX2; members_amd64.go says which. At any other text they
 // stop and return its position, and the Go code continues there.
 //
-// They write only to found, to the openings, and to last, general and beyond of a place, all owned by the caller.
+// They write only to found, to misses, to the openings, and to last, general and beyond of a place, all owned by the caller.
 // They count a member only once its whole value has been read. They load many bytes at once, also beyond the end of the
 // text, but never from a page of memory that has no byte of a record.
 
@@ -134,14 +134,14 @@ moved: \
 	IMUL3Q       $100000000, temporary, temporary; \
 	ADDQ         temporary, AX
 
-// func readVectors(b *byte, size, i int, places *place, at, count int, found *found) (n, next, place int, end ending)
+// func readVectors(b *byte, size, i int, places *place, at, count int, found *found, misses *int) (n, next, place int, end ending)
 //
 // Where a value ends is taken from the length of the one in the record before, if that is the same: the
 // processor goes on with the next member while it still compares the lengths.
 //
 // SI is where the text is read, R12 its end, R8 the last place from which reach bytes can be read. R9 is
 // the place, R11 the end of the places, DI where the next member goes.
-TEXT ·readVectors(SB), NOSPLIT, $0-88
+TEXT ·readVectors(SB), NOSPLIT, $0-96
 	MOVQ    b+0(FP), R13
 	MOVQ    size+8(FP), R12
 	ADDQ    R13, R12
@@ -170,7 +170,9 @@ name:
 	VPMOVMSKB Y0, AX
 	NOTQ      AX
 	TESTQ     place_mask(R9), AX
-	JNZ       atName
+	JNZ       absent
+
+named:
 	MOVQ      place_size(R9), DX
 	ADDQ      DX, SI
 	CMPQ      SI, R12
@@ -222,29 +224,50 @@ passed:                          // the value, which ends at BX
 
 	JMP  atName
 
+absent:                          // the record may lack optional members, so try the next places
+	VMOVDQU (SI), Y1
+	MOVQ    R9, DX
+	MOVL    $const_maxAbsent, CX
+
+later:
+	ADDQ      $place__size, DX
+	CMPQ      DX, R11
+	JEQ       atName
+	DECL      CX
+	JLT       atName
+	VPCMPEQB  place_head(DX), Y1, Y0
+	VPMOVMSKB Y0, AX
+	NOTQ      AX
+	TESTQ     place_mask(DX), AX
+	JNZ       later
+	MOVQ      DX, R9
+	MOVQ      misses+56(FP), DX
+	INCQ      (DX)
+	JMP       named
+
 cutOff:                          // the record ends in the name
 	SUBQ DX, SI
 
 atName:
-	MOVQ $const_beforeName, end+80(FP)
+	MOVQ $const_beforeName, end+88(FP)
 	JMP  done
 
 atValue:
-	MOVQ $const_beforeValue, end+80(FP)
+	MOVQ $const_beforeValue, end+88(FP)
 	JMP  done
 
 behind:
-	MOVQ $const_behindValue, end+80(FP)
+	MOVQ $const_behindValue, end+88(FP)
 
 done:
 	SUBQ found+48(FP), DI
 	SHRQ $5, DI                  // member__size
-	MOVQ DI, n+56(FP)
+	MOVQ DI, n+64(FP)
 	SUBQ R13, SI
-	MOVQ SI, next+64(FP)
+	MOVQ SI, next+72(FP)
 	SUBQ places+24(FP), R9
 	SHRQ $7, R9                  // place__size
-	MOVQ R9, place+72(FP)
+	MOVQ R9, place+80(FP)
 	VZEROUPPER
 	RET
 

@@ -156,7 +156,7 @@ func TestRecordsStayWithVectors(t *testing.T) {
 	if !d.closed {
 		t.Errorf("readOpenings has read only %d members", d.opened)
 	}
-	if n, _, at, end := readMembers(batch[0], 1, d.root.order.places, 0, &d.found); n != 2 || at != 3 || end != behindValue {
+	if n, _, at, end := readMembers(batch[0], 1, &d.root.order, 0, &d.found); n != 2 || at != 3 || end != behindValue {
 		t.Errorf("readMembers has returned %d members, and has stopped at place %d with %d", n, at, end)
 	}
 }

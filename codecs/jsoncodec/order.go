@@ -11,8 +11,10 @@ const (
 	maxNameBytes = 52  // maximum length of the remembered text of a member name
 	headBytes    = 32  // maximum length of the text that readMembers can compare
 	maxSearched  = 32  // maximum number of places that are compared with a name
+	maxAbsent    = 8   // maximum number of consecutive places that readMembers passes because a record lacks them
 	maxInserted  = 64  // number of places from which a new name replaces another one
 	staleMisses  = 8   // number of misses for each place after which an order is learned again
+	maxDoublings = 5   // how often that number may double
 )
 
 // order has the member names of an object in the order of earlier records, because the next record most likely has the
@@ -22,9 +24,10 @@ const (
 // If members are optional, the order has the names of several records. It is forgotten after many misses, so that the
 // names of a rare record do not slow down the others for long.
 type order struct {
-	places []place
-	taken  int // number of places whose act is take
-	misses int // number of names that were not at the expected place
+	places    []place
+	taken     int   // number of places whose act is take
+	misses    int   // number of names that were not at the expected place
+	doublings uint8 // of staleMisses
 }
 
 // place has the remembered text of a member name: everything after the preceding brace or comma, up to and including
@@ -58,12 +61,28 @@ func (p *place) begins(b []byte, i int) bool {
 	return len(b)-i >= p.size && string(b[i:i+p.size]) == string(p.text[:p.size])
 }
 
+// forgetIfStale forgets the names after many misses. Each time it allows twice as many, because learning optional
+// members again gains nothing.
+func (o *order) forgetIfStale() {
+	if o.misses>>o.doublings > staleMisses*len(o.places) {
+		*o = order{places: o.places[:0], doublings: min(o.doublings+1, maxDoublings)}
+	}
+}
+
+// next returns the position of the name at b[i] if it is at or one of the maxAbsent following ones, else -1.
+func (o *order) next(b []byte, i, at int) int {
+	for k := at; k < min(len(o.places), at+1+maxAbsent); k++ {
+		if o.places[k].begins(b, i) {
+			o.misses += min(k-at, 1)
+			return k
+		}
+	}
+	return -1
+}
+
 // find returns the place of the name at b[i] and its position, or nil. It tries the position at, then the following
 // ones, and then the first ones.
 func (o *order) find(b []byte, i, at int) (*place, int) {
-	if o.misses > staleMisses*len(o.places) {
-		*o = order{places: o.places[:0]}
-	}
 	if len(b)-i < 2 {
 		return nil, 0
 	}

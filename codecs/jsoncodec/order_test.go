@@ -151,3 +151,21 @@ func TestOrderSettles(t *testing.T) {
 		t.Errorf("learnt %s, want %s", got, want)
 	}
 }
+
+func TestAbsentMembersArePassed(t *testing.T) {
+	t.Parallel()
+	for _, vectors := range []bool{false, hasVectors} {
+		paths := codecstest.Paths(t, "a", "c", "d")
+		d := New(paths)
+		d.vectors = vectors
+		checkAgainstOracle(t, d, paths, [][]byte{[]byte(`{"a":"1","b":"2","c":"3","d":"4"}`)})
+		var cells codecs.Columns
+		cells.Reset(1, len(paths))
+		d.cols, d.row = cells.Cols, 0
+		// An allocation of this size begins a page. The assembly would stop near the end of one.
+		record := append(make([]byte, 0, 16*pageBytes), `{"b":"2","d":"4"}`...)
+		if next, at, end := d.known(record, 1, &d.root, 0); next != len(record)-1 || at != 3 || end != behindValue {
+			t.Errorf("vectors %v: it stops at byte %d and place %d", vectors, next, at)
+		}
+	}
+}
