@@ -27,7 +27,7 @@ func (t *Type) Decimals(v Value) Value {
 
 // IsDecimalText is a quick test of a number in JSON. If it is true, the text is also that of the number as a Decimal.
 func IsDecimalText(text string) bool {
-	return len(text) <= decimal.MaxWhole && !strings.ContainsAny(text, "eE") &&
+	return len(text) <= decimal.MaxWhole && strings.IndexByte(text, 'e') < 0 && strings.IndexByte(text, 'E') < 0 &&
 		(text[0] != '-' || strings.Trim(text, "-0.") != "")
 }
 

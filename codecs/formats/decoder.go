@@ -45,6 +45,8 @@ type writer struct {
 	columns codecs.Columns
 	written *codecs.Type // see codecs.ExactDecoder
 
+	safeBytes func() int // see codecs.SafeDecoder; nil if it is unknown
+
 	messages *messages // for a registered Protobuf schema: each record has the index of its message type
 	foreign  *foreign  // nil for schemas of the topic
 }
@@ -95,7 +97,7 @@ func (d *decoder) newFieldWriter(s *schema, what string) *writer {
 	} else if d.format.details {
 		codecs.KeepDetails(dec)
 	}
-	return &writer{decoder: dec, schema: s}
+	return &writer{decoder: dec, schema: s, safeBytes: lazySafeBytes(dec)}
 }
 
 // note adds the misfits of a schema to d.misfits.

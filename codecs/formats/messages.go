@@ -85,7 +85,7 @@ func (m *messages) newWriter(t *protocodec.Message) *writer {
 	if d.format.details {
 		codecs.KeepDetails(fields)
 	}
-	return &writer{decoder: d.withTypes(fields, false, t.Name())}
+	return &writer{decoder: d.withTypes(fields, false, t.Name()), safeBytes: lazySafeBytes(fields)}
 }
 
 // versionOf returns the type whose field names and extensions apply to records of t, or nil. That is the message of the

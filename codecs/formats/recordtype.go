@@ -112,7 +112,7 @@ func (d *decoder) newWriter(s *schema, what string) *writer {
 		return &writer{refused: codecs.OtherMessage}
 	case isUnion && d.format.filters:
 		selected := d.newFieldWriter(s.withBranch(branch), what)
-		w = &writer{written: selected.written}
+		w = &writer{written: selected.written, safeBytes: selected.safeBytes}
 		w.decoder = &branchDecoder{selected: selected, branch: branch, branches: len(names)}
 	default:
 		w = d.newFieldWriter(s, what)

@@ -14,6 +14,7 @@ import (
 	"leat/internal/fault"
 	"leat/operators"
 	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
 )
 
 // format resolves the format of a source.
@@ -97,13 +98,21 @@ func (c *catalog) addFault(at *spec.Node, err error) {
 }
 
 // Decoder returns a new decoder for the source's records. The second result is the same decoder if it has to be
-// prepared for each batch, otherwise nil.
+// prepared for each batch, otherwise nil. Rows that the first filter of the query drops may have wrong cells.
 func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) {
+	if s.prefilter != nil {
+		return s.prefilteredDecoder()
+	}
 	return s.DecoderOf(s.DecodedPaths())
 }
 
 // DecoderOf makes a decoder for other members of the records.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
+	return s.decoderWith(paths, codecs.Prefilter{})
+}
+
+// decoderWith is like DecoderOf. p is for the conversion of the columns of SQL, and may be zero.
+func (s *Source) decoderWith(paths []codecs.Path, p codecs.Prefilter) (codecs.Decoder, codecs.FramedDecoder) {
 	var d codecs.Decoder
 	var framed codecs.FramedDecoder
 	plain := func(read []codecs.Path) (rows codecs.Decoder) {
@@ -112,7 +121,7 @@ func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDe
 	}
 	switch {
 	case s.convertsColumns():
-		d = s.sqlTable.Decoding(plain, paths, s.columnZone)
+		d = sqltable.Prefiltered(s.sqlTable.Decoding(plain, paths, s.columnZone), p)
 	case s.exactPaths() != nil:
 		d = s.sqlTable.Exact(plain(paths), paths)
 	default:

@@ -40,7 +40,9 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 		s.position(order)
 		for _, from := range s.sources {
 			from.planPacking(s)
-			s.Sources = append(s.Sources, from.describe())
+			described := from.describe()
+			described.prefilter = from.planPrefilter(s, &described)
+			s.Sources = append(s.Sources, described)
 		}
 	}
 	return newPlan(stages, sinks), nil

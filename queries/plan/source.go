@@ -55,6 +55,7 @@ type Source struct {
 	index        int // in Plan.Sources
 	topic        bus.Topic
 	packedPaths  []codecs.Path        // see DecodedPaths
+	prefilter    *prefilter           // nil if there is none
 	keyFormat    recordkey.Format     // nil = the record keys have no schemas
 	described    *spec.SourceTable    // nil unless a source owns the topic
 	sqlTable     *sqltable.Definition // nil unless "sql" reads it

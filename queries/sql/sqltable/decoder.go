@@ -130,12 +130,16 @@ func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	undecoded := d.plain.Decode(values, into)
 	d.bad = append(d.bad[:0], undecoded...)
 	for i := range d.columns {
-		d.convert(&d.columns[i], &into.Cols[d.columns[i].cells], undecoded)
+		d.convert(&d.columns[i], &into.Cols[d.columns[i].cells], undecoded, nil)
 	}
-	if len(d.bad) == len(undecoded) {
-		return d.bad
+	return d.finish(into, undecoded)
+}
+
+// finish returns the errors of a batch, after all its columns have been converted.
+func (d *decoder) finish(cells *codecs.Columns, undecoded []codecs.RowError) []codecs.RowError {
+	if len(d.bad) > len(undecoded) {
+		d.bad = firstOfEachRow(d.bad, cells)
 	}
-	d.bad = firstOfEachRow(d.bad, into)
 	return d.bad
 }
 
@@ -150,16 +154,21 @@ func firstOfEachRow(bad []codecs.RowError, rows *codecs.Columns) []codecs.RowErr
 	return bad
 }
 
-// convert converts the cells of one column, except in the rows that could not be decoded.
-func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codecs.RowError) {
+// convert converts the cells of one column, except in the rows that could not be decoded. Those of dropped rows may
+// only be checked. dropped may be empty.
+func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codecs.RowError, dropped []bool) {
 	c.texts = c.texts[:0]
 	usual, half := c.usual()
+	quick := c.quickType()
 	for row, kind := range cells.Kinds {
 		if usual.Has(kind) && (half == 0 || cells.Nums[row]+half < 2*half) {
 			if kind < codecs.String && cells.Strs[row] != "" && c.Type.Base != sqltype.JSONB &&
 				cells.Value(row).Detail() == 0 {
 				cells.Strs[row] = "" // the notation of a number
 			}
+			continue
+		}
+		if quick != notQuick && c.convertQuickly(quick, cells, row, row < len(dropped) && dropped[row]) {
 			continue
 		}
 		for len(undecoded) > 0 && undecoded[0].Row < row {

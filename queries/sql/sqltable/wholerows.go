@@ -215,6 +215,6 @@ func (w *wholeDecoder) compute(c *computedColumn, values [][]byte, undecoded []c
 	}
 	slices.SortFunc(failed, func(a, b codecs.RowError) int { return a.Row - b.Row })
 	w.checker.bad = w.checker.bad[:0]
-	w.checker.convert(&c.conversion, cells, failed)
+	w.checker.convert(&c.conversion, cells, failed, nil)
 	w.bad = append(w.bad, w.checker.bad...)
 }
