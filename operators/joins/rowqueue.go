@@ -86,7 +86,9 @@ func (q *rowQueue) sort() {
 	case q.mixedOffsets, q.mixedTimes && len(added) < radixRows:
 		slices.SortFunc(added, func(a, b waitingRow) int { return a.compare(&b) })
 	case q.mixedTimes:
-		q.sortByTime(added)
+		q.moved = headroom.Grow(q.moved[:0], len(added))[:len(added)]
+		copy(added, sortByTime(added, q.moved))
+		q.releaseMoved()
 	}
 	q.mixedTimes, q.mixedOffsets = false, false
 	old := q.new - 1
@@ -110,8 +112,9 @@ func (q *rowQueue) sort() {
 const radixRows = 48
 
 // sortByTime sorts rows by event time, and keeps the order of those with the same time. It is a radix sort that visits
-// only the bytes in which the distances from the earliest time differ. These are usually one or two.
-func (q *rowQueue) sortByTime(rows []waitingRow) {
+// only the bytes in which the distances from the earliest time differ. These are usually one or two. The result is
+// either rows or buffer, which has the same length.
+func sortByTime(rows, buffer []waitingRow) []waitingRow {
 	earliest := rows[0].t
 	for i := range rows {
 		earliest = min(earliest, rows[i].t)
@@ -120,16 +123,14 @@ func (q *rowQueue) sortByTime(rows []waitingRow) {
 	for i := range rows {
 		bits |= uint64(rows[i].t - earliest)
 	}
-	q.moved = headroom.Grow(q.moved[:0], len(rows))[:len(rows)]
-	from, to := rows, q.moved
+	from, to := rows, buffer
 	for shift := 0; bits>>shift != 0; shift += 8 {
 		if byte(bits>>shift) != 0 {
 			distribute(to, from, earliest, shift)
 			from, to = to, from
 		}
 	}
-	copy(rows, from)
-	q.releaseMoved()
+	return from
 }
 
 // distribute copies rows in the order of one byte of their distance from a time. It keeps the order of rows for which

@@ -1,6 +1,9 @@
 package joins
 
-import "leat/dataflow"
+import (
+	"leat/dataflow"
+	"leat/internal/headroom"
+)
 
 // gather puts the new rows of all partitions in their order.
 func (o *owner) gather() {
@@ -39,18 +42,22 @@ func (o *owner) dropGone(s *share, before dataflow.Time) {
 	q.rows, q.new = kept, len(kept)
 }
 
-// takenRows is about how many rows of a partition are merged with those of the others at a time. It keeps the buffers
-// in the processor's cache when a large window closes.
-const takenRows = 1024
+// About takenRows of a partition are merged with those of the others at a time, and fewer if that would be more than
+// mergedRows. This keeps the buffers in the processor's cache when a large window closes.
+const takenRows, mergedRows = 1024, 16 << 10
+
+// radixRuns is the number of runs from which sorting their rows is quicker than merging them in pairs.
+const radixRuns = 8
 
 // take moves the waiting rows before arrived to the lists.
 func (o *owner) take(arrived dataflow.Time) {
+	taken := min(takenRows, max(16, mergedRows/max(1, len(o.shares))))
 	for side := range o.sides {
 		for before := dataflow.MinTime; before < arrived; {
 			before = arrived
 			for _, s := range o.shares {
-				if rows := s.waiting.all(); s.side == side && len(rows) > takenRows {
-					before = min(before, max(rows[takenRows].t, rows[0].t.Plus(1)))
+				if rows := s.waiting.all(); s.side == side && len(rows) > taken {
+					before = min(before, max(rows[taken].t, rows[0].t.Plus(1)))
 				}
 			}
 			o.takeSide(side, before)
@@ -105,8 +112,21 @@ func overlap(runs [][]waitingRow) bool {
 
 // mergeRuns merges the sorted runs into one. Of rows with equal times, those of earlier runs come first.
 func (o *owner) mergeRuns() {
+	rows := 0
+	for _, run := range o.runs {
+		rows += len(run)
+	}
+	if len(o.runs) >= radixRuns && rows >= radixRows {
+		all := headroom.Grow(o.merged[0][:0], rows)
+		for _, run := range o.runs {
+			all = append(all, run...)
+		}
+		o.merged[0], o.merged[1] = all, headroom.Grow(o.merged[1][:0], rows)[:rows]
+		o.runs = append(o.runs[:0], sortByTime(all, o.merged[1]))
+		return
+	}
 	for turn := 0; len(o.runs) > 1; turn++ {
-		to := o.merged[turn%2][:0]
+		to := headroom.Grow(o.merged[turn%2][:0], rows)
 		runs := o.runs[:0]
 		for k := 0; k < len(o.runs); k += 2 {
 			from := len(to)

@@ -191,6 +191,9 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	if j.plan.Unnests {
 		j.options.BatchRows = min(j.options.BatchRows, unnestedBatchRows)
 	}
+	if waits, _ := j.plan.Waits(); waits && len(j.plan.Sources) > 1 {
+		j.options.BatchRows = min(j.options.BatchRows, max(minJoinedBatchRows, waitingRows/max(1, partitions)))
+	}
 	j.pace.lastCommit = j.clock.Now()
 	j.measured = j.pace.lastCommit
 	err := j.run(work)

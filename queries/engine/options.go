@@ -77,6 +77,10 @@ const (
 // unnestedBatchRows is how many records a batch has at most if each may give many rows.
 const unnestedBatchRows = 512
 
+// A join keeps a batch of each partition until the watermark has passed it. So with many partitions the batches are
+// smaller: all of them together have about waitingRows, and each has at least minJoinedBatchRows.
+const waitingRows, minJoinedBatchRows = 64 << 10, 512
+
 func (o Options) withDefaults(partitions int) Options {
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	setDefault(&o.BatchRows, 4096)
