@@ -92,7 +92,7 @@ func (j *Job) build(ctx context.Context) error {
 		j.parallel = 1
 	}
 	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.flow.sources.readers}
-	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random}
+	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random, options: &j.options}
 	j.idle = idleDetector{
 		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
 		mirrors: j.mirrors, openedMs: j.clock.Now().UnixMilli(),

@@ -12,9 +12,10 @@ const maxSkipped = 64
 // state stays small, unless another one has waited too long.
 type scheduler struct {
 	*sources
-	topics Topics
-	random *rand.Rand // nil: by watermark
-	picked []int
+	topics  Topics
+	random  *rand.Rand // nil: by watermark
+	options *Options
+	picked  []int
 	// waiting: a source has rows and has not been picked.
 	waiting bool
 }
@@ -23,11 +24,19 @@ type scheduler struct {
 // nothing to read. With onlyLowest, sources ahead of the watermark of the query wait, because
 // their rows would add to the state without closing a window.
 func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
-	if err := s.findReady(onlyLowest); err != nil {
-		return nil, err
+	// Live traffic leaves a few records in each of many partitions. Looking at all of them again for each step would
+	// take quadratic time.
+	rows := s.findReady(onlyLowest)
+	if rows == 0 || rows > s.options.BatchRows {
+		if err := s.refresh(); err != nil {
+			return nil, err
+		}
+		rows = s.findReady(onlyLowest)
 	}
 	if s.random != nil {
 		most = 1 + s.random.IntN(most)
+	} else if rows < s.options.SharedRows {
+		most = 1
 	}
 	picked := s.picked[:0]
 	for len(picked) < most {
@@ -56,19 +65,28 @@ func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
 	return picked, nil
 }
 
-// findReady finds the partitions with rows, and those of them that must wait.
-func (s *scheduler) findReady(onlyLowest bool) error {
+// refresh looks at the ends of the partitions.
+func (s *scheduler) refresh() (err error) {
 	for _, r := range s.readers {
-		var err error
 		if r.ready, err = r.hasRows(s.topics); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// findReady finds the partitions that still have rows of the last refresh, and those of them that must wait. It returns
+// the number of rows in the others.
+func (s *scheduler) findReady(onlyLowest bool) (rows int) {
 	lowest := s.watermark()
 	for i, r := range s.readers {
+		r.ready = r.ready && r.backlog() > 0
 		r.heldBack = onlyLowest && r.ready && !r.source.Apart && r.limit < 0 && s.times[i].Watermark(i) > lowest
+		if r.ready && !r.heldBack {
+			rows += r.backlog()
+		}
 	}
-	return nil
+	return rows
 }
 
 // best returns the source to read first among those not yet chosen; -1 if there is none.
