@@ -191,13 +191,14 @@ type statusEnv struct {
 // statusReader makes the status of a query from its documents and logs, and from its run if that is on this node. It is
 // safe for concurrent use.
 type statusReader struct {
-	env       statusEnv
-	node      supervisor.Node
-	topics    Topics
-	docs      Documents
-	spaces    sink.Namespaces
-	catalogue *catalogue.Catalogue
-	progress  progressReader
+	env         statusEnv
+	node        supervisor.Node
+	topics      Topics
+	docs        Documents
+	spaces      sink.Namespaces
+	catalogue   *catalogue.Catalogue
+	progress    progressReader
+	checkpoints *checkpoint.Cache
 }
 
 // Get returns the status of a query; NotFound "unknown_query" if there is none.
@@ -326,8 +327,12 @@ func (sr *statusReader) hasFailed(v *catalogue.Query) bool {
 }
 
 // latestCheckpoint is like checkpoint.Load, but includes the progress that a job on this node has not committed.
+// The result shares its slices and maps with other callers.
 func (sr *statusReader) latestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
-	c, version, err = checkpoint.Load(sr.docs, q.Shard, q.ID)
+	stored, err := sr.checkpoints.Load(sr.docs, q.Shard, q.ID)
+	if stored != nil {
+		c, version = stored.Checkpoint, stored.Version
+	}
 	if r := sr.env.findRun(q.ID); r != nil && err == nil {
 		c = r.monitor.Latest(c)
 	}

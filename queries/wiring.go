@@ -67,7 +67,8 @@ func (m *Manager) wireReading() {
 			describeCopy: c.DescribeCopy, nodeOf: c.nodeOf,
 		},
 		node: node, topics: c.Topics, docs: c.Docs, spaces: c.Spaces, catalogue: m.catalogue,
-		progress: progressReader{topics: c.Topics, clock: c.Clock, began: began},
+		progress:    progressReader{topics: c.Topics, clock: c.Clock, began: began},
+		checkpoints: &m.runner.env.moments.Checkpoints,
 	}
 	m.resultReader = &resultReader{
 		env: resultsEnv{
