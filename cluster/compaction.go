@@ -159,12 +159,13 @@ func (c *cutCache) of(t *state.Topic, in *localShard) (bus.TopicCut, error) {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
 	}
 	if c.source != t.Source() || c.shard != in {
-		var cut bus.Cut
-		if doc, ok := in.store.Doc(bus.CutKey(t.Source())); ok {
-			var err error
-			if cut, err = bus.DecodeDoc[bus.Cut](doc); err != nil {
-				return bus.TopicCut{}, err
-			}
+		doc, _ := in.store.Doc(bus.CutKey(t.Source()))
+		cut, err := bus.DecodeCut(doc, func() (bus.Doc, error) {
+			base, _ := in.store.Doc(bus.CutBaseKey(t.Source()))
+			return base, nil
+		})
+		if err != nil {
+			return bus.TopicCut{}, err
 		}
 		*c = cutCache{t.Source(), in, cut}
 	}

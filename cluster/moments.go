@@ -154,7 +154,11 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 		ends.Cuts = map[string]bus.CutDoc{}
 	}
 	for i, doc := range s.found.Cuts {
-		ends.Cuts[s.read.Sources[i]] = bus.CutDoc{Doc: doc, Shard: s.in.id}
+		cut := bus.CutDoc{Doc: doc, Shard: s.in.id}
+		if i < len(s.found.Bases) {
+			cut.Base = s.found.Bases[i]
+		}
+		ends.Cuts[s.read.Sources[i]] = cut
 	}
 	ends.LogMs, ends.Lost = max(ends.LogMs, s.found.LogMs), ends.Lost || s.found.Lost
 }

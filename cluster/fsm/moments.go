@@ -134,6 +134,7 @@ func (h *history) noteReplaced(key string, old state.Doc, nowMs int64) {
 type Ends struct {
 	Offsets []log.Offset // by partition
 	Cuts    []bus.Doc    // by source
+	Bases   []bus.Doc    // of Cuts; nil if release 0.6 has answered
 	LogMs   int64
 	// DecidedMs is the latest time up to which the partitions get no more records or commits.
 	DecidedMs int64
@@ -190,16 +191,23 @@ func (s *Store) stableEnds(ids []state.PartitionID, logs []*log.Partition, sourc
 		}
 	}
 	for _, source := range sources {
-		key := bus.CutKey(source)
-		doc := busDoc(key, s.state.Doc(key))
-		if replaced := s.history.cuts[key]; replaced != nil {
-			lostMs = max(lostMs, replaced.lostMs)
-			if later := replaced.since(sinceMs); len(later) > 0 {
-				doc = later[0].value
-			}
-		}
-		e.Cuts = append(e.Cuts, doc)
+		cut, cutLostMs := s.cutBefore(bus.CutKey(source), sinceMs)
+		base, baseLostMs := s.cutBefore(bus.CutBaseKey(source), sinceMs)
+		e.Cuts, e.Bases, lostMs = append(e.Cuts, cut), append(e.Bases, base), max(lostMs, cutLostMs, baseLostMs)
 	}
 	e.Lost = sinceMs <= lostMs
 	return e
+}
+
+// cutBefore returns the version that a document of a cut had before a time. That is valid if it is after lostMs.
+func (s *Store) cutBefore(key string, ms int64) (doc bus.Doc, lostMs int64) {
+	doc = busDoc(key, s.state.Doc(key))
+	replaced := s.history.cuts[key]
+	if replaced == nil {
+		return doc, 0
+	}
+	if later := replaced.since(ms); len(later) > 0 {
+		doc = later[0].value
+	}
+	return doc, replaced.lostMs
 }

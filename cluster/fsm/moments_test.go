@@ -121,14 +121,16 @@ func TestMomentsHaveTheCutsOfSources(t *testing.T) {
 	t.Parallel()
 	p := newParticipant(t)
 	store := func(ms int64, cut string) {
-		p.at(ms, (&proposal.Txn{Puts: []proposal.Put{{Key: bus.CutKey("shop"), Value: []byte(cut)}}}).Encode(nil))
+		p.at(ms, (&proposal.Txn{Puts: []proposal.Put{
+			{Key: bus.CutKey("shop"), Value: []byte(cut)}, {Key: bus.CutBaseKey("shop"), Value: []byte(cut)},
+		}}).Encode(nil))
 	}
 	store(1060, "a")
 	store(1110, "b")
 	store(1120, "c")
 	store(1300, "d")
 	for ms, want := range map[int64]string{1050: "", 1100: "a", 1150: "c", 1300: "c", bus.Present: "d"} {
-		if e := p.ends(ms); string(e.Cuts[0].Value) != want || e.Lost {
+		if e := p.ends(ms); string(e.Cuts[0].Value) != want || string(e.Bases[0].Value) != want || e.Lost {
 			t.Errorf("moment %d has %+v, want the cut %q", ms, e, want)
 		}
 	}

@@ -190,7 +190,7 @@ func answerBytes(a any) (size int) {
 		size = len(a.Value.Value)
 	case answer[fsm.Ends, Ends]:
 		size = 8 * len(a.Value.Offsets)
-		for _, cut := range a.Value.Cuts {
+		for _, cut := range slices.Concat(a.Value.Cuts, a.Value.Bases) {
 			size += len(cut.Value)
 		}
 	}

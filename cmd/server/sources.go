@@ -19,7 +19,7 @@ func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logge
 	e.sources = source.NewManager(source.Config{
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: c.Machine.Clock, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
-		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers),
+		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers), Version: own.Admin.Version,
 		Readers:        e.manager.TopicReaders,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})

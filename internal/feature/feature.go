@@ -45,6 +45,7 @@ const (
 	WebhookBatchEdits
 	RenamedQueries
 	KafkaConnectors
+	CutBases
 
 	count
 )
@@ -93,6 +94,7 @@ var definitions = [count]struct {
 	WebhookBatchEdits: {V07, `edits of "batch"`},
 	RenamedQueries:    {V07, "renaming of queries"},
 	KafkaConnectors:   {V07, "sources or sinks for Kafka"},
+	CutBases:          {V07, "cuts that list only the changed tables"},
 }
 
 // String returns the name of the feature in messages.

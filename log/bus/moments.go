@@ -43,6 +43,7 @@ type Ends struct {
 // CutDoc is a version of the document with the Cut of a source. Version is 0 if there was none.
 type CutDoc struct {
 	Doc
+	Base  Doc // the version of the base at that time, see Cut.Base; its Version is 0 if it has not been read
 	Shard uint64
 }
 

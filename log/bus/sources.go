@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"maps"
 	"strings"
 
 	"leat/internal/fault"
@@ -61,10 +62,17 @@ func SourceOfDoc(key string) (source string, ok bool) {
 // CutKey returns the key of the document with the Cut of a source.
 func CutKey(source string) string { return SourcePrefix(source) + "cut" }
 
-// IsCutKey reports whether a key is the CutKey of some source.
+// CutBaseKey returns the key of the document with the base of that cut, see Cut.Base.
+func CutBaseKey(source string) string { return SourcePrefix(source) + "cut-base" }
+
+// IsCutKey reports whether a key is the CutKey or the CutBaseKey of some source.
 func IsCutKey(key string) bool {
 	source, ok := SourceOfDoc(key)
-	return ok && key[len(SourceDocs)+len(source):] == "/cut"
+	if !ok {
+		return false
+	}
+	name := key[len(SourceDocs)+len(source):]
+	return name == "/cut" || name == "/cut-base"
 }
 
 // Cut has the offsets at which the topics of a source show a state that the database had. It is written in the same
@@ -78,6 +86,49 @@ type Cut struct {
 	// Position is where the last transaction of the cut ends in the log of the database. It is 0 while that is unknown,
 	// and if release 0.5 or earlier has written the cut. It decreases if the database is restored to an earlier state.
 	Position uint64 `json:"position,omitempty"`
+	// Base, if not 0, is the number of an earlier cut that is stored in a document of its own. The document of this cut
+	// then has only the topics that have changed since. A new base has a higher number, and is written in one
+	// transaction with the first cut that refers to it.
+	Base uint64 `json:"base,omitempty"`
+}
+
+// WithBase returns a stored cut with the topics of its base. If base is a later one, that is the result, because it is
+// also a later cut.
+func (c Cut) WithBase(base Cut) (Cut, error) {
+	switch {
+	case base.Base < c.Base: // it is from a replica that is behind, or the source has just been deleted
+		return Cut{}, fault.New(fault.Unavailable, "not_ready", "base %d of the cut of a source has not arrived", c.Base)
+	case base.Base > c.Base:
+		return base, nil
+	}
+	changes := c.Topics
+	c.Topics = maps.Clone(base.Topics)
+	maps.Copy(c.Topics, changes)
+	return c, nil
+}
+
+// DecodeCut returns the cut in a document, with the topics of its base. It is empty if the document does not exist.
+// readBase returns the document with the CutBaseKey.
+func DecodeCut(doc Doc, readBase func() (Doc, error)) (Cut, error) {
+	cut, err := decodeStoredCut(doc)
+	if err != nil || cut.Base == 0 {
+		return cut, err
+	}
+	if doc, err = readBase(); err != nil {
+		return Cut{}, err
+	}
+	base, err := decodeStoredCut(doc)
+	if err != nil {
+		return Cut{}, err
+	}
+	return cut.WithBase(base)
+}
+
+func decodeStoredCut(doc Doc) (Cut, error) {
+	if doc.Version == 0 {
+		return Cut{}, nil
+	}
+	return DecodeDoc[Cut](doc)
 }
 
 // TopicCut is the part of a Cut for one topic.

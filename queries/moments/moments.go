@@ -72,8 +72,9 @@ type Finder struct {
 	Wake func(ctx context.Context, id string, shard uint64)
 
 	Checkpoints checkpoint.Cache
-	cuts        decoded.Cache[bus.Cut]
-	pinTime     atomic.Int64 // the duration of the last call of Log.PinEverywhere
+	cuts        decoded.Cache[bus.Cut] // as they are stored
+	wholeCuts   decoded.Cache[bus.Cut] // with the topics of their bases
+	pinTime     atomic.Int64           // the duration of the last call of Log.PinEverywhere
 }
 
 // HasMoments reports whether cuts can be aligned. Otherwise only Newest may be called.

@@ -22,7 +22,31 @@ func (f *Finder) Newest(topics []string) (*Cut, error) {
 
 // CutOf returns the newest cut of a source, which must not be changed.
 func (f *Finder) CutOf(shard uint64, source string) (bus.Cut, error) {
-	return f.cuts.Load(f.Docs, shard, bus.CutKey(source), bus.DecodeDoc[bus.Cut])
+	doc, err := f.Docs.Doc(shard, bus.CutKey(source))
+	if err != nil {
+		return bus.Cut{}, err
+	}
+	return f.decodeCut(source, bus.CutDoc{Doc: doc, Shard: shard})
+}
+
+// decodeCut returns the cut of a source, which must not be changed. It reads the base unless doc has it.
+func (f *Finder) decodeCut(source string, doc bus.CutDoc) (bus.Cut, error) {
+	doc.Key, doc.Base.Key = bus.CutKey(source), bus.CutBaseKey(source)
+	stored, err := f.cuts.Decode(doc.Doc, bus.DecodeDoc[bus.Cut])
+	if err != nil || stored.Base == 0 {
+		return stored, err
+	}
+	base, err := f.cuts.Decode(doc.Base, bus.DecodeDoc[bus.Cut])
+	if doc.Base.Version == 0 {
+		base, err = f.cuts.Load(f.Docs, doc.Shard, doc.Base.Key, bus.DecodeDoc[bus.Cut])
+	}
+	if err != nil {
+		return bus.Cut{}, err
+	}
+	if base.Base != stored.Base { // the result is not the cut in doc, so it must not be cached
+		return stored.WithBase(base)
+	}
+	return f.wholeCuts.Decode(doc.Doc, func(bus.Doc) (bus.Cut, error) { return stored.WithBase(base) })
 }
 
 // At returns the cut of some topics at a moment, or at bus.Present. It does not wait, so the cut may not be whole yet.
@@ -172,7 +196,7 @@ func (f *Finder) writerOf(id, topic string) (w writer, _ error) {
 // addSources decodes the cuts of sources.
 func (s *search) addSources(docs map[string]bus.CutDoc) error {
 	for name, doc := range docs {
-		cut, err := s.cuts.Decode(doc.Doc, bus.DecodeDoc[bus.Cut])
+		cut, err := s.decodeCut(name, doc)
 		if err != nil {
 			return err
 		}

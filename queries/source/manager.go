@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/memory"
 	"leat/log/bus"
@@ -49,6 +50,7 @@ type Config struct {
 	Stores   *localstore.Folder
 	Memory   *memory.Pool // counts the buffers of the sources
 	Kinds    []Kind
+	Version  feature.Source
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
 	Readers        func(topics []string) ([]string, error)
 	MaxRecordBytes int

@@ -1,6 +1,9 @@
 package source
 
-import "leat/log/bus"
+import (
+	"leat/log/bus"
+	"leat/queries/source/store"
+)
 
 // Progress says up to which time the topics of a source have the changes of its database. It follows from replicated
 // documents, so it is the same on every node. Its times are by the clocks of the nodes, unless they say otherwise.
@@ -64,7 +67,7 @@ func (h *Host) Progress(name string) (p Progress, err error) {
 		return p, err
 	}
 	p.StoredMs = doc.UpdatedMs
-	p.Cut, err = bus.DecodeDoc[bus.Cut](doc)
+	p.Cut, err = store.DecodeCut(h.Docs, s.Shard, name, doc)
 	switch {
 	case r.ClockOffsetMs != nil:
 		p.OffsetMs = *r.ClockOffsetMs

@@ -68,7 +68,10 @@ func (b *Bus) Ends(_ context.Context, topics []string, atMs int64) (bus.Ends, er
 			}
 		}
 		if t.Owned {
-			ends.Cuts[t.Source()] = bus.CutDoc{Doc: at.docs[docKey{t.shard, bus.CutKey(t.Source())}], Shard: t.shard}
+			ends.Cuts[t.Source()] = bus.CutDoc{
+				Doc: at.docs[docKey{t.shard, bus.CutKey(t.Source())}], Shard: t.shard,
+				Base: at.docs[docKey{t.shard, bus.CutBaseKey(t.Source())}],
+			}
 		}
 	}
 	return ends, nil

@@ -13,6 +13,7 @@ import (
 	"leat/queries/plan/relation"
 	"leat/queries/results/output"
 	"leat/queries/sink"
+	"leat/queries/source/store"
 )
 
 // currentRun implements run with the catalogue, the logs and the documents.
@@ -55,11 +56,7 @@ func (r currentRun) sourceEnds(ctx context.Context, rounds bool) (ends [][]log.O
 
 // endOfCut returns the offset of a topic in the cut of the source that owns it. ok is false while it is not in the cut.
 func (r currentRun) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok bool) {
-	doc, err := r.Docs.Doc(shard, bus.CutKey(topic.Source()))
-	if r.failed(err) || doc.Version == 0 {
-		return 0, false
-	}
-	cut, err := bus.DecodeDoc[bus.Cut](doc)
+	cut, err := store.LoadCut(r.Docs, shard, topic.Source())
 	at := cut.Topics[topic.ID]
 	return at.End, !r.failed(err) && at.Whole && len(at.PendingColumns) == 0
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -66,7 +67,7 @@ func (w *Writer) storeBatches(version uint64) (err error) {
 			w.changed.Wait()
 		}
 		b, w.marked = w.marked, b
-		marks, cut := w.marks, bus.EncodeDoc(w.cut)
+		marks, cut := w.marks, w.cut.docs(c.Source, c.Version.Has(feature.CutBases))
 		w.changed.Broadcast()
 		w.mu.Unlock()
 		if w.ctx.Err() != nil {
@@ -87,12 +88,12 @@ func (w *Writer) storeBatches(version uint64) (err error) {
 }
 
 // transaction returns the transaction for a batch. Its first put is the position.
-func (w *Writer) transaction(b *batch, cut []byte, version uint64) bus.Txn {
+func (w *Writer) transaction(b *batch, cut []bus.Doc, version uint64) bus.Txn {
 	c, key := &w.config, PositionKey(w.config.Source)
 	t := bus.Txn{Shard: c.Shard, Fence: &bus.Fence{Key: key, Version: version}, Puts: []bus.Doc{
 		{Key: key, Value: bus.EncodeDoc(positionDoc{Position: bus.EncodeDoc(b.position)})},
-		{Key: bus.CutKey(c.Source), Value: cut},
 	}}
+	t.Puts = append(t.Puts, cut...)
 	for i, topic := range c.Tables {
 		if b.blocks[i].Count > 0 {
 			t.Appends = append(t.Appends, bus.Append{Topic: topic, Block: b.blocks[i]})

@@ -100,5 +100,5 @@ func (w *Writer) setCut(t *TableWriter, at bus.TopicCut) {
 	case len(t.table.PendingColumns) > 0:
 		at = t.withPendingColumns(at)
 	}
-	w.cut.Topics[t.id] = at
+	w.cut.set(t.id, at)
 }

@@ -4,6 +4,7 @@
 // The documents are in the shard of the topics, and their keys begin with bus.SourcePrefix:
 //
 //	cut         a bus.Cut
+//	cut-base    its base, if the source has many tables
 //	position    where the source continues in the database. Its version fences the writes of a Writer.
 //	table/{id}  a Table, by the ID of its topic
 package store
@@ -199,12 +200,6 @@ func PositionKey(source string) string { return bus.SourcePrefix(source) + "posi
 // LoadTable returns the Table of a topic that a source owns. shard is that of its partition.
 func LoadTable(docs DocReader, shard uint64, topic bus.Topic) (t Table, found bool, err error) {
 	return load[Table](docs, shard, TableKey(topic.Source(), topic.ID))
-}
-
-// LoadCut returns the cut of a source. It is empty before the source has stored anything.
-func LoadCut(docs DocReader, shard uint64, source string) (bus.Cut, error) {
-	cut, _, err := load[bus.Cut](docs, shard, bus.CutKey(source))
-	return cut, err
 }
 
 // LoadPosition returns the JSON of the last position that a Writer has stored, or nil if there is none.

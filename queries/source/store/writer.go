@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
@@ -38,9 +39,10 @@ type Config struct {
 	Topics Topics
 	Docs   Documents
 	// Folder gets a store whose name begins with IndexPrefix, if the Writer has to find records by their keys.
-	Folder *localstore.Folder
-	Memory *memory.Pool // counts the buffers; may be nil
-	Logger *slog.Logger
+	Folder  *localstore.Folder
+	Memory  *memory.Pool // counts the buffers; may be nil
+	Logger  *slog.Logger
+	Version feature.Source
 }
 
 // batchBytes is the size of the marked records from which Mark waits until they are being stored. So a Writer holds
@@ -74,7 +76,7 @@ type Writer struct {
 	mu       sync.Mutex
 	changed  *sync.Cond // signals changes of the fields below, and the end of ctx
 	marked   *batch     // what is stored next
-	cut      bus.Cut    // as of the last mark
+	cut      storedCut  // as of the last mark
 	marks    uint64     // number of calls of Mark
 	durable  uint64     // number of those that are stored
 	position any        // of the last stored mark
@@ -138,8 +140,14 @@ func (w *Writer) loadTables() error {
 	if err != nil {
 		return err
 	}
-	w.cut = bus.Cut{Topics: make(map[uint64]bus.TopicCut, len(c.Tables)), ClockMs: stored.ClockMs}
-	w.cut.Position = stored.Position
+	base, _, err := load[bus.Cut](c.Docs, c.Shard, bus.CutBaseKey(c.Source)) // the cut may have stopped referring to it
+	if err != nil {
+		return err
+	}
+	w.cut.Cut = bus.Cut{
+		Topics: make(map[uint64]bus.TopicCut, len(c.Tables)), ClockMs: stored.ClockMs, Position: stored.Position,
+		Base: base.Base,
+	}
 	for i, name := range c.Tables {
 		topic, ok := c.Topics.Topic(name)
 		if !ok {
