@@ -126,8 +126,8 @@ const (
 	workerBytes = 16 << 10 // the stack of a goroutine that calls the node
 )
 
-// growStack grows the stack of a new goroutine to workerBytes. Growing it later would copy and adjust every frame, which
-// takes a tenth of the time of a small request.
+// growStack grows the stack of a new goroutine to workerBytes. Growing it later would copy and adjust every frame,
+// which takes a tenth of the time of a small request.
 //
 //go:noinline
 func growStack() {

@@ -40,6 +40,7 @@ type conn struct {
 	closeAt            time.Time // no request is read after it, unless it is zero
 
 	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
+	burst       burst
 	arrivals    gate.Arrivals
 	login       login
 	positions   positions
@@ -54,9 +55,11 @@ var errClose = errors.New("the request cannot be answered")
 // serve answers requests until the connection ends.
 func (c *conn) serve() {
 	defer c.await(0)
+	defer c.releaseBurst()
 	for ; c.polls.Err() == nil; c.busy.Add(-1) {
 		_ = c.SetReadDeadline(cmp.Or(c.closeAt, time.Now().Add(c.server.limits.IdleTimeout)))
-		c.arrivals.Expect(false)
+		c.arrivals.Expect(len(c.burst.unread) > 0)
+		c.readBurst()
 		var head [sizeBytes]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			return
@@ -97,7 +100,7 @@ func (c *conn) request(size int) bool {
 
 func (c *conn) newCall() *call {
 	g := c.server.config.Gate
-	r := &call{conn: c, polls: c.polls, stamp: arrival.Stamp{At: c.arrivals.Next()}}
+	r := &call{conn: c, polls: c.polls, stamp: arrival.Stamp{At: c.arrivals.Next(), Burst: c.burst.requests}}
 	r.ctx = arrival.NewContext(c.calls, &r.stamp)
 	r.requestMemory.Budget, r.responseMemory.Budget = g.Requests, g.Responses
 	r.requestMemory.Client, r.responseMemory.Client = c.Conn, c.Conn
@@ -130,7 +133,7 @@ func (r *call) receive(size int) ([]byte, error) {
 	fill := func(buffer []byte) error {
 		defer r.arrivals.Client.ExcludeRead(time.Now())
 		_ = r.SetReadDeadline(deadline)
-		return transferError(&r.requestMemory, r.requestMemory.ReadFull(r.Conn, buffer))
+		return transferError(&r.requestMemory, r.requestMemory.ReadFull(r.conn, buffer))
 	}
 	if size <= smallRequest {
 		if cap(r.buffer) < size {
@@ -179,9 +182,9 @@ func (r *call) reserve(bytes int) error {
 	return nil
 }
 
-// respond handles a request that has been read, and writes the response once turn is closed, if it is not nil. It
-// returns false if the connection has to end.
-func (r *call) respond(turn <-chan struct{}) bool {
+// respond handles a request that has been read, and writes the response. o is nil unless the request overlaps with
+// others. It returns false if the connection has to end.
+func (r *call) respond(o *overlapped) bool {
 	defer r.release()
 	var out net.Buffers
 	if !r.try(func() (err error) { out, err = r.answer(); return err }) {
@@ -189,11 +192,11 @@ func (r *call) respond(turn <-chan struct{}) bool {
 	}
 	r.request = nil
 	r.requestMemory.Set(r.overlapBytes) // a client that reads slowly holds little more than its response
+	if out != nil && o != nil {
+		out = o.takeTurn(out)
+	}
 	if out == nil {
 		return true
-	}
-	if turn != nil {
-		<-turn
 	}
 	_ = r.SetWriteDeadline(time.Now().Add(r.server.limits.WriteTimeout))
 	return r.try(func() error { return transferError(&r.responseMemory, r.responseMemory.WriteBuffers(r.Conn, out)) })

@@ -2,10 +2,10 @@ package kafka
 
 import (
 	"cmp"
-	"crypto/tls"
 	"hash/maphash"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"leat/api/gate"
 	"leat/codecs/recordbatch"
@@ -30,6 +30,12 @@ type overlapped struct {
 	// batch wait.
 	batches map[uint64]*progress
 	done    chan struct{}
+	isSmall bool // see smallRequest
+
+	turn   <-chan struct{} // done of the request before; nil if there is none
+	next   atomic.Pointer[overlapped]
+	ready  atomic.Bool // it has a response, which it is going to write
+	unsent []byte      // earlier responses; the request before sets it before turn is closed
 }
 
 // progress is how far a batch has come. The next batch of the connection for the same partition waits for it.
@@ -87,8 +93,7 @@ func (q *produceRequest) awaitQueued() {
 // isPipelined reports whether a small request is likely to overlap with another one. A lone request is cheaper without
 // a goroutine of its own.
 func (c *conn) isPipelined() bool {
-	_, encrypted := c.Conn.(*tls.Conn) // TLS reads ahead, so the socket does not show the next request
-	return len(c.overlapping) > 0 || encrypted || c.server.config.Node.Distant() || c.arrivals.HasNext()
+	return len(c.overlapping) > 0 || c.isEncrypted() || c.server.config.Node.Distant() || c.hasNext()
 }
 
 // makeRoom waits until a request of a size may overlap with the earlier ones.
@@ -115,7 +120,7 @@ func (c *conn) overlap(r *call, size int) bool {
 	if !ok || len(q.batches) > maxOverlappedBatches || size <= smallRequest && !c.isPipelined() {
 		return false
 	}
-	o := &overlapped{make(map[uint64]*progress), make(chan struct{})}
+	o := &overlapped{batches: make(map[uint64]*progress), done: make(chan struct{}), isSmall: size <= smallRequest}
 	for i := range q.batches {
 		o.batches[c.hashOf(&q.batches[i])] = newProgress(q.batches[i].records)
 	}
@@ -123,9 +128,9 @@ func (c *conn) overlap(r *call, size int) bool {
 		return false
 	}
 	c.makeRoom(r, size)
-	var turn <-chan struct{}
 	if n := len(c.overlapping); n > 0 {
-		turn = c.overlapping[n-1].done
+		o.turn = c.overlapping[n-1].done
+		c.overlapping[n-1].next.Store(o)
 	}
 	for i := range q.batches {
 		b := &q.batches[i]
@@ -139,9 +144,9 @@ func (c *conn) overlap(r *call, size int) bool {
 	c.busy.Add(1)
 	go func() { // serve waits for done
 		growStack()
-		answered := r.respond(turn)
-		if turn != nil {
-			<-turn
+		answered := r.respond(o)
+		if o.turn != nil {
+			<-o.turn
 		}
 		for _, p := range o.batches {
 			p.setDone() // needed after a panic

@@ -46,7 +46,7 @@ type Proposer interface {
 // Commands reach raft in the order of their submission, and only in the raft term for which they were submitted.
 //
 // Clients that wait for each answer may fall into two groups that take turns, with twice as many batches as needed. See
-// patience for how a batch brings them together. A single client never waits.
+// patience for how a batch brings them together. A single client never waits, unless it has sent a burst.
 //
 // If nothing is queued or in flight, the goroutine that calls Call proposes its command itself. This saves a single
 // client two goroutine switches.
@@ -226,7 +226,7 @@ func (c *Coalescer) enqueue(
 	b.count++
 	t = ticket{batch: b, place: b.count - 1}
 	alone := !c.hold.on && c.inFlight == 0 && c.expected == 0 && len(c.queue) == 1 && b.count == 1
-	if mayPropose && alone && c.life != nil && c.life.Err() == nil {
+	if mayPropose && alone && !c.expectBurst(ctx) && c.life != nil && c.life.Err() == nil {
 		c.direct.Add(1)
 		c.dequeue()
 		return t, true, nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/internal/arrival"
 )
 
 // slowProposer takes a while for a proposal, and notes how many commands each had.
@@ -166,4 +167,36 @@ func TestSingleClient(t *testing.T) {
 			t.Errorf("a call took %v", longest)
 		}
 	})
+}
+
+func TestBurstSharesAnEntry(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		announced int
+		took      time.Duration
+	}{{5, 40 * time.Microsecond}, {9, burstWait}} { // the other four are for another shard
+		synctest.Test(t, func(t *testing.T) {
+			p := &slowProposer{}
+			coalescer := NewCoalescer(p, func() int64 { return 42 })
+			ctx, cancel := context.WithCancel(arrival.NewContext(t.Context(), &arrival.Stamp{Burst: c.announced}))
+			var running, clients sync.WaitGroup
+			running.Go(func() { coalescer.Run(ctx, 2) })
+			synctest.Wait()
+			began := time.Now()
+			for i := range time.Duration(5) {
+				clients.Go(func() {
+					time.Sleep(i * 10 * time.Microsecond)
+					if _, err := coalescer.Call(ctx, 1, 64, proposal.EncodeTick); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			clients.Wait()
+			if !slices.Equal(p.sizes, []int{5}) || time.Since(began) != c.took {
+				t.Errorf("a burst of %d: the batches have %v commands after %v", c.announced, p.sizes, time.Since(began))
+			}
+			cancel()
+			running.Wait()
+		})
+	}
 }

@@ -1,6 +1,11 @@
 package batch
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"leat/internal/arrival"
+)
 
 const (
 	// A batch waits for expected commands at most waitFactor times as long as the last batch took, up to shortWait, or
@@ -9,6 +14,8 @@ const (
 	shortWait  = 5 * time.Millisecond
 	perClient  = 50 * time.Microsecond
 	maxWait    = 20 * time.Millisecond
+	// burstWait limits the wait for the other commands of a burst, which may be for other shards.
+	burstWait = time.Millisecond
 	// maxSkip is how many batches do not wait after waiting has failed again and again.
 	maxSkip = 127
 )
@@ -65,9 +72,23 @@ func (c *Coalescer) expectClients(ended *batch) {
 	if ended.count+came < 2 || !c.patience.waits() {
 		return
 	}
-	c.expected = ended.count + came
-	c.waitFor = c.taken.Load()
-	c.timer.Reset(longestWait(ended.endedAt.Sub(ended.sentAt), c.expected))
+	c.expect(ended.count+came, longestWait(ended.endedAt.Sub(ended.sentAt), ended.count+came))
+}
+
+// expectBurst makes the next batch wait if the request of its first command has arrived together with others, and
+// reports whether it does. It needs mu.
+func (c *Coalescer) expectBurst(ctx context.Context) bool {
+	stamp := arrival.FromContext(ctx)
+	if stamp == nil || stamp.Burst < 2 {
+		return false
+	}
+	c.expect(stamp.Burst, burstWait)
+	return true
+}
+
+func (c *Coalescer) expect(commands int, longest time.Duration) {
+	c.expected, c.waitFor = commands, c.taken.Load()
+	c.timer.Reset(longest)
 }
 
 // stopWaiting has the next batch proposed without the commands that it expected.

@@ -15,6 +15,9 @@ type Stamp struct {
 	Shard uint64
 	// Client is nil if the writes are carried out even after the client has left.
 	Client Client
+	// Burst is the number of requests that were read at once, including this one, or 0. Their writes should share a
+	// raft entry.
+	Burst int
 }
 
 // EachShard stands for the shard to which a write goes.
