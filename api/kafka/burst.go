@@ -19,7 +19,7 @@ import (
 const (
 	// burstInterval is the time between two reads. An idempotent producer has only five requests in progress, so a
 	// longer interval would make its batches larger and cheaper, but also later.
-	burstInterval = 3 * time.Millisecond
+	burstInterval = 2 * time.Millisecond
 	// maxUnsentBytes limits the responses that wait for a later one.
 	maxUnsentBytes = 8 << 10
 )
