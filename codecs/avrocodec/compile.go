@@ -10,9 +10,7 @@ type compiler struct {
 	width      int // columns of the decoder
 	deep       bool
 	texts      bool
-	masks      bool
-	validators validatorCompiler
-	validated  bool                  // a validator has the values for which steps are being emitted
+	validators *validatorCompiler    // nil if the program must have none
 	programs   map[*plan]*program    // programs that skip a record, for records that may contain themselves
 	seen       map[*plan]bool        // records for which code that skips them has been emitted once
 	branches   map[question]*program // programs of union branches with requested values
@@ -27,9 +25,23 @@ type question struct {
 }
 
 // compile returns the program that reads a value of p and sets the cells that t requests.
-func compile(p *plan, t *asked.Tree, width int) *program {
+func compile(p *plan, t *asked.Tree, width int) *program { return compileWith(nil, p, t, width) }
+
+// compileBoth is like compile, and also sets program.quick if validators pay.
+func compileBoth(p *plan, t *asked.Tree, width int) *program {
+	main := compile(p, t, width)
+	if p.height <= maxDepth { // validators do not check the depth
+		validators := &validatorCompiler{}
+		if quick := compileWith(validators, p, t, width); validators.compiled > 0 {
+			main.quick = quick
+		}
+	}
+	return main
+}
+
+func compileWith(validators *validatorCompiler, p *plan, t *asked.Tree, width int) *program {
 	c := &compiler{
-		width: width, deep: p.height > maxDepth,
+		width: width, deep: p.height > maxDepth, validators: validators,
 		programs: map[*plan]*program{}, seen: map[*plan]bool{}, branches: map[question]*program{},
 	}
 	main := &program{}
@@ -39,7 +51,7 @@ func compile(p *plan, t *asked.Tree, width int) *program {
 		c.pending = c.pending[1:]
 		next()
 	}
-	main.texts, main.masks = c.texts, c.masks
+	main.texts = c.texts
 	return main
 }
 
@@ -217,12 +229,10 @@ func (c *compiler) record(pr *program, s scope, p *plan, t *asked.Tree) {
 
 // unread emits the steps for consecutive fields that no path requests.
 func (c *compiler) unread(pr *program, s scope, fields []planField) {
-	if !c.deep && !c.validated {
+	if c.validators != nil {
 		if v := c.validators.compile(fields); v != nil {
-			body := &program{}
-			pr.emit(s, step{op: opUnread, col: -1, n: s.level, x: &detail{validator: v, body: body}})
-			pr, s.level, c.masks, c.validated = body, 0, true, true
-			defer func() { c.validated = false }()
+			pr.emit(s, step{op: opUnread, col: -1, x: &detail{validator: v}})
+			return
 		}
 	}
 	for i := range fields {

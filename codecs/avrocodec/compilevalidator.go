@@ -4,7 +4,8 @@ import "math"
 
 // validatorCompiler compiles the validators of a decoder.
 type validatorCompiler struct {
-	spent int // see maxChecks
+	spent    int // see maxChecks
+	compiled int // validators
 
 	// These describe the current validator.
 	checks validator
@@ -18,6 +19,7 @@ func (c *validatorCompiler) compile(fields []planField) validator {
 	if !c.fields(fields, 0) || c.values < minChecked {
 		return nil
 	}
+	c.compiled++
 	return c.checks
 }
 

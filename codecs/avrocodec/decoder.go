@@ -56,7 +56,7 @@ type Decoder struct {
 type machine struct {
 	cols    []codecs.Column // of the batch being decoded
 	row     int
-	mask    utf8text.Mask // of the current record; empty if validators must not be used
+	mask    utf8text.Mask // of the current record, for validators
 	arena   []byte        // JSON text and UUIDs of this batch
 	idle    int           // how many more idle values the record may have
 	longest int           // maximum text size of an object or array in this record
@@ -100,8 +100,8 @@ func newDecoder(paths []codecs.Path) (*Decoder, *asked.Tree) {
 // build compiles the programs of d, which read values of p and set the cells that t requests.
 func (d *Decoder) build(p *plan, t *asked.Tree) {
 	d.root = p
-	if d.main = compile(p, t, d.width); d.main.texts {
-		d.check = compile(p, nil, 0)
+	if d.main = compileBoth(p, t, d.width); d.main.texts {
+		d.check = compileBoth(p, nil, 0)
 	}
 }
 
@@ -130,16 +130,29 @@ func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	}
 	d.again.Fill(into.Cols)
 	d.cols = nil
-	d.mask.Drop()
 	return d.bad
 }
 
 // pass runs a program on a record and returns the index after it, -1 if it is invalid.
 func (d *Decoder) pass(pr *program, b []byte) int {
-	d.idle, d.longest = d.free+idlePerByte*len(b), d.most+textPerByte*len(b)
-	if pr.masks {
-		d.mask.Reset(b)
+	if pr.quick != nil && d.accepts(pr.quick, b) {
+		return len(b)
 	}
+	return d.start(pr, b)
+}
+
+// accepts runs a program with validators, and reports whether it has read the whole record.
+func (d *Decoder) accepts(quick *program, b []byte) bool {
+	d.mask.Reset(b)
+	if len(d.mask) > 0 && d.start(quick, b) == len(b) {
+		return true
+	}
+	d.fault = fault{}
+	return false
+}
+
+func (d *Decoder) start(pr *program, b []byte) int {
+	d.idle, d.longest = d.free+idlePerByte*len(b), d.most+textPerByte*len(b)
 	return d.run(pr, b, 0, 0)
 }
 

@@ -17,7 +17,7 @@ const (
 	opString
 	opDouble
 	opTexts    // strings behind each other: texts, or body to find out what is wrong with them
-	opUnread   // values that no path requests: validator, or body if that does not accept them
+	opUnread   // values that no path requests: runs validator
 	opNullable // a union of null and one other type: skips the next n steps if the value is null
 	opUnion    // runs one of branches
 	opLoop     // the items of an array or a map
@@ -87,5 +87,6 @@ type program struct {
 	where []string // the field of each step, for messages
 	fence int      // no jump leads to a step after this index
 	texts bool     // of a main program: it or a program that it runs creates JSON text
-	masks bool     // the same for validators, which need machine.mask
+	// quick is a variant of a main program with validators, or nil. It needs machine.mask, and only accepts records.
+	quick *program
 }

@@ -158,13 +158,7 @@ func (as conversion) milliseconds(v int64) int64 {
 func (m *machine) rare(st *step, b []byte, i, depth int) int {
 	switch st.op {
 	case opUnread:
-		if len(m.mask) > 0 {
-			if end := st.x.validator.skip(b, m.mask, i); end >= 0 {
-				return end
-			}
-			m.mask.Drop()
-		}
-		return m.run(st.x.body, b, i, depth+st.n)
+		return st.x.validator.skip(b, m.mask, i)
 	case opScalar:
 		v, end := m.scalar(st.x.plan, b, i, st.col >= 0)
 		if end >= 0 {

@@ -12,7 +12,7 @@ import (
 
 func TestTextBoundsHold(t *testing.T) {
 	t.Parallel()
-	r := testenv.Rand(t)
+	r, bounded := testenv.Rand(t), 0
 	for range 500 {
 		text, record := randomWideRecord(t, r, true)
 		d := NewDecoder(parse(t, text), []codecs.Path{{}})
@@ -20,10 +20,17 @@ func TestTextBoundsHold(t *testing.T) {
 		if d.root.height > maxDepth {
 			continue
 		}
-		cells, _ := codecstest.One(d, record)
-		if b := d.textBound(); float64(len(cells[0].Str)) > b.base+b.rate*float64(len(record)) {
-			t.Fatalf("%s: %d bytes have %d bytes of text, and the bound is %v", text, len(record), len(cells[0].Str), b)
+		cells, reason := codecstest.One(d, record)
+		b := d.textBound()
+		if reason != "" || float64(len(cells[0].Str)) > b.base+b.rate*float64(len(record)) {
+			t.Fatalf("%s: %d bytes have %d bytes of text, and the bound is %v; %s", text, len(record), len(cells[0].Str), b, reason)
 		}
+		if !math.IsInf(b.base, 1) {
+			bounded++
+		}
+	}
+	if bounded < 100 {
+		t.Errorf("only %d schemas have a bound", bounded)
 	}
 }
 

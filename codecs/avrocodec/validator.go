@@ -8,7 +8,7 @@ import (
 )
 
 // validator checks consecutive values that no path requests. It only accepts records. If one is invalid or has a rare
-// encoding, such as a block with a size, the program for the same values decides and names the fault.
+// encoding, such as a block with a size, a program without validators decides and names the fault.
 type validator []check
 
 // check is an instruction of a validator.

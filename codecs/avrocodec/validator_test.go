@@ -41,20 +41,19 @@ func newUnreadPair(t testing.TB, text string) (p unreadPair) {
 	for k := range p {
 		p[k] = NewDecoder(parse(t, text), codecstest.Paths(t, "id"))
 	}
-	p[1].main.masks = false
+	p[1].main.quick = nil
 	return p
 }
 
-// decode fails unless both decoders give the same result. accepted is true if no program has run instead of a validator.
+// decode fails unless both decoders give the same result. accepted is true if validators accept the record.
 func (p unreadPair) decode(t testing.TB, record []byte) (reason string, accepted bool) {
 	t.Helper()
 	cells, reason := codecstest.One(p[0], record)
 	if want, wantReason := codecstest.One(p[1], record); cells[0] != want[0] || reason != wantReason {
 		t.Fatalf("% x is %v, %q with validators, and %v, %q without", record, cells, reason, want, wantReason)
 	}
-	check := &Decoder{free: idlePerRecord}
-	program := compile(p[0].root, nil, 0)
-	return reason, program.masks && check.pass(program, record) == len(record) && len(check.mask) > 0
+	quick := compileBoth(p[0].root, nil, 0).quick
+	return reason, quick != nil && p[0].accepts(quick, record)
 }
 
 func TestValidatorsAgreeWithPrograms(t *testing.T) {
@@ -106,6 +105,16 @@ func TestValidatorEdges(t *testing.T) {
 		if !strings.Contains(reason, c.reason) || accepted != (c.reason == "") {
 			t.Errorf("%s, %.20q: the reason is %q, accepted %v; want %q", c.of, c.value, reason, accepted, c.reason)
 		}
+	}
+}
+
+func TestValidatorsKeepTheReasons(t *testing.T) {
+	t.Parallel()
+	_, reason := decodeOne(t, `{"type":"record","name":"R","fields":[
+		{"name":"pos","type":{"type":"record","name":"P","fields":[{"name":"id","type":"long"},{"name":"x","type":"double"}]}},
+		{"name":"y","type":"double"},{"name":"tags","type":{"type":"array","items":"string"}}]}`, make([]byte, 12), "pos.id")
+	if want := `not valid Avro at offset 1, field "pos.x": 11 bytes are left where 16 are needed`; reason != want {
+		t.Errorf("the reason is %q, want %q", reason, want)
 	}
 }
 
