@@ -67,6 +67,7 @@ type Coalescer struct {
 	inFlight int    // batches being proposed
 	ordering *batch // the one of them that is not yet ordered, see Proposer; nil = none
 	expected int    // commands that the next batch waits for, 0 = none
+	inBurst  bool   // these are the commands of a burst, which teach patience nothing
 	patience patience
 	timer    *time.Timer     // ends the wait for expected commands
 	waitFor  uint32          // value of taken when timer was set
@@ -226,7 +227,10 @@ func (c *Coalescer) enqueue(
 	b.count++
 	t = ticket{batch: b, place: b.count - 1}
 	alone := !c.hold.on && c.inFlight == 0 && c.expected == 0 && len(c.queue) == 1 && b.count == 1
-	if mayPropose && alone && !c.expectBurst(ctx) && c.life != nil && c.life.Err() == nil {
+	if alone {
+		c.expectBurst(ctx)
+	}
+	if mayPropose && alone && c.expected == 0 && c.life != nil && c.life.Err() == nil {
 		c.direct.Add(1)
 		c.dequeue()
 		return t, true, nil
@@ -402,7 +406,7 @@ func (c *Coalescer) ordered(b *batch) {
 // dequeue removes the first batch from the queue. The caller holds mu.
 func (c *Coalescer) dequeue() *batch {
 	b := c.queue[0]
-	b.waited, c.expected = c.expected > 0, 0
+	b.waited, c.expected = c.expected > 0 && !c.inBurst, 0
 	c.queue = append(c.queue[:0], c.queue[1:]...)
 	c.taken.Add(1)
 	c.drain.note(len(b.buf), c.limit)

@@ -197,6 +197,9 @@ func TestBurstSharesAnEntry(t *testing.T) {
 			}
 			cancel()
 			running.Wait()
+			if coalescer.patience != (patience{}) {
+				t.Errorf("a burst of %d has changed the patience with other clients to %+v", c.announced, coalescer.patience)
+			}
 		})
 	}
 }

@@ -75,19 +75,17 @@ func (c *Coalescer) expectClients(ended *batch) {
 	c.expect(ended.count+came, longestWait(ended.endedAt.Sub(ended.sentAt), ended.count+came))
 }
 
-// expectBurst makes the next batch wait if the request of its first command has arrived together with others, and
-// reports whether it does. It needs mu.
-func (c *Coalescer) expectBurst(ctx context.Context) bool {
-	stamp := arrival.FromContext(ctx)
-	if stamp == nil || stamp.Burst < 2 {
-		return false
+// expectBurst makes the next batch wait if the request of its first command has arrived together with others. It needs
+// mu.
+func (c *Coalescer) expectBurst(ctx context.Context) {
+	if stamp := arrival.FromContext(ctx); stamp != nil && stamp.Burst > 1 {
+		c.expect(stamp.Burst, burstWait)
+		c.inBurst = true
 	}
-	c.expect(stamp.Burst, burstWait)
-	return true
 }
 
 func (c *Coalescer) expect(commands int, longest time.Duration) {
-	c.expected, c.waitFor = commands, c.taken.Load()
+	c.expected, c.inBurst, c.waitFor = commands, false, c.taken.Load()
 	c.timer.Reset(longest)
 }
 
@@ -97,7 +95,9 @@ func (c *Coalescer) stopWaiting() {
 	defer c.mu.Unlock()
 	if c.expected > 0 && c.waitFor == c.taken.Load() {
 		c.expected = 0
-		c.patience.miss()
+		if !c.inBurst {
+			c.patience.miss()
+		}
 		c.wakeWorker()
 	}
 }
