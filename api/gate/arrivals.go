@@ -46,7 +46,14 @@ func (a *Arrivals) Expect(buffered bool) {
 	a.queued = a.stale && (buffered || hasUnread(a.socket))
 }
 
-// HasNext reports whether the socket has bytes that have not been read. It returns false if the system cannot tell.
+// SeesNext reports whether the system can tell if the socket has unread bytes.
+func (a *Arrivals) SeesNext() bool {
+	_, simulated := a.socket.(simulatedSocket)
+	_, known := socketOf(a.socket)
+	return simulated || known
+}
+
+// HasNext reports whether the socket has bytes that have not been read. Without SeesNext it is always false.
 func (a *Arrivals) HasNext() bool { return hasUnread(a.socket) }
 
 // Next returns when the request arrived whose first bytes have just been read.

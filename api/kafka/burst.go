@@ -50,7 +50,7 @@ func (c *conn) readBurst() {
 		return
 	}
 	c.releaseBurst()
-	if len(c.overlapping) < maxOverlapping || !c.isScattered() || c.isEncrypted() {
+	if len(c.overlapping) < maxOverlapping || !c.isScattered() || !c.seesNext() {
 		return
 	}
 	if !b.full && tick.Sleep(c.polls, time.Until(b.last.Add(burstInterval))) != nil {
@@ -75,7 +75,7 @@ func (c *conn) releaseBurst() {
 	}
 }
 
-// isScattered reports whether the last two requests in progress are small, and each for one partition of its own.
+// isScattered reports whether the last two requests in progress are small, and are for two different partitions.
 func (c *conn) isScattered() bool {
 	before, last := c.overlapping[len(c.overlapping)-2], c.overlapping[len(c.overlapping)-1]
 	if !before.isSmall || !last.isSmall || len(before.batches) != 1 || len(last.batches) != 1 {
@@ -84,13 +84,13 @@ func (c *conn) isScattered() bool {
 	return !maps.EqualFunc(before.batches, last.batches, func(_, _ *progress) bool { return true })
 }
 
-// isEncrypted reports whether the connection uses TLS. That reads ahead, so the socket does not show what has arrived.
-func (c *conn) isEncrypted() bool {
-	_, is := c.Conn.(*tls.Conn)
-	return is
+// seesNext reports whether the socket shows what has arrived. TLS reads ahead, so then it does not.
+func (c *conn) seesNext() bool {
+	_, encrypted := c.Conn.(*tls.Conn)
+	return !encrypted && c.arrivals.SeesNext()
 }
 
-// hasNext reports whether bytes of another request have arrived. It returns false if the system cannot tell.
+// hasNext reports whether bytes of another request have arrived. Without seesNext it may miss them.
 func (c *conn) hasNext() bool { return len(c.burst.unread) > 0 || c.arrivals.HasNext() }
 
 // takeTurn waits until the earlier requests have been answered, and returns what has to be written. That is nothing if

@@ -50,7 +50,6 @@ type call struct {
 
 	requestMemory  gate.Account // the request, and what it is decoded and unpacked to
 	responseMemory gate.Account // the response, until the client has read it
-	overlapBytes   int64        // the part of requestMemory that is held until the response is written, see conn.makeRoom
 	unpacking      unpacking
 	lent           []*[]byte // from Server.buffers, with records of the response
 	separate       int       // memory of the records that are written from their own buffers

@@ -191,7 +191,7 @@ func (r *call) respond(o *overlapped) bool {
 		return false
 	}
 	r.request = nil
-	r.requestMemory.Set(r.overlapBytes) // a client that reads slowly holds little more than its response
+	r.requestMemory.Set(0) // a client that reads slowly holds only its response
 	if out != nil && o != nil {
 		out = o.takeTurn(out)
 	}

@@ -20,6 +20,10 @@ const maxOverlapping = 5
 // for each partition, and these should share a raft commit.
 const maxOverlappingSmall = 128
 
+// maxExtraOverlapping limits the requests beyond maxOverlapping on all connections together. Their goroutines are not
+// charged to a budget while they wait for a client that reads slowly.
+const maxExtraOverlapping = 1024
+
 // maxOverlappedBatches is how many batches a request may have and still overlap with others.
 const maxOverlappedBatches = 1024
 
@@ -93,23 +97,25 @@ func (q *produceRequest) awaitQueued() {
 // isPipelined reports whether a small request is likely to overlap with another one. A lone request is cheaper without
 // a goroutine of its own.
 func (c *conn) isPipelined() bool {
-	return len(c.overlapping) > 0 || c.isEncrypted() || c.server.config.Node.Distant() || c.hasNext()
+	return len(c.overlapping) > 0 || !c.seesNext() || c.server.config.Node.Distant() || c.hasNext()
 }
 
-// makeRoom waits until a request of a size may overlap with the earlier ones.
-func (c *conn) makeRoom(r *call, size int) {
+// makeRoom waits until a request of a size may overlap with the earlier ones. If it returns true, the request counts in
+// Server.extraOverlapping.
+func (c *conn) makeRoom(r *call, size int) (extra bool) {
 	if size <= smallRequest && len(c.overlapping) >= maxOverlapping {
 		c.await(maxOverlappingSmall - 1)
 		// The limit on connections bounds the free bytes of only a few requests each, so this one gets none.
 		needed := int64(gate.FreeBytes + size + workerBytes)
 		taken := r.requestMemory.TakeSpare(needed)
-		if taken == needed {
-			r.overlapBytes = gate.FreeBytes + workerBytes
-			return
+		if c.server.extraOverlapping.Add(1) <= maxExtraOverlapping && taken == needed {
+			return true
 		}
+		c.server.extraOverlapping.Add(-1)
 		r.requestMemory.Give(taken)
 	}
 	c.await(maxOverlapping - 1)
+	return false
 }
 
 // overlap answers a request in the background, if it is a Produce request and is not a lone small one. Its batches are
@@ -127,7 +133,7 @@ func (c *conn) overlap(r *call, size int) bool {
 	if len(o.batches) < len(q.batches) { // it names a partition twice
 		return false
 	}
-	c.makeRoom(r, size)
+	extra := c.makeRoom(r, size)
 	if n := len(c.overlapping); n > 0 {
 		o.turn = c.overlapping[n-1].done
 		c.overlapping[n-1].next.Store(o)
@@ -153,6 +159,9 @@ func (c *conn) overlap(r *call, size int) bool {
 		}
 		if c.busy.Add(-1) == 0 && c.polls.Err() != nil || !answered {
 			_ = c.Close() // which ends serve
+		}
+		if extra {
+			c.server.extraOverlapping.Add(-1)
 		}
 		close(o.done)
 	}()

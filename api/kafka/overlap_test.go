@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -32,11 +33,12 @@ func TestSmallRequestsOverlap(t *testing.T) {
 	t.Parallel()
 	const partitions = 200
 	for name, c := range map[string]struct {
-		budget int64
-		atOnce int32
+		budget         int64
+		others, atOnce int32 // others are the extra requests of other connections
 	}{
-		"with memory to spare": {rigBudget, maxOverlappingSmall},
-		"without":              {gate.FreeBytes, maxOverlapping},
+		"with memory to spare":     {rigBudget, 0, maxOverlappingSmall},
+		"beside other connections": {rigBudget, maxExtraOverlapping - 10, maxOverlapping + 10},
+		"without":                  {gate.FreeBytes, 0, maxOverlapping},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,7 +46,10 @@ func TestSmallRequestsOverlap(t *testing.T) {
 			g := newRig(t, func(s *Server) {
 				node.Node, s.config.Node = s.config.Node, node
 				s.config.Gate.Requests = gate.NewBudget(c.budget)
+				s.extraOverlapping.Store(c.others)
 			})
+			open := sync.OnceFunc(func() { close(node.open) })
+			defer open()
 			g.createTopic(t, "wide", partitions)
 			var requests []kmsg.Request
 			var frames [][]byte
@@ -59,7 +64,7 @@ func TestSmallRequestsOverlap(t *testing.T) {
 			if waiting, used := node.waiting.Load(), g.used(); waiting != c.atOnce || used < int64(waiting-maxOverlapping)*workerBytes {
 				t.Errorf("%d requests overlap, and are charged with %d bytes", waiting, used)
 			}
-			close(node.open)
+			open()
 			for p, q := range requests {
 				a, err := w.receive(q)
 				if err != nil {
@@ -69,7 +74,9 @@ func TestSmallRequestsOverlap(t *testing.T) {
 					t.Fatalf("answer %d is %+v", p, got)
 				}
 			}
-			testenv.Eventually(t, "the memory is released", func() bool { return g.used() == 0 })
+			testenv.Eventually(t, "the memory is released", func() bool {
+				return g.used() == 0 && g.extraOverlapping.Load() == c.others
+			})
 		})
 	}
 }

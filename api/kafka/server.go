@@ -18,19 +18,20 @@ import (
 
 // Server serves Kafka's protocol. It is safe for concurrent use.
 type Server struct {
-	config     Config
-	limits     Limits
-	calls      map[kmsg.Key]*served // by key
-	brokers    brokers
-	ids        *topicIDs
-	groups     *coordinator.Groups
-	groupStore *groupStore
-	chunks     sync.Pool // of *chunk
-	buffers    sync.Pool // of *[]byte, for reading records
-	workspace  *compression.Workspace
-	seed       maphash.Seed
-	failed     failedBatches
-	blocked    atomic.Int32 // requests in progress that have begun while the disk hung
+	config           Config
+	limits           Limits
+	calls            map[kmsg.Key]*served // by key
+	brokers          brokers
+	ids              *topicIDs
+	groups           *coordinator.Groups
+	groupStore       *groupStore
+	chunks           sync.Pool    // of *chunk
+	extraOverlapping atomic.Int32 // see maxExtraOverlapping
+	buffers          sync.Pool    // of *[]byte, for reading records
+	workspace        *compression.Workspace
+	seed             maphash.Seed
+	failed           failedBatches
+	blocked          atomic.Int32 // requests in progress that have begun while the disk hung
 
 	settings []setting // of topics, read-only
 }
