@@ -12,8 +12,6 @@ import (
 type Candidates struct {
 	filter *Filter
 	batch  dataflow.Batch
-	all    []int32 // the numbers from 0 on
-	found  []int32
 }
 
 // NewCandidates returns the Candidates of NewFilter(condition). The condition must read only decoded columns.
@@ -23,30 +21,16 @@ func NewCandidates(condition dataflow.Expr) *Candidates {
 
 // Of is codecs.Prefilter.Candidates.
 func (c *Candidates) Of(cells *codecs.Columns) []int32 {
-	for len(c.all) < cells.Rows {
-		c.all = append(c.all, int32(len(c.all)))
+	c.batch = dataflow.Batch{Rows: cells.Rows, Columns: *cells, Selected: codecs.Resize(c.batch.Selected, cells.Rows)}
+	for row := range c.batch.Selected {
+		c.batch.Selected[row] = int32(row)
 	}
-	c.batch = dataflow.Batch{Rows: cells.Rows, Columns: *cells}
-	c.found = codecs.Resize(c.found, cells.Rows)
-	found := 0
-	for rows := range slices.Chunk(c.all[:cells.Rows], selectRows) {
-		found += c.among(rows, c.found[found:])
+	rows, dead := c.filter.split(&c.batch)
+	for _, failed := range dead {
+		rows = append(rows, int32(failed.Row))
 	}
-	return c.found[:found]
-}
-
-// among is like dataflow.Selector.Select.
-func (c *Candidates) among(rows, found []int32) (n int) {
-	if c.filter.many != nil {
-		if n, ok := c.filter.many.Select(&c.batch, rows, found); ok {
-			return n
-		}
+	if len(dead) > 0 {
+		slices.Sort(rows)
 	}
-	for _, row := range rows {
-		if keep, reason := c.filter.decide(&c.batch, int(row)); keep || reason != "" {
-			found[n] = row
-			n++
-		}
-	}
-	return n
+	return rows
 }

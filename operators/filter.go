@@ -26,32 +26,8 @@ func NewFilter(condition dataflow.Expr) *Filter {
 
 // Process implements dataflow.Operator.
 func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	kept := b.Selected[:0]
-	filtered := 0
-	var dead []Rejected
-	var selected []int32
-	if f.many != nil {
-		selected = make([]int32, selectRows)
-	}
-	for rows := range slices.Chunk(b.Selected, selectRows) {
-		if f.many != nil {
-			if n, ok := f.many.Select(b, rows, selected); ok {
-				kept = append(kept, selected[:n]...)
-				filtered += len(rows) - n
-				continue
-			}
-		}
-		for _, row := range rows {
-			switch keep, reason := f.decide(b, int(row)); {
-			case reason != "":
-				dead = append(dead, Rejected{Row: int(row), Reason: reason})
-			case keep:
-				kept = append(kept, row)
-			default:
-				filtered++
-			}
-		}
-	}
+	kept, dead := f.split(b)
+	filtered := len(b.Selected) - len(kept) - len(dead)
 	b.Selected = kept
 	if err := out.Emit(b); err != nil {
 		return err // rows that come through an exchange are offered again
@@ -61,6 +37,32 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	}
 	Report(dead, b, out)
 	return nil
+}
+
+// split returns the selected rows that pass, in the memory of b.Selected, and those for which the condition fails.
+func (f *Filter) split(b *dataflow.Batch) (kept []int32, dead []Rejected) {
+	kept = b.Selected[:0]
+	var selected []int32
+	if f.many != nil {
+		selected = make([]int32, selectRows)
+	}
+	for rows := range slices.Chunk(b.Selected, selectRows) {
+		if f.many != nil {
+			if n, ok := f.many.Select(b, rows, selected); ok {
+				kept = append(kept, selected[:n]...)
+				continue
+			}
+		}
+		for _, row := range rows {
+			switch keep, reason := f.decide(b, int(row)); {
+			case reason != "":
+				dead = append(dead, Rejected{Row: int(row), Reason: reason})
+			case keep:
+				kept = append(kept, row)
+			}
+		}
+	}
+	return kept, dead
 }
 
 // decide reports whether to keep a row. If the condition fails, it returns the reason.
