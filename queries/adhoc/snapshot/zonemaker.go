@@ -17,13 +17,11 @@ const maxDecodedRows = 4096
 
 // zoneMaker decodes one column of records, and makes their zones. It is not safe for concurrent use.
 type zoneMaker struct {
-	decoder codecs.Decoder
-	framed  codecs.FramedDecoder    // nil unless the decoder has to be prepared
-	records operators.RecordDecoder // nil unless the column calls a record function
-	changes bool                    // a record may replace a row, so one without a time may belong to any time
-	// skipsBad means that no statement can ever see a record that fails to decode. That is not so for records with
-	// schemas, because a missing schema may be registered later.
-	skipsBad bool
+	decoder  codecs.Decoder
+	framed   codecs.FramedDecoder    // nil unless the decoder has to be prepared
+	records  operators.RecordDecoder // nil unless the column calls a record function
+	changes  bool                    // a record may replace a row, so one without a time may belong to any time
+	skipsBad bool                    // the table leaves out the records that fail to decode
 	batch    dataflow.Batch
 }
 
@@ -31,7 +29,7 @@ func newZoneMaker(source *plan.Source, table Table) *zoneMaker {
 	column := table.Columns[table.Times.Column]
 	m := &zoneMaker{changes: table.Changes}
 	m.decoder, m.framed = source.DecoderOf([]codecs.Path{pathOf(column)})
-	m.skipsBad = table.SkipsBadRecords() && m.framed == nil
+	m.skipsBad = table.SkipsBadRecords()
 	if column.RecordParts() != nil {
 		m.records = m.decoder.(operators.RecordDecoder)
 	}
@@ -92,7 +90,7 @@ func (m *zoneMaker) setTimes(ctx context.Context, z *zone) error {
 		}
 		failed, hidden := len(bad) > 0 && bad[0].Row == row, false
 		if failed {
-			hidden = m.skipsBad || len(record) == 0 || bad[0].Reason == codecs.OtherMessage
+			hidden = m.skipsBad && !m.mayLackSchema(record) || len(record) == 0 || bad[0].Reason == codecs.OtherMessage
 			bad = bad[1:]
 		}
 		if m.changes || !v.IsNull() || failed && !hidden {
@@ -102,6 +100,13 @@ func (m *zoneMaker) setTimes(ctx context.Context, z *zone) error {
 		z.nulls = z.nulls || !failed
 	}
 	return nil
+}
+
+// mayLackSchema reports whether a bad record may become good, because the schema of its frame is registered later.
+func (m *zoneMaker) mayLackSchema(record []byte) bool {
+	_, _, hasID := codecs.CutConfluent(record)
+	_, _, hasFingerprint := codecs.CutSingleObject(record)
+	return m.framed != nil && (hasID || hasFingerprint)
 }
 
 // decode decodes the column in the batch.

@@ -180,7 +180,8 @@ func (h *history) compare(text string, session *settings.Values) {
 	r := Request{SQL: text, Settings: session}
 	want, wantErr := h.plain.outcome(h.t.Context(), r)
 	got, err := h.outcome(h.t.Context(), r)
-	badRecords := regexp.MustCompile(`(; )?records of table "lenient" were skipped.*`) // it counts those that were read
+	// The notice counts only the bad records that a statement has read.
+	badRecords := regexp.MustCompile(`(; )?records of table "lenient" were skipped.*`)
 	if badRecords.ReplaceAllString(got, "") != badRecords.ReplaceAllString(want, "") || err != nil || wantErr != nil {
 		h.t.Fatalf("%s\n got %s (%v)\nwant %s (%v)", text, got, err, want, wantErr)
 	}
