@@ -15,7 +15,7 @@ type storedCut struct {
 	bus.Cut // with all topics; Base is the number of the last stored base, 0 if there is none
 
 	changes  map[uint64]bus.TopicCut // since the base; nil if this Writer has stored none
-	fresh    int                     // number of changes since the last call of docs
+	fresh    int                     // number of changes since the last call of takeDocs
 	repeated int                     // number of times that a change has been stored again since the base
 }
 
@@ -29,8 +29,9 @@ func (c *storedCut) set(topic uint64, at bus.TopicCut) {
 	}
 }
 
-// docs returns the documents of the next commit. A new base is due once storing old changes again has cost as much.
-func (c *storedCut) docs(source string, supportsBase bool) (docs []bus.Doc) {
+// takeDocs returns the documents of the next commit, and counts them as stored. A new base is due once storing old
+// changes again has cost as much as it does.
+func (c *storedCut) takeDocs(source string, supportsBase bool) (docs []bus.Doc) {
 	cut := c.Cut
 	if !supportsBase || len(c.Topics) < minBasedTables {
 		cut.Base = 0
