@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/howto"
+	"leat/internal/iolock"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
@@ -47,7 +47,7 @@ type placer struct {
 	nodeOf     func(shard uint64) string // ManagerConfig.nodeOf
 	stateBytes int64                     // ManagerConfig.StateBytes; the other nodes are taken to have the same
 
-	mu       sync.Mutex
+	mu       iolock.Mutex          // held while the checkpoints of other nodes are read
 	figures  map[string]jobFigures // by the ID of a version
 	measured time.Time
 }
