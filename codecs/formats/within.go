@@ -3,10 +3,10 @@ package formats
 import (
 	"slices"
 	"strings"
-	"sync"
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
+	"leat/internal/iolock"
 )
 
 // Within returns a library that sees only the schemas of topics with one of the prefixes. nil means no limit.
@@ -23,7 +23,7 @@ type limitedSchemas struct {
 	Registry
 	prefixes []string
 
-	mu      sync.Mutex
+	mu      iolock.Mutex // held while the registry is read
 	foreign map[int]bool // whether an ID is outside of the limit, cached for the registry's state
 	state   uint64
 }

@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
+	"leat/internal/iolock"
 	"leat/log/bus"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
@@ -15,8 +15,8 @@ import (
 // Kept is a moment that several statements share. The first of them chooses it, and pins it for all queries. The zero
 // value is ready for use. It is safe for concurrent use.
 type Kept struct {
-	mu      sync.Mutex
-	ms      int64 // 0 until it has been chosen
+	mu      iolock.Mutex // held while the moment is pinned on all nodes
+	ms      int64        // 0 until it has been chosen
 	release func()
 	inputs  []spec.Input      // of the statements so far
 	topics  map[string]uint64 // the IDs of those inputs that no query writes
