@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,13 +32,14 @@ func TestGrowth(t *testing.T) {
 		c.CreateTopic("large", partitions)
 		for p := range partitions {
 			c.Admin.Retry("POST", fmt.Sprint("/broker/topics/large/produce-ndjson?partition=", p),
-				strings.Repeat(strings.Repeat("x", 9999)+"\n", 20))
+				strings.Repeat(strings.Repeat("x", 9999)+"\n", largePartitionBytes/10_000))
 		}
-		return func() { awaitEqualShares(c) }
+		return func() { awaitEqualShares(c, partitions) }
 	}}
 	s := sim.Scenario{Workloads: storageWorkloads(sinks.Workload(3), large)}
+	grow := func(c *sim.Cluster) func() { return growWhileWatching(c, partitions) }
 	for range size - 3 {
-		s.Faults = append(s.Faults, sim.Fault{Name: "growth", Inject: growWhileWatching})
+		s.Faults = append(s.Faults, sim.Fault{Name: "growth", Inject: grow})
 	}
 	s.Faults = append(s.Faults, sim.Fault{
 		Name: "automatic-replacement", Configure: func(s *server.Settings) { s.ReplaceAfter = "5s" },
@@ -51,7 +53,7 @@ func TestGrowth(t *testing.T) {
 	sim.Test(t, s.Run)
 }
 
-func growWhileWatching(c *sim.Cluster) (heal func()) {
+func growWhileWatching(c *sim.Cluster, partitions int) (heal func()) {
 	const namespaces = 8
 	var watchers sync.WaitGroup
 	var stopped atomic.Bool
@@ -61,20 +63,40 @@ func growWhileWatching(c *sim.Cluster) (heal func()) {
 		watchers.Go(func() { writeAndWatch(c, client, at, fmt.Sprint("/kv/watched", i), &stopped) })
 	}
 	c.AddMember().Start()
-	awaitEqualShares(c)
+	awaitEqualShares(c, partitions)
 	return func() {
 		stopped.Store(true)
 		watchers.Wait()
 	}
 }
 
-// awaitEqualShares waits until each of N nodes leads one data shard, and stores 3/N of all records, within 20 %.
-func awaitEqualShares(c *sim.Cluster) {
-	nodes := c.Nodes()
+// largePartitionBytes is the size of the records in each partition of the large topic.
+const largePartitionBytes = 200_000
+
+// largeTopicBytes returns the size of a node's files of the topic with so many partitions. The other topics have fewer.
+// Their files are left out, because they also have records that the workloads have deleted.
+func largeTopicBytes(c *sim.Cluster, n *sim.Node, partitions int) (bytes int64) {
+	var topic string
+	for _, other := range c.Nodes() {
+		for _, last := range other.Glob(fmt.Sprintf("shards/*/p/*-%d/*.seg", partitions-1)) {
+			topic, _, _ = strings.Cut(filepath.Base(filepath.Dir(last)), "-")
+		}
+	}
+	for _, name := range n.Glob("shards/*/p/" + topic + "-*/*.seg") {
+		if info, err := n.Disk.Lstat(n.Path(name)); err == nil { // the node may just have removed it
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
+
+// awaitEqualShares waits until each of N nodes leads one data shard, and stores 3/N of the large topic, within 20 %.
+func awaitEqualShares(c *sim.Cluster, partitions int) {
+	nodes, total := c.Nodes(), partitions*largePartitionBytes
 	c.Within(sim.SettleLimit, fmt.Sprintf("%d nodes have equal shares", len(nodes)), func() error {
-		total, leaders := int64(0), make(map[string]bool)
+		leaders := make(map[string]bool)
 		for _, s := range c.AwaitSettled().Shards[1:] {
-			total, leaders[*s.LeaderID] = total+s.RecordBytes, true
+			leaders[*s.LeaderID] = true
 			if len(s.Replicas) != 3 || s.RecordBytes == 0 {
 				return fmt.Errorf("a shard is %+v", s)
 			}
@@ -83,12 +105,7 @@ func awaitEqualShares(c *sim.Cluster) {
 			return fmt.Errorf("the leaders are %v", leaders)
 		}
 		for _, n := range nodes {
-			stored := int64(0)
-			for _, name := range n.Glob("shards/*/p/*/*.seg") {
-				if info, err := n.Disk.Lstat(n.Path(name)); err == nil { // the node may just have removed it
-					stored += info.Size()
-				}
-			}
+			stored := largeTopicBytes(c, n, partitions)
 			if share := float64(stored) / float64(total) * float64(len(nodes)) / 3; share < 0.8 || share > 1.2 {
 				return fmt.Errorf("%s has %.2f of its share", n, share)
 			}
