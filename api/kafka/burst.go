@@ -13,8 +13,8 @@ import (
 
 // librdkafka sends a request for each partition. With many partitions, that is a steady stream of tiny requests, and
 // most of their cost is system calls and raft entries. So such a connection is served in bursts: it is read at
-// intervals, and responses that are ready together are written together. That does not delay a client that
-// waits for each response, or one that sends all its partitions in each request.
+// intervals, and responses that are ready together are written together. That does not delay a client that waits for
+// each response, or one that sends all its partitions in each request.
 
 const (
 	// burstInterval is the time between two reads. An idempotent producer has only five requests in progress, so a

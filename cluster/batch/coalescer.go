@@ -67,7 +67,7 @@ type Coalescer struct {
 	inFlight int    // batches being proposed
 	ordering *batch // the one of them that is not yet ordered, see Proposer; nil = none
 	expected int    // commands that the next batch waits for, 0 = none
-	inBurst  bool   // these are the commands of a burst, which teach patience nothing
+	inBurst  bool   // the expected commands are a burst; patience ignores that wait
 	patience patience
 	timer    *time.Timer     // ends the wait for expected commands
 	waitFor  uint32          // value of taken when timer was set
