@@ -32,7 +32,8 @@ func compileBoth(p *plan, t *asked.Tree, width int) *program {
 	main := compile(p, t, width)
 	if p.height <= maxDepth { // validators do not check the depth
 		validators := &validatorCompiler{}
-		if quick := compileWith(validators, p, t, width); validators.compiled > 0 {
+		quick := compileWith(validators, p, t, width)
+		if validators.compiled > 0 {
 			main.quick = quick
 		}
 	}
