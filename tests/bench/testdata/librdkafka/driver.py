@@ -3,6 +3,7 @@
 Each input line has a topic, a number of records and their rate per second. The answer is the time in nanoseconds.
 """
 
+import functools
 import itertools
 import sys
 import time
@@ -17,21 +18,28 @@ def fail(error: KafkaError | None, _: Message) -> None:
     sys.exit(f"a record was not stored: {error}")
 
 
-producer = Producer(
-    {
-        "bootstrap.servers": sys.argv[1],
-        "compression.type": "lz4",
-        "enable.idempotence": True,
-        "queue.buffering.max.messages": 0,
-        "delivery.report.only.error": True,
-        "on_delivery": fail,
-        "log_level": 0,
-    }
-)
+@functools.lru_cache(maxsize=1)
+def producer_for(topic: str) -> Producer:
+    """Each topic gets a new producer, because idle partitions of earlier topics make librdkafka's turns uneven."""
+    producer = Producer(
+        {
+            "bootstrap.servers": sys.argv[1],
+            "compression.type": "lz4",
+            "enable.idempotence": True,
+            "queue.buffering.max.messages": 0,
+            "delivery.report.only.error": True,
+            "on_delivery": fail,
+            "log_level": 0,
+        }
+    )
+    producer.list_topics(topic)
+    return producer
+
+
 numbers = itertools.count()
 for line in sys.stdin:
     topic, count, rate = line.split()
-    producer.list_topics(topic)
+    producer = producer_for(topic)
     began = time.monotonic_ns()
     sent = 0
     while sent < int(count):
