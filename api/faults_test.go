@@ -3,19 +3,14 @@ package api
 import (
 	"bytes"
 	"context"
-	"io/fs"
 	"log/slog"
 	"net/http"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
 
 	"leat/api/transport"
 	"leat/internal/fault"
-	"leat/internal/testenv"
 	"leat/log/bus"
 )
 
@@ -115,54 +110,6 @@ func TestFaultsOneShotJSON(t *testing.T) {
 			if m["line"] == nil || m["column"] == nil {
 				t.Errorf("%.40q: %v", body, m)
 			}
-		}
-	}
-}
-
-// Every test that docs/faults.md names is there, and each fault names one.
-func TestNamedTests(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	tests := map[string]bool{}
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() && (d.Name() == ".git" || d.Name() == "testdata") {
-			return fs.SkipDir
-		}
-		if !strings.HasSuffix(path, "_test.go") {
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		for _, m := range regexp.MustCompile(`(?m)^func (Test\w+)\(`).FindAllSubmatch(text, -1) {
-			tests[string(m[1])] = true
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, least := range map[string]int{"faults.md": 15} {
-		doc, err := os.ReadFile("../docs/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		rows := 0
-		for l := range strings.Lines(string(doc)) {
-			if !strings.HasPrefix(l, "- ") {
-				continue
-			}
-			rows++
-			named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(l, -1)
-			if len(named) == 0 {
-				t.Errorf("%s: no test: %s", name, l)
-			}
-			for _, m := range named {
-				if !tests[m[1]] {
-					t.Errorf("%s: there is no test %s", name, m[1])
-				}
-			}
-		}
-		if rows < least {
-			t.Errorf("%s: only %d rows", name, rows)
 		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"leat/log/bus"
 )
 
-// Retention policies are documents of the metadata shard, see docs/formats/proposal.md: "retention/*" for all topics,
-// "retention/7" for topic number 7, "retention/7/0" for its partition 0. For each bound, the most specific policy that
-// sets it applies. A policy is deleted with its topic.
+// Retention policies are documents of the metadata shard, see docs/internals/formats/proposal.md: "retention/*" for all
+// topics, "retention/7" for topic number 7, "retention/7/0" for its partition 0. For each bound, the most specific
+// policy that sets it applies. A policy is deleted with its topic.
 const retentionPrefix = "retention/"
 
 func retentionKey(t *state.Topic, partition int32) string {

@@ -1,8 +1,8 @@
 // Package groups shares the partitions of a topic among the members of a consumer group, and calls the workers that
 // wait for records of a work queue.
 //
-// Three kinds of documents hold the assignment, see docs/formats/proposal.md. The first two are in the shard of the
-// topic's partition 0, the third is in that of its partition:
+// Three kinds of documents hold the assignment, see docs/internals/formats/proposal.md. The first two are in the
+// shard of the topic's partition 0, the third is in that of its partition:
 //
 //	member/TOPIC/GROUP/NAME       a presence; it expires when the member is silent for too long
 //	assigned/TOPIC/GROUP          the member of each partition

@@ -16,7 +16,7 @@ import (
 )
 
 // peersName is the file that remembers the data directories of the other members: a JSON object of incarnations by
-// name, with a checksum (docs/formats/members.md).
+// name, with a checksum (docs/internals/formats/members.md).
 const peersName = "peers.json"
 
 // Admission decides which nodes may connect: only members, and only with the data directory that they have always had.

@@ -12,8 +12,8 @@ import (
 	"leat/internal/fault"
 )
 
-// DocumentKey is the document of the metadata shard that has the List, in JSON (docs/formats/members.md). Until the
-// first change there is none, and the nodes that the cluster was started with are its members.
+// DocumentKey is the document of the metadata shard that has the List, in JSON (docs/internals/formats/members.md).
+// Until the first change there is none, and the nodes that the cluster was started with are its members.
 const DocumentKey = "cluster/members"
 
 // Older versions refuse a list with grownFormat, which has the shards that were added to the running cluster, and with

@@ -44,7 +44,7 @@ func settingsOf(t *testing.T) *Settings {
 	return &Settings{Dir: t.TempDir(), FS: log.OS(), NodeID: "a", Nodes: nodes("a", "b", "c"), DataShards: 3}
 }
 
-// TestListFormat: the document is as docs/formats/members.md has it.
+// TestListFormat: the document is as docs/internals/formats/members.md has it.
 func TestListFormat(t *testing.T) {
 	t.Parallel()
 	const golden = `{"format":1,"next_replica_id":6,"members":[{"id":"a","replica_id":1,"raft_address":"10.0.0.1:7001","url":"http://10.0.0.1:1109","priority":1,"state":"voting"},{"id":"d","replica_id":5,"raft_address":"10.0.0.4:7001","priority":0,"state":"joining"}],"removed":[{"id":"b","replica_id":2}]}`
@@ -56,9 +56,9 @@ func TestListFormat(t *testing.T) {
 	if err != nil || string(got) != golden {
 		t.Errorf("%s, %v", got, err)
 	}
-	doc, err := os.ReadFile("../../docs/formats/members.md")
+	doc, err := os.ReadFile("../../docs/internals/formats/members.md")
 	if err != nil || !strings.Contains(string(doc), golden) {
-		t.Errorf("docs/formats/members.md has another example: %v", err)
+		t.Errorf("docs/internals/formats/members.md has another example: %v", err)
 	}
 	if again, err := DecodeList([]byte(golden)); err != nil || !reflect.DeepEqual(again, l) {
 		t.Errorf("%+v, %v", again, err)
@@ -91,13 +91,13 @@ func admissionWith(t *testing.T, peers string) (*Admission, error) {
 	return NewAdmission(s, Number(s.Nodes), slog.New(slog.DiscardHandler), func(error) {})
 }
 
-// TestPeersFormat: peers.json is as docs/formats/members.md has it. One without a checksum, of an older version, is
-// read, and has one as soon as it is written again.
+// TestPeersFormat: peers.json is as docs/internals/formats/members.md has it. One without a checksum, of an older
+// version, is read, and has one as soon as it is written again.
 func TestPeersFormat(t *testing.T) {
 	t.Parallel()
-	doc, err := os.ReadFile("../../docs/formats/members.md")
+	doc, err := os.ReadFile("../../docs/internals/formats/members.md")
 	if err != nil || !strings.Contains(string(doc), peersGolden) {
-		t.Errorf("docs/formats/members.md has another example: %v", err)
+		t.Errorf("docs/internals/formats/members.md has another example: %v", err)
 	}
 	older := strings.Replace(peersGolden, ",\n  \"/sum\": \"05d3e9e1\"", "", 1)
 	for _, peers := range []string{peersGolden, older} {

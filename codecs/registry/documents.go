@@ -21,7 +21,7 @@ import (
 //	schema/config/{subject}                   {"compatibility":Level}; the global one if {subject} is empty
 //	schema/mode/{subject}                     {"mode":Mode}; the global one if {subject} is empty
 //
-// docs/formats/schemas.md describes the hashes, and the invariants between these documents.
+// docs/internals/formats/schemas.md describes the hashes, and the invariants between these documents.
 
 const (
 	headKey        = "schema/head"

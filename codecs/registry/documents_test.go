@@ -13,7 +13,7 @@ import (
 var _ = flag.Bool("update", false, "write the golden files")
 
 // The documents are read by the versions of Leat that come after this one:
-// docs/formats/schemas.md.
+// docs/internals/formats/schemas.md.
 func TestDocumentsGolden(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, Limits{})

@@ -1,24 +1,62 @@
 package arch
 
 import (
-	"path"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// TestIndexListsEveryPage: docs/README.md links to every page of the manual.
+// TestIndexListsEveryPage: docs/README.md links to every page of the manual, and docs/internals/README.md to every page
+// in its folder.
 func TestIndexListsEveryPage(t *testing.T) {
 	t.Parallel()
-	const index = "docs/README.md"
 	pages := texts(t, ".md")
-	listed := map[string]bool{index: true}
-	for _, m := range markdown.FindAllStringSubmatch(pages[index], -1) {
-		listed[path.Join("docs", m[1])] = true
-	}
 	for page := range pages {
-		if strings.HasPrefix(page, "docs/") && !listed[page] {
-			t.Errorf("%s does not list %s", index, page)
+		if !strings.HasPrefix(page, "docs/") || page == "docs/README.md" {
+			continue
+		}
+		folder := "docs/"
+		if strings.HasPrefix(page, "docs/internals/") && page != "docs/internals/README.md" {
+			folder = "docs/internals/"
+		}
+		if !strings.Contains(pages[folder+"README.md"], "]("+strings.TrimPrefix(page, folder)+")") {
+			t.Errorf("%sREADME.md does not list %s", folder, page)
+		}
+	}
+}
+
+// TestFaultsHaveTests: docs/internals/fault-tests.md lists the faults of docs/faults.md, each with at least one test,
+// and all tests that it names exist.
+func TestFaultsHaveTests(t *testing.T) {
+	t.Parallel()
+	const testsPage = "docs/internals/fault-tests.md"
+	exists := map[string]bool{}
+	for _, text := range texts(t, "_test.go") {
+		for _, rest := range strings.Split(text, "\nfunc Test")[1:] {
+			name, _, _ := strings.Cut(rest, "(")
+			exists["Test"+name] = true
+		}
+	}
+	pages := texts(t, ".md")
+	entry := regexp.MustCompile(`(?m)^- (.*?:\*\*)?(.*)`)
+	promised := entry.FindAllStringSubmatch(headingLink.ReplaceAllString(pages["docs/faults.md"], "$1"), -1)
+	tested := entry.FindAllStringSubmatch(pages[testsPage], -1)
+	if len(promised) < 15 || len(promised) != len(tested) {
+		t.Fatalf("docs/faults.md has %d faults, and %s has %d", len(promised), testsPage, len(tested))
+	}
+	testName := regexp.MustCompile("`(Test\\w+)`")
+	for i, m := range tested {
+		fault, names := m[1], testName.FindAllStringSubmatch(m[2], -1)
+		if fault != promised[i][1] {
+			t.Errorf("%s has %q where docs/faults.md has %q", testsPage, fault, promised[i][1])
+		}
+		if len(names) == 0 {
+			t.Errorf("%s: no test: %s", testsPage, m[0])
+		}
+		for _, name := range names {
+			if !exists[name[1]] {
+				t.Errorf("%s: there is no test %s", testsPage, name[1])
+			}
 		}
 	}
 }
@@ -70,7 +108,7 @@ func TestReleasesOnlyInUpgrading(t *testing.T) {
 	t.Parallel()
 	release := regexp.MustCompile(`(?i)\b(releases?|nodes?) (of |after |before |up to )?0\.\d|(older|earlier) release`)
 	for page, text := range texts(t, ".md") {
-		inManual := strings.HasPrefix(page, "docs/") || page == "README.md" || page == "DECISIONS.md"
+		inManual := strings.HasPrefix(page, "docs/") || page == "README.md"
 		if found := release.FindString(text); found != "" && inManual && page != "docs/upgrading.md" {
 			t.Errorf("%s mentions %q, which belongs in docs/upgrading.md", page, found)
 		}

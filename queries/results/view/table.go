@@ -17,7 +17,7 @@ import (
 )
 
 // The key of an entry begins with the number of its table in four bytes, and one of these spaces. The entries are
-// described in docs/formats/views.md.
+// described in docs/internals/formats/views.md.
 const (
 	headerSpace = iota
 	zoneSpace
