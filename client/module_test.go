@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestOtherModule: a program outside of this repository builds with the lines of docs/http.md, and needs no
+// TestOtherModule: the program and the lines for go.mod in docs/http.md build outside of this repository, and need no
 // other module.
 func TestOtherModule(t *testing.T) {
 	t.Parallel()
@@ -22,10 +22,12 @@ func TestOtherModule(t *testing.T) {
 	if err != nil || !found {
 		t.Fatalf("the lines for go.mod are not found, %v", err)
 	}
+	_, rest, _ = strings.Cut(rest, "```go\n")
+	program, _, _ := strings.Cut(rest, "```")
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":  "module example.com/orders\n\ngo 1.26.0\n\nrequire leat " + strings.Replace(lines, "../leat", root, 1),
-		"main.go": "package main\n\nimport \"leat/client\"\n\nfunc main() { _, _ = client.New(client.Options{}) }\n",
+		"main.go": program,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
