@@ -1,90 +1,35 @@
 package queries
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leat/internal/memory"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
-	"leat/queries/querytest/fakebus"
+	"leat/queries/sink"
+	"leat/queries/sink/topic"
 )
 
-// withNodeBudget runs a test on a node of 128 MiB, which has room for one busy query. The pools of queries have to be
-// empty after it.
-func withNodeBudget(t *testing.T, test func(*testing.T, *managed, *memory.Budget)) {
+// TestOnlyBacklogsWaitForBuffers runs a chain of queries that ends in a sink, on a node of 128 MiB whose memory for
+// busy jobs is taken.
+func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b, node := querytest.Bus(t, nil), memory.NewBudget(128<<20)
-		m := startManager(t, b, "one", withCopies(b), func(c *ManagerConfig) {
-			c.Memory, c.StateBytes, c.Sinks = node, 1<<30, b.Sinks()
+		m := NewManager(ManagerConfig{
+			Topics: b, Docs: b, Moments: b, Sinks: b.Sinks(), SinkKinds: sink.Kinds{topic.Kind}, Clock: bubbleClock{},
+			Owner: "one", Memory: node, StateBytes: 1 << 30,
 		})
-		stop := sync.OnceFunc(m.stop)
-		defer stop()
-		test(t, m, node)
-		stop()
-		node.Balance()
-		for _, use := range []memory.Use{memory.QueryBuffers, memory.SpillableState, memory.PinnedState} {
-			if used := node.Pool(use).Used(); used != 0 {
-				t.Errorf("%d bytes are left in %s", used, use)
-			}
-		}
-	})
-}
-
-// appendWideKeys appends manyKeys records of a kilobyte at once.
-func appendWideKeys(t *testing.T, b *fakebus.Bus) {
-	var rows []string
-	for i := range manyKeys {
-		rows = append(rows, fmt.Sprintf(`{"t":1,"k":"%01000d"}`, i))
-	}
-	querytest.Append(t, b, 0, rows...)
-	time.Sleep(time.Minute)
-}
-
-func TestIdleStateSpillsWhenKeysTakeTheMemory(t *testing.T) {
-	for name, members := range map[string]string{
-		"groups": `"emit":"changes","max_disk_bytes":"1GB"}`,
-		"window": `"window":{"tumbling":"1h"}}`,
-	} {
-		t.Run(name, func(t *testing.T) {
-			withNodeBudget(t, func(t *testing.T, m *managed, node *memory.Budget) {
-				m.create(countsByKey + members)
-				appendWideKeys(t, m.bus)
-				pool := node.Pool(memory.SpillableState)
-				if m.status("q").StateSpilled || pool.Used() < manyKeys*1000 {
-					t.Errorf("with enough memory, the pool has %d bytes: %+v", pool.Used(), m.status("q"))
-				}
-				node.Pool(memory.Keys).Add(node.Total())
-				node.Balance()
-				synctest.Wait()
-				if s := m.status("q"); !s.StateSpilled || s.State != stateRunning || pool.Used() > pool.Limit() {
-					t.Errorf("under pressure, the pool has %d bytes: %+v", pool.Used(), s)
-				}
-			})
-		})
-	}
-}
-
-func TestPinnedStateMayExceedItsPool(t *testing.T) {
-	withNodeBudget(t, func(t *testing.T, m *managed, node *memory.Budget) {
-		node.Pool(memory.Keys).Add(node.Total())
-		m.create(strings.TrimSuffix(distinctKeys, ",") + "}")
-		appendWideKeys(t, m.bus)
-		pool := node.Pool(memory.PinnedState)
-		if s := m.status("q"); s.State != stateRunning || s.Rows.In != manyKeys || pool.Used() <= pool.Limit() {
-			t.Errorf("the pool has %d of %d bytes: %+v", pool.Used(), pool.Limit(), s)
-		}
-	})
-}
-
-// TestOnlyBacklogsWaitForBuffers uses a chain of queries that ends in a sink.
-func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
-	withNodeBudget(t, func(t *testing.T, m *managed, node *memory.Budget) {
+		background := supervisor.NewGroup(t.Context())
+		defer background.Close()
+		background.Go(func(ctx context.Context) { _ = m.Run(ctx) })
 		var stuck []*admission.Lease
 		for range 10 {
 			l := m.runner.buffers.jobs.NewLease()
@@ -92,25 +37,41 @@ func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 			stuck = append(stuck, l)
 			time.Sleep(time.Minute)
 		}
-		m.create(`{"name":"a","source":{"topic":"in"},"select":{"k":"k"}}`)
-		m.create(`{"name":"b","source":{"query":"a"},"select":{"k":"k"}}`)
-		m.create(`{"name":"c","source":{"query":"b"},"select":{"k":"k"},"sink":{"topic":"out"}}`)
+		for _, spec := range []string{
+			`{"name":"a","source":{"topic":"in"},"select":{"k":"k"}}`,
+			`{"name":"b","source":{"query":"a"},"select":{"k":"k"}}`,
+			`{"name":"c","source":{"query":"b"},"select":{"k":"k"},"sink":{"topic":"out"}}`,
+		} {
+			if _, _, _, err := m.Create(t.Context(), []byte(spec)); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
 		wantRecords := func(when string, want int) {
 			time.Sleep(5 * time.Second)
-			if got := len(querytest.Records(t, m.bus, "out", 0)); got != want {
+			if got := len(querytest.Records(t, b, "out", 0)); got != want {
 				t.Errorf("%s: the sink has %d records, want %d", when, got, want)
 			}
 		}
-		appendKeys(t, m.bus, 0, 100)
-		wantRecords("a few records", 100)
-		appendWideKeys(t, m.bus)
-		wantRecords("a backlog", 100)
-		if s := fmt.Sprintf("%+v", m.status("a")); !strings.Contains(s, "waiting for memory") {
-			t.Errorf("the status does not say why the query waits: %s", s)
+		const few, backlog = 100, 3000
+		querytest.Append(t, b, 0, slices.Repeat([]string{`{"k":"a"}`}, few)...)
+		wantRecords("a few records", few)
+		querytest.Append(t, b, 0, slices.Repeat([]string{fmt.Sprintf(`{"k":"%01000d"}`, 0)}, backlog)...)
+		time.Sleep(time.Minute)
+		wantRecords("a backlog", few)
+		if s, err := m.Get(t.Context(), "a"); !strings.Contains(fmt.Sprintf("%+v", s), "waiting for memory") {
+			t.Errorf("the status does not say why the query waits: %+v, %v", s, err)
 		}
 		for _, l := range stuck {
 			l.Close()
 		}
-		wantRecords("with room for one query", 100+manyKeys)
+		wantRecords("with room for one query", few+backlog)
+		background.Close()
+		node.Balance()
+		for _, use := range []memory.Use{memory.QueryBuffers, memory.SpillableState, memory.PinnedState} {
+			if used := node.Pool(use).Used(); used != 0 {
+				t.Errorf("%d bytes are left in %s", used, use)
+			}
+		}
 	})
 }

@@ -156,7 +156,7 @@ func (ed *editor) Delete(ctx context.Context, name string) error {
 // Validate checks a spec like Create, and fails with an error of the same kind. The code is
 // always "invalid_query".
 func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
-	p, warnings, problems := ed.compiler.newNames(ctx).Compile(ctx, body)
+	p, warnings, problems := ed.CompileSpec(ctx, body)
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
@@ -164,4 +164,9 @@ func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 		return warnings, err
 	}
 	return append(warnings, notice04(ctx, ed.catalogue, p)...), nil
+}
+
+// CompileSpec plans a spec as that of a new query. It stores nothing.
+func (ed *editor) CompileSpec(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, spec.Problems) {
+	return ed.compiler.newNames(ctx).Compile(ctx, body)
 }

@@ -1,77 +1,50 @@
 package queries
 
 import (
-	"strings"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
 )
 
-// TestHistory: a node has samples of the last hour, of every query that there is.
-func TestHistory(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
-		m := startManager(t, b, "one")
-		created := time.Now().UnixMilli()
-		m.create(liveSpec)
-		time.Sleep(10 * time.Minute)
-		list, err := m.History("q")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if list[0] != (Sample{TimeMs: created}) || list[len(list)-1].In != 2 {
-			t.Errorf("from %+v to %+v", list[0], list[len(list)-1])
-		}
-		querytest.Append(t, b, 0, `{"t":12,"k":"a"}`, `{"t":1,"k":"a"}`)
-		time.Sleep(55 * time.Minute)
-		list, err = m.History("q")
-		if err != nil {
-			t.Fatal(err)
-		}
-		first, last := list[0], list[len(list)-1]
-		if span := last.TimeMs - first.TimeMs; len(list) > maxSamples+1 || span < 59*60_000 || span > 61*60_000 {
-			t.Errorf("%d samples of %d ms", len(list), span)
-		}
-		if first.In != 2 || last.In != 4 || last.Late != 1 || last.Out != 1 || last.Lag != 0 {
-			t.Errorf("from %+v to %+v", first, last)
-		}
-		if err := m.Delete(t.Context(), "q"); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Minute)
-		m.history.mu.Lock()
-		left := len(m.history.samples)
-		m.history.mu.Unlock()
-		if left > 0 {
-			t.Error("a deleted query has samples")
-		}
-		m.stop()
-	})
-}
+type bubbleClock struct{}
 
-// TestAllGroupsFail: a query whose groups all fail counts them in its history, and its status says so.
-func TestAllGroupsFail(t *testing.T) {
+func (bubbleClock) Now() time.Time                         { return time.Now() }
+func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
+
+func TestHistoryForgetsDeletedQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const most = `"v":9223372036854775807}`
-		b := querytest.Bus(t, []string{`{"t":1,` + most, `{"t":2,` + most, `{"t":3,` + most, `{"t":50,"v":1}`})
-		m := startManager(t, b, "one")
-		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"10ms"},"aggregate":{"n":"sum(v)"}}`)
-		s := m.status("q")
-		if s.Rows.FailedPanes != 1 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "1 have failed") {
-			t.Errorf("status %+v", s)
+		b := querytest.Bus(t, nil)
+		h := &history{
+			catalogue: catalogue.New(b, b, nil, nil, nil),
+			status:    func(*catalogue.Query, bool) (Status, error) { return Status{}, nil },
+			node:      supervisor.Node{Clock: bubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
 		}
-		if list, err := m.History("q"); err != nil || list[len(list)-1].FailedPanes != 1 {
-			t.Errorf("history %+v, %v", list, err)
+		background := supervisor.NewGroup(t.Context())
+		defer background.Close()
+		background.Go(h.run)
+		for _, want := range []int{1, 0} {
+			err := h.catalogue.Change(t.Context(), func(txn *bus.Txn, ids *catalogue.IDs) (bool, error) {
+				if want == 0 {
+					txn.Deletes = []string{catalogue.EntryPrefix + "q"}
+					return false, nil
+				}
+				v := catalogue.Version{ID: ids.Next(), Spec: []byte(`{"name":"q","source":{"topic":"in"}}`)}
+				return false, catalogue.Put(txn, catalogue.Entry{Name: "q", Version: v})
+			})
+			time.Sleep(time.Minute)
+			h.mu.Lock()
+			got := len(h.samples)
+			h.mu.Unlock()
+			if err != nil || got != want {
+				t.Errorf("%d queries have samples, want %d; %v", got, want, err)
+			}
 		}
-		querytest.Append(t, b, 0, `{"t":70,"v":1}`)
-		synctest.Wait()
-		if s := m.status("q"); s.Rows.Out != 1 || len(s.Warnings) != 0 {
-			t.Errorf("status %+v", s)
-		}
-		m.stop()
 	})
 }

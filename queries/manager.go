@@ -199,6 +199,9 @@ func (m *Manager) Run(ctx context.Context) error {
 // SinkKinds returns the kinds of sinks that specs may name.
 func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
 
+// Runs returns the runs of this node, for inspection.
+func (m *Manager) Runs() Runs { return m.runner.runs }
+
 // reconcile starts and stops jobs so that each query has one, and then cleans up. A document that
 // cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {

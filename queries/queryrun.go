@@ -124,3 +124,13 @@ func (r *queryRun) notify(next log.Offset, grown <-chan struct{}) <-chan struct{
 	}
 	return ch
 }
+
+// Runs is a read-only view of the runs on this node.
+type Runs interface {
+	// Find returns the run of the version with the given ID, or nil if that version does not run on this node.
+	Find(id string) *queryRun
+	Len() int
+}
+
+// Monitor returns the monitor of the run's job and sinks.
+func (r *queryRun) Monitor() *monitor.Monitor { return r.monitor }

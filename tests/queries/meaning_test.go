@@ -1,0 +1,58 @@
+package queries
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"leat/internal/feature"
+	"leat/queries"
+	"leat/queries/querytest"
+	"leat/queries/source/store"
+	"leat/queries/sql"
+	"leat/queries/sql/sqltable"
+)
+
+func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSourceScene(t, idKey, idColumn)
+		s.startAgain(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
+		declare := func(d sqltable.Definition) error {
+			d.Kind = sqltable.View
+			_, err := s.Redefine(t.Context(), queries.Redefinition{
+				Name: d.Name, Replace: true, Declare: func(*sqltable.Definition) (*sqltable.Definition, error) { return &d, nil },
+			})
+			return err
+		}
+		s.declareView("w", "SELECT 1 AS a")
+		s.check(declare(sqltable.Definition{
+			Name: "v", Select: "TABLE w", Columns: []sqltable.Column{{Name: "x"}}, Bindings: []sql.Binding{{}},
+		}))
+		if d, err := s.Declaration(t.Context(), "v"); err != nil || d.Bindings != nil {
+			t.Errorf("beside release 0.6, the view is stored as %+v, %v", d, err)
+		}
+		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 1 AS a, 2 AS b"}))
+		s.wantError(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 1 AS a"}), "other columns")
+
+		s.startAgain(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V07) })
+		s.create(sqlSpec("before", "SELECT sum(x) AS x FROM v"))
+		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 7 AS a"}))
+		s.create(sqlSpec("after", "SELECT sum(x) AS x FROM v"))
+		s.wantTable("before", `{"x":7}`)
+		s.wantTable("after", `{"x":7}`)
+	})
+}
+
+func TestMigrationDoesNotRedirectAMaterializedView(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSourceScene(t, idKey, idColumn, integerV)
+		s.commit(`1={"id":1,"v":2}`)
+		s.create(sqlSpec("q", "SELECT z, count(y) AS n FROM (SELECT *, 5 FROM shop.t) s (x, y, z) GROUP BY 1"))
+		s.wantTable("q", `{"z":5,"n":1}`)
+		s.describe([]string{"v"}, idColumn, integerV, store.Column{Name: "w", Type: store.Int, Declared: "integer"})
+		s.commit(`2={"id":1,"v":2,"w":3}`, "1=")
+		s.wantStopped("q", "other columns")
+		s.wantTable("q", `{"z":5,"n":1}`)
+	})
+}

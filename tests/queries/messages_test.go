@@ -1,0 +1,127 @@
+package queries
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"leat/codecs/formats"
+	"leat/codecs/formatstest"
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/queries"
+	"leat/queries/querytest"
+)
+
+func TestInferredMessageIsKept(t *testing.T) {
+	t.Parallel()
+	const (
+		item   = `message Item { string sku = 1; }`
+		order  = `message Order { int64 id = 1; }`
+		refund = `message Refund { int64 id = 1; string why = 2; }`
+	)
+	for body, filtered := range map[string]string{
+		`"source":{"topic":"in"}`:      `"source":{"topic":"in"},"filter":"id > 0"`,
+		`"sql":"SELECT * FROM \"in\""`: `"sql":"SELECT * FROM \"in\" WHERE id > 0"`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			registry := formatstest.New()
+			registry.Put("in-value", "PROTOBUF", `syntax = "proto3";`+item+order+refund)
+			b := querytest.Bus(t, []string{"\x00\x00\x00\x00\x01\x02\x02\x08\x07"})
+			withFormats := func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) }
+			m := startManager(t, b, "one", withFormats)
+			check := func(after, version string, err error) {
+				t.Helper()
+				synctest.Wait()
+				plan, _ := m.Plan(t.Context(), "q", "text")
+				if err != nil || !strings.Contains(string(plan), "version "+version+", message Order") {
+					t.Fatalf("after %s: %v, plan %s", after, err, plan)
+				}
+			}
+			m.create(`{"name":"q",` + body + `}`)
+			m.wantResults(`{"id":7}`)
+			m.stop()
+
+			registry.Put("in-value", "PROTOBUF", `syntax = "proto3";`+refund+item+order)
+			querytest.Append(t, b, 0, "\x00\x00\x00\x00\x02\x00\x08\x08")
+			m = startManager(t, b, "two", withFormats)
+			defer m.stop()
+			check("a start of the node", "1", nil)
+			edited := []byte(`{"name":"q",` + filtered + `}`)
+			_, _, _, err := m.Edit(t.Context(), edited)
+			check("an edit", "1", err)
+			m.must(m.Restart)
+			check("a restart", "2", nil)
+			p, _, problems := m.CompileSpec(t.Context(), edited)
+			if problems != nil || p.Sources[0].Protobuf().Inferred != "Order" || len(p.Row.Fields) != 1 {
+				t.Errorf("a rebuild does not keep the message: %v", problems)
+			}
+		})
+	}
+}
+
+func TestMessagesBeside06(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		registry := formatstest.New()
+		registry.Put("in-value", "PROTOBUF", `syntax = "proto2"; message A { optional int32 id = 1; extensions 2; }
+			extend A { optional int32 more = 2; }`)
+		b := querytest.Bus(t, []string{"\x08\x01\x10\x02"})
+		var upgraded atomic.Bool
+		config := func(c *queries.ManagerConfig) {
+			c.Formats = formats.New(registry)
+			c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
+		}
+		m := startManager(t, b, "one", config)
+		for _, body := range []string{
+			`"source":{"topic":"in","message":"A"}`,
+			`"source":{"topic":"in"},"select":{"t":"record_type()"}`,
+			`"source":{"topic":"in"},"sink":{"topic":"out","format":"protobuf","message":"B"}`,
+			`"sql":"SELECT record_type() FROM \"in\""`,
+			`"sql":"SELECT id FROM t","tables":{"t":{"topic":"in","message":"A"}}`,
+		} {
+			if _, _, _, err := m.Create(t.Context(), []byte(`{"name":"q",`+body+`}`)); fault.CodeOf(err) != "not_ready" {
+				t.Errorf("%s: %v", body, err)
+			}
+		}
+		m.create(`{"name":"q","source":{"topic":"in"}}`)
+		m.wantResults(`{"id":1}`)
+		m.stop()
+		upgraded.Store(true)
+		m = startManager(t, b, "two", config)
+		querytest.Append(t, b, 0, "\x08\x03\x10\x02")
+		m.wantResults(`{"id":1}`, `{"id":3}`)
+		m.stop()
+	})
+}
+
+func TestRebuildOfMessageFrom06(t *testing.T) {
+	t.Parallel()
+	order, beat := withFrame(1, "\x00\x08\x01"), withFrame(1, "\x02\x02\x0a\x01h")
+	for _, body := range []string{`"source":{"topic":"in"}`, `"sql":"SELECT * FROM \"in\""`} {
+		for oldest, want := range map[string]string{order: "", "\x08\x01": "", beat: "Beat"} {
+			synctest.Test(t, func(t *testing.T) {
+				registry := formatstest.New()
+				registry.Put("in-value", "PROTOBUF", `syntax = "proto3"; message Order { int64 id = 1; }
+					message Beat { string host = 1; }`)
+				var upgraded atomic.Bool
+				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *queries.ManagerConfig) {
+					c.Formats = formats.New(registry)
+					c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
+				})
+				defer m.stop()
+				m.create(named("q", body))
+				upgraded.Store(true)
+				p, warnings, problems := m.CompileSpec(t.Context(), []byte(named("q", body)))
+				if problems != nil {
+					t.Fatal(problems)
+				}
+				warns := strings.Contains(strings.Join(warnings, " "), "as Beat instead of Order")
+				if got := p.Sources[0].Protobuf().Inferred; got != want || warns != (want != "") {
+					t.Errorf("%s after %q: inferred %q with the warnings %q", body, oldest, got, warnings)
+				}
+			})
+		}
+	}
+}

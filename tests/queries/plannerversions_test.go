@@ -1,0 +1,176 @@
+package queries
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"leat/internal/feature"
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/catalogue"
+	"leat/queries/querytest"
+	"leat/queries/source/store"
+	"leat/queries/sql"
+)
+
+// planner05 is the version of the SQL planner in release 0.5.
+const planner05 = 1
+
+// changedRules has a view for each rule that a version of the planner has changed, apart from units. before are its rows
+// for the values 2, 4 and 9 of v, and after those when 1 has been added.
+var changedRules = []struct {
+	name          string
+	version       int // the first one with the rule
+	statement     string
+	before, after []string
+}{
+	{
+		"comparison", 3, "SELECT id FROM shop.t WHERE v >= (SELECT count(*) FROM shop.t) - 1",
+		[]string{`{"id":1}`, `{"id":2}`, `{"id":3}`}, []string{`{"id":2}`, `{"id":3}`},
+	},
+	{
+		"guard", 3, "SELECT id FROM shop.t a WHERE v < 5 AND 8 < (SELECT sum(36 / v) FROM shop.t WHERE v = a.v)",
+		[]string{`{"id":1}`, `{"id":2}`}, []string{`{"id":1}`, `{"id":2}`, `{"id":4}`},
+	},
+}
+
+var integerV = store.Column{Name: "v", Type: store.Int, Declared: "integer"}
+
+// withViewOfPlanner runs a test with a view q that an earlier version of the planner has made, on an upgraded node.
+func withViewOfPlanner(t *testing.T, version int, statement string, test func(*sourceScene)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSourceScene(t, idKey, idColumn, integerV)
+		s.commit(`1={"id":1,"v":2}`, `2={"id":2,"v":4}`, `3={"id":3,"v":9}`)
+		s.startAgain(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
+		s.create(sqlSpec("q", statement))
+		s.wantPlanner("beside release 0.5", planner05)
+		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = version }) // the versions before the rule agree
+		test(s)
+	})
+}
+
+// startAgain replaces the manager by a new one with the same configuration, which plans all queries again.
+func (s *sourceScene) startAgain(change func(*queries.ManagerConfig)) {
+	settle()
+	before := s.config
+	s.stop()
+	s.managed = startManager(s.t, s.bus, before.Owner+"+", func(c *queries.ManagerConfig) {
+		c.Spaces, c.SourceProgress = before.Spaces, before.SourceProgress
+		change(c)
+	})
+}
+
+// rewriteEntry changes the stored definition of q behind the back of its job, and then starts the node again.
+func (s *sourceScene) rewriteEntry(change func(*catalogue.Entry)) {
+	settle()
+	e := s.stored("q").Entry
+	e.SQL = new(*e.SQL)
+	change(&e)
+	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		return false, catalogue.Put(t, e)
+	}))
+	s.startAgain(func(*queries.ManagerConfig) {})
+}
+
+func (s *sourceScene) wantPlanner(when string, want int) {
+	s.t.Helper()
+	settle()
+	if got := s.stored("q").SQL.Planner; got != want {
+		s.t.Errorf("%s, the view has planner %d, want %d", when, got, want)
+	}
+}
+
+// TestViewsKeepTheRulesOfTheirPlanner has views for which the newest planner would choose other operators.
+func TestViewsKeepTheRulesOfTheirPlanner(t *testing.T) {
+	t.Parallel()
+	for _, c := range changedRules {
+		for version := 1; version < c.version; version++ {
+			t.Run(fmt.Sprint(c.name, " ", version), func(t *testing.T) {
+				withViewOfPlanner(t, version, c.statement, func(s *sourceScene) {
+					old := s.stored("q")
+					s.create(sqlSpec("fresh", c.statement))
+					if reflect.DeepEqual(s.stored("fresh").StatefulNodes, old.StatefulNodes) {
+						s.t.Fatal("the newest planner has the same operators")
+					}
+					s.wantTable("q", c.before...)
+
+					s.check(s.send(s.Edit, sqlSpec("q", strings.ToLower(c.statement))))
+					s.wantPlanner("after an edit", version)
+					s.commit(`4={"id":4,"v":1}`)
+					s.wantTable("q", c.after...)
+					s.wantTable("fresh", c.after...)
+					s.wantWarnings("q")
+					if now := s.stored("q"); now.ID != old.ID || s.status("q").Rows.In != 4 {
+						s.t.Errorf("run %s has become %s, and has read %+v", old.ID, now.ID, s.status("q").Rows)
+					}
+
+					s.describe(idKey, idColumn, store.Column{Name: "v", Type: store.Int, Declared: "bigint"})
+					s.wantPlanner("after a migration", version)
+					s.wantTable("q", c.after...)
+
+					s.check(s.send(s.Rebuild, sqlSpec("q", c.statement)))
+					s.wantPlanner("after a rebuild", sql.PlannerVersion)
+					s.wantTable("q", c.after...)
+				})
+			})
+		}
+	}
+}
+
+// TestDigitsInJSONBOfSource has two numbers with the same nearest float. The views read the same records.
+func TestDigitsInJSONBOfSource(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const statement = "SELECT count(DISTINCT j) AS n FROM shop.t"
+		s := newSourceScene(t, idKey, idColumn, store.Column{Name: "j", Type: store.JSON, Declared: "jsonb"})
+		s.create(sqlSpec("q", statement))
+		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 4 })
+		s.create(sqlSpec("fresh", statement))
+		s.commit(`1={"id":1,"j":[0.33333333333333333333]}`, `2={"id":2,"j":[0.33333333333333333334]}`)
+		s.wantTable("q", `{"n":1}`)
+		s.wantTable("fresh", `{"n":2}`)
+	})
+}
+
+// TestStateThatDoesNotFitItsPlan gives views the plans that they would get if a rule did not depend on the version.
+func TestStateThatDoesNotFitItsPlan(t *testing.T) {
+	const misfit = "does not fit its plan (%s"
+	const advice = "PUT /queries/q?state=rebuild"
+	wantMisfit := func(s *sourceScene, cause string) {
+		s.t.Helper()
+		settle()
+		status := s.status("q")
+		if status.State != "failed" || !strings.Contains(status.Error, fmt.Sprintf(misfit, cause)) ||
+			!strings.Contains(status.Error, advice) {
+			s.t.Errorf("the query is %s: %s", status.State, status.Error)
+		}
+		s.check(s.send(s.Rebuild, string(s.stored("q").Spec)))
+	}
+	for _, c := range changedRules {
+		t.Run(c.name, func(t *testing.T) {
+			withViewOfPlanner(t, 1, c.statement, func(s *sourceScene) {
+				s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = sql.PlannerVersion })
+				wantMisfit(s, "the state ")
+				s.wantTable("q", c.before...)
+			})
+		})
+	}
+	for from, cause := range map[string]string{
+		"others JOIN orders USING (id)": `source 1 is topic "orders" in the state, and "others" in the plan`,
+		"others":                        "the state is that of 2 sources, and the plan has 1",
+	} {
+		t.Run(from, func(t *testing.T) {
+			withOrders(t, func(t *testing.T, s *sourceScene) {
+				s.fill("others", `{"id":1}`)
+				s.create(sqlSpec("q", "SELECT count(*) AS n FROM orders JOIN others USING (id)"))
+				s.rewriteEntry(func(e *catalogue.Entry) { e.Spec = []byte(sqlSpec("q", "SELECT count(*) AS n FROM "+from)) })
+				wantMisfit(s, cause)
+				s.wantTable("q", `{"n":1}`)
+			})
+		})
+	}
+}

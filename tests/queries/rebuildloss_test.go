@@ -1,0 +1,83 @@
+package queries
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"leat/internal/howto"
+	"leat/queries"
+	"leat/queries/spec"
+)
+
+// TestRebuildsSayWhatTheyLose combines each kind of loss with each call that computes a query again.
+func TestRebuildsSayWhatTheyLose(t *testing.T) {
+	t.Parallel()
+	const (
+		total = `"source":{"topic":"sales"},"aggregate":{"v":"sum(v)"},"emit":"changes","max_state_bytes":1000000`
+		rows  = `"source":{"topic":"sales"},"select":{"v":"v"}`
+		sink  = `,"sink":{"topic":"out"}`
+	)
+	for name, c := range map[string]struct{ members, reader, trimmed, loss string }{
+		"nothing":           {total, `"sql":"TABLE q"`, "", ""},
+		"records":           {total, "", "sales", "have expired"},
+		"records of SQL":    {`"sql":"SELECT sum(v) FROM sales"`, "", "sales", "have expired"},
+		"sink":              {rows + sink, "", "", "a second time"},
+		"sink of a reader":  {rows, `"source":{"query":"q"}` + sink, "", "a second time"},
+		"input of a reader": {total, `"sql":"SELECT count(*) FROM q, other"`, "other", `"reader"`},
+	} {
+		for _, call := range []string{"unchanged", "insisting", "changed", "restart", "replace"} {
+			t.Run(name+"/"+call, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newSourceScene(t, idKey, idColumn)
+					s.startAgain(func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
+					s.fill("sales", `{"v":10}`, `{"v":20}`)
+					s.fill("other", `{"v":10}`, `{"v":20}`)
+					s.create(named("q", c.members))
+					settle()
+					if c.reader != "" {
+						s.create(named("reader", c.reader))
+						settle()
+					}
+					if c.trimmed != "" {
+						s.check(s.bus.Trim(c.trimmed, 0, 1))
+					}
+					before := s.stored("q").ID
+					warnings := s.computeAgain(call, named("q", c.members))
+					settle()
+					said, keeps := strings.Join(warnings, "\n"), call == "unchanged" && c.loss != ""
+					if !strings.Contains(said, c.loss) || strings.Contains(said, "lose or repeat") != (c.loss != "") ||
+						slices.ContainsFunc(warnings, queries.SaysNotRebuilt) != keeps || strings.Contains(said, howto.AllowLoss) != keeps {
+						t.Errorf("the warnings are %q, want the loss %q", warnings, c.loss)
+					}
+					if kept := s.stored("q").ID == before; kept != keeps {
+						t.Errorf("the query has kept its results: %t, want %t", kept, keeps)
+					}
+				})
+			})
+		}
+	}
+}
+
+// computeAgain makes a call of TestRebuildsSayWhatTheyLose. text is the present spec.
+func (s *sourceScene) computeAgain(call, text string) (warnings spec.Warnings) {
+	ctx, changed := s.t.Context(), strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
+	switch call {
+	case "insisting":
+		ctx = queries.AllowingLoss(ctx)
+	case "changed":
+		text = changed
+	case "restart":
+		warnings = s.RestartWarnings(ctx, "q")
+		s.check(s.Restart(ctx, "q"))
+		return warnings
+	case "replace":
+		result, err := s.Redefine(ctx, queries.Redefinition{Name: "q", Spec: []byte(changed), AllowLoss: true})
+		s.check(err)
+		return result.Warnings
+	}
+	_, warnings, _, err := s.Rebuild(ctx, []byte(text))
+	s.check(err)
+	return warnings
+}

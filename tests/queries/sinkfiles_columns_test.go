@@ -1,0 +1,245 @@
+package queries
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/codecs/compression"
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/querytest"
+	"leat/queries/results/output"
+	"leat/queries/sink"
+)
+
+// rowsIn returns the rows of the Parquet files in a folder, without the names of the files.
+func (l lake) rowsIn(t *testing.T, folder string) (rows []string) {
+	t.Helper()
+	for _, row := range l.rows(t) {
+		if name, row, _ := strings.Cut(row, " "); strings.HasPrefix(name, folder+"/") {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+var advisedColumns = regexp.MustCompile(`declare ("columns": .*) in the sink`)
+
+// If a later batch does not suit the columns of the first, the warning has a declaration. With that, each file has all
+// columns and all values.
+func TestAdvisedColumnsHoldAllValues(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		first, later, declared string
+		want                   []string // the rows if they are not read as they were written
+	}{
+		{`{"v":0}`, `{"v":0.25}`, `{"v": "float"}`, nil},
+		{`{"v":0,"w":1,"x":1}`, `{"v":0.5,"w":1.5,"x":2}`, `{"v": "float", "w": "float"}`, nil},
+		{`{"v":1}`, `{"v":123456789012345678901}`, `{"v": "decimal(38,0)"}`, nil},
+		{`{"v":1}`, `{"v":"n/a"}`, `{"v": "json"}`, nil},
+		{`{"v":[1]}`, `{"v":[1.5]}`, `{"v": ["float"]}`, nil},
+		{`{"v":[1]}`, `{"v":true}`, `{"v": "json"}`, nil},
+		{`{"v":{"a":1,"b":true}}`, `{"v":{"a":1.5,"b":false}}`, `{"v": {"a": "float", "b": "bool"}}`, nil},
+		{`{"n":1,"v":null}`, `{"n":2,"v":"x"}`, `{"v": "text"}`, nil},
+		{`{"n":1,"v":null}`, `{"n":2,"v":null}`, `{"v": "text"}`, nil},
+		{`{"n":1,"v":[]}`, `{"n":2,"v":[7]}`, `{"v": ["int"]}`, nil},
+		{`{"v":{"a":1,"b":null}}`, `{"v":{"a":2,"b":3}}`, `{"v": {"a": "int", "b": "int"}}`, nil},
+		{`{"n":1}`, `{"v":2.5,"n":2}`, `{"v": "float"}`, []string{`{"v":null,"n":1}`, `{"v":2.5,"n":2}`}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, b := newLake(t), querytest.Bus(t, []string{c.first})
+			m := l.start(t, b)
+			defer m.stop()
+			m.create(toFiles(`}`, `,"every":"1s"`))
+			time.Sleep(2 * time.Second)
+			querytest.Append(t, b, 0, c.later)
+			time.Sleep(2 * time.Second)
+			advice := advisedColumns.FindStringSubmatch(strings.Join(m.status("q").Warnings, "\n"))
+			if advice == nil || advice[1] != `"columns": `+c.declared {
+				t.Fatalf("%s after %s gives %q, want %s", c.later, c.first, m.status("q").Warnings, c.declared)
+			}
+			// The new run cannot see the later row in a sample, so only the declaration helps.
+			b = querytest.Bus(t, []string{c.first})
+			m = l.start(t, b)
+			defer m.stop()
+			m.create(toFiles(`}`, `,"every":"1s","path":"again",`+advice[1]))
+			time.Sleep(2 * time.Second)
+			querytest.Append(t, b, 0, c.later)
+			time.Sleep(2 * time.Second)
+			want := c.want
+			if want == nil {
+				want = []string{c.first, c.later}
+			}
+			if got := l.rowsIn(t, "again"); !slices.EqualFunc(got, want, sameMembers) {
+				t.Errorf("with %s, the rows are %s, want %s", advice[1], got, want)
+			}
+			m.wantSinkWarning("q", "")
+		})
+	}
+}
+
+// sameMembers reports whether two rows have the same members, in any order.
+func sameMembers(a, b string) bool { return maps.Equal(membersOf(a), membersOf(b)) }
+
+func TestDeclaredColumns(t *testing.T) {
+	t.Parallel()
+	declared := []struct{ typ, value, want string }{
+		{`"float"`, `1`, `1`},
+		{`"decimal(6, 2)"`, `1.5`, `1.50`},
+		{`"timestamp"`, `1000`, `"1970-01-01T00:00:01.000000Z"`},
+		{`"timestamp"`, `"1970-01-01 01:00:00+01:00"`, `"1970-01-01T00:00:00.000000Z"`},
+		{`"date"`, `86400000`, `"1970-01-02"`},
+		{`"STRING"`, `null`, `null`},
+		{`{"*":["int"]}`, `{"a":[1],"b":[]}`, `{"a":[1],"b":[]}`},
+		{`{"a":"date"}`, `{"a":0,"b":1}`, `{"a":"1970-01-01","b":1}`},
+	}
+	var columns, selects, record, want []string
+	for i, c := range declared {
+		name := fmt.Sprintf(`"c%d":`, i)
+		columns, selects = slices.Insert(columns, 0, name+c.typ), append(selects, fmt.Sprintf(`%s"c%d"`, name, i))
+		record, want = append(record, name+c.value), append(want, name+c.want)
+	}
+	object := func(members []string) string { return "{" + strings.Join(members, ",") + "}" }
+	synctest.Test(t, func(t *testing.T) {
+		l := newLake(t)
+		m := l.start(t, querytest.Bus(t, []string{object(record)}))
+		defer m.stop()
+		m.create(toFiles(`,"until":"end"},"select":`+object(selects), `,"columns":`+object(columns)))
+		l.want(t, "q/q-0 "+object(want))
+		m.wantSinkWarning("q", "")
+	})
+}
+
+// The first file has the types of rows that it does not contain.
+func TestColumnsComeFromASample(t *testing.T) {
+	t.Parallel()
+	const whole, fraction = `{"n":1,"v":0,"w":null}`, `{"n":2,"v":0.25,"w":"x"}`
+	for name, c := range map[string]struct {
+		members      string
+		before, then []string
+	}{
+		"earlier records": {`,"start":"latest"}`, []string{fraction}, []string{whole, fraction}},
+		"expressions":     {`,"start":"latest"},"select":{"n":"n","v":"v ?? 0","w":"w"}`, []string{fraction}, []string{whole, fraction}},
+		"waiting results": {`},"filter":"n < 3"`,
+			slices.Concat([]string{whole, fraction}, slices.Repeat([]string{`{"n":3}`}, queries.MaxPreviewRecords)), nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, b := newLake(t), querytest.Bus(t, c.before)
+			m := l.start(t, b)
+			defer m.stop()
+			m.create(toFiles(c.members, `,"max_bytes":1`))
+			for _, row := range c.then {
+				querytest.Append(t, b, 0, row)
+				time.Sleep(time.Second)
+			}
+			if rows := l.rowsIn(t, "q"); len(rows) < 2 || rows[0] != whole || rows[1] != fraction {
+				t.Errorf("%s: the rows are %s", name, rows)
+			}
+			m.wantSinkWarning("q", "")
+		})
+	}
+}
+
+// A record that the query never reads does not take its type from a column.
+func TestSampleKeepsTheKindOfAColumn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, b := newLake(t), querytest.Bus(t, []string{`{"n":"junk","o":{"m":[1]}}`})
+		m := l.start(t, b)
+		defer m.stop()
+		m.create(toFiles(`,"start":"latest"}`, `,"max_bytes":1`))
+		for _, row := range []string{`{"n":1,"o":{"m":2}}`, `{"n":"x","o":{"m":"y"}}`} {
+			querytest.Append(t, b, 0, row)
+			time.Sleep(time.Second)
+		}
+		m.wantSinkWarning("q", `{"n": "json", "o": {"m": "json"}}`) // the second row did not fit the integers
+	})
+}
+
+func TestFoldersWithoutAValue(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ members, sink, created, running string }{
+		{`}`, `"partition_by":"country"`, `"partition_by" of the sink names country, which the records of topic "in" that ` +
+			`were looked at do not have; did you mean Country?`, `if you mean "Country"`},
+		{`}`, `"partition_by":"country","format":"ndjson"`, "did you mean Country?", `if you mean "Country"`},
+		{`}`, `"partition_by":["region"]`, "names region", `as with region ?? 'none'`},
+		{`},"select":{"id":"id","region":"region ?? 'none'"}`, `"partition_by":"region"`, "", ""},
+		{`}`, `"partition_by":"Country"`, "", ""},
+		{`}`, `"columns":{"Contry":"text"}`, `"columns" of the sink names Contry`, ""},
+		{`,"table":{"key":"id"}},"filter":"v > 0","select":{"id":"id","c":"Country"}`, `"partition_by":"c"`, "", "they are deletions"},
+		{`,"table":{"key":"id"}},"filter":"v > 0"`, `"partition_by":"Country"`, "", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, b := newLake(t), querytest.Bus(t, []string{`{"id":1,"Country":"DE","v":1}`})
+			m := l.start(t, b)
+			defer m.stop()
+			_, warnings, _, err := m.Create(t.Context(), []byte(toFiles(c.members, `,"every":"1s",`+c.sink)))
+			if err != nil || len(warnings) != min(1, len(c.created)) || !strings.Contains(strings.Join(warnings, ""), c.created) {
+				t.Errorf("%s gives %q and %v, want %q", c.sink, warnings, err, c.created)
+			}
+			time.Sleep(2 * time.Second)
+			querytest.Append(t, b, 0, `{"id":1,"Country":"DE","v":0}`)
+			time.Sleep(2 * time.Second)
+			m.wantSinkWarning("q", c.running)
+		})
+	}
+}
+
+func TestCompressedFiles(t *testing.T) {
+	t.Parallel()
+	row := `{"v":"` + strings.Repeat("ab", 5000) + `"}`
+	plain := map[string]string{"ndjson": row + "\n", "csv": `"v"` + "\r\n" + row[5:len(row)-1] + "\r\n"}
+	for _, c := range []struct{ format, method, extension string }{
+		{"ndjson", "gzip", ".ndjson.gz"}, {"csv", "zstd", ".csv.zst"},
+		{"parquet", "zstd", ".parquet"}, {"parquet", "gzip", ".parquet"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLake(t)
+			m := l.start(t, querytest.Bus(t, []string{row}))
+			defer m.stop()
+			m.create(toFiles(`,"until":"end"}`, fmt.Sprintf(`,"format":%q,"compression":%q`, c.format, c.method)))
+			name := l.names(t)[0]
+			content, err := os.ReadFile(filepath.Join(string(l), name))
+			if err != nil || !strings.HasSuffix(name, c.extension) {
+				t.Fatalf("%v gives %s: %v", c, name, err)
+			}
+			magic := map[string]string{"gzip": "\x1f\x8b\x08", "zstd": "\x28\xb5\x2f\xfd"}[c.method]
+			if !strings.Contains(string(content), magic) {
+				t.Errorf("%s is not compressed with %s", name, c.method)
+			}
+			if c.format == "parquet" {
+				l.want(t, "q/q-0 "+row)
+			} else if text, err := compression.Method(c.method).Unpack(nil, content, 1<<20, nil); string(text) != plain[c.format] {
+				t.Errorf("%s has %d bytes: %v", name, len(text), err)
+			}
+			m.must(m.Restart)
+			m.wantSinkWarning("q", "an earlier run")
+		})
+	}
+}
+
+// A sink that release 0.4 has begun continues without the column _key.
+func TestFilesOfRelease04(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, b := newLake(t), querytest.Bus(t, []string{`{"id":1,"v":2}`})
+		progress := bus.Doc{Key: sink.ProgressKey("1", output.Results), Value: []byte("{}")}
+		if _, err := b.Transact(t.Context(), bus.Txn{Shard: b.NewShard(""), Puts: []bus.Doc{progress}}); err != nil {
+			t.Fatal(err)
+		}
+		m := l.start(t, b)
+		defer m.stop()
+		m.create(toFiles(`,"table":{"key":"id"}},"select":{"v":"v"}`, `,"every":"1s"`))
+		time.Sleep(time.Minute)
+		l.want(t, `q/q-0 {"_op":"upsert","_offset":0,"v":2}`)
+		m.wantSinkWarning("q", "lack a member that tells them apart")
+	})
+}
