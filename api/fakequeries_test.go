@@ -12,14 +12,16 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
 	"leat/queries/adhoc/browse"
+	"leat/queries/authz"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
+	"leat/queries/preview"
 	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
+	"leat/queries/status"
 )
 
 // fakeQueries keeps specs and rows in memory.
@@ -35,11 +37,11 @@ type fakeQueries struct {
 }
 
 type fakeQuery struct {
-	alter     func(*queries.Status) // if set, changes what the status says
+	alter     func(*status.Status) // if set, changes what the status says
 	noRows    *monitor.Wait
 	stale     *monitor.Stale
 	spec      []byte
-	touched   queries.Touched
+	touched   authz.Touched
 	rows      []json.RawMessage
 	complete  bool
 	stopped   error
@@ -91,7 +93,7 @@ func (f *fakeQueries) Create(_ context.Context, body []byte) (name string, warni
 		return parsed.Name, nil, true, nil
 	}
 	f.queries[parsed.Name] = &fakeQuery{
-		spec: bytes.Clone(body), touched: queries.TouchedBy(body, f.SinkKinds()), changed: make(chan struct{}),
+		spec: bytes.Clone(body), touched: authz.TouchedBySpec(body, f.SinkKinds()), changed: make(chan struct{}),
 	}
 	return parsed.Name, nil, false, nil
 }
@@ -120,18 +122,18 @@ func (f *fakeQueries) Validate(_ context.Context, body []byte) (spec.Warnings, e
 	return nil, err
 }
 
-func (f *fakeQueries) Preview(ctx context.Context, body []byte, records, limit int) (queries.Preview, error) {
+func (f *fakeQueries) Preview(ctx context.Context, body []byte, records, limit int) (preview.Result, error) {
 	if f.previewing != nil {
 		f.previewing <- ctx
 		<-ctx.Done()
 		f.previewing <- ctx
 	}
 	if _, err := f.parse(body); err != nil {
-		return queries.Preview{}, err
+		return preview.Result{}, err
 	}
 	row := json.RawMessage(`{"flight":"UA1545","dep_delay":42}`)
 	counts := checkpoint.RowCounts{In: 2, Used: 1, Filtered: 1, Out: 1}
-	return queries.Preview{Rows: []json.RawMessage{row}, Counts: counts, Truncated: records*limit == 1}, nil
+	return preview.Result{Rows: []json.RawMessage{row}, Counts: counts, Truncated: records*limit == 1}, nil
 }
 
 func (f *fakeQueries) Search(_ context.Context, s browse.Search) (browse.Found, error) {
@@ -158,12 +160,12 @@ func (f *fakeQueries) get(name string) (*fakeQuery, error) {
 	return nil, fault.New(fault.NotFound, "unknown_query", "There is no query %q", name)
 }
 
-func (f *fakeQueries) status(name string, q *fakeQuery) queries.Status {
-	out := queries.Status{
+func (f *fakeQueries) status(name string, q *fakeQuery) status.Status {
+	out := status.Status{
 		Name: name, State: "running", Touched: q.touched, CreatedMs: fakeNowMs, Spec: q.spec,
 		Rows:       checkpoint.RowCounts{In: 2, Used: 1, Filtered: 1, Out: 1},
-		Partitions: []queries.PartitionStatus{{Topic: q.source(), Offset: 2}},
-		Checkpoint: queries.CheckpointStatus{Epoch: 1, Generation: 1},
+		Partitions: []status.PartitionStatus{{Topic: q.source(), Offset: 2}},
+		Checkpoint: status.CheckpointStatus{Epoch: 1, Generation: 1},
 	}
 	if q.complete {
 		out.State = "completed"
@@ -177,28 +179,28 @@ func (f *fakeQueries) status(name string, q *fakeQuery) queries.Status {
 	return out
 }
 
-func (f *fakeQueries) Get(_ context.Context, name string) (queries.Status, error) {
+func (f *fakeQueries) Get(_ context.Context, name string) (status.Status, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.statuses++
 	q, err := f.get(name)
 	if err != nil {
-		return queries.Status{}, err
+		return status.Status{}, err
 	}
 	return f.status(name, q), nil
 }
 
-func (f *fakeQueries) Touched(name string) (queries.Touched, error) {
+func (f *fakeQueries) Touched(name string) (authz.Touched, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	q, err := f.get(name)
 	if err != nil {
-		return queries.Touched{}, err
+		return authz.Touched{}, err
 	}
 	return f.status(name, q).Touched, nil
 }
 
-func (f *fakeQueries) List(context.Context) (out []queries.Status) {
+func (f *fakeQueries) List(context.Context) (out []status.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for name, q := range f.queries {
@@ -257,9 +259,9 @@ func (f *fakeQueries) alter(name string, alter func(*fakeQuery)) error {
 	return nil
 }
 
-func (f *fakeQueries) History(name string) ([]queries.Sample, error) {
+func (f *fakeQueries) History(name string) ([]status.Sample, error) {
 	q, err := f.Get(context.Background(), name)
-	return []queries.Sample{{TimeMs: 1_700_000_000_000, In: q.Rows.In, Out: q.Rows.Out}}, err
+	return []status.Sample{{TimeMs: 1_700_000_000_000, In: q.Rows.In, Out: q.Rows.Out}}, err
 }
 
 func (f *fakeQueries) Plan(ctx context.Context, name, format string) ([]byte, error) {
@@ -342,10 +344,10 @@ func (f *fakeQueries) View(_ context.Context, name string, keys []string, window
 	return nil, fault.New(fault.NotFound, "not_found", "There is no row for that key yet")
 }
 
-func (f *fakeQueries) OpenWindows(_ context.Context, _ string, limit int) (queries.OpenRows, error) {
+func (f *fakeQueries) OpenWindows(_ context.Context, _ string, limit int) (preview.OpenRows, error) {
 	watermark := int64(1357020000000)
 	row := json.RawMessage(`{"origin":"JFK","flights":3,"window_start":1357020000000,"window_end":1357023600000}`)
-	return queries.OpenRows{Rows: []json.RawMessage{row}, Truncated: limit == 1, Watermark: &watermark}, nil
+	return preview.OpenRows{Rows: []json.RawMessage{row}, Truncated: limit == 1, Watermark: &watermark}, nil
 }
 
 func (f *fakeQueries) ViewInOrder(_ context.Context, name string, order view.Order) (view.Page, error) {

@@ -16,8 +16,8 @@ import (
 	"leat/api/access"
 	"leat/internal/memory"
 	"leat/internal/testenv"
-	"leat/queries"
 	"leat/queries/monitor"
+	"leat/queries/status"
 )
 
 func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
@@ -33,18 +33,18 @@ func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
 
 // joined gives a query the figures of the join of a topic with itself, which reads it twice.
 func joined(q *fakeQuery) {
-	q.alter = func(status *queries.Status) {
-		status.StateSize = queries.StateSize{
+	q.alter = func(status *status.Status) {
+		status.StateSize = status.StateSize{
 			StateBytes: 7, StateMemoryBytes: 3, StateDiskBytes: 5, StateMisses: 9, StateWarning: "nearly full",
 			StateSpilled: true,
 		}
-		status.LateBytes, status.Now = 11, &queries.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
+		status.LateBytes, status.Now = 11, &status.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
 		status.Stale = &monitor.Stale{AgeMs: 1500, Wait: monitor.Wait{Reason: "source_paused"}}
 		status.Waiting = []monitor.Wait{{Reason: "sink"}}
-		status.Sinks = []queries.SinkStatus{
-			{Log: "results", Kind: "kv", Name: "n", SinkProgress: queries.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
+		status.Sinks = []status.SinkStatus{
+			{Log: "results", Kind: "kv", Name: "n", SinkProgress: status.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
 		}
-		status.Partitions = []queries.PartitionStatus{
+		status.Partitions = []status.PartitionStatus{
 			{Topic: "t", Lag: 1, LagMs: 100, Watermark: new(int64(5))},
 			{Topic: "t", Lag: 3, LagMs: 1500, Watermark: new(int64), Holds: true},
 		}

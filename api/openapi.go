@@ -10,11 +10,11 @@ import (
 	"leat/api/schemas"
 	"leat/api/sources"
 	"leat/api/transport"
-	running "leat/queries"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/sink"
 	"leat/queries/source"
+	"leat/queries/status"
 )
 
 type schema = jsonschema.Schema
@@ -24,7 +24,7 @@ func openAPI(sinks sink.Kinds) schema {
 	paths := schema{}
 	types := jsonschema.Types{
 		Names: components(),
-		Given: map[reflect.Type]schema{reflect.TypeFor[running.SinkStatus](): running.SinkStatusSchema(sinks)},
+		Given: map[reflect.Type]schema{reflect.TypeFor[status.SinkStatus](): status.SinkStatusSchema(sinks)},
 	}
 	for _, r := range routeTable(handlers{}) {
 		pattern := transport.Pattern(r.path)
@@ -55,25 +55,25 @@ func openAPI(sinks sink.Kinds) schema {
 // components returns the types that the document names.
 func components() map[reflect.Type]string {
 	return map[reflect.Type]string{
-		reflect.TypeFor[refusal]():                 "Error",
-		reflect.TypeFor[schemas.Refusal]():         "SchemaError",
-		reflect.TypeFor[schemas.Draft]():           "Draft",
-		reflect.TypeFor[schemas.Version]():         "SchemaVersion",
-		reflect.TypeFor[appendedAnswer]():          "Appended",
-		reflect.TypeFor[monitor.Stale]():           "Stale",
-		reflect.TypeFor[message]():                 "Message",
-		reflect.TypeFor[querySpec]():               "Spec",
-		reflect.TypeFor[queries.Rows]():            "Rows",
-		reflect.TypeFor[queries.PlanNode]():        "PlanNode",
-		reflect.TypeFor[queries.Source]():          "Source",
-		reflect.TypeFor[queries.Condition]():       "Condition",
-		reflect.TypeFor[checkpoint.RowCounts]():    "RowCounts",
-		reflect.TypeFor[running.Status]():          "QueryStatus",
-		reflect.TypeFor[running.PartitionStatus](): "QueryProgress",
-		reflect.TypeFor[sources.Spec]():            "SourceSpec",
-		reflect.TypeFor[source.Status]():           "SourceStatus",
-		reflect.TypeFor[source.TableStatus]():      "SourceTable",
-		reflect.TypeFor[source.Problem]():          "SourceProblem",
+		reflect.TypeFor[refusal]():                "Error",
+		reflect.TypeFor[schemas.Refusal]():        "SchemaError",
+		reflect.TypeFor[schemas.Draft]():          "Draft",
+		reflect.TypeFor[schemas.Version]():        "SchemaVersion",
+		reflect.TypeFor[appendedAnswer]():         "Appended",
+		reflect.TypeFor[monitor.Stale]():          "Stale",
+		reflect.TypeFor[message]():                "Message",
+		reflect.TypeFor[querySpec]():              "Spec",
+		reflect.TypeFor[queries.Rows]():           "Rows",
+		reflect.TypeFor[queries.PlanNode]():       "PlanNode",
+		reflect.TypeFor[queries.Source]():         "Source",
+		reflect.TypeFor[queries.Condition]():      "Condition",
+		reflect.TypeFor[checkpoint.RowCounts]():   "RowCounts",
+		reflect.TypeFor[status.Status]():          "QueryStatus",
+		reflect.TypeFor[status.PartitionStatus](): "QueryProgress",
+		reflect.TypeFor[sources.Spec]():           "SourceSpec",
+		reflect.TypeFor[source.Status]():          "SourceStatus",
+		reflect.TypeFor[source.TableStatus]():     "SourceTable",
+		reflect.TypeFor[source.Problem]():         "SourceProblem",
 	}
 }
 

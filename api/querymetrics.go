@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"leat/queries"
 	"leat/queries/monitor"
+	"leat/queries/status"
 )
 
 const queryRows = "leat_query_rows_total"
@@ -109,13 +109,13 @@ func (c *collector) collectQueries(out samples) {
 
 // onePerPartition merges the statuses of the same partition, which a join of a topic with itself reads twice. The
 // result has the larger lag and the earlier watermark.
-func onePerPartition(list []queries.PartitionStatus) []queries.PartitionStatus {
+func onePerPartition(list []status.PartitionStatus) []status.PartitionStatus {
 	type place struct {
 		topic     string
 		partition int32
 	}
 	at := make(map[place]int, len(list))
-	var once []queries.PartitionStatus
+	var once []status.PartitionStatus
 	for _, p := range list {
 		i, twice := at[place{p.Topic, p.Partition}]
 		if !twice {

@@ -6,24 +6,34 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
+	"leat/queries/change"
+	"leat/queries/cleanup"
+	"leat/queries/directory"
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
+	"leat/queries/preview"
+	"leat/queries/results/fetch"
 	"leat/queries/results/retention"
 	"leat/queries/results/view"
+	"leat/queries/results/writers"
+	"leat/queries/runner"
+	"leat/queries/shardmove"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
 	"leat/queries/sql/sqlcatalog"
+	"leat/queries/status"
 )
 
 // ManagerConfig has what a manager needs. Topics, Docs, Clock and Owner are required.
@@ -60,12 +70,12 @@ type ManagerConfig struct {
 	// Results is the retention of a query's logs if its spec has none.
 	Results bus.Retention
 	// Crashes tells whether the node crashed, so that a query that causes crashes is paused. It may be nil.
-	Crashes CrashLog
+	Crashes runner.CrashLog
 	// HoldCopy returns the local copy of the keyed log of a query, see engine.Config. If it is nil, all state has to fit
 	// in memory.
 	HoldCopy func(id string) engine.Copy
 	// DescribeCopy returns the figures of that copy. It may be nil.
-	DescribeCopy func(id string) CopyStatus
+	DescribeCopy func(id string) status.CopyStatus
 	// Stores has the local store for large views. If it is nil, all views have to fit in memory.
 	Stores *localstore.Folder
 	// Version is the version of the cluster. It has to be up to date after Topics.Barrier.
@@ -73,7 +83,7 @@ type ManagerConfig struct {
 	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.
 	Confirm func(ctx context.Context, shard uint64) error
 	// Health is nil if the node always serves all shards.
-	Health Health
+	Health status.Health
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
 	// MirrorSources is nil if there are no Kafka sources. It needs SourceProgress.
@@ -107,6 +117,14 @@ func (c *ManagerConfig) nodeOf(shard uint64) string {
 	return c.Nodes.LeaderName(shard)
 }
 
+// values returns the namespaces for lookups, or nil. Their reads stop waiting when ctx ends.
+func (c *ManagerConfig) values(ctx context.Context) engine.Values {
+	if c.Values == nil {
+		return nil
+	}
+	return jobValues{c.Values, ctx}
+}
+
 // driver returns the driver with which this node writes to a target.
 func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 	if to.Kind == topic.Kind.Selector() {
@@ -117,45 +135,31 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 //
-// It consists of parts with one job each, which wiring.go connects. No part has a reference to the manager. A part that
-// needs another one is given only the functions that it calls. The exceptions are the compiler, the readerGuard
-// and the placer: they change nothing, so the parts that use them hold a pointer. The redefiner holds the
-// editor, because replacing a definition is an edit or a rebuild of several queries.
-//
-// The parts share the catalogue, which orders all changes of queries. Other state has one owner:
-//
-//   - The runner owns the runs of this node. The lock of a queryRun guards its state and its waiters, and that of the
-//     crashGuard guards its list.
-//   - The history owns its samples, and the ageReader the last age of each view. Each has its own locks.
-//   - The cleaner owns the semaphore that is held while logs are deleted, and lends it to retention.
+// It only connects its parts, in wiring.go, and promotes their methods. The parts share the catalogue, which orders all
+// changes of queries.
 type Manager struct {
-	// These parts provide the exported methods.
-	*editor       // creates, edits, rebuilds and deletes queries
-	*redefiner    // changes tables, views and queries together with their dependents
-	*lifecycle    // pauses, resumes and restarts them
-	*directory    // finds queries by what they read and write
-	*statusReader // makes the status, and the plan with its figures
-	*ageReader    // tells how old a result is
-	*history      // keeps samples of the counters
-	*resultReader // reads results, late rows and dead letters
-	*view.Views   // serves the latest row of each key
-	*previewer    // runs previews, and looks into open windows
-	*sqlTables    // finds and declares the tables of SQL
-	*waker        // tells jobs that somebody waits for their results
-	*replayGuard  // says which records must not be deleted yet
+	*change.Service      // creates, changes and deletes queries
+	*directory.Directory // finds queries by what they read and write
+	*status.Reader       // reports their status, history and staleness
+	*fetch.Fetcher       // reads results, late rows and dead letters
+	*view.Views          // serves the latest row of each key
+	*preview.Previewer   // runs previews, and looks into open windows
+	*runner.ReplayGuard  // says which records must not be deleted yet
+	*sqlTables           // finds and declares the tables of SQL
 
 	// These parts work in the background.
-	runner    *runner
-	rebuilder *rebuilder // also follows changes of tables, with a tableFollower
-	cleaner   *cleaner
+	runner  *runner.Runner
+	cleaner *cleanup.Cleaner
 
 	config    ManagerConfig
 	catalogue *catalogue.Catalogue
-	compiler  *compiler
 	tables    *sqlcatalog.Catalog
+	writers   *writers.Index
+	moments   *moments.Finder
 	snapshots *snapshot.Reader
 	mirrors   *mirrors.Reader // nil without MirrorSources
 	budget    *engine.Budget  // nil if there is no common limit
+	isTrial   bool
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -167,8 +171,7 @@ func NewManager(c ManagerConfig) *Manager {
 	m := &Manager{config: c}
 	m.wireMirrors()
 	m.wireRunning()
-	m.wireReading()
-	m.wireChanging()
+	m.wireCalls()
 	return m
 }
 
@@ -183,16 +186,14 @@ func (m *Manager) Run(ctx context.Context) error {
 	if c.Storage != nil {
 		background.Go(retention.New(retention.Config{
 			Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Storage: c.Storage,
-			Default: c.Results, Logs: m.cleaner.logs, Views: m.Views, Pins: c.Moments,
+			Default: c.Results, Logs: m.cleaner.Logs, Views: m.Views, Pins: c.Moments,
 		}).Run)
 	}
 	background.Go(m.RunViews)
-	background.Go(m.rebuilder.runRebuilds)
-	background.Go(m.history.run)
-	background.Go(m.cleaner.runStrays)
-	background.Go(m.runner.guard.countCrash)
-	defer m.runner.saves.Apply(ctx, nil)
-	m.runner.runs.Run(ctx, m.catalogue.Changed, "queries: the catalogue could not be followed", m.reconcile)
+	background.Go(m.RunRebuilds)
+	background.Go(m.RunHistory)
+	background.Go(m.cleaner.RunStrays)
+	m.runner.Run(ctx, m.reconcile)
 	return nil
 }
 
@@ -200,17 +201,25 @@ func (m *Manager) Run(ctx context.Context) error {
 func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
 
 // Runs returns the runs of this node, for inspection.
-func (m *Manager) Runs() Runs { return m.runner.runs }
+func (m *Manager) Runs() runner.Runs { return m.runner }
+
+// WakeJob is runner.Runner.WakeJob, for the calls of other nodes.
+func (m *Manager) WakeJob(id string, watch time.Duration) (found bool) {
+	return m.runner.WakeJob(id, watch)
+}
+
+// Mover returns the mover that takes queries to other shards.
+func (m *Manager) Mover() shardmove.Mover { return shardmove.New(m.config.Topics, m.catalogue) }
 
 // reconcile starts and stops jobs so that each query has one, and then cleans up. A document that
 // cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {
 	sequence := m.catalogue.Sequence()
 	list, failed := m.catalogue.All()
-	m.ageReader.views.keep(list)
-	m.runner.apply(ctx, list)
-	if err := m.cleaner.cleanUp(ctx, list, sequence); err != nil {
+	m.PruneAges(list)
+	m.runner.Apply(ctx, list)
+	if err := m.cleaner.CleanUp(ctx, list, sequence); err != nil {
 		failed = err
 	}
-	return errors.Join(failed, m.cleaner.cleanUpDiscarded(ctx, list))
+	return errors.Join(failed, m.cleaner.CleanUpDiscarded(ctx, list))
 }

@@ -2,17 +2,13 @@ package queries
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
-	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/mirrors"
 	"leat/queries/plan"
-	"leat/queries/source"
-	"leat/queries/spec"
 )
 
 // MirrorSources is what queries need to read the topics of Kafka sources.
@@ -76,7 +72,7 @@ func (m *Manager) mirrorsBehind(name string) (found []bus.Topic, _ error) {
 			found = append(found, topic)
 			continue
 		}
-		sinks, err := m.runner.writers.SinksTo(names[i])
+		sinks, err := m.writers.SinksTo(names[i])
 		if err != nil {
 			return nil, err
 		}
@@ -103,27 +99,4 @@ func appendFollowed(names []string, q *plan.Query) []string {
 		}
 	}
 	return names
-}
-
-// awaitMirrors precedes the first checkpoint of a query. It waits until the mirrors in which the query has to find a
-// start or an end have all records of their brokers.
-func (u *runner) awaitMirrors(r *queryRun, p *plan.Plan) error {
-	defer r.monitor.AwaitsMirror(bus.Topic{})
-	for i := range p.Sources {
-		s := &p.Sources[i]
-		topic, _ := u.topics.Topic(s.Topic)
-		needsEnd := s.UntilEnd || s.Start.Kind == spec.StartLatest || s.Start.Kind == spec.StartTimestamp
-		if !topic.Mirrored || !needsEnd {
-			continue
-		}
-		r.monitor.AwaitsMirror(topic)
-		err := u.mirrorSources.Await(r.Context(), topic.Source(), []bus.Topic{topic})
-		if why, ok := errors.AsType[source.NotCurrentError](err); ok {
-			return fault.New(fault.Unavailable, "not_ready", "the query waits for the end of topic %q in Kafka, but %s",
-				topic.Name, why)
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
 }

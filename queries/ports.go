@@ -2,12 +2,12 @@ package queries
 
 import (
 	"context"
-	"time"
 
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/runner"
 	"leat/queries/sql/sqlcatalog"
 )
 
@@ -40,8 +40,7 @@ type shards interface {
 type Nodes interface {
 	// LeaderName returns the name of the node that leads a shard, "" if none is known.
 	LeaderName(shard uint64) string
-	// WakeJobAt calls Manager.WakeJob on that node, if it is another one and can be reached.
-	WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration)
+	runner.Nodes
 }
 
 // Values are the key-value namespaces for lookups, see engine.Values.
@@ -55,14 +54,6 @@ type Values interface {
 type jobValues struct {
 	Values
 	ctx context.Context
-}
-
-// valuesUntil returns namespaces whose reads stop waiting when ctx ends, nil if values is nil.
-func valuesUntil(ctx context.Context, values Values) engine.Values {
-	if values == nil {
-		return nil
-	}
-	return jobValues{values, ctx}
 }
 
 // Value implements engine.Values.

@@ -7,9 +7,10 @@ import (
 	"leat/internal/memory"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/monitor"
+	"leat/queries/runner"
+	"leat/queries/runner/failure"
 )
 
 // Snapshots returns the reader of the present rows of tables, for statements that run once.
@@ -24,19 +25,19 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 		confirm = func(ctx context.Context, shard uint64) error { return c.Topics.Barrier(ctx, shard) }
 	}
 	return snapshot.NewReader(snapshot.Config{
-		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
-		Jobs: reportedJobs{c.Docs, m.runner.runs.Find, m.staleOf}, Moments: m.runner.env.moments,
+		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.writers,
+		Jobs: reportedJobs{c.Docs, m.runner.Find, m.StaleOf}, Moments: m.moments,
 		Clock: c.Clock, Options: c.Options, Mirrors: m.mirrors,
 		Confirm: confirm, SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
 		Memory: c.Memory.Pool(memory.Caches), ZoneBytes: c.ZoneBytes, Outdated: m.tables.Outdated,
-		Values: func(ctx context.Context) engine.Values { return valuesUntil(ctx, c.Values) },
+		Values: c.values,
 	})
 }
 
 // reportedJobs implements snapshot.Jobs.
 type reportedJobs struct {
 	docs    Documents
-	findRun func(id string) *queryRun
+	findRun func(id string) *runner.Run
 	stale   func(*catalogue.Query) *monitor.Stale
 }
 
@@ -44,9 +45,9 @@ func (j reportedJobs) Stale(q *catalogue.Query) *monitor.Stale { return j.stale(
 
 func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local bool) {
 	if r := j.findRun(q.ID); r != nil {
-		return r.monitor.Activity(), true
+		return r.Monitor().Activity(), true
 	}
 	return a, false
 }
 
-func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return hasStoredFailure(j.docs, q) }
+func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return failure.Exists(j.docs, q) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/log/bus"
+	"leat/queries/authz"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -15,34 +16,29 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// sqlTablesEnv is what sqlTables needs from the rest of the manager.
-type sqlTablesEnv struct {
-	presentNames func(ctx context.Context) plan.Names
-	topicReaders func(topics []string) ([]string, error)
-}
-
 // sqlTables finds and declares the tables of SQL statements. Its calls apply the limits of WithAccess and
 // WithSchemasOf. Their errors are faults, or have a SQLSTATE. It is safe for concurrent use.
 type sqlTables struct {
-	env       sqlTablesEnv
-	topics    Topics
-	tables    *sqlcatalog.Catalog
-	catalogue *catalogue.Catalogue
+	names        func(ctx context.Context) plan.Names
+	topicReaders func(topics []string) ([]string, error)
+	topics       Topics
+	tables       *sqlcatalog.Catalog
+	catalogue    *catalogue.Catalogue
 }
 
 // Tables returns the catalog for one statement. once is sql.Options.Once.
 func (st *sqlTables) Tables(ctx context.Context, once bool) *sqltable.Catalog {
-	return sqltable.NewCatalog(st.env.presentNames(ctx).SQLTables, once)
+	return sqltable.NewCatalog(st.names(ctx).SQLTables, once)
 }
 
 // Resolve returns one table.
 func (st *sqlTables) Resolve(ctx context.Context, r sqltable.Request) (*sqltable.Definition, error) {
-	return st.tables.Resolver(ctx, st.env.presentNames(ctx)).Resolve(r)
+	return st.tables.Resolver(ctx, st.names(ctx)).Resolve(r)
 }
 
 // Explicit returns a declaration as it has to be written to create the same object now.
 func (st *sqlTables) Explicit(ctx context.Context, d *sqltable.Definition) *sqltable.Definition {
-	return st.tables.Explicit(ctx, st.env.presentNames(ctx), d)
+	return st.tables.Explicit(ctx, st.names(ctx), d)
 }
 
 // AwaitTopic returns when this node knows the ends that the partitions of a topic had before the call.
@@ -82,7 +78,7 @@ func (st *sqlTables) StatementOf(ctx context.Context, query string) (s StoredSta
 
 // CompileSQL returns the plan of a statement that has been bound to a result of Tables.
 func (st *sqlTables) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *sql.Query) (*plan.Plan, error) {
-	return st.env.presentNames(ctx).CompileSQL(ctx, tables, q)
+	return st.names(ctx).CompileSQL(ctx, tables, q)
 }
 
 // Schemas returns the sorted names of the schemas that CreateSchema has made.
@@ -101,7 +97,7 @@ func (st *sqlTables) DropSchema(ctx context.Context, name string) error {
 // Queries returns the queries, sorted by name.
 func (st *sqlTables) Queries(ctx context.Context) ([]*catalogue.Query, error) {
 	all, err := st.catalogue.All()
-	isForeign := func(q *catalogue.Query) bool { return checkAccess(ctx, q.Name, touched(q)) != nil }
+	isForeign := func(q *catalogue.Query) bool { return authz.CheckQuery(ctx, q) != nil }
 	return slices.DeleteFunc(all, isForeign), err
 }
 
@@ -111,7 +107,7 @@ func (st *sqlTables) Query(ctx context.Context, name string) (*catalogue.Query, 
 	if err != nil {
 		return nil, err
 	}
-	return q, checkAccess(ctx, name, touched(q))
+	return q, authz.CheckQuery(ctx, q)
 }
 
 // Declaration returns the declared table or view with a name, nil if there is none.
@@ -133,7 +129,7 @@ func (st *sqlTables) DeclaredMembers(topic string) ([]sqltable.Member, error) {
 // that topic.
 func (st *sqlTables) Undeclare(ctx context.Context, name string) error {
 	return st.tables.Undeclare(ctx, name, func(topic string) error {
-		readers, err := st.env.topicReaders([]string{topic})
+		readers, err := st.topicReaders([]string{topic})
 		if readers == nil {
 			return err
 		}

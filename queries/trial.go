@@ -1,16 +1,15 @@
 package queries
 
 import (
-	"context"
-
 	"leat/queries/catalogue/overlay"
+	"leat/queries/change"
 	"leat/queries/plan"
-	"leat/queries/spec"
 )
 
 // Trial is a manager whose changes stay in overlays. It checks them like any other manager, and runs no queries.
 type Trial struct {
 	*Manager
+	change.DryRun
 	base     *Manager
 	sequence uint64 // of the catalogue of base when the trial began
 }
@@ -30,32 +29,10 @@ func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats
 	c.Memory = nil // its pools would keep the trial alive
 	trial := NewManager(c)
 	trial.catalogue.Inherit(m.catalogue)
-	trial.lifecycle.runsNoJobs, trial.compiler.planned = true, plannedTables{}
-	trial.compiler.brokers.dryRun = true
-	// A preview must not wait for a query that exists only here.
-	trial.previewer.env.awaitWriters = func(ctx context.Context, reads spec.Pinned) error {
-		ended, end := context.WithCancel(ctx)
-		end()
-		return trial.runner.awaitWriters(ended, reads)
-	}
-	return Trial{trial, m, m.catalogue.Sequence()}
+	trial.isTrial = true
+	return Trial{trial, change.NewDryRun(trial.Service), m, m.catalogue.Sequence()}
 }
 
 // Overtaken reports whether the stored catalogue has changed since the trial began, as when a rebuild has switched. The
 // steps of the trial may then have seen different states.
 func (t Trial) Overtaken() bool { return t.base.catalogue.Sequence() != t.sequence }
-
-// Switch completes the rebuilds of some queries at once, as if they had caught up.
-func (t Trial) Switch(ctx context.Context, names []string) error {
-	list, err := t.redefiner.inOrder(names)
-	for i := 0; i < len(list) && err == nil; i++ {
-		q := list[i]
-		if _, err = t.rebuilder.followWriters(withoutAccess(ctx), q); err == nil {
-			q, err = t.catalogue.Find(q.Name)
-		}
-		if err == nil && q.Rebuild != nil {
-			err = t.rebuilder.replace(ctx, q)
-		}
-	}
-	return err
-}

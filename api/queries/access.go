@@ -12,7 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/authz"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -76,7 +76,7 @@ func isUnknown(err error) bool {
 
 // foreignTo returns a topic or namespace that a query reads or writes and that the grants do not cover. A query that
 // touches nothing is foreign to all limited grants.
-func foreignTo(grants access.Grants, t queries.Touched) (topic string, foreign bool) {
+func foreignTo(grants access.Grants, t authz.Touched) (topic string, foreign bool) {
 	for _, topic := range t.Topics {
 		if !grants.Allow(access.Query, topic) {
 			return topic, true
@@ -86,7 +86,7 @@ func foreignTo(grants access.Grants, t queries.Touched) (topic string, foreign b
 }
 
 // coversQuery reports whether grants cover all that a query touches: its sources, lookups and sinks, and their schemas.
-func coversQuery(grants access.Grants, t queries.Touched) bool {
+func coversQuery(grants access.Grants, t authz.Touched) bool {
 	for _, subject := range t.Subjects {
 		if !grants.Allow(schemas.Readers, registry.Topic(subject)) {
 			return false
@@ -117,19 +117,19 @@ func withSchemas(ctx context.Context, req *transport.Request) context.Context {
 	if !req.Grants.Limited(schemas.Readers) {
 		return ctx
 	}
-	return queries.WithSchemasOf(ctx, req.Grants.Prefixes(schemas.Readers))
+	return authz.WithSchemasOf(ctx, req.Grants.Prefixes(schemas.Readers))
 }
 
 // withLimits returns a context in which a query spec may only use the schemas and read the queries that the token may.
 func withLimits(ctx context.Context, req *transport.Request) context.Context {
 	grants := req.Grants
-	return queries.WithAccess(withSchemas(ctx, req), func(name string, t queries.Touched) error {
+	return authz.WithAccess(withSchemas(ctx, req), func(name string, t authz.Touched) error {
 		return checkTouched(grants, access.Query, name, t)
 	})
 }
 
 // checkTouched returns an error unless grants cover a query or a table. allowing is as for errUncovered.
-func checkTouched(grants access.Grants, allowing access.Scope, name string, t queries.Touched) error {
+func checkTouched(grants access.Grants, allowing access.Scope, name string, t authz.Touched) error {
 	if coversQuery(grants, t) {
 		return nil
 	}
@@ -139,7 +139,7 @@ func checkTouched(grants access.Grants, allowing access.Scope, name string, t qu
 // checkSpec returns an error unless grants cover what a spec names itself.
 func checkSpec(grants access.Grants, spec []byte, kinds sink.Kinds) error {
 	if grants.Limited(access.Query) {
-		if topic, foreign := foreignTo(grants, queries.TouchedBy(spec, kinds)); foreign {
+		if topic, foreign := foreignTo(grants, authz.TouchedBySpec(spec, kinds)); foreign {
 			return access.Forbidden(access.Query, topic)
 		}
 	}

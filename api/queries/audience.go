@@ -2,17 +2,18 @@ package queries
 
 import (
 	"leat/api/access"
-	"leat/queries"
+	"leat/queries/authz"
+	"leat/queries/status"
 )
 
 // AudienceOf returns the audience for the grants of a token, or nil if they cover all queries.
-func AudienceOf(grants access.Grants, s Service) *queries.Audience {
+func AudienceOf(grants access.Grants, s Service) *status.Audience {
 	if !grants.Limited(access.Query) {
 		return nil
 	}
-	return &queries.Audience{
+	return &status.Audience{
 		Touched:     s.Touched,
-		CoversQuery: func(t queries.Touched) bool { return coversQuery(grants, t) },
+		CoversQuery: func(t authz.Touched) bool { return coversQuery(grants, t) },
 		CoversName:  grants.Knows,
 	}
 }

@@ -15,9 +15,9 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
 	"leat/queries/monitor"
 	"leat/queries/results"
+	"leat/queries/status"
 )
 
 // A followed result as NDJSON, one JSON value a line:
@@ -48,7 +48,7 @@ const followPage = 256
 type resultStream struct {
 	*transport.Stream
 	queries   Service
-	audience  *queries.Audience
+	audience  *status.Audience
 	freshness *node.Freshness
 	page      page
 	rows      results.Rows    // to be written next

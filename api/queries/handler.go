@@ -15,9 +15,11 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/preview"
 	"leat/queries/spec"
+	"leat/queries/status"
 	"leat/queries/workload"
 )
 
@@ -33,7 +35,7 @@ func New(n *node.Node, queries Service, tasks *workload.Scheduler) *Handler {
 	return &Handler{n, queries, tasks}
 }
 
-func (h *Handler) audience(req *transport.Request) *queries.Audience {
+func (h *Handler) audience(req *transport.Request) *status.Audience {
 	return AudienceOf(req.Grants, h.queries)
 }
 
@@ -109,19 +111,19 @@ func nodeParam(req *transport.Request) string {
 
 // onNode returns a context in which a query goes to the node that the request names, if any.
 func onNode(ctx context.Context, req *transport.Request) context.Context {
-	return queries.OnNode(ctx, nodeParam(req))
+	return change.OnNode(ctx, nodeParam(req))
 }
 
 // accept is a function that takes a spec, such as Queries.Create.
 type accept func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 
 // editing adapts Edit or Rebuild to the results of Create: existing is always true.
-func (h *Handler) editing(change accept, allowLoss bool) accept {
+func (h *Handler) editing(edit accept, allowLoss bool) accept {
 	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
 		if allowLoss {
-			ctx = queries.AllowingLoss(ctx)
+			ctx = change.AllowingLoss(ctx)
 		}
-		if name, warnings, _, err = change(ctx, body); err == nil {
+		if name, warnings, _, err = edit(ctx, body); err == nil {
 			warnings = append(warnings, h.queries.BrokenViews(ctx, name)...)
 		}
 		return name, warnings, true, err
@@ -144,7 +146,7 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 		status = http.StatusOK
 	}
 	if state, _ := req.Params.Get("state"); state == "rebuild" && req.Method() == http.MethodPut {
-		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, queries.SaysNotRebuilt))
+		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, change.SaysNotRebuilt))
 	}
 	req.SetHeader("Location", "/queries/"+a.Name)
 	a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)
@@ -228,7 +230,7 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 	if err != nil {
 		return a, err
 	}
-	p, err := runTask(h.tasks, req, func(ctx context.Context) (p queries.Preview, err error) {
+	p, err := runTask(h.tasks, req, func(ctx context.Context) (p preview.Result, err error) {
 		reading, stop := context.WithTimeout(ctx, previewTime)
 		defer stop()
 		err = h.retryUnknown(req, func() (err error) {
@@ -246,14 +248,14 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 
 // Listed has the status of queries.
 type Listed struct {
-	OK      transport.OK     `json:"ok"`
-	Queries []queries.Status `json:"queries"`
+	OK      transport.OK    `json:"ok"`
+	Queries []status.Status `json:"queries"`
 }
 
 // List answers GET /queries with the queries the token covers.
 func (h *Handler) List(req *transport.Request) (Listed, error) {
 	h.node.Settle(req.Deadline(), bus.MetaShard)
-	a, audience := Listed{Queries: []queries.Status{}}, h.audience(req)
+	a, audience := Listed{Queries: []status.Status{}}, h.audience(req)
 	for _, q := range h.queries.List(req.Deadline()) {
 		if coversQuery(req.Grants, q.Touched) {
 			a.Queries = append(a.Queries, audience.Status(q))
@@ -263,11 +265,11 @@ func (h *Handler) List(req *transport.Request) (Listed, error) {
 }
 
 // Get answers GET /queries/{name}.
-func (h *Handler) Get(req *transport.Request) (queries.Status, error) {
+func (h *Handler) Get(req *transport.Request) (status.Status, error) {
 	h.node.Settle(req.Deadline(), bus.MetaShard)
 	name, err := h.query(req)
 	if err != nil {
-		return queries.Status{}, err
+		return status.Status{}, err
 	}
 	s, err := h.queries.Get(req.Deadline(), name)
 	return h.audience(req).Status(s), err
@@ -329,8 +331,8 @@ func (h *Handler) change(
 
 // LastHour has samples of a query, oldest first.
 type LastHour struct {
-	OK      transport.OK     `json:"ok"`
-	Samples []queries.Sample `json:"samples"`
+	OK      transport.OK    `json:"ok"`
+	Samples []status.Sample `json:"samples"`
 }
 
 // History answers GET /queries/{name}/history.

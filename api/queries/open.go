@@ -6,7 +6,7 @@ import (
 
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/queries"
+	"leat/queries/preview"
 )
 
 // OpenRows has the rows of open windows.
@@ -28,7 +28,7 @@ func (h *Handler) Open(req *transport.Request) (a OpenRows, err error) {
 	if err != nil {
 		return a, err
 	}
-	open, err := runTask(h.tasks, req, func(ctx context.Context) (queries.OpenRows, error) {
+	open, err := runTask(h.tasks, req, func(ctx context.Context) (preview.OpenRows, error) {
 		return h.queries.OpenWindows(ctx, name, limit)
 	})
 	return OpenRows{

@@ -5,14 +5,16 @@ import (
 	"encoding/json"
 
 	"leat/log"
-	"leat/queries"
 	"leat/queries/adhoc/browse"
+	"leat/queries/authz"
 	"leat/queries/monitor"
+	"leat/queries/preview"
 	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
+	"leat/queries/status"
 )
 
 // Service has the methods for continuous queries. Every method is safe for concurrent use; errors are faults: NotFound
@@ -37,13 +39,13 @@ type Service interface {
 	Validate(ctx context.Context, body []byte) (spec.Warnings, error)
 	// Preview runs a spec over the last records of its source and stores nothing. When ctx ends, it returns the rows
 	// found so far.
-	Preview(ctx context.Context, body []byte, records, limit int) (queries.Preview, error)
+	Preview(ctx context.Context, body []byte, records, limit int) (preview.Result, error)
 	// SinkKinds returns the kinds of sinks that specs may name.
 	SinkKinds() sink.Kinds
 	// Touched returns everything that a query reads and writes.
-	Touched(name string) (queries.Touched, error)
-	Get(ctx context.Context, name string) (queries.Status, error)
-	List(ctx context.Context) []queries.Status // sorted by name
+	Touched(name string) (authz.Touched, error)
+	Get(ctx context.Context, name string) (status.Status, error)
+	List(ctx context.Context) []status.Status // sorted by name
 	Delete(ctx context.Context, name string) error
 	// Pause and Resume do nothing if the query is already paused or running. Restart always starts the query from the
 	// beginning, with empty results.
@@ -55,7 +57,7 @@ type Service interface {
 	// RestartWarnings returns a warning for each sink that would lose keys for good if the query were restarted now.
 	RestartWarnings(ctx context.Context, name string) spec.Warnings
 	// History returns samples of the last hour, oldest first.
-	History(name string) ([]queries.Sample, error)
+	History(name string) ([]status.Sample, error)
 	// Plan returns the query plan in the format json, text or mermaid, or the type of its rows for "types".
 	Plan(ctx context.Context, name, format string) ([]byte, error)
 	// Results returns at most limit rows from offset on, fewer if the rows are large, none if offset is at or past the
@@ -87,7 +89,7 @@ type Service interface {
 	FollowView(ctx context.Context, name string, order view.Order, offset string) (*view.Subscription, error)
 	// OpenWindows returns at most limit rows of windows that are not closed yet. Errors: Unprocessable "not_grouped" if
 	// the query has no groups, and "state_too_large".
-	OpenWindows(ctx context.Context, name string, limit int) (queries.OpenRows, error)
+	OpenWindows(ctx context.Context, name string, limit int) (preview.OpenRows, error)
 	Late(name string, offset log.Offset, limit int) (results.Rows, error)
 	DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error)
 }

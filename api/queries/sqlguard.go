@@ -9,8 +9,8 @@ import (
 	"leat/api/access"
 	"leat/api/schemas"
 	"leat/api/transport"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/authz"
 	"leat/queries/sink"
 )
 
@@ -113,7 +113,7 @@ func (g *sqlGuard) Allows(right statements.Right, name string) bool {
 }
 
 // CheckTouched implements statements.Guard.
-func (g *sqlGuard) CheckTouched(name string, t queries.Touched) error {
+func (g *sqlGuard) CheckTouched(name string, t authz.Touched) error {
 	return g.check(func(grants access.Grants) error { return checkTouched(grants, g.adds, name, t) },
 		t.Topics, t.Subjects)
 }

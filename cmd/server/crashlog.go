@@ -40,7 +40,7 @@ const (
 	memoryPoll   = 100 * time.Millisecond
 )
 
-// crashLog implements queries.CrashLog. A process that the kernel kills for lack of memory gets the same signal as one
+// crashLog implements runner.CrashLog. A process that the kernel kills for lack of memory gets the same signal as one
 // that an operator kills. So the end of a process counts as a crash only if there is evidence: output of the runtime,
 // a kill in the counter of the kernel, or a shortage of memory just before.
 type crashLog struct {
@@ -106,10 +106,10 @@ func causeIn(text string) string {
 	return "ended with a panic or a fatal error, which is in its log"
 }
 
-// Crash implements queries.CrashLog.
+// Crash implements runner.CrashLog.
 func (l *crashLog) Crash() (cause string, ids []string) { return l.cause, l.ids }
 
-// Set implements queries.CrashLog.
+// Set implements runner.CrashLog.
 func (l *crashLog) Set(ids []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -30,6 +30,7 @@ import (
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
+	"leat/queries/status"
 	"leat/queries/workload"
 )
 
@@ -78,7 +79,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, SinkKinds: c.outside.SinkKinds(),
 		Crashes: e.crashes, HoldCopy: e.copies.Hold, Memory: e.memory,
-		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
+		DescribeCopy: func(id string) status.CopyStatus { return status.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, Version: own.Admin.Version, HasReplica: own.Topics.HasReplica,
 		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
@@ -174,7 +175,7 @@ func (e *runningNode) newExecutor(c *Settings, logger *slog.Logger) (*statements
 	}), scheduler
 }
 
-// queryHealth implements queries.Health.
+// queryHealth implements status.Health.
 type queryHealth struct {
 	*cluster.Admin
 	*cluster.Topics

@@ -20,6 +20,7 @@ import (
 	"leat/queries"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
+	"leat/queries/status"
 )
 
 const partitions = 3
@@ -127,7 +128,7 @@ func (n *node) append(a appends) {
 }
 
 // await waits until a query has written the changes for all records. No record may be a dead letter.
-func (n *node) await(name string) queries.Status {
+func (n *node) await(name string) status.Status {
 	n.t.Helper()
 	time.Sleep(5 * time.Second) // on the clock of synctest, which stands still while the query works
 	synctest.Wait()

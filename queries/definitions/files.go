@@ -14,7 +14,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
 	"leat/internal/usertext"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/sql/sqltext"
 )
 
@@ -49,7 +49,7 @@ type object interface {
 	// show returns the present definition as an export has it, "" if there is none.
 	show(ctx context.Context, at *site) (text string, err error)
 	// apply may be called again after it has failed.
-	apply(ctx context.Context, at *site) (queries.Redefined, error)
+	apply(ctx context.Context, at *site) (change.Redefined, error)
 }
 
 // reader turns files into steps.

@@ -8,8 +8,8 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
 	"leat/internal/usertext"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/change"
 	"leat/queries/spec"
 )
 
@@ -45,7 +45,7 @@ func (q *querySpec) show(ctx context.Context, at *site) (text string, err error)
 	return at.showQuery(ctx, q.name)
 }
 
-func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
+func (q *querySpec) apply(ctx context.Context, at *site) (result change.Redefined, err error) {
 	if at.Guard != nil {
 		if err := at.Guard.CheckSpec(usertext.PlainJSON(q.body), at.queries.SinkKinds()); err != nil {
 			return result, err
@@ -54,7 +54,7 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefin
 	if _, err = at.queries.Query(ctx, q.name); fault.KindOf(err) == fault.NotFound {
 		_, result.Warnings, _, err = at.queries.Create(ctx, q.body)
 	} else if err == nil {
-		result, err = at.queries.Redefine(ctx, queries.Redefinition{
+		result, err = at.queries.Redefine(ctx, change.Redefinition{
 			Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss, FromNow: q.fromNow(),
 		})
 	}
@@ -66,9 +66,9 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result queries.Redefin
 	return result, audience.Error(err)
 }
 
-func (r *run) fromNow() queries.FromNow {
+func (r *run) fromNow() change.FromNow {
 	if r.FromNow {
-		return queries.FromNowRequested
+		return change.FromNowRequested
 	}
-	return queries.FromNowOffered
+	return change.FromNowOffered
 }

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -89,14 +89,14 @@ func (n renaming) show(ctx context.Context, at *site) (string, error) {
 }
 
 // apply also succeeds if a concurrent run has made the same rename.
-func (n renaming) apply(ctx context.Context, at *site) (queries.Redefined, error) {
+func (n renaming) apply(ctx context.Context, at *site) (change.Redefined, error) {
 	err := at.queries.Rename(ctx, n.from.Name, n.to.Name)
 	if err != nil {
 		if q, missing := at.queries.Query(ctx, n.to.Name); missing == nil && cmp.Or(q.Rebuild, q).ID == n.from.ID {
 			err = nil
 		}
 	}
-	return queries.Redefined{}, err
+	return change.Redefined{}, err
 }
 
 // rename makes the renames in the trial, and notes the changes of these queries and of the specs that read them.

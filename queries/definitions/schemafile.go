@@ -8,7 +8,7 @@ import (
 	"leat/codecs/registry"
 	"leat/codecs/schemafile"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/change"
 )
 
 // schemaSpec is the object of a file *.avsc or *.proto, which has the newest version of a subject. The subject keeps
@@ -49,7 +49,7 @@ func (s *schemaSpec) show(ctx context.Context, at *site) (text string, _ error) 
 	return at.showSubject(ctx, s.subject)
 }
 
-func (s *schemaSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
+func (s *schemaSpec) apply(ctx context.Context, at *site) (result change.Redefined, _ error) {
 	registered, err := at.register(ctx, s.subject, s.draft)
 	if err != nil {
 		return result, err

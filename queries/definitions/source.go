@@ -8,8 +8,8 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/change"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
@@ -44,7 +44,7 @@ func (s *sourceSpec) show(_ context.Context, at *site) (text string, _ error) {
 	return indented(status.Spec), err
 }
 
-func (s *sourceSpec) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
+func (s *sourceSpec) apply(ctx context.Context, at *site) (result change.Redefined, err error) {
 	if at.Guard != nil {
 		if err := at.Guard.Check(statements.Administer, s.spec.Connection+"."); err != nil {
 			return result, err

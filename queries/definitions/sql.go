@@ -9,8 +9,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/change"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -102,7 +102,7 @@ func (s *statement) show(ctx context.Context, at *site) (text string, err error)
 	return "", err
 }
 
-func (s *statement) apply(ctx context.Context, at *site) (result queries.Redefined, err error) {
+func (s *statement) apply(ctx context.Context, at *site) (result change.Redefined, err error) {
 	if s.isImplied {
 		return result, nil
 	}

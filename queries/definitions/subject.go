@@ -10,8 +10,8 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/change"
 	"leat/queries/source"
 )
 
@@ -100,7 +100,7 @@ func (s *site) showSubject(ctx context.Context, name string) (text string, _ err
 // apply registers the versions that the subject lacks. The first ones of a new subject are not checked for
 // compatibility, because the level may have been another when they were written. The subject has the level NONE until
 // all are registered, so a run that was interrupted can continue.
-func (s *subjectSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
+func (s *subjectSpec) apply(ctx context.Context, at *site) (result change.Redefined, _ error) {
 	if at.isMirrored(source.TopicOfSubject(s.Name)) && at.copiedSubjects()(s.Name) {
 		return result, fmt.Errorf("subject %q belongs to a source, so it has no file", s.Name)
 	}

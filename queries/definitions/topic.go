@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlcatalog"
 )
@@ -127,7 +127,7 @@ func (t *topicSpec) settings(cleanup bus.Cleanup) bus.TopicSettings {
 	}}
 }
 
-func (t *topicSpec) apply(ctx context.Context, at *site) (result queries.Redefined, _ error) {
+func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefined, _ error) {
 	warnings, err := t.config.CheckKafka(t.settings(""))
 	result.Warnings = warnings
 	present, exists := at.topics.Topic(t.Name)

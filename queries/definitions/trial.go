@@ -8,7 +8,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/sql/sqltable"
 )
 
@@ -209,7 +209,7 @@ func (t *trial) note(s *step, before, after string) {
 	c.Diff, c.Unchecked = hunks, s.unchecked
 }
 
-func (t *trial) noteRebuilds(ctx context.Context, result queries.Redefined) {
+func (t *trial) noteRebuilds(ctx context.Context, result change.Redefined) {
 	for _, name := range result.Rebuilt {
 		s := &step{kind: Query, name: name}
 		if q, err := t.site.queries.Query(ctx, name); err == nil {

@@ -38,3 +38,19 @@ func WithTransaction(waits []Wait, w Wait) []Wait {
 	}
 	return slices.Insert(slices.Clone(waits), at, w)
 }
+
+// OldestHold returns the oldest open transaction that withholds records of a topic, or nil. It stops at a partition
+// that cannot be read, because each further one could take as long to fail. Whoever reads the records reports that.
+func OldestHold(topics Topics, name string) (oldest *bus.Hold) {
+	topic, _ := topics.Topic(name)
+	for p := int32(0); p < topic.Partitions && !topic.Internal && !topic.Owned; p++ {
+		at, err := topics.Partition(name, p)
+		if err != nil {
+			break
+		}
+		if h := at.Hold(); h != nil && (oldest == nil || h.StartedMs < oldest.StartedMs) {
+			oldest = h
+		}
+	}
+	return oldest
+}

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
 	"leat/queries/querytest"
+	"leat/queries/status"
 )
 
 // TestHistory: a node has samples of the last hour, of every query that there is.
@@ -23,7 +23,7 @@ func TestHistory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if list[0] != (queries.Sample{TimeMs: created}) || list[len(list)-1].In != 2 {
+		if list[0] != (status.Sample{TimeMs: created}) || list[len(list)-1].In != 2 {
 			t.Errorf("from %+v to %+v", list[0], list[len(list)-1])
 		}
 		querytest.Append(t, b, 0, `{"t":12,"k":"a"}`, `{"t":1,"k":"a"}`)

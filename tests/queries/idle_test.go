@@ -20,6 +20,7 @@ import (
 	"leat/queries/results"
 	"leat/queries/results/output"
 	"leat/queries/spec"
+	"leat/queries/status"
 )
 
 const idleSpec = `{"name":"q","source":{"topic":"in","event_time":"t","idle_timeout":"30s"},"group_by":["k"],` +
@@ -33,7 +34,7 @@ func pass(b *fakebus.Bus, ms int64) {
 }
 
 // partitionsOf says of each partition its watermark and whether it holds or is idle.
-func partitionsOf(s queries.Status) string {
+func partitionsOf(s status.Status) string {
 	var list []string
 	for _, p := range s.Partitions {
 		text := "none"

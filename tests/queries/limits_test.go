@@ -11,6 +11,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/status"
 )
 
 // startWithDisk starts a manager whose queries can continue on disk.
@@ -64,7 +65,7 @@ func TestAdviceAtALimit(t *testing.T) {
 			m := startWithDisk(t, b, 0)
 			defer m.stop()
 			with := func(size string) string { return fmt.Sprintf(`%s%q:%q}`, c.query, c.member, size) }
-			edit := func(size string) queries.Status {
+			edit := func(size string) status.Status {
 				if _, _, _, err := m.Edit(t.Context(), []byte(with(size))); err != nil {
 					t.Fatal(err)
 				}

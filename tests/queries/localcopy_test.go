@@ -19,6 +19,7 @@ import (
 	"leat/queries/engine/statecopy"
 	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
+	"leat/queries/status"
 )
 
 // onDisk runs a query whose state does not fit in memory, with a real local store. It does not use synctest, because
@@ -73,7 +74,7 @@ func (d *onDisk) change() {
 }
 
 // await waits for a status. The query must not fail.
-func (d *onDisk) await(what string, holds func(queries.Status) bool) {
+func (d *onDisk) await(what string, holds func(status.Status) bool) {
 	d.t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		s, err := d.Get(d.t.Context(), "q")
@@ -89,7 +90,7 @@ func (d *onDisk) await(what string, holds func(queries.Status) bool) {
 func (d *onDisk) awaitTotals() {
 	d.t.Helper()
 	want := fmt.Sprintf(`{"n":%d,"total":%d,"text":%d}`, onDiskKeys, onDiskKeys*d.rounds, onDiskKeys*80)
-	d.await(want, func(s queries.Status) bool {
+	d.await(want, func(s status.Status) bool {
 		rows, err := d.Results("q", 0, 1000)
 		return err == nil && len(rows.Rows) > 0 && string(rows.Rows[len(rows.Rows)-1]) == want && s.Error == ""
 	})
@@ -124,7 +125,7 @@ func TestQueryWaitsForSpaceForItsLocalCopy(t *testing.T) {
 	d := startOnDisk(t)
 	d.full.Store(true)
 	d.change()
-	d.await("the reason", func(s queries.Status) bool { return strings.Contains(s.Error, "write the state to disk: no space") })
+	d.await("the reason", func(s status.Status) bool { return strings.Contains(s.Error, "write the state to disk: no space") })
 	d.full.Store(false)
 	d.awaitTotals()
 }

@@ -23,6 +23,7 @@ import (
 	"leat/queries/results"
 	"leat/queries/results/output"
 	"leat/queries/spec"
+	"leat/queries/status"
 )
 
 // The states and error codes that clients see.
@@ -106,7 +107,7 @@ func (m *managed) create(spec string) {
 	synctest.Wait()
 }
 
-func (m *managed) status(name string) queries.Status {
+func (m *managed) status(name string) status.Status {
 	m.t.Helper()
 	synctest.Wait()
 	s, err := m.Get(m.t.Context(), name)

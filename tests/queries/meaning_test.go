@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/feature"
 	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/querytest"
 	"leat/queries/source/store"
 	"leat/queries/sql"
@@ -19,7 +20,7 @@ func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 		s.startAgain(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		declare := func(d sqltable.Definition) error {
 			d.Kind = sqltable.View
-			_, err := s.Redefine(t.Context(), queries.Redefinition{
+			_, err := s.Redefine(t.Context(), change.Redefinition{
 				Name: d.Name, Replace: true, Declare: func(*sqltable.Definition) (*sqltable.Definition, error) { return &d, nil },
 			})
 			return err

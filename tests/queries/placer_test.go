@@ -17,6 +17,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -43,7 +44,7 @@ func startPair(t *testing.T, b *fakebus.Bus, options ...func(*queries.ManagerCon
 // on calls Create or Rebuild with a named node, and waits for what follows.
 func (m *managed) on(node string, call func(context.Context, []byte) (string, spec.Warnings, bool, error), text string) {
 	m.t.Helper()
-	if _, _, _, err := call(queries.OnNode(m.t.Context(), node), []byte(text)); err != nil {
+	if _, _, _, err := call(change.OnNode(m.t.Context(), node), []byte(text)); err != nil {
 		m.t.Fatal(err)
 	}
 	time.Sleep(3 * time.Second)
@@ -76,16 +77,16 @@ func TestQueriesGoWhereThereIsRoom(t *testing.T) {
 			one.create(renamed(`{"name":"q","source":{"topic":"in"},"filter":"t > 1"}`, name))
 			two.wantNode(name, "two")
 		}
-		if _, _, _, err := two.Create(queries.OnNode(t.Context(), "three"), []byte(liveSpec)); fault.KindOf(err) != fault.Conflict ||
+		if _, _, _, err := two.Create(change.OnNode(t.Context(), "three"), []byte(liveSpec)); fault.KindOf(err) != fault.Conflict ||
 			!strings.Contains(err.Error(), `"one"`) {
 			t.Errorf("on an unknown node: %v", err)
 		}
 		two.on("one", two.Create, liveSpec)
 		two.wantNode("q", "one")
-		if _, warnings, _, _ := one.Create(queries.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(warnings), `stays on node "one"`) {
+		if _, warnings, _, _ := one.Create(change.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(warnings), `stays on node "one"`) {
 			t.Errorf("an existing query on another node gets the warnings %q", warnings)
 		}
-		if err := one.Restart(queries.OnNode(t.Context(), "two"), "q"); err != nil {
+		if err := one.Restart(change.OnNode(t.Context(), "two"), "q"); err != nil {
 			t.Fatal(err)
 		}
 		one.wantNode("q", "two")
@@ -222,7 +223,7 @@ func TestRebuildStaysBesideRelease05(t *testing.T) {
 			c.Version = querytest.AtVersion(feature.V05)
 		})
 		one.on("one", one.Create, liveSpec)
-		if _, _, _, err := one.Rebuild(queries.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(err), "finish the upgrade") {
+		if _, _, _, err := one.Rebuild(change.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(err), "finish the upgrade") {
 			t.Errorf("a rebuild on another node: %v", err)
 		}
 		one.on("one", one.Rebuild, liveSpec)

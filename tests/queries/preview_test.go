@@ -19,6 +19,7 @@ import (
 	"leat/queries"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/preview"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -119,7 +120,7 @@ func TestPreviewLarge(t *testing.T) {
 	}
 	b := querytest.Bus(t, rows[:5000], rows[5000:])
 	for _, spec := range []string{countSpec, `{"name":"q","source":{"topic":"in","until":"end"}}`} {
-		p, err := previewManager(b).Preview(t.Context(), []byte(spec), queries.MaxPreviewRecords, queries.MaxPreviewRecords)
+		p, err := previewManager(b).Preview(t.Context(), []byte(spec), preview.MaxRecords, preview.MaxRecords)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries"
+	"leat/queries/authz"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -203,10 +204,10 @@ func TestAccessToReaders(t *testing.T) {
 		if got, err := m.Touched("q"); err != nil || !slices.Equal(got.Topics, []string{"in"}) {
 			t.Errorf("the reader touches %+v, %v", got, err)
 		}
-		if got := queries.TouchedBy([]byte(named("x", `"source":[{"query":"w"},{"topic":"a"}]`)), connectors.SinkKinds()); !got.Queries || len(got.Topics) != 1 {
+		if got := authz.TouchedBySpec([]byte(named("x", `"source":[{"query":"w"},{"topic":"a"}]`)), connectors.SinkKinds()); !got.Queries || len(got.Topics) != 1 {
 			t.Errorf("a spec touches %+v", got)
 		}
-		ctx := queries.WithAccess(t.Context(), func(name string, of queries.Touched) error {
+		ctx := authz.WithAccess(t.Context(), func(name string, of authz.Touched) error {
 			return fault.New(fault.Forbidden, "forbidden", "%s touches %s", name, of.Topics)
 		})
 		_, _, _, err := m.Create(ctx, []byte(named("x", `"source":{"query":"q"}`)))

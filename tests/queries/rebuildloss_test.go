@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/howto"
 	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/spec"
 )
 
@@ -48,7 +49,7 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 					settle()
 					said, keeps := strings.Join(warnings, "\n"), call == "unchanged" && c.loss != ""
 					if !strings.Contains(said, c.loss) || strings.Contains(said, "lose or repeat") != (c.loss != "") ||
-						slices.ContainsFunc(warnings, queries.SaysNotRebuilt) != keeps || strings.Contains(said, howto.AllowLoss) != keeps {
+						slices.ContainsFunc(warnings, change.SaysNotRebuilt) != keeps || strings.Contains(said, howto.AllowLoss) != keeps {
 						t.Errorf("the warnings are %q, want the loss %q", warnings, c.loss)
 					}
 					if kept := s.stored("q").ID == before; kept != keeps {
@@ -65,7 +66,7 @@ func (s *sourceScene) computeAgain(call, text string) (warnings spec.Warnings) {
 	ctx, changed := s.t.Context(), strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
 	switch call {
 	case "insisting":
-		ctx = queries.AllowingLoss(ctx)
+		ctx = change.AllowingLoss(ctx)
 	case "changed":
 		text = changed
 	case "restart":
@@ -73,7 +74,7 @@ func (s *sourceScene) computeAgain(call, text string) (warnings spec.Warnings) {
 		s.check(s.Restart(ctx, "q"))
 		return warnings
 	case "replace":
-		result, err := s.Redefine(ctx, queries.Redefinition{Name: "q", Spec: []byte(changed), AllowLoss: true})
+		result, err := s.Redefine(ctx, change.Redefinition{Name: "q", Spec: []byte(changed), AllowLoss: true})
 		s.check(err)
 		return result.Warnings
 	}

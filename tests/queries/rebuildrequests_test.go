@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/querytest"
 )
 
@@ -75,7 +75,7 @@ func TestRequestsDuringRebuild(t *testing.T) {
 			} else if after.Rebuild.ID == before.Rebuild.ID {
 				got = "continues"
 			}
-			says := slices.ContainsFunc(warnings, queries.SaysNotRebuilt) || strings.Contains(strings.Join(warnings, ""), "has ended")
+			says := slices.ContainsFunc(warnings, change.SaysNotRebuilt) || strings.Contains(strings.Join(warnings, ""), "has ended")
 			if got != c.want || says != (got == "ended") {
 				t.Errorf("%s: the rebuild is %q, want %q; warnings %q", name, got, c.want, warnings)
 			}

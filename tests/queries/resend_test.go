@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/catalogue"
+	"leat/queries/change"
 	"leat/queries/querytest"
 	"leat/queries/spec"
 )
@@ -70,7 +71,7 @@ func checkResend(t *testing.T, m *managed, members, reason string) {
 		if err != nil || name != "q" || !existing || !strings.Contains(strings.Join(warnings, "\n"), reason) {
 			t.Errorf("%s: %q, %q, %t, %v", verb, name, warnings, existing, err)
 		}
-		if slices.ContainsFunc(warnings, queries.SaysNotRebuilt) != (verb == "rebuild") {
+		if slices.ContainsFunc(warnings, change.SaysNotRebuilt) != (verb == "rebuild") {
 			t.Errorf("%s: warnings %q", verb, warnings)
 		}
 		if q, _ := m.catalogue.Find("q"); q.ID != "1" || q.Rebuild != nil || (q.Text == text) != (verb != "create") {

@@ -14,7 +14,7 @@ import (
 
 	"leat/codecs/compression"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/preview"
 	"leat/queries/querytest"
 	"leat/queries/results/output"
 	"leat/queries/sink"
@@ -129,7 +129,7 @@ func TestColumnsComeFromASample(t *testing.T) {
 		"earlier records": {`,"start":"latest"}`, []string{fraction}, []string{whole, fraction}},
 		"expressions":     {`,"start":"latest"},"select":{"n":"n","v":"v ?? 0","w":"w"}`, []string{fraction}, []string{whole, fraction}},
 		"waiting results": {`},"filter":"n < 3"`,
-			slices.Concat([]string{whole, fraction}, slices.Repeat([]string{`{"n":3}`}, queries.MaxPreviewRecords)), nil},
+			slices.Concat([]string{whole, fraction}, slices.Repeat([]string{`{"n":3}`}, preview.MaxRecords)), nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l, b := newLake(t), querytest.Bus(t, c.before)

@@ -16,6 +16,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries"
+	"leat/queries/authz"
+	"leat/queries/change"
 	"leat/queries/querytest"
 	"leat/queries/source/store"
 	"leat/queries/spec"
@@ -73,7 +75,7 @@ func (s *sourceScene) wantError(err error, part string) {
 
 // declare stores a table or a view as CREATE does, but does not wait for rebuilds.
 func (s *sourceScene) declare(d sqltable.Definition, replace bool) error {
-	_, err := s.Redefine(s.t.Context(), queries.Redefinition{
+	_, err := s.Redefine(s.t.Context(), change.Redefinition{
 		Name: d.Name, Replace: replace, Lenient: true,
 		Declare: func(*sqltable.Definition) (*sqltable.Definition, error) { return &d, nil },
 	})
@@ -279,7 +281,7 @@ func TestAccessToTables(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		s.declareView("inner_view", "TABLE orders")
 		s.create(sqlSpec("inner_query", "TABLE orders"))
-		ctx := queries.WithAccess(t.Context(), func(_ string, touched queries.Touched) error {
+		ctx := authz.WithAccess(t.Context(), func(_ string, touched authz.Touched) error {
 			if slices.ContainsFunc(touched.Topics, func(name string) bool { return !strings.HasPrefix(name, "in") }) {
 				return fault.New(fault.Forbidden, "forbidden", "not covered")
 			}
@@ -292,7 +294,7 @@ func TestAccessToTables(t *testing.T) {
 		if got := s.TableNames(ctx); !slices.Equal(got, []string{"in", "inner_view"}) {
 			t.Errorf("the tables are %v", got)
 		}
-		got := queries.TouchedBy([]byte(sqlSpec("q", "TABLE s", `"with":{"s":{"source":{"topic":"a"}}},"sink":{"topic":"b"}`)), connectors.SinkKinds())
+		got := authz.TouchedBySpec([]byte(sqlSpec("q", "TABLE s", `"with":{"s":{"source":{"topic":"a"}}},"sink":{"topic":"b"}`)), connectors.SinkKinds())
 		if !slices.Equal(got.Topics, []string{"a", "b"}) {
 			t.Errorf("a statement over a stage touches %v", got)
 		}

@@ -20,6 +20,7 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
+	"leat/queries/status"
 )
 
 // keyedTarget is a kind of keyed sink, with the name "out".
@@ -153,10 +154,10 @@ func (s *swept) quiet() {
 	s.await("the query is quiet", func() bool {
 		q, err := s.catalogue.Find("q")
 		s.must(err)
-		status, err := s.Get(s.t.Context(), "q")
-		return err == nil && len(q.Unswept()) == 0 && status.Rebuild == nil && len(status.Partitions) > 0 &&
-			!slices.ContainsFunc(status.Partitions, func(p queries.PartitionStatus) bool { return p.Lag > 0 }) &&
-			len(status.Sinks) == 1 && status.Sinks[0].Lag == 0
+		st, err := s.Get(s.t.Context(), "q")
+		return err == nil && len(q.Unswept()) == 0 && st.Rebuild == nil && len(st.Partitions) > 0 &&
+			!slices.ContainsFunc(st.Partitions, func(p status.PartitionStatus) bool { return p.Lag > 0 }) &&
+			len(st.Sinks) == 1 && st.Sinks[0].Lag == 0
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
+	"leat/queries/status"
 )
 
 // keyed is a record of the topic "in". An empty key is none.
@@ -106,7 +107,7 @@ func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase
 	}
 }
 
-func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order string, partitions int) (string, queries.Status) {
+func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order string, partitions int) (string, status.Status) {
 	b := querytest.Bus(t, make([][]string, partitions)...)
 	start := func() *managed {
 		return startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })

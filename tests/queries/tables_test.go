@@ -19,8 +19,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// change appends a record of a table; an empty value deletes the row.
-func change(t *testing.T, b *fakebus.Bus, key, value string) {
+// writeChange appends a record of a table; an empty value deletes the row.
+func writeChange(t *testing.T, b *fakebus.Bus, key, value string) {
 	t.Helper()
 	var block log.Block
 	block.Add([]byte(key), []byte(value))
@@ -34,9 +34,9 @@ func TestTableInGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
-		change(t, b, "1", `{"city":"Rome","total":5}`)
-		change(t, b, "2", `{"city":"Rome","total":0.25}`)
-		change(t, b, "3", `{"city":"Oslo","total":1}`)
+		writeChange(t, b, "1", `{"city":"Rome","total":5}`)
+		writeChange(t, b, "2", `{"city":"Rome","total":0.25}`)
+		writeChange(t, b, "3", `{"city":"Oslo","total":1}`)
 		m := kvManager(t, b, &fakebus.Spaces{}, "one")
 		m.create(`{"name":"q","source":{"topic":"in","table":true},"group_by":["city"],"aggregate":{"n":"count()","value":"sum(total)"},
 			"sink":{"kv":"ns","key":"city"}}`)
@@ -45,8 +45,8 @@ func TestTableInGroups(t *testing.T) {
 		m.stop()
 
 		m = kvManager(t, b, &fakebus.Spaces{}, "two")
-		change(t, b, "2", `{"city":"Bonn","total":2}`)
-		change(t, b, "3", "")
+		writeChange(t, b, "2", `{"city":"Bonn","total":2}`)
+		writeChange(t, b, "3", "")
 		want = append(want, `{"city":"Oslo","n":null,"value":null,"withdrawn":true}`, `{"city":"Bonn","n":1,"value":2}`,
 			`{"city":"Rome","n":1,"value":5}`)
 		m.wantResults(want...)
@@ -66,16 +66,16 @@ func TestTableAsItIs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
-		change(t, b, "1", `{"city":"Rome","total":5}`)
-		change(t, b, "2", `{"city":"Oslo","total":1}`)
+		writeChange(t, b, "1", `{"city":"Rome","total":5}`)
+		writeChange(t, b, "2", `{"city":"Oslo","total":1}`)
 		m := kvManager(t, b, &fakebus.Spaces{}, "one")
 		m.create(`{"name":"q","source":{"topic":"in","table":true},"filter":"total > 2","select":{"id":"key()","city":"city"},
 			"sink":{"kv":"ns","key":"id"}}`)
 		m.wantResults(`{"id":"1","city":"Rome"}`)
-		change(t, b, "2", `{"city":"Oslo","total":3}`)
-		change(t, b, "1", `{"city":"Rome","total":6}`) // nothing that is selected has changed
+		writeChange(t, b, "2", `{"city":"Oslo","total":3}`)
+		writeChange(t, b, "1", `{"city":"Rome","total":6}`) // nothing that is selected has changed
 		m.wantResults(`{"id":"1","city":"Rome"}`, `{"id":"2","city":"Oslo"}`)
-		change(t, b, "1", `{"city":"Rome","total":1}`)
+		writeChange(t, b, "1", `{"city":"Rome","total":1}`)
 		m.wantResults(`{"id":"1","city":"Rome"}`, `{"id":"2","city":"Oslo"}`, `{"id":"1","city":null,"withdrawn":true}`)
 		synctest.Wait()
 		if got := b.Namespace("ns"); len(got) != 1 || got["2"] != `{"id":"2","city":"Oslo"}` {
@@ -94,7 +94,7 @@ func TestTableAsItIs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		change(t, b, "2", "")
+		writeChange(t, b, "2", "")
 		time.Sleep(10 * time.Second) // the edited job may have emitted its changes just before this one
 		m.wantResults(`{"id":"1","city":"Rome"}`, `{"id":"2","city":"Oslo"}`, `{"id":"1","city":null,"withdrawn":true}`,
 			`{"id":"2","city":null,"withdrawn":true}`)
@@ -128,9 +128,9 @@ func TestJoinedTablesInSinks(t *testing.T) {
 		}
 		customer("1", `{"city":"Rome"}`)
 		customer("2", `{"city":"Oslo"}`)
-		change(t, b, "a", `{"customer":"1"}`)
-		change(t, b, "b", `{"customer":"1"}`)
-		change(t, b, "c", `{"customer":"2"}`)
+		writeChange(t, b, "a", `{"customer":"1"}`)
+		writeChange(t, b, "b", `{"customer":"1"}`)
+		writeChange(t, b, "c", `{"customer":"2"}`)
 		sinks := b.Sinks()
 		m := startManager(t, b, "one", func(c *queries.ManagerConfig) {
 			c.Spaces, c.Sinks, c.SinkKinds = &fakebus.Spaces{}, sinks, connectors.Outside{Webhooks: allowed}.SinkKinds()
@@ -147,7 +147,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 		customer("2", `{"city":"Bonn"}`)
 		m.wantResults(rome("a"), rome("b"), oslo, bonn)
 		customer("1", "")
-		change(t, b, "b", `{"customer":"2"}`)
+		writeChange(t, b, "b", `{"customer":"2"}`)
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		moved := `{"id":"b","city":"Bonn"}`

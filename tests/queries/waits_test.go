@@ -18,6 +18,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/status"
 )
 
 // faultyBus is a bus of which one function at a time does not work.
@@ -68,7 +69,7 @@ func (b *faultyBus) Barrier(ctx context.Context, shard uint64, topics ...string)
 
 // wantWait checks that the query "q" is running and has a wait whose text contains all parts, and no other reason. The
 // reason "" stands for no wait.
-func (m *managed) wantWait(reason string, parts ...string) queries.Status {
+func (m *managed) wantWait(reason string, parts ...string) status.Status {
 	m.t.Helper()
 	s := m.status("q")
 	if s.State != stateRunning || (reason == "") != (len(s.Waiting) == 0) || len(s.Warnings) != len(s.Waiting) ||

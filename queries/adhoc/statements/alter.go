@@ -11,7 +11,7 @@ import (
 	"leat/codecs"
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
@@ -148,7 +148,7 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 		}
 		return next, e.checkRecords(ctx, present, next)
 	}
-	return e.redefine(ctx, queries.Redefinition{Name: name, Declare: declare, Replace: true})
+	return e.redefine(ctx, change.Redefinition{Name: name, Declare: declare, Replace: true})
 }
 
 // partitionsOf returns the partitions of a topic with all records that have been acknowledged.

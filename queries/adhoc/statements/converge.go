@@ -6,12 +6,13 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/tablewrite"
+	"leat/queries/change"
 	"leat/queries/sql"
 )
 
 // Converge executes a CREATE or a DROP. If the object of a CREATE exists, it gets that definition, and a dependent that
 // cannot follow is an error. Converge does not wait for rebuilds. The warnings of its result are the notices.
-func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (result queries.Redefined, err error) {
+func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (result change.Redefined, err error) {
 	var to collector
 	err = x.doStatement(ctx, r, &Prepared{Statement: s}, &to, func(ctx context.Context, e *execution) error {
 		e.converged = &result

@@ -12,7 +12,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/spec"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
@@ -54,7 +54,7 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 	if e.converged != nil {
 		return e.created(e.convergeTable(ctx, d), o, false, c.Options)
 	}
-	err = e.redefine(ctx, queries.Redefinition{Name: d.Name, Declare: constant(d), Lenient: true})
+	err = e.redefine(ctx, change.Redefinition{Name: d.Name, Declare: constant(d), Lenient: true})
 	return e.created(err, o, c.IfNotExists, c.Options)
 }
 
@@ -66,7 +66,7 @@ func (e *execution) convergeTable(ctx context.Context, d *sqltable.Definition) e
 	}
 	if present == nil || present.Kind != sqltable.Declared {
 		d.MadeTopic = e.MadeTopic
-		return e.redefine(ctx, queries.Redefinition{Name: d.Name, Declare: constant(d)})
+		return e.redefine(ctx, change.Redefinition{Name: d.Name, Declare: constant(d)})
 	}
 	if err := e.warnOfRemovedColumns(ctx, present, d); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (e *execution) convergeTable(ctx context.Context, d *sqltable.Definition) e
 	})
 }
 
-// constant returns queries.Redefinition.Declare for a declaration that does not depend on the present one.
+// constant returns change.Redefinition.Declare for a declaration that does not depend on the present one.
 func constant(d *sqltable.Definition) func(*sqltable.Definition) (*sqltable.Definition, error) {
 	return func(*sqltable.Definition) (*sqltable.Definition, error) { return d, nil }
 }
@@ -200,7 +200,7 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 			_, _, err := e.bindView(ctx, c.Select, path, true)
 			return err
 		}
-		err = e.redefine(ctx, queries.Redefinition{
+		err = e.redefine(ctx, change.Redefinition{
 			Name: d.Name, Declare: constant(d), Check: stillBinds, Replace: replace, Lenient: true,
 		})
 	}
@@ -286,7 +286,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 		shift = math.MinInt32
 	}
 	if exists {
-		err = e.redefine(ctx, queries.Redefinition{Name: name, Spec: body})
+		err = e.redefine(ctx, change.Redefinition{Name: name, Spec: body})
 	} else {
 		var warnings spec.Warnings
 		if _, warnings, _, err = e.queries.Create(ctx, body); err == nil {

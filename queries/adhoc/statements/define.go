@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/internal/howto"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 )
@@ -45,7 +45,7 @@ func (e *execution) define(ctx context.Context, command any) (tag string, _ erro
 }
 
 // redefine makes a change, and waits until the views that depend on it have switched.
-func (e *execution) redefine(ctx context.Context, change queries.Redefinition) error {
+func (e *execution) redefine(ctx context.Context, change change.Redefinition) error {
 	change.AllowLoss = e.AllowLoss || e.Settings.AllowsLoss()
 	change.FromNow = e.FromNow
 	change.Lenient = change.Lenient && e.converged == nil
@@ -88,7 +88,7 @@ func (e *execution) beforeTimeout(ctx context.Context) (context.Context, context
 	return context.WithDeadline(ctx, deadline.Add(-min(time.Second, e.Timeout/10)))
 }
 
-// awaitSwitch waits until the rebuilds of some queries are complete, see queries.Redefined.Awaited.
+// awaitSwitch waits until the rebuilds of some queries are complete, see change.Redefined.Awaited.
 func (e *execution) awaitSwitch(ctx context.Context, names []string) (err error) {
 	e.trees.Release()
 	patience, cancel := e.beforeTimeout(ctx)

@@ -14,6 +14,7 @@ import (
 	"leat/queries"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/adhoc/tablewrite"
+	"leat/queries/change"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
@@ -77,10 +78,10 @@ type Request struct {
 	Timeout time.Duration // 0 = DefaultTimeout
 	// AwaitSources makes each statement wait until the sources that it reads have what their databases had committed.
 	AwaitSources bool
-	// AllowLoss is queries.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
+	// AllowLoss is change.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
 	AllowLoss bool
-	// FromNow is queries.Redefinition.FromNow.
-	FromNow queries.FromNow
+	// FromNow is change.Redefinition.FromNow.
+	FromNow change.FromNow
 	// MadeTopic is for Converge: the ID of the topic that the caller has created for the table of a CREATE TABLE.
 	MadeTopic uint64
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
@@ -112,8 +113,8 @@ type execution struct {
 	to      Receiver
 	// definer is the guard as the request has given it. Guard is definer.Reading(), except while a definition is changed.
 	definer    Guard
-	converged  *queries.Redefined // gets the result of Converge; nil for any other call
-	target     *sql.Object        // the table that the current statement changes, if any
+	converged  *change.Redefined // gets the result of Converge; nil for any other call
+	target     *sql.Object       // the table that the current statement changes, if any
 	task       *workload.Task
 	trees      *workload.Account  // see holdTrees; nil until then
 	systemRows *workload.Account  // for the rows of system; nil until there are any

@@ -5,8 +5,10 @@ import (
 	"context"
 
 	"leat/queries"
+	"leat/queries/authz"
 	"leat/queries/sink"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/status"
 )
 
 // Right is something that a client may do with a topic, a table or a namespace.
@@ -27,11 +29,11 @@ type Guard interface {
 	Check(right Right, name string) error
 	// Allows is like Check for a right that the client does not use now, so it leaves no trace in the audit log.
 	Allows(right Right, name string) bool
-	// CheckTouched is the check of queries.WithAccess.
-	CheckTouched(name string, t queries.Touched) error
+	// CheckTouched is the check of authz.WithAccess.
+	CheckTouched(name string, t authz.Touched) error
 	// CheckSpec checks that the client may create a query. kinds are needed to find what its sink writes.
 	CheckSpec(spec []byte, kinds sink.Kinds) error
-	// SchemaPrefixes returns the prefixes for queries.WithSchemasOf; nil if the client may read all schemas.
+	// SchemaPrefixes returns the prefixes for authz.WithSchemasOf; nil if the client may read all schemas.
 	SchemaPrefixes() []string
 	// Reading returns the guard for statements that change no definition. It may give the right Read for more names.
 	Reading() Guard
@@ -41,22 +43,22 @@ type Guard interface {
 func Limited(ctx context.Context, g Guard) context.Context {
 	g = cmp.Or[Guard](g, unguarded{})
 	if prefixes := g.SchemaPrefixes(); prefixes != nil {
-		ctx = queries.WithSchemasOf(ctx, prefixes)
+		ctx = authz.WithSchemasOf(ctx, prefixes)
 	}
-	return queries.WithAccess(ctx, g.CheckTouched)
+	return authz.WithAccess(ctx, g.CheckTouched)
 }
 
 // audience returns what the client may be told about objects that it has not named itself.
-func (e *execution) audience() *queries.Audience { return AudienceOf(e.Guard, e.queries) }
+func (e *execution) audience() *status.Audience { return AudienceOf(e.Guard, e.queries) }
 
 // AudienceOf returns the audience of a client with a guard, which may be nil.
-func AudienceOf(g Guard, m *queries.Manager) *queries.Audience {
-	if g == nil || g.CheckTouched("", queries.Touched{}) == nil { // only a token without a prefix covers this
+func AudienceOf(g Guard, m *queries.Manager) *status.Audience {
+	if g == nil || g.CheckTouched("", authz.Touched{}) == nil { // only a token without a prefix covers this
 		return nil
 	}
-	return &queries.Audience{
+	return &status.Audience{
 		Touched:     m.Touched,
-		CoversQuery: func(t queries.Touched) bool { return g.CheckTouched("", t) == nil },
+		CoversQuery: func(t authz.Touched) bool { return g.CheckTouched("", t) == nil },
 		CoversName:  func(name string) bool { return g.Allows(Read, name) || g.Allows(Write, name) },
 	}
 }
@@ -77,9 +79,9 @@ func (e *execution) hideForeign(err error) error {
 
 type unguarded struct{}
 
-func (unguarded) Check(Right, string) error                  { return nil }
-func (unguarded) Allows(Right, string) bool                  { return true }
-func (unguarded) CheckTouched(string, queries.Touched) error { return nil }
-func (unguarded) CheckSpec([]byte, sink.Kinds) error         { return nil }
-func (unguarded) SchemaPrefixes() []string                   { return nil }
-func (u unguarded) Reading() Guard                           { return u }
+func (unguarded) Check(Right, string) error                { return nil }
+func (unguarded) Allows(Right, string) bool                { return true }
+func (unguarded) CheckTouched(string, authz.Touched) error { return nil }
+func (unguarded) CheckSpec([]byte, sink.Kinds) error       { return nil }
+func (unguarded) SchemaPrefixes() []string                 { return nil }
+func (u unguarded) Reading() Guard                         { return u }

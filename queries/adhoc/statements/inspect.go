@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"leat/internal/howto"
-	"leat/queries"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
 	logs "leat/queries/results/output"
@@ -19,13 +18,14 @@ import (
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
+	"leat/queries/status"
 )
 
 // inspection makes the rows of one view in leat_catalog.
 type inspection struct {
 	*relations
 	rows     pgcatalog.Listing
-	audience *queries.Audience
+	audience *status.Audience
 	// The queries and the declarations that the client may read and that the statement needs.
 	continuous []*catalogue.Query
 	declared   []*sqltable.Definition

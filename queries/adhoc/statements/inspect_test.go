@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/authz"
 )
 
 func TestObjectsAndDependencies(t *testing.T) {
@@ -73,7 +73,7 @@ type shopper struct{ unguarded }
 func (g shopper) Reading() Guard                 { return g }
 func (shopper) Allows(_ Right, name string) bool { return strings.HasPrefix(name, "shop.") }
 
-func (g shopper) CheckTouched(_ string, t queries.Touched) error {
+func (g shopper) CheckTouched(_ string, t authz.Touched) error {
 	covered := t.Topics != nil
 	for _, topic := range t.Topics {
 		covered = covered && g.Allows(Read, topic)

@@ -9,7 +9,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries"
+	"leat/queries/authz"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/settings"
@@ -21,7 +21,7 @@ import (
 // read nor write are passed over.
 func (e *execution) locate(ctx context.Context, o sql.Object) (sql.Object, error) {
 	exists := func(n sql.Name) bool {
-		return e.queries.Tables(queries.WithAccess(ctx, e.checkKnown), true).Has(n)
+		return e.queries.Tables(authz.WithAccess(ctx, e.checkKnown), true).Has(n)
 	}
 	name, ok := sql.PathOf(e.Settings).Choose(o, exists)
 	if !ok {
@@ -30,7 +30,7 @@ func (e *execution) locate(ctx context.Context, o sql.Object) (sql.Object, error
 	return sql.Object{Name: name, At: o.At}, nil
 }
 
-func (e *execution) checkKnown(name string, t queries.Touched) error {
+func (e *execution) checkKnown(name string, t authz.Touched) error {
 	if t.Table && !slices.ContainsFunc(t.Topics, func(topic string) bool { return !e.Guard.Allows(Write, topic) }) {
 		return nil
 	}

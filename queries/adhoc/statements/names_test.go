@@ -3,7 +3,7 @@ package statements
 import (
 	"testing"
 
-	"leat/queries"
+	"leat/queries/authz"
 	"leat/queries/sql/settings"
 )
 
@@ -173,7 +173,7 @@ type prefixed struct{ unguarded }
 
 func (g prefixed) Reading() Guard { return g }
 
-func (prefixed) CheckTouched(name string, t queries.Touched) error {
+func (prefixed) CheckTouched(name string, t authz.Touched) error {
 	if len(t.Topics) == 0 {
 		return shopReader{}.CheckTouched(name, t)
 	}

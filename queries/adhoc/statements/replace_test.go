@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
-	"leat/queries"
+	"leat/queries/authz"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -360,7 +360,7 @@ type watchedGuard struct {
 
 func (g watchedGuard) Reading() Guard { return g }
 
-func (g watchedGuard) CheckTouched(name string, _ queries.Touched) error {
+func (g watchedGuard) CheckTouched(name string, _ authz.Touched) error {
 	if name == "gate" {
 		(*g.seen)()
 	}

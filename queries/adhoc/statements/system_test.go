@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/authz"
 )
 
 // shopReader may read the names that begin with "shop.", and write to shop.visits.
@@ -18,7 +18,7 @@ func (shopReader) Allows(right Right, name string) bool {
 	return right == Write && name == "shop.visits"
 }
 
-func (shopReader) CheckTouched(name string, _ queries.Touched) error {
+func (shopReader) CheckTouched(name string, _ authz.Touched) error {
 	if strings.HasPrefix(name, "shop.") {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/change"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -72,5 +72,5 @@ func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error
 		return err
 	}
 	defer e.leaveMoment()
-	return e.redefine(Limited(ctx, e.definer), queries.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
+	return e.redefine(Limited(ctx, e.definer), change.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
 }

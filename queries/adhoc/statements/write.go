@@ -12,9 +12,9 @@ import (
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/adhoc/tablewrite"
+	"leat/queries/authz"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -144,7 +144,7 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 	if err := e.Guard.Check(Write, ""); err != nil {
 		return nil, err
 	}
-	catalog := e.queries.Tables(queries.WithAccess(ctx, func(name string, t queries.Touched) (err error) {
+	catalog := e.queries.Tables(authz.WithAccess(ctx, func(name string, t authz.Touched) (err error) {
 		if !t.Table {
 			return e.Guard.CheckTouched(name, t)
 		}

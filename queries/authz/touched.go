@@ -1,0 +1,116 @@
+// Package authz finds the topics, namespaces and schemas that a query touches, and checks them against the caller's
+// permissions, which a context carries.
+package authz
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/codecs/formats"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// Touched has the names of all topics and schema subjects that a query reads or writes.
+type Touched struct {
+	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
+	Subjects []string // of the registered schemas that it reads and writes with
+	// Queries is set by TouchedBySpec if a spec reads other queries or has "sql". What it reads by these is checked later, see
+	// WithAccess.
+	Queries bool
+	// Table means that this is not a query, but a topic, a namespace or a view that SQL names.
+	Table bool
+}
+
+// TouchedBySpec returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects that
+// are known only after schemas have been resolved.
+func TouchedBySpec(body []byte, kinds sink.Kinds) Touched {
+	names := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}, SinkKinds: kinds}
+	q, _ := names.Parse(body)
+	if q == nil {
+		return Touched{}
+	}
+	sinks, _ := names.SinksOf(q)
+	t := touchedBy(q, sinks)
+	t.Queries = q.Reads != nil || q.SQL != nil && q.Statement == nil
+	return t
+}
+
+// anyQuery implements spec.Others with a query of each name, about which nothing is known.
+type anyQuery struct{}
+
+func (anyQuery) Writer(name, _ string) (*spec.Writer, error) {
+	return &spec.Writer{Name: name, Row: codecs.UnknownType()}, nil
+}
+func (anyQuery) Names() []string { return nil }
+
+func touchedBy(q *plan.Query, sinks []sink.Sink) (t Touched) {
+	for _, s := range q.Topics() {
+		if s.Writer == nil {
+			t.add(s.Topic)
+		}
+	}
+	for i := range q.Reads {
+		t.Topics, t.Subjects = append(t.Topics, q.Reads[i].Topics...), append(t.Subjects, q.Reads[i].Subjects...)
+	}
+	for _, name := range q.Namespaces {
+		t.add(name)
+	}
+	t.Topics = append(t.Topics, q.DeclaredTables...)
+	for i := range sinks {
+		t.add(sinks[i].Guarded(q.Name))
+	}
+	return t
+}
+
+func (t *Touched) add(name string) {
+	if name != "" {
+		t.Topics = append(t.Topics, name)
+	}
+}
+
+// TouchedByQuery returns what a query of the catalogue reads and writes, nothing if its spec cannot be parsed.
+func TouchedByQuery(q *catalogue.Query) Touched {
+	var t Touched
+	for _, v := range q.Versions() { // the results also contain rows of earlier versions
+		of := TouchedByVersion(v)
+		t.Topics, t.Subjects = append(t.Topics, of.Topics...), append(t.Subjects, of.Subjects...)
+	}
+	return t
+}
+
+func TouchedByVersion(v *catalogue.Query) (t Touched) {
+	if v.Parsed == nil {
+		return t
+	}
+	t = touchedBy(v.Parsed, v.Sinks)
+	for i, pin := range v.Formats {
+		subject := formats.PinnedSubject(pin)
+		if subject == "" {
+			continue
+		}
+		if i >= len(v.Parsed.Topics()) && len(v.Sinks) > 0 {
+			subject = v.Sinks[0].Qualified(subject)
+		}
+		t.Subjects = append(t.Subjects, subject)
+	}
+	return t
+}
+
+// CheckCreatorMayRead returns an error if a query whose creator was limited to some prefixes would begin to read a
+// topic outside them. Otherwise a view that someone else replaces could send foreign rows to the sink of that query.
+func CheckCreatorMayRead(q *catalogue.Query, next *plan.Query) error {
+	present := TouchedByVersion(q).Topics
+	for _, topic := range touchedBy(next, nil).Topics {
+		covers := func(prefix string) bool { return strings.HasPrefix(topic, prefix) }
+		if !slices.Contains(present, topic) && !slices.ContainsFunc(q.SchemasOf, covers) {
+			return fmt.Errorf("it would read topic %q, which the token that has created it does not cover", topic)
+		}
+	}
+	return nil
+}

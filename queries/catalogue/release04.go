@@ -1,0 +1,55 @@
+package catalogue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/howto"
+	"leat/queries/plan"
+	"leat/queries/spec"
+)
+
+// Warnings04 returns the warnings about results that are those of release 0.4, as far as they need types or the queries
+// that a plan reads. The others are in Query.KeyWarnings.
+func (c *Catalogue) Warnings04(ctx context.Context, p *plan.Plan) (warnings spec.Warnings) {
+	warn := func(query, format string, args ...any) {
+		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: %s corrects that`,
+			fmt.Sprintf(format, args...), howto.RebuildQuery.For(query)))
+	}
+	if !p.ExactKeys {
+		if d := p.DiffersFrom04(ctx); d.Times != "" {
+			warn(p.Name, "the query treats the times in %s as texts", d.Times)
+		} else if d.Divides {
+			warn(p.Name, "a small quotient or average of decimals loses significant digits")
+		}
+	}
+	seen := map[string]bool{}
+	for pending := slices.Clone(p.Reads()); len(pending) > 0; pending = pending[1:] {
+		w := pending[0]
+		v, err := c.Find(w.Name)
+		if err != nil || seen[w.Name] {
+			continue
+		}
+		seen[w.Name], pending = true, append(pending, v.Reads...)
+		if !v.Semantics().As04() {
+			continue
+		}
+		// A description with ExactKey corrects the mistake, or else the reader has it among its own key warnings.
+		if w.ExactKey == nil && v.KeyWarnings() != nil {
+			warn(w.Name, "query %q, whose results this one depends on, has a mistake in its keys, so rows may be "+
+				"missing", w.Name)
+		}
+		if !w.OfTables {
+			continue
+		}
+		writer, err := c.Compile(ctx, v)
+		if err != nil { // its own status says so
+			continue
+		}
+		if d := writer.DiffersFrom04(ctx); d.Times != "" {
+			warn(w.Name, "query %q, whose results this one depends on, treats the times in %s as texts", w.Name, d.Times)
+		}
+	}
+	return warnings
+}

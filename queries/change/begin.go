@@ -1,0 +1,50 @@
+package change
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/spec"
+)
+
+// beginTime is how long AwaitBegin waits.
+const beginTime = 3 * time.Second
+
+// AwaitBegin waits until a query with "start": "latest" has stored where it begins, so that it reads every record that
+// is appended afterwards. Its job decides that when it starts, perhaps on another node. If that takes too long, the
+// result is a warning. AwaitBegin returns at once for other queries, and for those that are paused.
+func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings {
+	q, err := lc.catalogue.Find(name)
+	if err != nil || q.Paused || lc.runsNoJobs {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, beginTime)
+	defer cancel()
+	for _, v := range q.Jobs() {
+		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), beginsAtEnd) && !lc.begins(ctx, v) {
+			return spec.Warnings{`the query has not begun yet, and "start": "latest" skips the records that are produced ` +
+				`until it has: wait until its status is "running"`}
+		}
+	}
+	return nil
+}
+
+func beginsAtEnd(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
+
+// begins reports whether a version has a checkpoint before ctx ends.
+func (lc *lifecycle) begins(ctx context.Context, v *catalogue.Query) bool {
+	for {
+		changed := lc.docs.DocsChanged(v.Shard)
+		if _, version, _ := checkpoint.Load(lc.docs, v.Shard, v.ID); version != 0 {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}

@@ -1,0 +1,112 @@
+// Package change creates, edits, rebuilds, pauses and deletes queries, and makes their dependents follow. It compiles
+// specs and writes the catalogue. It runs no jobs: package runner follows the catalogue on each node.
+package change
+
+import (
+	"context"
+
+	"leat/internal/feature"
+	"leat/queries/catalogue"
+	"leat/queries/directory"
+	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
+	"leat/queries/plan"
+	"leat/queries/results/sweep"
+	"leat/queries/runner"
+	"leat/queries/sink"
+	"leat/queries/sink/topic"
+	"leat/queries/sql/sqlcatalog"
+	"leat/queries/status"
+)
+
+// Documents are the replicated documents. Errors are faults.
+type Documents interface {
+	catalogue.Documents
+	// UsableShards returns the shards that may get the logs and the checkpoint of a new query. There is at least one.
+	UsableShards() []uint64
+}
+
+// Statuses reports the status of versions, as status.Reader does.
+type Statuses interface {
+	StatusOf(v *catalogue.Query, ages bool) (status.Status, error)
+	HasFailed(v *catalogue.Query) bool
+}
+
+// Config has what a Service needs. The fields of the first group are explained in queries.Config.
+type Config struct {
+	Topics       engine.Topics
+	Docs         Documents
+	Sinks        topic.Topics
+	SinkKinds    sink.Kinds
+	Formats      plan.Formats
+	Version      feature.Source
+	StateBytes   int64
+	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
+
+	Node      supervisor.Node
+	Catalogue *catalogue.Catalogue
+	Tables    *sqlcatalog.Catalog
+	Directory *directory.Directory
+	Writers   plan.WriterCheck
+	Statuses  Statuses
+	Runs      runner.Runs
+	// TablesChanged is runner.Runner.TablesChanged.
+	TablesChanged <-chan struct{}
+	// Driver returns the driver that writes to a target.
+	Driver func(to *sink.Target) sink.Driver
+	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
+	NodeOf func(shard uint64) string
+}
+
+// Service has the calls that change queries. It is safe for concurrent use, because the catalogue orders all changes.
+type Service struct {
+	*editor    // creates, edits, rebuilds, renames and deletes queries
+	*redefiner // changes tables, views and queries together with their dependents
+	*lifecycle // pauses, resumes and restarts queries
+
+	rebuilder *rebuilder // completes rebuilds, and follows changes of source tables
+	compiler  *compiler
+	catalogue *catalogue.Catalogue
+}
+
+// New returns a Service. Its rebuilds advance only while RunRebuilds runs.
+func New(c Config) *Service {
+	s := &Service{catalogue: c.Catalogue}
+	s.compiler = &compiler{
+		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, version: c.Version, formats: c.Formats,
+		kinds: c.SinkKinds, driver: c.Driver, tables: c.Tables, writers: c.Writers,
+		brokers: brokers{catalogue: c.Catalogue, version: c.Version, kinds: c.SinkKinds, origin: c.SourceOrigin},
+	}
+	readers := &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, readers: c.Directory.Readers}
+	losses := sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs}
+	placer := &placer{
+		docs: c.Docs, catalogue: c.Catalogue, version: c.Version, clock: c.Node.Clock, nodeOf: c.NodeOf,
+		stateBytes: c.StateBytes,
+	}
+	s.editor = &editor{
+		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,
+		compiler: s.compiler, readerGuard: readers, losses: losses, statuses: c.Statuses, placer: placer,
+	}
+	s.redefiner = &redefiner{
+		editor: s.editor, compiler: s.compiler, catalogue: c.Catalogue, directory: c.Directory, statuses: c.Statuses,
+	}
+	s.lifecycle = &lifecycle{
+		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, runs: c.Runs, statuses: c.Statuses,
+		losses: losses, placer: placer,
+	}
+	s.rebuilder = &rebuilder{
+		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, statuses: c.Statuses,
+		tablesChanged: c.TablesChanged,
+	}
+	s.rebuilder.follower = &tableFollower{
+		logger: c.Node.Logger, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, runs: c.Runs,
+		readerGuard: readers, rebuildAgain: s.rebuilder.rebuildAgain,
+	}
+	return s
+}
+
+// RunRebuilds advances the rebuilds of this node until ctx ends.
+func (s *Service) RunRebuilds(ctx context.Context) { s.rebuilder.runRebuilds(ctx) }
+
+// PlanNames returns the names with which a spec or a statement reads the present queries and tables.
+func (s *Service) PlanNames(ctx context.Context) plan.Names { return s.compiler.presentNames(ctx) }

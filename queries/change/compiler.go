@@ -1,0 +1,200 @@
+package change
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlcatalog"
+	"leat/queries/sql/sqltable"
+)
+
+// compiler makes plans from specs that are new, edited or compiled again. It resolves their names against the present
+// topics, tables and queries. It changes nothing, and is safe for concurrent use. The plan with which a stored version
+// runs comes from catalogue.Catalogue.Compile instead.
+type compiler struct {
+	topics    engine.Topics
+	docs      Documents
+	catalogue *catalogue.Catalogue
+	version   feature.Source
+	formats   plan.Formats
+	kinds     sink.Kinds
+	driver    func(to *sink.Target) sink.Driver
+	tables    *sqlcatalog.Catalog
+	writers   plan.WriterCheck
+	brokers   brokers
+	planned   plannedTables // nil outside a Trial
+}
+
+// names returns what every compilation needs. pins and schemasOf are those of plan.Names.
+func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
+	return plan.Names{
+		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
+		Tables: c.presentTables(ctx), History: formatHistory{c.topics, c.catalogue}, Brokers: c.brokers,
+	}
+}
+
+// presentTables returns the tables of sources as they are now.
+func (c *compiler) presentTables(ctx context.Context) spec.SourceTables {
+	present := c.catalogue.SourceTables(ctx)
+	if len(c.planned) > 0 {
+		return tablesOfTrial{c.planned, present}
+	}
+	return present
+}
+
+// others returns the queries that a spec may read.
+func (c *compiler) others(ctx context.Context) others { return others{c.topics, c.catalogue, ctx} }
+
+// presentNames returns the names with which a spec or a statement reads the present queries and tables.
+func (c *compiler) presentNames(ctx context.Context) plan.Names {
+	names := c.names(ctx, nil, authz.SchemasOf(ctx))
+	names.Others, names.PresentRows = c.others(ctx), c.catalogue
+	names.SQLTables = c.tables.Resolver(ctx, names)
+	return names
+}
+
+// planner05 is the highest sql.PlannerVersion of a cluster without feature.LaterPlanners.
+const planner05 = 1
+
+// newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
+// that the spec does not mean what its author intends.
+func (c *compiler) newNames(ctx context.Context) plan.Names {
+	names := c.presentNames(ctx)
+	version := c.version.Get()
+	names.Joins06 = !version.Has(feature.PairsOnArrival)
+	if !version.Has(feature.ExactRecords) {
+		names.Records06 = true
+		names.SQLTables = c.tables.Resolver(ctx, names) // the columns of topics depend on Records06
+	}
+	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
+	if !version.Has(feature.LaterPlanners) {
+		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
+	}
+	return names
+}
+
+// sinkCheck implements plan.SinkCheck.
+type sinkCheck struct {
+	catalogue *catalogue.Catalogue
+	driver    func(to *sink.Target) sink.Driver
+}
+
+func (c sinkCheck) Check(query string, to sink.Target) error {
+	var before []sink.Target
+	if q, err := c.catalogue.Find(query); err == nil {
+		for i := range q.Sinks {
+			before = append(before, q.Sinks[i].Target)
+		}
+	}
+	return c.driver(&to).Check(&to, before)
+}
+
+// editedTables returns the tables for the new spec of a query that keeps its state.
+func (c *compiler) editedTables(
+	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
+) sqltable.Resolver {
+	if slices.ContainsFunc(spec.ChangedMembers(q.Spec, text), func(m string) bool { return m == "sql" || m == "with" }) {
+		return q.SQL.Extended(c.tables.Resolver(ctx, names))
+	}
+	return q.SQL
+}
+
+// compileLatest is like compile, with all topics, schemas and records that any node has acknowledged before the call. A
+// stored query keeps what its plan takes from them, such as the newest version of a schema.
+func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
+	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
+		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	return c.compile(ctx, body)
+}
+
+// compile plans a spec, which may have comments. text is the spec without them and without white space.
+func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
+	body = usertext.PlainJSON(body)
+	version := c.version.Get() // first, so that a plan with older semantics cannot pass the check of a newer version
+	names := c.newNames(ctx)
+	p, w, problems := names.Compile(ctx, body)
+	if len(problems) > 0 {
+		return nil, nil, nil, problems.Fault()
+	}
+	if err := version.Require(p.Features()...); err != nil {
+		return nil, nil, nil, err
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, body); err != nil {
+		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
+	}
+	for _, writer := range monitor.WritersByEventTime(ctx, c.catalogue, p) {
+		w = append(w, names.WriterWarnings(ctx, writer)...)
+	}
+	return p, compact.Bytes(), append(w, c.catalogue.Warnings04(ctx, p)...), nil
+}
+
+// versionOf returns the version for the plan of a new spec, which is text. It lacks its ID, Text, Shard and Formats.
+func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
+	v = catalogue.Version{
+		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
+		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
+	}
+	v.SetSemantics(p)
+	if v.KeySubjects, err = p.KeySubjects(ctx); err != nil {
+		return v, err
+	}
+	v.LabelsSeen, err = c.labelsSeen(ctx, p)
+	return v, err
+}
+
+// compileAgain compiles a spec that reads other queries or declarations once more, as a part of a change of the
+// catalogue. That change then conflicts with any other that deletes or changes one of them. p is the plan from before
+// the change, and sequence is catalogue.Catalogue.Sequence from before p was made.
+func (c *compiler) compileAgain(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
+	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
+		return p, nil
+	}
+	p, _, _, err := c.compile(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	return p, c.checkRebuildsOfWriters(ctx, p, body)
+}
+
+// checkRebuildsOfWriters refuses a reader that will not fit a writer once the rebuild of that is complete.
+func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body []byte) error {
+	for i, w := range p.Reads() {
+		q, err := c.catalogue.Find(w.Name)
+		if err != nil {
+			return err
+		}
+		if q.Rebuild == nil {
+			continue
+		}
+		next, _, err := describe(ctx, c.catalogue, q.Rebuild)
+		if err != nil {
+			continue // it cannot run, so it will not replace the current version
+		}
+		names := c.names(ctx, nil, authz.SchemasOf(ctx))
+		names.Others = spec.Pinned(slices.Replace(slices.Clone(p.Reads()), i, i+1, *next))
+		names.SQLTables = p.SQLPins().WithWriter(next)
+		if _, _, problems := names.Compile(ctx, body); len(problems) > 0 {
+			for k := range problems {
+				problems[k].Message += `; that holds for the new spec with which query "` + w.Name + `" is being rebuilt`
+			}
+			return problems.Fault()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Edit replaces the spec of a query, which continues with its state, results and sinks: rows after its last epoch are
+// processed by the new spec. existing is true if the query already had this spec: then only its text is stored, with
+// other comments or white space, and its job continues.
+//
+// Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "state_incompatible"
+// if the state does not fit the new spec, with pointers to the "differences" at fault.
+func (ed *editor) Edit(
+	ctx context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
+	if err != nil {
+		return ed.sentAgain(ctx, resendEdit, body, err)
+	}
+	ended, oldRows := false, spec.Warnings(nil)
+	err = ed.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
+			return putText(t, q, body)
+		}
+		e := ed.withoutRebuild(t, q)
+		if !existing {
+			if err := ed.edit(ctx, q, &e, text); err != nil {
+				return true, err
+			}
+			if err := ed.readerGuard.editReaders(ctx, t, catalogue.Parse(e, ed.kinds)); err != nil {
+				return true, err
+			}
+		}
+		e.Text = writtenText(body)
+		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, ed.kinds))
+		return false, catalogue.Put(t, e)
+	})
+	if err != nil {
+		return "", nil, false, err
+	}
+	if ended {
+		warnings = append(warnings, "this edit has ended the rebuild of the query")
+	}
+	return next.Name, append(warnings, oldRows...), existing, nil
+}
+
+// oldRowsWarning returns a warning if the view keeps rows that lack members of the edited query.
+func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
+	added := membersThatOldRowsLack(old, edited)
+	if added == nil {
+		return nil
+	}
+	return spec.Warnings{fmt.Sprintf(`the rows that were written before this edit stay in the view, and have `+
+		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
+}
+
+// membersThatOldRowsLack returns the members that an edit adds to a view whose rows are not all written again. Only
+// groups that never end are.
+func membersThatOldRowsLack(old, edited *catalogue.Query) (added []string) {
+	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
+		edited.Parsed.Groups().Endless() {
+		return nil
+	}
+	for _, name := range edited.Parsed.Rows.Members {
+		if !slices.Contains(old.Parsed.Rows.Members, name) {
+			added = append(added, name)
+		}
+	}
+	return added
+}
+
+// putText stores another text of the current spec of a query, or of the one that is to replace it. done is true if the
+// text is the same.
+func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error) {
+	e := q.Entry
+	of := &e.Version
+	if e.Rebuild != nil {
+		next := *e.Rebuild
+		e.Rebuild, of = &next, &next
+	}
+	text := writtenText(body)
+	if text == of.Text {
+		return true, nil
+	}
+	of.Text = text
+	return false, catalogue.Put(t, e)
+}
+
+// edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets, as
+// far as the state depends on them.
+func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
+	saved, _, err := checkpoint.Load(ed.docs, q.Shard, q.ID)
+	if err != nil {
+		return err
+	}
+	if saved.Completed {
+		return fault.New(fault.Conflict, codeIncompatible,
+			"the query is completed and reads nothing more: %s runs it again", howto.RebuildWithSpec.For(q.Name))
+	}
+	old, err := ed.catalogue.Compile(ctx, q)
+	if err != nil {
+		return err
+	}
+	// The query continues to use the schemas that it was created with.
+	names := ed.compiler.names(ctx, q.Formats, q.SchemasOf)
+	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
+	names.Others = editedReads{q.Reads, ed.compiler.others(ctx)}
+	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
+	names.SQLTables = ed.compiler.editedTables(ctx, names, q, text)
+	next, _, problems := names.Compile(ctx, text)
+	if len(problems) > 0 {
+		return problems.Fault()
+	}
+	// With an interval, rows may begin to wait at any time before the job has stopped.
+	waiting := saved.HoldsChanges() || old.ChangesEveryMs > 0
+	if bad := plan.Incompatible(old, next, waiting); len(bad) > 0 {
+		return fault.New(fault.Conflict, codeIncompatible,
+			"the state of the query does not fit the new spec because of %s: %s computes it anew",
+			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
+	}
+	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) { // release 0.6 may drop rows of a batch that it repeats
+		if err := ed.compiler.version.Get().Require(feature.WebhookBatchEdits); err != nil {
+			return fault.New(fault.Conflict, codeIncompatible, "%v", err).With("differences", []string{"/sink"})
+		}
+	}
+	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
+		return err
+	}
+	if e.LabelsSeen, err = ed.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
+		return err
+	}
+	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
+	e.Reads, e.Tables = next.Reads(), next.SourceTables()
+	if e.StateNumbers == nil && e.StatefulNodes == nil {
+		e.StateNumbers, err = old.StateNumbers()
+	}
+	return err
+}
+
+func sameBatch(a, b sink.Sink) bool { return a.Settings["batch"] == b.Settings["batch"] }
+
+const codeIncompatible = "state_incompatible"

@@ -1,0 +1,42 @@
+package change
+
+import (
+	"context"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/catalogue/overlay"
+)
+
+// forecast is the catalogue as it will be after a change, when the rebuilds that it is told about have finished. It is
+// only in memory, and belongs to one goroutine.
+type forecast struct {
+	*compiler
+	changes *overlay.Documents
+}
+
+// forecast returns a forecast without changes.
+func (c *compiler) forecast() *forecast {
+	changes, own := overlay.NewDocuments(c.docs), *c
+	own.catalogue = c.catalogue.Over(changes)
+	own.tables = c.tables.Over(changes, own.catalogue)
+	return &forecast{&own, changes}
+}
+
+// apply adds the documents of a transaction.
+func (f *forecast) apply(ctx context.Context, t bus.Txn) error {
+	t.Shard = bus.MetaShard
+	_, err := f.changes.Transact(ctx, t)
+	return err
+}
+
+// switchTo makes a version the current one of a query.
+func (f *forecast) switchTo(ctx context.Context, q *catalogue.Query, v catalogue.Version) error {
+	var t bus.Txn
+	e := q.Entry
+	e.Version, e.Rebuild = v, nil
+	if err := catalogue.Put(&t, e); err != nil {
+		return err
+	}
+	return f.apply(ctx, t)
+}

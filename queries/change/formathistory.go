@@ -1,0 +1,51 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/plan/sample"
+)
+
+// formatHistory implements plan.History.
+type formatHistory struct {
+	topics    engine.Topics
+	catalogue *catalogue.Catalogue
+}
+
+func (h formatHistory) Newest(ctx context.Context, topic string) [][]byte {
+	ctx, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	_ = h.topics.Barrier(ctx, bus.MetaShard, topic) // a query can be created while a partition is unavailable
+	return sample.Reader{Topics: h.topics, Records: h.topics}.Newest(topic, sample.MaxRecords)
+}
+
+func (h formatHistory) Outer(topic string) []log.Record {
+	return sample.Reader{Topics: h.topics, Records: h.topics}.Outer(topic)
+}
+
+func (h formatHistory) Pin(query, topic string) (pin string, found bool) {
+	q, err := h.catalogue.Find(query)
+	if err != nil {
+		return "", false
+	}
+	if q = cmp.Or(q.Rebuild, q); q.Parsed == nil {
+		return "", false
+	}
+	for i, s := range q.Parsed.Topics() {
+		if s.Topic == topic && s.Message == "" && i < len(q.Formats) {
+			return q.Formats[i], true
+		}
+	}
+	for i := range q.Sinks {
+		if q.Sinks[i].Topic == topic {
+			return q.Sinks[i].Format.Pin, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,168 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/results/sweep"
+	"leat/queries/runner"
+	"leat/queries/runner/failure"
+	"leat/queries/spec"
+)
+
+// lifecycle implements the calls that pause, resume and restart a query without changing its spec. It changes only the
+// catalogue, and may wait until the runner has followed. It is safe for concurrent use.
+type lifecycle struct {
+	compiler   *compiler
+	runs       runner.Runs
+	statuses   Statuses
+	topics     engine.Topics
+	docs       Documents
+	catalogue  *catalogue.Catalogue
+	losses     sweep.Losses
+	placer     *placer
+	runsNoJobs bool // it belongs to a Trial
+}
+
+// Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
+// continues from its last epoch. When Pause returns without an error, the job on this node has
+// ended. Pausing a paused query has no effect.
+//
+// Errors are faults: NotFound "unknown_query" and those of the log.
+func (lc *lifecycle) Pause(ctx context.Context, name string) error {
+	paused, err := lc.setPaused(ctx, "pause", name, true)
+	if err != nil {
+		return err
+	}
+	for _, q := range paused.Jobs() {
+		if r := lc.runs.Find(q.ID); r != nil && err == nil {
+			err = lc.waitPaused(ctx, name, r)
+		}
+	}
+	return err
+}
+
+// waitPaused waits until a run of a paused query has ended.
+func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run) error {
+	for {
+		changed := lc.catalogue.Changed()
+		if q, err := lc.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.Query().ID) {
+			return nil // somebody else has changed it since
+		}
+		select {
+		case <-r.Gone():
+			return nil
+		case <-changed:
+		case <-ctx.Done():
+			return fault.New(fault.Timeout, "unknown_outcome", "query %q is paused, and its job has not ended yet",
+				name)
+		}
+	}
+}
+
+// Resume continues a paused query, or retries a failed one from its last epoch. It has no effect on others.
+//
+// A query that has failed because records were deleted would continue without them. So it has to be paused first, and a
+// repeated request cannot lose rows.
+func (lc *lifecycle) Resume(ctx context.Context, name string) error {
+	_, err := lc.setPaused(ctx, "resume", name, false)
+	return err
+}
+
+// ResumeWarnings returns a warning if Resume would leave a failed query as it is.
+func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
+	q, err := lc.catalogue.Find(name)
+	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), lc.lacksRecords) {
+		return nil
+	}
+	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
+		`read them; to continue without them, run %s and %s`, howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
+}
+
+// mayRetry reports whether a job of a query has failed, and none would skip records if it ran again.
+func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Jobs(), lc.statuses.HasFailed) && !slices.ContainsFunc(q.Jobs(), lc.lacksRecords)
+}
+
+// lacksRecords reports whether the job of a version has failed because records were deleted before it read them, and
+// has not been told to continue without them.
+func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
+	if r := lc.runs.Find(v.ID); r != nil { // it may not have stored its failure yet
+		_, err := r.State()
+		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.Query().Resumes == v.Resumes
+	}
+	saved, _, err := checkpoint.Load(lc.docs, v.Shard, v.ID)
+	if err != nil {
+		return false
+	}
+	failed, _ := failure.Load(lc.docs, v, saved.Generation) // after an error, hasFailed is false too
+	return failed.Deleted && failed.Resumes == v.Resumes
+}
+
+// setPaused pauses or resumes a query, and returns the query as it was before.
+func (lc *lifecycle) setPaused(
+	ctx context.Context, verb, name string, paused bool,
+) (before *catalogue.Query, err error) {
+	err = lc.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		before = q
+		if q.Paused == paused && (paused || !lc.mayRetry(q)) {
+			return true, nil
+		}
+		e := q.Entry
+		t.Frees = paused // a query can be paused even if the disk is full
+		e.Paused = paused
+		if !paused {
+			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.Resumed()
+		}
+		return false, catalogue.Put(t, e)
+	})
+	return before, err
+}
+
+// Restart runs a query again from the start that its spec names, with empty state and results
+// that count from 0. Its previous logs are deleted as by Delete, after the sweep of its sink
+// if there is one. A rebuild begins again, too. The query is placed like a new one, see OnNode.
+func (lc *lifecycle) Restart(ctx context.Context, name string) error {
+	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		e := q.Entry
+		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
+		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
+		if err := lc.compiler.pinAgain(ctx, q, &e.Version); err != nil {
+			return true, err
+		}
+		e.RestartSemantics()
+		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
+		var err error
+		if e.Shard, err = lc.placer.shardFor(ctx, name); err != nil {
+			return true, err
+		}
+		if e.Rebuild == nil {
+			return false, catalogue.Put(t, e)
+		}
+		next := *e.Rebuild
+		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next // the later version has the larger ID
+		lc.catalogue.PutCleanup(t, q.Rebuild)
+		return false, catalogue.Put(t, e)
+	}
+	return lc.catalogue.Alter(ctx, "restart", name, restart)
+}
+
+// RestartWarnings says what would be lost if a query were restarted now. It returns nothing if it cannot find the
+// query; Restart reports why.
+func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
+	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
+		return nil
+	}
+	q, err := lc.catalogue.Find(name)
+	if err != nil {
+		return nil
+	}
+	return lc.losses.Warnings(q, q)
+}

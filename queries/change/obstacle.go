@@ -1,0 +1,103 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// This file words the errors and warnings about the dependents of a change.
+
+// obstacle is a dependent that cannot follow the change.
+type obstacle struct {
+	query string // "" for a view that is not materialized
+	// err refuses a strict change. It is nil if the dependent was already broken before the change.
+	err error
+	// warning is given if the change is made all the same.
+	warning string
+}
+
+func (c *cascade) broken(dependent string, misfit error) obstacle {
+	reason := reasonOf(misfit)
+	return obstacle{
+		err: sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
+			c.change.Name, dependent, reason).WithHint("First change %s so that it fits both definitions, or drop it.", dependent),
+		warning: fmt.Sprintf("%s does not work with the new definition of %q: %s", dependent, c.change.Name, reason),
+	}
+}
+
+// reasonOf returns the message of an error of a statement or a spec.
+func reasonOf(misfit error) string {
+	if e := sqlstate.As(sqltable.ErrorOf(misfit)); e != nil {
+		return e.Message
+	}
+	return misfit.Error()
+}
+
+func (c *cascade) losing(q *catalogue.Query, loss string) obstacle {
+	alternative := ""
+	switch {
+	case c.rootEditable:
+		alternative = fmt.Sprintf(" To apply the change to new records only, use %s.", howto.FromNow)
+	case c.change.FromNow == FromNowRequested:
+		alternative = " This change cannot apply from now on."
+	}
+	return obstacle{
+		query: q.Name,
+		err: sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"materialized view %q would have to be rebuilt, but %s", q.Name, loss).
+			WithHint("Nothing has been changed.%s To rebuild it anyway, use %s.", alternative, howto.AllowLoss),
+		warning: fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because it would have to be rebuilt "+
+			"and %s; to rebuild it anyway, repeat the statement with %s", q.Name, c.change.Name, loss, howto.AllowLoss),
+	}
+}
+
+func (c *cascade) foreign(q *catalogue.Query) obstacle {
+	o := c.foreignObstacle("a materialized view", "keeps the earlier definition")
+	o.query = q.Name
+	return o
+}
+
+func (c *cascade) foreignObstacle(dependent, outcome string) obstacle {
+	const problem = "%s that the token does not cover depends on %q"
+	return obstacle{
+		err: fault.New(fault.Forbidden, "forbidden", problem+": ask an administrator to make the change", dependent,
+			c.change.Name).With("scope", "query"),
+		warning: fmt.Sprintf(problem+", and %s", dependent, c.change.Name, outcome),
+	}
+}
+
+// BrokenViews returns a warning for each view that mentions a query, and does not work with the newest version of that
+// query or without it. It leaves out the names that the caller may not read.
+func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
+	views, _ := r.compiler.tables.ViewsMentioning(query) // the change has been made, so an error is no reason to fail
+	if views == nil {
+		return nil
+	}
+	future := r.compiler.forecast()
+	if q, err := r.catalogue.Find(query); err == nil && future.switchTo(ctx, q, newest(q).Version) != nil {
+		return nil
+	}
+	for _, view := range views {
+		misfit := future.checkView(authz.Unrestricted(ctx), view)
+		if misfit == nil || fault.Retryable(misfit) || ctx.Err() != nil {
+			continue
+		}
+		text := fmt.Sprintf("view %q no longer works: %s; replace it or drop it", view, reasonOf(misfit))
+		if fault.KindOf(future.checkView(ctx, view)) == fault.Forbidden {
+			text = "a view that the token does not cover no longer works"
+		}
+		if !slices.Contains(warnings, text) {
+			warnings = append(warnings, text)
+		}
+	}
+	return warnings
+}

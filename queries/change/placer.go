@@ -1,0 +1,161 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/howto"
+	"leat/internal/iolock"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/placement"
+	"leat/queries/spec"
+)
+
+type nodeKey struct{}
+
+// OnNode returns a context in which Create, Rebuild and Restart put a query on the node with a name. With "", they
+// choose as usual.
+func OnNode(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, nodeKey{}, name)
+}
+
+// namedNode returns the name set by OnNode, "" for none.
+func namedNode(ctx context.Context) string {
+	name, _ := ctx.Value(nodeKey{}).(string)
+	return name
+}
+
+// figuresLife is how long a placer uses the figures of the running queries. Reading them takes time in proportion to
+// their number, which a script that creates a thousand queries would pay each time.
+const figuresLife = 2 * time.Second
+
+// placer chooses the shards of queries, see package placement. It is safe for concurrent use.
+type placer struct {
+	docs       Documents
+	catalogue  *catalogue.Catalogue
+	version    feature.Source
+	clock      engine.Clock
+	nodeOf     func(shard uint64) string // Config.NodeOf
+	stateBytes int64                     // Config.StateBytes; the other nodes are taken to have the same
+
+	mu       iolock.Mutex          // held while the checkpoints of other nodes are read
+	figures  map[string]jobFigures // by the ID of a version
+	measured time.Time
+}
+
+// jobFigures is what the checkpoint of a version says about its job.
+type jobFigures struct {
+	busy, memory float64 // see placement.Job
+	completed    bool
+}
+
+// shardFor returns the shard for a version that begins without state. without is the name of a query whose present jobs
+// are about to end, or "".
+func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
+	var shards []placement.Shard
+	var leaders []string
+	named := namedNode(ctx)
+	for _, id := range p.docs.UsableShards() {
+		leader := p.nodeOf(id)
+		if named == "" || leader == named {
+			shards = append(shards, placement.Shard{ID: id, Leader: leader})
+		}
+		if leader != "" && !slices.Contains(leaders, leader) {
+			leaders = append(leaders, leader)
+		}
+	}
+	switch len(shards) {
+	case 0:
+		slices.Sort(leaders)
+		return 0, fault.New(fault.Conflict, "node_leads_no_shard", "node %.70q cannot run a query now, because it is not "+
+			"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(leaders), "no node")).
+			With("parameter", "node")
+	case 1:
+		return shards[0].ID, nil
+	}
+	return placement.Choose(shards, p.jobs(without), p.nodeOf), nil
+}
+
+// shardOfRebuild returns the shard for a new version beside the current one. That is the shard of the query, unless the
+// caller has named another node.
+func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64, error) {
+	if p.fits(ctx, q) {
+		return q.Shard, nil
+	}
+	shard, err := p.shardFor(ctx, "")
+	if err == nil {
+		err = p.version.Get().Require(feature.RebuildElsewhere)
+	}
+	return shard, err
+}
+
+// fits reports whether a version is on the node that the caller has named, if any.
+func (p *placer) fits(ctx context.Context, v *catalogue.Query) bool {
+	return namedNode(ctx) == "" || namedNode(ctx) == p.nodeOf(v.Shard)
+}
+
+// staysWarning returns a warning if a query that exists already is not on the node that the caller has named.
+func (p *placer) staysWarning(ctx context.Context, q *catalogue.Query) spec.Warnings {
+	if p.fits(ctx, q) {
+		return nil
+	}
+	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: %s moves it`,
+		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, namedNode(ctx)))}
+}
+
+// jobs describes the jobs of all queries but one.
+func (p *placer) jobs(without string) (jobs []placement.Job) {
+	list, _ := p.catalogue.All() // a query that cannot be read has no job
+	now := p.clock.Now()
+	figures := p.figuresAt(now)
+	for _, q := range list {
+		if q.Name == without {
+			continue
+		}
+		for _, v := range q.Jobs() {
+			job := placement.Job{Shard: v.Shard}
+			if f, started := figures[v.ID]; !q.Paused && !f.completed {
+				job.Busy, job.Memory = f.busy, f.memory
+				job.Unmeasured = !started || now.Sub(time.UnixMilli(max(q.CreatedMs, q.ChangedMs))) < placement.MeasuringTime
+			}
+			jobs = append(jobs, job)
+		}
+	}
+	return jobs
+}
+
+// figuresAt returns the figures of the versions that have a checkpoint. The result must not be changed.
+func (p *placer) figuresAt(now time.Time) map[string]jobFigures {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.figures != nil && now.Sub(p.measured) < figuresLife {
+		return p.figures
+	}
+	p.figures, p.measured = map[string]jobFigures{}, now
+	for _, shard := range p.docs.UsableShards() {
+		docs, _ := p.docs.Docs(shard, checkpoint.Key("")) // after an error, its jobs count as unmeasured
+		for _, doc := range docs {
+			if c, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err == nil {
+				p.figures[strings.TrimPrefix(doc.Key, checkpoint.Key(""))] = p.figuresOf(&c, now)
+			}
+		}
+	}
+	return p.figures
+}
+
+func (p *placer) figuresOf(c *checkpoint.Checkpoint, now time.Time) jobFigures {
+	f := jobFigures{busy: c.BusyAt(now), completed: c.Completed}
+	if p.stateBytes > 0 { // state that continues on disk counts in full, because it would be faster in memory
+		f.memory = min(1, float64(c.StateBytes)/float64(p.stateBytes))
+	}
+	return f
+}

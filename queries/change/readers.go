@@ -1,0 +1,169 @@
+package change
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+)
+
+// readerGuard protects the readers of a query. It is called during a change of the catalogue, so a reader that is
+// created at the same time is either seen by it, or checked against the result of the change. It has no state.
+type readerGuard struct {
+	catalogue *catalogue.Catalogue
+	compiler  *compiler
+	readers   func(name string) ([]string, error) // directory.Readers
+}
+
+const codeHasReaders = "query_has_readers"
+
+// checkUnread returns an error if other queries read a query.
+func (g *readerGuard) checkUnread(name string) error {
+	names, err := g.readers(name)
+	if err != nil || names == nil {
+		return err
+	}
+	advice := "delete that query first, or rebuild it with another source"
+	if len(names) > 1 {
+		advice = "delete these queries first, or rebuild them with another source"
+	}
+	return fault.New(fault.Conflict, codeHasReaders, `query %q is read by "%s": %s`, name, strings.Join(names, `", "`),
+		advice).With("readers", names)
+}
+
+func errBreaks(reader, reason string) error {
+	return fault.New(fault.Conflict, codeHasReaders, "the new spec would break query %q, which depends on its results: "+
+		"%s; first change or delete %[1]q, or create a query with the new spec under another name", reader, reason).
+		With("readers", []string{reader})
+}
+
+// revision has the descriptions that some queries will have after a change, by name.
+type revision map[string]*spec.Writer
+
+// applyTo returns a version with the new descriptions, nil if it has none of these writers or has them already. If
+// sameID is set, only the descriptions of the versions that it reads are replaced.
+func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
+	next, changed := v.Version, false
+	next.Reads = slices.Clone(next.Reads)
+	for i := range next.Reads {
+		if w := r[next.Reads[i].Name]; w != nil && (!sameID || w.ID == next.Reads[i].ID) && !sameJSON(w, &next.Reads[i]) {
+			next.SQL = next.SQL.WithWriter(w).WithUserTypes(&next.Reads[i], w)
+			next.Reads[i], changed = *w, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return q.WithVersion(next, v.Role)
+}
+
+func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bus.EncodeDoc(b)) }
+
+// revise calls visit for each version with a job that is affected when a query gets a new description, directly or
+// through other queries. next is that version with the new descriptions of its writers, and p its plan. The error is
+// Conflict "query_has_readers" if the spec of a version no longer compiles.
+func (g *readerGuard) revise(
+	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
+) error {
+	dependents, err := g.catalogue.Dependents(changed.Name)
+	if err != nil || dependents == nil {
+		return err
+	}
+	w, _, err := describe(ctx, g.catalogue, changed)
+	if err != nil {
+		return err
+	}
+	r := revision{w.Name: w}
+	for _, q := range dependents {
+		for _, v := range q.Jobs() {
+			next := r.applyTo(q, v, edit)
+			if next == nil || !edit && v == q && q.Rebuild != nil { // only its new spec will read the new version
+				continue
+			}
+			var w *spec.Writer
+			var p *plan.Plan
+			next, err := g.compiler.withWidenedStages(ctx, next)
+			if err == nil {
+				w, p, err = describe(ctx, g.catalogue, next)
+			}
+			if err != nil {
+				if err = g.blame(ctx, v, err); err != nil {
+					return err
+				}
+				continue
+			}
+			if !edit || v == q {
+				r[q.Name] = w
+			}
+			if err := visit(v, next, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// blame returns the error for a reader that does not compile after a change, nil if it did not before either.
+func (g *readerGuard) blame(ctx context.Context, v *catalogue.Query, err error) error {
+	if fault.Retryable(err) {
+		return err
+	}
+	if _, before := g.catalogue.Compile(ctx, v); before != nil && !fault.Retryable(before) {
+		return nil
+	}
+	reason := err.Error()
+	if f := fault.As(err); f != nil && f.Detail["pointer"] != nil {
+		pointer, _ := json.Marshal(f.Detail["pointer"])
+		reason = "at " + string(pointer) + " of its spec, " + reason
+	}
+	return errBreaks(v.Name, reason)
+}
+
+// checkReadersFit returns an error if the version that a rebuild makes would break a query that depends on it.
+func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query) error {
+	return g.revise(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
+}
+
+// editReaders gives the readers of an edited query its new description. They continue with their state.
+func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
+	var entries []catalogue.Entry
+	err := g.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
+		old, err := g.catalogue.Compile(ctx, v)
+		if err == nil && !p.ReadsAlike(old) && !g.compiler.continuesWidened(p, old) {
+			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
+				"fit the new spec, because other members tell the rows apart: %s computes both anew",
+				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
+		}
+		if err == nil && !p.ComparesAlike(old) {
+			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
+				"fit the new spec, because a column changes from or to an enum or citext: %s computes both anew",
+				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
+		}
+		if len(entries) == 0 || entries[len(entries)-1].Name != v.Name {
+			q, err := g.catalogue.Find(v.Name)
+			if err != nil {
+				return err
+			}
+			entries = append(entries, q.Entry)
+			entries[len(entries)-1].Resumes++
+		}
+		e := &entries[len(entries)-1]
+		if v.Role == catalogue.Building {
+			e.Rebuild = &next.Version
+		} else {
+			e.Version = next.Version
+		}
+		return nil
+	})
+	for i := 0; err == nil && i < len(entries); i++ {
+		err = catalogue.Put(t, entries[i])
+	}
+	return err
+}

@@ -1,0 +1,203 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/sink"
+	"leat/queries/sink/remote"
+	"leat/queries/status"
+)
+
+// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists their steps. When a query has
+// been rebuilt or restarted, it also starts a rebuild of each query that reads it. Only the goroutine of runRebuilds
+// uses it.
+type rebuilder struct {
+	compiler      *compiler
+	statuses      Statuses
+	follower      *tableFollower
+	tablesChanged <-chan struct{} // Config.TablesChanged
+	node          supervisor.Node
+	topics        engine.Topics
+	docs          Documents
+	catalogue     *catalogue.Catalogue
+}
+
+// rebuildEvery is the interval between two checks whether a rebuild has caught up.
+const rebuildEvery = 250 * time.Millisecond
+
+// stepTimeout limits how long one rebuild may delay the others if its shard has no quorum.
+const stepTimeout = 5 * time.Second
+
+// runRebuilds follows all rebuilds until ctx ends.
+func (rb *rebuilder) runRebuilds(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed, moved := rb.catalogue.Changed(), rb.node.LeadersChanged()
+		var again <-chan time.Time
+		list, _ := rb.catalogue.All() // reconcile reports queries that cannot be read
+		for _, q := range list {
+			if !rb.node.Leads(newest(q).Shard) {
+				if rb.node.Leads(q.Shard) { // another node builds the new version; this only adds advice to the status
+					_, _ = rb.follower.followTables(ctx, q)
+					again = rb.node.Clock.After(rebuildEvery)
+				}
+				continue
+			}
+			done, err := rb.advanceRebuild(ctx, q)
+			if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.Conflict {
+				rb.node.Logger.Warn("queries: a rebuild is tried again", "query", q.Name, "err", err)
+			}
+			if !done || err != nil {
+				again = rb.node.Clock.After(rebuildEvery)
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-moved:
+		case <-rb.tablesChanged:
+		case <-again:
+		}
+	}
+}
+
+// advanceRebuild performs the next step of a rebuild if its condition is met. done is true if there are no further
+// steps.
+func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (done bool, err error) {
+	ctx, stop := context.WithTimeout(ctx, stepTimeout)
+	defer stop()
+	for i, v := range q.Earlier {
+		saved, _, err := checkpoint.Load(rb.docs, v.Shard, v.ID)
+		if err == nil && saved.Ends == nil {
+			err = rb.retire(ctx, v, q.Earlier[:i+1])
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	if started, err := rb.followWriters(ctx, q); started || err != nil {
+		return false, err
+	}
+	if changed, err := rb.follower.followTables(ctx, q); changed || err != nil {
+		return false, err
+	}
+	if q.Rebuild == nil || q.Paused || rb.follower.heldBy(q.Rebuild) != nil {
+		return true, nil
+	}
+	ready, err := rb.rebuildHasCaughtUp(q)
+	if err != nil || !ready {
+		return false, err
+	}
+	return false, rb.replace(ctx, q)
+}
+
+// retire ends the logs of a replaced version. Its dead-letter log may also have results of earlier versions that sinks
+// have refused.
+func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
+	for _, from := range sending {
+		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
+			continue
+		}
+		if err := remote.Retire(ctx, rb.docs, from.Shard, from.ID, v.ID); err != nil {
+			return err
+		}
+	}
+	return engine.Retire(ctx, rb.topics, rb.docs, v.Shard, v.ID)
+}
+
+// rebuildHasCaughtUp reports whether the new version is at most a second behind the topics that it reads, or at least
+// as far as the current version. It also has to have written the rows that follow from what it has read.
+//
+// A transaction that was open at the edit may withhold any number of older records, so it counts as a backlog. Later
+// ones do not, because a busy topic always has one.
+func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
+	next, err := rb.statuses.StatusOf(q.Rebuild, true)
+	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil || next.Draining {
+		return false, err
+	}
+	now, err := rb.statuses.StatusOf(q, false)
+	if err != nil {
+		return false, err
+	}
+	entry, err := rb.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+q.Name)
+	if err != nil {
+		return false, err
+	}
+	for _, p := range next.Partitions {
+		withheld := p.HeldBy != nil && p.HeldBy.StartedMs <= entry.UpdatedMs
+		read := slices.ContainsFunc(now.Partitions, func(other status.PartitionStatus) bool {
+			return other.Topic == p.Topic && other.Partition == p.Partition && other.Offset <= p.Offset
+		})
+		if !read && (withheld || p.Lag > 0 && p.LagMs > time.Second.Milliseconds()) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// replace makes the new version the current one.
+func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
+	err := rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := rb.catalogue.Find(q.Name)
+		if fault.KindOf(err) == fault.NotFound {
+			return true, nil
+		}
+		if err != nil || now.Paused || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID {
+			return true, err
+		}
+		e := now.Entry
+		e.Run = cmp.Or(e.Run, e.ID)
+		old := e.Version
+		old.Text = "" // only the text of the current spec is ever shown
+		e.Earlier = append(slices.Clone(e.Earlier), old)
+		for i := range e.Earlier {
+			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)
+		}
+		e.Discarded = rb.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
+		e.Version, e.Rebuild = *e.Rebuild, nil
+		return false, catalogue.Put(t, e)
+	})
+	if err != nil {
+		return fmt.Errorf("replace query %q by its new version: %w", q.Name, err)
+	}
+	return nil
+}
+
+// followWriters starts a rebuild of a query with the same spec if one of the queries that it reads has been rebuilt or
+// restarted, or if one of its tables has been truncated. A rebuild that is under way begins again.
+func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
+	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
+		return false, err
+	}
+	return true, rb.rebuildAgain(ctx, q)
+}
+
+// rebuildAgain starts a rebuild with the newest spec of a query, and with its present writers and tables.
+func (rb *rebuilder) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
+	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		now, err := rb.catalogue.Find(q.Name)
+		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
+			return true, nil
+		}
+		v := newest(now)
+		next := successor(v, ids.Next())
+		if err := rb.compiler.pinAgain(ctx, v, next); err != nil {
+			return true, err
+		}
+		e := now.Entry
+		e.Rebuild = next
+		if now.Rebuild != nil {
+			rb.catalogue.PutCleanup(t, now.Rebuild)
+		}
+		return false, catalogue.Put(t, e)
+	})
+}

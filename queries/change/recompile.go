@@ -1,0 +1,174 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// This file compiles the spec of a stored version again, after its tables or the queries that it reads have changed.
+
+// successor returns a version that computes the results of another one again. It lacks what pinAgain adds.
+func successor(v *catalogue.Query, id string) *catalogue.Version {
+	next := &catalogue.Version{
+		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
+	}
+	next.InheritSemantics(&v.Version)
+	return next
+}
+
+// pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
+// nodes. The last three are nil if the query no longer compiles; its job reports that. The version gets the present
+// declarations, unless it does not fit them.
+func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
+	pins, changed, err := c.tables.Redeclared(q)
+	if err != nil {
+		return err
+	}
+	p, misfit, err := c.planAgain(ctx, q, pins, next)
+	if misfit != nil && changed != nil {
+		p, _, err = c.planAgain(ctx, q, q.SQL, next)
+	}
+	if p != nil {
+		next.Formats, err = p.Pins(ctx)
+	}
+	return err
+}
+
+// planAgain is like pinAgain with given declarations, but leaves the formats nil, because pinning them may register a
+// schema. It returns either a plan, or the reason why the spec does not compile, or an error that may pass.
+func (c *compiler) planAgain(
+	ctx context.Context, q *catalogue.Query, pins *sqltable.Pins, next *catalogue.Version,
+) (_ *plan.Plan, misfit, err error) {
+	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
+		return nil, nil, err
+	}
+	names := c.names(ctx, nil, q.SchemasOf)
+	names.Existing, names.Semantics, names.Others = true, next.Semantics(), next.Reads
+	if pins != q.SQL { // a view that has been replaced may read other queries
+		names.Others = editedReads{next.Reads, c.others(ctx)}
+	}
+	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
+	names.SQLTables = pins.Renewed(c.tables.Resolver(ctx, names))
+	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
+		next.Tables, next.SQL = q.Tables, q.SQL
+		for i := range next.Reads {
+			next.SQL = next.SQL.WithWriter(&next.Reads[i])
+		}
+	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
+		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
+	}
+	p, _, problems := names.Compile(ctx, q.Spec)
+	switch refusal := problems.Fault(); {
+	case refusal == nil:
+	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
+		return nil, nil, refusal
+	default:
+		return nil, refusal, nil
+	}
+	if pins != q.SQL && q.SchemasOf != nil {
+		parsed, _ := names.Parse(q.Spec) // it has just been compiled
+		if misfit := authz.CheckCreatorMayRead(q, parsed); misfit != nil {
+			return nil, misfit, nil
+		}
+	}
+	next.Zones, next.Tables, next.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
+	next.SQL, next.Reads = p.SQLPins(), p.Reads()
+	return p, nil, nil
+}
+
+// checkView returns the error that a SELECT from a view would get while it is bound.
+func (c *compiler) checkView(ctx context.Context, name string) error {
+	return c.tables.CheckView(ctx, c.presentNames(ctx), name)
+}
+
+// currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
+// result has its earlier description with its present ID.
+func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (spec.Pinned, error) {
+	list := slices.Clone(v.Reads)
+	for i := range list {
+		q, err := queries.Find(list[i].Name)
+		if err != nil {
+			return nil, err
+		}
+		switch w, _, err := describe(ctx, queries, q); {
+		case fault.Retryable(err):
+			return nil, err
+		case err != nil:
+			list[i].ID = q.ID
+		default:
+			list[i] = *w
+		}
+	}
+	return list, nil
+}
+
+// widenedPins returns the tables of a version's SQL with the types that follow from its Tables and Reads.
+func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
+	names := c.names(ctx, v.Formats, v.SchemasOf)
+	names.Tables, names.Semantics, names.Others = v.Tables, v.Semantics(), v.Reads
+	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
+	parsed, problems := names.Parse(v.Spec)
+	if len(problems) > 0 {
+		return nil, problems.Fault()
+	}
+	return v.SQL.Widened(parsed.SQLPins()), nil
+}
+
+// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it
+// names, and their types follow from the new descriptions too.
+func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
+	if !q.SQL.HasStages() {
+		return q, nil
+	}
+	next := q.Version
+	if next.SQL, err = c.widenedPins(ctx, &next); err != nil {
+		return nil, err
+	}
+	return q.WithVersion(next, q.Role), nil
+}
+
+// continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
+func (c *compiler) continuesWidened(p, old *plan.Plan) bool {
+	return p.ContinuesWidened(old) && (!p.KeepsIntegerSums() || c.version.Has(feature.WidenedSums))
+}
+
+// checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be
+// accepted for a new query, without a warning that it did not have before. old is the plan of the version.
+func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
+	names := c.names(ctx, nil, v.SchemasOf)
+	names.Semantics, names.Others = v.Semantics(), v.Reads
+	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
+	next, warnings, problems := names.Compile(ctx, v.Spec)
+	if len(problems) > 0 {
+		if refusal := problems.Fault(); fault.Retryable(refusal) {
+			return "", refusal
+		}
+		return fmt.Sprintf("its spec has a problem at %q: %s", problems[0].Pointer, problems[0].Message), nil
+	}
+	if misfit := checkMeaning(v, next); misfit != nil {
+		return reasonOf(misfit), nil
+	}
+	if text := next.LostKey(old); text != "" {
+		return text, nil
+	}
+	names.Tables, names.SQLTables = v.Tables, v.SQL
+	_, before, _ := names.Compile(ctx, v.Spec)
+	before = append(before, c.tables.TextWarnings(v)...) // the stored tables lack what these depend on
+	for _, w := range warnings {
+		known := slices.ContainsFunc(before, func(b string) bool { return strings.HasPrefix(b, w) }) // b may advise a rebuild
+		if !known && w != next.MarkerWarning() {
+			return "its spec would get a warning: " + w, nil
+		}
+	}
+	return "", nil
+}

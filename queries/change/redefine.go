@@ -1,0 +1,226 @@
+package change
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"leat/internal/feature"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/directory"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltable"
+)
+
+// A view gives the rows that a new view would give under the present definitions. So the change of a definition also
+// changes the queries that depend on it:
+//
+//  1. The change is applied to a forecast. Each dependent is planned there, after those that it reads, see cascade.go.
+//  2. If one breaks or would lose rows, the change is refused. A lenient change leaves that dependent as it is.
+//  3. One transaction stores the definition, and the rebuilds that can begin now. A query that reads one of these is
+//     rebuilt when that has switched, see rebuilder.followWriters, and then takes the present declarations too.
+//
+// The transaction conflicts with any other change of the catalogue, so no dependent is created unseen. A change that is
+// repeated starts only the rebuilds that are missing or have failed.
+
+// Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
+type Redefinition struct {
+	Name string
+	// Declare returns the declaration, given the present one or nil. It may be called several times, and so may Erase.
+	// If Replace is not set, the name has to be free.
+	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
+	Replace bool
+	// Check, if it is set, is called with Declare in each attempt. No other change takes effect between it and the commit.
+	Check func() error
+	// Spec is the new spec of an existing query.
+	Spec []byte
+	// Erase deletes the records of Topic. It is called when the queries that read them have been checked.
+	Erase func() error
+	Topic string
+
+	// Lenient turns a dependent that cannot follow into a warning.
+	Lenient bool
+	// AllowLoss permits rebuilds that cannot compute all rows again, or that write them to a sink a second time.
+	AllowLoss bool
+	// FromNow says whether Spec may apply to new records only.
+	FromNow FromNow
+}
+
+// Redefined is the result of a Redefinition. Its lists name only queries that the caller may read, each after those
+// that it reads.
+type Redefined struct {
+	Rebuilt []string // the queries that are computed again because of the change
+	// Awaited also has those whose rebuilds had begun before. The change is complete when they have switched.
+	Awaited  []string
+	Warnings spec.Warnings
+}
+
+// redefiner changes definitions together with their dependents. It has no state of its own.
+type redefiner struct {
+	editor    *editor
+	compiler  *compiler
+	catalogue *catalogue.Catalogue
+	directory *directory.Directory
+	statuses  Statuses
+}
+
+// Redefine changes a definition and starts the rebuilds that follow from it. It does not wait for them, see Rebuilding.
+// Errors are faults, or have a SQLSTATE: DependentObjectsStillExist if a dependent would break, and
+// ObjectNotInPrerequisiteState if one would lose rows.
+func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
+	var basis, declared *sqltable.Definition // the declaration that is replaced, and the new one
+	erased := false
+	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
+		c := &cascade{redefiner: r, ctx: ctx, change: &change, txn: t, ids: ids}
+		switch {
+		case change.Declare != nil:
+			if basis, declared, err = r.declare(ctx, &change, basis, declared); err == nil {
+				err = c.declare(declared, basis == nil)
+			}
+		case change.Spec != nil:
+			err = c.respecify()
+		default:
+			if err = c.run(); err == nil {
+				erased, err = true, change.Erase()
+			}
+		}
+		result = c.result
+		return len(t.Puts) == 0, err
+	}
+	if change.Erase != nil {
+		if err = r.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
+			err = sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "records of %q may have been deleted, but its "+
+				"materialized views may still have their rows: %s", change.Name, reasonOf(err)).WithHint("Repeat the statement.")
+		}
+		return result, err
+	}
+	if change.Declare != nil { // the topic is created outside the transaction, for which other changes may wait
+		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
+			return result, err
+		}
+		if basis, declared, err = r.declare(ctx, &change, nil, nil); err != nil {
+			return result, err
+		}
+	}
+	err = r.catalogue.Change(ctx, prepare)
+	return result, err
+}
+
+// declare returns the present declaration and the one to be stored. basis and declared are the results of the previous
+// call, or nil. They are returned again if the present declaration has not changed since.
+func (r *redefiner) declare(
+	ctx context.Context, change *Redefinition, basis, declared *sqltable.Definition,
+) (present, next *sqltable.Definition, err error) {
+	if change.Replace {
+		present, err = r.compiler.tables.Declaration(ctx, change.Name)
+	}
+	if err != nil || declared != nil && bytes.Equal(bus.EncodeDoc(present), bus.EncodeDoc(basis)) {
+		return basis, declared, err
+	}
+	if next, err = change.Declare(present); err != nil {
+		return present, nil, err
+	}
+	if present == nil {
+		next = new(*next)
+		next.CanonicalKeys = next.NeedsCanonicalKeys() && r.compiler.version.Has(feature.CanonicalKeys)
+	}
+	if next.Bindings != nil && !r.compiler.version.Has(feature.ViewBindings) {
+		next = new(*next)
+		next.Bindings = nil
+	}
+	if err := r.compiler.version.Get().Require(next.Features()...); err != nil {
+		return present, nil, err
+	}
+	next, err = r.compiler.tables.Prepare(ctx, r.compiler.presentNames(ctx), next, change.Replace)
+	return present, next, err
+}
+
+// declare stores a declaration, and makes its dependents follow. isNew says that it replaces none.
+func (c *cascade) declare(d *sqltable.Definition, isNew bool) error {
+	if c.change.Check != nil {
+		if err := c.change.Check(); err != nil {
+			return err
+		}
+	}
+	if err := c.compiler.tables.Put(c.txn, d, c.change.Replace); err != nil {
+		return err
+	}
+	_, isTopic := c.compiler.topics.Topic(d.Name)
+	if isNew && (!isTopic || d.MadeTopic != 0) && c.queriesSpelling(d.Name) == nil {
+		return nil // the name has meant nothing so far
+	}
+	return c.run()
+}
+
+// respecify gives a query another spec, and makes its dependents follow.
+func (c *cascade) respecify() error {
+	body := c.change.Spec
+	q, err := c.catalogue.Find(c.change.Name)
+	if err != nil {
+		return err
+	}
+	if err := authz.CheckQuery(c.ctx, q); err != nil {
+		return err
+	}
+	var compact bytes.Buffer
+	if reader, root := spec.NewReader(usertext.PlainJSON(body)); root == nil || reader.Found() > 0 ||
+		json.Compact(&compact, usertext.PlainJSON(body)) != nil {
+		_, _, _, err := c.compiler.compile(c.ctx, body) // it describes the problem
+		return err
+	}
+	e, err := c.entryWithSpec(q, compact.Bytes())
+	if err != nil {
+		return err
+	}
+	cmp.Or(e.Rebuild, &e.Version).Text = writtenText(body)
+	if e.Resumes != q.Resumes { // it has been edited, together with its readers
+		return catalogue.Put(c.txn, e)
+	}
+	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
+	return c.run()
+}
+
+// entryWithSpec returns the entry of a query whose newest version has a spec. It computes as little as it can.
+func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.Entry, err error) {
+	reworded := func(v *catalogue.Query) (_ []byte, same bool) {
+		own := spec.Reworded(v.Spec, text)
+		return own, spec.Differences(own, text) == nil
+	}
+	if own, same := reworded(newest(q)); same {
+		e = q.Entry
+		if e.Rebuild != nil {
+			e.Rebuild = new(*e.Rebuild)
+		}
+		cmp.Or(e.Rebuild, &e.Version).Spec = own
+		return e, nil
+	}
+	e = c.editor.withoutRebuild(c.txn, q)
+	own, same := reworded(q)
+	if same { // the rebuild with another spec is cancelled
+		e.Spec = own
+		return e, nil
+	}
+	next, text, warnings, err := c.compiler.compile(c.ctx, c.change.Spec)
+	if err == nil {
+		err = c.compiler.checkRebuildsOfWriters(c.ctx, next, text)
+	}
+	if err != nil {
+		return e, err
+	}
+	c.result.Warnings = warnings
+	if e, ok := c.withNewNames(q, text); ok {
+		return e, nil
+	}
+	if edited, ok, err := c.editInPlace(q, text, spec.DiffersInLimits(own, text)); ok || err != nil {
+		return edited, err
+	}
+	v, err := c.compiler.versionOf(c.ctx, next, text)
+	v.ID, v.Shard = c.ids.Next(), q.Shard
+	e.Rebuild, c.rootPlan = &v, next
+	return e, err
+}

@@ -1,0 +1,81 @@
+package change
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/sql/sqltable"
+)
+
+// FromNow says whether a Redefinition may edit a query although its rows so far follow from another spec.
+type FromNow uint8
+
+// The values of FromNow.
+const (
+	FromNowUnavailable FromNow = iota // the caller has no such option
+	FromNowOffered                    // the query is rebuilt, but a refusal names the option if that would help
+	FromNowRequested                  // the query is rebuilt only if its state does not fit
+)
+
+// editInPlace gives q the spec text and keeps its state. ok is false if q has to be rebuilt instead. sameRows says that
+// both specs compute the same rows.
+func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
+	if !sameRows && c.change.FromNow == FromNowUnavailable {
+		return e, false, nil
+	}
+	var readers bus.Txn
+	e, fits, err := c.planEdit(q, text, &readers)
+	switch requested := c.change.FromNow == FromNowRequested; {
+	case !sameRows && !requested:
+		c.rootEditable = fits
+		return e, false, nil // an error only affects the hint
+	case fits:
+		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
+		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
+	case requested && err == nil:
+		c.warn(fmt.Sprintf("the change cannot apply from now on, so %q is computed again", q.Name))
+	}
+	return e, fits, err
+}
+
+// planEdit returns the entry of q after an edit, and adds those of its readers to t. fits is false if q or one of its
+// dependents cannot continue with its state.
+func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catalogue.Entry, fits bool, err error) {
+	e = q.Entry
+	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
+		return e, false, nil
+	}
+	if err = c.editor.edit(c.ctx, q, &e, text); err == nil {
+		err = c.editor.readerGuard.editReaders(c.ctx, t, q.WithEntry(e))
+	}
+	if err == nil {
+		fits, err = c.editSuitsDependents(q, q.WithEntry(e))
+	}
+	if fault.KindOf(err) == fault.Conflict || isRefusal(err) { // the spec may not fit the pinned schemas
+		return e, false, nil
+	}
+	return e, fits, err
+}
+
+// editSuitsDependents reports whether an edit leaves the dependents of q as new ones would be. An edit does not bind
+// them again, so other columns need a rebuild.
+func (c *cascade) editSuitsDependents(q, edited *catalogue.Query) (bool, error) {
+	views, err := c.compiler.tables.ViewsMentioning(q.Name)
+	if err != nil || views == nil && c.directory.QueriesNaming(q.Name) == nil {
+		return err == nil, err
+	}
+	before, _, err := describe(c.ctx, c.catalogue, q)
+	if err != nil {
+		return false, err
+	}
+	after, _, err := describe(c.ctx, c.catalogue, edited)
+	if err != nil {
+		return false, err
+	}
+	sameColumn := func(a, b sqltable.Column) bool { return a.Name == b.Name && a.Type == b.Type }
+	return slices.EqualFunc(sqltable.OfResults(sqltable.Query, before).Columns,
+		sqltable.OfResults(sqltable.Query, after).Columns, sameColumn), nil
+}

@@ -1,0 +1,127 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/log/bus"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/spec"
+)
+
+// Rename moves the entry of a query to the name to, which has to be valid. Its versions keep their IDs, and with them
+// their state, their results and the positions of their sinks. The queries that read it continue too.
+//
+// SQL is not rewritten, so the caller has to replace the statements that have the old name. Until then, such a plain
+// view does not work.
+func (ed *editor) Rename(ctx context.Context, from, to string) error {
+	if err := ed.compiler.version.Get().Require(feature.RenamedQueries); err != nil {
+		return fault.New(fault.Conflict, codeIncompatible, "%v", err) // not retryable, so that the caller may do without
+	}
+	return ed.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if _, err := ed.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
+			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "there is a query %q", to))
+		}
+		readers, err := ed.catalogue.Readers(from)
+		if err = cmp.Or(err, authz.CheckQuery(ctx, q)); err != nil {
+			return true, err
+		}
+		n := nameChange{from: from, to: to, first: cmp.Or(q.FirstName, from)}
+		for _, reader := range readers {
+			e := n.entry(reader.Entry)
+			if err := cmp.Or(ed.checkContinues(ctx, reader, e), catalogue.Put(t, e)); err != nil {
+				return true, err
+			}
+		}
+		e := n.entry(q.Entry)
+		e.Name, e.FirstName, e.Claim = to, n.first, ed.claim(ctx, to)
+		t.Deletes = []string{catalogue.EntryPrefix + from}
+		return false, cmp.Or(ed.checkContinues(ctx, q, e), catalogue.Put(t, e))
+	})
+}
+
+// checkContinues returns an error unless the caller may change q, and the state of its jobs fits the entry next.
+func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, next catalogue.Entry) error {
+	if authz.CheckQuery(ctx, q) != nil {
+		return fault.New(fault.Forbidden, "forbidden", "a query that the token does not cover reads it")
+	}
+	for _, v := range q.WithEntry(next).Jobs() {
+		p, err := ed.catalogue.Compile(ctx, v)
+		if err == nil {
+			_, err = p.StateNumbers()
+		}
+		if fault.Retryable(err) {
+			return err
+		}
+		if err != nil {
+			return fault.New(fault.Conflict, codeIncompatible, "query %q could not continue: %v", q.Name, err)
+		}
+	}
+	return nil
+}
+
+// IsReproducible reports whether q and its dependents can be computed again without a loss, and q has no sink.
+func (ed *editor) IsReproducible(q *catalogue.Query) bool {
+	all, err := ed.catalogue.WithDependents([]string{q.Name})
+	loses := func(v *catalogue.Query) bool { return ed.losses.Of(v, v, "") != "" }
+	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
+}
+
+// nameChange rewrites the entries of a renamed query and of its readers. first is its catalogue.Entry.FirstName.
+type nameChange struct{ from, to, first string }
+
+func (n nameChange) entry(e catalogue.Entry) catalogue.Entry {
+	e.Version, e.Earlier, e.Discarded = n.version(e.Version), n.versions(e.Earlier), n.versions(e.Discarded)
+	if e.Rebuild != nil {
+		e.Rebuild = new(n.version(*e.Rebuild))
+	}
+	return e
+}
+
+func (n nameChange) versions(list []catalogue.Version) (renamed []catalogue.Version) {
+	for _, v := range list {
+		renamed = append(renamed, n.version(v))
+	}
+	return renamed
+}
+
+func (n nameChange) version(v catalogue.Version) catalogue.Version {
+	v.Spec = spec.Renamed(v.Spec, n.from, n.to)
+	v.Text = string(spec.Renamed([]byte(v.Text), n.from, n.to))
+	v.SQL = v.SQL.WithRenamed(n.from, n.to)
+	v.Reads = slices.Clone(v.Reads)
+	for i := range v.Reads {
+		if w := &v.Reads[i]; w.Name == n.from {
+			w.Name, w.FirstName = n.to, n.first
+		}
+	}
+	return v
+}
+
+// withNewNames returns the entry with which q continues under the spec text, if that only calls renamed queries by
+// their new names.
+func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool) {
+	if q.Rebuild != nil || q.SQL.OldNames() == nil || !slices.Equal(spec.ChangedMembers(q.Spec, text), []string{"sql"}) {
+		return e, false
+	}
+	e = q.Entry
+	e.Spec, e.SQL = text, q.SQL.WithNewNames(c.meansQuery)
+	old, errOld := c.catalogue.Compile(c.ctx, q)
+	p, err := c.catalogue.Compile(c.ctx, q.WithEntry(e))
+	if errOld != nil || err != nil || !p.ComputesLike(old) {
+		return e, false
+	}
+	e.SQL = p.SQLPins()
+	return e, true
+}
+
+// meansQuery reports whether name means a query in SQL.
+func (c *cascade) meansQuery(name string) bool {
+	q, err := c.catalogue.Find(name)
+	topic, isTopic := c.compiler.topics.Topic(name)
+	return err == nil && !c.compiler.tables.IsDeclared(name) && (!isTopic || q.WinsName(topic))
+}

@@ -1,0 +1,88 @@
+package change
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/spec"
+)
+
+// Deployment scripts send all their specs again each time they run. That has to succeed even if a spec would now be
+// refused as a new one, because a topic, a schema, a setting of the node or a check of Leat has changed since.
+
+// resend identifies the call to which a spec was sent again.
+type resend uint8
+
+const (
+	resendCreate  resend = iota // changes nothing
+	resendEdit                  // stores the text, and ends a rebuild
+	resendRebuild               // like resendEdit, but a rebuild with this spec continues; it cannot start one
+)
+
+// sentAgain finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and the
+// reasons for the refusal become warnings. Otherwise it returns refusal.
+func (ed *editor) sentAgain(
+	ctx context.Context, call resend, body []byte, refusal error,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	text := usertext.PlainJSON(body)
+	reader, root := spec.NewReader(text)
+	if root == nil || root.Kind != codecs.Object || reader.Found() > 0 || root.Member("name") == nil {
+		return "", nil, false, refusal
+	}
+	name = root.Member("name").Value.Str
+	var outcome string // the warning for resendRebuild if no rebuild is in progress afterwards
+	err = ed.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		q, err := ed.catalogue.Find(name)
+		existing, outcome = false, ""
+		if err != nil {
+			return true, nil
+		}
+		runs := spec.Differences(q.Spec, text) == nil
+		builds := call == resendRebuild && q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil
+		switch existing = runs || builds; {
+		case !existing || call == resendCreate:
+			return true, nil
+		case builds:
+			return putText(t, q, body)
+		case q.Rebuild == nil && call == resendRebuild && fault.Retryable(refusal):
+			return true, refusal
+		case q.Rebuild == nil:
+			outcome = notRebuilt + ", because the spec is no longer valid"
+			return putText(t, q, body)
+		}
+		outcome = rebuildCancelled
+		e := ed.withoutRebuild(t, q)
+		e.Text = writtenText(body)
+		return false, catalogue.Put(t, e)
+	})
+	switch {
+	case !existing || errors.Is(err, refusal):
+		return "", nil, false, refusal
+	case err != nil:
+		return "", nil, false, fmt.Errorf("store the text of query %q: %w", name, err)
+	case call == resendRebuild && outcome != "":
+		return name, append(refusalWarnings(refusal), outcome), true, nil
+	}
+	return name, refusalWarnings(refusal), true, nil
+}
+
+// refusalWarnings returns a warning for each problem of a spec.
+func refusalWarnings(refusal error) (warnings spec.Warnings) {
+	const prefix = "the query has this spec already, but a new query with it would be refused: "
+	if f := fault.As(refusal); f != nil {
+		problems, _ := f.Detail["problems"].([]spec.Problem)
+		for _, p := range problems {
+			warnings = append(warnings, prefix+p.Pointer+": "+p.Message)
+		}
+	}
+	if warnings == nil {
+		return spec.Warnings{prefix + refusal.Error()}
+	}
+	return warnings
+}

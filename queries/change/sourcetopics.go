@@ -1,0 +1,54 @@
+package change
+
+import (
+	"context"
+	"slices"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan/tablechange"
+	"leat/queries/spec"
+)
+
+// SourceTopics returns the topics of sources that a query reads, also through other queries. One may be listed twice.
+func (s *Service) SourceTopics(of *spec.Writer) (topics []bus.Topic, _ error) {
+	err := s.eachSourceTopic(of, func(_ *catalogue.Query, topic bus.Topic) { topics = append(topics, topic) })
+	return topics, err
+}
+
+// HasToFollow reports whether a query, or one that it reads, has yet to follow a change of the table of a source. It
+// leaves out paused queries, and those that cannot be examined.
+func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
+	var readers []*catalogue.Query
+	_ = s.eachSourceTopic(of, func(q *catalogue.Query, topic bus.Topic) {
+		if topic.Owned {
+			readers = append(readers, q)
+		}
+	})
+	return slices.ContainsFunc(slices.Compact(readers), func(q *catalogue.Query) bool {
+		p, err := s.catalogue.Compile(ctx, q)
+		if err != nil || q.Paused {
+			return false
+		}
+		present, err := p.PresentTables(s.compiler.presentTables(ctx))
+		return err == nil && p.ChangeOfTables(present, false).Effect != tablechange.Unaffected
+	})
+}
+
+// eachSourceTopic calls take with each of SourceTopics, and the query that names it.
+func (s *Service) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, bus.Topic)) error {
+	for names, i := []string{of.Name}, 0; i < len(names); i++ {
+		q, err := s.catalogue.Readable(names[i])
+		if err != nil {
+			return err
+		}
+		for _, input := range q.Parsed.Topics() {
+			if topic, _ := s.compiler.topics.Topic(input.Topic); topic.Source() != "" {
+				take(q, topic)
+			} else if input.Writer != nil && !slices.Contains(names, input.Writer.Name) {
+				names = append(names, input.Writer.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package change
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/runner"
+	"leat/queries/sql/sqlstate"
+)
+
+// Rebuilding returns those of some queries that have yet to switch to a new version, each after those that it reads. A
+// query that is paused or has been deleted does not count. If a rebuild has failed, the error has the state
+// ObjectNotInPrerequisiteState.
+func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
+	list, err := r.inOrder(names)
+	if err != nil {
+		return nil, err
+	}
+	// A writer is looked at before its readers, so a switch in between is seen in one of them.
+	for _, q := range list {
+		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		outdated, err := r.catalogue.Outdated(newest(q))
+		if err != nil {
+			return nil, err
+		}
+		follows := outdated != "" || newest(q).Truncated != nil ||
+			slices.ContainsFunc(q.WriterNames(), func(writer string) bool { return slices.Contains(pending, writer) })
+		if q.Rebuild != nil && !follows {
+			if s, err := r.statuses.StatusOf(q.Rebuild, false); err == nil && s.State == runner.StateFailed {
+				return nil, errRebuildFailed(q.Name, s.Error)
+			}
+		}
+		if follows || r.editor.rebuildOf(q) != nil {
+			pending = append(pending, q.Name)
+		}
+	}
+	return pending, nil
+}
+
+// WithWriters returns the name of a query, and those of the queries that it reads directly or through others.
+func (r *redefiner) WithWriters(name string) []string {
+	names := []string{name}
+	for i := 0; i < len(names); i++ {
+		q, err := r.catalogue.Find(names[i])
+		if err != nil { // it has been deleted, and so is not rebuilt
+			continue
+		}
+		for _, writer := range q.WriterNames() {
+			if !slices.Contains(names, writer) {
+				names = append(names, writer)
+			}
+		}
+	}
+	return names
+}
+
+// inOrder returns those of some queries that exist, each after those that it reads.
+func (r *redefiner) inOrder(names []string) ([]*catalogue.Query, error) {
+	wanted := map[string]bool{}
+	for _, name := range names {
+		wanted[name] = true
+	}
+	list, err := r.catalogue.WithDependents(names)
+	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return !wanted[q.Name] }), err
+}
+
+// Unsettled returns the names of the queries that do not run with the present definitions yet, and those of all
+// queries, views and tables on which they depend.
+func (r *redefiner) Unsettled() (map[string]bool, error) {
+	all, err := r.catalogue.All()
+	byName, names := map[string]*catalogue.Query{}, map[string]bool{}
+	for _, q := range all {
+		byName[q.Name] = q
+	}
+	var add func(q *catalogue.Query)
+	add = func(q *catalogue.Query) {
+		if q == nil {
+			return
+		}
+		delete(byName, q.Name)
+		names[q.Name] = true
+		if pins := newest(q).SQL; pins != nil {
+			for _, d := range pins.Tables {
+				names[d.Name] = true
+			}
+		}
+		for _, writer := range q.WriterNames() {
+			add(byName[writer])
+		}
+	}
+	for _, q := range all {
+		if !r.isSettled(q) {
+			add(byName[q.Name])
+		}
+	}
+	return names, err
+}
+
+// isSettled reports whether a query runs with the present definitions of itself and of all that it reads directly.
+func (r *redefiner) isSettled(q *catalogue.Query) bool {
+	writer, err := r.catalogue.Outdated(q)
+	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && r.compiler.tables.Outdated(q) == ""
+}
+
+func errRebuildFailed(name, cause string) error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the rebuild of materialized view %q has failed: %s",
+		name, cause).WithHint("The view keeps running with its earlier definition. Remove the cause and repeat the " +
+		"change, or go back to the earlier definition.")
+}
+
+// AwaitSwitch waits until fewer of some queries are Rebuilding, and returns the remaining ones. If ctx ends first, it
+// returns them all, without an error.
+func (r *redefiner) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
+	const failureCheck = 50 * time.Millisecond // neither a failure nor the end of the old logs changes the catalogue
+	if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
+		return nil, err
+	}
+	for {
+		changed := r.catalogue.Changed()
+		if pending, err = r.Rebuilding(names); err != nil || len(pending) < len(names) || len(names) == 0 {
+			return pending, err
+		}
+		select {
+		case <-changed:
+		case <-r.editor.clock.After(failureCheck + time.Duration(len(names))*time.Millisecond):
+		case <-ctx.Done():
+			return pending, nil
+		}
+	}
+}

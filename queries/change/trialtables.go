@@ -1,0 +1,152 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/queries/authz"
+	"leat/queries/plan/sourcetable"
+	"leat/queries/plan/tablechange"
+	"leat/queries/source/store"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
+)
+
+// DryRun has the further calls of a Service whose documents and topics are overlays, and whose queries never run.
+type DryRun struct{ service *Service }
+
+// NewDryRun keeps s from changing brokers and from waiting for jobs. It has to be called before s is used.
+func NewDryRun(s *Service) DryRun {
+	s.lifecycle.runsNoJobs, s.compiler.planned, s.compiler.brokers.dryRun = true, plannedTables{}, true
+	return DryRun{s}
+}
+
+// plannedTables has the tables of sources as they will be, by their topics. A table that is removed is nil.
+type plannedTables map[string]*store.Table
+
+// tablesOfTrial implements spec.SourceTables.
+type tablesOfTrial struct {
+	planned plannedTables
+	present spec.SourceTables
+}
+
+func (t tablesOfTrial) SourceTable(name string) (*spec.SourceTable, error) {
+	switch table, changes := t.planned[name]; {
+	case !changes:
+		return t.present.SourceTable(name)
+	case table == nil:
+		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "its source no longer follows %q", name)
+	default:
+		return sourcetable.Describe(name, table), nil
+	}
+}
+
+// ChangeTables gives the existing tables of a source other columns, or removes those that are nil. If that would break
+// a view or a query, it changes nothing, and the error has the state DependentObjectsStillExist.
+func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string]*store.Table) error {
+	topics, planned := slices.Sorted(maps.Keys(next)), t.service.compiler.planned
+	before, err := t.misfits(ctx, topics)
+	if err != nil {
+		return err
+	}
+	maps.Copy(planned, next)
+	after, err := t.misfits(ctx, topics)
+	for _, dependent := range slices.Sorted(maps.Keys(after)) {
+		if before[dependent] == "" && err == nil {
+			err = sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change source %q, because that would break %s",
+				source, after[dependent]).WithHint("First change it so that it fits both definitions, or drop it.")
+		}
+	}
+	if err != nil {
+		maps.DeleteFunc(planned, func(topic string, _ *store.Table) bool { return slices.Contains(topics, topic) })
+	}
+	return err
+}
+
+// misfits describes the views and queries over some topics that do not work. Its keys are only for comparing results.
+func (t DryRun) misfits(ctx context.Context, topics []string) (map[string]string, error) {
+	found, all := map[string]string{}, authz.Unrestricted(ctx)
+	note := func(kind, name, reason string, access error) {
+		found[kind+name] = fmt.Sprintf("%s %q: %s", kind, name, reason)
+		if fault.KindOf(access) == fault.Forbidden {
+			found[kind+name] = "a " + kind + " that the token does not cover"
+		}
+	}
+	views, err := t.service.compiler.tables.ViewsMentioning(topics...)
+	if err != nil {
+		return nil, err
+	}
+	for _, view := range views {
+		if misfit := t.service.compiler.checkView(all, view); misfit != nil {
+			note("view", view, reasonOf(misfit), t.service.compiler.checkView(ctx, view))
+		}
+	}
+	readers, err := t.service.directory.TopicReaders(topics)
+	for _, name := range readers {
+		q, err := t.service.catalogue.Find(name)
+		if err != nil {
+			return nil, err
+		}
+		old, err := t.service.catalogue.Compile(all, newest(q))
+		if err != nil { // it does not run now either
+			continue
+		}
+		if reason, err := t.service.compiler.checkSpec(all, newest(q), old); err != nil {
+			return nil, err
+		} else if reason != "" {
+			note("query", name, reason, authz.CheckQuery(ctx, q))
+		}
+	}
+	return found, err
+}
+
+// DeclarationMisfit says why a table or a plain view cannot be read. It returns "" if it can, or if that is unknown.
+func (t DryRun) DeclarationMisfit(ctx context.Context, name string) string {
+	err := t.service.compiler.checkView(ctx, name)
+	if err == nil || ctx.Err() != nil || fault.Retryable(err) || fault.KindOf(err) == fault.Forbidden {
+		return ""
+	}
+	return reasonOf(err)
+}
+
+// QueryMisfit describes the migration because of which the spec of a query has to be edited. It returns "" if there is
+// none, or if the query cannot be examined.
+func (t DryRun) QueryMisfit(ctx context.Context, name string) string {
+	q, err := t.service.catalogue.Find(name)
+	if err != nil || authz.CheckQuery(ctx, q) != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {
+		return ""
+	}
+	old, err := t.service.catalogue.Compile(ctx, newest(q))
+	if err != nil {
+		return ""
+	}
+	present, _ := old.PresentTables(t.service.compiler.presentTables(ctx)) // after an error there is nothing to compare
+	change := old.ChangeOfTables(present, false)
+	if change.Effect == tablechange.Relabeled {
+		return change.String()
+	}
+	if change.Effect >= tablechange.Converted {
+		if obstacle, _ := t.service.compiler.checkSpec(ctx, newest(q), old); obstacle != "" {
+			return change.String() + ", and " + obstacle
+		}
+	}
+	return ""
+}
+
+// Switch completes the rebuilds of some queries at once, as if they had caught up.
+func (t DryRun) Switch(ctx context.Context, names []string) error {
+	list, err := t.service.redefiner.inOrder(names)
+	for i := 0; i < len(list) && err == nil; i++ {
+		q := list[i]
+		if _, err = t.service.rebuilder.followWriters(authz.Unrestricted(ctx), q); err == nil {
+			q, err = t.service.catalogue.Find(q.Name)
+		}
+		if err == nil && q.Rebuild != nil {
+			err = t.service.rebuilder.replace(ctx, q)
+		}
+	}
+	return err
+}

@@ -1,0 +1,159 @@
+// Package cleanup deletes the logs and documents that deleted queries and discarded versions leave behind.
+package cleanup
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/monitor"
+	"leat/queries/results/output"
+	"leat/queries/results/view"
+	"leat/queries/runner/failure"
+	"leat/queries/sink"
+	"leat/queries/sink/topic"
+)
+
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	// InternalTopics returns the shard of each internal topic, by name.
+	InternalTopics() map[string]uint64
+	DeleteTopic(ctx context.Context, name string) error
+}
+
+// Documents are the replicated documents. Errors are faults.
+type Documents interface {
+	catalogue.Documents
+	// DataShards returns all data shards.
+	DataShards() []uint64
+	// AddedShards returns the data shards that were added to the running cluster.
+	AddedShards() []uint64
+}
+
+// Cleaner deletes the logs and documents of deleted and discarded versions, in the shards that this node leads.
+type Cleaner struct {
+	Node       supervisor.Node
+	Topics     Topics
+	Docs       Documents
+	Spaces     sink.Namespaces
+	Catalogue  *catalogue.Catalogue
+	ForgetView func(ctx context.Context, id string) bool // view.Views.Forget
+	// Logs is held while logs are deleted. Retention shares it, see retention.Config.Logs.
+	Logs *semaphore.Weighted
+}
+
+// logsOf returns the topics of all logs that a version may have.
+func logsOf(id string) []string {
+	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id))
+}
+
+// cleanupTime limits how long cleaning up may delay other queries if a shard has no quorum.
+const cleanupTime = 5 * time.Second
+
+// CleanUp deletes what remains of deleted queries. list has the existing ones, as of a sequence of the catalogue. If
+// the catalogue changes, CleanUp returns early, so that jobs start and stop first; that change leads to another call.
+func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequence uint64) error {
+	wanted := map[string]bool{}
+	for _, q := range list {
+		for _, v := range q.WithDiscarded() {
+			wanted[v.ID] = true
+		}
+	}
+	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	defer stop()
+	left, failed := cl.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
+	for _, doc := range left {
+		if wanted[strings.TrimPrefix(doc.Key, catalogue.CleanupPrefix)] {
+			continue // deleted in the meantime; the next call of CleanUp handles it
+		}
+		if err := cl.cleanUpOne(ctx, doc); err != nil {
+			failed = err
+		}
+		if cl.Catalogue.Sequence() != sequence {
+			break
+		}
+	}
+	return failed
+}
+
+// CleanUpDiscarded deletes those logs of discarded versions that a sweep does not need, if this node ran them. Their
+// jobs must have been stopped.
+func (cl *Cleaner) CleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
+	var unused []string
+	for _, q := range list {
+		for _, v := range q.Discarded {
+			for _, of := range []output.Log{output.State, output.Keyed, output.Late, output.Dead} {
+				if _, exists := cl.Topics.Topic(of.Topic(v.ID)); exists && cl.Node.Leads(v.Shard) {
+					unused = append(unused, of.Topic(v.ID))
+				}
+			}
+		}
+	}
+	if unused == nil {
+		return nil
+	}
+	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	defer stop()
+	return cl.deleteLogs(ctx, unused)
+}
+
+// deleteLogs deletes those of the logs that exist.
+func (cl *Cleaner) deleteLogs(ctx context.Context, topics []string) error {
+	if err := cl.Logs.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("delete the log %q: %w", topics[0], err)
+	}
+	defer cl.Logs.Release(1)
+	for _, name := range topics {
+		err := cl.Topics.DeleteTopic(ctx, name)
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return fmt.Errorf("delete the log %q: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// cleanUpOne deletes what remains of a query, if this node leads its shard. Only the leader can be sure that the job
+// has stopped and will not create the logs again. It is safe to repeat after an error.
+func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
+	left, err := bus.DecodeDoc[catalogue.Cleanup](doc)
+	if err != nil {
+		return err
+	}
+	cl.ForgetView(ctx, left.ID)
+	if !cl.Node.Leads(left.Shard) {
+		return nil
+	}
+	if err := cl.deleteLogs(ctx, logsOf(left.ID)); err != nil {
+		return err
+	}
+	if err := topic.DeletePositions(ctx, cl.Docs, left.Shard, left.ID); err != nil {
+		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
+	}
+	txns := []bus.Txn{{Shard: left.Shard, Deletes: DocumentKeys(left.ID)}}
+	if left.KV != "" {
+		shard, prefix := cl.Spaces.Space(left.KV) // with the prefix, it is refused while the namespace moves
+		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
+	} else if left.KVShard != 0 {
+		txns = append(txns, bus.Txn{Shard: left.KVShard, Deletes: sink.Keys(left.ID)})
+	}
+	for _, t := range append(txns, bus.Txn{Shard: bus.MetaShard, Deletes: []string{doc.Key}}) {
+		if _, err := cl.Docs.Transact(ctx, t); err != nil {
+			return fmt.Errorf("clean up after query %s: %w", left.ID, err)
+		}
+	}
+	return nil
+}
+
+// DocumentKeys returns the keys of the documents in the shard of a version.
+func DocumentKeys(id string) []string {
+	return append(sink.Keys(id), checkpoint.Key(id), failure.Key(id), monitor.ReportKey(id), view.CopyKey(id))
+}

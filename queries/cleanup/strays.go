@@ -1,0 +1,118 @@
+package cleanup
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/results/view"
+	"leat/queries/runner/failure"
+)
+
+// Strays are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard
+// may create a log or copy a checkpoint after the query was deleted. Another cleanup is scheduled for them.
+
+const (
+	// strayEvery is the shortest interval at which a node looks for strays.
+	strayEvery = 2 * time.Second
+	// strayVersions is the number of stored versions that make the interval longer by strayEvery. A search reads the
+	// documents of them all, so this keeps its cost per second the same on a node with many queries.
+	strayVersions = 100
+)
+
+// RunStrays looks for strays in the shards that this node leads, until ctx ends.
+func (cl *Cleaner) RunStrays(ctx context.Context) {
+	cl.Node.Sleep(ctx, strayEvery)
+	cl.Node.Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
+		func() error {
+			stored, err := cl.versionsWithData()
+			if err != nil {
+				return err
+			}
+			err = cl.scheduleStrays(ctx, stored)
+			if intervals := len(stored) / strayVersions; intervals > 0 {
+				cl.Node.Sleep(ctx, time.Duration(intervals)*strayEvery)
+			}
+			return err
+		})
+}
+
+// scheduleStrays writes a cleanup record for each of some versions that has been deleted.
+func (cl *Cleaner) scheduleStrays(ctx context.Context, stored []catalogue.Cleanup) (err error) {
+	if stored, err = cl.onlyDeleted(stored); err != nil || len(stored) == 0 {
+		return err
+	}
+	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	defer stop()
+	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
+	// never used again. So if it is missing now, it was deleted.
+	return cl.Catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		gone, err := cl.onlyDeleted(stored)
+		for _, left := range gone {
+			if ids.Issued(left.ID) {
+				t.Puts = append(t.Puts, left.Doc())
+			}
+		}
+		t.Frees = true
+		return len(t.Puts) == 0, err
+	})
+}
+
+// versionsWithData returns the versions that have logs or documents in the shards that this node leads, each with one
+// of these shards.
+func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
+	shards := make(map[string]uint64) // by ID
+	for topic, shard := range cl.Topics.InternalTopics() {
+		if _, id, _ := strings.Cut(topic, "/"); cl.Node.Leads(shard) && slices.Contains(logsOf(id), topic) {
+			shards[id] = shard
+		}
+	}
+	for _, shard := range cl.Docs.DataShards() {
+		if !cl.Node.Leads(shard) {
+			continue
+		}
+		for _, prefix := range []string{bus.ProgressPrefix, checkpoint.Key(""), failure.Key(""), view.CopyKey("")} {
+			docs, err := cl.Docs.Docs(shard, prefix)
+			if err != nil {
+				return nil, err
+			}
+			for _, doc := range docs {
+				if id, _, _ := strings.Cut(doc.Key[len(prefix):], "/"); slices.Contains(DocumentKeys(id), doc.Key) {
+					shards[id] = shard
+				}
+			}
+		}
+	}
+	for id, shard := range shards {
+		all = append(all, catalogue.Cleanup{ID: id, Shard: shard})
+	}
+	return all, nil
+}
+
+// onlyDeleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
+func (cl *Cleaner) onlyDeleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
+	list, err := cl.Catalogue.All()
+	if err != nil {
+		return nil, fmt.Errorf("a query that cannot be read may own the logs: %w", err)
+	}
+	pending, err := cl.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
+	if err != nil {
+		return nil, err
+	}
+	known := make(map[string]bool)
+	for _, q := range list {
+		for _, v := range q.WithDiscarded() {
+			known[v.ID] = true
+		}
+	}
+	for _, doc := range pending {
+		known[strings.TrimPrefix(doc.Key, catalogue.CleanupPrefix)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(versions), func(v catalogue.Cleanup) bool { return known[v.ID] }), nil
+}

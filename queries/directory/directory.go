@@ -1,0 +1,89 @@
+// Package directory finds queries by the topics, tables and other queries that they read.
+package directory
+
+import (
+	"maps"
+	"slices"
+
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// Directory looks up which queries there are, and what they read and write. It reads only the catalogue.
+type Directory struct {
+	catalogue *catalogue.Catalogue
+}
+
+// New returns the Directory of a catalogue.
+func New(queries *catalogue.Catalogue) *Directory { return &Directory{catalogue: queries} }
+
+// TopicReaders returns the names of the queries that read one of the topics, sorted. A query counts if its current
+// version does, or the one that is being built.
+func (d *Directory) TopicReaders(topics []string) (names []string, err error) {
+	all, err := d.catalogue.All()
+	if all == nil { // an entry that cannot be decoded does not run, so it reads nothing
+		return nil, err
+	}
+	reads := func(v *catalogue.Query) bool {
+		return v.Parsed != nil && slices.ContainsFunc(v.Parsed.Topics(), func(s *spec.Source) bool {
+			return s.Writer == nil && slices.Contains(topics, s.Topic)
+		})
+	}
+	for _, q := range all {
+		if slices.ContainsFunc(q.Jobs(), reads) {
+			names = append(names, q.Name)
+		}
+	}
+	return names, nil
+}
+
+// Readers returns the names of the queries that read a query.
+func (d *Directory) Readers(name string) (names []string, err error) {
+	readers, err := d.catalogue.Readers(name)
+	for _, q := range readers {
+		names = append(names, q.Name)
+	}
+	return names, err
+}
+
+// QueriesNaming returns the queries whose SQL names a table, a view or a query, also through a view.
+func (d *Directory) QueriesNaming(name string) (names []string) {
+	is := func(t *sqltable.Definition) bool {
+		return t.Name == name && t.Kind != sqltable.Stage && t.Kind != sqltable.Namespace
+	}
+	has := func(v *catalogue.Query) bool {
+		return v.SQL != nil && slices.ContainsFunc(slices.Collect(maps.Values(v.SQL.Tables)), is)
+	}
+	all, _ := d.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	for _, q := range all {
+		if slices.ContainsFunc(q.Jobs(), has) {
+			names = append(names, q.Name)
+		}
+	}
+	return names
+}
+
+// Touched returns what a query reads and writes, nothing if its spec can no longer be parsed. If there is no such
+// query, the error is NotFound "unknown_query".
+func (d *Directory) Touched(name string) (authz.Touched, error) {
+	q, err := d.catalogue.Find(name)
+	if err != nil {
+		return authz.Touched{}, err
+	}
+	return authz.TouchedByQuery(q), nil
+}
+
+// Jobs returns the shard of each version that has a job unless it is paused or has ended, by ID. If a query cannot be
+// read, it returns the others and an error.
+func (d *Directory) Jobs() (map[string]uint64, error) {
+	list, err := d.catalogue.All()
+	shards := make(map[string]uint64, len(list))
+	for _, q := range list {
+		for _, v := range q.Jobs() {
+			shards[v.ID] = v.Shard
+		}
+	}
+	return shards, err
+}

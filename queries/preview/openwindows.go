@@ -1,0 +1,175 @@
+package preview
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+	"leat/queries/plan/relation"
+	"leat/queries/results/output"
+)
+
+// maxOpenBytes is the largest state from which OpenWindows reads, because it restores a copy of it.
+const maxOpenBytes = 64 << 20
+
+// OpenRows are the rows that the open windows of a query would give if its sources ended where it last saved its state.
+type OpenRows struct {
+	Rows      []json.RawMessage // by window, the oldest first
+	Truncated bool              // there are more
+	Watermark *int64            // windows that end at or before it are closed; nil before the first event time
+}
+
+// OpenWindows returns up to limit rows of windows that are still open. It restores the state that was last saved
+// into a run that stores nothing and closes every window, so it works on every node that has a copy of the state.
+//
+// Errors are faults: NotFound "unknown_query"; Unprocessable "not_grouped" for a query without windows, and
+// "state_too_large" if there is too much to copy; and those of the log.
+func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (OpenRows, error) {
+	q, err := pv.catalogue.Readable(name)
+	if err != nil {
+		return OpenRows{}, err
+	}
+	if !hasWindows(q) {
+		return OpenRows{}, fault.New(fault.Unprocessable, "not_grouped", "query %q has no windows", name)
+	}
+	compiled, err := pv.catalogue.Compile(ctx, q)
+	if err != nil {
+		return OpenRows{}, err
+	}
+	for {
+		at, version, err := checkpoint.Load(pv.docs, q.Shard, q.ID)
+		if err != nil || version == 0 || at.Completed {
+			return OpenRows{Watermark: at.Advanced}, err
+		}
+		at = *at.SavedEpoch()
+		if at.StateBytes > maxOpenBytes {
+			return OpenRows{}, fault.New(fault.Unprocessable, "state_too_large",
+				"query %q has %d bytes of state, too many to look into its open windows", name, at.StateBytes)
+		}
+		rows, err := pv.closeAll(ctx, q, compiled, &at, limit)
+		if err == nil {
+			return OpenRows{Rows: rows.rows, Truncated: rows.full, Watermark: at.Advanced}, nil
+		}
+		// The state log may have been trimmed since then, because there is a new snapshot of the state.
+		newer, _, moved := checkpoint.Load(pv.docs, q.Shard, q.ID)
+		if ctx.Err() != nil || moved != nil || !newer.TrimmedSince(&at) {
+			return OpenRows{}, fmt.Errorf("open windows of query %q: %w", name, err)
+		}
+	}
+}
+
+// CanShowOpenWindows reports whether OpenWindows accepts q, whose state takes stateBytes.
+func CanShowOpenWindows(q *catalogue.Query, stateBytes int64) bool {
+	return hasWindows(q) && stateBytes <= maxOpenBytes
+}
+
+// hasWindows reports whether the rows of a query are those of windows.
+func hasWindows(q *catalogue.Query) bool {
+	rows := q.Parsed.Tree()
+	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() { // a planner may put stages after that of the windows
+		rows = rows[len(rows)-1:]
+	}
+	return slices.ContainsFunc(rows, func(n *relation.Node) bool {
+		return n.Windowed || relation.Has[relation.Windows](n)
+	})
+}
+
+// errEnoughRows ends a run whose further rows are not needed.
+var errEnoughRows = errors.New("enough rows")
+
+// closeAll continues from a checkpoint as if all sources ended there, and returns the rows.
+func (pv *Previewer) closeAll(
+	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *checkpoint.Checkpoint, limit int,
+) (rows *previewRows, err error) {
+	ended := *at
+	ended.Sources = slices.Clone(at.Sources)
+	for i := range ended.Sources {
+		s := &ended.Sources[i]
+		s.Partitions = slices.Clone(s.Partitions)
+		for p := range s.Partitions {
+			s.Partitions[p].Stop = &s.Partitions[p].Offset
+		}
+	}
+	rows = &previewRows{limit: limit}
+	copied := &stateCopy{Topics: pv.topics, results: output.Results.Topic(q.ID), rows: rows,
+		doc: bus.Doc{Key: checkpoint.Key(q.ID), Value: bus.EncodeDoc(ended), Version: 1}}
+	defer pv.node.Recover(fmt.Sprintf("query %q", q.Name), &err)
+	options := pv.config.Options
+	options.FixedEpochs = true
+	config := pv.counted(ctx, engine.Config{
+		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: untilEnd(compiled),
+		Topics: copied, Docs: copied, Values: pv.config.Values(ctx), Clock: pv.node.Clock,
+		Options: options, Transient: true,
+	})
+	if config.Meter != nil { // the job measures its state only when it has restored all of it
+		if err := config.Meter(at.StateBytes); err != nil {
+			return nil, err
+		}
+	}
+	err = engine.NewJob(config).Run(ctx)
+	if errors.Is(err, errEnoughRows) {
+		err = nil
+	}
+	return rows, err
+}
+
+// stateCopy lets a job read the logs of a query, but not write to them. The job commits from one goroutine.
+type stateCopy struct {
+	engine.Topics
+
+	results string // topic of the result log
+	rows    *previewRows
+	doc     bus.Doc // the checkpoint
+}
+
+// CreateInternal implements engine.Topics. The logs exist already.
+func (c *stateCopy) CreateInternal(_ context.Context, name string, _ uint64) (bus.Topic, error) {
+	topic, _ := c.Topic(name)
+	return topic, nil
+}
+
+// Barrier implements engine.Topics. There is nothing to wait for, as the job starts from the copied checkpoint.
+func (c *stateCopy) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
+
+// Doc implements engine.Documents. The only document is the checkpoint.
+func (c *stateCopy) Doc(uint64, string) (bus.Doc, error) { return c.doc, nil }
+
+// DocsChanged implements engine.Documents. Nobody else changes the checkpoint.
+func (c *stateCopy) DocsChanged(uint64) <-chan struct{} { return nil }
+
+// Transact implements engine.Documents.
+func (c *stateCopy) Transact(_ context.Context, t bus.Txn) (result bus.TxnResult, err error) {
+	for _, a := range t.Appends {
+		result.Bases = append(result.Bases, log.Offset(0))
+		if a.Topic != c.results {
+			continue
+		}
+		records := a.Block.Records(0, 0)
+		for r, ok := records.Next(); ok; r, ok = records.Next() {
+			if err := c.rows.add(r.Value); err != nil {
+				return result, err
+			}
+		}
+		if err := records.Err(); err != nil {
+			return result, err
+		}
+	}
+	for _, d := range t.Puts {
+		d.Version = c.doc.Version + 1
+		c.doc = d
+		result.Versions = append(result.Versions, d.Version)
+	}
+	if c.rows.full {
+		return result, errEnoughRows
+	}
+	return result, nil
+}

@@ -1,0 +1,308 @@
+// Package preview runs jobs that store nothing. They show what a spec would give for the last records of its topics,
+// or what the open windows of a running query contain.
+package preview
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/plan/sample"
+	"leat/queries/results/writers"
+	"leat/queries/source/store"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+	"leat/queries/workload"
+)
+
+// The limits of a preview: the records it reads from all topics, and the rows it returns.
+const (
+	MaxRecords      = 10_000
+	maxPreviewBytes = 4 << 20 // maximum size of the returned rows
+	maxPreviewState = 1 << 30 // maximum memory of its state, which the queries of the node would lack
+
+	maxPreviewFailures = 20 // maximum number of returned late rows, and of dead letters
+)
+
+// Result is the output of a query for the last records of its sources.
+type Result struct {
+	// Rows are the first rows of the results; Counts.Out counts all of them.
+	Rows   []json.RawMessage
+	Counts checkpoint.RowCounts
+	// Late and DeadLetters are the first of these rows, at most maxPreviewFailures each.
+	Late, DeadLetters []json.RawMessage
+	// Truncated is true if the time was up before all records had been read. Rows of windows that
+	// were open then are missing.
+	Truncated bool
+	// Gaps has a sentence for each reason why Rows are not all rows that the query would have now.
+	Gaps []string
+	// Mistakes are the warnings of a new query that also concern these rows. Those about waiting for records do not.
+	Mistakes spec.Warnings
+}
+
+// Config has what a Previewer needs.
+type Config struct {
+	Node       supervisor.Node
+	Topics     engine.Topics
+	Docs       engine.Documents
+	Catalogue  *catalogue.Catalogue
+	Writers    *writers.Index
+	Options    engine.Options
+	Budget     *engine.Budget // shared with the jobs of queries; nil if there is no common limit
+	StateBytes int64          // limit of the state of one job
+	// Values returns the namespaces for lookups, whose reads stop waiting when ctx ends. Its result may be nil.
+	Values func(ctx context.Context) engine.Values
+	// Names returns the names with which a spec reads the present queries and tables.
+	Names func(ctx context.Context) plan.Names
+	// AwaitWriters is runner.Runner.AwaitWriters.
+	AwaitWriters func(ctx context.Context, reads spec.Pinned) error
+	// LatestCheckpoint is status.Reader.LatestCheckpoint.
+	LatestCheckpoint func(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error)
+}
+
+// Previewer runs previews. It is safe for concurrent use.
+type Previewer struct {
+	config    Config
+	node      supervisor.Node
+	topics    engine.Topics
+	docs      engine.Documents
+	catalogue *catalogue.Catalogue
+}
+
+// New returns a Previewer.
+func New(c Config) *Previewer {
+	return &Previewer{config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue}
+}
+
+// Preview runs a spec over the last records of its topics, the same number from each topic and
+// partition, and then closes every window. "start" and "until" are ignored. records is at most
+// MaxRecords. It returns up to limit rows, or fewer if they take more than 4 MiB. Nothing
+// is stored, and it stops when ctx ends.
+//
+// Errors are faults: those of the spec and those of the log.
+func (pv *Previewer) Preview(ctx context.Context, body []byte, records, limit int) (Result, error) {
+	return pv.preview(ctx, spec.Text(body), records, limit)
+}
+
+func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, limit int) (Result, error) {
+	names := pv.config.Names(ctx)
+	compiled, _, problems := names.CompileDraft(ctx, draft)
+	if len(problems) > 0 {
+		return Result{}, problems.Fault()
+	}
+	if err := pv.config.AwaitWriters(ctx, compiled.Reads()); err != nil {
+		return Result{}, fault.New(fault.Unavailable, "not_ready", "a query that the spec reads has not started: %v", err)
+	}
+	topics, _, err := pv.config.Writers.Open(ctx, compiled, false)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := pv.topics.Barrier(ctx, bus.MetaShard, compiled.Topics()...); err != nil {
+		return Result{}, fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	topics, copying, err := engine.AtCuts(compiled, topics, pv.docs)
+	if err != nil {
+		return Result{}, err
+	}
+	mistakes := pv.mistakes(ctx, names, compiled)
+	bounded := untilEnd(compiled)
+	bounded.PairsOnArrival = false // so that each preview has the same order
+	var gaps []string
+	for i := range bounded.Sources {
+		s := &bounded.Sources[i]
+		gap, err := startAtLast(s, topics, int64(min(records, MaxRecords)/len(bounded.Sources)))
+		if err != nil {
+			return Result{}, err
+		}
+		for _, text := range []string{gap, pv.sourceGap(s, copying)} {
+			if text != "" && !slices.Contains(gaps, text) {
+				gaps = append(gaps, text)
+			}
+		}
+	}
+	kept := &previewRows{limit: limit}
+	late, dead := &previewRows{limit: maxPreviewFailures}, &previewRows{limit: maxPreviewFailures}
+	options := pv.config.Options
+	options.FixedEpochs, options.StateLimit = true, cmp.Or(options.StateLimit, maxPreviewState)
+	config := pv.counted(ctx, engine.Config{
+		Plan: bounded, Values: pv.config.Values(ctx), Clock: pv.node.Clock, Options: options,
+	})
+	last, err := engine.RunScratch(ctx, config, topics,
+		engine.Output{Results: kept.add, Late: late.add, DeadLetters: dead.add})
+	truncated := err != nil && ctx.Err() != nil
+	if err != nil && !truncated {
+		return Result{}, fmt.Errorf("preview query %q: %w", compiled.Name, err)
+	}
+	if truncated {
+		gaps = append(gaps, "time was up before all records were read, so some rows are missing")
+	}
+	if kept.full {
+		gaps = append(gaps, fmt.Sprintf("these are the first %s of %s rows", usertext.Thousands(int64(len(kept.rows))),
+			usertext.Thousands(last.Rows.Out)))
+	}
+	return Result{
+		Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated, Gaps: gaps,
+		Mistakes: mistakes,
+	}, nil
+}
+
+// counted makes the memory of a job count for the task of ctx. Without a task, it counts like the state of a query.
+func (pv *Previewer) counted(ctx context.Context, c engine.Config) engine.Config {
+	if account := workload.NewAccount(ctx); account != nil {
+		c.Meter = account.Set
+		c.Options.StateLimit = min(cmp.Or(c.Options.StateLimit, pv.config.StateBytes), pv.config.StateBytes)
+		if !workload.From(ctx).MayRunParallel() {
+			c.Options.Workers = 1
+		}
+	} else {
+		c.Budget = pv.config.Budget
+	}
+	return c
+}
+
+// mistakes returns the warnings for Result.Mistakes.
+func (pv *Previewer) mistakes(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
+	names.Records = pv.topics
+	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
+}
+
+// CompileRun returns the plan that runs a spec once over all records, and warnings about likely mistakes. The spec
+// needs no name and no bound on its state. The limits of authz.WithAccess and authz.WithSchemasOf apply. Errors are faults.
+func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
+	names := pv.config.Names(ctx)
+	names.Limited = true
+	compiled, _, problems := names.Compile(ctx, body)
+	if len(problems) > 0 {
+		return nil, nil, problems.Fault()
+	}
+	for i := range compiled.Sources {
+		// The queries and the tables of SQL have been checked when they were looked up.
+		if s := &compiled.Sources[i]; s.Writer == nil && s.TableName() == "" {
+			if err := authz.CheckTable(ctx, s.Topic); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	warnings := pv.mistakes(ctx, names, compiled)
+	if slices.ContainsFunc(compiled.Sources, func(s plan.Source) bool { return s.Start.Kind != spec.StartEarliest }) {
+		warnings = append(warnings, `"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)
+	}
+	return compiled.OverAllRecords(), warnings, nil
+}
+
+// SampleOf returns rows of a query, from which the types of their members are inferred.
+func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]byte, err error) {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	preview, err := pv.preview(ctx, draft, MaxRecords, sqltable.SampleRows)
+	for _, row := range preview.Rows {
+		rows = append(rows, row)
+	}
+	return rows, err
+}
+
+// startAtLast makes a source begin at its last records. gap describes the earlier ones; it is "" if there are none.
+func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
+	start, err := sample.Reader{Topics: topics, Records: topics}.LastRecords(s.Topic, records)
+	if err != nil {
+		return "", err
+	}
+	s.Start = spec.Start{Kind: spec.StartOffset, Offsets: start}
+	var skipped int64 // offsets, of which compaction may have removed some
+	for number, offset := range start {
+		p, err := topics.Partition(s.Topic, number)
+		if err != nil {
+			return "", fmt.Errorf("look at %s/%d: %w", s.Topic, number, err)
+		}
+		skipped += max(0, int64(offset-p.First))
+	}
+	if skipped == 0 {
+		return "", nil
+	}
+	what := fmt.Sprintf("records of topic %q", s.Topic)
+	if s.Writer != nil {
+		what = fmt.Sprintf("results of query %q", s.Writer.Name)
+	}
+	return fmt.Sprintf("the preview has read only the last %s and has skipped up to %s earlier ones, so its totals, joins "+
+		"and tables may differ from those of the query; create the query to read all", what,
+		usertext.Thousands(skipped)), nil
+}
+
+// sourceGap says that a source does not have all of its rows yet; "" if it has. copying is from engine.AtCuts.
+func (pv *Previewer) sourceGap(s *plan.Source, copying []string) string {
+	if slices.Contains(copying, s.Topic) || !s.Cuts && pv.isIncomplete(s) {
+		return fmt.Sprintf(`topic %q does not have the whole table yet; %s shows how far its source is`,
+			s.Topic, howto.ListSources)
+	}
+	if s.Writer == nil {
+		if hold := monitor.OldestHold(pv.topics, s.Topic); hold != nil {
+			return monitor.TransactionWait(s.Topic, hold).Message
+		}
+		return ""
+	}
+	if q, err := pv.catalogue.Find(s.Writer.Name); err == nil {
+		if saved, _, err := pv.config.LatestCheckpoint(q); err == nil && saved.CatchUp != nil {
+			return fmt.Sprintf("query %q is still catching up, so its results are not complete", q.Name)
+		}
+	}
+	return ""
+}
+
+// isIncomplete reports whether s reads the table of a source during a copy, or a column of it during a backfill.
+func (pv *Previewer) isIncomplete(s *plan.Source) bool {
+	topic, _ := pv.topics.Topic(s.Topic)
+	if !topic.Owned {
+		return false
+	}
+	at, err := pv.topics.Partition(topic.Name, 0)
+	if err != nil { // reading the records fails too
+		return false
+	}
+	cut, err := store.LoadCut(pv.docs, at.Shard, topic.Source())
+	part := cut.Topics[topic.ID]
+	return err == nil && (!part.Whole || s.ReadsAny(part.PendingColumns))
+}
+
+// untilEnd returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no
+// limit on its memory, because such a run cannot continue on disk as the query does.
+func untilEnd(p *plan.Plan) *plan.Plan {
+	bounded := *p
+	bounded.Changes, bounded.MaxStateBytes = false, 0
+	bounded.Sources = slices.Clone(p.Sources)
+	for i := range bounded.Sources {
+		bounded.Sources[i].UntilEnd = true
+	}
+	return &bounded
+}
+
+// previewRows keeps the first rows up to its limits.
+type previewRows struct {
+	limit int
+	rows  []json.RawMessage
+	bytes int
+	full  bool // a row did not fit; no later row is kept, so that there are no gaps
+}
+
+func (p *previewRows) add(row []byte) error {
+	if p.bytes += len(row); len(p.rows) >= p.limit || p.bytes > maxPreviewBytes {
+		p.full = true
+	}
+	if !p.full {
+		p.rows = append(p.rows, slices.Clone(row))
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package fetch
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/results"
+	"leat/queries/results/output"
+)
+
+// NewestRejects calls take with the last rows of the log output.Late or output.Dead, oldest first. It leaves out those
+// of earlier versions, as the counts in the status do. It checks no access.
+func (f *Fetcher) NewestRejects(
+	q *catalogue.Query, of output.Log, limit int, take func(*output.Reject) error,
+) error {
+	topic := of.Topic(q.ID)
+	if _, exists := f.config.Topics.Topic(topic); !exists {
+		return nil
+	}
+	p, err := f.config.Topics.Partition(topic, 0)
+	if fault.KindOf(err) == fault.NotFound { // the log is being created or deleted
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("find the end of the %s log of query %q: %w", of, q.Name, err)
+	}
+	for at := max(p.First, p.Next-log.Offset(limit)); at < p.Next; {
+		rows, err := results.ReadLog(f.config.Topics, topic, at, int(p.Next-at))
+		if err != nil {
+			return fmt.Errorf("read the %s log of query %q: %w", of, q.Name, err)
+		}
+		if len(rows.Rows) == 0 {
+			break
+		}
+		for _, row := range rows.Rows {
+			var r output.Reject
+			if err := json.Unmarshal(row, &r); err != nil {
+				return fmt.Errorf("decode the %s log of query %q: %w", of, q.Name, err)
+			}
+			if err := take(&r); err != nil {
+				return err
+			}
+		}
+		at = rows.Next
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+// Package fetch serves the results, late rows and dead letters of a query by offset, and lets clients wait for more.
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/results"
+	"leat/queries/results/output"
+	"leat/queries/runner"
+	"leat/queries/status"
+)
+
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	results.Topics
+	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+}
+
+// Config has what a Fetcher needs.
+type Config struct {
+	Topics    Topics
+	Docs      catalogue.Documents
+	Catalogue *catalogue.Catalogue
+	Runs      runner.Runs
+	// Status is status.Reader.StatusOf.
+	Status func(q *catalogue.Query, ages bool) (status.Status, error)
+	// Watch tells the job of a version that a client is waiting for its results.
+	Watch func(ctx context.Context, v *catalogue.Query)
+}
+
+// Fetcher reads the logs that queries write. It is safe for concurrent use.
+type Fetcher struct{ config Config }
+
+// New returns a Fetcher.
+func New(c Config) *Fetcher { return &Fetcher{config: c} }
+
+// Results returns rows of a query's result log.
+func (f *Fetcher) Results(name string, offset log.Offset, limit int) (results.Rows, error) {
+	return f.rows(name, output.Results, offset, limit)
+}
+
+// Late returns rows of a query's late log.
+func (f *Fetcher) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
+	return f.rows(name, output.Late, offset, limit)
+}
+
+// DeadLetters returns rows of a query's dead-letter log.
+func (f *Fetcher) DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error) {
+	return f.rows(name, output.Dead, offset, limit)
+}
+
+func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int) (results.Rows, error) {
+	q, err := f.config.Catalogue.Find(name)
+	if err != nil {
+		return results.Rows{}, err
+	}
+	// Read the status first: a checkpoint becomes visible together with its rows.
+	s, err := f.config.Status(q, false)
+	if err != nil {
+		return results.Rows{}, err
+	}
+	parts, err := results.PartsOf(f.config.Docs, q, of)
+	if err != nil {
+		return results.Rows{}, err
+	}
+	rows, err := results.Read(f.config.Topics, parts, offset, limit)
+	if err != nil {
+		return rows, err
+	}
+	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
+	rows.Keys06 = q.Semantics().Records06
+	for _, p := range s.Partitions {
+		if p.Holds {
+			rows.Watermark = p.Watermark
+		}
+	}
+	if s.State == runner.StateFailed {
+		rows.Stopped = fault.New(fault.Conflict, "query_failed", "query %q has failed: %s", name, s.Error)
+	}
+	if s.State == runner.StateCompleted {
+		last := parts.Last()
+		p, err := f.config.Topics.Partition(of.Topic(q.ID), 0)
+		rows.Complete = last.Topic == of.Topic(q.ID) && (err != nil || rows.Next >= last.Base+p.Next)
+	}
+	return rows, nil
+}
+
+// WaitResults returns a channel that is closed when there may be a row at or after an offset, or
+// the query has ended. It may be closed earlier, so callers have to check again.
+func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
+	q, err := f.config.Catalogue.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	f.config.Watch(context.Background(), q) // it has a time limit of its own
+	changed := f.config.Docs.DocsChanged(q.Shard)
+	parts, err := results.PartsOf(f.config.Docs, q, output.Results)
+	if err != nil {
+		return nil, err
+	}
+	last := parts.Last()
+	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard { // the rows go on when that version has been retired
+		changed = f.config.Docs.DocsChanged(v.Shard)
+		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {
+			retired := make(chan struct{})
+			close(retired)
+			return retired, nil
+		}
+	}
+	r := f.config.Runs.Find(q.ID)
+	p, err := f.config.Topics.Partition(output.Results.Topic(q.ID), 0)
+	if r == nil || err != nil || r.Context().Err() != nil || last.Topic != output.Results.Topic(q.ID) {
+		return changed, nil // the query has not started yet, or is paused
+	}
+	// If the offset is beyond the end of the log, wake up at the next append.
+	next := max(0, min(after-last.Base, p.Next))
+	grown, err := f.config.Topics.Wait(output.Results.Topic(q.ID), 0, next)
+	if err != nil {
+		return nil, fmt.Errorf("wait for results: %w", err)
+	}
+	return r.Notify(next, grown), nil
+}

@@ -1,0 +1,276 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
+)
+
+// A query that crashes its node does so again after each restart, because it continues with the same records. In a
+// cluster it also crashes the next node that runs it. The crashGuard ends such a loop:
+//
+//   - From its start until it has caught up with its sources, a run is listed in the CrashLog of the node.
+//   - After a crash, the node counts it in the catalogue for the queries that were listed. So the crashes of all nodes
+//     add up.
+//   - From isolateAfter crashes on, a query starts only when no other one is catching up on the node. That separates
+//     the query that is to blame from those that happened to start with it.
+//   - From pauseAfter crashes on, a query is paused if no other one was listed.
+//   - A query that catches up loses its count.
+
+// CrashLog keeps a list of IDs beyond the end of the process.
+type CrashLog interface {
+	// Crash returns how the previous process crashed, such as "ran out of memory", and the list that it had then. The
+	// list is empty if that process was stopped, or was killed for no reason that the node can see.
+	Crash() (cause string, ids []string)
+	// Set replaces the list. It takes ownership of ids.
+	Set(ids []string)
+}
+
+const (
+	isolateAfter = 2
+	pauseAfter   = 3
+	// pauseAllAfter is the count at which a query is paused although others were catching up, too.
+	pauseAllAfter = 6
+)
+
+const (
+	// settleTime is how often runs are checked, and how long a node has to survive after one has caught up.
+	settleTime = 250 * time.Millisecond
+	// trustAfter is the time after which a run is removed from the list although it is still behind.
+	trustAfter = 10 * time.Minute
+	// turnTime is the longest that an isolated query waits after the start of another one. It doubles with each
+	// further crash.
+	turnTime = 30 * time.Second
+)
+
+// isolated reports whether a version has to start alone. c may be nil.
+func isolated(c *catalogue.Crashes, id string) bool {
+	return c != nil && c.ID == id && c.Count >= isolateAfter
+}
+
+// DescribeCrashes returns a warning if q has to start alone, or an error message if it is paused because of crashes.
+func DescribeCrashes(q *catalogue.Query) (warning, problem string) {
+	c := q.Crashes
+	if !isolated(c, q.ID) && (c == nil || !c.Paused) {
+		return "", ""
+	}
+	what := fmt.Sprintf("a node crashed %d times in a row while the query was catching up, and the last time it %s",
+		c.Count, c.Cause)
+	if !c.Paused {
+		return what + "; the query starts when no other one is catching up", ""
+	}
+	remedy := "report the crash and change the query"
+	if strings.Contains(c.Cause, "memory") { // the catalogue has only the text, which may be from an older release
+		remedy = "change the query, give the node more memory, or start it with a lower --max-state-bytes"
+	}
+	return "", fmt.Sprintf(`paused because %s; %s, then run %s`, what, remedy, howto.ResumeQuery.For(q.Name))
+}
+
+// crashGuard decides when the runs of a node start. It is safe for concurrent use.
+type crashGuard struct {
+	node      supervisor.Node
+	topics    engine.Topics
+	owner     string   // Config.Owner
+	crashes   CrashLog // may be nil
+	catalogue *catalogue.Catalogue
+	cause     string
+	suspects  []string      // IDs of the versions that were listed when the previous process crashed
+	counted   chan struct{} // closed once that crash is in the catalogue
+
+	mu        sync.Mutex
+	listed    []string // IDs, in the order in which their runs started
+	lastStart time.Time
+}
+
+func newCrashGuard(c *Config) *crashGuard {
+	g := &crashGuard{
+		node: c.Node, topics: c.Topics, owner: c.Owner, crashes: c.Crashes, catalogue: c.Catalogue,
+		counted: make(chan struct{}),
+	}
+	if c.Crashes != nil {
+		g.cause, g.suspects = c.Crashes.Crash()
+	}
+	return g
+}
+
+// countCrash counts the crash of the previous process. It tries until it has succeeded or ctx ends.
+func (g *crashGuard) countCrash(ctx context.Context) {
+	if len(g.suspects) == 0 {
+		return
+	}
+	counted := g.retry(ctx, func() error {
+		if err := g.catalogue.Change(ctx, g.blame); err != nil {
+			return err
+		}
+		return g.topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
+	})
+	if !counted {
+		return
+	}
+	for _, q := range g.suspectedQueries() {
+		if c := q.Crashes; c != nil && c.Paused {
+			g.node.Logger.Error("queries: a query is paused because the node crashed repeatedly while it was catching up",
+				"query", q.Name, "crashes", c.Count, "cause", c.Cause)
+		} else if c != nil {
+			g.node.Logger.Warn("queries: the node crashed while a query was catching up",
+				"query", q.Name, "crashes", c.Count, "cause", c.Cause)
+		}
+	}
+	close(g.counted)
+}
+
+// retry calls try until it succeeds. It returns false if ctx ends first.
+func (g *crashGuard) retry(ctx context.Context, try func() error) bool {
+	return g.node.Retry(ctx, supervisor.Attempts{
+		Name: "counting crashes",
+		Try:  func() (bool, error) { return false, try() },
+		Failed: func(err error, backoff time.Duration) time.Duration {
+			if backoff == supervisor.MaxBackoff { // earlier errors are usual while the cluster elects its leaders
+				g.node.Logger.Warn("queries: the count of crashes could not be stored, which is tried again", "err", err)
+			}
+			return backoff
+		},
+	}) == nil
+}
+
+func (g *crashGuard) suspectedQueries() []*catalogue.Query {
+	all, _ := g.catalogue.All() // a query that cannot be decoded does not run
+	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return !slices.ContainsFunc(g.suspects, q.Has) })
+}
+
+// blame adds the crash of the previous process to the entries of the suspects.
+func (g *crashGuard) blame(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) {
+	t.Frees = true // a full disk must not keep the suspects from starting
+	suspected := g.suspectedQueries()
+	for _, q := range suspected {
+		before := q.Crashes
+		if q.Paused || before != nil && before.By == g.owner {
+			continue
+		}
+		c := catalogue.Crashes{Count: 1, Cause: g.cause, By: g.owner}
+		if before != nil && q.Has(before.ID) {
+			c.Count += before.Count
+		}
+		for i, id := range g.suspects {
+			if q.Has(id) {
+				c.ID, c.Last = id, i == len(g.suspects)-1
+			}
+		}
+		c.Paused = c.Count >= pauseAfter && len(suspected) == 1 || c.Count >= pauseAllAfter
+		e := q.Entry
+		e.Crashes, e.Paused = &c, c.Paused
+		if err := catalogue.Put(t, e); err != nil {
+			return true, err
+		}
+	}
+	return len(t.Puts) == 0, nil
+}
+
+// watch lets a run start, and keeps it in the list until it has caught up. From then on it clears the query's count of
+// crashes. It returns when the run is stopped. unlist has to be called after the run has ended.
+func (g *crashGuard) watch(r *Run) {
+	if g.crashes == nil {
+		close(r.admitted)
+		return
+	}
+	if !g.admit(r) {
+		return
+	}
+	close(r.admitted)
+	began := g.node.Clock.Now()
+	for caughtUp := false; !caughtUp; {
+		caughtUp = r.monitor.HasCaughtUp() || g.node.Clock.Now().Sub(began) >= trustAfter
+		if !g.node.Sleep(r.Context(), settleTime) {
+			return
+		}
+	}
+	g.unlist(r)
+	for {
+		select {
+		case <-r.blamed: // possibly for an old crash, which another node has counted only now
+			g.retry(r.Context(), func() error { return g.acquit(r) })
+		case <-r.Context().Done():
+			return
+		}
+	}
+}
+
+// admit waits until a run may start, and lists it. It returns false if the run is not to start.
+func (g *crashGuard) admit(r *Run) bool {
+	id, c := r.query.ID, r.query.Crashes
+	if slices.Contains(g.suspects, id) {
+		select {
+		case <-g.counted:
+		case <-r.Context().Done():
+			return false
+		}
+		if q, err := g.catalogue.Find(r.query.Name); err == nil {
+			c = q.Crashes
+			if q.Paused {
+				return false // reconcile stops the run
+			}
+		}
+	}
+	if !isolated(c, id) {
+		return g.list(id, 0)
+	}
+	wait := 2 * settleTime // lets the other queries go first
+	if c.Last {
+		wait = settleTime
+	}
+	for ; g.node.Sleep(r.Context(), wait); wait = settleTime {
+		if g.list(id, turnTime<<min(c.Count-isolateAfter, 4)) {
+			return true
+		}
+		if !c.Last && !g.node.Sleep(r.Context(), settleTime) {
+			break
+		}
+	}
+	return false
+}
+
+// list adds a run to the list. It returns false instead if other runs are listed and the last one started less than
+// patience ago.
+func (g *crashGuard) list(id string, patience time.Duration) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.node.Clock.Now()
+	if patience > 0 && len(g.listed) > 0 && now.Sub(g.lastStart) < patience {
+		return false
+	}
+	g.listed, g.lastStart = append(g.listed, id), now
+	g.crashes.Set(slices.Clone(g.listed))
+	return true
+}
+
+// unlist removes a run from the list, if it is there.
+func (g *crashGuard) unlist(r *Run) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if at := slices.Index(g.listed, r.query.ID); at >= 0 {
+		g.listed = slices.Delete(g.listed, at, at+1)
+		g.crashes.Set(slices.Clone(g.listed))
+	}
+}
+
+// acquit clears the count of crashes of a run that has caught up.
+func (g *crashGuard) acquit(r *Run) error {
+	change := func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if q.Paused || q.Crashes == nil || q.Crashes.ID != r.query.ID {
+			return true, nil
+		}
+		e := q.Entry
+		e.Crashes, t.Frees = nil, true
+		return false, catalogue.Put(t, e)
+	}
+	return g.catalogue.Alter(r.Context(), "change", r.query.Name, change)
+}

@@ -1,0 +1,107 @@
+package runner
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/runner/failure"
+)
+
+// During a backlog, a checkpoint may be a few seconds ahead of its saved state, see checkpoint.DeferredState.
+// A job saves the state when it is stopped. If it crashes or fails instead, another job has to compute the state again.
+// That job needs the records since the last save, and the spec with which they were processed. It runs as soon as the
+// query has failed or is paused. Until it has succeeded, Replayed keeps these records from being deleted.
+
+// originOf returns engine.Config.Origin for a version.
+func originOf(q *catalogue.Query) json.RawMessage {
+	return bus.EncodeDoc(catalogue.Version{}.WithSpecOf(&q.Version))
+}
+
+// saveOwner ends the name of the owner of a job that only saves a deferred state.
+const saveOwner = "-save"
+
+// saveDeferred computes the deferred state of a version and saves it. It uses the spec that origin describes,
+// without the limits on state. The query may have failed at one of them, and this state is no larger than it was.
+func (u *Runner) saveDeferred(
+	ctx context.Context, q *catalogue.Query, config engine.Config, origin json.RawMessage,
+) error {
+	var then catalogue.Version
+	if err := json.Unmarshal(origin, &then); err != nil {
+		return fault.New(fault.Corrupt, "corrupt_record", "the checkpoint of query %q: %w", q.Name, err)
+	}
+	p, err := u.catalogue.Compile(ctx, q.WithVersion(q.WithSpecOf(&then), q.Role))
+	if err != nil {
+		return err
+	}
+	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
+	config.Plan, config.StateNumbers, config.Origin, config.Owner = p, then.StateNumbers, origin, config.Owner+saveOwner
+	return engine.NewJob(config).SaveDeferred(ctx)
+}
+
+// saveAfterFailure saves the state of a version whose last job, the given attempt, has failed permanently.
+func (u *Runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attempt int) {
+	save := func() (err error) {
+		defer u.node.Recover(fmt.Sprintf("saving the state of query %q", q.Name), &err)
+		return u.saveStopped(ctx, q, attempt+1)
+	}
+	if err := save(); err != nil && ctx.Err() == nil {
+		u.node.Logger.Warn("queries: the state of a failed query could not be saved", "query", q.Name, "err", err)
+	}
+}
+
+// saveTask saves the state of a paused version if its job could not, as when it was paused soon after a crash.
+func (u *Runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
+	save := func(ctx context.Context) {
+		attempt := 0
+		err := u.node.Retry(ctx, supervisor.Attempts{
+			Name: fmt.Sprintf("saving the state of query %q", q.Name),
+			Try: func() (progressed bool, err error) {
+				attempt++
+				return false, u.saveStopped(ctx, q, attempt)
+			},
+			Permanent: func(err error) bool { return !fault.Retryable(err) },
+			Failed:    func(_ error, backoff time.Duration) time.Duration { return backoff },
+		})
+		if err != nil && ctx.Err() == nil {
+			u.node.Logger.Warn("queries: the state of a paused query could not be saved", "query", q.Name, "err", err)
+		}
+	}
+	return supervisor.Task[struct{}]{
+		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
+		Start: func(g *supervisor.Group) struct{} {
+			g.Go(save)
+			return struct{}{}
+		},
+	}
+}
+
+// saveStopped makes one attempt to save the deferred state of a version that has no job.
+func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt int) error {
+	if err := u.topics.Barrier(ctx, q.Shard); err != nil {
+		return err
+	}
+	saved, _, err := checkpoint.Load(u.docs, q.Shard, q.ID)
+	// The query may be paused because it crashes the node, so an interrupted save is not begun again.
+	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
+		attempt == 1 && strings.HasSuffix(saved.Owner, saveOwner) {
+		return err
+	}
+	// A new job would make the record of this failure invalid, and the next resume needs it.
+	if failed, err := failure.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
+		return err
+	}
+	p, err := u.catalogue.Compile(ctx, q)
+	if err != nil {
+		return err
+	}
+	return u.saveDeferred(ctx, q, u.jobConfig(q, p, attempt), saved.Deferred.Origin)
+}

@@ -1,0 +1,53 @@
+// Package failure reads the document that tells all nodes why a query has failed. Package runner writes it.
+package failure
+
+import (
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+)
+
+// Record is the document "failed/{id}" in the shard of the query. It tells the other nodes
+// why the query has failed. It is only valid for one generation, so it need not be deleted when
+// the query starts again.
+type Record struct {
+	Generation uint64 `json:"generation"`
+	Error      string `json:"error"` // at most maxFailureBytes
+	// Deleted means that source records were deleted before the query read them. When it is resumed, it continues
+	// without them.
+	Deleted bool   `json:"deleted,omitempty"`
+	Resumes uint64 `json:"resumes,omitempty"` // catalogue.Entry.Resumes when it failed
+}
+
+func Key(id string) string { return "failed/" + id }
+
+// Load returns how a query has failed at this generation; the zero Record if it has not.
+func Load(docs catalogue.Documents, q *catalogue.Query, generation uint64) (Record, error) {
+	doc, err := docs.Doc(q.Shard, Key(q.ID))
+	if err != nil || doc.Version == 0 {
+		return Record{}, err
+	}
+	f, err := bus.DecodeDoc[Record](doc)
+	if err != nil || f.Generation < generation {
+		return Record{}, err
+	}
+	return f, nil
+}
+
+// Reason returns the error of a query that is known to have failed, and otherwise "". q may be nil.
+func Reason(docs catalogue.Documents, q *catalogue.Query) string {
+	if q == nil {
+		return ""
+	}
+	saved, _, err := checkpoint.Load(docs, q.Shard, q.ID)
+	if err != nil {
+		return ""
+	}
+	if failed, _ := Load(docs, q, saved.Generation); failed.Resumes == q.Resumes {
+		return failed.Error
+	}
+	return ""
+}
+
+// Exists reports whether a query is known to have failed. q may be nil.
+func Exists(docs catalogue.Documents, q *catalogue.Query) bool { return Reason(docs, q) != "" }

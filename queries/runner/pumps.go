@@ -1,0 +1,139 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/results/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// startSinks starts a goroutine for each target that the versions of a query write to. The goroutine first copies the
+// rows of the earlier versions, so that the target receives the rows in order.
+func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
+	type place struct{ log, target, address string }
+	r.earlier = q.Earlier
+	var order []place
+	sinks := map[place][]catalogue.Sink{}
+	for _, v := range q.WithEarlier() {
+		for _, to := range v.Sinks {
+			at := place{log: string(to.Log), target: to.String(), address: to.Address}
+			if sinks[at] == nil {
+				order = append(order, at)
+			}
+			sinks[at] = append(sinks[at], catalogue.Sink{Version: v, To: to})
+		}
+	}
+	for _, at := range order {
+		r.Go(func(context.Context) { // continues after the job has ended
+			if !r.awaitAdmission() {
+				return
+			}
+			for _, s := range sinks[at] {
+				u.pump(r, s)
+			}
+		})
+	}
+}
+
+// pump copies rows to a sink until the query is stopped or, for an earlier version, all rows have been written. A
+// permanent error makes the query fail, unless it concerns an earlier version.
+func (u *Runner) pump(r *Run, s catalogue.Sink) {
+	v, to := s.Version, s.To
+	end, ok := u.endOf(r, s)
+	if !ok || end == 0 {
+		return
+	}
+	config := sink.Config{
+		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
+		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
+		Spaces: u.config.Spaces, Driver: u.config.Driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
+		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
+		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
+		Healthy: func() { r.monitor.SinkWorks(to) },
+		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
+	}
+	u.addSweep(&config, r, v)
+	if to.Log == output.Results {
+		config.Rounds, config.Tables = rounds{u.docs, v}, tablesOf(v)
+		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v)
+	}
+	for _, s := range v.Parsed.Topics() {
+		config.Sources = append(config.Sources, s.Topic)
+		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil { // a sink may need its partitions
+			_ = u.AwaitWriters(r.Context(), spec.Pinned{*s.Writer}) // the job reports a writer that is gone
+		}
+	}
+	r.monitor.SinkWaits(to, nil)
+	defer r.monitor.SinkWorks(to)
+	err := u.node.Retry(r.Context(), supervisor.Attempts{
+		Name: fmt.Sprintf("sink %s of query %q", to, v.Name),
+		Try: func() (progressed bool, err error) {
+			p := sink.New(config)
+			err = p.Run(r.Context())
+			return p.Progressed(), err
+		},
+		// A conflict is worth another attempt: another pump has written the progress, or the object to create exists by
+		// now.
+		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
+		Failed: func(err error, backoff time.Duration) time.Duration {
+			if isTrouble(err, backoff) {
+				u.node.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
+				r.monitor.SinkWaits(to, err)
+			}
+			return max(backoff, config.Patience.Wait)
+		},
+	})
+	if err == nil || r.Context().Err() != nil {
+		return
+	}
+	u.node.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
+	if v.Role != catalogue.Replaced {
+		r.end(StateFailed, err) // even if the job is completed
+		u.recordFailure(r, err)
+		r.Stop()
+	}
+}
+
+// rounds implements sink.Rounds with the checkpoint of a version.
+type rounds struct {
+	docs    catalogue.Documents
+	version *catalogue.Query
+}
+
+func (r rounds) Whole() (*log.Offset, error) {
+	return checkpoint.LoadSourceWhole(r.docs, r.version.Shard, r.version.ID)
+}
+
+func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
+
+// endOf waits until the end of an earlier version's log is known. The log of the current version has none. ok is false
+// if the query is stopped first.
+func (u *Runner) endOf(r *Run, s catalogue.Sink) (end log.Offset, ok bool) {
+	if s.Version.Role != catalogue.Replaced {
+		return math.MaxInt64, true
+	}
+	for {
+		changed := u.docs.DocsChanged(s.Version.Shard)
+		saved, _, err := checkpoint.Load(u.docs, s.Version.Shard, s.Version.ID)
+		if err != nil {
+			u.node.Logger.Debug("queries: the checkpoint of a replaced version could not be read", "query", r.query.Name, "err", err)
+		} else if saved.Ends != nil {
+			return saved.Ends[s.To.Log], true
+		}
+		select {
+		case <-changed:
+		case <-r.Context().Done():
+			return 0, false
+		}
+	}
+}

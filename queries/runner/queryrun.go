@@ -1,0 +1,140 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/supervisor"
+	"leat/queries/engine/turns"
+	"leat/queries/monitor"
+)
+
+// The states of a query.
+const (
+	StateRunning   = "running"
+	StatePaused    = "paused"
+	StateCompleted = "completed"
+	StateFailed    = "failed"
+)
+
+// Run is the run of a query in this process.
+type Run struct {
+	*supervisor.Group
+	query    *catalogue.Query
+	current  atomic.Bool   // set when the version becomes the current one and its sinks are started
+	found    atomic.Uint64 // generation of the query before a job of this run claims it
+	admitted chan struct{} // closed when its job and its sinks may start
+	blamed   chan struct{} // signals that the catalogue counts crashes for it
+	ended    chan struct{} // closed when the query has completed or failed
+	read     chan struct{} // closed by markRead, once another query reads this one
+	markRead func()
+	monitor  *monitor.Monitor
+	ticket   *turns.Ticket
+	// earlier has the versions whose remaining rows its sinks write. Only the goroutine of the supervisor uses it.
+	earlier []*catalogue.Query
+
+	mu      sync.Mutex
+	state   string
+	err     error // the error with which it has failed
+	waiters map[log.Offset]chan struct{}
+}
+
+func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *Run {
+	read := make(chan struct{})
+	return &Run{
+		read: read, markRead: sync.OnceFunc(func() { close(read) }),
+		Group: g, query: q, ended: make(chan struct{}), state: StateRunning,
+		admitted: make(chan struct{}), blamed: make(chan struct{}, 1),
+		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(monitor.SubjectOf(q), clock),
+	}
+}
+
+// hasMoved reports whether one of the earlier versions is no longer in the shard in which the sinks look for it. now
+// has them as the catalogue does.
+func (r *Run) hasMoved(now []*catalogue.Query) bool {
+	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
+		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
+	})
+}
+
+// hasOldNames reports whether the query, or one that it reads, has been renamed since the run began.
+func (r *Run) hasOldNames(now *catalogue.Query) bool {
+	return r.query.Name != now.Name || !slices.Equal(r.query.Reads.Names(), now.Reads.Names())
+}
+
+// awaitAdmission waits until the crashGuard lets the run start. It returns false if the run is stopped first.
+func (r *Run) awaitAdmission() bool {
+	select {
+	case <-r.admitted:
+		return true
+	case <-r.Context().Done():
+		return false
+	}
+}
+
+// end records that the query has completed or failed. The first failure is final.
+func (r *Run) end(state string, err error) {
+	r.monitor.JobEnded()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch r.state {
+	case StateFailed:
+		return
+	case StateRunning:
+		close(r.ended)
+	}
+	r.state, r.err = state, err
+}
+
+// State returns one of the states of a query, and the error if the run has failed.
+func (r *Run) State() (state string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state, r.err
+}
+
+// Notify returns a channel that is closed when grown is, or when the run ends. All callers with
+// the same next share a channel and a goroutine.
+func (r *Run) Notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ch := r.waiters[next]; ch != nil {
+		return ch
+	}
+	ch := make(chan struct{})
+	started := r.Go(func(context.Context) {
+		select {
+		case <-grown:
+		case <-r.ended:
+		case <-r.Context().Done():
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.waiters, next)
+		close(ch)
+	})
+	if started {
+		r.waiters[next] = ch
+	} else {
+		close(ch)
+	}
+	return ch
+}
+
+// Runs is a read-only view of the runs on this node.
+type Runs interface {
+	// Find returns the run of the version with the given ID, or nil if that version does not run on this node.
+	Find(id string) *Run
+	Len() int
+}
+
+// Monitor returns the monitor of the run's job and sinks.
+func (r *Run) Monitor() *monitor.Monitor { return r.monitor }
+
+// Query returns the version as it was when the run started.
+func (r *Run) Query() *catalogue.Query { return r.query }

@@ -1,0 +1,136 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/runner/failure"
+	"leat/queries/spec"
+)
+
+// ReplayGuard tells retention and compaction which records queries need for computing a deferred state again, see
+// deferred.go. It is safe for concurrent use.
+type ReplayGuard struct {
+	clock     engine.Clock
+	topics    engine.Topics
+	docs      catalogue.Documents
+	catalogue *catalogue.Catalogue
+	began     time.Time // when this node started
+}
+
+// NewReplayGuard returns the guard of a node that starts now.
+func NewReplayGuard(
+	clock engine.Clock, topics engine.Topics, docs catalogue.Documents, queries *catalogue.Catalogue,
+) *ReplayGuard {
+	return &ReplayGuard{clock: clock, topics: topics, docs: docs, catalogue: queries, began: clock.Now()}
+}
+
+// maxCommitGap is more than the time between two commits of a query that is working through a backlog.
+const maxCommitGap = 3 * time.Second
+
+// Replayed returns the records of some topics that queries would have to read again if they crashed now.
+//
+// A query that is not committing cannot save its state when it finds later records deleted. So its ranges do not end
+// at its checkpoint, but include all later records. If the checkpoint cannot be read, they include all records.
+func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
+	all, _ := g.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
+	var readers []*catalogue.Query
+	for _, q := range all {
+		for _, v := range q.Jobs() {
+			if v.Parsed != nil && slices.ContainsFunc(v.Parsed.Topics(), isWanted) {
+				readers = append(readers, v)
+			}
+		}
+	}
+	if readers == nil {
+		return nil
+	}
+	_ = g.topics.Barrier(ctx, bus.MetaShard) // if it fails, an older checkpoint is better than none
+	ranges := map[bus.TopicPartition][]bus.OffsetRange{}
+	for _, v := range readers {
+		saved, _, err := checkpoint.Load(g.docs, v.Shard, v.ID)
+		if err != nil {
+			g.addPossibleReplays(ctx, ranges, v)
+			continue
+		}
+		commits := saved.Deferred != nil && g.isCommitting(v, &saved)
+		for at, records := range replaysOf(g.topics, v, &saved) {
+			if !commits {
+				records.To = math.MaxInt64
+			}
+			ranges[at] = append(ranges[at], records)
+		}
+	}
+	return ranges
+}
+
+// replaysOf returns the records that a version needs to compute its deferred state. A partition occurs once for each
+// source that reads it.
+func replaysOf(
+	topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
+) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
+	return func(yield func(bus.TopicPartition, bus.OffsetRange) bool) {
+		if saved.Completed || saved.Deferred == nil {
+			return
+		}
+		for i, source := range v.Parsed.Topics() {
+			if topic, ok := topics.Topic(source.Topic); !ok || topic.ID != saved.Sources[i].TopicID {
+				continue
+			}
+			for partition, records := range saved.Replayed(i) {
+				if !yield(bus.TopicPartition{Topic: source.Topic, Partition: partition}, records) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// addPossibleReplays adds all records of the sources of a version, unless its plan never defers its state.
+func (g *ReplayGuard) addPossibleReplays(
+	ctx context.Context, ranges map[bus.TopicPartition][]bus.OffsetRange, v *catalogue.Query,
+) {
+	if p, err := g.catalogue.Compile(ctx, v); err == nil && !p.Repeatable() {
+		return
+	}
+	for _, source := range v.Parsed.Topics() {
+		topic, _ := g.topics.Topic(source.Topic) // one that is gone has no partitions
+		for partition := range topic.Partitions {
+			at := bus.TopicPartition{Topic: source.Topic, Partition: partition}
+			ranges[at] = append(ranges[at], bus.OffsetRange{To: math.MaxInt64})
+		}
+	}
+}
+
+// isCommitting reports whether a job of a version has recently written this checkpoint, and is still running as far as
+// this node knows.
+func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
+	at := time.UnixMilli(saved.MeasuredMs)
+	failed, err := failure.Load(g.docs, v, saved.Generation)
+	return err == nil && failed.Error == "" && !v.Paused && at.After(g.began) &&
+		g.clock.Now().Sub(at) <= maxCommitGap
+}
+
+// ReplayWarning returns the warning for a failed or paused version whose state has not been saved; "" if it has been.
+func ReplayWarning(topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint) string {
+	var names []string
+	for at := range replaysOf(topics, v, saved) {
+		names = append(names, at.Topic)
+	}
+	if names == nil {
+		return ""
+	}
+	slices.Sort(names)
+	return fmt.Sprintf("the query has not saved its state, and needs its last records to compute it again; no records "+
+		"of %s from there on are deleted or compacted until the query has continued, or is restarted or deleted",
+		spec.QuotedList(slices.Compact(names)))
+}

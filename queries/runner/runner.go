@@ -1,0 +1,311 @@
+// Package runner runs the queries whose shard this node leads. It starts and stops their jobs and sinks as the
+// catalogue changes, retries them after errors, and pauses a query that keeps crashing the node.
+package runner
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/memory"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/activity"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/engine/turns"
+	"leat/queries/mirrors"
+	"leat/queries/moments"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/results/writers"
+	"leat/queries/runner/failure"
+	"leat/queries/sink"
+)
+
+// Config has what a Runner needs. The fields without a comment are explained in queries.Config.
+type Config struct {
+	Node       supervisor.Node
+	Topics     engine.Topics
+	Docs       catalogue.Documents
+	Catalogue  *catalogue.Catalogue
+	Spaces     sink.Namespaces
+	Nodes      Nodes
+	Version    feature.Source
+	Owner      string
+	Results    bus.Retention
+	Options    engine.Options
+	Crashes    CrashLog
+	Memory     *memory.Budget
+	StateBytes int64
+	CommitRate int
+	HoldCopy   func(id string) engine.Copy
+
+	Budget  *engine.Budget // limits the state of all jobs together; nil for no limit
+	Writers *writers.Index
+	Moments *moments.Finder
+	Mirrors *mirrors.Reader // nil if there are no Kafka sources
+	// AwaitSource is source.Manager.Await. It is called only for mirrors.
+	AwaitSource func(ctx context.Context, name string, topics []bus.Topic) error
+	// Values returns the namespaces for lookups, whose reads stop waiting when ctx ends. Its result may be nil.
+	Values func(ctx context.Context) engine.Values
+	// Driver returns the driver that writes to a target.
+	Driver func(to *sink.Target) sink.Driver
+	// Sample previews a spec, and returns its rows.
+	Sample func(ctx context.Context, spec []byte) ([]json.RawMessage, error)
+	// ViewGrows is view.Views.Grows.
+	ViewGrows func(id string) bool
+}
+
+// Runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it. It
+// alone starts and stops runs. Others may look one up with Find.
+type Runner struct {
+	*waker
+	config    Config
+	node      supervisor.Node
+	topics    engine.Topics
+	docs      catalogue.Documents
+	catalogue *catalogue.Catalogue
+
+	buffers buffers
+	turns   *turns.Allowance
+	guard   *crashGuard
+	runs    *supervisor.Supervisor[*Run]
+	saves   *supervisor.Supervisor[struct{}] // see saveTask
+	// tablesChanged is the channel of TablesChanged.
+	tablesChanged chan struct{}
+}
+
+// New returns a Runner. Nothing runs before Run is called.
+func New(c Config) *Runner {
+	runs := supervisor.New[*Run](c.Node)
+	return &Runner{
+		waker:  &waker{findRun: runs.Find, nodes: c.Nodes, clock: c.Node.Clock, catalogue: c.Catalogue},
+		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
+		buffers: newBuffers(&c), turns: turns.NewAllowance(c.CommitRate), guard: newCrashGuard(&c),
+		runs: runs, saves: supervisor.New[struct{}](c.Node), tablesChanged: make(chan struct{}, 1),
+	}
+}
+
+// Run calls reconcile whenever the catalogue or a leader changes, until ctx ends. reconcile has to call Apply. All runs
+// have ended when Run returns.
+func (u *Runner) Run(ctx context.Context, reconcile func(context.Context) error) {
+	background := supervisor.NewGroup(ctx)
+	defer background.Close()
+	background.Go(u.guard.countCrash)
+	defer u.saves.Apply(ctx, nil)
+	u.runs.Run(ctx, u.catalogue.Changed, "queries: the catalogue could not be followed", reconcile)
+}
+
+// Find implements Runs.
+func (u *Runner) Find(id string) *Run { return u.runs.Find(id) }
+
+// Len implements Runs.
+func (u *Runner) Len() int { return u.runs.Len() }
+
+// TablesChanged returns a channel that receives a value when a job has found that its source tables have changed.
+func (u *Runner) TablesChanged() <-chan struct{} { return u.tablesChanged }
+
+// Apply starts and stops jobs so that each query in a list has one, if this node leads its shard.
+func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
+	var tasks []supervisor.Task[*Run]
+	var saves []supervisor.Task[struct{}]
+	for _, q := range list {
+		for _, v := range q.Jobs() {
+			if q.Paused {
+				saves = append(saves, u.saveTask(v))
+			} else {
+				tasks = append(tasks, u.task(v))
+			}
+		}
+	}
+	// A version has a run or a save, never both. So saves end before runs start, and start after runs have ended.
+	hasRun := func(t supervisor.Task[struct{}]) bool { return u.runs.Find(t.ID) != nil }
+	u.saves.Apply(ctx, slices.DeleteFunc(slices.Clone(saves), hasRun))
+	u.runs.Apply(ctx, tasks)
+	u.saves.Apply(ctx, saves)
+}
+
+// task describes the run of a version. A resume or an edit increments Resumes, so the run is then started again.
+func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
+	return supervisor.Task[*Run]{
+		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
+		Start: func(g *supervisor.Group) *Run {
+			r := newQueryRun(g, q, u.node.Clock)
+			r.ticket = u.turns.NewTicket()
+			u.update(r, q)
+			r.Go(func(context.Context) { u.guard.watch(r) })
+			r.Go(func(context.Context) { u.supervise(r) })
+			r.Go(func(context.Context) { u.publish(r) })
+			return r
+		},
+		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.hasOldNames(q) },
+		Update:   func(r *Run) { u.update(r, q) },
+		Stopped:  u.guard.unlist,
+	}
+}
+
+// update tells a run what the catalogue says about its version now. The sinks start once it is the current version.
+func (u *Runner) update(r *Run, q *catalogue.Query) {
+	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
+		u.startSinks(r, q)
+	}
+	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // after an error, the next change tries again
+		r.markRead()
+	}
+	if q.Crashes != nil && q.Crashes.ID == q.ID {
+		select {
+		case r.blamed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// publishEvery is how often the report of a run is compared with its document.
+const publishEvery = 2 * time.Second
+
+// publish shares the report of a run with the other nodes until the run is stopped. Meanwhile, a query with an urgent
+// sink counts as watched.
+func (u *Runner) publish(r *Run) {
+	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
+	node := u.node
+	node.Logger = node.Logger.With("query", r.query.Name)
+	node.Repeat(r.Context(), publishEvery, slog.LevelDebug, "queries: a report could not be stored", func() error {
+		if slices.ContainsFunc(r.query.Sinks, func(s sink.Sink) bool { return s.Urgent }) {
+			u.Watch(r.Context(), r.query)
+		}
+		r.monitor.CheckRecords(r.Context())
+		r.monitor.WarnOfView(u.viewWarning(r.query))
+		return p.Publish(r.Context(), r.monitor.Report(), r.found.Load())
+	})
+}
+
+// supervise runs jobs of a query until it is completed, has failed permanently or is stopped.
+func (u *Runner) supervise(r *Run) {
+	if !r.awaitAdmission() {
+		return
+	}
+	attempt := 0
+	err := u.node.Retry(r.Context(), supervisor.Attempts{
+		Name: fmt.Sprintf("query %q", r.query.Name),
+		Try: func() (progressed bool, err error) {
+			began := u.node.Clock.Now()
+			attempt++
+			err = u.unlessOutdated(r, u.runJob(r, attempt))
+			return u.node.Clock.Now().Sub(began) > time.Minute, err
+		},
+		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.overtaken(err) },
+		Failed: func(err error, backoff time.Duration) time.Duration {
+			if errors.Is(err, engine.ErrTablesChanged) { // the job has waited until the change was undone
+				return 0
+			}
+			if isTrouble(err, backoff) {
+				u.node.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
+				r.monitor.JobFailed(err)
+			}
+			return backoff
+		},
+	})
+	if err != nil && r.Context().Err() == nil {
+		// This comes first, so that a query that is seen to have failed has saved its state.
+		u.saveAfterFailure(r.Context(), r.query, attempt)
+	}
+	switch {
+	case r.Context().Err() != nil:
+	case err == nil:
+		r.end(StateCompleted, nil)
+	default:
+		u.node.Logger.Error("queries: a query has failed", "query", r.query.Name, "err", err)
+		r.end(StateFailed, err)
+		u.recordFailure(r, err)
+	}
+}
+
+// isTrouble reports whether a retried error is logged and shown in the status. Errors are expected while the
+// query moves to another shard, so those are only reported once the backoff has reached its maximum.
+func isTrouble(err error, delay time.Duration) bool {
+	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
+}
+
+// overtaken reports whether another node has claimed a query that should run here. This node claims it again, unless
+// the other node is now responsible; then the query is stopped here.
+func (u *Runner) overtaken(err error) bool {
+	return u.node.Leaders != nil && bus.IsFenced(err)
+}
+
+func (u *Runner) runJob(r *Run, attempt int) error {
+	saved, _, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
+	if err != nil || saved.Completed {
+		return err // the run had already ended before this process started; its source topic may have been deleted
+	}
+	r.found.Store(saved.Generation)
+	failed, err := failure.Load(u.docs, r.query, saved.Generation)
+	if err != nil {
+		return err
+	}
+	p, err := u.catalogue.Compile(r.Context(), r.query)
+	if err != nil {
+		return err
+	}
+	r.monitor.Warn(u.catalogue.Warnings04(r.Context(), p))
+	if saved.Generation == 0 {
+		if err := u.awaitMirrors(r, p); err != nil {
+			return err
+		}
+	}
+	topics, writers, err := u.openSources(r, p, saved.Generation == 0)
+	if err != nil {
+		return err
+	}
+	r.monitor.WatchRecords(u.topics, p)
+	config := u.jobConfig(r.query, p, attempt)
+	config.Topics, config.Writers, config.Values = topics, writers, u.config.Values(r.Context())
+	config.Turns = r.ticket
+	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes
+	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
+	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) { // the query has been edited
+		if err := u.saveDeferred(r.Context(), r.query, config, saved.Deferred.Origin); err != nil {
+			return err
+		}
+	}
+	return engine.NewJob(config).Run(r.Context())
+}
+
+// jobConfig returns the part of the configuration of a job that does not depend on a run.
+func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
+	c := engine.Config{
+		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
+		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
+		Options: u.config.Options, Version: u.config.Version, Mirrors: u.config.Mirrors,
+		Budget: u.config.Budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.config.Moments,
+	}
+	if u.config.HoldCopy != nil {
+		c.HoldCopy = func() engine.Copy { return u.config.HoldCopy(q.ID) }
+	}
+	return c
+}
+
+// reporter returns engine.Config.Report for a job of a run.
+func (u *Runner) reporter(r *Run) func(activity.Activity) {
+	change := ""
+	return func(a activity.Activity) {
+		r.monitor.JobIs(a)
+		if a.Cut.Change == change {
+			return
+		}
+		change = a.Cut.Change
+		select {
+		case u.tablesChanged <- struct{}{}:
+		default:
+		}
+	}
+}

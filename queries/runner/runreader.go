@@ -1,0 +1,201 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
+	"leat/queries/results/writers"
+	"leat/queries/runner/failure"
+	"leat/queries/source"
+	"leat/queries/spec"
+)
+
+// AwaitWriters returns when some queries have started, so that their logs exist.
+func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
+	for i := range reads {
+		started := func(*catalogue.Query, *checkpoint.Checkpoint) (bool, error) { return true, nil }
+		if err := u.awaitWriter(ctx, &reads[i], started); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitCaughtUp returns when the queries that a version reads have caught up, each with what the ones before it have
+// written by then. A query that has caught up once and is now paused or has failed does not keep its readers from
+// starting.
+func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, done map[string]bool) error {
+	for i := range v.Reads {
+		w := &v.Reads[i]
+		if done[w.ID] {
+			continue
+		}
+		done[w.ID] = true
+		var backlog [][]log.Offset
+		r.monitor.AwaitsWriter(w.Name)
+		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
+			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
+				return false, nil // it has adopted other columns, which its results do not have yet
+			}
+			if saved.Completed || q.Parsed == nil || q.Paused || failure.Exists(u.docs, q) {
+				return saved.CatchUp == nil, nil
+			}
+			if backlog == nil {
+				if err = u.awaitCaughtUp(ctx, r, q, done); err == nil {
+					backlog, err = u.backlogOf(ctx, q)
+				}
+				r.monitor.AwaitsWriter(w.Name)
+			}
+			// A query over a source may be held at an older cut, and its readers can begin with that.
+			return saved.CatchUp == nil && (saved.FollowsSource() || saved.HasRead(backlog)), err
+		})
+		r.monitor.AwaitsWriter("")
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// backlogOf returns how far a query has to read its inputs to have all that they have acknowledged.
+func (u *Runner) backlogOf(ctx context.Context, q *catalogue.Query) ([][]log.Offset, error) {
+	inputs := q.Parsed.Topics()
+	for _, input := range inputs {
+		if err := u.topics.Barrier(ctx, q.Shard, input.Topic); err != nil {
+			return nil, err
+		}
+	}
+	return u.config.Moments.Backlog(inputs)
+}
+
+// awaitWriter waits until a query has a checkpoint that is ready.
+func (u *Runner) awaitWriter(
+	ctx context.Context, w *spec.Writer, ready func(*catalogue.Query, *checkpoint.Checkpoint) (bool, error),
+) error {
+	for {
+		changed := u.catalogue.Changed()
+		q, err := u.catalogue.Find(w.Name)
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return err
+		}
+		if err != nil || q.ID != w.ID {
+			return errOutdated(w.Name)
+		}
+		written := u.docs.DocsChanged(q.Shard)
+		saved, version, err := checkpoint.Load(u.docs, q.Shard, q.ID)
+		if err != nil {
+			return err
+		}
+		if version > 0 {
+			if ok, err := ready(q, &saved); ok || err != nil {
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-changed:
+		case <-written:
+		case <-u.node.Clock.After(time.Second): // this node may have no replica of the shard
+		}
+	}
+}
+
+func errOutdated(writer string) error {
+	return fault.New(fault.Unavailable, "not_ready", "query %q has just been rebuilt or restarted", writer)
+}
+
+// openSources waits until the job of a run can read the queries among its sources, and returns its topics and writers.
+// A query over tables also waits for them to catch up, because it must not write rows that follow from half a table. So
+// does a rebuild, which must not replace the current version before it has all rows.
+func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, engine.Writers, error) {
+	ctx := r.Context()
+	if p.Tables || starts && r.query.Role == catalogue.Building {
+		if err := u.awaitCaughtUp(ctx, r, r.query, map[string]bool{}); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := u.AwaitWriters(ctx, r.query.Reads); err != nil {
+		return nil, nil, err
+	}
+	topics, found, err := u.config.Writers.Open(ctx, p, starts)
+	if err != nil {
+		return nil, nil, err
+	}
+	return topics, jobWriters{found}, nil
+}
+
+// jobWriters implements engine.Writers.
+type jobWriters struct{ *writers.OfJob }
+
+// Writer implements engine.Writers.
+func (w jobWriters) Writer(ctx context.Context, source int) (engine.Writer, error) {
+	return w.OfJob.Writer(ctx, source)
+}
+
+// unlessOutdated returns the error of a job. If its query has been deleted, or one that it reads has been rebuilt or
+// restarted, the error is only a consequence of that, and the job has not failed.
+func (u *Runner) unlessOutdated(r *Run, err error) error {
+	if err == nil {
+		return nil
+	}
+	_, missing := u.catalogue.Find(r.query.Name)
+	if writer, _ := u.catalogue.Outdated(r.query); writer == "" && fault.KindOf(missing) != fault.NotFound {
+		return err
+	}
+	r.monitor.JobEnded()
+	<-r.Context().Done() // its sinks go on until the rebuild replaces it
+	return context.Cause(r.Context())
+}
+
+// tablesOf returns a text that identifies the keys and columns of the tables that a version reads at cuts, directly or
+// through other queries. It is empty if there are none.
+func tablesOf(v *catalogue.Query) string {
+	var shapes []any
+	for _, s := range v.Parsed.Topics() {
+		if s.Table != nil && s.Described != nil {
+			shapes = append(shapes, s.Described.Key, s.Described.Row.Stored())
+		} else if s.Table != nil && s.Writer != nil && s.Writer.Sources != nil {
+			shapes = append(shapes, s.Writer.Key, s.Writer.Row.Stored())
+		}
+	}
+	if shapes == nil {
+		return ""
+	}
+	hash := fnv.New64a()
+	hash.Write(bus.EncodeDoc(shapes))
+	return fmt.Sprintf("%016x", hash.Sum64())
+}
+
+// awaitMirrors precedes the first checkpoint of a query. It waits until the mirrors in which the query has to find a
+// start or an end have all records of their brokers.
+func (u *Runner) awaitMirrors(r *Run, p *plan.Plan) error {
+	defer r.monitor.AwaitsMirror(bus.Topic{})
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		topic, _ := u.topics.Topic(s.Topic)
+		needsEnd := s.UntilEnd || s.Start.Kind == spec.StartLatest || s.Start.Kind == spec.StartTimestamp
+		if !topic.Mirrored || !needsEnd {
+			continue
+		}
+		r.monitor.AwaitsMirror(topic)
+		err := u.config.AwaitSource(r.Context(), topic.Source(), []bus.Topic{topic})
+		if why, ok := errors.AsType[source.NotCurrentError](err); ok {
+			return fault.New(fault.Unavailable, "not_ready", "the query waits for the end of topic %q in Kafka, but %s",
+				topic.Name, why)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package runner
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/results/output"
+	"leat/queries/results/sweep"
+	"leat/queries/sink"
+)
+
+// addSweep prepares the sink of a version for sweeps, if the view of the version defines the keys of that sink.
+func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
+	if config.Sink.Log != output.Results || !v.Sweeps() {
+		return
+	}
+	config.Owner = v.KeyOwner()
+	if v.Role == catalogue.Current {
+		config.Sweeper = &sweep.Sweeper{
+			Node: u.node, Catalogue: u.catalogue, Topics: u.topics, Docs: u.docs, Query: r.query,
+			Settled: r.monitor.Settled, Mirrors: u.config.Mirrors,
+			HighestBefore: func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error) {
+				return engine.HighestBefore(ctx, u.topics, u.config.Values(r.Context()), p, partition, from)
+			},
+		}
+	}
+}
+
+// awaitsSweep reports whether the sink of the current version will delete the keys that only an earlier one has.
+func (u *Runner) awaitsSweep(earlier *catalogue.Query) bool {
+	q, err := u.catalogue.Find(earlier.Name)
+	return err == nil && q.AwaitsSweep(earlier.ID)
+}

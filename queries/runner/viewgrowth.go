@@ -1,0 +1,33 @@
+package runner
+
+import (
+	"fmt"
+	"strings"
+
+	"leat/queries/catalogue"
+	"leat/queries/monitor"
+	"leat/queries/results/retention"
+)
+
+// growingView begins the warning about a view that grows with ever new keys.
+const growingView = "the view keeps the last row of every key for ever"
+
+// viewWarning returns the warning for a version whose view keeps growing; "" if it does not, or is bounded.
+func (u *Runner) viewWarning(q *catalogue.Query) string {
+	if q.Parsed == nil || !u.config.ViewGrows(q.ID) {
+		return ""
+	}
+	if keep := retention.Policy(q, u.config.Results); q.Parsed.DropLatest != nil && (keep.TTLMs > 0 || keep.MaxBytes > 0) {
+		return ""
+	}
+	subject, options := monitor.SubjectOf(q), `"results": {"ttl": "1d", "keep_latest": false}`
+	if subject.IsSQL {
+		options = "results.ttl = '1d', results.keep_latest = false"
+	}
+	return fmt.Sprintf("%s, and many keys have had no row for a long time; to delete rows from the view and the results "+
+		"after a day, set %s with %s", growingView, options, subject.Edit())
+}
+
+// IsViewWarning reports whether a warning in a monitor.Report is the one about a growing view. Reports are stored, and
+// their format has only the text.
+func IsViewWarning(warning string) bool { return strings.HasPrefix(warning, growingView) }

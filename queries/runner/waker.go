@@ -1,0 +1,90 @@
+package runner
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"leat/queries/catalogue"
+)
+
+const (
+	// watchSpan is how long a query counts as watched after a call of Watch. Subscribers repeat that call at least
+	// with each of their heartbeats.
+	watchSpan = 30 * time.Second
+	// watchAgain is the time after which Watch tells the job of a query again.
+	watchAgain = 2 * time.Second
+	// wakeTime limits how long a node waits for another one to wake a job. A distant one gets the hint later.
+	wakeTime = 5 * time.Millisecond
+)
+
+// Nodes are the other nodes of a cluster.
+type Nodes interface {
+	// WakeJobAt calls WakeJob on the leader of shard, if that is another node and can be reached.
+	WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration)
+}
+
+// waker tells the job of a query that somebody is waiting for its results, on whichever node it runs. Without that, the
+// job may first wait for its turn, see package turns. It is safe for concurrent use.
+type waker struct {
+	findRun   func(id string) *Run // nil if the version does not run on this node
+	nodes     Nodes                // nil if there are no others
+	clock     interface{ Now() time.Time }
+	catalogue *catalogue.Catalogue
+
+	mu sync.Mutex
+	// told has the IDs of the versions whose jobs have been told since toldSince that they are watched.
+	told      map[string]bool
+	toldSince time.Time
+}
+
+// WakeJob wakes the job of a version if it runs on this node. If watch is not 0, the job instead counts as watched for
+// that long. It is for the calls of other nodes.
+func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
+	r := w.findRun(id)
+	switch {
+	case r == nil:
+	case watch > 0:
+		r.ticket.Watch(w.clock.Now(), watch)
+	default:
+		r.ticket.Wake()
+	}
+	return r != nil
+}
+
+// Wake makes the job of a version process and commit what has arrived.
+func (w *waker) Wake(ctx context.Context, id string, shard uint64) { w.tell(ctx, id, shard, 0) }
+
+func (w *waker) tell(ctx context.Context, id string, shard uint64, watch time.Duration) {
+	if w.WakeJob(id, watch) || w.nodes == nil {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, wakeTime)
+	defer stop()
+	w.nodes.WakeJobAt(ctx, shard, id, watch)
+}
+
+// Watch says that somebody follows the results of a version. That also holds for the queries that it reads.
+func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
+	if !w.isDue(v.ID) {
+		return
+	}
+	w.tell(ctx, v.ID, v.Shard, watchSpan)
+	for i := range v.Reads {
+		if writer, err := w.catalogue.Find(v.Reads[i].Name); err == nil {
+			w.Watch(ctx, writer)
+		}
+	}
+}
+
+// isDue reports whether it is time to tell the job of a version that it is watched, and records that this happens.
+func (w *waker) isDue(id string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if now := w.clock.Now(); w.told == nil || now.Sub(w.toldSince) >= watchAgain {
+		w.told, w.toldSince = map[string]bool{}, now
+	}
+	due := !w.told[id]
+	w.told[id] = true
+	return due
+}

@@ -1,0 +1,150 @@
+// Package shardmove moves queries, with their logs and documents, to another shard.
+package shardmove
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/cleanup"
+	"leat/queries/results/output"
+)
+
+// Mover moves queries to another shard, where its leader runs them. A query runs in the old shard until its logs are
+// fenced there. What it writes after that without appending to a log is lost, and computed again in the new shard.
+type Mover struct {
+	topics    output.Creator
+	catalogue *catalogue.Catalogue
+}
+
+// New returns a Mover.
+func New(topics output.Creator, queries *catalogue.Catalogue) Mover {
+	return Mover{topics: topics, catalogue: queries}
+}
+
+// Logs returns the topics of the logs of each query, also those that do not exist yet. A query whose versions are in
+// several shards has a list for each of these.
+func (m Mover) Logs() (all [][]string) {
+	list, _ := m.catalogue.All() // a query that cannot be decoded stays where it is
+	for _, q := range list {
+		var shards []uint64
+		for _, v := range q.Versions() {
+			if !slices.Contains(shards, v.Shard) {
+				shards, all = append(shards, v.Shard), append(all, movedLogs(q, v.Shard))
+			}
+		}
+	}
+	return all
+}
+
+// movedLogs returns the topics that move together: the logs of all versions of a query that are in a shard.
+func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
+	for _, v := range q.Versions() {
+		if v.Shard != shard {
+			continue
+		}
+		topics = append(append(topics, output.Topics(v.ID)...), output.Keyed.Topic(v.ID))
+		if v.Parsed == nil || v.Parsed.Rows.HasView() {
+			topics = append(topics, output.View.Topic(v.ID))
+		}
+	}
+	return topics
+}
+
+// idsOf returns the IDs of the versions to which logs belong.
+func idsOf(logs []string) (ids []string) {
+	for _, topic := range logs {
+		_, id, _ := strings.Cut(topic, "/")
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// DocumentsOf returns the keys of the documents that are kept in the shard of logs.
+func (Mover) DocumentsOf(logs []string) (keys []string) {
+	for _, id := range idsOf(logs) {
+		keys = append(keys, cleanup.DocumentKeys(id)...)
+	}
+	return keys
+}
+
+// Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue
+// changes meanwhile. Then it changes the catalogue and the topic table in one transaction. If a query is deleted
+// meanwhile, package cleanup finds what the move has created or copied since.
+func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
+	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // never shrinks: a fenced log has to move
+	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		t.Frees, t.Reassign = true, moving
+		gone := idsOf(moving.Topics)
+		list, unreadable := m.catalogue.All()
+		for _, q := range list {
+			e, moved := entryAfterMove(q, gone, to)
+			versions := q.Versions()
+			if at := slices.IndexFunc(versions, func(v *catalogue.Query) bool { return slices.Contains(gone, v.ID) }); at >= 0 {
+				gone, moved = slices.DeleteFunc(gone, q.Has), true
+				if err := m.reassign(ctx, t, q, versions[at].Shard, &e); err != nil {
+					return true, err
+				}
+			}
+			if !moved {
+				continue
+			}
+			if err := catalogue.Put(t, e); err != nil {
+				return true, err
+			}
+		}
+		if len(gone) > 0 && unreadable != nil {
+			return true, unreadable
+		}
+		slices.Sort(moving.Topics)
+		moving.Topics = slices.Compact(moving.Topics)
+		return false, copyLogs(moving.Topics)
+	})
+	if err != nil {
+		return fmt.Errorf("move a query to shard %d: %w", to, err)
+	}
+	return nil
+}
+
+// entryAfterMove returns the entry with another shard for those of the discarded versions that have one of the IDs, and
+// whether there are any. Discarded versions only move if the query was restarted after its move had begun.
+func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
+	e = q.Entry
+	e.Discarded = slices.Clone(e.Discarded)
+	for i := range e.Discarded {
+		if slices.Contains(ids, e.Discarded[i].ID) {
+			e.Discarded[i].Shard, moved = to, true
+		}
+	}
+	return e, moved
+}
+
+// reassign adds the versions of a query that are in a shard to the transaction of a move. It creates the missing logs,
+// because a job in the old shard could otherwise create them there later.
+func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, from uint64, e *catalogue.Entry) error {
+	for _, topic := range movedLogs(q, from) {
+		if err := output.Open(ctx, m.topics, topic, from); err != nil {
+			return err
+		}
+		t.Reassign.Topics = append(t.Reassign.Topics, topic)
+	}
+	move := func(v *catalogue.Version) {
+		if v.Shard == from {
+			v.Shard = t.Reassign.To
+		}
+	}
+	move(&e.Version)
+	e.Earlier = slices.Clone(e.Earlier)
+	for i := range e.Earlier {
+		move(&e.Earlier[i])
+	}
+	if e.Rebuild != nil {
+		e.Rebuild = new(*e.Rebuild)
+		move(e.Rebuild)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package status
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/authz"
+	"leat/queries/monitor"
+)
+
+// Audience is a client whose token is limited to some names. Its methods return copies of statuses, errors and messages
+// without the names of the queries, topics and transactions that the token does not cover. A nil *Audience may see
+// everything.
+//
+// Names are removed from finished messages, because those are cached, stored, and written by other nodes before their
+// reader is known. So a message has to refer to another object as `query "name"`, `view "name"`, `topic "name"` or
+// `transaction "name"`, and an error has to list the queries that it names in the detail "readers".
+type Audience struct {
+	Touched func(query string) (authz.Touched, error)
+	// CoversQuery reports whether the token covers a query that touches these things.
+	CoversQuery func(authz.Touched) bool
+	// CoversName reports whether the token covers a topic or a transactional ID.
+	CoversName func(name string) bool
+}
+
+// Hides reports whether a query exists and the token does not cover it.
+func (a *Audience) Hides(query string) bool {
+	if a == nil {
+		return false
+	}
+	t, err := a.Touched(query)
+	return fault.KindOf(err) != fault.NotFound && (err != nil || !a.CoversQuery(t))
+}
+
+var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?) ("(?:[^"\\]|\\.)*")`)
+
+// command matches the name of a query in a statement or a call that a message advises. Releases up to 0.6 have stored
+// messages with commands.
+var command = regexp.MustCompile(`(MATERIALIZED VIEW |[A-Z] /queries/|leat query [a-z-]+ |WHERE name = ')` +
+	`((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+)(?:\.+[\w-]+)*)`)
+
+// argument matches the name of a topic or a transactional ID in a call of package howto.
+var argument = regexp.MustCompile(`([A-Z] /broker/topics/|/retention \{"topic":"|/abort \{"transactional_id":")([\w.-]+)`)
+
+// Text returns a message with words such as "another query" in place of foreign names.
+func (a *Audience) Text(message string) string {
+	if a == nil {
+		return message
+	}
+	message = command.ReplaceAllStringFunc(message, func(found string) string {
+		parts := command.FindStringSubmatch(found)
+		if a.Hides(strings.ReplaceAll(parts[2], `"`, "")) {
+			return parts[1] + howto.Placeholder
+		}
+		return found
+	})
+	message = argument.ReplaceAllStringFunc(message, func(found string) string {
+		if parts := argument.FindStringSubmatch(found); !a.CoversName(parts[2]) {
+			return parts[1] + howto.Placeholder
+		}
+		return found
+	})
+	return mention.ReplaceAllStringFunc(message, func(found string) string {
+		parts := mention.FindStringSubmatch(found)
+		kind := parts[1]
+		name, err := strconv.Unquote(parts[2])
+		switch {
+		case err != nil:
+		case kind == "transaction" && !a.CoversName(name):
+			return "a transaction"
+		case strings.HasPrefix(kind, "transaction") && !a.CoversName(name):
+			return kind + " (hidden)"
+		case kind == "topic" && bus.ValidTopic(name) && !a.CoversName(name),
+			(kind == "query" || kind == "view") && a.Hides(name):
+			return "another " + kind
+		}
+		return found
+	})
+}
+
+// Texts applies Text to each message.
+func (a *Audience) Texts(messages []string) []string {
+	messages = slices.Clone(messages)
+	for i := range messages {
+		messages[i] = a.Text(messages[i])
+	}
+	return messages
+}
+
+// Wait applies Text to a wait, which may be nil.
+func (a *Audience) Wait(w *monitor.Wait) *monitor.Wait {
+	if w == nil {
+		return nil
+	}
+	shown := *w
+	shown.Message, shown.Advice = a.Text(w.Message), a.Text(w.Advice)
+	return &shown
+}
+
+// Stale applies Text to the cause of a stale result. s may be nil.
+func (a *Audience) Stale(s *monitor.Stale) *monitor.Stale {
+	if s == nil {
+		return nil
+	}
+	shown := *s
+	shown.Wait = *a.Wait(&s.Wait)
+	return &shown
+}
+
+// Status returns the status of a query that the token covers.
+func (a *Audience) Status(s Status) Status {
+	if a == nil {
+		return s
+	}
+	s.Readers = slices.DeleteFunc(slices.Clone(s.Readers), a.Hides)
+	s.Error, s.Warnings, s.Stale = a.Text(s.Error), a.Texts(s.Warnings), a.Stale(s.Stale)
+	s.Waiting, s.Partitions = slices.Clone(s.Waiting), slices.Clone(s.Partitions)
+	for i := range s.Waiting {
+		s.Waiting[i] = *a.Wait(&s.Waiting[i])
+	}
+	for i := range s.Partitions {
+		s.Partitions[i].HeldBy = s.Partitions[i].HeldBy.Shown(a.CoversName)
+	}
+	if s.Rebuild != nil {
+		s.Rebuild = new(a.Status(*s.Rebuild))
+	}
+	return s
+}
+
+// Error replaces an error that names a foreign reader. The whole message is replaced, because it may also quote the
+// spec of that reader.
+func (a *Audience) Error(err error) error {
+	f := fault.As(err)
+	if f == nil {
+		return err
+	}
+	readers, _ := f.Detail["readers"].([]string)
+	shown := slices.DeleteFunc(slices.Clone(readers), a.Hides)
+	if len(shown) == len(readers) {
+		return err
+	}
+	return fault.New(f.Kind, f.Code, "this would break a query that the token does not cover: "+
+		"ask an administrator to change or delete that query first").With("readers", shown)
+}

@@ -1,0 +1,106 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"leat/codecs/formats"
+	"leat/internal/fault"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/results"
+	"leat/queries/results/output"
+)
+
+// Plan returns the plan of a query, with the figures of the last epoch, in the format json, text or
+// mermaid. The format "types" gives the codecs.StoredType of its rows. It may wait for registered schemas.
+func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error) {
+	q, err := sr.catalogue.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	if format == "types" {
+		row, err := sr.catalogue.RowType(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(row.Stored())
+	}
+	p, err := sr.catalogue.Compile(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	sinks, err := sr.sinkStatus(q, nil)
+	if err != nil {
+		return nil, err
+	}
+	figures, err := sr.figures(q, sinks)
+	if err != nil {
+		return nil, err
+	}
+	p = p.Live(figures)
+	switch format {
+	case "json", "":
+		return p.JSON(), nil
+	case "text":
+		return []byte(p.String()), nil
+	case "mermaid":
+		return []byte(p.Mermaid()), nil
+	}
+	return nil, fault.New(fault.Invalid, "invalid_parameter", "format is json, text or mermaid, not %q", format)
+}
+
+// figures returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
+func (sr *Reader) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
+	saved, _, err := sr.LatestCheckpoint(q)
+	if err != nil {
+		return nil, err
+	}
+	list := map[string]plan.Figures{}
+	now := sr.node.Clock.Now()
+	for name, s := range saved.Steps {
+		list[name] = plan.Figures{
+			RowsIn: s.RowsIn, RowsOut: s.RowsOut, Busy: new(saved.BusyAt(now, name)), StateBytes: s.StateBytes,
+			Watermark: s.Watermark,
+		}
+	}
+	for _, to := range q.Sinks {
+		list[plan.SinkStep(to.Log)] = plan.Figures{}
+	}
+	for _, s := range sinks {
+		in := saved.Rows.Out
+		switch s.Log {
+		case output.Late:
+			in = saved.Rows.Late
+		case output.Dead:
+			in = saved.Rows.DeadLettered + saved.Rows.FailedPanes
+		}
+		parts, err := results.PartsOf(sr.docs, q, s.Log)
+		if err != nil {
+			return nil, err
+		}
+		earlier := parts.Last().Base // rows of versions whose steps are not counted
+		list[plan.SinkStep(s.Log)] = plan.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
+	}
+	return list, nil
+}
+
+// InferredMessages returns the Protobuf messages that a version reads without naming them, by topic. It leaves out the
+// first message of a file, and returns nothing if the version does not compile.
+func (sr *Reader) InferredMessages(ctx context.Context, v *catalogue.Query) map[string]string {
+	if !slices.ContainsFunc(v.Formats, func(pin string) bool { return formats.PinnedMessage(pin) != "" }) {
+		return nil
+	}
+	p, err := sr.catalogue.Compile(ctx, v)
+	if err != nil {
+		return nil
+	}
+	messages := map[string]string{}
+	for i := range p.Sources {
+		if name := p.Sources[i].Protobuf().Inferred; name != "" {
+			messages[p.Sources[i].Topic] = name
+		}
+	}
+	return messages
+}

@@ -1,0 +1,44 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"leat/queries/engine/checkpoint"
+)
+
+// JoinStatus counts the rows for which a join of streams has found no partner so far.
+type JoinStatus struct {
+	Step          string `json:"step"` // ID in the plan
+	UnmatchedLeft int64  `json:"unmatched_left"`
+	// UnmatchedRight is absent for semi joins, anti joins and joins with a table.
+	UnmatchedRight *int64 `json:"unmatched_right,omitempty"`
+}
+
+// joinStatus returns the counts of all joins that have any, sorted by step.
+func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
+	for _, step := range slices.Sorted(maps.Keys(saved.Steps)) {
+		rows := saved.Steps[step].Unmatched
+		if len(rows) == 0 {
+			continue
+		}
+		// In the middle of its output, a spilled join may have subtracted a row that it has yet to add.
+		s := JoinStatus{Step: step, UnmatchedLeft: max(0, rows[0])}
+		if len(rows) > 1 {
+			s.UnmatchedRight = new(max(0, rows[1]))
+		}
+		joins = append(joins, s)
+	}
+	return joins
+}
+
+// unmatchedRows returns the sum of all counts.
+func unmatchedRows(joins []JoinStatus) (rows int64) {
+	for _, j := range joins {
+		rows += j.UnmatchedLeft
+		if j.UnmatchedRight != nil {
+			rows += *j.UnmatchedRight
+		}
+	}
+	return rows
+}

@@ -1,0 +1,124 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/dataflow"
+	"leat/internal/readscope"
+	"leat/queries/catalogue"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/plan/sample"
+	"leat/queries/preview"
+	"leat/queries/results"
+	"leat/queries/results/output"
+	"leat/queries/runner"
+)
+
+// WhyNoRows explains to a reader who is at the end of the results why there is no next row. It returns nil if the query
+// has completed with rows, or if its status cannot be read; the reader's other calls report that error.
+func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
+	q, err := sr.catalogue.Find(name)
+	if err != nil {
+		return nil
+	}
+	s, err := sr.StatusOf(q, true)
+	switch held := slices.IndexFunc(s.Waiting, monitor.Wait.HoldsResults); {
+	case err != nil, s.State == runner.StateCompleted && s.Rows.Out > 0:
+		return nil
+	case s.State == runner.StateFailed:
+		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
+	case s.State == runner.StatePaused:
+		return new(monitor.PausedWait(name))
+	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()): // else the records decide on the advice
+		return &s.Waiting[held]
+	}
+	ctx = readscope.WithLocalMetadata(ctx) // an empty view must not wait for a majority
+	compiled, err := sr.planOf(ctx, q)
+	if err != nil {
+		return nil
+	}
+	names := plan.Names{Topics: sr.topics, Records: sr.topics, Writers: sr.config.Writers}
+	p := &monitor.Progress{
+		Subject: monitor.SubjectOf(q), Plan: compiled, Completed: s.State == runner.StateCompleted, Rows: s.Rows,
+		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: sr.node.Clock.Now(),
+		CatchingUp:   s.CatchingUp != nil,
+		Draining:     s.Draining,
+		ShowsOpen:    preview.CanShowOpenWindows(q, s.StateBytes),
+		Transaction:  sr.awaitedTransaction(q, &s).wait(),
+		Remedy:       func() string { return names.WaitRemedy(ctx, compiled) },
+		WriterRemedy: func() string { return sr.writerRemedy(ctx, names, compiled) },
+		Unmatched:    unmatchedRows(s.Joins),
+		FirstFailure: func() string { return sr.firstFailure(q) },
+		Writer: func(writer string) (monitor.Wait, bool) {
+			if w := sr.WhyNoRows(ctx, writer); w != nil {
+				return *w, true
+			}
+			return monitor.Wait{}, false
+		},
+	}
+	if s.Now != nil {
+		p.DueMs = s.Now.DueMs
+	}
+	if s.Rows.Out == 0 {
+		gaps := names.TableGaps(ctx, compiled)
+		if at := slices.IndexFunc(gaps, func(g sample.TableGap) bool { return g.DropsAll }); at >= 0 {
+			p.Gap = &gaps[at]
+		}
+	}
+	return new(monitor.NoRows(p))
+}
+
+// writerRemedy implements monitor.Progress.WriterRemedy.
+func (sr *Reader) writerRemedy(ctx context.Context, names plan.Names, reader *plan.Plan) string {
+	var remedies []string
+	for _, writer := range monitor.WritersByEventTime(ctx, sr.catalogue, reader) {
+		remedies = append(remedies, fmt.Sprintf("in query %q, %s", writer.Name, names.WaitRemedy(ctx, writer)))
+	}
+	return strings.Join(remedies, "; ")
+}
+
+// planOf returns the plan of a query. It is compiled only if the query does not run on this node.
+func (sr *Reader) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
+	if r := sr.config.Runs.Find(q.ID); r != nil {
+		if p := r.Monitor().Plan(); p != nil {
+			return p, nil
+		}
+	}
+	return sr.catalogue.Compile(ctx, q)
+}
+
+// sourcePartitions assigns the partitions of a status, which are in the order of the plan, to their sources.
+func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monitor.Partition) {
+	source := -1
+	for _, p := range all {
+		if p.Partition == 0 {
+			source++
+		}
+		if source >= len(compiled.Sources) {
+			break
+		}
+		part := monitor.Partition{Source: &compiled.Sources[source], Number: p.Partition, Offset: p.Offset, Lag: p.Lag,
+			LagMs: p.LagMs, Watermark: dataflow.MinTime, Idle: p.Idle, Guided: p.guided}
+		part.Transaction = heldInput{topic: p.Topic, Hold: p.HeldBy}.wait()
+		if p.Watermark != nil {
+			part.Watermark = dataflow.Time(*p.Watermark)
+		}
+		list = append(list, part)
+	}
+	return list
+}
+
+// firstFailure returns the reason of the first dead letter of the present spec, or "" if it cannot be read.
+func (sr *Reader) firstFailure(q *catalogue.Query) string {
+	var letter output.Reject
+	dead, err := results.ReadLog(sr.topics, output.Dead.Topic(q.ID), 0, 1)
+	if err != nil || len(dead.Rows) == 0 || json.Unmarshal(dead.Rows[0], &letter) != nil {
+		return ""
+	}
+	return letter.Reason
+}

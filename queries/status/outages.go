@@ -1,0 +1,81 @@
+package status
+
+import (
+	"time"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+)
+
+// Health tells which shards this node cannot serve.
+type Health interface {
+	// Outages never blocks.
+	Outages() map[uint64]bus.Serving
+	// ServingChanged returns a channel that is closed soon after Outages has changed.
+	ServingChanged() <-chan struct{}
+	// Age returns the duration of an outage. Unlike Config.Clock, it is monotonic.
+	Age(since time.Time) time.Duration
+	Locate(topic string, partition int32) (bus.Location, bool)
+}
+
+// Outage is like Stale, but its only causes are shards that this node cannot serve. So it differs between nodes.
+func (ar *ageReader) Outage(name string) *monitor.Stale {
+	if ar.health == nil {
+		return nil
+	}
+	outages := ar.health.Outages()
+	return monitor.StaleByOutage(outages, ar.health.Age, func(shard uint64) bool {
+		q, err := ar.catalogue.Find(name)
+		if err != nil {
+			return false
+		}
+		// A job on another node still gets its input from a shard that only this node has lost.
+		stopsJob := outages[shard].Reason == bus.NoLeader || ar.node.Leads(q.Shard)
+		return q.Shard == shard || stopsJob && ar.readsShard(q, shard, map[string]bool{})
+	})
+}
+
+// OutageChanged returns a channel that is closed when Outage may have changed.
+func (ar *ageReader) OutageChanged() <-chan struct{} {
+	if ar.health == nil {
+		return nil
+	}
+	return ar.health.ServingChanged()
+}
+
+// readsShard reports whether q has an input in shard, directly or through queries whose names are not in visited.
+func (ar *ageReader) readsShard(q *catalogue.Query, shard uint64, visited map[string]bool) bool {
+	if q.Parsed == nil || visited[q.Name] {
+		return false
+	}
+	visited[q.Name] = true
+	for _, in := range plan.SourcesOf(q.Parsed) {
+		topic, _ := ar.topics.Topic(in.Topic)
+		for p := range topic.Partitions {
+			if at, _ := ar.health.Locate(in.Topic, p); at.Shard == shard {
+				return true
+			}
+		}
+		if in.Writer == nil {
+			continue
+		}
+		if writer, err := ar.catalogue.Find(in.Writer.Name); err == nil && ar.readsShard(writer, shard, visited) {
+			return true
+		}
+	}
+	return false
+}
+
+// withOutage combines the results of StaleOf and Outage. The outage is the better explanation, because the other cause
+// comes from data that is out of date.
+func withOutage(stale, outage *monitor.Stale) *monitor.Stale {
+	if outage == nil {
+		return stale
+	}
+	if stale != nil && stale.AgeMs > outage.AgeMs {
+		outage.AsOfMs, outage.AgeMs = stale.AsOfMs, stale.AgeMs
+	}
+	return outage
+}

@@ -1,0 +1,207 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/results/output"
+	"leat/queries/runner"
+	"leat/queries/spec"
+)
+
+// progressReader adds to the status of a query what its checkpoint and the logs say.
+type progressReader struct {
+	topics Topics
+	clock  engine.Clock
+	began  time.Time // when this node started
+	// buffers has values of *[]byte. The age of a record takes a read of its whole frame, and clients poll the status.
+	buffers sync.Pool
+}
+
+// addCheckpoint adds the information from the checkpoint.
+func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *checkpoint.Checkpoint, ages bool) {
+	if saved.Completed && s.State != runner.StateFailed {
+		s.State = runner.StateCompleted
+	}
+	s.Rows, s.StateSize, s.Warnings = saved.Rows, stateSize(saved, s.State == runner.StateRunning), saved.Warnings
+	s.Joins = joinStatus(saved)
+	if n := saved.Rows.AllDead(); n > 0 {
+		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
+			"no row has come out, and %d have failed: the dead letters have the reasons", n))
+	}
+	if now := saved.Now; now != nil && now.Time != dataflow.MinTime {
+		s.Now = &NowStatus{TimeMs: int64(now.Time), DueMs: now.Due}
+	}
+	s.Busy, s.CatchingUp, s.Draining = saved.BusyAt(r.clock.Now()), saved.CatchUp, saved.Draining
+	s.Checkpoint = CheckpointStatus{
+		Epoch: saved.Epoch, Generation: saved.Generation,
+		StateFrom: int64(saved.StateFrom), StateLogBytes: saved.StateLogBytes,
+	}
+	if k := saved.Keyed; k != nil {
+		s.Checkpoint.StateFrom += int64(k.From)
+		s.Checkpoint.StateLogBytes += k.LogBytes
+	}
+	s.Partitions = r.partitions(plan.SourcesOf(q.Parsed), saved, ages)
+	if q.Paused && !saved.Completed {
+		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
+	}
+	if q.Parsed.MayCombineRows() && !saved.Completed {
+		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(q, s.Partitions)...)
+	}
+}
+
+// stateSize returns the figures about the state that a checkpoint has.
+func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
+	s := StateSize{StateBytes: saved.StateBytes, StateMemoryBytes: saved.StateBytes}
+	if k := saved.Keyed; k != nil {
+		s.StateMemoryBytes = max(0, saved.StateBytes-k.Bytes) + k.MemoryBytes
+		s.StateDiskBytes, s.StateMisses, s.StateSpilled = k.EncodedBytes, k.Misses, k.Partial
+	}
+	if running {
+		s.StateWarning = saved.LimitWarning()
+	} else {
+		s.StateMemoryBytes = 0
+	}
+	return s
+}
+
+// isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
+// while it has committed nothing for a long time. It needs no report from the node that should run the query. The time
+// before this node started does not count, because the whole cluster may have been down.
+func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool {
+	limit := monitor.StallReportedAfter.Milliseconds()
+	since := max(saved.MeasuredMs, s.CreatedMs, r.began.UnixMilli())
+	return r.clock.Now().UnixMilli()-since > limit && (saved.Generation == 0 ||
+		slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.LagMs > limit }))
+}
+
+// logBytes returns the size of a log on the disk of this node, with those of earlier versions.
+func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int64) {
+	for _, v := range q.WithEarlier() {
+		if p, err := r.topics.Partition(of.Topic(v.ID), 0); err == nil { // an error means that the log does not exist
+			bytes += p.Bytes
+		}
+	}
+	return bytes
+}
+
+// deleted warns of records that have been deleted while a paused query had yet to read them.
+func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Warnings) {
+	for _, p := range partitions {
+		now, err := r.topics.Partition(p.Topic, p.Partition)
+		lost := now.Deleted(log.Offset(p.Offset))
+		if err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
+			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, have been deleted before the "+
+				"query has read them: when it is resumed, it fails, and after another pause it continues without them",
+				lost, p.Topic, p.Partition))
+		}
+	}
+	return warnings
+}
+
+// ahead warns of watermarks that are more than a day ahead of the log, because rows with correct
+// event times are then late.
+func (r *progressReader) ahead(q *catalogue.Query, partitions []PartitionStatus) (warnings spec.Warnings) {
+	limit := r.clock.Now().UnixMilli() + (24 * time.Hour).Milliseconds()
+	for _, p := range partitions {
+		if p.Watermark != nil && *p.Watermark > limit && len(warnings) < engine.MaxWarnings {
+			warnings = append(warnings, fmt.Sprintf(
+				`the watermark of topic %q, partition %d, is more than a day ahead of the log, at %s: records with `+
+					`earlier event times are late; %s`,
+				p.Topic, p.Partition, spec.InstantText(*p.Watermark), monitor.SubjectOf(q).AheadAdvice(p.Topic)))
+		}
+	}
+	return warnings
+}
+
+// partitions returns the status of all source partitions. A partition holds back the watermark if its own is the
+// lowest. An idle one does so only if no active one is as low, as when its marker waits for a confirmation from Kafka.
+func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, ages bool) []PartitionStatus {
+	list := []PartitionStatus{}
+	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
+	lowest, active := dataflow.MaxTime, dataflow.MaxTime
+	for i := range min(len(sources), len(saved.Sources)) { // they differ if the state does not fit the plan
+		topic := sources[i].Topic
+		described, _ := r.topics.Topic(topic)
+		for number, p := range saved.Sources[i].Partitions {
+			s := PartitionStatus{Topic: topic, Source: described.Source(), Partition: int32(number), Offset: int64(p.Offset)}
+			if w := sources[i].Writer; w != nil {
+				s.Query = w.Name
+			}
+			if s.Lag, s.HeldBy = r.lag(topic, s.Partition, p); ages && s.Lag > 0 {
+				s.LagMs = r.age(topic, s.Partition, p.Offset)
+			}
+			s.guided, s.FollowsLogTime = p.Guided, saved.Sources[i].LogTime
+			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0 && s.HeldBy == nil
+			watermark := p.Watermark(sources[i].WatermarkDelay())
+			w := int64(watermark)
+			if watermark != dataflow.MinTime && !sources[i].Static {
+				s.Watermark = &w
+			}
+			if p.Finished() {
+				watermark = dataflow.MaxTime
+			}
+			lowest = min(lowest, watermark)
+			if !s.Idle {
+				active = min(active, watermark)
+			}
+			watermarks, list = append(watermarks, watermark), append(list, s)
+		}
+	}
+	for i, watermark := range watermarks {
+		list[i].Holds = watermark == lowest && watermark < dataflow.MaxTime && (!list[i].Idle || lowest < active)
+	}
+	return list
+}
+
+// lag returns how many records are left to read; 0 if that is unknown. It counts those that have been deleted, but not
+// aborted ones. held is the transaction that withholds further records, or nil.
+func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgress) (records int64, held *bus.Hold) {
+	now, err := r.topics.Partition(topic, p)
+	if err != nil {
+		return 0, nil
+	}
+	held = now.Hold()
+	if s.Stop != nil && *s.Stop <= now.Next {
+		now.Next, held = *s.Stop, nil
+	}
+	offsets := max(0, int64(now.Next-s.Offset))
+	visible, err := r.topics.Lag(topic, now, s.Offset)
+	if err != nil {
+		return offsets, held
+	}
+	return min(offsets, now.Deleted(s.Offset)+visible), held
+}
+
+// age returns the age of the first record from an offset on; 0 if it is unknown.
+func (r *progressReader) age(topic string, p int32, from log.Offset) (ms int64) {
+	now, err := r.topics.Partition(topic, p)
+	if err != nil {
+		return 0
+	}
+	buf, ok := r.buffers.Get().(*[]byte)
+	if !ok {
+		buf = new([]byte)
+	}
+	defer r.buffers.Put(buf)
+	frames, err := r.topics.Read(topic, p, max(from, now.First), 1, *buf)
+	if err != nil {
+		return 0
+	}
+	*buf = frames.Bytes()
+	cursor := frames.Records(from)
+	if record, ok := cursor.Next(); ok {
+		ms = max(0, r.clock.Now().UnixMilli()-record.TimeMs)
+	}
+	return ms
+}

@@ -1,0 +1,76 @@
+// Package status reports on queries: their state, progress, warnings and history, how stale their results are, and why
+// they have no rows. It changes nothing, and works on every node.
+package status
+
+import (
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors"
+	"leat/queries/results/writers"
+	"leat/queries/runner"
+	"leat/queries/sink"
+	"leat/queries/source"
+	"leat/queries/sql/sqlcatalog"
+)
+
+// Topics is the replicated log. Errors are faults.
+type Topics interface {
+	engine.Topics
+	// Lag returns how many records can be read from offset from up to p.Next.
+	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
+}
+
+// Config has what a Reader needs.
+type Config struct {
+	Node        supervisor.Node
+	Topics      Topics
+	Docs        catalogue.Documents
+	Spaces      sink.Namespaces
+	Catalogue   *catalogue.Catalogue
+	Checkpoints *checkpoint.Cache
+	Tables      *sqlcatalog.Catalog
+	Writers     *writers.Index
+	Runs        runner.Runs
+	Mirrors     *mirrors.Reader // nil if there are no Kafka sources
+	Health      Health          // nil if the node always serves all shards
+	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
+	NodeOf func(shard uint64) string
+	// Readers returns the names of the queries that read the named query.
+	Readers func(name string) ([]string, error)
+	// DescribeCopy describes the local copy of the keyed state of a version. It may be nil.
+	DescribeCopy func(id string) CopyStatus
+	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
+	SourceProgress func(name string) (source.Progress, error)
+}
+
+// Reader makes the status of a query from its documents and logs, and from its run if that is on this node. It is
+// safe for concurrent use.
+type Reader struct {
+	*ageReader // reports stale results
+	*history   // keeps samples of the counters
+
+	config    Config
+	node      supervisor.Node
+	topics    Topics
+	docs      catalogue.Documents
+	catalogue *catalogue.Catalogue
+	progress  progressReader
+}
+
+// NewReader returns the Reader of a node that starts now.
+func NewReader(c Config) *Reader {
+	sr := &Reader{
+		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
+		progress: progressReader{topics: c.Topics, clock: c.Node.Clock, began: c.Node.Clock.Now()},
+	}
+	sr.history = &history{catalogue: c.Catalogue, status: sr.StatusOf, node: c.Node}
+	sr.ageReader = &ageReader{
+		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, sourceProgress: c.SourceProgress,
+		health: c.Health, mirrors: c.Mirrors,
+	}
+	return sr
+}

@@ -1,0 +1,33 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/howto"
+	"leat/queries/catalogue"
+)
+
+// skipWarning describes the rows that a sink has skipped.
+func skipWarning(query string, s *SinkStatus) string {
+	text := fmt.Sprintf("sink %s %s has skipped %d of its rows", s.Kind, s.Name, s.Skipped)
+	if s.LastSkip != nil {
+		text += fmt.Sprintf(", the last at offset %d: %s", s.LastSkip.Offset, s.LastSkip.Reason)
+	}
+	return text + fmt.Sprintf(`; to write them again, correct the query with %s, or correct the target and run %s`,
+		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
+}
+
+// otherTypeAdvice continues skipWarning if the last skipped row may come from a record of another type.
+func otherTypeAdvice(q *catalogue.Query, s *SinkStatus) string {
+	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !strings.HasPrefix(s.LastSkip.Reason, "member ") {
+		return ""
+	}
+	for i, from := range q.Parsed.Topics() {
+		if from.Message == "" && i < len(q.Formats) && q.Formats[i] != codecs.FormatJSON {
+			return fmt.Sprintf(`; if topic %q has records of several types, select one with the option "message"`, from.Topic)
+		}
+	}
+	return ""
+}

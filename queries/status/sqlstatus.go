@@ -1,0 +1,100 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/plan/relation"
+	"leat/queries/runner"
+)
+
+// SQLStatus describes the member "sql" of a query, for clients that cannot read SQL.
+type SQLStatus struct {
+	Columns []SQLColumn `json:"columns"`
+	Topics  []string    `json:"topics,omitempty"`  // that it reads
+	Queries []string    `json:"queries,omitempty"` // that it reads
+	// Window is "fixed" or "session" if the rows are those of windows.
+	Window string `json:"window,omitempty"`
+	Waits  bool   `json:"waits,omitempty"` // rows wait for the watermark
+}
+
+// SQLColumn is a member of the results.
+type SQLColumn struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+	// Role is set if the rows are groups: "group", "window_start", "window_end", "aggregate", or for a single aggregate
+	// the name of its function.
+	Role string `json:"role,omitempty"`
+}
+
+// sqlStatus returns nil for a query without "sql".
+func sqlStatus(q *plan.Query) *SQLStatus {
+	if q.Statement == nil {
+		return nil
+	}
+	s := &SQLStatus{Columns: []SQLColumn{}, Queries: q.Reads.Names()}
+	for _, source := range q.Topics() {
+		if source.Writer == nil && !slices.Contains(s.Topics, source.Topic) {
+			s.Topics = append(s.Topics, source.Topic)
+		}
+	}
+	groups, grouped := relation.Find[relation.Aggregate](q.Rows)
+	for i, c := range q.Statement.Columns {
+		s.Columns = append(s.Columns, SQLColumn{Name: c.Member, Type: c.Type.String()})
+		if grouped != nil {
+			s.Columns[i].Role = roleOf(q.Outputs()[i].Expr, groups)
+		}
+	}
+	if groups.Window.Fixed() {
+		s.Window = "fixed"
+	} else if q.Rows.Windowed {
+		s.Window = "session"
+	}
+	s.Waits = slices.ContainsFunc(q.Tree(), func(n *relation.Node) bool {
+		return n.Windowed || n.Order == relation.ByEventTime && !n.Grouped
+	})
+	return s
+}
+
+// roleOf returns SQLColumn.Role for an expression over groups.
+func roleOf(e relation.Expr, groups relation.Aggregate) string {
+	role, reads := "group", e.Reads()
+	for _, call := range groups.Calls {
+		if call.OfKey {
+			continue
+		}
+		if e.Yields(call.Column) {
+			return strings.TrimPrefix(call.Function.Fn, "numeric_") // the sum of bigint
+		}
+		if slices.Contains(reads, call.ID) {
+			role = "aggregate"
+		}
+	}
+	switch {
+	case e.Yields(groups.Start):
+		return relation.WindowStart
+	case e.Yields(groups.End):
+		return relation.WindowEnd
+	}
+	return role
+}
+
+// addDefinitions adds what the status says about the definitions and the name of the current version of a query.
+func (sr *Reader) addDefinitions(s *Status, q *catalogue.Query) {
+	s.Outdated = sr.config.Tables.Outdated(q)
+	if s.Outdated == "" && s.Rebuild != nil && s.Rebuild.State == runner.StateFailed && q.SQL != nil {
+		s.Outdated = fmt.Sprintf(`view %q is outdated, because its rebuild has failed; "rebuild" in its status has the error`,
+			q.Name)
+	}
+	if topic, exists := sr.topics.Topic(q.Name); exists && !topic.Internal && !sr.config.Tables.IsDeclared(q.Name) {
+		s.NameWarning = q.NameWarning(topic)
+	}
+	for _, text := range []string{s.Outdated, s.NameWarning} {
+		if text != "" {
+			s.Warnings = append(slices.Clip(s.Warnings), text)
+		}
+	}
+}

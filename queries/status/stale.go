@@ -1,0 +1,405 @@
+package status
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/supervisor"
+	"leat/queries/mirrors"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
+	"leat/queries/results/output"
+	"leat/queries/runner"
+	"leat/queries/runner/failure"
+	"leat/queries/source"
+	"leat/queries/source/store"
+	"leat/queries/spec"
+)
+
+// The age of a result follows from replicated data only, so that every node reports the same. A result is as old as the
+// oldest of its inputs:
+//
+//   - An input of which the query has applied everything is as old as the cut of its source, or as the result of the
+//     query that writes it. Checkpoint.WholeMs cannot tell that, because an idle query commits no epochs.
+//   - A table that is being copied or has stopped is as old as the last cut that had it.
+//   - The topic of a Kafka source is as old as the oldest confirmation of its partitions.
+//   - An input with changes that the query has not applied is as old as the first of them.
+//   - A topic in which a transaction has been open for a long time is as old as that transaction.
+//
+// Only queries that read such a topic or the topics of a source, directly or through other queries, have an age.
+
+// age is the age of one result.
+type age struct {
+	follows bool  // the query has an age; if not, the other fields are zero
+	first   bool  // the query has no result yet
+	asOfMs  int64 // see monitor.Stale
+	// cause is zero if the result is fresh. query names the other query that it is about, if it is about one.
+	cause monitor.Wait
+	query string
+	// source is the first of the causes that concern a source as a whole.
+	source monitor.Wait
+	// stalled is monitor.Stale.Stalled. It includes the causes in the queries that this one reads.
+	stalled bool
+}
+
+// reportCause is like addCause, but leaves source and stalled unchanged.
+func (a *age) reportCause(cause monitor.Wait, query string) {
+	if cause.Precedes(a.cause) {
+		a.cause, a.query = cause, query
+	}
+}
+
+func (a *age) addCause(cause monitor.Wait, query string) {
+	a.reportCause(cause, query)
+	if _, ok := cause.AsSourceWait(); ok && cause.Precedes(a.source) {
+		a.source = cause
+	}
+	a.stalled = a.stalled || cause.Stalls()
+}
+
+// stale returns nil unless the query has a result, and that is stale.
+func (a *age) stale(now time.Time) *monitor.Stale {
+	if a.cause.Reason == "" || a.first {
+		return nil
+	}
+	s := &monitor.Stale{
+		AsOfMs: a.asOfMs, AgeMs: max(0, now.UnixMilli()-a.asOfMs), Wait: a.cause, Query: a.query, Stalled: a.stalled,
+	}
+	if a.query != "" {
+		s.Message = `query "` + a.query + `", which it reads, is stale: ` + s.Message
+	}
+	return s
+}
+
+// ageReader tells how old the results of queries are. It is safe for concurrent use.
+type ageReader struct {
+	node           supervisor.Node
+	topics         Topics
+	docs           catalogue.Documents
+	catalogue      *catalogue.Catalogue
+	sourceProgress func(name string) (source.Progress, error) // nil if no result is reported as stale
+	health         Health                                     // may be nil
+	mirrors        *mirrors.Reader
+	views          viewAges
+}
+
+// ages computes the ages of results at one moment. It reads each source and each query once.
+type ages struct {
+	*ageReader
+	now     time.Time
+	queries map[string]*age // by the ID of the version
+	sources map[string]*source.Progress
+}
+
+func (ar *ageReader) newAges() *ages {
+	return &ages{
+		ageReader: ar, now: ar.node.Clock.Now(), queries: map[string]*age{}, sources: map[string]*source.Progress{},
+	}
+}
+
+// mayFollowSource reports whether a query reads a source, or another query, which may read one.
+func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
+	return ar.sourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
+		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
+			topic, _ := ar.topics.Topic(s.Topic)
+			return topic.Source() != ""
+		}))
+}
+
+// of returns the age of the result of a query.
+func (g *ages) of(q *catalogue.Query) *age {
+	if a := g.queries[q.ID]; a != nil {
+		return a
+	}
+	a := &age{}
+	g.queries[q.ID] = a
+	held := heldInputOf(g.topics, q)
+	if !held.isOld(g.now) && !g.mayFollowSource(q) {
+		return a
+	}
+	saved, version, err := checkpoint.Load(g.docs, q.Shard, q.ID)
+	if err != nil || version == 0 || saved.Completed { // after an error, the view and the status fail too
+		return a
+	}
+	a.asOfMs = g.now.UnixMilli()
+	a.first = saved.AwaitsFirstCut()
+	unappliedMs, sources := a.asOfMs, plan.SourcesOf(q.Parsed)
+	for i := range min(len(sources), len(saved.Sources)) {
+		in := input{Source: &sources[i], query: q, saved: &saved, read: &saved.Sources[i]}
+		ms, err := g.addInput(a, &in)
+		if err != nil && (a.follows || saved.FollowsSource()) {
+			a.follows, a.asOfMs = true, min(a.asOfMs, saved.MeasuredMs)
+			a.addCause(monitor.UnreadableCause(err), "")
+		} else if ms != 0 {
+			unappliedMs = min(unappliedMs, ms)
+		}
+	}
+	if held.isOld(g.now) {
+		a.follows, a.asOfMs = true, min(a.asOfMs, held.StartedMs)
+		a.addCause(monitor.TransactionCause(held.topic, held.Hold), "")
+	}
+	if !a.follows {
+		*a = age{}
+		return a
+	}
+	a.asOfMs = min(a.asOfMs, unappliedMs)
+	a.addCause(g.ownCause(q, &saved, g.now.Sub(time.UnixMilli(unappliedMs))), "")
+	return a
+}
+
+// ownCause says why a query does not apply the changes of its inputs, or returns the zero Wait. behind is the age of
+// the first change that it has not applied.
+func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
+	if q.Paused {
+		return monitor.PausedCause(q.Name)
+	}
+	if f, _ := failure.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
+		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
+	}
+	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status has the error
+	if report.Held && len(report.Waits) > 0 {
+		return report.HeldCause()
+	}
+	if behind < monitor.StaleAfter+time.Duration(q.Parsed.ChangesEveryMs)*time.Millisecond {
+		return monitor.Wait{}
+	}
+	if !g.node.HasLeader(q.Shard) {
+		report.Waits = []monitor.Wait{monitor.LeaderWait(q.Shard)}
+	}
+	return report.BehindCause(q.Name)
+}
+
+// input is what a query reads: a topic, or the results of another query.
+type input struct {
+	*plan.Source
+	query *catalogue.Query
+	saved *checkpoint.Checkpoint
+	read  *checkpoint.SourceProgress
+}
+
+// followsCuts reports whether the query applies the input only up to its cuts.
+func (in *input) followsCuts() bool { return in.Table && in.saved.FollowsSource() }
+
+// applied returns the offset before which the result has the changes. The input has one partition.
+func (in *input) applied() log.Offset {
+	p := &in.read.Partitions[0]
+	switch {
+	case p.Again != nil:
+		return max(p.Offset, *p.Again)
+	case p.Emitted != nil && in.saved.FollowsSource():
+		return *p.Emitted
+	}
+	return p.Offset
+}
+
+// addInput adds the age of an input, and the cause if that is stale. It returns the time of the first change of the
+// input that the query has not applied, or 0 if there is none.
+func (g *ages) addInput(a *age, in *input) (unappliedMs int64, err error) {
+	topic, exists := g.topics.Topic(in.Topic)
+	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
+		a.follows = true
+		return g.addMirror(a, in, topic)
+	}
+	if len(in.read.Partitions) != 1 || in.read.Partitions[0].Finished() {
+		return 0, nil
+	}
+	if in.Writer != nil {
+		return g.addWriter(a, in)
+	}
+	if exists && topic.ID == in.read.TopicID {
+		if !topic.Owned {
+			return 0, nil
+		}
+		a.follows = true
+		return g.addTable(a, in, topic)
+	}
+	if !slices.ContainsFunc(in.query.Tables, func(t spec.SourceTable) bool { return t.Topic == in.Topic }) {
+		return 0, nil
+	}
+	// The topic has been deleted, together with its source or because its table was removed. The query fails then.
+	a.follows, a.asOfMs = true, min(a.asOfMs, in.saved.MeasuredMs)
+	name := (&bus.Topic{Name: in.Topic, Owned: true}).Source()
+	p, err := g.source(name)
+	if err == nil {
+		a.addCause(monitor.SourceCause(name, p, g.now), "")
+	}
+	return 0, err
+}
+
+func (g *ages) source(name string) (*source.Progress, error) {
+	if p := g.sources[name]; p != nil {
+		return p, nil
+	}
+	p, err := g.sourceProgress(name)
+	if fault.KindOf(err) == fault.NotFound {
+		p, err = source.Progress{State: source.Deleting}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	g.sources[name] = &p
+	return &p, nil
+}
+
+// addTable is addInput for the topic of a source.
+func (g *ages) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+	name := topic.Source()
+	p, err := g.source(name)
+	if err != nil {
+		return 0, err
+	}
+	a.addCause(monitor.SourceCause(name, p, g.now), "")
+	if p.Cut.ClockMs == 0 {
+		a.asOfMs = min(a.asOfMs, in.saved.MeasuredMs)
+		return 0, nil
+	}
+	a.asOfMs = min(a.asOfMs, p.LocalMs(p.Cut.ClockMs))
+	at := p.Cut.Topics[topic.ID]
+	if at.Whole && in.applied() >= at.End {
+		return 0, nil
+	}
+	table, _, err := store.LoadTable(g.docs, p.Shard, topic)
+	if err != nil {
+		return 0, err
+	}
+	// The time of the last round is a safe substitute for a time that is unknown, but it may be much too early.
+	lastRoundMs := in.saved.MeasuredMs
+	if in.saved.WholeMs != 0 {
+		lastRoundMs = p.LocalMs(in.saved.WholeMs)
+	}
+	leftMs := lastRoundMs
+	if table.LeftMs != 0 {
+		leftMs = p.LocalMs(table.LeftMs)
+	}
+	if !at.Whole && (in.followsCuts() || table.State == store.Stopped) {
+		a.asOfMs = min(a.asOfMs, leftMs)
+		a.addCause(monitor.TableCause(name, topic.Name, &table, g.now.Sub(time.UnixMilli(leftMs))), "")
+	}
+	if in.applied() >= at.End {
+		return 0, nil
+	}
+	first, ok := g.firstUnapplied(in)
+	if !ok { // compaction has removed it
+		return lastRoundMs, nil
+	}
+	committed, _ := first.Headers.Get([]byte(store.HeaderTime))
+	if t, err := time.Parse(time.RFC3339Nano, string(committed)); err == nil {
+		return min(first.TimeMs, p.LocalMs(t.UnixMilli())), nil
+	}
+	if ms := in.saved.WholeMs; ms != 0 && ms <= table.LeftMs { // the record is part of a repeated copy
+		return min(first.TimeMs, leftMs), nil
+	}
+	return first.TimeMs, nil
+}
+
+// addMirror is addInput for the topic of a Kafka source.
+func (g *ages) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+	p, err := g.source(topic.Source())
+	if err != nil {
+		return 0, err
+	}
+	copied, err := g.mirrors.Age(topic)
+	if err != nil {
+		return 0, err
+	}
+	cause := monitor.MirrorCause(g.topics, topic, p, copied, g.now)
+	a.reportCause(cause, "")
+	a.addCause(monitor.MirrorEffect(cause), "")
+	a.asOfMs = min(a.asOfMs, copied.AsOfMs)
+	for number, read := range in.read.Partitions {
+		if ms, ok := output.TimeAt(g.topics, in.Topic, int32(number), read.Offset); ok {
+			unappliedMs = min(cmp.Or(unappliedMs, ms), ms)
+		}
+	}
+	return unappliedMs, nil
+}
+
+// addWriter is addInput for the results of another query.
+func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
+	writer, err := g.catalogue.Find(in.Writer.Name)
+	if err != nil {
+		return 0, err
+	}
+	if writer.ID != in.Writer.ID { // the input ended when the entry of the writer got another version
+		entry, err := g.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+writer.Name)
+		if err != nil || len(in.Writer.Sources) == 0 {
+			return 0, err
+		}
+		a.follows, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
+		if problem := failure.Reason(g.docs, in.query.Rebuild); problem != "" {
+			a.addCause(misfitCause(g.topics, g.docs, in.query, writer, problem), "")
+		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
+			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
+		}
+		return 0, nil
+	}
+	theirs := g.of(writer)
+	if !theirs.follows {
+		return 0, nil
+	}
+	a.follows, a.asOfMs, a.stalled = true, min(a.asOfMs, theirs.asOfMs), a.stalled || theirs.stalled
+	a.reportCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
+	a.addCause(theirs.source, cmp.Or(theirs.query, writer.Name))
+	if in.followsCuts() {
+		whole, err := checkpoint.LoadWhole(g.docs, writer.Shard, writer.ID)
+		if whole == nil || in.applied() >= *whole {
+			return 0, err
+		}
+	}
+	if first, ok := g.firstUnapplied(in); ok {
+		return first.TimeMs, nil
+	}
+	return 0, nil
+}
+
+// firstUnapplied returns the record at in.applied(). ok is false if there is none, or if it cannot be read.
+func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
+	from := in.applied()
+	frames, err := g.topics.Read(in.Topic, 0, from, 1, nil)
+	if err != nil {
+		return first, false
+	}
+	records := frames.Records(from)
+	first, ok = records.Next()
+	return first, ok && first.Offset == from
+}
+
+// addStale adds the age of a stale result to a status. A cause in a source is also a reason for the query to wait.
+func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
+	g := ar.newAges()
+	a := g.of(q)
+	s.Stale = withOutage(a.stale(g.now), ar.Outage(q.Name))
+	if s.State != runner.StateRunning {
+		return
+	}
+	if w, ok := a.source.AsSourceWait(); ok {
+		s.Waiting = append([]monitor.Wait{w}, s.Waiting...)
+		s.Warnings = append([]string{w.Message + "; " + w.Advice}, s.Warnings...)
+	}
+}
+
+// misfitCause describes a reader that cannot be rebuilt for the new version of its writer.
+func misfitCause(topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string) monitor.Wait {
+	var renames []string
+	for i := range writer.Tables {
+		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)
+		if now == nil { // the message does without
+			continue
+		}
+		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {
+			if strings.Contains(problem, former) {
+				renames = append(renames, tablechange.RenamedText(now, former))
+			}
+		}
+	}
+	return monitor.MisfitCause(monitor.SubjectOf(reader), writer.Name, problem, renames)
+}

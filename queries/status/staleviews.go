@@ -1,0 +1,97 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leat/internal/iolock"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/monitor"
+)
+
+// How long readers of a view get the same age. Computing it costs several times as much as reading a row by its key.
+// The time for a stale result is shorter, so that its new rows are not called stale.
+const (
+	freshAgeLasts = 200 * time.Millisecond
+	staleAgeLasts = 10 * time.Millisecond
+)
+
+// viewAges has the last age of each view that has been read. It is safe for concurrent use.
+type viewAges struct {
+	byName sync.Map // of *viewAge
+}
+
+type viewAge struct {
+	computing iolock.Mutex
+	last      atomic.Pointer[computedAge] // nil before the first has been computed
+}
+
+type computedAge struct {
+	age
+	revision uint64 // of the query
+	expires  time.Time
+}
+
+// Stale says how old the result of a query is, and why. It returns nil if the result is fresh, or if there is no such
+// query. It is cheap enough to be called for every read of a view.
+func (ar *ageReader) Stale(name string) *monitor.Stale {
+	outage := ar.Outage(name)
+	if outage != nil && outage.Reason == string(bus.DiskHangs) { // the rest may block
+		return outage
+	}
+	q, err := ar.catalogue.Find(name)
+	if err != nil {
+		return nil
+	}
+	return withOutage(ar.StaleOf(q), outage)
+}
+
+// StaleOf is Stale for a query that has been looked up, without outages. Statements confirm their shards instead.
+func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
+	entry, ok := ar.views.byName.Load(q.Name)
+	if !ok {
+		entry, _ = ar.views.byName.LoadOrStore(q.Name, &viewAge{})
+	}
+	v, now := entry.(*viewAge), ar.node.Clock.Now()
+	last := v.last.Load()
+	switch {
+	case last == nil || last.revision != q.Revision:
+		v.computing.Lock()
+	case now.Before(last.expires):
+		return last.stale(now)
+	case now.Sub(last.expires) > time.Second:
+		v.computing.Lock()
+	case !v.computing.TryLock(): // another call is about to replace it
+		return last.stale(now)
+	}
+	defer v.computing.Unlock()
+	if newer := v.last.Load(); newer != last && newer.revision == q.Revision {
+		return newer.stale(now)
+	}
+	next, lasts := &computedAge{age: *ar.newAges().of(q), revision: q.Revision}, freshAgeLasts
+	if next.cause.Reason != "" {
+		lasts = staleAgeLasts
+	}
+	// A computation is slow while a shard elects a leader. Most calls have to be fast even then.
+	done := ar.node.Clock.Now()
+	next.expires = done.Add(max(lasts, 10*done.Sub(now)))
+	v.last.Store(next)
+	return next.stale(done)
+}
+
+// PruneAges forgets the queries that are not in a list, which is sorted by name.
+func (ar *ageReader) PruneAges(list []*catalogue.Query) {
+	ar.views.byName.Range(func(name, _ any) bool {
+		_, found := slices.BinarySearchFunc(list, name.(string), func(q *catalogue.Query, name string) int {
+			return strings.Compare(q.Name, name)
+		})
+		if !found {
+			ar.views.byName.Delete(name)
+		}
+		return true
+	})
+}

@@ -1,0 +1,416 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/authz"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/monitor"
+	"leat/queries/plan/relation"
+	"leat/queries/results"
+	"leat/queries/results/output"
+	"leat/queries/runner"
+	"leat/queries/runner/failure"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Status is the state of a query at its last epoch.
+type Status struct {
+	Name  string `json:"name"`
+	State string `json:"state"` // running, paused, completed, failed
+	// Node is the name of the node that runs the query, or would if it were running. It is absent while there is none.
+	Node       string               `json:"node,omitempty"`
+	Rows       checkpoint.RowCounts `json:"rows"`
+	Partitions []PartitionStatus    `json:"partitions"`
+	Joins      []JoinStatus         `json:"joins,omitempty"`
+	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
+	// that follow from it.
+	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
+	Draining   bool                `json:"-"`                   // see checkpoint.Checkpoint.Draining
+	Restoring  bool                `json:"restoring,omitempty"` // it is reading its state, as after the start of a node
+	Sinks      []SinkStatus        `json:"sinks,omitempty"`
+	Busy       float64             `json:"busy"`              // fraction of the time in which the steps are working
+	Readers    []string            `json:"readers,omitempty"` // the queries that read its results
+	Now        *NowStatus          `json:"now,omitempty"`     // absent if the query does not use now()
+	StateSize
+	StateCopy CopyStatus `json:"state_copy,omitzero"`
+	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
+	ResultsBytes int64 `json:"results_bytes"`
+	LateBytes    int64 `json:"late_bytes"`
+	DeadBytes    int64 `json:"dead_letter_bytes"`
+	// ViewWarning says that the view keeps growing with new keys. It is also in Warnings.
+	ViewWarning string `json:"view_warning,omitempty"`
+	// Outdated says that the query runs with an earlier definition of itself or of what it reads. It is also in Warnings.
+	Outdated string `json:"outdated,omitempty"`
+	// NameWarning says that a topic has the name of the query. It is also in Warnings.
+	NameWarning string `json:"name_warning,omitempty"`
+
+	Checkpoint CheckpointStatus `json:"checkpoint"`
+	Error      string           `json:"error,omitempty"`
+	Waiting    []monitor.Wait   `json:"waiting,omitempty"` // also in Warnings, as text
+	Stale      *monitor.Stale   `json:"stale,omitempty"`   // absent if the result is fresh
+	Warnings   spec.Warnings    `json:"warnings,omitempty"`
+	CreatedMs  int64            `json:"created_ms"`
+	Spec       json.RawMessage  `json:"spec"`
+	SQL        *SQLStatus       `json:"sql,omitempty"` // absent unless the spec has "sql"
+	// Table says that the results are a table: rows replace and withdraw each other, and the view has the present ones.
+	Table bool `json:"table,omitempty"`
+	// Changes says that a result may replace or withdraw an earlier one, as in a table or with "emit": "changes".
+	Changes bool `json:"changes,omitempty"`
+	// Text is the spec as it was written. It is absent if that had neither comments nor line breaks, and in lists.
+	Text string `json:"text,omitempty"`
+	// ResultsFrom is the offset of the first result of the current spec, if a rebuild has replaced an earlier one.
+	ResultsFrom log.Offset `json:"results_from,omitempty"`
+	// Rebuild is the version that is to replace this one.
+	Rebuild *Status `json:"rebuild,omitempty"`
+
+	Touched authz.Touched `json:"-"`
+}
+
+// NowStatus has the value of now(). An idle query commits no epochs, so it is then that of the last change.
+type NowStatus struct {
+	TimeMs int64  `json:"time_ms"`
+	DueMs  *int64 `json:"due_ms,omitempty"` // when the next row enters or leaves; absent if none will
+}
+
+// StateSize describes the state of a query.
+type StateSize struct {
+	StateBytes int64 `json:"state_bytes"` // memory that it takes if none of it is on disk
+	// StateMemoryBytes is the memory that it takes now; 0 if the query does not run.
+	StateMemoryBytes int64 `json:"state_memory_bytes"`
+	// StateDiskBytes is the size of the keys and values that can be read from disk, which "max_disk_bytes" limits.
+	StateDiskBytes int64 `json:"state_disk_bytes"`
+	StateMisses    int64 `json:"state_misses"`            // reads from disk, since the query was created
+	StateSpilled   bool  `json:"state_spilled,omitempty"` // some of it is only on disk
+	// StateWarning says that it is close to a limit at which the query fails. It is also in Warnings.
+	StateWarning string `json:"state_warning,omitempty"`
+}
+
+// CopyStatus describes this node's local copy of the keyed state. The figures may be a few seconds old.
+type CopyStatus struct {
+	DiskBytes int64 `json:"bytes"`    // of its files
+	Lag       int64 `json:"lag"`      // records of the log that a job would have to read at its start
+	Rebuilds  int64 `json:"rebuilds"` // how often it was discarded since the node started
+}
+
+// PartitionStatus is how far one source partition has been read. Lag is the number of records left up to the end of the
+// partition, or to the stop of a bounded run. LagMs is the age of the first of them by append time. Holds means that
+// the partition holds back the watermark of the query. Idle means that its watermark is ignored because it had no new
+// records for the idle timeout.
+type PartitionStatus struct {
+	Topic     string `json:"topic"`
+	Query     string `json:"query,omitempty"`  // whose results the topic has, if the source is another query
+	Source    string `json:"source,omitempty"` // that owns the topic, see package source
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Lag       int64  `json:"lag"`
+	LagMs     int64  `json:"lag_ms"`
+	Watermark *int64 `json:"watermark"` // null before the first event time
+	Holds     bool   `json:"holds"`
+	Idle      bool   `json:"idle"`
+	// FollowsLogTime means that the watermark moves without new records, as soon as a row waits for it.
+	FollowsLogTime bool `json:"follows_log_time,omitempty"`
+	// HeldBy is the open transaction that withholds further records. Lag does not count these.
+	HeldBy *bus.Hold `json:"held_by,omitempty"`
+
+	guided bool // see checkpoint.PartitionProgress
+}
+
+// CheckpointStatus describes the last committed epoch: its number; the generation of the job, which grows with every
+// start; the sum of the first offsets of the two logs with its state, which grows when either is trimmed; and the size
+// of both.
+type CheckpointStatus struct {
+	Epoch         uint64 `json:"epoch"`
+	Generation    uint64 `json:"generation"`
+	StateFrom     int64  `json:"state_from"`
+	StateLogBytes int64  `json:"state_log_bytes"`
+}
+
+// SinkStatus is how far a log of the query has been written to a target.
+type SinkStatus struct {
+	Log        output.Log // results, late, dead
+	Kind, Name string     // of the target; in JSON they form one member, such as "kv": "latest"
+	SinkProgress
+	warnings []string // they are shown among those of the query
+}
+
+// SinkProgress is the part of SinkStatus that does not depend on the kind of the target.
+type SinkProgress struct {
+	Written  log.Offset `json:"written"`           // rows of the log that are known to be written
+	Lag      int64      `json:"lag,omitempty"`     // rows that are still to be written
+	Skipped  int64      `json:"skipped,omitempty"` // rows that could not be written
+	LastSkip *sink.Skip `json:"last_skip,omitempty"`
+	Error    string     `json:"error,omitempty"` // why the next rows cannot be written yet
+}
+
+// SinkStatusSchema describes the JSON of a SinkStatus, which has a member that is named after the kind.
+func SinkStatusSchema(kinds sink.Kinds) map[string]any {
+	text, number := map[string]any{"type": "string"}, map[string]any{"type": "integer"}
+	skip := map[string]any{"type": "object", "required": []any{"offset", "reason"},
+		"properties": map[string]any{"offset": number, "reason": text}}
+	members := map[string]any{"log": text, "written": number, "lag": number, "skipped": number, "last_skip": skip,
+		"error": text}
+	for i := range kinds {
+		members[kinds[i].Selector()] = text
+	}
+	return map[string]any{"type": "object", "properties": members, "required": []any{"log", "written"}}
+}
+
+// MarshalJSON implements json.Marshaler.
+func (s SinkStatus) MarshalJSON() ([]byte, error) {
+	progress, err := json.Marshal(s.SinkProgress)
+	if err != nil {
+		return nil, err
+	}
+	return fmt.Appendf(nil, `{"log":%q,%q:%s,%s`, s.Log, s.Kind, codecs.AppendJSON(nil, codecs.StringValue(s.Name)),
+		progress[1:]), nil
+}
+
+// Get returns the status of a query; NotFound "unknown_query" if there is none.
+func (sr *Reader) Get(ctx context.Context, name string) (Status, error) {
+	q, err := sr.catalogue.Find(name)
+	if err != nil {
+		return Status{}, err
+	}
+	return sr.fullStatus(ctx, q)
+}
+
+// fullStatus is like StatusOf, but also reads source records, for the age of the backlog and for warnings.
+func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
+	for _, v := range q.Jobs() {
+		if r := sr.config.Runs.Find(v.ID); r != nil {
+			r.Monitor().CheckRecords(ctx)
+		}
+	}
+	return sr.StatusOf(q, true)
+}
+
+// List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
+// waiting if one of its shards is unavailable, and otherwise as failed.
+func (sr *Reader) List(ctx context.Context) []Status {
+	queries, _ := sr.catalogue.All() // reconcile reports entries that cannot be decoded
+	list := make([]Status, 0, len(queries))
+	for _, q := range queries {
+		list = append(list, sr.Listed(ctx, q))
+	}
+	return list
+}
+
+// Listed returns the element of List for a query.
+func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
+	s, err := sr.fullStatus(ctx, q)
+	switch {
+	case fault.KindOf(err) == fault.Unavailable:
+		s.Error = err.Error()
+		if s.State == runner.StateRunning {
+			s.Waiting = []monitor.Wait{monitor.ErrorWait(err)}
+		}
+	case err != nil:
+		s.State, s.Error = runner.StateFailed, err.Error()
+	}
+	s.Text = ""
+	if s.Rebuild != nil {
+		s.Rebuild.Text = ""
+	}
+	return s
+}
+
+// StatusOf returns the status of a query. LagMs and Stale are only set if ages is true, because they require reading
+// records.
+func (sr *Reader) StatusOf(q *catalogue.Query, ages bool) (Status, error) {
+	s := Status{
+		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
+		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
+		Changes: q.Parsed != nil && q.Parsed.Rows.Changes != relation.AppendOnly,
+		Text:    q.Text, Node: sr.config.NodeOf(q.Shard),
+	}
+	if q.Unreadable == nil {
+		s.Touched, s.SQL = authz.TouchedByQuery(q), sqlStatus(q.Parsed)
+	}
+	r := sr.config.Runs.Find(q.ID)
+	if r != nil {
+		state, err := r.State()
+		s.State = state
+		if err != nil {
+			s.Error = err.Error()
+		}
+	}
+	if q.Paused {
+		s.State = runner.StatePaused
+	}
+	s.ResultsBytes = sr.progress.logBytes(q, output.Results) + sr.progress.logBytes(q, output.View)
+	s.LateBytes, s.DeadBytes = sr.progress.logBytes(q, output.Late), sr.progress.logBytes(q, output.Dead)
+	if sr.config.DescribeCopy != nil {
+		s.StateCopy = sr.config.DescribeCopy(q.ID)
+	}
+	if err := sr.addVersions(&s, q, ages); err != nil {
+		return s, err
+	}
+	if q.Unreadable != nil {
+		s.State, s.Error = runner.StateFailed, q.Unreadable.Error()
+		return s, nil
+	}
+	saved, version, err := sr.LatestCheckpoint(q)
+	if err != nil {
+		return s, err
+	}
+	if r == nil && !q.Paused {
+		failed, err := failure.Load(sr.docs, q, saved.Generation)
+		if err != nil {
+			return s, err
+		}
+		if failed.Error != "" {
+			s.State, s.Error = runner.StateFailed, failed.Error
+		}
+	}
+	if version > 0 {
+		sr.progress.addCheckpoint(&s, q, &saved, ages)
+	}
+	if err := sr.addWaits(&s, q, r, &saved); err != nil {
+		return s, err
+	}
+	if text := runner.ReplayWarning(sr.topics, q, &saved); text != "" && s.State != runner.StateRunning {
+		s.Warnings = append(slices.Clip(s.Warnings), text)
+	}
+	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
+	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
+		s.Warnings = append(slices.Clip(s.Warnings), text)
+	}
+	err = sr.addReads(&s, q)
+	if ages && q.Role == catalogue.Current {
+		sr.addStale(&s, q)
+		sr.addDefinitions(&s, q)
+		s.Warnings = append(slices.Clip(s.Warnings), sr.config.Tables.TextWarnings(q)...)
+	}
+	return s, err
+}
+
+// HasFailed reports whether the job of a version has failed. It is false if the status cannot be read.
+func (sr *Reader) HasFailed(v *catalogue.Query) bool {
+	s, err := sr.StatusOf(v, false)
+	return err == nil && s.State == runner.StateFailed
+}
+
+// LatestCheckpoint is like checkpoint.Load, but includes the progress that a job on this node has not committed.
+// The result shares its slices and maps with other callers.
+func (sr *Reader) LatestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
+	stored, err := sr.config.Checkpoints.Load(sr.docs, q.Shard, q.ID)
+	if stored != nil {
+		c, version = stored.Checkpoint, stored.Version
+	}
+	if r := sr.config.Runs.Find(q.ID); r != nil && err == nil {
+		c = r.Monitor().Latest(c)
+	}
+	return c, version, err
+}
+
+// addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.
+func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *checkpoint.Checkpoint) (err error) {
+	var now monitor.Report
+	switch {
+	case q.Paused || s.State == runner.StateFailed:
+	case r != nil:
+		now = r.Monitor().Report()
+	case s.State == runner.StateRunning && !sr.node.HasLeader(q.Shard):
+		now.Waits = []monitor.Wait{monitor.LeaderWait(q.Shard)}
+	default:
+		if now, err = monitor.Published(sr.docs, q.Shard, q.ID, saved); err != nil {
+			return err
+		}
+		if now.Waits == nil && !now.Restoring && s.State == runner.StateRunning && sr.progress.isStalled(s, saved) &&
+			!sr.isJustClaimed(q) {
+			now.Waits = []monitor.Wait{monitor.StalledWait(q.Name)}
+		}
+	}
+	if in := sr.awaitedTransaction(q, s); in.isOld(sr.node.Clock.Now()) {
+		now.Waits = monitor.WithTransaction(now.Waits, *in.wait())
+	}
+	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
+	s.Restoring = now.Restoring
+	for _, w := range now.Waits {
+		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
+	}
+	s.Warnings = append(s.Warnings, now.Warnings...)
+	for _, w := range now.Warnings {
+		if runner.IsViewWarning(w) {
+			s.ViewWarning = w
+		}
+	}
+	if warning, problem := runner.DescribeCrashes(q); problem != "" {
+		s.Error = problem
+	} else if warning != "" {
+		s.Warnings = append(s.Warnings, warning)
+	}
+	s.Sinks, err = sr.sinkStatus(q, now.Sinks)
+	for i := range s.Sinks {
+		if s.Sinks[i].Skipped > 0 {
+			s.Warnings = append(s.Warnings, skipWarning(q.Name, &s.Sinks[i])+otherTypeAdvice(q, &s.Sinks[i]))
+		}
+		s.Warnings = append(s.Warnings, s.Sinks[i].warnings...)
+	}
+	return err
+}
+
+// isJustClaimed reports whether a job has recently written the checkpoint of a query, as it does before it restores the
+// state. Its report may not have been published yet.
+func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
+	doc, err := sr.docs.Doc(q.Shard, checkpoint.Key(q.ID))
+	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
+}
+
+// addVersions adds the status of a rebuild, and the offset at which the results of the current version begin.
+func (sr *Reader) addVersions(s *Status, q *catalogue.Query, ages bool) error {
+	parts, err := results.PartsOf(sr.docs, q, output.Results)
+	if err != nil {
+		return err
+	}
+	s.ResultsFrom = parts.Last().Base
+	replacing := q.Rebuild
+	if parts.Last().Topic != output.Results.Topic(q.ID) { // the results do not contain its rows yet
+		replacing = q.WithVersion(q.Version, catalogue.Building)
+	}
+	if replacing == nil {
+		return nil
+	}
+	next, err := sr.StatusOf(replacing, ages)
+	s.Rebuild = &next
+	return err
+}
+
+// sinkStatus returns the status of the sinks that have started or have an error. The keys of errors are the results of
+// monitor.SinkKey.
+func (sr *Reader) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
+	var list []SinkStatus
+	for _, to := range q.Sinks {
+		parts, err := results.PartsOf(sr.docs, q, to.Log)
+		if err != nil {
+			return nil, err
+		}
+		p, found, err := results.SinkProgress(sr.docs, sr.config.Spaces, q, to, parts)
+		if err != nil {
+			return nil, err
+		}
+		one := SinkStatus{Log: to.Log, Kind: to.Kind, Name: to.Name, warnings: p.Warnings, SinkProgress: SinkProgress{
+			Written: max(0, p.Done-log.Offset(p.Skipped)), Skipped: p.Skipped, LastSkip: p.LastSkip,
+			Error: errors[monitor.SinkKey(to)]}}
+		if !found && one.Error == "" {
+			continue
+		}
+		last := parts.Last()
+		if own, err := sr.topics.Partition(last.Topic, 0); err == nil { // otherwise the log does not exist yet
+			one.Lag = max(0, int64(last.Base+own.Next-p.Done))
+		}
+		list = append(list, one)
+	}
+	return list, nil
+}

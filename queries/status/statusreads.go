@@ -1,0 +1,76 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/internal/howto"
+	"leat/queries/catalogue"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/monitor"
+	"leat/queries/runner"
+	"leat/queries/runner/failure"
+)
+
+// addReads adds the readers of a query to its status, and what it has to know about the queries that it reads.
+func (sr *Reader) addReads(s *Status, q *catalogue.Query) (err error) {
+	if q.Role == catalogue.Current {
+		if s.Readers, err = sr.config.Readers(q.Name); err != nil {
+			return err
+		}
+	}
+	if q.Reads != nil && q.Parsed.Rows.OverTables() && s.Checkpoint.Generation == 0 && s.State == runner.StateRunning {
+		s.CatchingUp = &checkpoint.CatchUp{} // see openSources
+	}
+	for i := range q.Reads {
+		w, err := sr.catalogue.Find(q.Reads[i].Name)
+		if err != nil {
+			continue
+		}
+		text := ""
+		switch {
+		case s.State == runner.StateCompleted:
+		case w.ID != q.Reads[i].ID && s.Rebuild != nil && s.Rebuild.State == runner.StateFailed:
+			cause := misfitCause(sr.topics, sr.docs, q, w, s.Rebuild.Error)
+			s.Warnings = append(slices.Clip(s.Warnings), cause.Message+"; "+cause.Advice)
+		case w.ID != q.Reads[i].ID:
+			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +
+				"caught up, its results stay as they are"
+		case w.Paused:
+			text = `query %q, which it reads, is paused, so no new rows come: ` + howto.ResumeQuery.For(w.Name) +
+				" continues it"
+		case failure.Exists(sr.docs, w):
+			text = `query %q, which it reads, has failed, so no new rows come: ` + howto.ShowQuery.For(w.Name) + " says why"
+		case s.State == runner.StateRunning && s.Waiting == nil:
+			sr.addSourceWait(s, w)
+		}
+		if text != "" {
+			s.Warnings = append(s.Warnings[:len(s.Warnings):len(s.Warnings)], fmt.Sprintf(text, w.Name))
+		}
+	}
+	return nil
+}
+
+// addSourceWait adds a warning to the status of a reader if its writer, or a query before that, waits for a source.
+func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
+	seen := map[string]bool{writer.Name: true}
+	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
+		q := pending[0]
+		saved, _, err := checkpoint.Load(sr.docs, q.Shard, q.ID)
+		if err != nil || saved.Whole == nil || q.Paused { // without rounds, it waits for no cut
+			continue
+		}
+		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // its own status has the error
+		if text, ok := report.ExplainToReader(q.Name); ok {
+			if !slices.Contains(s.Warnings, text) {
+				s.Warnings = append(slices.Clip(s.Warnings), text)
+			}
+			return
+		}
+		for _, read := range q.Reads {
+			if before, err := sr.catalogue.Find(read.Name); err == nil && !seen[read.Name] {
+				seen[read.Name], pending = true, append(pending, before)
+			}
+		}
+	}
+}

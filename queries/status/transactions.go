@@ -1,0 +1,101 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/monitor"
+	"leat/queries/runner"
+)
+
+// heldInput is the oldest of the open transactions that withhold records from a query. Hold is nil if there is none.
+type heldInput struct {
+	topic string
+	query string // the earlier query of a chain that reads the topic; "" if this query does
+	*bus.Hold
+}
+
+// add takes another partition into account. h may be nil.
+func (in *heldInput) add(topic string, h *bus.Hold) {
+	if h != nil && (in.Hold == nil || h.StartedMs < in.StartedMs) {
+		*in = heldInput{topic: topic, Hold: h}
+	}
+}
+
+// isOld reports whether the transaction is worth a warning. A healthy producer nearly always has a young one.
+func (in heldInput) isOld(now time.Time) bool {
+	return in.Hold != nil && now.Sub(time.UnixMilli(in.StartedMs)) >= monitor.StaleAfter
+}
+
+// wait describes the transaction. It returns nil if there is none.
+func (in heldInput) wait() *monitor.Wait {
+	if in.Hold == nil {
+		return nil
+	}
+	w := monitor.TransactionWait(in.topic, in.Hold)
+	if in.query != "" {
+		w.Message = fmt.Sprintf("its input comes from query %q, which waits: %s", in.query, w.Message)
+	}
+	return &w
+}
+
+// awaitedTransaction returns the oldest transaction that a query waits for. That may also be one in the input of an
+// earlier query, whose results or sink it reads.
+func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInput) {
+	if s.State != runner.StateRunning {
+		return in
+	}
+	for _, p := range s.Partitions {
+		in.add(p.Topic, p.HeldBy)
+	}
+	seen := map[string]bool{q.Name: true}
+	for todo := sr.writersOf(q); len(todo) > 0; todo = todo[1:] {
+		writer := todo[0]
+		if seen[writer.Name] || writer.Paused {
+			continue
+		}
+		seen[writer.Name], todo = true, append(todo, sr.writersOf(writer)...)
+		theirs := heldInputOf(sr.topics, writer)
+		in.add(theirs.topic, theirs.Hold)
+		if in.Hold == theirs.Hold {
+			in.query = writer.Name
+		}
+	}
+	return in
+}
+
+// writersOf returns the queries whose results or sinks a query follows without end. It omits those that cannot be read,
+// because their own status has that error.
+func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
+	if q.Parsed == nil {
+		return nil
+	}
+	for _, source := range q.Parsed.Topics() {
+		if source.Writer != nil {
+			if writer, err := sr.catalogue.Find(source.Writer.Name); err == nil {
+				list = append(list, writer)
+			}
+		} else if !source.UntilEnd {
+			sinks, _ := sr.config.Writers.SinksTo(source.Topic)
+			for _, s := range sinks {
+				list = append(list, s.Version)
+			}
+		}
+	}
+	return list
+}
+
+// heldInputOf returns the oldest transaction in the topics that a query follows without end.
+func heldInputOf(topics Topics, q *catalogue.Query) (in heldInput) {
+	if q.Parsed == nil {
+		return in
+	}
+	for _, source := range q.Parsed.Topics() {
+		if !source.UntilEnd {
+			in.add(source.Topic, monitor.OldestHold(topics, source.Topic))
+		}
+	}
+	return in
+}
